@@ -69,6 +69,8 @@ interface Scenario {
  * that.
  */
 const pageScenarios: readonly Scenario[] = [
+  { name: "pods", hasSecondPeer: true, run: (one) => measurePods(one, 60) },
+  { name: "large-values", run: (one) => measureLargeValues(one, 1) },
   { name: "production", hasSecondPeer: true, run: (one) => measureProduction(one, 1) },
   { name: "production, slow-disk", hasSecondPeer: true, run: (one) => measureProduction(one, 2, 2) },
   { name: "production, kubernetes", hasSecondPeer: true, run: (one) => measureBehindApiServer(one, 4, 3) },

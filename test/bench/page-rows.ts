@@ -26,6 +26,8 @@ export const measureLabels = {
   "puts during / before": "put throughput, share of the rate before",
   "put p99 ms": "p99 latency of puts, ms",
   "no put answered, ms": "longest pause in puts, ms",
+  "rate during compaction": "throughput during compactions, share of the rate between them",
+  "compacting ms": "time in three compactions, ms",
   "memory / answer": "memory used / response size",
 } as const;
 
@@ -35,6 +37,7 @@ const row = (workload: string, label: string, ...measures: Measure[]): Row => ({
 const usual = ["calls/s", "CPU us/call"] as const;
 const ofCluster = ["calls/s", "CPU us/call, all members"] as const;
 
+const steadyPods = "Kubernetes load, steady state";
 const productionPut = "3 members, mTLS, put of 2 kB, 4 x 4";
 const productionRange = "3 members, mTLS, range, 4 x 4";
 const clusterPut = "3 members, put at the leader, h2load, 10 x 100";
@@ -42,6 +45,39 @@ const recovery = "300,000 keys of 1 kB";
 const failover = "3 members, first write after kill -9 of the leader, 5 kills";
 
 export const sections: readonly { title: string; text: string; rows: readonly Row[] }[] = [
+  {
+    title: "The load of Kubernetes",
+    text: `A light client sends kube-apiserver's requests to three new members with mTLS, 32 writes at a time. Six of ten writes are
+compare-and-swap transactions on 10,000 Pods of 15 kB, as a real kube-apiserver encodes them. Three update Leases, and one creates
+an Event with a lease. Each member has a \`prev_kv\` watcher. Every 20 s, the client compacts, and lists all Pods in pages. Only writes count
+as requests. The steady state is the second minute.`,
+    rows: [
+      row("Kubernetes load, first minute", "First minute", ...usual, "p99 ms"),
+      row(
+        steadyPods,
+        "Steady state",
+        ...usual,
+        "p99 ms",
+        "rate during compaction",
+        "compacting ms",
+        "private MiB",
+      ),
+    ],
+  },
+  {
+    title: "Values of 15 kB from a cold start",
+    text: "Each row sends 30,000 puts over 10,000 keys to three new members, 32 at a time, without TLS or a warm-up.",
+    rows: [
+      row("puts of 15 kB", "Puts alone", ...usual, "p99 ms"),
+      row("puts of 15 kB, compactions", "With a compaction every 10 s", ...usual, "p99 ms"),
+      row(
+        "puts of 15 kB, compactions, watchers",
+        "And a `prev_kv` watcher on each member",
+        ...usual,
+        "p99 ms",
+      ),
+    ],
+  },
   {
     title: "Three members with mTLS",
     text: `This is how most clusters run: mTLS for clients and peers, and 16 requests in flight, spread over all members. The members are
@@ -181,6 +217,7 @@ CPU time says more than the throughput.`,
 ];
 
 export const headline: readonly Row[] = [
+  row(steadyPods, "The load of Kubernetes, with Pods of 15 kB and mTLS", ...usual, "p99 ms"),
   row(productionPut, "Puts of 2 kB, mTLS, 16 in flight", "calls/s", "p99 ms", "resident MiB"),
   row(productionRange, "Linearizable gets, mTLS, 16 in flight", "calls/s"),
   row(

@@ -13,27 +13,24 @@ const block =
   /(?<=<!-- Written by "npm run bench -- --write"\. -->\n)[\s\S]*?(?=<!-- End of the results\. -->)/;
 
 /**
- * Writes the sections for which `table` has every row, for `etcd` and `built`, and keeps the others. Throws when it has
- * only some rows of a section, and then writes nothing.
+ * Writes the sections for which `table` has every row, for `etcd` and `built`, and keeps the others. Each section names
+ * its versions and machine. Throws when it has only some rows of a section, and then writes nothing.
  */
 export function writePages(table: Table, rounds: number): void {
   const before = blockOf(pagePath).split(/^(?=## )/m);
-  const machine = `${cpus().length} cores (${cpus()[0]?.model}), ${Math.round(totalmem() / 1024 ** 3)} GiB of memory`;
+  const machine = `${cpus().length} cores (${cpus()[0]?.model}) with ${Math.round(totalmem() / 1024 ** 3)} GiB of memory`;
+  const origin = `Measured with etcdlike ${buildVersion} and etcd ${compatibleVersion}, in ${rounds} rounds on ${machine}.`;
   const texts = sections.map(({ title, text, rows }) =>
     rows.some((row) => isMeasured(table, row))
-      ? `## ${title}\n${text}\n\n${resultsOf(table, rows)}`
+      ? `## ${title}\n${text}\n\n${resultsOf(table, rows)}\n${origin}\n`
       : `${must(
           before.find((one) => one.startsWith(`## ${title}\n`)),
           "a new section was not measured",
           { title },
         ).trimEnd()}\n`,
   );
-  const page = [
-    `These results are for etcdlike ${buildVersion} and etcd ${compatibleVersion}, from ${rounds} rounds on one machine with ${machine}.\n`,
-    ...texts,
-  ].join("\n");
   const readme = headlineOf(table);
-  replaceBlock(pagePath, page);
+  replaceBlock(pagePath, texts.join("\n"));
   replaceBlock("README.md", readme);
 }
 
@@ -59,7 +56,7 @@ function headlineOf(table: Table): string {
       cellsOf(table, workload, measure).ratio,
     ]);
   });
-  return markdownTable(["three members", "measure", `etcdlike / etcd ${compatibleVersion}`], ratios);
+  return markdownTable(["three members", "measure", "etcdlike / etcd 3.6"], ratios);
 }
 
 function resultsOf(table: Table, rows: readonly Row[]): string {
