@@ -22,6 +22,7 @@ import {
 } from "@aws-sdk/client-s3";
 import { concatBytes } from "../../lib/bytes.ts";
 import { Agent } from "../../lib/net/node-http.ts";
+import { withExpectContinue } from "./expect-continue.ts";
 import {
   type ArtifactLocation,
   type ArtifactStore,
@@ -329,6 +330,8 @@ function clientOf({ endpoint, region, isPathStyle }: S3Server): S3Client {
     // Some servers lack AWS's default checksums. All support Content-MD5, which Object Lock requires.
     requestChecksumCalculation: "WHEN_REQUIRED",
     responseChecksumValidation: "WHEN_REQUIRED",
+    // A server written in Go reads at most 256 KiB of a request that it rejects, and then resets the connection.
+    expectContinueHeader: 256 << 10,
     requestHandler: { ...agents(), ...timeoutsMs },
     ...(endpoint === undefined ? {} : { endpoint }),
   });
@@ -352,7 +355,10 @@ function agents() {
   // NODE_EXTRA_CA_CERTS may hold an intermediate CA without its root.
   const options = { keepAlive: true, maxSockets: 50, proxyEnv: process.env, allowPartialTrustChain: true };
   try {
-    return { httpAgent: new Agent(options), httpsAgent: new https.Agent(options) };
+    return {
+      httpAgent: withExpectContinue(new Agent(options)),
+      httpsAgent: withExpectContinue(new https.Agent(options)),
+    };
   } catch {
     // Do not pass on Node's error, because its message contains the proxy's password.
     throw new Error("HTTPS_PROXY or HTTP_PROXY is not a valid URL");

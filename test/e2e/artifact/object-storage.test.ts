@@ -124,8 +124,10 @@ test("a wrong key and an invalid session token count as rejected credentials, an
   for (const name of ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"]) {
     process.env = { ...env, [name]: "wrong" };
     const dir = await dirIn(minio.bucket);
-    await assert.rejects(dir.extendedBy("a").write([utf8("a")]), isRejectedCredentials, name);
-    await assert.rejects(dir.extendedBy("a").write([new Uint8Array(15 << 20)]), isRejectedCredentials, name);
+    for (const bytes of [1, 255 << 10, 1 << 20, 15 << 20, 17 << 20]) {
+      const written = dir.extendedBy("a").write([new Uint8Array(bytes)]);
+      await assert.rejects(written, isRejectedCredentials, `${name}, ${bytes} bytes`);
+    }
     await assert.rejects(textOf(dir.extendedBy("a")), isRejectedCredentials, name);
     await assert.rejects(namesIn(dir), isRejectedCredentials, name);
   }
