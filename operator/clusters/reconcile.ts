@@ -53,6 +53,8 @@ export interface ReconcilePorts extends ObservePorts, ActPorts {
 type ActionSummary = Pick<Action, "kind" | "why"> & { readonly member: string | undefined };
 
 const notYetRetryMs = 1_000;
+/** Members count a peer as connected only after 5 s, and may reject a membership change until then. */
+const connectionsSettleMs = 10_000;
 const rejectedRetryMs = 10_000;
 const otherOperatorRetryMs = 30_000;
 /** How long failed requests are retried during a cluster's deletion, before its finalizers are removed anyway. */
@@ -158,7 +160,12 @@ async function act(ports: ReconcilePorts, observation: Observation, action: Acti
       return 0;
     }
     const operation = observation.cluster.status?.operation;
-    if (outcome.kind === "Unhealthy" && operation?.type === "Replace" && operation.order === "LearnerFirst") {
+    const isReplacing = operation?.type === "Replace" && operation.order === "LearnerFirst";
+    if (
+      outcome.kind === "Unhealthy" &&
+      isReplacing &&
+      haveConnectionsSettled(observation, operation.startedAt)
+    ) {
       // Strict reconfiguration checks reject a learner while a voter is down, so that voter is removed first.
       const status = {
         ...observation.cluster.status,
@@ -178,6 +185,13 @@ async function act(ports: ReconcilePorts, observation: Observation, action: Acti
     if (rejection !== "None") return rejectedRetryMs;
     throw error;
   }
+}
+
+/** Whether enough time has passed since the operation started, and since a member became healthy, for a rejection to be final. */
+function haveConnectionsSettled({ cluster, nowMs }: Observation, startedAt: string): boolean {
+  const healthy = cluster.status?.members?.filter(({ health }) => health === "Healthy") ?? [];
+  const times = [startedAt, ...healthy.map(({ since }) => since)];
+  return !times.some((time) => isWithin(connectionsSettleMs, time, nowMs));
 }
 
 /**
