@@ -16,10 +16,10 @@ import {
   verifyLoad,
 } from "./first-cluster.ts";
 import { type KubeNode, loseNode, nodes } from "./harness.ts";
+import { assertJoinedBeforeRemoval } from "./healing.ts";
 import { installOperator, operatorPods } from "./install.ts";
 import { ClientLoad } from "./load.ts";
 import { namespace } from "./namespaces.ts";
-import { Observer } from "./observer.ts";
 import { installPlugin, plugin, report, untilProblem } from "./plugin-user.ts";
 import { poll } from "./poll.ts";
 
@@ -27,7 +27,6 @@ import { poll } from "./poll.ts";
 const first = new ClusterUnderTest(namespace, "first");
 const healed = new ClusterUnderTest(namespace, "healed");
 const restored = new ClusterUnderTest(namespace, "restored");
-const observer = new Observer("healed");
 
 let minio: Minio;
 let load: ClientLoad | undefined;
@@ -35,6 +34,7 @@ let lostNode: KubeNode;
 let nextLostNode: KubeNode;
 let seed: Pod;
 let lostMember = "";
+let idsBeforeLoss: readonly string[] = [];
 
 before(async () => {
   await Promise.all([installOperator(), installPlugin()]);
@@ -52,7 +52,7 @@ before(async () => {
   assert.equal(nodeOf(await archiverPod()), lostNode);
   lostMember = (await podOn(healed, lostNode)).metadata.name;
   load = await ClientLoad.start(() => endpoints("healed"));
-  observer.start();
+  idsBeforeLoss = ((await healed.cluster()).status?.members ?? []).map(({ id = "" }) => id);
   seed = await startRestore();
   await loseNode(lostNode);
   minio.resume();
@@ -60,7 +60,7 @@ before(async () => {
 });
 after(async () => {
   minio?.resume();
-  await Promise.all([observer.stop(), load?.stop(), minio?.stop()]);
+  await Promise.all([load?.stop(), minio?.stop()]);
 });
 
 async function createClusters(): Promise<void> {
@@ -137,8 +137,7 @@ test("a lost member is replaced, and no write fails", async (t) => {
     return votingMembers === 3 && members.every(({ name }) => name !== lostMember);
   });
   await healed.ready();
-  await observer.stop();
-  assert.ok(observer.votersSeenWithLearner.has(lostMember), "the new member came before the old one left");
+  await assertJoinedBeforeRemoval("healed", idsBeforeLoss);
   const others = (await healed.pods()).filter(({ metadata }) => metadata.name !== lostMember);
   assert.equal(new Set(others.map(({ spec }) => spec.nodeName)).size, 2, "members use both nodes");
   assert.equal(await verifyLoad(t, load), 0);

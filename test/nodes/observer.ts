@@ -9,8 +9,6 @@ interface MemberList {
 
 export class Observer {
   readonly clusterIds = new Set<string>();
-  /** Voters that were listed together with a learner. */
-  readonly votersSeenWithLearner = new Set<string>();
   /**
    * The most members that were joining (learners or unstarted) at the same time, while there was one voter and while
    * there were several.
@@ -53,10 +51,6 @@ export class Observer {
     const joining = members.filter(({ name = "", isLearner }) => isLearner === true || name === "");
     const beside = members.length - joining.length <= 1 ? "besideOne" : "besideSeveral";
     this.joiningMax[beside] = Math.max(this.joiningMax[beside], joining.length);
-    if (members.some(({ isLearner }) => isLearner === true)) {
-      for (const { name = "", isLearner } of members)
-        if (isLearner !== true) this.votersSeenWithLearner.add(name);
-    }
     this.observations++;
   }
 }
