@@ -23,6 +23,8 @@ interface Totals {
 export interface LoadReport {
   readonly plain: Totals;
   readonly compacting: Totals;
+  /** While a list runs, with or without a compaction. */
+  readonly listing: Totals;
   readonly p99Ms: number;
 }
 
@@ -64,12 +66,12 @@ export async function measurePods(contender: Contender, periodSeconds: number): 
     const figures: Figure[] = [];
     for (const period of ["first minute", "steady state"]) {
       const before = await cpuSecondsOfAll(members);
-      const { plain, compacting, p99Ms } = await load.next();
+      const { plain, compacting, listing, p99Ms } = await load.next();
       const cpuSeconds = (await cpuSecondsOfAll(members)) - before;
-      const requests = plain.requests + compacting.requests;
+      const requests = plain.requests + compacting.requests + listing.requests;
       figures.push(
         ...figuresOf(`Kubernetes load, ${period}`, {
-          "calls/s": requests / (plain.seconds + compacting.seconds),
+          "calls/s": requests / (plain.seconds + compacting.seconds + listing.seconds),
           "CPU us/call": (cpuSeconds * 1e6) / requests,
           "p99 ms": p99Ms,
           "rate during compaction": rateOf(compacting) / rateOf(plain),

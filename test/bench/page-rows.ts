@@ -50,7 +50,7 @@ export const sections: readonly { title: string; text: string; rows: readonly Ro
     text: `A light client sends kube-apiserver's requests to three new members with mTLS, 32 writes at a time. Six of ten writes are
 compare-and-swap transactions on 10,000 Pods of 15 kB, as a real kube-apiserver encodes them. Three update Leases, and one creates
 an Event with a lease. Each member has a \`prev_kv\` watcher. Every 20 s, the client compacts, and lists all Pods in pages. Only writes count
-as requests. There is no warm-up. The steady state is the second minute.`,
+as requests. There is no warm-up. The steady state is the second minute. The share of throughput during compactions leaves out the time of the lists.`,
     rows: [
       row("Kubernetes load, first minute", "First minute", ...usual, "p99 ms"),
       row(

@@ -146,12 +146,14 @@ func (l *load) compact() {
 	}
 }
 
-// The lists begin between the compactions, so that they do not count as their cost.
+// The lists begin late in the compaction interval, when a compaction has usually ended.
 func (l *load) list() {
-	time.Sleep(*compactEvery / 4)
+	time.Sleep(*compactEvery * 3 / 4)
 	for i := 0; ; i++ {
 		next := time.After(*listEvery)
+		l.results.setListing(true)
 		listPods(l.members[i%len(l.members)])
+		l.results.setListing(false)
 		<-next
 	}
 }
