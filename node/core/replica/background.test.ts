@@ -27,6 +27,7 @@ function pausesOf(
     txn.put({ key: Uint8Array.of(1), value: new Uint8Array(10), lease: noLease });
     txn.end();
   };
+  const writeTwice = () => [write(), write()];
   for (let i = 0; i < 50; i++) write();
   const revision = store.currentRevision;
   assert.ok(store.compact(revision).ok);
@@ -60,7 +61,7 @@ function pausesOf(
     readAhead: readAhead && {
       isNeeded: true,
       load(records, done) {
-        if (hasWrites) write();
+        if (hasWrites) writeTwice();
         readAhead.load(records, done);
       },
     },
@@ -77,7 +78,7 @@ function pausesOf(
   while (due !== undefined) {
     const fn = due;
     due = undefined;
-    if (hasWrites) write();
+    if (hasWrites) writeTwice();
     fn();
   }
   assert.equal(store.compaction.removed, 49);
@@ -90,12 +91,12 @@ function pausesOf(
 }
 
 test("a compaction sleeps for the configured interval after it has walked or removed records, but not after it has hashed them or read the index", () => {
-  assert.deepEqual(pausesOf(pauseMs, { hasWrites: false }), [[45, 0.75, pauseMs], [pauseMs]]);
+  assert.deepEqual(pausesOf(pauseMs, { hasWrites: false }), [[93, 0.75, pauseMs], [pauseMs]]);
 });
 
-test("by default a compaction takes a sixteenth of the time under writes, half once the history has grown by a quarter, and most without writes", () => {
-  assert.deepEqual(pausesOf(undefined, { hasWrites: true }), [[45, 3], [3]]);
-  assert.deepEqual(pausesOf(undefined, { hasWrites: false }), [[45, 0.75], [0.75]]);
+test("by default a compaction takes 1/32 of the time under writes, half once the history has grown by half, and most without writes", () => {
+  assert.deepEqual(pausesOf(undefined, { hasWrites: true }), [[93, 3], [3]]);
+  assert.deepEqual(pausesOf(undefined, { hasWrites: false }), [[93, 0.75], [0.75]]);
 });
 
 test("a compaction removes no more records in a batch than were loaded for it", () => {

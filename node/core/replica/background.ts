@@ -34,12 +34,12 @@ const compactionBatchBytesMax = 4 * 1024 * 1024;
 /** The pause while a compaction waits for readers or for a flush. */
 const waitingPauseMs = 10;
 /**
- * The pause after a compaction batch, as a multiple of its duration. Writes lose a sixteenth of the main thread, unless
+ * The pause after a compaction batch, as a multiple of its duration. Writes lose 1/32 of the main thread, unless
  * the compaction is behind: it has run for `behindAfterMs`, or the history has grown by `behindGrowth` meanwhile.
  */
-const pauseFactors = { noWrites: 1 / 4, behind: 1, writes: 15 } as const;
+const pauseFactors = { noWrites: 1 / 4, behind: 1, writes: 31 } as const;
 const behindAfterMs = 30_000;
-const behindGrowth = 1 / 4;
+const behindGrowth = 1 / 2;
 const scaledPauseMsMax = 200;
 /** The most records that a job is asked for in advance. */
 const upcomingCountMax = 128;

@@ -140,6 +140,7 @@ export class Environment {
     this.#file = `${dir}/${dataFileName}`;
     prepareFiles({ dataFile: this.#file, lockFile: `${dir}/${lockFileName}` }, readOnly);
     // Some options are missing in the `lmdb` package's declarations: permissionsMode and the custom encoder.
+    // Leave maxFreeSpaceToLoad and maxFreeSpaceToRetain alone: lower values have corrupted the free list (large-stores.md).
     const rootOptions = {
       path: dir,
       noSubdir: false,
