@@ -25,6 +25,7 @@ import type { Admission } from "./limits/admission.ts";
 import { checkQuota, putBytes, txnBytes } from "./limits/quota.ts";
 import { opsOfDelete, opsOfTxn } from "./limits/response-size.ts";
 import { SizeCheck } from "./limits/size-check.ts";
+import { WriteGate } from "./limits/write-gate.ts";
 import type { MemberApi } from "./member-api.ts";
 import { needsPrecheck, precheck, withRevisionGuards } from "./mixed-txns.ts";
 import { streamRange } from "./reads/range-stream.ts";
@@ -35,6 +36,7 @@ type DeleteApplied = Extract<Applied, { readonly case: "deleteRange" }>;
 type TxnApplied = Extract<Applied, { readonly case: "txn" }>;
 
 export class KvService {
+  readonly gate: WriteGate;
   readonly #api: MemberApi;
   readonly #reads: Reads;
   readonly #sizeCheck: SizeCheck;
@@ -45,6 +47,7 @@ export class KvService {
   /** `minorGc` runs a minor garbage collection. */
   constructor(api: MemberApi, admission: Admission, minorGc: () => void) {
     this.#api = api;
+    this.gate = new WriteGate(api);
     this.#minorGc = minorGc;
     this.#sizeCheck = new SizeCheck(api, admission);
     const { poolBytes } = admission.budgets.objects.limits;
@@ -72,6 +75,15 @@ export class KvService {
   }
 
   put(request: PutRequest, call: Call, reply: Reply<OutgoingPutResponse>): void {
+    if (!this.gate.isNeeded) this.#put(request, call, reply);
+    else {
+      checkPut(request);
+      const run = (to: typeof reply): void => this.#put(request, call, to);
+      this.gate.admit({ operation: { put: request }, bytes: putBytes(request), call, reply, run });
+    }
+  }
+
+  #put(request: PutRequest, call: Call, reply: Reply<OutgoingPutResponse>): void {
     checkQuota(this.#api, putBytes(request));
     checkPut(request);
     this.#api.proposeAndReply({ put: request }, "put", this.#api.callers.userOf(call), reply, putResponse);
@@ -89,6 +101,17 @@ export class KvService {
   }
 
   txn(request: TxnRequest, call: Call, reply: Reply<OutgoingTxnResponse>): void {
+    const bytes = this.gate.isNeeded ? txnBytes(request) : 0;
+    if (bytes === 0) this.#txn(request, call, reply);
+    else {
+      // The gate looks up every key, so their number is checked first.
+      checkTxn(request, this.#api.options.txnOpsMax);
+      const run = (to: typeof reply): void => this.#txn(request, call, to);
+      this.gate.admit({ operation: { txn: request }, bytes, call, reply, run });
+    }
+  }
+
+  #txn(request: TxnRequest, call: Call, reply: Reply<OutgoingTxnResponse>): void {
     checkQuota(this.#api, txnBytes(request));
     checkTxn(request, this.#api.options.txnOpsMax);
     if (isReadOnly(request)) {

@@ -23,8 +23,8 @@ export async function moveLeadership(
 }
 
 /**
- * Transfers leadership before this member stops. As in etcd, the new leader is the voter that has been connected
- * longest.
+ * Transfers leadership before this member stops. The new leader is the voter with the highest priority and, as in etcd, the
+ * longest connection.
  */
 export async function handOffLeadership(api: MemberApi, log: Logger): Promise<void> {
   const { replica } = api;
@@ -43,7 +43,10 @@ export async function handOffLeadership(api: MemberApi, log: Logger): Promise<vo
   }
   let transferee = noNode;
   let earliestMs = Number.POSITIVE_INFINITY;
-  for (const { id } of others) {
+  const priorityMax = Math.max(
+    ...others.map(({ id }) => (replica.activeSinceMs(id) === undefined ? 0 : replica.priorityOf(id))),
+  );
+  for (const { id } of others.filter((one) => replica.priorityOf(one.id) === priorityMax)) {
     const sinceMs = replica.activeSinceMs(id) ?? Number.POSITIVE_INFINITY;
     if (sinceMs < earliestMs) [transferee, earliestMs] = [id, sinceMs];
   }

@@ -20,7 +20,7 @@ import type {
 import type { Call } from "./call.ts";
 import { apiError } from "./errors.ts";
 import type { LeaderCalls, LeaderClient } from "./leader-calls.ts";
-import { checkQuota, leaseBytes } from "./limits/quota.ts";
+import { checkLeaseQuota } from "./limits/quota.ts";
 import type { MemberApi } from "./member-api.ts";
 
 /** How long a keepalive for an expired lease waits for the lease's revocation. This is etcd's request timeout. */
@@ -59,7 +59,7 @@ export class LeaseService {
   }
 
   async leaseGrant({ ID, TTL }: LeaseGrantRequest, call: Call): Promise<LeaseGrantResponse> {
-    checkQuota(this.#api, leaseBytes);
+    checkLeaseQuota(this.#api);
     const id = ID === 0n ? leaseId(this.#newLeaseId()) : leaseId(ID);
     const who = this.#api.callers.userOf(call);
     const { revision, applied } = await this.#api.propose({ leaseGrant: { ID: id, TTL } }, "leaseGrant", who);

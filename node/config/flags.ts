@@ -329,6 +329,30 @@ const etcdlikeFlags: readonly FlagSpec[] = [
     "Count the unused space in the last page of each large value in the database size, so that the quota bounds the file on disk. By default, a value counts with its size in etcd's file.",
   ),
   flag(
+    "compact-near-quota",
+    "boolean",
+    "false",
+    "When the store nears its quota, compact the oldest history, defragment one member at a time, and disarm a NOSPACE alarm whose cause is gone. Set it on all members.",
+  ),
+  flag(
+    "prefix-quota-file",
+    "string",
+    "",
+    "A YAML list of storage limits, such as - {prefix: /a/, bytes: 10MiB, keys: 1000}. It is reloaded when it changes. Give all members the same list.",
+  ),
+  flag(
+    "leader-priority",
+    "uint32",
+    "0",
+    "The leader transfers leadership to a healthy voter with a higher priority.",
+  ),
+  flag(
+    "leader-priority-file",
+    "string",
+    "",
+    "A file with the leader priority, which is reloaded when it changes. While it is empty, --leader-priority applies.",
+  ),
+  flag(
     "auto-promote",
     "boolean",
     "false",

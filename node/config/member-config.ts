@@ -49,6 +49,11 @@ export interface MemberConfig {
   readonly wantedDataVersion: DataVersion;
   readonly autoPromote: boolean;
   readonly quotaCountsPadding: boolean;
+  readonly compactNearQuota: boolean;
+  readonly leaderPriority: number;
+  /** The paths of two files that are reloaded; empty if not set. */
+  readonly leaderPriorityFile: string;
+  readonly prefixQuotaFile: string;
   readonly exitOnClusterMismatch: boolean;
   readonly strictReconfigCheck: boolean;
   readonly strictLearnerCheck: boolean;
@@ -244,6 +249,10 @@ export function buildConfig(settings: Settings, { notices, isFile }: ConfigSourc
     learnersMax: get("max-learners"),
     wantedDataVersion: `${get<"3.6" | "3.7">("compatible-version")}.0`,
     autoPromote: get("auto-promote"),
+    compactNearQuota: get("compact-near-quota"),
+    leaderPriority: get("leader-priority"),
+    leaderPriorityFile: get("leader-priority-file"),
+    prefixQuotaFile: get("prefix-quota-file"),
     quotaCountsPadding: get("quota-counts-padding"),
     exitOnClusterMismatch: get("exit-on-cluster-mismatch"),
     strictReconfigCheck: get("strict-reconfig-check"),

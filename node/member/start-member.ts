@@ -44,7 +44,9 @@ import { PeerSnapshots } from "./peers/peer-snapshots.ts";
 import { connectToPeers, openPeerTls } from "./peers/peer-tls.ts";
 import { Peers, removedError } from "./peers/peers.ts";
 import { VersionMonitor } from "./peers/version-monitor.ts";
+import { quotaFamilies } from "./quota-metrics.ts";
 import { createServices } from "./services.ts";
+import { openSettingsFiles } from "./settings-files.ts";
 import { defragmentAtStartup } from "./startup-defragmentation.ts";
 import { walWriteReporter } from "./wal-writes.ts";
 
@@ -66,6 +68,7 @@ export interface RunningMember {
 
 export async function startMember(options: MemberOptions): Promise<RunningMember> {
   const { config, log } = options;
+  const files = openSettingsFiles(config);
   const dataDir = openDataDir(config.dataDir, log);
   const tls = {
     client: await openTls({
@@ -147,7 +150,11 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
     log: options.wrapLog?.(logStore) ?? logStore,
     engine: options.wrapEngine?.(engine) ?? engine,
     network: peers.transport,
+    leaderPriority: () => files.priority?.value ?? config.leaderPriority,
   });
+  replica.store.prefixes.configure(files.quotas?.value ?? []);
+  files.quotas?.watch(log, (quotas) => replica.store.prefixes.configure(quotas));
+  files.priority?.watch(log);
   isAlone = () => replica.isLeader && replica.members.count === 1;
   logIdentity(config, replica, log);
   const api = new MemberApi({
@@ -174,6 +181,8 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
     passwords,
     walPath,
   });
+  const areFilesValid = (): boolean => Object.values(files).every((file) => file?.isValid !== false);
+  metrics.attach(quotaFamilies(replica, services.kv.gate, areFilesValid));
   snapshots.attach(api);
   await peers.listen({ replica, member: peerHandlers({ api, ...services }) });
   for (const { id, peerUrls } of existing) peers.transport.addRemote(id, peerUrls);
@@ -228,6 +237,7 @@ function createReplica(
     readonly engine: Engine;
     readonly network: Network;
     readonly tokens: SimpleTokens | undefined;
+    readonly leaderPriority: () => number;
   },
 ): Replica {
   const { nodeId } = parts.contents;
@@ -260,6 +270,8 @@ function createReplica(
     prioritizesRevocations: config.featureGates.PriorityRequest,
     hasLeaseCheckpoints: config.featureGates.LeaseCheckpoint,
     autoCompaction: config.autoCompaction,
+    quotaBytes: config.quotaBackendBytes,
+    compactsNearQuota: config.compactNearQuota,
     slowApplyMs: config.warningApplyDurationMs,
     metrics: metrics.core,
     failpoints: createFailpointHooks(),

@@ -37,6 +37,8 @@ export interface MemberMetrics {
   readonly internalErrors: CounterValue;
   /** Adds the gauges that are read from the member at every scrape. Call this once, when the member exists. */
   attachStatus(read: () => StatusReading): void;
+  /** Adds further metrics. */
+  attach(families: readonly Family[]): void;
   /** Returns the metrics for the peer adapter. Call this once, when the member knows its id. */
   attachPeers(local: NodeId): PeerMetrics;
   /** Returns the text of /metrics. */
@@ -92,6 +94,7 @@ export function createMetrics({ isExtensive, features }: RegistryOptions): Membe
       isAt37 = () => latest().clusterVersion === "3.7";
       register(registry, statusFamilies(latest));
     },
+    attach: (added) => register(registry, added),
     attachPeers(local) {
       const added: Family[] = [];
       const peers = peerMetrics({ families: added }, local);

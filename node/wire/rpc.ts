@@ -196,6 +196,7 @@ export type FenceResponse = Plain<archive.FenceResponse>;
 export type RevisionAtResponse = Plain<archive.RevisionAtResponse>;
 
 export type Footprint = Plain<usage.Footprint>;
+export type QuotaUse = Plain<usage.QuotaUse>;
 export type ChildrenRequest = Plain<usage.ChildrenRequest>;
 export type ChildrenResponse = Plain<usage.ChildrenResponse>;
 export type TopRequest = Plain<usage.TopRequest>;

@@ -1,6 +1,6 @@
 // Enforces the backend quota. Before a request that adds data is proposed, its estimated size is compared with the
 // remaining quota. The estimate is the same as etcd's. The first request that does not fit raises the NOSPACE alarm.
-// From then on, every member rejects new data until an administrator disarms the alarm.
+// From then on, every member rejects new data until the alarm is disarmed.
 
 import { AlarmAction, AlarmType, type PutRequest, type RequestOp, type TxnRequest } from "../../wire/rpc.ts";
 import { apiError } from "../errors.ts";
@@ -8,12 +8,27 @@ import type { MemberApi } from "../member-api.ts";
 
 /** etcd's size estimates: the overhead of a put in addition to its key and value, and the size of a lease. */
 const putOverheadBytes = 256;
-export const leaseBytes = 64;
+const leaseBytes = 64;
+const leaseMargin = 1.25;
+
+export function fitsQuota({ replica, options: { quotaBytes } }: MemberApi, bytes: number): boolean {
+  return (
+    quotaBytes <= 0 ||
+    bytes === 0 ||
+    (replica.space?.usedBytes ?? replica.sizes.sizeBytes) + bytes < quotaBytes
+  );
+}
+
+/** With `--compact-near-quota`, puts wait while the store is full for a moment (write-gate.ts). Leases get a margin instead. */
+export function checkLeaseQuota(api: MemberApi): void {
+  const { space } = api.replica;
+  if (space === undefined || space.usedBytes >= leaseMargin * api.options.quotaBytes)
+    checkQuota(api, leaseBytes);
+}
 
 /** Raises the NOSPACE alarm and throws an ApiError if adding `bytes` to the store would exceed the quota. */
 export function checkQuota(api: MemberApi, bytes: number): void {
-  const { quotaBytes } = api.options;
-  if (quotaBytes <= 0 || bytes === 0 || api.replica.sizes.sizeBytes + bytes < quotaBytes) return;
+  if (fitsQuota(api, bytes)) return;
   const alarm = { action: AlarmAction.ACTIVATE, memberID: api.replica.nodeId, alarm: AlarmType.NOSPACE };
   // The response does not wait for the alarm. If raising it fails, the next request that does not fit tries again.
   api.replica.propose({ alarm }, () => {});

@@ -5,14 +5,16 @@
 import { scanByKey, scanBySize } from "../../core/mvcc/usage/children.ts";
 import { KeyPattern } from "../../core/mvcc/usage/key-pattern.ts";
 import { scanNames } from "../../core/mvcc/usage/names.ts";
+import { fullestFirst } from "../../core/mvcc/usage/prefix-table.ts";
 import type { Parent, Scan, ScanOptions } from "../../core/mvcc/usage/scan.ts";
 import { searchKeys } from "../../core/mvcc/usage/search.ts";
 import { bytesPerVersion } from "../../core/mvcc/usage/version-batch.ts";
-import { compareBytes, emptyBytes, prefixEnd } from "../../lib/bytes.ts";
+import { compareBytes, emptyBytes, equalBytes, prefixEnd } from "../../lib/bytes.ts";
 import {
   type ChildrenRequest,
   type ChildrenResponse,
   ChildrenView,
+  type QuotaUse,
   type ResponseHeader,
   type SearchRequest,
   type SearchResponse,
@@ -65,7 +67,7 @@ export class UsageService {
   async children(request: ChildrenRequest, call: Call): Promise<ChildrenResponse> {
     const parent = parentOf(request);
     const batchVersionsMax = this.#batchVersionsMax;
-    const paged = { total: undefined, largestKeys: [] };
+    const paged = { total: undefined, largestKeys: [], quotas: [] };
     switch (request.view) {
       case ChildrenView.BY_KEY: {
         const { header, children, nextKey } = await this.#scan(this.#sizeSlots, request, call, (options) =>
@@ -81,6 +83,7 @@ export class UsageService {
         );
         return {
           ...found,
+          quotas: this.#quotas(request, call),
           nextKey: emptyBytes,
           total: { key: request.prefix, isPrefix: true, ...found.total },
         };
@@ -124,6 +127,20 @@ export class UsageService {
     } finally {
       release();
     }
+  }
+
+  #quotas({ prefix: wanted, limit }: ChildrenRequest, call: Call): QuotaUse[] {
+    const { readable } = this.#api.callers.requireReader(call);
+    const isShown = ({ prefix }: { readonly prefix: Uint8Array }): boolean =>
+      equalBytes(prefix.subarray(0, wanted.length), wanted.subarray(0, prefix.length)) &&
+      readable.covers(prefix, prefixEnd(prefix) ?? Uint8Array.of(0));
+    const shownLimit = (max: number): number => (max === Infinity ? -1 : max);
+    return fullestFirst(this.#api.replica.store.prefixes.uses.filter(isShown))
+      .slice(0, limitOf(limit, pageLimits))
+      .map(({ prefix, bytes, keys, quota }) => ({
+        ...{ prefix, liveBytes: bytes, keyCount: keys },
+        ...{ bytesLimit: shownLimit(quota.bytesMax), keyLimit: shownLimit(quota.keysMax) },
+      }));
   }
 
   /** Scans the keys under the prefix that the caller may read, beginning at the start key. Rejects with an ApiError. */

@@ -17,6 +17,11 @@ export function recordAt(reader: BackendReader, { main, sub, isTombstone }: Reco
   return must(record, "a record of the key index is missing from the store", { main, sub, isTombstone });
 }
 
+/** Returns the length of a record, if possible without reading it. */
+export function recordSize(reader: BackendReader, id: RecordId): number {
+  return reader.recordBytes?.(recordKey(id.main, id.sub, id.isTombstone)) ?? recordAt(reader, id).length;
+}
+
 /** Returns the next records of a range, without moving its walk. */
 export function upcomingOf(walk: VersionWalk, countMax: number): UpcomingRecords {
   const keys: Uint8Array[] = [];

@@ -8,6 +8,7 @@
 import { assert, must } from "../../lib/assert.ts";
 import type { Backend } from "../../lib/backend.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
+import { KeyValueScan } from "../../wire/hot-kv.ts";
 import type { WatchHistory } from "../watch/watch-event.ts";
 import { Compaction } from "./compaction.ts";
 import { HashAllJob } from "./hash-all.ts";
@@ -33,8 +34,10 @@ import { RangeCount } from "./range/range-count.ts";
 import { readSingleKey } from "./range/range-one.ts";
 import { RangeStreamJob } from "./range/range-stream.ts";
 import { RevisionView } from "./range/revision-view.ts";
+import { recordAt } from "./records.ts";
 import { assertRecordKey, mainOf, type Revision, recordKey, subOf } from "./revision.ts";
 import { readUnfinishedTxn } from "./unfinished.ts";
+import { PrefixCounter } from "./usage/prefix-counter.ts";
 import {
   type LeaseAttachments,
   type TxnCounts,
@@ -81,6 +84,7 @@ export class Store {
   #replacements = 0;
 
   readonly compaction: Compaction;
+  readonly prefixes: PrefixCounter;
   /** The past changes that the watch hub reads. */
   readonly history: WatchHistory;
   readonly counters: StoreCounters = { ranges: 0, puts: 0, deletes: 0, txns: 0 };
@@ -96,8 +100,10 @@ export class Store {
     const index = new KeyIndex(backend);
     this.#counts = new KeyCounts(backend);
     this.#total = new KeyTotal(backend);
+    this.prefixes = new PrefixCounter(this, backend);
     this.#host = {
       backend,
+      prefixes: this.prefixes,
       onKeyChange: (key, difference) => {
         this.#counts.change(key, difference);
         this.#total.change(key, difference);
@@ -151,12 +157,17 @@ export class Store {
 
   /** Saves the key count, so that the next flush stores it together with the changes. */
   beforeFlush(): void {
-    if (!this.#isWriting && !this.#isInterrupted) this.#total.save(this.#currentRevision);
+    if (!this.isInTransaction) this.#total.save(this.#currentRevision);
   }
 
   /** The number of pinned revisions and holds that currently keep compactions from removing records. */
   get pinCount(): number {
     return this.#pins.count + this.compaction.holdCount;
+  }
+
+  /** True while a transaction has begun and not ended, also across a crash. */
+  get isInTransaction(): boolean {
+    return this.#isWriting || this.#isInterrupted;
   }
 
   /** True when a crash interrupted a transaction, which the first `beginWrite` continues. */
@@ -183,6 +194,12 @@ export class Store {
   /** Returns a key's current version from the key index, or undefined if the key does not exist. */
   versionOf(key: Uint8Array): Version | undefined {
     return liveVersionAt(this.#backend, key, this.#currentRevision);
+  }
+
+  /** Returns the length of a key's current value, or undefined if the key does not exist. */
+  valueBytesOf(key: Uint8Array): number | undefined {
+    const version = this.versionOf(key);
+    return version && new KeyValueScan(recordAt(this.#backend, version)).value.length;
   }
 
   /** Starts to read a range in slices. Its revision stays readable until the job is done or closed. */
@@ -212,7 +229,7 @@ export class Store {
    * more to do now.
    */
   stepCounts(): boolean {
-    if (this.#isWriting || this.#isInterrupted) return false;
+    if (this.isInTransaction) return false;
     const job = [this.#total, this.#counts].find(({ hasWork }) => hasWork);
     job?.step(this.#currentRevision);
     if ((this.#total.count ?? 0) > uncachedKeysMax) this.#counts.enable();

@@ -17,6 +17,7 @@ import { RangeDeletion } from "./range/range-deletion.ts";
 import { deleteEventKv, keyOfRecord, recordAt } from "./records.ts";
 import { type Revision, recordKey, revisionMax, scratchRecordKey } from "./revision.ts";
 import { clearUnfinished, markUnfinished } from "./unfinished.ts";
+import type { PrefixCounter } from "./usage/prefix-counter.ts";
 
 /**
  * Is notified when a key's version is attached to or detached from a lease. `recordKey` is the version's key in the
@@ -94,6 +95,7 @@ export interface TxnHost {
   readonly index: KeyIndex;
   readonly leases: LeaseAttachments | undefined;
   readonly writes: WriteListener | undefined;
+  readonly prefixes: Pick<PrefixCounter, "noteChange">;
   /** Called for every key that is created or deleted. */
   readonly onKeyChange: (key: Uint8Array, difference: 1 | -1) => void;
   /** Reads a range at `revision`, which may be the one that is being written. */
@@ -318,6 +320,7 @@ export class WriteTxn {
     }
     this.#host.writes?.noteWrite(key, kv.value.length);
     const wasLive = head !== undefined && !head.isTombstone;
+    this.#host.prefixes.noteChange(key, record.length, isTombstone, wasLive ? head : undefined);
     if (isTombstone) this.#deletes++;
     else this.#puts++;
     if (wasLive === isTombstone) this.#host.onKeyChange(key, isTombstone ? -1 : 1);

@@ -23,6 +23,10 @@ export interface BackgroundOptions {
   readonly compactionPauseMs: number | undefined;
   /** True while the write buffer is full. */
   readonly isStoreFull: () => boolean;
+  /** True while compactions must not fall behind, because the store is near its quota. */
+  readonly isNearQuota?: () => boolean;
+  /** See `Replica.limitsHistory`. */
+  readonly limitsHistory?: () => boolean;
   readonly sizes: () => EngineSize;
   readonly logger: Logger;
   readonly metrics: Metrics;
@@ -68,6 +72,7 @@ export class Background {
   start(): void {
     this.#tickLater();
     this.runCompaction();
+    this.#countKeys();
   }
 
   stop(): void {
@@ -119,6 +124,7 @@ export class Background {
     const { clock, store } = this.#options;
     const { atMs, revision } = this.#compactionStart;
     return (
+      this.#options.isNearQuota?.() === true ||
       clock.nowMs() - atMs > behindAfterMs ||
       store.currentRevision - revision > (revision - store.compaction.finishedRevision) * behindGrowth
     );
@@ -191,9 +197,11 @@ export class Background {
     });
   }
 
-  /** Counts the store's keys in batches, unless a count is running. After a transaction, the next tick resumes it. */
+  /** Counts the store's keys and prefixes in batches, unless a count is running. After a transaction, the next tick resumes it. */
   #countKeys(): void {
-    if (this.#isStopped || this.#isCounting || !this.#options.store.stepCounts()) return;
+    const { store, limitsHistory } = this.#options;
+    if (this.#isStopped || this.#isCounting) return;
+    if (!store.prefixes.step(limitsHistory?.() === true) && !store.stepCounts()) return;
     this.#isCounting = true;
     this.#options.clock.defer(() => {
       this.#isCounting = false;

@@ -14,7 +14,7 @@ export interface InboxOptions {
   readonly logger: Logger;
   readonly isRunning: () => boolean;
   /** Called after a message was stepped, because Raft may now have a Ready. */
-  readonly onStepped: () => void;
+  readonly onStepped: (message: Message) => void;
 }
 
 export class Inbox {
@@ -52,7 +52,7 @@ export class Inbox {
     const { rawNode, logger, isRunning, onStepped } = this.#options;
     if (!isRunning() || message.type === "MsgSnap") return false;
     const outcome = rawNode.step(message);
-    onStepped();
+    onStepped(message);
     if (outcome !== "beyondLog") return false;
     const { type, from, term, commit, index } = message;
     logger.warn("rejected a Raft message about entries beyond the log", {

@@ -97,6 +97,12 @@ export interface ReplicaOptions {
   readonly leaseCheckpointIntervalMs?: number;
   /** Undefined disables automatic compaction. */
   readonly autoCompaction: AutoCompaction | undefined;
+  /** The backend quota. Without it, the history of a prefix is not limited, and `compactsNearQuota` has no effect. */
+  readonly quotaBytes?: number | undefined;
+  /** `--compact-near-quota`. */
+  readonly compactsNearQuota?: boolean;
+  /** Returns this member's leader priority, which is 0 by default. */
+  readonly leaderPriority?: () => number;
   /** A warning is logged when applying one entry takes longer than this. */
   readonly slowApplyMs: number;
   readonly metrics: Metrics;

@@ -34,6 +34,8 @@ export interface RaftLoopDependencies {
   readonly proposeWaiting: () => void;
   /** Runs after every Raft tick, before the loop handles the resulting Ready. */
   readonly onTick: () => void;
+  /** See `MemberReports.annotate`. */
+  readonly annotate: (messages: readonly Message[]) => readonly Message[];
   /** Called when this member stops being the leader. */
   readonly onDemoted: () => void;
   /** Called when this member learns of a new leader, which may be itself. */
@@ -274,7 +276,7 @@ export class RaftLoop {
     const { messages, votes } = splitVoteRequests(ready.messages);
     if (messages.length > 0) {
       this.#heartbeats.observe(messages);
-      this.#options.network.send(messages);
+      this.#options.network.send(this.#deps.annotate(messages));
     }
     for (const message of ready.storageMessages) {
       if (message.type === "MsgStorageAppend") this.#append(message, ready, votes);

@@ -9,6 +9,8 @@ import { Defragmenter } from "./defragmenter.ts";
 import { type DurableState, readDurableState, writeConfState } from "./durable-state.ts";
 import { Flusher } from "./flusher.ts";
 import { Inbox } from "./inbox.ts";
+import { LeaderPlacement } from "./leader/leader-placement.ts";
+import { MemberReports } from "./leader/member-reports.ts";
 import { LeaseRenewals } from "./leader/renewals.ts";
 import { createStateMachines, type StateMachines } from "./machines.ts";
 import type { ReplicaOptions } from "./options.ts";
@@ -21,16 +23,18 @@ import type { ReadDone } from "./read-barrier.ts";
 import { type RecoveredState, recover } from "./recover.ts";
 import { type AppliedState, Snapshotter } from "./snapshot/snapshotter.ts";
 import { SnapshotInstaller } from "./snapshot/store-installation.ts";
+import { SpaceKeeper, type SpaceKeeperDependencies } from "./space-keeper.ts";
 import { TimeMarks } from "./time-marks.ts";
 
 /** How long a removed member keeps running, so that the others learn that its removal is committed. */
 const removedLingerMs = 1000;
 
 /** The subset of Replica that its parts call. */
-type ReplicaView = InternalProposerDependencies["replica"] & {
-  readonly isLeader: boolean;
-  readBarrier(done: ReadDone): void;
-};
+type ReplicaView = InternalProposerDependencies["replica"] &
+  SpaceKeeperDependencies["replica"] & {
+    readonly limitsHistory: boolean;
+    readBarrier(done: ReadDone): void;
+  };
 
 export class ReplicaComponents {
   readonly machines: StateMachines;
@@ -49,6 +53,9 @@ export class ReplicaComponents {
   readonly background: Background;
   readonly defragmenter: Defragmenter;
   readonly timeMarks: TimeMarks;
+  readonly reports: MemberReports;
+  readonly space: SpaceKeeper | undefined;
+  readonly #placement: LeaderPlacement;
   readonly #options: ReplicaOptions;
   readonly #isRunning: () => boolean;
 
@@ -89,8 +96,17 @@ export class ReplicaComponents {
     this.internalProposer = new InternalProposer(options, { ...parts, replica });
     this.peerReports = new PeerReports(options, parts);
     this.inbox = this.#createInbox();
-    this.background = this.#createBackground();
+    this.background = this.#createBackground(replica);
     this.defragmenter = new Defragmenter(options);
+    const reports = new MemberReports(options.electionTicks, (id) => machines.members.get(id) !== undefined);
+    this.reports = reports;
+    this.#placement = new LeaderPlacement(options, this.loop.rawNode, reports);
+    const { quotaBytes, compactsNearQuota } = options;
+    const keeperParts = { machines, reports, defragmenter: this.defragmenter, isRunning, replica };
+    this.space =
+      compactsNearQuota === true && quotaBytes !== undefined
+        ? new SpaceKeeper(options, keeperParts, quotaBytes)
+        : undefined;
   }
 
   #createApplyLoop(state: DurableState): ApplyLoop {
@@ -222,7 +238,11 @@ export class ReplicaComponents {
       onTick: () => {
         this.renewals.onTick();
         this.proposer.expire();
+        const priority = this.#options.leaderPriority?.() ?? 0;
+        this.reports.onTick({ ...this.space?.onTick(), priority });
+        this.#placement.onTick();
       },
+      annotate: (messages) => this.reports.annotate(messages),
       onDemoted: () => {
         this.renewals.onDemoted();
         this.peerReports.onDemoted();
@@ -236,11 +256,14 @@ export class ReplicaComponents {
       rawNode: this.loop.rawNode,
       logger: this.#options.logger,
       isRunning: this.#isRunning,
-      onStepped: () => this.loop.driveSoon(),
+      onStepped: (message) => {
+        this.reports.onReceived(message);
+        this.loop.driveSoon();
+      },
     });
   }
 
-  #createBackground(): Background {
+  #createBackground(replica: ReplicaView): Background {
     const { clock, engine, logger, metrics, compactionBatchRecords, compactionPauseMs } = this.#options;
     return new Background({
       ...{
@@ -255,6 +278,8 @@ export class ReplicaComponents {
       },
       readAhead: engine.readAhead,
       isStoreFull: () => this.flusher.isFull,
+      isNearQuota: () => this.space?.isNearQuota === true,
+      limitsHistory: () => replica.limitsHistory,
       sizes: () => engine.size(),
       beforeCompactionSlice: this.#options.failpoints?.beforeCompactionSlice,
     });

@@ -30,9 +30,13 @@ import type { ReadDone } from "./read-barrier.ts";
 import { ReplicaComponents } from "./replica-parts.ts";
 import { SnapshotSource } from "./snapshot/snapshot-source.ts";
 import type { AppliedState } from "./snapshot/snapshotter.ts";
+import type { SpaceKeeper } from "./space-keeper.ts";
 import type { TimeMarks } from "./time-marks.ts";
 
 type Lifecycle = "created" | "running" | "stopping" | "stopped";
+
+/** The share of the backend quota from which `limitsHistory` holds. */
+const historyLimitShare = 0.75;
 
 export class Replica {
   readonly store: Store;
@@ -214,6 +218,22 @@ export class Replica {
 
   get sizes(): { readonly sizeBytes: number; readonly sizeInUseBytes: number } {
     return this.#options.engine.size();
+  }
+
+  /** Undefined without `--compact-near-quota`. */
+  get space(): Pick<SpaceKeeper, "usedBytes" | "reclaimingAtMs" | "counts"> | undefined {
+    return this.#parts.space;
+  }
+
+  /** True while a prefix quota also limits the prefix's history: the store is filling up, and does not compact by itself. */
+  get limitsHistory(): boolean {
+    const { quotaBytes = Infinity } = this.#options;
+    return this.space === undefined && this.sizes.sizeInUseBytes >= historyLimitShare * quotaBytes;
+  }
+
+  /** Returns another member's leader priority. Only a leader knows it. */
+  priorityOf(id: NodeId): number {
+    return this.#parts.reports.others.get(id)?.priority ?? 0;
   }
 
   /** True while reads are likely to wait for the disk. */

@@ -74,6 +74,10 @@ export class CatchUp {
     return this.#lagging.size;
   }
 
+  get lagging(): Iterable<Watcher> {
+    return this.#lagging;
+  }
+
   /** True if calling `step` again would make progress. */
   get hasWork(): boolean {
     return this.largeRevisions.hasWork || this.#nextReady() !== undefined;

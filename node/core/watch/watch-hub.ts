@@ -219,6 +219,13 @@ export class WatchHub {
     return this.#catchUp.laggingCount;
   }
 
+  /** Returns the oldest revision that a watcher has yet to read from history, or undefined if all are synced. */
+  oldestNeededRevision(): number | undefined {
+    let oldest: number | undefined;
+    for (const { nextRevision } of this.#catchUp.lagging) oldest = Math.min(oldest ?? Infinity, nextRevision);
+    return oldest;
+  }
+
   /** The number of events queued so far. An event counts once for each watcher that got it. */
   get eventCount(): number {
     return this.#eventCount;

@@ -108,6 +108,16 @@ export interface Usage {
   readonly largestKeys: readonly Footprint[];
   /** False if the server is etcd, which does not report the size of its key history. */
   readonly hasHistory: boolean;
+  /** The prefix quotas, fullest first. A limit of -1 means that there is none. */
+  readonly quotas: readonly QuotaUse[];
+}
+
+export interface QuotaUse {
+  readonly prefix: string;
+  readonly liveBytes: number;
+  readonly bytesLimit: number;
+  readonly keyCount: number;
+  readonly keyLimit: number;
 }
 
 export interface Traffic {

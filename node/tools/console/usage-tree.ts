@@ -82,6 +82,7 @@ export async function usageTree({ prefix, separator }: Parent, task: Task, repor
     root: usageNodeOf(root),
     largestKeys: first.largestKeys.map(footprintOf),
     hasHistory: true,
+    quotas: first.quotas.map((one) => ({ ...one, prefix: keyText(one.prefix) })),
   });
   const unexpanded = [...root.children];
   for (let requests = 1; requests < requestsMax && performance.now() < deadline; requests++) {
@@ -128,7 +129,7 @@ async function scannedTree({ prefix, separator }: Parent, task: Task, report: Re
   }
   while (open.length > 0) close();
   const largestKeys = largest.children.sort(largestFirst).slice(0, largestKeysMax).map(usageNodeOf);
-  return { root: usageNodeOf(root), largestKeys, hasHistory: false };
+  return { root: usageNodeOf(root), largestKeys, hasHistory: false, quotas: [] };
 }
 
 function addChild(parent: Node, child: Node): void {

@@ -7,7 +7,7 @@ import { emptyBytes } from "../../lib/bytes.ts";
 import { bytesOfString } from "../../lib/text/go-string.ts";
 import { keyOfText } from "../../lib/text/key-text.ts";
 import { plainLine } from "../../lib/text/plain-text.ts";
-import { ChildrenView } from "../../wire/rpc.ts";
+import { type ChildrenResponse, ChildrenView } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
 import { topLimits } from "../../wire/top-lists.ts";
 import { type Command, fail, formatFlag, wantsJson } from "../command.ts";
@@ -113,10 +113,12 @@ function queryOf(given: Arguments, words: readonly string[]): Query {
   return async (client) => {
     const read = (page: PageRequest, parent = prefix) =>
       client.call(services.usage.children, { prefix: parent, separator, view, ...page }, scanTimeoutMs);
+    let quotas: ChildrenResponse["quotas"] | undefined;
     for (let parent = prefix, level = 0; sort === "size"; level++) {
       const response = await read({ limit, startKey: emptyBytes }, parent);
+      quotas ??= response.quotas;
       const only = wantsJson(given) || level === skippedLevelsMax ? undefined : onlyPrefixOf(response);
-      if (only === undefined) return { output: bySizeOutput(response), more: false };
+      if (only === undefined) return { output: bySizeOutput({ ...response, quotas }), more: false };
       parent = only;
     }
     const { rows, more } = await collect(limit, read, ({ children }) => children);

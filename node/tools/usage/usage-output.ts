@@ -24,7 +24,7 @@ export function onlyPrefixOf({ children: [first], total }: ChildrenResponse): Ui
   return first?.isPrefix && total !== undefined && bytesOf(first) === bytesOf(total) ? first.key : undefined;
 }
 
-export function bySizeOutput({ header, children, total, largestKeys }: ChildrenResponse): Output {
+export function bySizeOutput({ header, children, total, largestKeys, quotas }: ChildrenResponse): Output {
   const rest = { keyCount: 0, liveBytes: 0, historyBytes: 0, ...total };
   for (const child of children) {
     rest.keyCount -= child.keyCount;
@@ -52,9 +52,15 @@ export function bySizeOutput({ header, children, total, largestKeys }: ChildrenR
             .slice(0, largestKeysShown)
             .map((one) => [...sizeCells(one).slice(1), keyText(one.key)]),
         ]);
+  const quotaRows = quotas.map(({ prefix, liveBytes, bytesLimit, keyCount, keyLimit }) => [
+    ...[humanBytes(liveBytes), bytesLimit < 0 ? "-" : humanBytes(bytesLimit)],
+    ...[keyCount, keyLimit < 0 ? "-" : keyLimit, keyText(prefix)],
+  ]);
+  const quotaHeadings = ["LIVE", "LIMIT", "KEYS", "KEY LIMIT", "PREFIX"];
   return {
-    table,
+    table: quotas.length === 0 ? table : table + section("Prefix quotas", [quotaHeadings, ...quotaRows]),
     json: {
+      ...(quotas.length > 0 && { quotas: quotas.map((one) => ({ ...one, prefix: keyText(one.prefix) })) }),
       revision: header?.revision,
       children: children.map(footprintJson),
       total: total && footprintJson(total),

@@ -12,7 +12,7 @@ import type { Message, UnknownEnum } from "@bufbuild/protobuf";
  * Describes the file etcdlikepb/usage.proto.
  */
 export const file_etcdlikepb_usage: GenFile = /*@__PURE__*/
-  fileDesc("ChZldGNkbGlrZXBiL3VzYWdlLnByb3RvEgpldGNkbGlrZXBiImkKCUZvb3RwcmludBILCgNrZXkYASABKAwSEQoJaXNfcHJlZml4GAIgASgIEhEKCWtleV9jb3VudBgDIAEoAxISCgpsaXZlX2J5dGVzGAQgASgDEhUKDWhpc3RvcnlfYnl0ZXMYBSABKAMisgEKD0NoaWxkcmVuUmVxdWVzdBIOCgZwcmVmaXgYASABKAwSEQoJc2VwYXJhdG9yGAIgASgMEi4KBHZpZXcYAyABKA4yIC5ldGNkbGlrZXBiLkNoaWxkcmVuUmVxdWVzdC5WaWV3Eg0KBWxpbWl0GAQgASgDEhEKCXN0YXJ0X2tleRgFIAEoDCIqCgRWaWV3EgoKBkJZX0tFWRAAEgsKB0JZX1NJWkUQARIJCgVOQU1FUxACIs4BChBDaGlsZHJlblJlc3BvbnNlEiwKBmhlYWRlchgBIAEoCzIcLmV0Y2RzZXJ2ZXJwYi5SZXNwb25zZUhlYWRlchInCghjaGlsZHJlbhgCIAMoCzIVLmV0Y2RsaWtlcGIuRm9vdHByaW50EhAKCG5leHRfa2V5GAMgASgMEiQKBXRvdGFsGAQgASgLMhUuZXRjZGxpa2VwYi5Gb290cHJpbnQSKwoMbGFyZ2VzdF9rZXlzGAUgAygLMhUuZXRjZGxpa2VwYi5Gb290cHJpbnQiGwoKVG9wUmVxdWVzdBINCgVsaW1pdBgBIAEoAyJeCgdLZXlMb2FkEgsKA2tleRgBIAEoDBITCgt3cml0ZV9jb3VudBgCIAEoAxIbChNsYXJnZXN0X3ZhbHVlX2J5dGVzGAMgASgDEhQKDGlzX3RydW5jYXRlZBgEIAEoCCJeCgdUcmFmZmljEhIKCnJlYWRfY291bnQYASABKAMSEwoLd3JpdGVfY291bnQYAiABKAMSFgoOcmVjZWl2ZWRfYnl0ZXMYAyABKAMSEgoKc2VudF9ieXRlcxgEIAEoAyJCCgpQcmVmaXhMb2FkEg4KBnByZWZpeBgBIAEoDBIkCgd0cmFmZmljGAIgASgLMhMuZXRjZGxpa2VwYi5UcmFmZmljIlEKCkNsaWVudExvYWQSDAoEdXNlchgBIAEoCRIPCgdhZGRyZXNzGAIgASgJEiQKB3RyYWZmaWMYAyABKAsyEy5ldGNkbGlrZXBiLlRyYWZmaWMiYwoLU2xvd1dhdGNoZXISDAoEdXNlchgBIAEoCRIPCgdhZGRyZXNzGAIgASgJEgsKA2tleRgDIAEoDBIRCglyYW5nZV9lbmQYBCABKAwSFQoNbGFnX3JldmlzaW9ucxgFIAEoAyKpAgoLVG9wUmVzcG9uc2USLAoGaGVhZGVyGAEgASgLMhwuZXRjZHNlcnZlcnBiLlJlc3BvbnNlSGVhZGVyEhEKCXdpbmRvd19tcxgCIAEoAxIpCgxsYXJnZXN0X2tleXMYAyADKAsyEy5ldGNkbGlrZXBiLktleUxvYWQSKwoOcmV3cml0dGVuX2tleXMYBCADKAsyEy5ldGNkbGlrZXBiLktleUxvYWQSKAoIcHJlZml4ZXMYBSADKAsyFi5ldGNkbGlrZXBiLlByZWZpeExvYWQSJwoHY2xpZW50cxgGIAMoCzIWLmV0Y2RsaWtlcGIuQ2xpZW50TG9hZBIuCg1zbG93X3dhdGNoZXJzGAcgAygLMhcuZXRjZGxpa2VwYi5TbG93V2F0Y2hlciJjCg1TZWFyY2hSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoDBIPCgdwYXR0ZXJuGAIgASgMEg8KB2lzX2dsb2IYAyABKAgSDQoFbGltaXQYBCABKAMSEQoJc3RhcnRfa2V5GAUgASgMInYKDlNlYXJjaFJlc3BvbnNlEiwKBmhlYWRlchgBIAEoCzIcLmV0Y2RzZXJ2ZXJwYi5SZXNwb25zZUhlYWRlchIMCgRrZXlzGAIgAygMEhAKCG5leHRfa2V5GAMgASgMEhYKDmV4YW1pbmVkX2NvdW50GAQgASgDMs0BCgVVc2FnZRJHCghDaGlsZHJlbhIbLmV0Y2RsaWtlcGIuQ2hpbGRyZW5SZXF1ZXN0GhwuZXRjZGxpa2VwYi5DaGlsZHJlblJlc3BvbnNlIgASOAoDVG9wEhYuZXRjZGxpa2VwYi5Ub3BSZXF1ZXN0GhcuZXRjZGxpa2VwYi5Ub3BSZXNwb25zZSIAEkEKBlNlYXJjaBIZLmV0Y2RsaWtlcGIuU2VhcmNoUmVxdWVzdBoaLmV0Y2RsaWtlcGIuU2VhcmNoUmVzcG9uc2UiAGIGcHJvdG8z", [file_etcdserverpb_rpc]);
+  fileDesc("ChZldGNkbGlrZXBiL3VzYWdlLnByb3RvEgpldGNkbGlrZXBiImkKCUZvb3RwcmludBILCgNrZXkYASABKAwSEQoJaXNfcHJlZml4GAIgASgIEhEKCWtleV9jb3VudBgDIAEoAxISCgpsaXZlX2J5dGVzGAQgASgDEhUKDWhpc3RvcnlfYnl0ZXMYBSABKAMisgEKD0NoaWxkcmVuUmVxdWVzdBIOCgZwcmVmaXgYASABKAwSEQoJc2VwYXJhdG9yGAIgASgMEi4KBHZpZXcYAyABKA4yIC5ldGNkbGlrZXBiLkNoaWxkcmVuUmVxdWVzdC5WaWV3Eg0KBWxpbWl0GAQgASgDEhEKCXN0YXJ0X2tleRgFIAEoDCIqCgRWaWV3EgoKBkJZX0tFWRAAEgsKB0JZX1NJWkUQARIJCgVOQU1FUxACIvQBChBDaGlsZHJlblJlc3BvbnNlEiwKBmhlYWRlchgBIAEoCzIcLmV0Y2RzZXJ2ZXJwYi5SZXNwb25zZUhlYWRlchInCghjaGlsZHJlbhgCIAMoCzIVLmV0Y2RsaWtlcGIuRm9vdHByaW50EhAKCG5leHRfa2V5GAMgASgMEiQKBXRvdGFsGAQgASgLMhUuZXRjZGxpa2VwYi5Gb290cHJpbnQSKwoMbGFyZ2VzdF9rZXlzGAUgAygLMhUuZXRjZGxpa2VwYi5Gb290cHJpbnQSJAoGcXVvdGFzGAYgAygLMhQuZXRjZGxpa2VwYi5RdW90YVVzZSJpCghRdW90YVVzZRIOCgZwcmVmaXgYASABKAwSEgoKbGl2ZV9ieXRlcxgCIAEoAxIRCglrZXlfY291bnQYAyABKAMSEwoLYnl0ZXNfbGltaXQYBCABKAMSEQoJa2V5X2xpbWl0GAUgASgDIhsKClRvcFJlcXVlc3QSDQoFbGltaXQYASABKAMiXgoHS2V5TG9hZBILCgNrZXkYASABKAwSEwoLd3JpdGVfY291bnQYAiABKAMSGwoTbGFyZ2VzdF92YWx1ZV9ieXRlcxgDIAEoAxIUCgxpc190cnVuY2F0ZWQYBCABKAgiXgoHVHJhZmZpYxISCgpyZWFkX2NvdW50GAEgASgDEhMKC3dyaXRlX2NvdW50GAIgASgDEhYKDnJlY2VpdmVkX2J5dGVzGAMgASgDEhIKCnNlbnRfYnl0ZXMYBCABKAMiQgoKUHJlZml4TG9hZBIOCgZwcmVmaXgYASABKAwSJAoHdHJhZmZpYxgCIAEoCzITLmV0Y2RsaWtlcGIuVHJhZmZpYyJRCgpDbGllbnRMb2FkEgwKBHVzZXIYASABKAkSDwoHYWRkcmVzcxgCIAEoCRIkCgd0cmFmZmljGAMgASgLMhMuZXRjZGxpa2VwYi5UcmFmZmljImMKC1Nsb3dXYXRjaGVyEgwKBHVzZXIYASABKAkSDwoHYWRkcmVzcxgCIAEoCRILCgNrZXkYAyABKAwSEQoJcmFuZ2VfZW5kGAQgASgMEhUKDWxhZ19yZXZpc2lvbnMYBSABKAMiqQIKC1RvcFJlc3BvbnNlEiwKBmhlYWRlchgBIAEoCzIcLmV0Y2RzZXJ2ZXJwYi5SZXNwb25zZUhlYWRlchIRCgl3aW5kb3dfbXMYAiABKAMSKQoMbGFyZ2VzdF9rZXlzGAMgAygLMhMuZXRjZGxpa2VwYi5LZXlMb2FkEisKDnJld3JpdHRlbl9rZXlzGAQgAygLMhMuZXRjZGxpa2VwYi5LZXlMb2FkEigKCHByZWZpeGVzGAUgAygLMhYuZXRjZGxpa2VwYi5QcmVmaXhMb2FkEicKB2NsaWVudHMYBiADKAsyFi5ldGNkbGlrZXBiLkNsaWVudExvYWQSLgoNc2xvd193YXRjaGVycxgHIAMoCzIXLmV0Y2RsaWtlcGIuU2xvd1dhdGNoZXIiYwoNU2VhcmNoUmVxdWVzdBIOCgZwcmVmaXgYASABKAwSDwoHcGF0dGVybhgCIAEoDBIPCgdpc19nbG9iGAMgASgIEg0KBWxpbWl0GAQgASgDEhEKCXN0YXJ0X2tleRgFIAEoDCJ2Cg5TZWFyY2hSZXNwb25zZRIsCgZoZWFkZXIYASABKAsyHC5ldGNkc2VydmVycGIuUmVzcG9uc2VIZWFkZXISDAoEa2V5cxgCIAMoDBIQCghuZXh0X2tleRgDIAEoDBIWCg5leGFtaW5lZF9jb3VudBgEIAEoAzLNAQoFVXNhZ2USRwoIQ2hpbGRyZW4SGy5ldGNkbGlrZXBiLkNoaWxkcmVuUmVxdWVzdBocLmV0Y2RsaWtlcGIuQ2hpbGRyZW5SZXNwb25zZSIAEjgKA1RvcBIWLmV0Y2RsaWtlcGIuVG9wUmVxdWVzdBoXLmV0Y2RsaWtlcGIuVG9wUmVzcG9uc2UiABJBCgZTZWFyY2gSGS5ldGNkbGlrZXBiLlNlYXJjaFJlcXVlc3QaGi5ldGNkbGlrZXBiLlNlYXJjaFJlc3BvbnNlIgBiBnByb3RvMw", [file_etcdserverpb_rpc]);
 
 /**
  * The space that a key, or all keys with a prefix, take. The size of a version is the length of its encoded mvccpb.KeyValue.
@@ -177,6 +177,13 @@ export type ChildrenResponse = Message<"etcdlikepb.ChildrenResponse"> & {
    * @generated from field: repeated etcdlikepb.Footprint largest_keys = 5;
    */
   largestKeys: Footprint[];
+
+  /**
+   * BY_SIZE only: up to `limit` prefix quotas above or below the prefix, fullest first. The caller may read all of their keys.
+   *
+   * @generated from field: repeated etcdlikepb.QuotaUse quotas = 6;
+   */
+  quotas: QuotaUse[];
 };
 
 /**
@@ -185,6 +192,47 @@ export type ChildrenResponse = Message<"etcdlikepb.ChildrenResponse"> & {
  */
 export const ChildrenResponseSchema: GenMessage<ChildrenResponse> = /*@__PURE__*/
   messageDesc(file_etcdlikepb_usage, 2);
+
+/**
+ * What a prefix uses of its quota. History is not included.
+ *
+ * @generated from message etcdlikepb.QuotaUse
+ */
+export type QuotaUse = Message<"etcdlikepb.QuotaUse"> & {
+  /**
+   * @generated from field: bytes prefix = 1;
+   */
+  prefix: Uint8Array;
+
+  /**
+   * @generated from field: int64 live_bytes = 2;
+   */
+  liveBytes: bigint;
+
+  /**
+   * @generated from field: int64 key_count = 3;
+   */
+  keyCount: bigint;
+
+  /**
+   * -1 if there is no limit.
+   *
+   * @generated from field: int64 bytes_limit = 4;
+   */
+  bytesLimit: bigint;
+
+  /**
+   * @generated from field: int64 key_limit = 5;
+   */
+  keyLimit: bigint;
+};
+
+/**
+ * Describes the message etcdlikepb.QuotaUse.
+ * Use `create(QuotaUseSchema)` to create a new message.
+ */
+export const QuotaUseSchema: GenMessage<QuotaUse> = /*@__PURE__*/
+  messageDesc(file_etcdlikepb_usage, 3);
 
 /**
  * @generated from message etcdlikepb.TopRequest
@@ -203,7 +251,7 @@ export type TopRequest = Message<"etcdlikepb.TopRequest"> & {
  * Use `create(TopRequestSchema)` to create a new message.
  */
 export const TopRequestSchema: GenMessage<TopRequest> = /*@__PURE__*/
-  messageDesc(file_etcdlikepb_usage, 3);
+  messageDesc(file_etcdlikepb_usage, 4);
 
 /**
  * The writes to a key that this member applied. Every member applies all writes of the cluster.
@@ -241,7 +289,7 @@ export type KeyLoad = Message<"etcdlikepb.KeyLoad"> & {
  * Use `create(KeyLoadSchema)` to create a new message.
  */
 export const KeyLoadSchema: GenMessage<KeyLoad> = /*@__PURE__*/
-  messageDesc(file_etcdlikepb_usage, 4);
+  messageDesc(file_etcdlikepb_usage, 5);
 
 /**
  * The requests that this member received, and the bytes of those requests and their responses. Watch events add to
@@ -276,7 +324,7 @@ export type Traffic = Message<"etcdlikepb.Traffic"> & {
  * Use `create(TrafficSchema)` to create a new message.
  */
 export const TrafficSchema: GenMessage<Traffic> = /*@__PURE__*/
-  messageDesc(file_etcdlikepb_usage, 5);
+  messageDesc(file_etcdlikepb_usage, 6);
 
 /**
  * A request counts for a prefix of its first key, such as /registry/pods/ or session:.
@@ -300,7 +348,7 @@ export type PrefixLoad = Message<"etcdlikepb.PrefixLoad"> & {
  * Use `create(PrefixLoadSchema)` to create a new message.
  */
 export const PrefixLoadSchema: GenMessage<PrefixLoad> = /*@__PURE__*/
-  messageDesc(file_etcdlikepb_usage, 6);
+  messageDesc(file_etcdlikepb_usage, 7);
 
 /**
  * @generated from message etcdlikepb.ClientLoad
@@ -331,7 +379,7 @@ export type ClientLoad = Message<"etcdlikepb.ClientLoad"> & {
  * Use `create(ClientLoadSchema)` to create a new message.
  */
 export const ClientLoadSchema: GenMessage<ClientLoad> = /*@__PURE__*/
-  messageDesc(file_etcdlikepb_usage, 7);
+  messageDesc(file_etcdlikepb_usage, 8);
 
 /**
  * A watcher whose events had to wait because its client did not read them. Each stream reports the one that waited longest.
@@ -374,7 +422,7 @@ export type SlowWatcher = Message<"etcdlikepb.SlowWatcher"> & {
  * Use `create(SlowWatcherSchema)` to create a new message.
  */
 export const SlowWatcherSchema: GenMessage<SlowWatcher> = /*@__PURE__*/
-  messageDesc(file_etcdlikepb_usage, 8);
+  messageDesc(file_etcdlikepb_usage, 9);
 
 /**
  * Each list starts with its largest entry. The figures are estimates above 256 requests or writes per second, and once there
@@ -429,7 +477,7 @@ export type TopResponse = Message<"etcdlikepb.TopResponse"> & {
  * Use `create(TopResponseSchema)` to create a new message.
  */
 export const TopResponseSchema: GenMessage<TopResponse> = /*@__PURE__*/
-  messageDesc(file_etcdlikepb_usage, 9);
+  messageDesc(file_etcdlikepb_usage, 10);
 
 /**
  * @generated from message etcdlikepb.SearchRequest
@@ -473,7 +521,7 @@ export type SearchRequest = Message<"etcdlikepb.SearchRequest"> & {
  * Use `create(SearchRequestSchema)` to create a new message.
  */
 export const SearchRequestSchema: GenMessage<SearchRequest> = /*@__PURE__*/
-  messageDesc(file_etcdlikepb_usage, 10);
+  messageDesc(file_etcdlikepb_usage, 11);
 
 /**
  * @generated from message etcdlikepb.SearchResponse
@@ -509,7 +557,7 @@ export type SearchResponse = Message<"etcdlikepb.SearchResponse"> & {
  * Use `create(SearchResponseSchema)` to create a new message.
  */
 export const SearchResponseSchema: GenMessage<SearchResponse> = /*@__PURE__*/
-  messageDesc(file_etcdlikepb_usage, 11);
+  messageDesc(file_etcdlikepb_usage, 12);
 
 /**
  * Tells what fills the store and who loads the member. etcd does not have this service.

@@ -1,7 +1,9 @@
 // Consistency checks across members, and between the components of one member.
 
 import type { Replica } from "../../../node/core/replica/replica.ts";
+import { prefixEnd } from "../../../node/lib/bytes.ts";
 import { hexId, type NodeId } from "../../../node/lib/ids.ts";
+import { codecs } from "../../../node/wire/codecs.ts";
 import { type RuleCounter, RuleViolation } from "./rules.ts";
 
 export class Agreement {
@@ -28,6 +30,24 @@ export class Agreement {
           );
         }
       }
+    }
+  }
+
+  /** The use of a prefix quota must equal what a range over the prefix returns. */
+  prefixCounts({ store, nodeId }: Replica): void {
+    for (const { prefix, keys, bytes } of store.isInTransaction ? [] : store.prefixes.uses) {
+      const found = store.range(
+        codecs.RangeRequest.create({ key: prefix, rangeEnd: prefixEnd(prefix) ?? prefix }),
+      );
+      const stored = found.ok
+        ? `${found.kvs.length}/${found.kvs.reduce((sum, kv) => sum + kv.length, 0)}`
+        : "";
+      this.#rules.record("prefixCounts");
+      if (stored !== `${keys}/${bytes}`)
+        throw new RuleViolation(
+          "prefixCounts",
+          `${hexId(nodeId)} counts ${keys}/${bytes}, and stores ${stored}`,
+        );
     }
   }
 

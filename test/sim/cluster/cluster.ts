@@ -119,6 +119,11 @@ export class SimCluster {
     const replicas = this.running();
     for (const replica of replicas) this.agreement.membershipAgreement(replica);
     this.agreement.equalHashes(replicas);
+    for (const replica of replicas) {
+      this.agreement.prefixCounts(replica);
+      for (const step of ["compaction", "defragmentation"] as const)
+        if (replica.space?.counts[step]) this.note(`checks after a ${step} near the quota`);
+    }
     for (const member of this.members.values()) this.#feeds.read(member);
   }
 
@@ -212,6 +217,9 @@ export class SimCluster {
       this.history.oneVotePerTerm(from, term, to);
       this.#options.hooks.onVoted(from);
     }
+    const priorityOf = this.settings.member.priorityOf ?? (() => 0);
+    if (type === "MsgTimeoutNow" && priorityOf(to) > priorityOf(from))
+      this.note("transfers to a higher priority");
     if (type === "MsgHeartbeat" && context.length > 0) this.#options.hooks.onReadHeartbeat(from);
     this.network.send(message, store);
     if (store === undefined) return;

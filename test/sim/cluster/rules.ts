@@ -11,6 +11,7 @@ export const rules = [
   "watch",
   "snapshots",
   "equalHashes",
+  "prefixCounts",
   "entryFeed",
   "leaseExpiry",
   "renewedLeases",

@@ -41,6 +41,8 @@ export interface ScriptedClusterOptions {
   readonly duplicate?: number;
   /** A message filter: returning false drops the message. */
   readonly passes?: (message: Message) => boolean;
+  /** The time that a message takes in addition to the network's few milliseconds. */
+  readonly delayMs?: (message: Message) => number;
 }
 
 export class ScriptedCluster {
@@ -85,7 +87,9 @@ export class ScriptedCluster {
       send: (message, store) => {
         this.sent.push(message);
         if (this.#options.passes?.(message) === false) return;
-        this.network.send(message, store);
+        const delayMs = this.#options.delayMs?.(message) ?? 0;
+        if (delayMs === 0) this.network.send(message, store);
+        else this.after(delayMs, () => this.network.send(message, store));
         const { replica } = this.member(message.from);
         if (store !== undefined)
           this.after(600, () => replica?.reportSnapshot(message.to, true, message.snapshot?.metadata.index));

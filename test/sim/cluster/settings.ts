@@ -10,7 +10,8 @@ export interface ClusterSettings {
   readonly network: NetworkSettings;
 }
 
-export function drawSettings(random: Random): ClusterSettings {
+/** With `hasQuotas`, members also have a small quota and leader priorities. */
+export function drawSettings(random: Random, hasQuotas: boolean): ClusterSettings {
   const pick = <T>(...choices: readonly T[]): T => choices[random.below(choices.length)] as T;
   return {
     voterCount: pick(1, 3, 3, 3, 5),
@@ -26,6 +27,7 @@ export function drawSettings(random: Random): ClusterSettings {
       hasLeaseCheckpoints: pick(true, false),
       logStepMsMax: pick(2, 10, 60),
       flushMsMax: pick(5, 100),
+      ...(hasQuotas && { quotaBytes: pick(1_500, 3_000, 6_000), priorityOf: (id) => Number(id % 3n) }),
     },
     network: {
       drop: pick(0, 0, 5, 25),

@@ -51,6 +51,9 @@ export interface MemberSettings {
   readonly hasLeaseCheckpoints: boolean;
   readonly logStepMsMax: number;
   readonly flushMsMax: number;
+  /** Turns on `--compact-near-quota` with this quota, and counts the prefix "k". */
+  readonly quotaBytes?: number;
+  readonly priorityOf?: (id: NodeId) => number;
 }
 
 /** Hooks between the replica and its dependencies, for injecting a defect. */
@@ -221,9 +224,14 @@ export class SimMember {
       progressNotifyIntervalMs: 5_000,
       hasLeaseCheckpoints: settings.hasLeaseCheckpoints,
       autoCompaction: undefined,
+      quotaBytes: settings.quotaBytes,
+      compactsNearQuota: true,
+      leaderPriority: () => settings.priorityOf?.(this.id) ?? 0,
       slowApplyMs: 100,
       metrics: silentMetrics,
     });
+    if (settings.quotaBytes !== undefined)
+      replica.store.prefixes.configure([{ prefix: utf8("k"), suffix: undefined, bytesMax: 1, keysMax: 1 }]);
     this.#replica = replica;
     defect?.patch?.(replica);
     this.#ports.onReplica(this, replica);

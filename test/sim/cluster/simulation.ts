@@ -33,6 +33,8 @@ export interface ClusterRunResult {
 const livenessMs = 60_000;
 /** Only one in this many runs waits until all unrenewed leases have expired, because that is slow. */
 const leaseRuns = 16;
+/** One in this many runs has quotas and priorities. Runs with a defect do not, so that their known seeds stay valid. */
+const quotaRuns = 4;
 /** The retry interval of a write, which may have been lost with its leader. */
 const retryMs = 10_000;
 
@@ -54,7 +56,7 @@ class ClusterSimulation {
     const stream = (number: number): SeededRandom => new SeededRandom(options.seed * 16 + number);
     const faultRandom = stream(2);
     this.#cluster = new SimCluster({
-      settings: drawSettings(stream(0)),
+      settings: drawSettings(stream(0), options.defect === undefined && options.seed % quotaRuns === 3),
       defect: options.defect,
       print: options.print,
       faultRandom,

@@ -1,6 +1,6 @@
 // The Usage page: the largest prefixes and keys, and the busiest clients.
 
-import type { Footprint, Top, Traffic } from "../../calls.ts";
+import type { Footprint, QuotaUse, Top, Traffic } from "../../calls.ts";
 import { bytesText, countText, numberText, secondsText } from "../format.ts";
 import { useAbout, useCall, usePoll } from "../hooks.ts";
 import { Bar, Empty, KeyLink, keyCell, Loader, Notice, Path, TableCard } from "../parts/layout.tsx";
@@ -64,6 +64,7 @@ function SizesPanel({ prefix }: { readonly prefix: string }) {
           }
         </Loader>
       </section>
+      {data && data.quotas.length > 0 && <Quotas items={data.quotas} />}
       {data && sizeOf(data.root) > 0 && (
         <>
           <Footprints
@@ -75,6 +76,25 @@ function SizesPanel({ prefix }: { readonly prefix: string }) {
         </>
       )}
     </>
+  );
+}
+
+function Quotas({ items }: { readonly items: readonly QuotaUse[] }) {
+  const cell = (used: number, limit: number, text: (value: number) => string) =>
+    limit < 0 ? text(used) : `${text(used)} of ${text(limit)}`;
+  const rows = items.slice(0, rowsMax).map(({ prefix, liveBytes, bytesLimit, keyCount, keyLimit }) => [
+    <a key="name" class="key" href={linkTo("usage", { prefix })}>
+      {prefix}
+    </a>,
+    <Bar
+      key="bar"
+      shares={[Math.min(1, Math.max(0, liveBytes / bytesLimit || 0, keyCount / keyLimit || 0)), 0]}
+    />,
+    cell(liveBytes, bytesLimit, bytesText),
+    cell(keyCount, keyLimit, numberText),
+  ]);
+  return (
+    <TableCard title="Prefix quotas" headings={["Prefix", "Used", ">Live", ">Keys"]} rows={rows} none="" />
   );
 }
 

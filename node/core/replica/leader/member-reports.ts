@@ -1,0 +1,71 @@
+// Tells the leader what Raft does not: each member's leader priority, the history that its watchers need, and whether it
+// wants to defragment. The values travel in fields that Raft leaves unused in heartbeats and their responses. So they need no
+// requests of their own, and members that do not know them, such as etcd, ignore them and report zeros.
+
+import type { NodeId } from "../../../lib/ids.ts";
+import type { Message } from "../../../wire/raft.ts";
+
+export const defragmentationStates = { none: 0, wanted: 1, running: 2 } as const;
+
+export interface MemberReport {
+  /** Sent as `rejectHint`. */
+  readonly priority: number;
+  /** The oldest revision that a watcher has yet to read, or 0. Sent as `index`. */
+  readonly watchedRevision: number;
+  /** One of `defragmentationStates`. Sent as `logTerm`. */
+  readonly defragmentation: number;
+}
+
+export class MemberReports {
+  /** This member's report. */
+  own: MemberReport = { priority: 0, watchedRevision: 0, defragmentation: 0 };
+  /** On the leader, the member whose turn it is to defragment. Heartbeats to it have `index` 1. */
+  turn: NodeId | undefined;
+  /** On a follower, whether the leader's last heartbeat gave it the turn. */
+  hasTurn = false;
+  /** The last term in which this member campaigned because of a leadership transfer. */
+  transferTerm = 0;
+  readonly #others = new Map<NodeId, MemberReport & { ageTicks: number }>();
+  readonly #ageTicksMax: number;
+  readonly #isMember: (id: NodeId) => boolean;
+
+  /** A report is dropped after `ageTicksMax` ticks. */
+  constructor(ageTicksMax: number, isMember: (id: NodeId) => boolean) {
+    this.#ageTicksMax = ageTicksMax;
+    this.#isMember = isMember;
+  }
+
+  /** The recent reports of other members, except those that are all zeros. Only a leader gets any. */
+  get others(): ReadonlyMap<NodeId, MemberReport> {
+    return this.#others;
+  }
+
+  /** Updates this member's report, and ages the others. */
+  onTick(own: Partial<MemberReport>): void {
+    this.own = { ...this.own, ...own };
+    for (const [id, report] of this.#others)
+      if (++report.ageTicks > this.#ageTicksMax) this.#others.delete(id);
+  }
+
+  onReceived({ type, from, term, rejectHint, index, logTerm }: Message): void {
+    if (type === "MsgTimeoutNow") this.transferTerm = term + 1;
+    else if (type === "MsgHeartbeat") this.hasTurn = index === 1;
+    else if (type !== "MsgHeartbeatResp") return;
+    else if (rejectHint + index + logTerm === 0 || !this.#isMember(from)) this.#others.delete(from);
+    else {
+      const report = { priority: rejectHint, watchedRevision: index, defragmentation: logTerm };
+      this.#others.set(from, { ...report, ageTicks: 0 });
+    }
+  }
+
+  /** Returns the outgoing messages with the report and the turn filled in. */
+  annotate(messages: readonly Message[]): readonly Message[] {
+    const { priority, watchedRevision, defragmentation } = this.own;
+    if (priority + watchedRevision + defragmentation === 0 && this.turn === undefined) return messages;
+    return messages.map((message) => {
+      if (message.type === "MsgHeartbeatResp")
+        return { ...message, rejectHint: priority, index: watchedRevision, logTerm: defragmentation };
+      return message.type === "MsgHeartbeat" && message.to === this.turn ? { ...message, index: 1 } : message;
+    });
+  }
+}
