@@ -6,6 +6,7 @@ import { backupSpec } from "./backup-spec.ts";
 import { bootstrapSpec } from "./bootstrap-spec.ts";
 import { thresholds } from "./defrag.ts";
 import { shortString, stringMap } from "./fields.ts";
+import { leadershipSpec, prefixQuotasSpec } from "./live-settings-spec.ts";
 import { optionsSpec } from "./options-spec.ts";
 import {
   boolean,
@@ -338,6 +339,8 @@ export const clusterSpec = object(
     binding: optional(binding),
     tls: tlsSpec,
     options: optionsSpec,
+    prefixQuotas: optional(prefixQuotasSpec),
+    leadership: optional(leadershipSpec),
     updateStrategy,
     healing,
     maintenance,

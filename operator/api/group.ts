@@ -5,7 +5,7 @@ export const version = "v1alpha1";
 export const apiVersion = `${group}/${version}`;
 
 /** The revision of the CRD schemas. Increment it with every schema change. */
-export const schemaRevision = 19;
+export const schemaRevision = 20;
 /**
  * The oldest supported CRD schema revision, that of the first release. The operator does not act on older CRDs, which
  * would prune required fields such as status.operation. Fields added by later revisions are optional.
@@ -64,6 +64,9 @@ export const annotations = {
   /** On Pods: --initial-cluster-state, read at every container start. It is `new` only until the cluster is formed. */
   initialClusterState: `${group}/initial-cluster-state`,
   initialCluster: `${group}/initial-cluster`,
+  /** On Pods: the content of --prefix-quota-file and --leader-priority-file. */
+  prefixQuotas: `${group}/prefix-quotas`,
+  leaderPriority: `${group}/leader-priority`,
   clusterId: `${group}/cluster-id`,
   clusterUid: `${group}/cluster-uid`,
   clusterToken: `${group}/cluster-token`,

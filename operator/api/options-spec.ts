@@ -88,6 +88,14 @@ export const optionsSpec = object(
         },
       ),
     ),
+    compactNearQuota: optional(
+      boolean({
+        description:
+          "Whether the members compact the oldest history, defragment and disarm NOSPACE when the database nears " +
+          "its quota (--compact-near-quota). It needs spec.version 0.3.0 or newer. Defaults to true, except on " +
+          "clusters that were created by an operator before 0.3.0, and during a migration from etcd.",
+      }),
+    ),
     autoCompaction: optional(
       object(
         {
@@ -109,7 +117,7 @@ export const optionsSpec = object(
         {
           description:
             "Automatic compaction of the key history by the members. If unset, the history grows until a " +
-            "client compacts it, as kube-apiserver does.",
+            "client compacts it, as kube-apiserver does, or until compactNearQuota applies.",
           rules: [
             {
               rule: "self.mode != 'revision' || self.retention.matches('^[0-9]+$')",

@@ -74,6 +74,13 @@ export const servicesSpec = object(
               "(spec.loadBalancerClass of a Service).",
           ),
         ),
+        trafficDistribution: optional(
+          oneOf(["PreferClose", "PreferSameZone"], {
+            description:
+              "Routes each client to a member in its own zone, if there is one (spec.trafficDistribution of a " +
+              "Service). PreferClose needs Kubernetes 1.31, and its newer name PreferSameZone 1.34.",
+          }),
+        ),
         externalTrafficPolicy: optional(
           oneOf(["Cluster", "Local"], {
             description:

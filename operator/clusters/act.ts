@@ -131,6 +131,7 @@ export async function perform(ports: ActPorts, observation: Observation, action:
       const annotationSet = definedOf({
         [annotations.initialCluster]: initialCluster,
         [annotations.initialClusterState]: initialClusterState,
+        ...action.liveSettings,
       });
       return patchIfPresent(kinds.pod, action.name, {
         metadata: {

@@ -36,6 +36,7 @@ import {
   unlabelledPods,
   unlabelledVolumes,
 } from "./unlabelled.ts";
+import { readZones } from "./zones.ts";
 
 export interface ObservePorts {
   readonly client: KubeClient;
@@ -160,6 +161,7 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
       : hasAccounts && participating !== undefined
         ? await authOf(ports, endpointOf(context, participating))
         : { auth: undefined }),
+    zones: await readZones(ports.client, cluster),
     settings: ports.settings,
     crdRevision,
     outdatedCopies,

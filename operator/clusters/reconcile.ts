@@ -88,6 +88,7 @@ export async function reconcile(
   if (cached.cluster !== undefined && (await updateFinalizers(ports, cached.cluster))) return 0;
   await releaseMembers(ports, membersOfPreviousCluster(cached));
   let observation = await observe(ports, cached);
+  reportNearQuotaSteps(ports, observation);
   let decision = decide(observation);
   if (decision.step.kind === "Wait" && decision.step.needsComparison === true) {
     observation = { ...observation, comparison: await compareMembers(ports, observation) };
@@ -103,6 +104,7 @@ export async function reconcile(
       ...(await observe(ports, { ...fresh, deliveries: cached.deliveries ?? [] })),
       comparison: isSame ? observation.comparison : undefined,
     };
+    reportNearQuotaSteps(ports, observation);
     decision = decide(observation);
     stored = fresh.cluster ?? stored;
   }
@@ -306,6 +308,25 @@ function isUnreported(cluster: Cluster, { reason, message }: Step & { readonly k
 }
 
 /** Emits Events for changes, such as an operation that started or ended, or a condition that changed its status. */
+const nearQuotaEvents = {
+  compaction: ["CompactedNearQuota", "compacted the oldest history"],
+  defragmentation: ["DefragmentedNearQuota", "defragmented its database"],
+  disarm: ["DisarmedNoSpace", "disarmed a NOSPACE alarm"],
+} as const;
+
+function reportNearQuotaSteps(ports: ReconcilePorts, { cluster, probes }: Observation): void {
+  for (const [name, probe] of Object.entries(probes)) {
+    for (const { step, count } of (probe.hasResponded && probe.nearQuotaSteps) || []) {
+      const [reason, what] = nearQuotaEvents[step];
+      ports.recordEvent(cluster, {
+        type: "Normal",
+        reason,
+        message: `${name} ${what} (${count} in total since it started)`,
+      });
+    }
+  }
+}
+
 function emitEvents(ports: ReconcilePorts, cluster: Cluster, { status, step }: Decision): void {
   if (step.warning !== undefined) ports.recordEvent(cluster, { type: "Warning", ...step.warning });
   if (step.kind === "Begin") {

@@ -17,6 +17,7 @@ import {
 import { agentResultOf, type Restore, type Snapshot } from "../model/snapshot-objects.ts";
 import { parseVolumeRecord } from "../model/volume-record.ts";
 import { jwtVolume } from "../render/jwt.ts";
+import { liveAnnotations } from "../render/live-settings.ts";
 import { learnersVariable } from "../render/member-env.ts";
 import { memberContainer, restoreContainer } from "../render/pod.ts";
 import type { Secret } from "./secrets.ts";
@@ -66,6 +67,7 @@ export function podFactOf(pod: Pod): PodFact {
   const unschedulable = unschedulableText(status?.conditions);
   const { args = [], env = [] } = pod.spec?.containers?.find(({ name }) => name === memberContainer) ?? {};
   const learnersMax = Number(env.find(({ name }) => name === learnersVariable)?.value);
+  const live = Object.entries(annotationSet).filter(([name]) => liveAnnotations.some((one) => one === name));
   const restored = agentResultOf(restore?.state?.terminated?.message ?? "");
   return {
     name: metadata.name,
@@ -82,6 +84,7 @@ export function podFactOf(pod: Pod): PodFact {
     ...pick("role", metadata.labels?.[labels.role]),
     ...pick("initialCluster", annotationSet[annotations.initialCluster]),
     ...pick("initialClusterState", annotationSet[annotations.initialClusterState]),
+    ...(live.length > 0 && { liveSettings: Object.fromEntries(live) }),
     isIdle: container?.state?.running === undefined && restore?.state?.running === undefined,
     ...pick("problem", problemOfContainer(restore) ?? problemOfContainer(container)),
     ...(exit === undefined ? {} : { exit }),

@@ -81,10 +81,8 @@ export class GrpcMembers implements Members {
           ? undefined
           : await this.#connection(at).release.read(at.metricsAddress, at.run ?? "");
       const isLeader = memberList !== undefined && status.leader === status.header?.memberId;
-      const history =
-        isLeader && at.metricsAddress
-          ? await this.#connection(at).history.read(at.metricsAddress)
-          : undefined;
+      const read = at.metricsAddress ? await this.#connection(at).history.read(at.metricsAddress) : undefined;
+      const history = isLeader ? read?.history : undefined;
       const probe: Probe = {
         hasResponded: true,
         clusterId: hex(status.header?.clusterId ?? 0n),
@@ -101,6 +99,7 @@ export class GrpcMembers implements Members {
         dbInUseBytes: Number(status.dbSizeInUse),
         dbQuotaBytes: Number(status.dbSizeQuota),
         ...(history === undefined ? {} : { history }),
+        ...(read !== undefined && read.steps.length > 0 && { nearQuotaSteps: read.steps }),
       };
       const token = this.#connection(at).session.token;
       return {

@@ -22,7 +22,7 @@ export async function fetchPage(address: string, path: string): Promise<string |
   }
 }
 
-/** Returns the value of a metric without labels; undefined unless it is a whole number. */
+/** Returns the value of the time series that the pattern `name` matches; undefined unless it is a whole number. */
 export function metricValueOf(metrics: string, name: string): number | undefined {
   const digits = new RegExp(`^${name} (-?[0-9]+)$`, "m").exec(metrics)?.[1];
   const value = Number(digits);

@@ -71,6 +71,8 @@ export interface Observation {
   /** Why the key that spec.auth.jwt names cannot be used. */
   readonly jwtProblem?: string;
   readonly outdatedCopies?: readonly OutdatedCopy[];
+  /** The zones of the Pods by name, if spec.leadership needs them; undefined when they could not be read. */
+  readonly zones?: Readonly<Record<string, string>> | undefined;
   readonly settings: Settings;
   /** The schema revision of the installed CRDs; undefined when it could not be read. */
   readonly crdRevision?: number | undefined;
@@ -167,6 +169,8 @@ export interface PodFact {
   readonly role?: string;
   readonly initialCluster?: string;
   readonly initialClusterState?: string;
+  /** The annotations that the member reloads, if the Pod has any. */
+  readonly liveSettings?: Readonly<Record<string, string>>;
   /** The last exit of the member's container, if it is not running now. */
   readonly exit?: PodExit;
   readonly restarts: number;
@@ -264,6 +268,8 @@ export type Probe =
       readonly dbQuotaBytes: number;
       /** The MVCC history statistics, read from the leader's metrics at most a minute ago. */
       readonly history?: History;
+      /** The totals of the member's --compact-near-quota steps that have changed since the last probe. */
+      readonly nearQuotaSteps?: readonly NearQuotaStep[];
     }
   | {
       readonly hasResponded: false;
@@ -273,6 +279,12 @@ export type Probe =
       /** Set for a learner, which requires a token but issues none. Probe it again with `Endpoint.loginAt`. */
       readonly needsVoter?: true;
     };
+
+export interface NearQuotaStep {
+  readonly step: "compaction" | "defragmentation" | "disarm";
+  /** The total since the member started. */
+  readonly count: number;
+}
 
 /** The numbers that show how much uncompacted MVCC history a member holds. */
 export interface History {

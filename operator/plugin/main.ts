@@ -18,7 +18,7 @@ import { Api, explain } from "./api.ts";
 import type { Command } from "./command.ts";
 import { archive } from "./commands/archive.ts";
 import { backup, backups } from "./commands/backup.ts";
-import { consoleCommand, etcdctl, undo } from "./commands/clients.ts";
+import { consoleCommand, etcdctl, undo, usage } from "./commands/clients.ts";
 import { logs } from "./commands/logs.ts";
 import { fence, restart, unfence } from "./commands/members.ts";
 import { report } from "./commands/report.ts";
@@ -30,7 +30,7 @@ import { note, print } from "./terminal.ts";
 
 const commands = {
   ...{ status, etcdctl, console: consoleCommand, logs, backup, backups, archive },
-  ...{ restore, undo, restart, fence, unfence, report },
+  ...{ usage, restore, undo, restart, fence, unfence, report },
 };
 
 export const program: Program<Command> = {

@@ -12,8 +12,16 @@ type Variables = Readonly<Record<string, string | undefined>>;
 
 export const learnersVariable = "ETCD_MAX_LEARNERS";
 
+/** It deletes history, so it is not the default for a cluster of an older operator, or for a migration's source. */
+export function compactsNearQuota(cluster: Cluster): boolean {
+  const { spec, status } = cluster;
+  const isDefault = status?.membershipProtection === true && !isJoined(cluster);
+  return (spec.options.compactNearQuota ?? isDefault) && isAtLeast030(spec.version);
+}
+
 /** Returns the variables that follow from the spec. Changing one triggers a rolling update. */
-export function declaredVariablesOf({ metadata, spec, status }: Cluster): Variables {
+export function declaredVariablesOf(cluster: Cluster): Variables {
+  const { metadata, spec, status } = cluster;
   const isProtected =
     (spec.membershipProtection ?? status?.membershipProtection) === true && isAtLeast030(spec.version);
   // A derived quota is a share of the volume. Older clusters, which lack this status field, keep their size and their Pods.
@@ -30,6 +38,7 @@ export function declaredVariablesOf({ metadata, spec, status }: Cluster): Variab
   return {
     ETCD_MEMBERSHIP_MANAGER: isProtected ? manager : undefined,
     ETCD_QUOTA_COUNTS_PADDING: countsPadding ? "true" : undefined,
+    ETCD_COMPACT_NEAR_QUOTA: compactsNearQuota(cluster) ? "true" : undefined,
     ETCD_LOG_LEVEL: logLevel,
     ETCD_COMPATIBLE_VERSION: compatibleVersion,
     ETCD_CORRUPT_CHECK_TIME: intervalSeconds === undefined ? undefined : `${intervalSeconds}s`,

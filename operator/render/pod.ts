@@ -24,6 +24,7 @@ import { type Access, accessTo, identityEnvOf, latestArgsOf, pointArgsOf } from 
 import { hashOf } from "./hash.ts";
 import { imageOf } from "./image.ts";
 import { jwtPartsOf, jwtVolume, withJwtCopy } from "./jwt.ts";
+import { liveSettingsOf, withLiveSettings } from "./live-settings.ts";
 import { loginEnvOf, rootPasswordEnvOf } from "./login.ts";
 import { declaredVariablesOf, defaultVariablesOf, withVariables } from "./member-env.ts";
 import { migrationListenerOf, sourcePeerUrlsOf } from "./migration.ts";
@@ -64,7 +65,7 @@ export function podOf(
   const startSeconds = scaledTimeoutOf(startSecondsMax, maxDbBytesOf(cluster));
   // None of these additions is part of the template hash.
   let spec = withJwtCopy(podSpecOf(observation, member, startSeconds), cluster);
-  spec = withPlacement(spec, cluster, name);
+  spec = withLiveSettings(withPlacement(spec, cluster, name), observation);
   spec = withTlsKeysOnly(withVariables(spec, defaultVariablesOf(cluster)));
   return {
     apiVersion: "v1",
@@ -77,6 +78,7 @@ export function podOf(
         // Without this, the autoscaler never removes a node with a bare Pod. The PodDisruptionBudget protects the quorum.
         "cluster-autoscaler.kubernetes.io/safe-to-evict": "true",
         ...templateMetadata.annotations,
+        ...liveSettingsOf(observation, name),
         [annotations.templateHash]: templateHashOf(observation, name),
         [annotations.initialCluster]: initialClusterFor(observation, member, initialClusterState),
         [annotations.initialClusterState]: initialClusterState,

@@ -38,13 +38,21 @@ groups:
           summary: "Cluster {{ $labels.namespace }}/{{ $labels.cluster }} has an active alarm"
           description: "The Degraded condition has the reason {{ $labels.reason }}."
       - alert: EtcdlikeDatabaseNearQuota
-        expr: "etcd_mvcc_db_total_size_in_bytes / (etcd_server_quota_backend_bytes > 0) > 0.85 and on (namespace, pod) etcdlike_build_info"
+        expr: "etcd_mvcc_db_total_size_in_bytes / (etcd_server_quota_backend_bytes > 0) > 0.85 and on (namespace, pod) etcdlike_build_info unless on (namespace, pod) (etcdlike_near_quota_steps_total and on (namespace, pod) etcd_mvcc_db_total_size_in_use_in_bytes <= 0.85 * etcd_server_quota_backend_bytes)"
         for: 10m
         labels:
           severity: warning
         annotations:
           summary: "The database of member {{ $labels.namespace }}/{{ $labels.pod }} is near its quota"
           description: "The database uses {{ $value | humanizePercentage }} of its quota. At 100% the cluster rejects writes that add data."
+      - alert: EtcdlikePrefixNearQuota
+        expr: "max by (namespace, job, prefix, resource) (etcdlike_prefix_quota_used / (etcdlike_prefix_quota_limit > 0)) > 0.9"
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The prefix {{ $labels.prefix }} in namespace {{ $labels.namespace }} is near its quota"
+          description: "It uses {{ $value | humanizePercentage }} of its {{ $labels.resource }}. At 100% the cluster rejects writes that would grow it."
       - alert: EtcdlikeSlowDisk
         expr: "histogram_quantile(0.99, sum by (namespace, pod, le) (rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m]))) > 0.5 and on (namespace, pod) etcdlike_build_info"
         for: 10m

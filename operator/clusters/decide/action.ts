@@ -67,6 +67,8 @@ export type Action = { readonly why: string } & (
       readonly clusterUid?: string;
       readonly initialCluster?: string;
       readonly initialClusterState?: "existing";
+      /** Annotations to set, or with null to remove. */
+      readonly liveSettings?: Readonly<Record<string, string | null>>;
     }
   /** Deletes a member's Pod. With `isReplaced`, a dry-run creation of the replacement Pod must succeed first. */
   | {

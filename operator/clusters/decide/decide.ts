@@ -2,7 +2,7 @@
 // (decide.test.ts) and by a simulation that crashes the operator at every step (crash-safety.test.ts).
 
 import type { Operation } from "../../api/cluster-status.ts";
-import { instanceLabel, labels } from "../../api/group.ts";
+import { annotations, instanceLabel, labels } from "../../api/group.ts";
 import { isWithin } from "../../lib/time.ts";
 import { blocksDeletion, isHibernating, migrationOf } from "../../model/migration.ts";
 import { initialClusterOf, memberOfPeerUrl, schemeOf } from "../../model/names.ts";
@@ -10,6 +10,7 @@ import type { Observation } from "../../model/observation.ts";
 import { withLastRestoreTime } from "../../model/restore-order.ts";
 import { jwtKeyRefOf } from "../../model/secret-copies.ts";
 import { isUsable } from "../../model/volumes.ts";
+import { liveAnnotations, liveSettingsOf } from "../../render/live-settings.ts";
 import { originOf } from "../../render/restore-source.ts";
 import { stepBeforeAdopting } from "./adopt.ts";
 import { lockoutOf, stepsToAccounts } from "./auth.ts";
@@ -95,6 +96,7 @@ function* stepsToDependencies(view: View): Generator<Step | undefined> {
   yield* stepsToCertificates(view.observation);
   yield* stepsToRecord(view);
   yield stepToClusterBinding(view);
+  yield* stepsToLiveSettings(view);
 }
 
 function mainStep(view: View, postponed: StepRetryQueue): Step {
@@ -287,6 +289,25 @@ function stepToLabel(view: View): Step | undefined {
   if (other === undefined || selectsPreviousCluster(view)) return undefined;
   const why = `its label ${labels.clusterUid} was ${other.pod?.clusterUid ?? "missing"}`;
   return act({ kind: "UpdatePod", name: other.name, clusterUid: uid, why });
+}
+
+/** Updates the settings that members reload. A priority stays as it is while the zones are unknown. */
+function* stepsToLiveSettings({ observation, members }: View): Generator<Step> {
+  for (const { name, member, pod } of members) {
+    if (member === undefined || pod === undefined || pod.isTerminating) continue;
+    const wanted = liveSettingsOf(observation, name);
+    const outdated = liveAnnotations
+      .filter((key) => key !== annotations.leaderPriority || observation.zones !== undefined)
+      .find((key) => wanted[key] !== pod.liveSettings?.[key]);
+    if (outdated === undefined) continue;
+    const liveSettings = { [outdated]: wanted[outdated] ?? null };
+    yield act({
+      kind: "UpdatePod",
+      name,
+      liveSettings,
+      why: `its annotation ${outdated} does not match the spec`,
+    });
+  }
 }
 
 /** Updates the Pods' role labels, so that the client Service selects only voters, and their copy of the member list. */

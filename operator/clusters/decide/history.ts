@@ -3,6 +3,7 @@ import type { ClusterStatus } from "../../api/cluster-status.ts";
 import { type ClusterConditionOf, clusterReasons } from "../../api/reasons.ts";
 import { secondTime } from "../../lib/time.ts";
 import { conditionOf } from "../../model/conditions.ts";
+import { compactsNearQuota } from "../../render/member-env.ts";
 import type { View } from "./view.ts";
 
 /** Clients that compact the history do so more often than this. kube-apiserver does it every five minutes. */
@@ -13,7 +14,7 @@ const warnRevisionsHalfFull = 100;
 
 export function compactionRecordOf({ observation, leader }: View): Pick<ClusterStatus, "compaction"> {
   const { spec, status } = observation.cluster;
-  if (spec.options.autoCompaction !== undefined) return {};
+  if (spec.options.autoCompaction !== undefined || compactsNearQuota(observation.cluster)) return {};
   const before = status?.compaction;
   const revision = leader?.probe?.history?.compactRevision ?? before?.revision;
   if (revision === undefined) return {};
@@ -27,6 +28,11 @@ export function historyConditionOf(view: View): readonly ClusterConditionOf<"His
   const { cluster, nowMs } = view.observation;
   if (cluster.spec.options.autoCompaction !== undefined) {
     return [{ type, isTrue: true, reason: "Automatic", message: "spec.options.autoCompaction is set" }];
+  }
+  if (compactsNearQuota(cluster)) {
+    return [
+      { type, isTrue: true, reason: "Automatic", message: "the members compact the history near the quota" },
+    ];
   }
   const probe = view.leader?.probe;
   const { compaction } = compactionRecordOf(view);

@@ -2,6 +2,7 @@
 // operator or another replica continues where the last one stopped.
 
 import type { Operation } from "../../api/cluster-status.ts";
+import { annotations } from "../../api/group.ts";
 import { must, never } from "../../lib/assert.ts";
 import { canonical } from "../../lib/canonical.ts";
 import { amountOf } from "../../lib/quantity.ts";
@@ -246,7 +247,7 @@ function stepToReplaceCorruptLeader(view: View, why: string): Step | undefined {
   return leader === undefined || hasGoodData(view, leader) ? undefined : stepToMoveLeader(view, leader, why);
 }
 
-/** If `from` is the leader, transfers leadership to the most up-to-date of `candidates`. */
+/** If `from` is the leader, transfers leadership to the one of `candidates` with the highest priority and the newest log. */
 export function stepToMoveLeader(
   view: View,
   from: MemberView,
@@ -254,10 +255,13 @@ export function stepToMoveLeader(
   candidates: readonly MemberView[] = [...view.members, ...view.sources],
 ): Step | undefined {
   if (!mustTransferLeadership(view, from)) return undefined;
+  const priorityOf = ({ pod }: MemberView) => Number(pod?.liveSettings?.[annotations.leaderPriority]) || 0;
   const best = candidates
     .filter((one) => one.name !== from.name && isHealthyVoter(one) && !mustLeave(one) && !one.isFenced)
     .filter((one) => hasGoodData(view, one))
-    .toSorted((a, b) => (b.probe?.raftIndex ?? 0) - (a.probe?.raftIndex ?? 0))[0];
+    .toSorted(
+      (a, b) => priorityOf(b) - priorityOf(a) || (b.probe?.raftIndex ?? 0) - (a.probe?.raftIndex ?? 0),
+    )[0];
   if (best?.entry === undefined) return wait("no other voter can take over leadership", "NotSafe");
   return act({ kind: "MoveLeader", from: from.name, to: best.name, toId: best.entry.id, why });
 }

@@ -1,4 +1,4 @@
-// The commands `etcdctl`, `console` and `undo`, which run a client through forwarded ports.
+// The commands `etcdctl`, `console`, `usage` and `undo`, which run a client through forwarded ports.
 
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
@@ -98,6 +98,22 @@ export const consoleCommand: Command = {
       args,
       environment: await connectTo(context, cluster, { members }),
       onOutput,
+    });
+  },
+};
+
+export const usage: Command = {
+  synopsis: "[CLUSTER] [--prefix PREFIX] [flags]",
+  summary: "Lists what fills the store, and the use of the prefix quotas.",
+  wordCount: [0, 1],
+  flags: { prefix: { value: "PREFIX", help: "look below this prefix" }, ...userFlag },
+  async run(context) {
+    const { api, given, words, isJson } = context;
+    const cluster = await api.cluster(words[0]);
+    return runChild({
+      program: "etcdlike",
+      args: ["usage", ...(isJson ? ["--write-out=json"] : []), "--", given.text("prefix") ?? ""],
+      environment: await connectTo(context, cluster, { members: servingMembers(cluster) }),
     });
   },
 };

@@ -6,7 +6,7 @@ metadata:
   labels:
     servicebinding.io/provisioned-service: "true"
   annotations:
-    etcdlike.io/schema-revision: "19"
+    etcdlike.io/schema-revision: "20"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -357,6 +357,12 @@ spec:
                           type: string
                           description: Load balancer implementation for a client Service of type LoadBalancer (spec.loadBalancerClass of a Service).
                           maxLength: 253
+                        trafficDistribution:
+                          type: string
+                          enum:
+                            - PreferClose
+                            - PreferSameZone
+                          description: Routes each client to a member in its own zone, if there is one (spec.trafficDistribution of a Service). PreferClose needs Kubernetes 1.31, and its newer name PreferSameZone 1.34.
                         externalTrafficPolicy:
                           type: string
                           enum:
@@ -739,9 +745,12 @@ spec:
                         afterCompaction:
                           type: boolean
                           description: Whether the leader compares the KV hashes of the members after each compaction (feature gate CompactHashCheck), or hourly if the store exceeds 64 MiB. Defaults to true with spec.version 0.2.0 or newer.
+                    compactNearQuota:
+                      type: boolean
+                      description: Whether the members compact the oldest history, defragment and disarm NOSPACE when the database nears its quota (--compact-near-quota). It needs spec.version 0.3.0 or newer. Defaults to true, except on clusters that were created by an operator before 0.3.0, and during a migration from etcd.
                     autoCompaction:
                       type: object
-                      description: Automatic compaction of the key history by the members. If unset, the history grows until a client compacts it, as kube-apiserver does.
+                      description: Automatic compaction of the key history by the members. If unset, the history grows until a client compacts it, as kube-apiserver does, or until compactNearQuota applies.
                       x-kubernetes-validations:
                         - rule: self.mode != 'revision' || self.retention.matches('^[0-9]+$')
                           message: retention must be a number of revisions when mode is revision
@@ -761,6 +770,60 @@ spec:
                           pattern: ^([0-9]+|([0-9]+(\.[0-9]+)?(ms|s|m|h))+)$
                       required:
                         - retention
+                prefixQuotas:
+                  type: array
+                  description: Storage limits for key prefixes. Members reject a write that would grow a prefix beyond its limit. It needs spec.version 0.3.0 or newer. A change restarts no member.
+                  x-kubernetes-validations:
+                    - rule: self.filter(one, one.prefix.contains('*')).size() <= 16
+                      message: at most 16 prefixes may contain *
+                  maxItems: 500
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - prefix
+                  items:
+                    type: object
+                    description: One quota.
+                    x-kubernetes-validations:
+                      - rule: has(self.bytes) || has(self.keys)
+                        message: set bytes, keys or both
+                    properties:
+                      prefix:
+                        type: string
+                        description: The key prefix. With */ in it, as in /tenants/*/, the limits apply to each name in that place separately.
+                        maxLength: 256
+                        minLength: 1
+                        pattern: ^[ -)+-\[\]-~]*(\*/[ -)+-\[\]-~]*)?$
+                      bytes:
+                        x-kubernetes-int-or-string: true
+                        anyOf:
+                          - type: integer
+                          - type: string
+                        pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]+))?$
+                        maxLength: 32
+                        description: Maximum size of the current keys and values, such as 100Mi.
+                      keys:
+                        type: integer
+                        format: int64
+                        description: Maximum number of keys.
+                        minimum: 0
+                    required:
+                      - prefix
+                leadership:
+                  type: object
+                  description: Placement of the leader. It needs spec.version 0.3.0 or newer. A change restarts no member.
+                  properties:
+                    preferredZones:
+                      type: array
+                      description: The zones in which the leader should be, best first. A member in another zone leads only while no better one is healthy.
+                      maxItems: 9
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
+                        description: A value of the node label topology.kubernetes.io/zone.
+                        maxLength: 253
+                        minLength: 1
+                  required:
+                    - preferredZones
                 updateStrategy:
                   type: object
                   description: How changes to the member Pods are rolled out.
