@@ -6,8 +6,8 @@ import { isNull } from "./file-value.ts";
 import { ConfigError } from "./sources.ts";
 import { readYaml, type YamlValue } from "./yaml/document.ts";
 
-/** Every write is compared with each pattern, and with each distinct length of the other prefixes. */
-const limits = { quotas: 10_000, patterns: 16, prefixBytes: 256 } as const;
+/** The main thread parses the file. Every write is compared with each pattern, and with each distinct length of the other prefixes. */
+const limits = { quotas: 1_000, patterns: 16, prefixBytes: 256 } as const;
 const fields = ["prefix", "bytes", "keys"];
 
 /** An empty file has no quotas. Throws ConfigError or YamlError. */

@@ -16,7 +16,8 @@ export class ReloadedFile<T> {
   readonly #flag: string;
   readonly #path: string;
   readonly #parse: (bytes: Uint8Array) => T;
-  #bytes: Buffer;
+  /** The content that was last parsed; undefined after a failed read. */
+  #bytes: Buffer | undefined;
 
   /** Throws ConfigError if the file cannot be read, or if `parse` throws. */
   constructor(flag: string, path: string, parse: (bytes: Uint8Array) => T) {
@@ -49,7 +50,8 @@ export class ReloadedFile<T> {
     let bytes: Buffer | undefined;
     try {
       bytes = await readFile(this.#path);
-      if (previous?.equals(bytes) !== true || (this.isValid && bytes.equals(this.#bytes))) return bytes;
+      if (previous?.equals(bytes) !== true || this.#bytes?.equals(bytes) === true) return bytes;
+      this.#bytes = bytes;
       this.value = this.#parse(bytes);
     } catch (error) {
       if (this.isValid)
@@ -58,9 +60,9 @@ export class ReloadedFile<T> {
           error: describeSystemError(error),
         });
       this.isValid = false;
+      this.#bytes = bytes;
       return bytes;
     }
-    this.#bytes = bytes;
     this.isValid = true;
     log.info("reloaded settings", fields);
     onChange(this.value);

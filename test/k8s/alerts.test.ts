@@ -86,6 +86,12 @@ const healthy: Series = {
       [syncs(pod, "+Inf"), grows(100)],
     ]),
   ),
+  // This member keeps its history below the quota by itself, so its large file is no problem.
+  [`etcd_mvcc_db_total_size_in_bytes${ofPod("c-1")}`]: always(1.9e9),
+  [`etcd_mvcc_db_total_size_in_use_in_bytes${ofPod("c-1")}`]: always(1.5e9),
+  [`etcdlike_near_quota_steps_total${ofPod("c-1")}`]: always(1),
+  'etcdlike_prefix_quota_used{namespace="default",prefix="/a/",resource="keys"}': always(10),
+  'etcdlike_prefix_quota_limit{namespace="default",prefix="/a/",resource="keys"}': always(100),
   [condition("Available", "QuorumHealthy")]: always(1),
   [condition("Degraded", "AllHealthy")]: always(0),
   [condition("Progressing", "Idle")]: always(0),
@@ -163,10 +169,6 @@ const faults: readonly Fault[] = [
     fires: 630,
     series: {
       [`etcd_mvcc_db_total_size_in_bytes${ofPod("c-2")}`]: becomes(1e6, 1.8e9),
-      // This member keeps its history below the quota by itself, so its large file is no problem.
-      [`etcd_mvcc_db_total_size_in_bytes${ofPod("c-1")}`]: always(1.9e9),
-      [`etcd_mvcc_db_total_size_in_use_in_bytes${ofPod("c-1")}`]: always(1.5e9),
-      [`etcdlike_near_quota_steps_total${ofPod("c-1")}`]: always(1),
     },
     text: "90%",
   },
@@ -176,7 +178,6 @@ const faults: readonly Fault[] = [
     fires: 330,
     series: {
       'etcdlike_prefix_quota_used{namespace="default",prefix="/a/",resource="keys"}': becomes(10, 95),
-      'etcdlike_prefix_quota_limit{namespace="default",prefix="/a/",resource="keys"}': always(100),
     },
     text: "95% of its keys",
   },
