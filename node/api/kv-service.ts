@@ -47,7 +47,7 @@ export class KvService {
   /** `minorGc` runs a minor garbage collection. */
   constructor(api: MemberApi, admission: Admission, minorGc: () => void) {
     this.#api = api;
-    this.gate = new WriteGate(api);
+    this.gate = new WriteGate(api, admission.queueBytesMax);
     this.#minorGc = minorGc;
     this.#sizeCheck = new SizeCheck(api, admission);
     const { poolBytes } = admission.budgets.objects.limits;
@@ -75,17 +75,18 @@ export class KvService {
   }
 
   put(request: PutRequest, call: Call, reply: Reply<OutgoingPutResponse>): void {
-    if (!this.gate.isNeeded) this.#put(request, call, reply);
+    const bytes = putBytes(request);
+    const isGated = this.gate.isNeeded;
+    if (!isGated) checkQuota(this.#api, bytes);
+    checkPut(request);
+    if (!isGated) this.#put(request, call, reply);
     else {
-      checkPut(request);
       const run = (to: typeof reply): void => this.#put(request, call, to);
-      this.gate.admit({ operation: { put: request }, bytes: putBytes(request), call, reply, run });
+      this.gate.admit({ operation: { put: request }, bytes, call, reply, run });
     }
   }
 
   #put(request: PutRequest, call: Call, reply: Reply<OutgoingPutResponse>): void {
-    checkQuota(this.#api, putBytes(request));
-    checkPut(request);
     this.#api.proposeAndReply({ put: request }, "put", this.#api.callers.userOf(call), reply, putResponse);
   }
 
@@ -101,19 +102,18 @@ export class KvService {
   }
 
   txn(request: TxnRequest, call: Call, reply: Reply<OutgoingTxnResponse>): void {
-    const bytes = this.gate.isNeeded ? txnBytes(request) : 0;
-    if (bytes === 0) this.#txn(request, call, reply);
+    const bytes = txnBytes(request);
+    const isGated = bytes > 0 && this.gate.isNeeded;
+    if (!isGated) checkQuota(this.#api, bytes);
+    checkTxn(request, this.#api.options.txnOpsMax);
+    if (!isGated) this.#txn(request, call, reply);
     else {
-      // The gate looks up every key, so their number is checked first.
-      checkTxn(request, this.#api.options.txnOpsMax);
       const run = (to: typeof reply): void => this.#txn(request, call, to);
       this.gate.admit({ operation: { txn: request }, bytes, call, reply, run });
     }
   }
 
   #txn(request: TxnRequest, call: Call, reply: Reply<OutgoingTxnResponse>): void {
-    checkQuota(this.#api, txnBytes(request));
-    checkTxn(request, this.#api.options.txnOpsMax);
     if (isReadOnly(request)) {
       this.#reads.txn(request, call, reply);
       return;

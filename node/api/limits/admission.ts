@@ -46,7 +46,7 @@ interface ClientQueue {
 type Client = ClientConnection | Call;
 
 /** The memory overhead of a queued call, in addition to its request. */
-const callOverheadBytes = 1024;
+export const callOverheadBytes = 1024;
 /** Bounds for the queue's size in encoded bytes. They are low, because a decoded request can be many times larger. */
 const queueLimits = { min: 8 * 1024 * 1024, max: 32 * 1024 * 1024 } as const;
 /** How long an unread response may block requests of other connections, or of its own, before it is evicted. */
@@ -54,9 +54,9 @@ const stallTimeoutSeconds = { others: 5, own: 30 } as const;
 
 export class Admission {
   readonly budgets: ResponseBudgets;
+  readonly queueBytesMax: number;
   readonly #clock: Clock;
   readonly #unread: UnreadResponses<Client>;
-  readonly #queueBytesMax: number;
   /** The queued requests by connection, in round-robin order. Empty queues are removed. */
   readonly #queues = new Map<Client, ClientQueue>();
   #queueBytes = 0;
@@ -68,7 +68,7 @@ export class Admission {
     this.#clock = clock;
     this.#unread = new UnreadResponses({ clock, log, onTick: () => this.#evict() });
     const { poolBytes } = budgets.encoded.limits;
-    this.#queueBytesMax = Math.min(queueLimits.max, Math.max(queueLimits.min, poolBytes / 2));
+    this.queueBytesMax = Math.min(queueLimits.max, Math.max(queueLimits.min, poolBytes / 2));
     for (const budget of [budgets.encoded, budgets.objects]) budget.onFreed(() => this.wake());
   }
 
@@ -87,7 +87,7 @@ export class Admission {
   enqueue<Response>(work: RetryableRequest<Response>, reply: Reply<Response>, fits = always): void {
     const { call } = work;
     const queue = this.#queues.get(clientOf(call)) ?? { waiters: new Set(), bytes: 0 };
-    if (this.#queueBytes >= this.#queueBytesMax || queue.bytes >= this.#queueBytesMax / 2) {
+    if (this.#queueBytes >= this.queueBytesMax || queue.bytes >= this.queueBytesMax / 2) {
       reply.fail(apiError("tooManyRequests"));
       return;
     }

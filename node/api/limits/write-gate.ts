@@ -10,16 +10,22 @@ import type { PutRequest, RequestOp, TxnRequest } from "../../wire/rpc.ts";
 import type { Call, Reply } from "../call.ts";
 import { ApiError, apiError } from "../errors.ts";
 import type { MemberApi } from "../member-api.ts";
-import { fitsQuota } from "./quota.ts";
+import { callOverheadBytes } from "./admission.ts";
+import { checkQuota, fitsQuota } from "./quota.ts";
 
 /** The share of a prefix's limit that one member admits at a time. A larger request is admitted alone. */
-const inFlightShare = 0.03;
+const inFlightShare = 0.02;
 /** An upper estimate of what an encoded KeyValue has besides its key and value. */
 const recordOverheadBytes = 32;
-const queueBytesMax = 32 * 1024 * 1024;
 const pollIntervalMs = 20;
 /** How long a write to a full store waits for the next compaction or defragmentation to start, before it raises NOSPACE. */
 const fullGraceMs = 3_000;
+/** The delay of a rejection that closely follows another. A flood that retries at once would otherwise use up the CPU. */
+const rejectionPauseMs = 250;
+/** While this many bytes of rejected requests wait, further rejections are sent at once. */
+const pausedBytesMax = 4 * 1024 * 1024;
+
+class QuotaExceeded extends ApiError {}
 
 export interface GatedWrite<Response> {
   readonly operation: { readonly put: PutRequest } | { readonly txn: TxnRequest };
@@ -45,10 +51,18 @@ export class WriteGate {
   rejectedCount = 0;
   readonly #api: MemberApi;
   readonly #queues = new Map<Blocker, Queue>();
+  /** The growth of writes with an unknown outcome. It stays reserved until this member has applied all that is committed. */
+  readonly #timedOut: Growth = new Map();
   #isPolling = false;
+  #rejectedAtMs = Number.NEGATIVE_INFINITY;
+  #pausedBytes = 0;
+  /** The bytes that all queues together may still take. A queue grows only while it is smaller than that. */
+  #freeBytes: number;
 
-  constructor(api: MemberApi) {
+  /** One queue holds up to `queueBytesMax`, and all queues together twice as much. */
+  constructor(api: MemberApi, queueBytesMax: number) {
     this.#api = api;
+    this.#freeBytes = 2 * queueBytesMax;
   }
 
   /** False if every write would go on at once. */
@@ -57,7 +71,7 @@ export class WriteGate {
     return space !== undefined || store.prefixes.table !== undefined;
   }
 
-  /** Calls `run` now or later, or fails the reply. */
+  /** Calls `run` now or later, or fails the reply. It also checks the backend quota. The request must be valid. */
   admit<Response>(write: GatedWrite<Response>): void {
     const blocker = this.#attempt(write, undefined, 0);
     if (blocker !== undefined) this.#enqueue(blocker, write, this.#api.options.clock.nowMs());
@@ -75,12 +89,29 @@ export class WriteGate {
       if (this.#expectsSpace(write.bytes, waitedMs)) return "store";
       const growth = prefixes.table === undefined ? undefined : this.#growthOf(prefixes.table, write, at);
       if (growth !== undefined && !(growth instanceof Map)) return growth;
+      checkQuota(this.#api, write.bytes);
       if (growth !== undefined && growth.size > 0) reply = this.#reserve(growth, reply);
       write.run(reply);
     } catch (error) {
-      reply.fail(error);
+      if (error instanceof QuotaExceeded) this.#reject(write, error);
+      else reply.fail(error);
     }
     return undefined;
+  }
+
+  #reject<Response>({ reply, bytes }: GatedWrite<Response>, error: QuotaExceeded): void {
+    const { clock } = this.#api.options;
+    const isRepeated = clock.nowMs() - this.#rejectedAtMs < 2 * rejectionPauseMs;
+    this.#rejectedAtMs = clock.nowMs();
+    this.rejectedCount++;
+    if (!isRepeated || this.#pausedBytes + bytes > pausedBytesMax) reply.fail(error);
+    else {
+      this.#pausedBytes += bytes + callOverheadBytes;
+      clock.after(rejectionPauseMs, () => {
+        this.#pausedBytes -= bytes + callOverheadBytes;
+        reply.fail(error);
+      });
+    }
   }
 
   #expectsSpace(bytes: number, waitedMs: number): boolean {
@@ -141,8 +172,7 @@ export class WriteGate {
     else if (this.#hasTooMuchHistory(use))
       problem = `uses ${use.historyBytes} of ${bytesMax} bytes for history, and the store needs a compaction`;
     else return;
-    this.rejectedCount++;
-    throw new ApiError(
+    throw new QuotaExceeded(
       "ResourceExhausted",
       `etcdlike: prefix quota exceeded: "${keyText(use.prefix)}" ${problem}`,
     );
@@ -150,42 +180,56 @@ export class WriteGate {
 
   /** Reserves the growth until the returned reply is used. By then, the counts include the write. */
   #reserve<Response>(growth: Growth, reply: Reply<Response>): Reply<Response> {
-    const change = (sign: number): void => {
-      for (const [use, { bytes, keys }] of growth) {
-        use.reservedBytes += sign * bytes;
-        use.reservedKeys += sign * keys;
-      }
-    };
     let isReserved = true;
-    const release = (): void => {
-      if (!isReserved) return;
-      isReserved = false;
-      change(-1);
-      // A reply is used while an entry is being applied, which is no time to propose.
-      for (const use of growth.keys())
-        if (this.#queues.has(use)) this.#api.options.clock.defer(() => this.#drain(use));
-    };
-    change(1);
+    this.#changeReserved(growth, 1);
     return {
-      succeed(response, free) {
-        release();
+      succeed: (response, free) => {
+        if (isReserved) this.#changeReserved(growth, -1);
+        isReserved = false;
         reply.succeed(response, free);
       },
-      fail(error) {
-        release();
+      fail: (error) => {
+        if (isReserved && error instanceof ApiError && error.code === "Unavailable") {
+          const isFirst = this.#timedOut.size === 0;
+          for (const [use, { bytes, keys }] of growth) addTo(this.#timedOut, use, bytes, keys);
+          if (isFirst) this.#releaseTimedOut();
+        } else if (isReserved) this.#changeReserved(growth, -1);
+        isReserved = false;
         reply.fail(error);
       },
     };
   }
 
+  #changeReserved(growth: Growth, sign: 1 | -1): void {
+    for (const [use, { bytes, keys }] of growth) {
+      use.reservedBytes += sign * bytes;
+      use.reservedKeys += sign * keys;
+      // A reply is used while an entry is being applied, which is no time to propose.
+      if (sign < 0 && this.#queues.has(use)) this.#api.options.clock.defer(() => this.#drain(use));
+    }
+  }
+
+  #releaseTimedOut(): void {
+    const { options, replica } = this.#api;
+    options.clock.after(pollIntervalMs, () =>
+      replica.readBarrier((outcome) => {
+        if (outcome.ok) {
+          this.#changeReserved(this.#timedOut, -1);
+          this.#timedOut.clear();
+        } else if (outcome.reason !== "stopped") this.#releaseTimedOut();
+      }),
+    );
+  }
+
   #enqueue<Response>(blocker: Blocker, write: GatedWrite<Response>, sinceMs: number): void {
     const queue = this.#queues.get(blocker) ?? { waiters: [], bytes: 0 };
-    if (queue.bytes >= queueBytesMax) {
+    if (queue.bytes >= this.#freeBytes) {
       write.reply.fail(apiError("tooManyRequests"));
       return;
     }
     queue.waiters.push({ write: write as GatedWrite<unknown>, sinceMs });
-    queue.bytes += write.bytes;
+    queue.bytes += write.bytes + callOverheadBytes;
+    this.#freeBytes -= write.bytes + callOverheadBytes;
     this.#queues.set(blocker, queue);
     this.#pollLater();
   }
@@ -216,7 +260,8 @@ export class WriteGate {
         if (next !== undefined) this.#enqueue(next, write, sinceMs);
       }
       queue.waiters.shift();
-      queue.bytes -= write.bytes;
+      queue.bytes -= write.bytes + callOverheadBytes;
+      this.#freeBytes += write.bytes + callOverheadBytes;
     }
     this.#queues.delete(blocker);
   }
@@ -237,6 +282,11 @@ function hasSpace(use: PrefixUse, bytes: number, keys: number, isCounted: boolea
   );
 }
 
+function addTo(growth: Growth, use: PrefixUse, bytes: number, keys: number): void {
+  const before = growth.get(use);
+  growth.set(use, { bytes: bytes + (before?.bytes ?? 0), keys: keys + (before?.keys ?? 0) });
+}
+
 /** `oldBytes` is the size of the value that the put replaces, or undefined if the key counts as new. */
 type Lookup = (put: PutRequest) => {
   readonly uses: readonly PrefixUse[];
@@ -246,25 +296,20 @@ type Lookup = (put: PutRequest) => {
 /** Returns by how much the puts would grow each prefix. Of a transaction, the branch that adds more counts. */
 function growthOf(ops: readonly RequestOp[], lookup: Lookup): Growth {
   const growth: Growth = new Map();
-  const add = (use: PrefixUse, bytes: number, keys: number): void => {
-    const before = growth.get(use);
-    growth.set(use, { bytes: bytes + (before?.bytes ?? 0), keys: keys + (before?.keys ?? 0) });
-  };
   for (const { request } of ops) {
     if (request?.case === "requestPut") {
       const { key, value } = request.value;
       const { uses, oldBytes } = lookup(request.value);
       const bytes = value.length - (oldBytes ?? -(key.length + recordOverheadBytes));
-      for (const use of uses) add(use, Math.max(0, bytes), oldBytes === undefined ? 1 : 0);
+      for (const use of uses) addTo(growth, use, Math.max(0, bytes), oldBytes === undefined ? 1 : 0);
     } else if (request?.case === "requestTxn") {
-      const [success, failure] = [
-        growthOf(request.value.success, lookup),
-        growthOf(request.value.failure, lookup),
-      ];
-      for (const use of new Set([...success.keys(), ...failure.keys()])) {
-        const [one, other] = [success.get(use), failure.get(use)];
-        add(use, Math.max(one?.bytes ?? 0, other?.bytes ?? 0), Math.max(one?.keys ?? 0, other?.keys ?? 0));
+      const larger = growthOf(request.value.success, lookup);
+      for (const [use, other] of growthOf(request.value.failure, lookup)) {
+        const one = larger.get(use) ?? other;
+        larger.set(use, { bytes: Math.max(one.bytes, other.bytes), keys: Math.max(one.keys, other.keys) });
       }
+      if (ops.length === 1) return larger;
+      for (const [use, { bytes, keys }] of larger) addTo(growth, use, bytes, keys);
     }
   }
   return growth;

@@ -152,7 +152,7 @@ export class SimMember {
     this.#finishInstall(opened.contents);
     this.incarnation = ++incarnations;
     const { incarnation } = this;
-    const steady = this.#clock(incarnation);
+    const steady = this.clockOf(incarnation);
     const clock = defect?.wrapClock?.(steady) ?? steady;
     const memory = new MemoryEngine({
       ...(this.#image === undefined ? {} : { image: this.#image }),
@@ -354,7 +354,7 @@ export class SimMember {
     });
   }
 
-  #clock(incarnation: number): Clock {
+  clockOf(incarnation: number): Clock {
     const { scheduler, random } = this.#ports;
     return {
       nowMs: () => this.nowMs(),
