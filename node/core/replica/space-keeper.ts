@@ -26,8 +26,6 @@ const shares = {
   nearlyFull: 0.95,
   /** The free space in a file that is worth a defragmentation. */
   freeMin: 0.1,
-  /** Free space in the file is used again, so the file itself may be this large. */
-  fileMax: 1.25,
 } as const;
 const scanSliceEntries = 250;
 /** The pause after a scan that led to no compaction, as a multiple of its duration. */
@@ -70,11 +68,14 @@ export class SpaceKeeper {
     this.#flushedRevision = deps.machines.store.compaction.finishedRevision;
   }
 
-  /** The bytes that count against the quota. */
+  /**
+   * The bytes that count against the quota. Free space in the file is used again, so it counts half. The file and its
+   * defragmented copy then fit into twice the quota, which is what a volume is sized for.
+   */
   get usedBytes(): number {
     const { sizeBytes, sizeInUseBytes } = this.#size;
     // Two write buffers are admitted before the size shows them, which matters with a small quota.
-    return Math.max(sizeInUseBytes, (sizeBytes - 2 * this.#options.flushBytesMax) / shares.fileMax);
+    return Math.max(sizeInUseBytes, (sizeBytes + sizeInUseBytes) / 2 - this.#options.flushBytesMax);
   }
 
   get isNearQuota(): boolean {
