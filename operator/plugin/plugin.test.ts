@@ -206,6 +206,7 @@ function statusIn(situation: Situation, more: Partial<StatusFacts> = {}) {
 
 const mebibyte = 2 ** 20;
 const quota = { options: { quotaBackendBytes: 100 * mebibyte } };
+const compacting = { version: "0.3.0", options: { ...quota.options, compactNearQuota: true } };
 const all = ["c-0", "c-1", "c-2"];
 
 const rows: readonly (readonly [string, Situation, string, readonly string[], RegExp])[] = [
@@ -288,6 +289,20 @@ const rows: readonly (readonly [string, Situation, string, readonly string[], Re
     "Degraded",
     ["NearQuota"],
     /86 MiB, 86% of its quota of 100 MiB.*EtcdLikeDefrag, which frees about 50 MiB/s,
+  ],
+  [
+    "a store that reuses its free space near the quota",
+    { spec: compacting, sizes: [96 * mebibyte, 75 * mebibyte, 0] },
+    "Healthy",
+    ["NearQuota"],
+    /96%/,
+  ],
+  [
+    "a store that compaction near the quota cannot shrink",
+    { spec: compacting, sizes: [96 * mebibyte, 90 * mebibyte, 0] },
+    "Degraded",
+    ["NearQuota"],
+    /96%/,
   ],
   [
     "a full store",

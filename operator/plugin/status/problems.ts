@@ -8,6 +8,7 @@ import { remedies } from "../../model/exits.ts";
 import { isInPhase, isJoined, migrationOf } from "../../model/migration.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { quorumOf } from "../../model/quorum.ts";
+import { compactsNearQuota } from "../../render/member-env.ts";
 import { bytesText, countText, durationText, timeText } from "../text.ts";
 import { backupProblems } from "./backup-problems.ts";
 import {
@@ -311,11 +312,13 @@ function spaceAdvice(cluster: Cluster): readonly string[] {
 
 function* quotaProblems({ cluster }: StatusFacts): Generator<Problem> {
   const { threshold, explanation } = alerts.DatabaseNearQuota;
-  const share = largestDbOf(cluster).sizeBytes / quotaBytesOf(cluster);
+  const { sizeBytes, inUseBytes } = largestDbOf(cluster);
+  const share = sizeBytes / quotaBytesOf(cluster);
   if (share * staleSizeFactor <= threshold || conditionOf(cluster, "Available")?.reason === "AlarmNoSpace")
     return;
   const cause = `${usageText(cluster)}. ${explanation.slice(0, -1)}`;
-  yield (share > threshold ? warning : notice)("NearQuota", cause, ...spaceAdvice(cluster));
+  const countedShare = compactsNearQuota(cluster) ? inUseBytes / quotaBytesOf(cluster) : share;
+  yield (countedShare > threshold ? warning : notice)("NearQuota", cause, ...spaceAdvice(cluster));
 }
 
 function* certificateProblems({ cluster, nowMs }: StatusFacts): Generator<Problem> {

@@ -1,13 +1,14 @@
 // Tests every page of the console in Chromium: on 3 etcdlike members, on 3 etcd members, and on a snapshot of each.
 
 import assert from "node:assert/strict";
-import { readdir } from "node:fs/promises";
+import { readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MemberClient } from "../../../node/common/etcd-client/member-client.ts";
 import { utf8 } from "../../../node/lib/bytes.ts";
 import { leaseId, noNode } from "../../../node/lib/ids.ts";
+import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
 import { AlarmAction, AlarmType } from "../../../node/wire/rpc.ts";
@@ -403,6 +404,31 @@ for (const kind of ["etcdlike", "etcd"] as const) {
     });
   });
 }
+
+test("Usage shows the prefix quotas, fullest first", async (t) => {
+  const file = join(await scratchDir(t), "quotas");
+  await writeFile(file, "- {prefix: /t/*/, bytes: 10kB}\n- {prefix: /<b>/, keys: 4}\n");
+  const member = await startMember(t, { kind: "etcdlike", flags: [`--prefix-quota-file=${file}`] });
+  await etcdctlLines(member, [`put /t/a/k ${"v".repeat(9_000)}`, "put /<b>/k v"]);
+  const { url } = await startConsole(t, ["--endpoints", member.endpoint]);
+  const page = await openPage(t, `${url}#/usage`);
+  await shows(card(page, "Prefix quotas"), /\/t\/a\/\s+9 kB of 10 kB\s+1\s+\/<b>\/\s+\d+ B\s+1 of 4/);
+  await screenshot(page, "quotas");
+});
+
+test("with --compact-near-quota, Overview warns about the space in use and not about the file", async (t) => {
+  const quotaBytes = 40_000_000;
+  const flags = ["--compact-near-quota", `--quota-backend-bytes=${quotaBytes}`];
+  const member = await startMember(t, { kind: "etcdlike", flags });
+  const client = connect(t, member.clientUrl);
+  const running = await startConsole(t, ["--endpoints", member.endpoint]);
+  const status = async () => (await api(running, "overview", {})).members[0]?.status;
+  for (let i = 0; i < 35; i++) await put(client, `k${i}`, "v".repeat(1_000_000));
+  await eventually("the warning", async () => (await status())?.isNearQuota === true);
+  await etcdctl(member, "del", "--prefix", "k1");
+  await eventually("no warning", async () => (await status())?.isNearQuota === false);
+  assert.ok(Number((await status())?.sizeBytes) > 0.85 * quotaBytes);
+});
 
 test("the pages handle edge cases on a single member", async (t) => {
   const member = await startMember(t, { kind: "etcdlike" });

@@ -14,6 +14,8 @@ export interface MemberMetrics {
   readonly walSyncs: readonly (readonly [boundSeconds: number, count: number])[];
   /** etcd 3.5 reports its quota only in the metrics, not in the Status response. */
   readonly quotaBytes: number;
+  /** With `--compact-near-quota`, a file near the quota is normal. */
+  readonly compactsNearQuota: boolean;
   /** Whether the member is connected to each peer, by the peer's ID. A peer that was never connected has no entry. */
   readonly peers: ReadonlyMap<string, boolean>;
 }
@@ -55,6 +57,7 @@ export async function fetchMetrics(
       ([bound, count]) => [bound === "+Inf" ? Number.POSITIVE_INFINITY : Number(bound), count],
     ),
     quotaBytes: samples(/^etcd_server_quota_backend_bytes() (\S+)/gm)[0]?.[1] ?? 0,
+    compactsNearQuota: text.includes("\netcdlike_near_quota_steps_total{"),
     peers: new Map(
       samples(/^etcd_network_active_peers\{[^}]*Remote="(\w+)"[^}]*\} (\S+)/gm).map(([id, count]) => [
         id,

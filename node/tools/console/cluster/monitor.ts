@@ -189,7 +189,11 @@ export class Monitor {
         sizeInUseBytes: probe.status.dbSizeInUse,
         quotaBytes: probe.status.dbSizeQuota,
         isNearQuota:
-          probe.status.dbSize / (probe.status.dbSizeQuota || Number.NaN) > alerts.DatabaseNearQuota.threshold,
+          probe.status[
+            this.#metrics.get(probe.client.endpoint)?.compactsNearQuota ? "dbSizeInUse" : "dbSize"
+          ] /
+            (probe.status.dbSizeQuota || Number.NaN) >
+          alerts.DatabaseNearQuota.threshold,
       },
     });
     const unmatched = new Set(probes);
