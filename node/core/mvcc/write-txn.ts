@@ -152,11 +152,6 @@ export class WriteTxn {
     return this.#isPartial;
   }
 
-  /** The number of events that are in memory. */
-  get bufferedEventCount(): number {
-    return this.#events.length;
-  }
-
   /** Removes and returns the buffered watch events, so that a large transaction does not accumulate them in memory. */
   takeEvents(): readonly WatchEvent[] {
     const events = this.#events;
@@ -302,14 +297,9 @@ export class WriteTxn {
     const revision = scratchRecordKey(main, sub, isTombstone);
     const record = this.#host.backend.reserve("key", revision, keyValueSize(kv));
     writeKeyValue(record, 0, kv);
-    this.#host.index.push(location, head, {
-      main,
-      sub,
-      isTombstone,
-      createRevision: kv.createRevision,
-      version: kv.version,
-      lease: kv.lease,
-    });
+    const { createRevision, version, lease } = kv;
+    const written = { main, sub, isTombstone, createRevision, version, lease };
+    this.#host.index.push(location, head, written);
     const key = keyOfRecord(record);
     const { leases } = this.#host;
     if (leases !== undefined) {
@@ -320,7 +310,7 @@ export class WriteTxn {
     }
     this.#host.writes?.noteWrite(key, kv.value.length);
     const wasLive = head !== undefined && !head.isTombstone;
-    this.#host.prefixes.noteChange(key, record.length, isTombstone, wasLive ? head : undefined);
+    this.#host.prefixes.noteChange(key, written, record.length, wasLive ? head : undefined);
     if (isTombstone) this.#deletes++;
     else this.#puts++;
     if (wasLive === isTombstone) this.#host.onKeyChange(key, isTombstone ? -1 : 1);

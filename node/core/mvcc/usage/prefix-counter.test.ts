@@ -64,12 +64,15 @@ test("a key counts for every prefix that it has, and a plain prefix takes the pl
   assert.deepEqual(found("/t/big/x"), ["/t/=1", "/t/big/=3"]);
   assert.deepEqual(found("/t/leaf"), ["/t/=1"]);
   assert.deepEqual(found("/t"), []);
+  assert.deepEqual(found(`/t/${"n".repeat(256)}/`), ["/t/=1", `/t/${"n".repeat(256)}/=2`]);
+  assert.deepEqual(found(`/t/${"n".repeat(257)}/`), ["/t/=1", "/t/*/=2", "/t/*/events/=4"]);
 });
 
 test("children beyond the first 10,000, and those with long names, share one quota", () => {
   const table = new PrefixTable([quota("/t/*/")]);
   const found = (name: string) => table.usesOf(utf8(`/t/${name}/k`)).map(({ prefix }) => textOf(prefix));
   for (let i = 0; i < 10_000; i++) found(String(i));
+  for (let i = 0; i < 10_000; i++) assert.deepEqual(found(String(i)), [`/t/${i}/`]);
   assert.deepEqual([found("7"), found("new"), found("n".repeat(5_000))], [["/t/7/"], ["/t/*/"], ["/t/*/"]]);
 });
 
@@ -81,7 +84,10 @@ test("the counts equal a scan, whatever is written, compacted or reconfigured wh
     const change = (): void => {
       const key = `/${"abt"[random.below(3)]}/${random.below(4)}/${random.below(3)}/${random.below(60)}`;
       if (random.below(5) > 0) {
-        put(store, key, random.below(200));
+        const txn = store.beginWrite();
+        for (const one of random.below(3) === 0 ? [key, `${key}0`] : [key])
+          txn.put({ key: utf8(one), value: new Uint8Array(random.below(200)), lease: noLease });
+        txn.end();
         return;
       }
       const txn = store.beginWrite();

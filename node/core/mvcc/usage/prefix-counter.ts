@@ -31,6 +31,8 @@ interface Count {
 }
 
 const sliceEntries = 250;
+/** The number of recent revisions whose record sizes are kept. They take 2 MiB. */
+const recentRevisions = 1 << 17;
 
 export class PrefixCounter {
   readonly #store: Store;
@@ -42,6 +44,8 @@ export class PrefixCounter {
   #count: Count | undefined;
   /** The state of the store when the last count began. */
   #counted = { compactRevision: 0, replacements: 0 };
+  /** A ring of pairs: a revision, and the size of its first record. Replacing such a record needs no read of the store. */
+  #recentSizes: Float64Array | undefined;
 
   constructor(store: Store, reader: BackendReader) {
     this.#reader = reader;
@@ -79,18 +83,33 @@ export class PrefixCounter {
   }
 
   /** Counts a new record of `bytes`. `replaced` is the key's version before it, if the key existed. */
-  noteChange(key: Uint8Array, bytes: number, isTombstone: boolean, replaced: RecordId | undefined): void {
+  noteChange(key: Uint8Array, written: RecordId, bytes: number, replaced: RecordId | undefined): void {
     if (this.#table === undefined) return;
     const uses = this.#table.usesOf(key);
     const next = this.#count?.table;
     if (next !== undefined && next !== this.#table) uses.push(...next.usesOf(key));
     if (uses.length === 0) return;
-    const replacedBytes = replaced === undefined ? 0 : recordSize(this.#reader, replaced);
+    const { isTombstone } = written;
+    const replacedBytes = replaced === undefined ? 0 : this.#sizeOf(replaced);
+    if (written.sub === 0) this.#keepSize(written.main, bytes);
     for (const use of uses) {
       use.bytes += (isTombstone ? 0 : bytes) - replacedBytes;
       use.historyBytes += (isTombstone ? bytes : 0) + replacedBytes;
       use.keys += (isTombstone ? 0 : 1) - (replaced === undefined ? 0 : 1);
     }
+  }
+
+  #keepSize(revision: number, bytes: number): void {
+    const at = 2 * (revision % recentRevisions);
+    this.#recentSizes ??= new Float64Array(2 * recentRevisions);
+    this.#recentSizes[at] = revision;
+    this.#recentSizes[at + 1] = bytes;
+  }
+
+  #sizeOf(id: RecordId): number {
+    const at = 2 * (id.main % recentRevisions);
+    const sizes = this.#recentSizes;
+    return id.sub === 0 && sizes?.[at] === id.main ? (sizes[at + 1] as number) : recordSize(this.#reader, id);
   }
 
   /** Does one slice of counting, and returns whether there is more to do now. `needsHistory` asks for current history sizes. */

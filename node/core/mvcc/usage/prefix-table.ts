@@ -6,6 +6,8 @@ import type { PrefixQuota } from "../../../lib/prefix-quota.ts";
 /** The use of one prefix. Sizes are those of the encoded KeyValues. */
 export interface PrefixUse {
   readonly prefix: Uint8Array;
+  /** The prefix as a string, which takes fewer cache misses to read. */
+  readonly text: SortKey;
   readonly quota: PrefixQuota;
   bytes: number;
   keys: number;
@@ -15,17 +17,25 @@ export interface PrefixUse {
   reservedKeys: number;
 }
 
+interface Pattern {
+  readonly head: SortKey;
+  readonly tail: SortKey;
+  readonly quota: PrefixQuota;
+}
+
 /** Further children of a pattern, and those with longer names, share one quota. */
 const childrenMax = 10_000;
 const nameBytesMax = 256;
+const slotBits = 12;
+const slash = 0x2f;
 
 export class PrefixTable {
   readonly uses = new Map<SortKey, PrefixUse>();
   /** The distinct lengths of the plain prefixes. */
   readonly #lengths: readonly number[];
-  readonly #patterns: { readonly head: SortKey; readonly tail: SortKey; readonly quota: PrefixQuota }[] = [];
-  /** The number of a key's leading bytes that decide which quotas apply. */
-  readonly #bytesMax: number = 0;
+  readonly #patterns: Pattern[] = [];
+  /** The last use that was added for each hash. Most lookups end here, without creating a string for `uses`. */
+  readonly #slots = new Array<PrefixUse | undefined>(1 << slotBits);
   #childCount = 0;
 
   constructor(quotas: readonly PrefixQuota[]) {
@@ -33,7 +43,6 @@ export class PrefixTable {
       const { prefix, suffix } = quota;
       if (suffix === undefined) this.#add(sortKeyOf(prefix), quota);
       else this.#patterns.push({ head: sortKeyOf(prefix), tail: sortKeyOf(suffix), quota });
-      this.#bytesMax = Math.max(this.#bytesMax, prefix.length + nameBytesMax + (suffix?.length ?? 0));
     }
     this.#lengths = [...new Set([...this.uses.keys()].map(({ length }) => length))];
   }
@@ -42,38 +51,76 @@ export class PrefixTable {
     return this.#childCount >= childrenMax;
   }
 
-  /** Returns the uses that a key counts for. `beforeAdding` runs before a new child is stored, and may throw. This is hot. */
+  /**
+   * Returns the uses that a key counts for. `beforeAdding` runs before a new child is stored, and may throw. This runs for
+   * every write; test/bench/quota-cost.ts measures it.
+   */
   usesOf(key: Uint8Array, beforeAdding?: () => void): PrefixUse[] {
-    const text = sortKeyOf(key.length > this.#bytesMax ? key.subarray(0, this.#bytesMax) : key);
     const found: PrefixUse[] = [];
     for (const length of this.#lengths) {
-      const use = length > text.length ? undefined : this.uses.get(text.slice(0, length));
-      if (use !== undefined && use.quota.suffix === undefined) found.push(use);
+      const use = length > key.length ? undefined : this.#find(key, length);
+      if (use !== undefined && (this.#childCount === 0 || use.quota.suffix === undefined)) found.push(use);
     }
-    for (const { head, tail, quota } of this.#patterns) {
-      if (!text.startsWith(head)) continue;
-      const at = text.indexOf("/", head.length);
-      const isLong = (at < 0 ? text.length : at) - head.length > nameBytesMax;
-      if (!isLong && (at < 0 || !text.startsWith(tail, at))) continue;
-      let prefix = text.slice(0, at + tail.length);
-      if (isLong || (this.isFull && !this.uses.has(prefix))) prefix = `${head}*${tail}`;
-      let use = this.uses.get(prefix);
-      if (use === undefined) {
-        beforeAdding?.();
-        this.#childCount++;
-        use = this.#add(prefix, quota);
-      }
-      if (!found.includes(use)) found.push(use);
+    for (const pattern of this.#patterns) {
+      const use = hasAt(key, 0, pattern.head) ? this.#childOf(key, pattern, beforeAdding) : undefined;
+      if (use !== undefined && !found.includes(use)) found.push(use);
     }
     return found;
   }
 
+  #childOf(
+    key: Uint8Array,
+    { head, tail, quota }: Pattern,
+    beforeAdding?: () => void,
+  ): PrefixUse | undefined {
+    let at = head.length;
+    while (at < key.length && key[at] !== slash && at - head.length <= nameBytesMax) at++;
+    const isLong = at - head.length > nameBytesMax;
+    if (!isLong && !hasAt(key, at, tail)) return undefined;
+    const own = isLong ? undefined : this.#find(key, at + tail.length);
+    if (own !== undefined) return own;
+    const text = isLong || this.isFull ? `${head}*${tail}` : sortKeyOf(key.subarray(0, at + tail.length));
+    const shared = this.uses.get(text);
+    if (shared !== undefined) return shared;
+    beforeAdding?.();
+    this.#childCount++;
+    return this.#add(text, quota);
+  }
+
+  #find(key: Uint8Array, length: number): PrefixUse | undefined {
+    const use = this.#slots[slotOf(key, length)];
+    if (use === undefined || (use.text.length === length && hasAt(key, 0, use.text))) return use;
+    return this.uses.get(sortKeyOf(key.subarray(0, length)));
+  }
+
   #add(text: SortKey, quota: PrefixQuota): PrefixUse {
     const prefix = bytesOfSortKey(text);
-    const use = { prefix, quota, bytes: 0, keys: 0, historyBytes: 0, reservedBytes: 0, reservedKeys: 0 };
+    const use = {
+      prefix,
+      text,
+      quota,
+      bytes: 0,
+      keys: 0,
+      historyBytes: 0,
+      reservedBytes: 0,
+      reservedKeys: 0,
+    };
     this.uses.set(text, use);
+    this.#slots[slotOf(prefix, prefix.length)] = use;
     return use;
   }
+}
+
+function slotOf(key: Uint8Array, length: number): number {
+  let hash = 0;
+  for (let i = 0; i < length; i++) hash = Math.imul(hash ^ (key[i] as number), 0x9e3779b1);
+  return hash >>> (32 - slotBits);
+}
+
+function hasAt(key: Uint8Array, offset: number, part: SortKey): boolean {
+  if (offset + part.length > key.length) return false;
+  for (let i = 0; i < part.length; i++) if (key[offset + i] !== part.charCodeAt(i)) return false;
+  return true;
 }
 
 /** Sorts by the larger of the shares that a prefix uses of its two limits. */
