@@ -8,6 +8,7 @@ import { freePorts } from "../tools/ports.ts";
 
 export interface SecureCluster {
   readonly members: readonly Member[];
+  readonly ca: TestCa;
   readonly files: { readonly caFile: string; readonly certFile: string; readonly keyFile: string };
   /** `files` as the flags of etcdctl and of the load generators. */
   readonly clientFlags: readonly string[];
@@ -31,7 +32,7 @@ export async function withSecureCluster<T>(
   try {
     for (const one of started) if (one.status === "rejected") throw one.reason;
     const clientFlags = [`--cacert=${caFile}`, `--cert=${certFile}`, `--key=${keyFile}`];
-    return await work({ members, files: { caFile, certFile, keyFile }, clientFlags });
+    return await work({ members, ca, files: { caFile, certFile, keyFile }, clientFlags });
   } finally {
     await Promise.all(members.map((member) => member.kill()));
     await Promise.all(members.map((member) => member.stop()));

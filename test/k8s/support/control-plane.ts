@@ -44,6 +44,8 @@ const readyTimeoutMs = 120_000;
 export interface GivenStorage {
   /** The storage flags for kube-apiserver. */
   readonly flags: readonly string[];
+  /** A wrapper command that execs kube-apiserver's command line. */
+  readonly prefix?: readonly string[];
   /** The content of kube-apiserver's resolv.conf, for resolving the members' names. */
   readonly resolverConfig?: string;
 }
@@ -115,7 +117,8 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
   const own: Member | undefined = options.storage === undefined ? await start({ kind: "etcd" }) : undefined;
   const storageFlags = options.storage?.flags ?? [`--etcd-servers=${own?.clientUrl}`];
   const release = options.release ?? chosenRelease();
-  const [program, ...before] = await apiServerCommand(release, dir, options.storage);
+  const command = await apiServerCommand(release, dir, options.storage);
+  const [program = "", ...before] = [...(options.storage?.prefix ?? []), ...command];
   let apiServer: Background | undefined;
   let controllers: Background | undefined;
 
