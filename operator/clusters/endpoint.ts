@@ -4,6 +4,7 @@ import { must } from "../lib/assert.ts";
 import type { Endpoint } from "../member/port.ts";
 import { clientPort, hostOf, hostPort, metricsPort } from "../model/names.ts";
 import type { Observation, SourceFact } from "../model/observation.ts";
+import { compactsNearQuota } from "../render/member-env.ts";
 
 export type EndpointContext = Pick<Observation, "cluster" | "pods" | "access" | "logins" | "source">;
 
@@ -16,6 +17,7 @@ export function endpointOf(context: EndpointContext, name: string): Endpoint {
   return {
     address: hostPort(address, clientPort),
     metricsAddress: hostPort(address, metricsPort),
+    ...(compactsNearQuota(cluster) && { compactsNearQuota: true }),
     run: `${pod?.uid}/${pod?.restarts}`,
     ...(access === undefined || pod?.isPlaintext === true
       ? {}

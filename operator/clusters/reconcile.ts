@@ -307,7 +307,6 @@ function isUnreported(cluster: Cluster, { reason, message }: Step & { readonly k
   return conditionOf(cluster, "Progressing")?.message !== message;
 }
 
-/** Emits Events for changes, such as an operation that started or ended, or a condition that changed its status. */
 const nearQuotaEvents = {
   compaction: ["CompactedNearQuota", "compacted the oldest history"],
   defragmentation: ["DefragmentedNearQuota", "defragmented its database"],
@@ -327,6 +326,7 @@ function reportNearQuotaSteps(ports: ReconcilePorts, { cluster, probes }: Observ
   }
 }
 
+/** Emits Events for changes, such as an operation that started or ended, or a condition that changed its status. */
 function emitEvents(ports: ReconcilePorts, cluster: Cluster, { status, step }: Decision): void {
   if (step.warning !== undefined) ports.recordEvent(cluster, { type: "Warning", ...step.warning });
   if (step.kind === "Begin") {

@@ -44,6 +44,19 @@ function pending(status: string) {
   return { type: "FileSystemResizePending", status };
 }
 
+test("a Pod that has settings but no volume for them is outdated", () => {
+  const hashOf = (annotations: object, volume: string) =>
+    podFactOf({
+      metadata: { name: "c-0-x", annotations: { "etcdlike.io/template-hash": "h", ...annotations } },
+      spec: { volumes: [{ name: volume }] },
+    }).templateHash;
+  const quotas = { "etcdlike.io/prefix-quotas": "[]" };
+  assert.deepEqual(
+    [hashOf({}, "data"), hashOf(quotas, "live-settings"), hashOf(quotas, "data")],
+    ["h", "h", undefined],
+  );
+});
+
 test("reports the scheduler's message only while the Pod is unschedulable", () => {
   const fact = (condition: object) =>
     podFactOf({

@@ -17,7 +17,7 @@ import {
 import { agentResultOf, type Restore, type Snapshot } from "../model/snapshot-objects.ts";
 import { parseVolumeRecord } from "../model/volume-record.ts";
 import { jwtVolume } from "../render/jwt.ts";
-import { liveAnnotations } from "../render/live-settings.ts";
+import { liveAnnotations, settingsVolume } from "../render/live-settings.ts";
 import { learnersVariable } from "../render/member-env.ts";
 import { memberContainer, restoreContainer } from "../render/pod.ts";
 import type { Secret } from "./secrets.ts";
@@ -68,6 +68,8 @@ export function podFactOf(pod: Pod): PodFact {
   const { args = [], env = [] } = pod.spec?.containers?.find(({ name }) => name === memberContainer) ?? {};
   const learnersMax = Number(env.find(({ name }) => name === learnersVariable)?.value);
   const live = Object.entries(annotationSet).filter(([name]) => liveAnnotations.some((one) => one === name));
+  // A Pod that an operator before 0.3.0 created cannot read its settings. Once it has any, it counts as outdated.
+  const lacksSettings = live.length > 0 && !pod.spec?.volumes?.some(({ name }) => name === settingsVolume);
   const restored = agentResultOf(restore?.state?.terminated?.message ?? "");
   return {
     name: metadata.name,
@@ -80,7 +82,7 @@ export function podFactOf(pod: Pod): PodFact {
     ...pick("unschedulable", unschedulable),
     ...(status?.podIP === undefined ? {} : { address: status.podIP }),
     ...pick("clusterUid", metadata.labels?.[labels.clusterUid]),
-    ...pick("templateHash", annotationSet[annotations.templateHash]),
+    ...pick("templateHash", lacksSettings ? undefined : annotationSet[annotations.templateHash]),
     ...pick("role", metadata.labels?.[labels.role]),
     ...pick("initialCluster", annotationSet[annotations.initialCluster]),
     ...pick("initialClusterState", annotationSet[annotations.initialClusterState]),

@@ -81,7 +81,10 @@ export class GrpcMembers implements Members {
           ? undefined
           : await this.#connection(at).release.read(at.metricsAddress, at.run ?? "");
       const isLeader = memberList !== undefined && status.leader === status.header?.memberId;
-      const read = at.metricsAddress ? await this.#connection(at).history.read(at.metricsAddress) : undefined;
+      const read =
+        (isLeader || at.compactsNearQuota) && at.metricsAddress
+          ? await this.#connection(at).history.read(at.metricsAddress)
+          : undefined;
       const history = isLeader ? read?.history : undefined;
       const probe: Probe = {
         hasResponded: true,

@@ -16,6 +16,8 @@ export interface Endpoint {
   readonly address: string;
   /** The address of the member's metrics as ADDRESS:PORT. They are always in clear text. */
   readonly metricsAddress?: string;
+  /** Whether the member takes steps near its quota, which its metrics count. */
+  readonly compactsNearQuota?: boolean;
   /** An ID that changes when the container restarts, after which the same address may serve another release. */
   readonly run?: string;
   readonly tls?: MemberAccess & {

@@ -9,7 +9,7 @@ import type { Observation } from "../model/observation.ts";
 import { isAtLeast030 } from "../model/releases.ts";
 import { withVariables } from "./member-env.ts";
 
-const volumeName = "live-settings";
+export const settingsVolume = "live-settings";
 const mountPath = "/etc/etcdlike-settings";
 /** The largest number that a member accepts as a limit. */
 const limitMax = 10 ** 15 - 1;
@@ -21,6 +21,7 @@ export function liveSettingsOf(
   { cluster: { spec }, zones }: Observation,
   name: string,
 ): Record<string, string> {
+  if (!isAtLeast030(spec.version)) return {};
   const limit = (value: string | number | undefined) =>
     value === undefined ? undefined : Math.max(0, Math.min(limitMax, Math.floor(amountOf(value))));
   const quotas = (spec.prefixQuotas ?? []).map(({ prefix, bytes, keys }) => ({
@@ -49,11 +50,14 @@ export function withLiveSettings(spec: k8s.PodSpec, { cluster }: Observation): k
   ];
   const [first, ...others] = spec.containers;
   const container = must(first, "a Pod has a container");
-  const volumeMounts = [...(container.volumeMounts ?? []), { name: volumeName, mountPath, readOnly: true }];
+  const volumeMounts = [
+    ...(container.volumeMounts ?? []),
+    { name: settingsVolume, mountPath, readOnly: true },
+  ];
   const mounted = {
     ...spec,
     containers: [{ ...container, volumeMounts }, ...others],
-    volumes: [...(spec.volumes ?? []), { name: volumeName, downwardAPI: { items } }],
+    volumes: [...(spec.volumes ?? []), { name: settingsVolume, downwardAPI: { items } }],
   };
   return withVariables(mounted, {
     ETCD_PREFIX_QUOTA_FILE: `${mountPath}/prefix-quotas`,

@@ -1,6 +1,7 @@
 // Prefix quotas, preferred zones and compaction near the quota on real nodes. No member may restart.
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import {
   applyObjects,
   etcdctl,
@@ -14,6 +15,7 @@ import {
 } from "./first-cluster.ts";
 import { installOperator } from "./install.ts";
 import { namespace } from "./namespaces.ts";
+import { installPlugin, plugin } from "./plugin-user.ts";
 import { poll } from "./poll.ts";
 
 before(() => installOperator());
@@ -41,7 +43,21 @@ test("quotas and zones apply to running members, and compactions near the quota 
   await etcdctl(["put", "/t/a/small", "v"]);
   for (let i = 0; i < 6; i++)
     await assert.rejects(etcdctl(["put", "/t/a/large", "v".repeat(2_000)]), /prefix quota exceeded/);
+  await installPlugin();
+  assert.match(await plugin("usage first"), /Prefix quotas:\n.*\n *\d+ B +1\.0 kB +1 +- +\/t\/a\/\n$/);
   assert.deepEqual(await runs(), first);
   for (const prefix of ["/*/*/", "/a*", "\\x"])
     await assert.rejects(patchSpec({ prefixQuotas: [{ prefix, keys: 1 }] }), /should match/);
+});
+
+const skip = !isFull && "it waits for a minute";
+
+test("NOSPACE from live data clears after deletes, and each step is an Event", { skip }, async () => {
+  await assert.rejects(async () => {
+    for (let i = 0; i < 100; i++) await etcdctl(["put", `live/${i}`], { input: "v".repeat(1_000_000) });
+  }, /database space exceeded/);
+  await etcdctl(["del", "--prefix", "live/"]);
+  for (const reason of ["DefragmentedNearQuota", "DisarmedNoSpace"])
+    await poll(reason, async () => (await kubectl("get", "events", "-n", namespace)).includes(reason));
+  await etcdctl(["put", "after", "v"]);
 });

@@ -99,5 +99,5 @@ test("changes the storage class, enables client TLS and fences the leader withou
       assert.ok(one.ok),
     ),
   );
-  assert.match(await first.condition("HistoryCompacted"), /^True Small/);
+  assert.match(await first.condition("HistoryCompacted"), /^True Automatic/);
 });
