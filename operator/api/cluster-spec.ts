@@ -384,7 +384,16 @@ export const clusterSpec = object(
       default: 600,
     }),
   },
-  { description: "Desired state of the cluster.", default: {} },
+  {
+    description: "Desired state of the cluster.",
+    default: {},
+    rules: [
+      {
+        rule: "!(has(self.prefixQuotas) || has(self.leadership)) || !self.version.matches('^0[.][0-2][.]')",
+        message: "prefixQuotas and leadership need version 0.3.0 or newer",
+      },
+    ],
+  },
 );
 
 export type ClusterSpec = Infer<typeof clusterSpec>;

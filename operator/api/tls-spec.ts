@@ -80,6 +80,13 @@ const client = object(
           "update.",
       }),
     ),
+    caKeyAlgorithm: optional(
+      oneOf(["ECDSA", "RSA"], {
+        description:
+          "The key of the client CA that the operator creates: ECDSA P-256 (the default), or RSA with 3072 " +
+          "bits. A change takes effect at the next CA rotation.",
+      }),
+    ),
     hosts: optional(
       list(
         string({

@@ -88,6 +88,8 @@ async function rotateCa(
       return write({
         "tls.crt": file(nextCertEntry),
         "tls.key": file(nextKeyEntry),
+        // Kamaji takes the first certificate of the bundle for that of the CA key.
+        "ca.crt": file(nextCertEntry) + file("tls.crt"),
         [nextCertEntry]: undefined,
         [nextKeyEntry]: undefined,
       });
@@ -139,13 +141,15 @@ async function issueCertificate(
   });
 }
 
-function newCa({ pki }: CertificatePorts, { nowMs }: Observation, plane: Plane): Promise<KeyPair> {
+function newCa({ pki }: CertificatePorts, { nowMs, cluster }: Observation, plane: Plane): Promise<KeyPair> {
   // The name is unique, so a certificate's issuer name alone identifies its CA during a rotation.
   const commonName = `etcdlike ${plane} ca ${Math.floor(nowMs / 1_000).toString(16)}`;
-  return pki.createCa(commonName, {
-    notBeforeMs: nowMs - clockSkewMs,
-    notAfterMs: nowMs + caValidityMs,
-  });
+  const validity = { notBeforeMs: nowMs - clockSkewMs, notAfterMs: nowMs + caValidityMs };
+  return pki.createCa(
+    commonName,
+    validity,
+    plane === "client" ? cluster.spec.tls.client.caKeyAlgorithm : undefined,
+  );
 }
 
 function annotationsOf({ nowMs }: Observation, request: string | undefined): Record<string, string> {

@@ -1,9 +1,15 @@
-// Issues ECDSA P-256 certificates with WebCrypto and an X.509 library that is loaded on demand.
+// Issues certificates with WebCrypto and an X.509 library that is loaded on demand.
 import { createPrivateKey, KeyObject, webcrypto } from "node:crypto";
 import { isIP } from "node:net";
 import type { CertificateRequest, KeyPair, Pki, Validity } from "./port.ts";
 
-const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
+const ecdsa = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
+const rsa = {
+  name: "RSASSA-PKCS1-v1_5",
+  modulusLength: 3_072,
+  publicExponent: Uint8Array.of(1, 0, 1),
+  hash: "SHA-256",
+};
 /** The length of a serial number; RFC 5280 allows up to 20 bytes. The top bit is cleared to keep it positive. */
 const serialBytes = 16;
 
@@ -11,9 +17,10 @@ type Keys = Awaited<ReturnType<typeof newKeys>>;
 
 export function createPki(): Pki {
   return {
-    async createCa(commonName: string, validity: Validity): Promise<KeyPair> {
+    async createCa(commonName, validity, keyAlgorithm): Promise<KeyPair> {
       const x509 = await loadX509();
-      const keys = await newKeys();
+      const algorithm = keyAlgorithm === "RSA" ? rsa : ecdsa;
+      const keys = await newKeys(algorithm);
       const { keyCertSign, cRLSign } = x509.KeyUsageFlags;
       const certificate = await x509.X509CertificateGenerator.createSelfSigned({
         serialNumber: newSerial(),
@@ -34,7 +41,7 @@ export function createPki(): Pki {
     async issue(ca: KeyPair, { commonName, hosts, ...validity }: CertificateRequest): Promise<KeyPair> {
       const x509 = await loadX509();
       const issuer = new x509.X509Certificate(ca.certPem);
-      const keys = await newKeys();
+      const keys = await newKeys(ecdsa);
       const names = hosts.map((value) => ({
         type: isIP(value) === 0 ? ("dns" as const) : ("ip" as const),
         value,
@@ -44,9 +51,8 @@ export function createPki(): Pki {
         subject: `CN=${commonName}`,
         issuer: issuer.subject,
         ...datesOf(validity),
-        signingAlgorithm: algorithm,
         publicKey: keys.publicKey,
-        signingKey: await importKey(ca.keyPem),
+        ...(await signerOf(ca.keyPem)),
         extensions: [
           new x509.BasicConstraintsExtension(false, undefined, true),
           new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
@@ -69,17 +75,22 @@ async function loadX509() {
   return import("@peculiar/x509");
 }
 
-function newKeys() {
+function newKeys(algorithm: typeof ecdsa | typeof rsa) {
   return webcrypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
 }
 
-async function importKey(keyPem: string) {
-  const der = createPrivateKey(keyPem).export({ format: "der", type: "pkcs8" });
-  return webcrypto.subtle.importKey("pkcs8", new Uint8Array(der), algorithm, false, ["sign"]);
+async function signerOf(keyPem: string) {
+  const key = createPrivateKey(keyPem);
+  const signingAlgorithm = key.asymmetricKeyType === "rsa" ? rsa : ecdsa;
+  const der = new Uint8Array(key.export({ format: "der", type: "pkcs8" }));
+  const signingKey = await webcrypto.subtle.importKey("pkcs8", der, signingAlgorithm, false, ["sign"]);
+  return { signingAlgorithm, signingKey };
 }
 
 function pairOf(certPem: string, { privateKey }: Keys): KeyPair {
-  const keyPem = KeyObject.from(privateKey).export({ format: "pem", type: "pkcs8" }).toString();
+  // Programs that accept only an RSA key, such as Kamaji 1.0, also accept only PKCS #1.
+  const type = privateKey.algorithm.name === rsa.name ? "pkcs1" : "pkcs8";
+  const keyPem = KeyObject.from(privateKey).export({ format: "pem", type }).toString();
   return { certPem: `${certPem.trimEnd()}\n`, keyPem };
 }
 

@@ -19,7 +19,8 @@ export interface CertificateRequest extends Validity {
 }
 
 export interface Pki {
-  createCa(commonName: string, validity: Validity): Promise<KeyPair>;
+  /** The key is ECDSA P-256 by default. An RSA key has 3,072 bits. */
+  createCa(commonName: string, validity: Validity, keyAlgorithm?: "ECDSA" | "RSA"): Promise<KeyPair>;
   /** Issues a certificate for both server and client use, because a member is both. Rejects if the CA cannot be parsed. */
   issue(ca: KeyPair, request: CertificateRequest): Promise<KeyPair>;
 }

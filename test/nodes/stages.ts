@@ -34,20 +34,20 @@ export const stages: readonly Stage[] = [
     concurrency: Math.min(4, availableParallelism()),
     parallelFile: "tls",
   },
-  { addressing: "ipv4", files: ["timing", "matrix-ipv4", "drain", "lost-node"] },
+  { addressing: "ipv4", files: ["timing", "kamaji", "matrix-ipv4", "drain", "lost-node"] },
   { addressing: "ipv6", files: ["ipv6", "matrix-ipv6"] },
   { addressing: "dual", files: ["dual-stack"] },
 ];
 
 /**
  * These files repeat on real nodes, or with other settings, what another file, the suite `k8s` or the operator's
- * simulated cluster tests. On two cores they would add about an hour. In the short form, they run only if their
+ * simulated cluster tests, or they mostly wait. On two cores they would add about an hour. In the short form, they run only if their
  * full name is given.
  */
 const nightlyFiles = [
   ...["migration", "archiver", "restores", "archive", "disaster", "manual-application", "operator-kills"],
   ...["day-two", "kube-apiserver", "cluster-chart", "release", "short", "timing", "dual-stack"],
-  ...["matrix-scoped", "matrix-ipv4", "matrix-ipv6"],
+  ...["kamaji", "matrix-scoped", "matrix-ipv4", "matrix-ipv6"],
 ];
 
 /** Whether the name filters from the command line select this file. */

@@ -183,6 +183,14 @@ const families: Readonly<Record<string, Family>> = {
     isOnDemand: true,
     linkerFlags: "-s -w",
   },
+  kamaji: {
+    source: "go/kamaji",
+    packages: ["github.com/clastix/kamaji"],
+    renames: {},
+    tools: ["kamaji"],
+    isOnDemand: true,
+    linkerFlags: "-s -w",
+  },
   // The builder behind `docker buildx`.
   buildkit: {
     source: "go/buildkit",

@@ -6,6 +6,7 @@ import { isFull } from "../../../node/lib/testing/mode.ts";
 import type { Observation } from "../../model/observation.ts";
 import { createPki } from "../../pki/issuer.ts";
 import { actOnCertificates } from "../act-certificates.ts";
+import { type Secret, textOf } from "../secrets.ts";
 import { Run } from "../testing/run.ts";
 
 const mutual = {
@@ -58,6 +59,22 @@ test("a CA rotation step that a stale cache repeats changes nothing", async () =
     assert.equal(await actOnCertificates(ports, observation, action), true, to);
     assert.equal(await actOnCertificates(ports, observation, action), false, to);
   }
+});
+
+test("a rotation changes the client CA to RSA, and the bundle always starts with the CA that signs", async () => {
+  const run = new Run({ spec: { tls: mutual, replicas: 1 } });
+  await run.until(() => run.isReady());
+  run.set({ tls: { client: { caKeyAlgorithm: "RSA" } } });
+  run.annotate({ "etcdlike.io/rotate-authorities": "1" });
+  const file = (secret: string, key: string) =>
+    textOf(run.sim.api.get("secrets", secret) as Secret, key) ?? "";
+  for (const phase of ["Introducing", "Retiring", "Steady"]) {
+    await run.until(() => phases(run).includes(`Client ${phase}`), 3_000);
+    assert.ok(file("c-client-ca", "ca.crt").startsWith(file("c-client-ca", "tls.crt")), phase);
+  }
+  assert.match(file("c-client-ca", "tls.key"), /^-----BEGIN RSA PRIVATE KEY/);
+  assert.match(file("c-peer-ca", "tls.key"), /^-----BEGIN PRIVATE KEY/);
+  await isSteady(run);
 });
 
 test("renews every certificate before it expires, over more than a year", async () => {

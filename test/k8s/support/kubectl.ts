@@ -1,6 +1,7 @@
 // Runs kubectl and helm as a user does.
 import { spawn } from "node:child_process";
 import { join } from "node:path";
+import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { kubernetesTool } from "../../tools/kubectl-helm.ts";
 
 export interface Outcome {
@@ -40,10 +41,18 @@ export function cliOf(path: string, kubeconfig: string): Cli {
   return cli(path, kubeconfig, []);
 }
 
-/** Creates the checkout's CRDs, and waits until the API server serves them. */
-export async function installCrds(kubectl: Cli): Promise<void> {
-  const crds = join(import.meta.dirname, "..", "..", "..", "crds");
+/** Creates the CRDs of a directory, by default the checkout's, and waits until the API server serves them. */
+export async function installCrds(
+  kubectl: Cli,
+  crds = join(import.meta.dirname, "..", "..", "..", "crds"),
+): Promise<void> {
   await kubectl("create", "-f", crds);
+  // Waiting for a condition fails at once while a CRD's conditions are still null.
+  await eventually(
+    "the CRDs have conditions",
+    async () =>
+      !(await kubectl("get", "-f", crds, "-o=custom-columns=:.status.conditions")).match(/<nil>|<none>/),
+  );
   await kubectl("wait", "--for=condition=Established", "--timeout=60s", "-f", crds);
 }
 

@@ -6,7 +6,7 @@ metadata:
   labels:
     servicebinding.io/provisioned-service: "true"
   annotations:
-    etcdlike.io/schema-revision: "20"
+    etcdlike.io/schema-revision: "21"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -65,6 +65,9 @@ spec:
               type: object
               description: Desired state of the cluster.
               default: {}
+              x-kubernetes-validations:
+                - rule: "!(has(self.prefixQuotas) || has(self.leadership)) || !self.version.matches('^0[.][0-2][.]')"
+                  message: prefixQuotas and leadership need version 0.3.0 or newer
               properties:
                 replicas:
                   type: integer
@@ -648,6 +651,12 @@ spec:
                         allowPlaintext:
                           type: boolean
                           description: If true, members also accept clients without TLS on the same port. Set it while you migrate the clients of a running cluster to TLS. Defaults to false. Changing it triggers a rolling update.
+                        caKeyAlgorithm:
+                          type: string
+                          enum:
+                            - ECDSA
+                            - RSA
+                          description: "The key of the client CA that the operator creates: ECDSA P-256 (the default), or RSA with 3072 bits. A change takes effect at the next CA rotation."
                         hosts:
                           type: array
                           description: Additional DNS names and IP addresses (subject alternative names) for the members' certificates, such as those of a load balancer. Requires source Auto and mode Server or Mutual. Changing it reissues the certificates.

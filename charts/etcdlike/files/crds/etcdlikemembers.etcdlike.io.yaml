@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: etcdlikemembers.etcdlike.io
   annotations:
-    etcdlike.io/schema-revision: "20"
+    etcdlike.io/schema-revision: "21"
 spec:
   group: etcdlike.io
   scope: Namespaced
