@@ -5,6 +5,7 @@ import { createServer, type Server } from "node:net";
 const firstPort = 20_000;
 const blockCount = 100;
 const portsOfBlock = 100;
+const blocksPerProcess = 10;
 const address = "127.0.0.1";
 
 interface Ports {
@@ -13,28 +14,24 @@ interface Ports {
 }
 
 /**
- * Suites run concurrently, and a killed member needs its port again when it restarts. So each process reserves a block
- * of ports for its lifetime by listening on the block's first port, and hands out the others in turn.
+ * Suites run concurrently, and a killed member needs its port again when it restarts. So each process reserves blocks of
+ * ports for its lifetime by listening on each block's first port, and hands out the others in turn. A stopped member's
+ * port looks free, so a port is reused only after all ports of `blocksPerProcess` blocks.
  */
 class Blocks {
   readonly #taken: number[] = [];
   #next = 0;
 
   async port(): Promise<number> {
-    for (let attempt = 0; attempt < portsOfBlock; attempt++) {
-      const port = (await this.#block()) + 1 + (this.#next++ % (portsOfBlock - 1));
+    const portCount = blocksPerProcess * portsOfBlock;
+    for (let attempt = 0; attempt < portCount; attempt++) {
+      const position = this.#next++ % portCount;
+      const block = Math.floor(position / portsOfBlock);
+      this.#taken[block] ??= await takeBlock();
+      const port = this.#taken[block] + (position % portsOfBlock);
       if (await isFree(port)) return port;
     }
-    this.#taken.push(await takeBlock());
-    return this.port();
-  }
-
-  async #block(): Promise<number> {
-    const last = this.#taken.at(-1);
-    if (last !== undefined) return last;
-    const block = await takeBlock();
-    this.#taken.push(block);
-    return block;
+    throw new Error(`all ${portCount} ports that this process has reserved are in use`);
   }
 }
 
