@@ -23,7 +23,7 @@ import { SnapshotSimulation } from "../../operator/snapshots/testing/simulation.
 import { startInBackground } from "../tools/background.ts";
 import { bundledProgram } from "../tools/bundle.ts";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
-import { apply, type Cli, helmFor, kubectlFor } from "./support/kubectl.ts";
+import { apply, type Cli, helmFor, kubectlFor, waitForCrds } from "./support/kubectl.ts";
 
 const root = join(import.meta.dirname, "..", "..");
 const chart = join(root, "charts", "etcdlike");
@@ -173,7 +173,7 @@ test("the chart installs, and its Pods satisfy the restricted Pod Security Stand
     ...["install", "one", chart, "--namespace", "system", "--set", "scope.namespaces={apps}"],
   );
   assert.match(notes, /manages clusters in the namespaces apps/);
-  await kubectl("wait", "--for=condition=Established", "--timeout=60s", "crd/etcdlikeclusters.etcdlike.io");
+  await waitForCrds(kubectl);
   await eventually("the Deployment's Pod is created", async () => {
     const pods = await kubectl("get", "pods", "-n", "system", "-o", "name");
     return pods.includes("one-etcdlike-operator");

@@ -41,12 +41,16 @@ export function cliOf(path: string, kubeconfig: string): Cli {
   return cli(path, kubeconfig, []);
 }
 
+const checkoutCrds = join(import.meta.dirname, "..", "..", "..", "crds");
+
 /** Creates the CRDs of a directory, by default the checkout's, and waits until the API server serves them. */
-export async function installCrds(
-  kubectl: Cli,
-  crds = join(import.meta.dirname, "..", "..", "..", "crds"),
-): Promise<void> {
+export async function installCrds(kubectl: Cli, crds = checkoutCrds): Promise<void> {
   await kubectl("create", "-f", crds);
+  await waitForCrds(kubectl, crds);
+}
+
+/** Waits until the API server serves the CRDs of a directory, by default the checkout's. */
+export async function waitForCrds(kubectl: Cli, crds = checkoutCrds): Promise<void> {
   // Waiting for a condition fails at once while a CRD's conditions are still null.
   await eventually(
     "the CRDs have conditions",
