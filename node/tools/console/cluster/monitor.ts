@@ -188,12 +188,7 @@ export class Monitor {
         sizeBytes: probe.status.dbSize,
         sizeInUseBytes: probe.status.dbSizeInUse,
         quotaBytes: probe.status.dbSizeQuota,
-        isNearQuota:
-          probe.status[
-            this.#metrics.get(probe.client.endpoint)?.compactsNearQuota ? "dbSizeInUse" : "dbSize"
-          ] /
-            (probe.status.dbSizeQuota || Number.NaN) >
-          alerts.DatabaseNearQuota.threshold,
+        isNearQuota: isNearQuota(probe.status, this.#metrics.get(probe.client.endpoint)),
       },
     });
     const unmatched = new Set(probes);
@@ -254,6 +249,12 @@ export class Monitor {
       },
     ];
   }
+}
+
+/** The file of a member that compacts near its quota stays large, so only its space in use counts. */
+function isNearQuota(status: StatusResponse, metrics: MemberMetrics | undefined): boolean {
+  const bytes = metrics?.compactsNearQuota ? status.dbSizeInUse : status.dbSize;
+  return status.dbSizeQuota > 0 && bytes / status.dbSizeQuota > alerts.DatabaseNearQuota.threshold;
 }
 
 function uncheckedNotesOf({ id, name, status, error, reachedBy }: MemberRow): string[] {
