@@ -32,7 +32,7 @@ async function metric({ endpoint }: TestMember, series: string): Promise<number 
 
 /** Puts through all members, `inFlight` at a time, until one is rejected. Resolves to the distinct errors. */
 async function flood(
-  { running }: TestCluster,
+  { running }: Pick<TestCluster, "running">,
   load: { readonly count: number; readonly inFlight: number; readonly valueBytes: number },
   keyOf: (i: number) => string,
 ): Promise<string[]> {
@@ -114,6 +114,34 @@ test("a flooded prefix is rejected within 10 % of its limit through all members,
   assert.equal(await used(), before);
   await etcdctl(member, "del", "--prefix", "/t/a/1");
   await put(member.client, "/t/a/after the deletes", new Uint8Array(load.valueBytes));
+});
+
+test("with an etcd member as the leader, quotas hold, its writes count, and the hashes stay equal", {
+  timeout,
+}, async (t) => {
+  const flags = [`--prefix-quota-file=${fileWith(t, "- {prefix: /t/*/, keys: 200}")}`];
+  const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcdlike", "etcdlike"] });
+  const [real, ours] = [cluster.member(0), cluster.members.slice(1)];
+  await cluster.moveLeader(real);
+  for (const member of ours) {
+    await member.stop();
+    await member.start("existing", { flags });
+  }
+  for (let i = 0; i < 100; i++) await put(real.client, `/t/a/etcd ${i}`, "v");
+  const errors = await flood(
+    { running: ours },
+    { count: 1_000, inFlight: 50, valueBytes: 100 },
+    (i) => `/t/a/${i}`,
+  );
+  assert.match(errors.join(), /^8 [^,]*"\/t\/a\/" has N of N keys, and the request would add N$/);
+  const { count } = await succeed(real.client, "Range", { key: "/t/a/", range_end: "/t/a0" });
+  assert.ok(Number(count) >= 200 && Number(count) <= 208, `${count} keys`);
+
+  const revision = await put(real.client, "/t/a/beyond the limit", "v");
+  for (const { client } of ours) {
+    await put(client, "/t/b/k", "another tenant");
+    assert.equal(await hashKv(client, revision), await hashKv(real.client, revision));
+  }
 });
 
 test("the quota file is reloaded, an invalid one is ignored, and a user sees only its own quotas", {
