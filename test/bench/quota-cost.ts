@@ -2,8 +2,9 @@
 // a drift in the machine's speed affects them equally. A second cluster without quotas shows the noise. Each round
 // starts new members.
 //
-//   npm run bench:quotas -- [--rounds N] [--before CHECKOUT]
+//   npm run bench:quotas -- [--rounds N] [--sustained] [--before CHECKOUT]
 //
+// `--sustained` makes a turn 20 times as long, so that more of the background work falls into it.
 // `--before` adds a cluster of another checkout, without quotas.
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -20,9 +21,13 @@ import { median } from "./table.ts";
 import { largeQuotaFlags } from "./workloads.ts";
 
 const { values: args } = parseArgs({
-  options: { rounds: { type: "string", default: "3" }, before: { type: "string" } },
+  options: {
+    rounds: { type: "string", default: "3" },
+    sustained: { type: "boolean" },
+    before: { type: "string" },
+  },
 });
-const [tenantCount, keyCount, turnCalls, inFlight] = [100, 20_000, 1_000, 64];
+const [tenantCount, keyCount, turnCalls, inFlight] = [100, 20_000, args.sustained ? 20_000 : 1_000, 64];
 /** A pass writes each key once. */
 const [warmUpPasses, measuredPasses] = [2, 4];
 
