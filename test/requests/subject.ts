@@ -104,7 +104,8 @@ export class Subject {
 
   async #forgetHistory(): Promise<void> {
     const { header } = await this.#call("Put", { key: "a", value: "a" });
-    await this.#call("Compact", { revision: (header as Message)["revision"] as bigint });
+    // The response of HashKV at this revision changes when the compaction finishes, so wait for that.
+    await this.#call("Compact", { revision: (header as Message)["revision"] as bigint, physical: true });
   }
 
   async #restoreLeases(): Promise<void> {
