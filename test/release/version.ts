@@ -10,6 +10,7 @@ export const releases: readonly { readonly commit: string; readonly version: str
   { commit: "82b1ff0", version: "0.1.0" },
   { commit: "2a818f9", version: "0.1.0" },
   { commit: "1b8264f", version: "0.2.0" },
+  { commit: "57e4b25", version: "0.3.0" },
 ];
 
 /** Each pattern matches every copy of the version in its file. The CRDs are generated from the operator's copy. */
