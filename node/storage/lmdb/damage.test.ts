@@ -213,7 +213,8 @@ test("maps LMDB and file system errors to fatal reasons, and rethrows other erro
     [5, "IO_ERROR"],
     [12, "IO_ERROR"],
     [-30796, "STORE_DAMAGED"],
-    [-30795, "STORE_DAMAGED"],
+    [-30795, "IO_ERROR"],
+    [-30782, "IO_ERROR"],
     ["ENOSPC", "DISK_FULL"],
     ["EIO", "IO_ERROR"],
   ];

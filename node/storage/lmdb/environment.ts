@@ -66,6 +66,7 @@ export interface Database {
   /** Returns the value in a shared buffer that the next read overwrites. `lastSize` is the length of the value. */
   getBinaryFast(key: Uint8Array, options: ReadOptions): Uint8Array | undefined;
   readonly lastSize: number;
+  /** Use `iterate` instead. */
   getRange(options: RangeOptions): { [Symbol.iterator](): DatabaseIterator };
   /** Must be called in a write transaction. Returns false when LMDB rejects the key; throws for any other failure. */
   putSync(key: Uint8Array, value: Uint8Array, options?: { readonly append: boolean }): boolean;
@@ -74,12 +75,14 @@ export interface Database {
   readonly db: { stat(): PageCounts };
 }
 
+interface IteratorStep {
+  readonly done?: boolean;
+  readonly value: { readonly key: Uint8Array; readonly value: BorrowedBytes };
+}
+
 export interface DatabaseIterator {
-  next(): {
-    readonly done?: boolean;
-    readonly value: { readonly key: Uint8Array; readonly value: BorrowedBytes };
-  };
-  return(): void;
+  next(): IteratorStep;
+  return(): IteratorStep;
 }
 
 interface RootDatabase {
@@ -139,8 +142,6 @@ export class Environment {
     const readOnly = options.readOnly ?? false;
     this.#file = `${dir}/${dataFileName}`;
     prepareFiles({ dataFile: this.#file, lockFile: `${dir}/${lockFileName}` }, readOnly);
-    // Some options are missing in the `lmdb` package's declarations: permissionsMode and the custom encoder.
-    // Leave maxFreeSpaceToLoad and maxFreeSpaceToRetain alone: lower values have corrupted the free list (large-stores.md).
     const rootOptions = {
       path: dir,
       noSubdir: false,
@@ -152,7 +153,6 @@ export class Environment {
       overlappingSync: false,
       noSync: options.syncs === false,
       compression: false,
-      permissionsMode: 0o600,
     };
     this.#root = open(rootOptions) as unknown as RootDatabase;
     const databases = new Map<Bucket, Database>();
@@ -213,12 +213,29 @@ export class Environment {
   }
 }
 
+/** Iterates over a range. The `lmdb` package releases the transaction again each time that a finished iterator is used. */
+export function iterate(database: Database, range: RangeOptions): DatabaseIterator {
+  const records = database.getRange(range)[Symbol.iterator]();
+  let end: IteratorStep | undefined;
+  return {
+    next() {
+      const step = end ?? records.next();
+      if (step.done === true) end = step;
+      return step;
+    },
+    return() {
+      end ??= records.return();
+      return end;
+    },
+  };
+}
+
 /** Returns the last key of a bucket, or undefined when it is empty. */
 export function lastKeyOf(environment: Environment, bucket: Bucket): Uint8Array | undefined {
   const transaction = environment.beginRead();
   // Without an `end`, the `lmdb` package returns nothing for a reversed range.
   const range = { transaction, reverse: true, end: emptyBytes, inclusiveEnd: true };
-  const records = environment.database(bucket).getRange(range)[Symbol.iterator]();
+  const records = iterate(environment.database(bucket), range);
   const first = records.next();
   const key = first.done === true ? undefined : first.value.key;
   records.return();

@@ -9,14 +9,12 @@ import { pageBytes } from "./pages/page-size.ts";
 const enospc = 28; // ENOSPC
 const edquot = 122; // EDQUOT
 
-/** LMDB's own codes that mean a damaged file. */
+/** LMDB's own codes that mean a damaged file. Its others, such as a failed transaction, say nothing about the file. */
 const damageCodes: ReadonlySet<number> = new Set([
   -30797, // page not found
   -30796, // corrupted
-  -30795, // panic: a meta page could not be written
   -30794, // version mismatch
   -30793, // not an LMDB file
-  -30782, // transaction must abort
 ]);
 
 /** Converts an LMDB or file system error to a FatalError. Any other error is a bug, and is rethrown. */

@@ -4,7 +4,7 @@ import type { StoreGeneration } from "../../lib/backend.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { dataFileName, Environment, lockFileName } from "./environment.ts";
 import { extendDataFile, readDataFile } from "./pages/data-file.ts";
-import { checkFreeList } from "./pages/free-list.ts";
+import { checkFreeList, convertFreeList } from "./pages/free-list.ts";
 import { probeStore } from "./probe.ts";
 import type { StoreDir, StoreDisk } from "./store-dir.ts";
 
@@ -18,10 +18,11 @@ export class LmdbGeneration implements StoreGeneration {
   }
 }
 
-/** Returns the live store's directory after checking that it is safe to open. LMDB must not have it open yet. */
+/** Returns the live store's directory after making it safe to open and write. LMDB must not have it open yet. */
 export function liveGeneration(storeDir: StoreDir, disk: StoreDisk, syncs: boolean): string {
   const live = storeDir.livePath ?? createGeneration(storeDir, syncs);
   prepareGeneration(live, disk);
+  convertFreeList(disk, `${live}/${dataFileName}`);
   return live;
 }
 
@@ -33,7 +34,7 @@ export function prepareGeneration(dir: string, disk: StoreDisk): void {
   }
   const dataFile = readDataFile(disk, file);
   if (dataFile.endsEarly) {
-    const problem = checkFreeList(disk, file, dataFile) ?? probeStore(dir);
+    const problem = checkFreeList(disk, file) ?? probeStore(dir);
     if (problem !== undefined) {
       const text = `${file} ends at byte ${dataFile.fileBytes}, before its last page: ${problem}`;
       throw new FatalError("STORE_DAMAGED", text, { file, offset: dataFile.fileBytes });

@@ -11,12 +11,13 @@ import { Slab } from "../../lib/collections/slab.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import type { Disk } from "../disk.ts";
 import { checkRecord, seedOf, trailerBytes } from "./envelope.ts";
-import type {
-  Database,
-  DatabaseIterator,
-  Environment,
-  RangeOptions,
-  ReadTransaction,
+import {
+  type Database,
+  type DatabaseIterator,
+  type Environment,
+  iterate,
+  type RangeOptions,
+  type ReadTransaction,
 } from "./environment.ts";
 import { fatalOfPage, fatalOfRecord, fatalOfStoreError } from "./errors.ts";
 import { type Meta, readDataFile } from "./pages/data-file.ts";
@@ -164,8 +165,7 @@ export class StoreReader implements BackendReader {
       : { transaction, start: range.start, end: range.end };
     const database: Database = this.#environment.database(bucket);
     try {
-      const iterator = database.getRange(options)[Symbol.iterator]();
-      return new LmdbCursor(iterator, {
+      return new LmdbCursor(iterate(database, options), {
         check: (key, bytes, length) => this.#verifiedValue(bucket, key, bytes, length),
         fail: (error) => this.#fatal(fatalOfStoreError(error, this.#file)),
       });

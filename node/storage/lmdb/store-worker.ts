@@ -11,6 +11,7 @@ import { dataFileName, Environment, lockFileName } from "./environment.ts";
 import { availableBytesAt, fatalOfFailedWrite, fatalOfStoreError } from "./errors.ts";
 import { ExitLock, type ExitLockMemory } from "./exit-lock.ts";
 import { createLockFile } from "./mapping.ts";
+import { convertFreeList } from "./pages/free-list.ts";
 import { StoreDir } from "./store-dir.ts";
 import { type FlushStats, StoreFlusher } from "./store-flusher.ts";
 import { formatOf } from "./store-format.ts";
@@ -168,6 +169,8 @@ function generations(): StoreDir {
 }
 
 function announce({ dir, index, hasPostponed }: Extract<StoreRequest, { kind: "announce" }>): string {
+  // The pages may come from a member of an earlier version.
+  convertFreeList(nodeDisk, `${dir}/${dataFileName}`);
   // Create the lock file here, so that the main thread does not have to write it when it opens the store.
   createLockFile(`${dir}/${lockFileName}`, false);
   generations().seal(dir, formatOf({ hasPostponed }));

@@ -24,6 +24,7 @@ const noPage = 0xffff_ffff_ffff_ffffn;
 const pagesMax = 2 ** 40;
 /** The offsets in a meta page of two root page numbers: the freelist's and the main database's. */
 const rootPositions = [88, 136] as const;
+const freeListPosition = 48;
 const lastPagePosition = 144;
 const transactionPosition = 152;
 
@@ -150,6 +151,26 @@ export function writeLastPage(disk: Disk, file: DiskFile, { page }: Meta, lastPa
   const bytes = Buffer.alloc(8);
   bytes.writeBigUInt64LE(BigInt(lastPage));
   disk.pwrite(file, bytes, page * pageBytes + lastPagePosition);
+}
+
+/**
+ * Commits the transaction after `meta` in a closed store. It changes only the free list: `write` appends the new tree,
+ * fills in its database record, and returns the last page.
+ */
+export function commitFreeList(
+  disk: Disk,
+  file: DiskFile,
+  meta: Meta,
+  write: (database: Buffer) => number,
+): void {
+  const bytes = Buffer.from(meta.bytes);
+  const page = 1 - meta.page;
+  bytes.writeBigUInt64LE(BigInt(page));
+  bytes.writeBigUInt64LE(BigInt(write(bytes.subarray(freeListPosition))), lastPagePosition);
+  bytes.writeBigUInt64LE(BigInt(meta.transactionId + 1), transactionPosition);
+  disk.fdatasync(file);
+  disk.pwrite(file, bytes, page * pageBytes);
+  disk.fdatasync(file);
 }
 
 /** Extends the file to its last page. From then on its size alone shows whether it was truncated. */

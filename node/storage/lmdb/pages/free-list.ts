@@ -1,57 +1,133 @@
-// Checks LMDB's freelist in a truncated file. The freelist is a separate tree, which LMDB reads only when a write needs
-// a page. A truncated file may have lost it although every record is still there, and LMDB would notice in the middle
-// of a flush. So all freelist pages are visited before LMDB opens a file that ends before its last page.
+// Reads LMDB's free list, and converts one that version 3 of the `lmdb` package has written.
+//
+// The free list is a tree of its own. A key is the ID of the transaction after which its pages may be reused. A value is
+// a count and that many slots of 8 bytes. In LMDB's format, the slots are page numbers in descending order. Version 3,
+// which etcdlike used up to 0.3.0, reads that format too, but writes slots in ascending order, empty slots, and runs
+// (a negative length, then the first page). The pinned version would use those as page numbers.
 
 import type { Disk, DiskFile } from "../../disk.ts";
-import type { DataFile } from "./data-file.ts";
-import { depthMax, headerBytes, Page, PageError, pageBuffer } from "./page.ts";
+import { PageAppender, TreeWriter } from "../bulk/tree-writer.ts";
+import { fatalOfPage } from "../errors.ts";
+import { commitFreeList, type Meta, readDataFile } from "./data-file.ts";
+import { headerBytes, PageError, pageBuffer } from "./page.ts";
 import { pageBytes } from "./page-size.ts";
+import { TreeFile } from "./tree.ts";
 
-/** Checks that every page of the freelist is in the file. Returns what is corrupt, or undefined if it is intact. */
-export function checkFreeList(disk: Disk, path: string, { newest, fileBytes }: DataFile): string | undefined {
-  const { freeListRoot } = newest;
-  if (freeListRoot === undefined) return undefined;
-  const file = disk.open(path, "readOnly");
+const slotBytes = 8;
+/** The slots of a value that fills one overflow page. */
+const slotsPerPage = (pageBytes - headerBytes) / slotBytes - 1;
+
+export const pageRoles = { other: 0, free: 1, list: 2 } as const;
+
+export interface FreeList {
+  /** For each page of the file, whether it is free, holds a part of the list, or neither. See `pageRoles`. */
+  readonly roles: Uint8Array;
+  /** True if the list has LMDB's format, and names no page twice. */
+  isPlain: boolean;
+}
+
+/** Reads the free list of a file that nobody is writing. Throws a PageError if it is damaged or cut off. */
+export function readFreeList(file: TreeFile): FreeList {
+  const { freeListRoot, lastPage } = file.meta;
+  const list = { roles: new Uint8Array(lastPage + 1), isPlain: true };
+  const unread = freeListRoot === undefined ? [] : [freeListRoot];
+  for (const number of unread) {
+    const page = file.pageInto(number, pageBuffer(1));
+    if (page.kind === "big") throw new PageError(number, "does not belong to a tree");
+    mark(list, { first: number, count: 1, role: pageRoles.list });
+    for (let i = 0; i < page.count; i++) {
+      if (page.kind === "branch") {
+        unread.push(page.child(i));
+        continue;
+      }
+      const node = page.node(i);
+      const first = page.overflowPageOf(node);
+      if (first === undefined) readSlots(list, number, page.view(page.keyEnd(node), page.valueEnd(node)));
+      else {
+        readSlots(list, first, file.readOverflow(first, page.valueBytes(node)));
+        mark(list, { first, count: file.pageInto(first, pageBuffer(1)).overflowCount, role: pageRoles.list });
+      }
+    }
+  }
+  return list;
+}
+
+function readSlots(list: FreeList, page: number, value: Uint8Array): void {
+  const view = new DataView(value.buffer, value.byteOffset, value.length);
+  const slot = (i: number): number => {
+    if ((i + 1) * slotBytes > value.length) throw new PageError(page, `ends before slot ${i} of its list`);
+    return view.getUint32(i * slotBytes, true) + view.getInt32(i * slotBytes + 4, true) * 2 ** 32;
+  };
+  for (let i = 1, count = slot(0); i <= count; i++) {
+    const entry = slot(i);
+    if (entry <= 0 || (i > 1 && entry >= slot(i - 1))) list.isPlain = false;
+    if (entry > 0) mark(list, { first: entry, count: 1, role: pageRoles.free });
+    // The first page of the last run may follow the counted slots.
+    else if (entry < 0) mark(list, { first: slot(++i), count: -entry, role: pageRoles.free });
+  }
+}
+
+function mark(list: FreeList, { first, count, role }: Record<"first" | "count" | "role", number>): void {
+  const { roles } = list;
+  if (first < 2 || first + count > roles.length)
+    throw new PageError(first, `begins ${count} listed pages, but the last page is ${roles.length - 1}`);
+  for (let page = first; page < first + count; page++) {
+    // Version 3 tolerates a page that is listed twice.
+    if (roles[page] === pageRoles.free && role === pageRoles.free) list.isPlain = false;
+    else if (roles[page] !== pageRoles.other) throw new PageError(page, "is used twice by the free list");
+    roles[page] = role;
+  }
+}
+
+/** Returns what is corrupt in the free list, or undefined. LMDB itself would notice only in the middle of a flush. */
+export function checkFreeList(disk: Disk, path: string): string | undefined {
+  const file = TreeFile.open(disk, path);
   try {
-    visit({ disk, file, fileBytes }, freeListRoot, depthMax);
+    readFreeList(file);
     return undefined;
   } catch (error) {
     if (error instanceof PageError) return `the list of free pages: ${error.message}`;
     throw error;
   } finally {
+    file.close();
+  }
+}
+
+/**
+ * Rewrites the free list in LMDB's format, unless it has that format. LMDB must not have the file open. The new list is
+ * appended, with 8 bytes for each free page, and committed like a transaction, so a crash leaves the old or the new one.
+ * Throws STORE_DAMAGED for a damaged list, and propagates disk errors.
+ */
+export function convertFreeList(disk: Disk, path: string): void {
+  const { newest } = readDataFile(disk, path);
+  const file = disk.open(path, "readWrite");
+  try {
+    const { roles, isPlain } = readFreeList(new TreeFile(disk, file, newest));
+    if (isPlain) return;
+    const pages: number[] = [];
+    for (let page = 0; page < roles.length; page++) if (roles[page] !== pageRoles.other) pages.push(page);
+    writeFreeList(disk, file, newest, pages);
+  } catch (error) {
+    throw error instanceof PageError ? fatalOfPage(error, path) : error;
+  } finally {
     disk.close(file);
   }
 }
 
-interface OpenFile {
-  readonly disk: Disk;
-  readonly file: DiskFile;
-  readonly fileBytes: number;
-}
-
-function visit(source: OpenFile, number: number, depthLeft: number): void {
-  if (depthLeft === 0) throw new PageError(number, `is more than ${depthMax} levels below the root`);
-  const page = readPage(source, number);
-  for (let i = 0; i < page.count; i++) {
-    if (page.kind === "branch") visit(source, page.child(i), depthLeft - 1);
-    else checkValue(source, page, page.node(i));
+function writeFreeList(disk: Disk, file: DiskFile, meta: Meta, ascendingPages: readonly number[]): void {
+  const appender = new PageAppender(disk, file, { ...meta, transactionId: meta.transactionId + 1 });
+  const tree = new TreeWriter(appender);
+  // Each record needs the ID of a past transaction. LMDB splits what it has read among the lower IDs, so use the highest.
+  const slotsMax = slotsPerPage * Math.ceil(ascendingPages.length / slotsPerPage / meta.transactionId);
+  const recordCount = Math.ceil(ascendingPages.length / slotsMax);
+  const encode = (numbers: number[]) => new Uint8Array(BigUint64Array.from(numbers, BigInt).buffer);
+  for (let i = 0; i < recordCount; i++) {
+    const slots = ascendingPages.slice(i * slotsMax, (i + 1) * slotsMax).reverse();
+    tree.addOverflow(encode([meta.transactionId - recordCount + 1 + i]), encode([slots.length, ...slots]));
   }
-}
-
-function checkValue({ fileBytes }: OpenFile, page: Page, node: number): void {
-  const first = page.overflowPageOf(node);
-  if (first === undefined) return;
-  const end = (first + Math.ceil((headerBytes + page.valueBytes(node)) / pageBytes)) * pageBytes;
-  if (end > fileBytes)
-    throw new PageError(page.number, `lists free pages up to byte ${end}, after the end of the file`);
-}
-
-function readPage({ disk, file, fileBytes }: OpenFile, number: number): Page {
-  const bytes = pageBuffer(1);
-  const isComplete =
-    (number + 1) * pageBytes <= fileBytes && disk.pread(file, bytes, number * pageBytes) === pageBytes;
-  if (!isComplete) throw new PageError(number, "is after the end of the file");
-  const page = new Page(number, bytes, 0);
-  if (page.kind === "big") throw new PageError(number, "does not belong to a tree");
-  return page;
+  commitFreeList(disk, file, meta, (database) => {
+    tree.finish(database);
+    appender.flush();
+    return appender.lastPage;
+  });
 }

@@ -5,7 +5,7 @@
 // LMDB does not report the unused space. For new values it is computed. For older values it is estimated from a sample
 // of records across the store. Free pages are assumed to have had the same share of unused space.
 
-import { type Environment, lastKeyOf, type PageUsage } from "../environment.ts";
+import { type Environment, iterate, lastKeyOf, type PageUsage } from "../environment.ts";
 import { headerBytes, nodeBytesMax, nodeHeadBytes } from "./page.ts";
 import { pageBytes } from "./page-size.ts";
 
@@ -61,7 +61,7 @@ function estimate(environment: Environment, { pages, overflowPages }: PageUsage)
   for (let i = 0; i < samplesMax; i++) {
     const start = new Uint8Array(8);
     new DataView(start.buffer).setBigUint64(0, (lastRevision * BigInt(i)) / BigInt(samplesMax) + 1n);
-    const records = environment.database("key").getRange({ transaction, start })[Symbol.iterator]();
+    const records = iterate(environment.database("key"), { transaction, start });
     const found = records.next();
     if (found.done !== true) {
       const sample = overflowPagesOf(found.value.key.length, found.value.value.length);

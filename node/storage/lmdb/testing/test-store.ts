@@ -8,6 +8,7 @@ import type { FatalError } from "../../../lib/fatal.ts";
 import { eventually } from "../../../lib/testing/eventually.ts";
 import { LmdbEngine } from "../engine.ts";
 import { walkStore } from "../walk.ts";
+import { assertPagesAccounted } from "./page-accounts.ts";
 
 export function newMemberPath(): string {
   return mkdtempSync(join(tmpdir(), "etcdlike-store-"));
@@ -24,7 +25,7 @@ export function closed(engine: LmdbEngine): Promise<void> {
   return new Promise((resolve) => engine.close(resolve));
 }
 
-/** Reads every record of the closed store, then removes it. Checks that only the live generation was left. */
+/** Checks every page and record of the closed store, then removes it. Checks that only the live generation was left. */
 export async function walkAndRemove(memberPath: string): Promise<void> {
   const live = readFileSync(`${memberPath}/CURRENT`, "utf8").trim();
   // The emptied directory of an obsolete generation is removed on another thread.
@@ -32,6 +33,7 @@ export async function walkAndRemove(memberPath: string): Promise<void> {
     const stores = readdirSync(memberPath).filter((name) => name.startsWith("store-"));
     return stores.join() === live;
   });
+  assertPagesAccounted(`${memberPath}/${live}/data.mdb`);
   await new Promise<void>((resolve) => {
     walkStore(`${memberPath}/${live}`, () => {
       rmSync(memberPath, { recursive: true });
