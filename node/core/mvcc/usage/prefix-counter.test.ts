@@ -65,7 +65,7 @@ test("a key counts for every prefix that it has, and a plain prefix takes the pl
   assert.deepEqual(found("/t/leaf"), ["/t/=1"]);
   assert.deepEqual(found("/t"), []);
   assert.deepEqual(found(`/t/${"n".repeat(256)}/`), ["/t/=1", `/t/${"n".repeat(256)}/=2`]);
-  assert.deepEqual(found(`/t/${"n".repeat(257)}/`), ["/t/=1", "/t/*/=2", "/t/*/events/=4"]);
+  assert.deepEqual(found(`/t/${"n".repeat(257)}/events/`), ["/t/=1", "/t/*/=2", "/t/*/events/=4"]);
 });
 
 test("children beyond the first 10,000, and those with long names, share one quota", () => {

@@ -63,7 +63,7 @@ export class PrefixCounter {
 
   /** The plain prefixes, and the children that have keys. It is empty until they are counted. */
   get uses(): PrefixUse[] {
-    const all = this.isComplete ? [...(this.#table?.uses.values() ?? [])] : [];
+    const all = this.isComplete ? (this.#table?.uses ?? []) : [];
     return all.filter(({ keys, quota }) => keys > 0 || quota.suffix === undefined);
   }
 

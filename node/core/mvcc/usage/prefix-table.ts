@@ -21,6 +21,7 @@ interface Pattern {
   readonly head: SortKey;
   readonly tail: SortKey;
   readonly quota: PrefixQuota;
+  readonly children: UseMap;
 }
 
 /** Further children of a pattern, and those with longer names, share one quota. */
@@ -30,25 +31,36 @@ const slotBits = 12;
 const slash = 0x2f;
 
 export class PrefixTable {
-  readonly uses = new Map<SortKey, PrefixUse>();
+  readonly #plain = new UseMap();
   /** The distinct lengths of the plain prefixes. */
   readonly #lengths: readonly number[];
   readonly #patterns: Pattern[] = [];
-  /** The last use that was added for each hash. Most lookups end here, without creating a string for `uses`. */
-  readonly #slots = new Array<PrefixUse | undefined>(1 << slotBits);
-  #childCount = 0;
 
   constructor(quotas: readonly PrefixQuota[]) {
     for (const quota of quotas) {
-      const { prefix, suffix } = quota;
-      if (suffix === undefined) this.#add(sortKeyOf(prefix), quota);
-      else this.#patterns.push({ head: sortKeyOf(prefix), tail: sortKeyOf(suffix), quota });
+      const head = sortKeyOf(quota.prefix);
+      if (quota.suffix === undefined)
+        this.#plain.set(head, stricter(quota, this.#plain.byText.get(head)?.quota));
+      else this.#patterns.push({ head, tail: sortKeyOf(quota.suffix), quota, children: new UseMap() });
     }
-    this.#lengths = [...new Set([...this.uses.keys()].map(({ length }) => length))];
+    this.#lengths = [...new Set([...this.#plain.byText.keys()].map(({ length }) => length))];
   }
 
+  /** True if any pattern has used up its names. */
   get isFull(): boolean {
-    return this.#childCount >= childrenMax;
+    return this.#patterns.some(({ children }) => children.byText.size >= childrenMax);
+  }
+
+  /** One use for each prefix, for display. A prefix that several patterns match has the lowest of their limits. */
+  get uses(): PrefixUse[] {
+    const uses = new Map(this.#plain.byText);
+    for (const { children } of this.#patterns) {
+      for (const [text, use] of children.byText) {
+        const other = uses.get(text);
+        uses.set(text, other === undefined ? use : { ...use, quota: stricter(use.quota, other.quota) });
+      }
+    }
+    return [...uses.values()];
   }
 
   /**
@@ -58,42 +70,54 @@ export class PrefixTable {
   usesOf(key: Uint8Array, beforeAdding?: () => void): PrefixUse[] {
     const found: PrefixUse[] = [];
     for (const length of this.#lengths) {
-      const use = length > key.length ? undefined : this.#find(key, length);
-      if (use !== undefined && (this.#childCount === 0 || use.quota.suffix === undefined)) found.push(use);
+      const use = length > key.length ? undefined : this.#plain.find(key, length);
+      if (use !== undefined) found.push(use);
     }
     for (const pattern of this.#patterns) {
       const use = hasAt(key, 0, pattern.head) ? this.#childOf(key, pattern, beforeAdding) : undefined;
-      if (use !== undefined && !found.includes(use)) found.push(use);
+      if (use !== undefined) found.push(use);
     }
     return found;
   }
 
   #childOf(
     key: Uint8Array,
-    { head, tail, quota }: Pattern,
+    { head, tail, quota, children }: Pattern,
     beforeAdding?: () => void,
   ): PrefixUse | undefined {
-    let at = head.length;
-    while (at < key.length && key[at] !== slash && at - head.length <= nameBytesMax) at++;
+    const at = key.indexOf(slash, head.length);
+    if (at < 0 || !hasAt(key, at, tail)) return undefined;
+    const length = at + tail.length;
     const isLong = at - head.length > nameBytesMax;
-    if (!isLong && !hasAt(key, at, tail)) return undefined;
-    const own = isLong ? undefined : this.#find(key, at + tail.length);
+    const own = isLong ? undefined : children.find(key, length);
     if (own !== undefined) return own;
-    const text = isLong || this.isFull ? `${head}*${tail}` : sortKeyOf(key.subarray(0, at + tail.length));
-    const shared = this.uses.get(text);
+    // A plain prefix replaces the pattern for its name.
+    if (!isLong && this.#plain.find(key, length) !== undefined) return undefined;
+    const isShared = isLong || children.byText.size >= childrenMax;
+    const text = isShared ? `${head}*${tail}` : sortKeyOf(key.subarray(0, length));
+    const shared = children.byText.get(text);
     if (shared !== undefined) return shared;
     beforeAdding?.();
-    this.#childCount++;
-    return this.#add(text, quota);
+    return children.set(text, quota);
   }
+}
 
-  #find(key: Uint8Array, length: number): PrefixUse | undefined {
+function stricter(one: PrefixQuota, { bytesMax, keysMax } = one): PrefixQuota {
+  return { ...one, bytesMax: Math.min(one.bytesMax, bytesMax), keysMax: Math.min(one.keysMax, keysMax) };
+}
+
+class UseMap {
+  readonly byText = new Map<SortKey, PrefixUse>();
+  /** The last use that was added for each hash. Most lookups end here, without creating a string for `byText`. */
+  readonly #slots = new Array<PrefixUse | undefined>(1 << slotBits);
+
+  find(key: Uint8Array, length: number): PrefixUse | undefined {
     const use = this.#slots[slotOf(key, length)];
     if (use === undefined || (use.text.length === length && hasAt(key, 0, use.text))) return use;
-    return this.uses.get(sortKeyOf(key.subarray(0, length)));
+    return this.byText.get(sortKeyOf(key.subarray(0, length)));
   }
 
-  #add(text: SortKey, quota: PrefixQuota): PrefixUse {
+  set(text: SortKey, quota: PrefixQuota): PrefixUse {
     const prefix = bytesOfSortKey(text);
     const use = {
       prefix,
@@ -105,7 +129,7 @@ export class PrefixTable {
       reservedBytes: 0,
       reservedKeys: 0,
     };
-    this.uses.set(text, use);
+    this.byText.set(text, use);
     this.#slots[slotOf(prefix, prefix.length)] = use;
     return use;
   }
