@@ -54,7 +54,7 @@ class FileReader {
     else if (key.kind === "section") this.#readSection(key.keys, value, path);
     else if (isBlank(value)) return;
     else if (key.kind === "name") {
-      this.#set(key.spec, { kind: "list", items: [value], isAnchored: false }, path);
+      this.#set(key.spec, { kind: "list", items: [value], isAnchored: false, line: value.line }, path);
     } else {
       throw new ConfigError(`"${path}" has no effect in a configuration file: ${key.instead}`);
     }

@@ -7,6 +7,10 @@ import type { Logger } from "../lib/log.ts";
 import { describeSystemError } from "../lib/text/system-errors.ts";
 
 const pollIntervalMs = 1000;
+const warningsMax = 20;
+
+/** Throws if the content is invalid, and calls `warn` if it may not mean what its author meant. */
+export type Parse<T> = (bytes: Uint8Array, warn: (problem: string) => void, previous?: T) => T;
 
 export class ReloadedFile<T> {
   /** The settings of the last valid content. */
@@ -15,25 +19,27 @@ export class ReloadedFile<T> {
   isValid = true;
   readonly #flag: string;
   readonly #path: string;
-  readonly #parse: (bytes: Uint8Array) => T;
+  readonly #parse: Parse<T>;
   /** The content that was last parsed; undefined after a failed read. */
   #bytes: Buffer | undefined;
+  readonly #startProblems: string[] = [];
 
   /** Throws ConfigError if the file cannot be read, or if `parse` throws. */
-  constructor(flag: string, path: string, parse: (bytes: Uint8Array) => T) {
+  constructor(flag: string, path: string, parse: Parse<T>) {
     this.#flag = flag;
     this.#path = path;
     this.#parse = parse;
     try {
       this.#bytes = readFileSync(path);
-      this.value = parse(this.#bytes);
+      this.value = parse(this.#bytes, (problem) => this.#startProblems.push(problem));
     } catch (error) {
       throw new ConfigError(`invalid --${flag} ${path}: ${describeSystemError(error)}`);
     }
   }
 
-  /** Polls the file for as long as the process runs, without keeping it alive. */
+  /** Logs the warnings of the start. Then it polls the file for as long as the process runs, without keeping it alive. */
   watch(log: Logger, onChange: (value: T) => void = () => {}): void {
+    this.#warn(log, this.#startProblems.splice(0));
     const poll = (previous: Buffer | undefined): void => {
       setTimeout(async () => poll(await this.#reload(previous, log, onChange)), pollIntervalMs).unref();
     };
@@ -47,14 +53,16 @@ export class ReloadedFile<T> {
     onChange: (value: T) => void,
   ): Promise<Buffer | undefined> {
     const fields = { flag: `--${this.#flag}`, path: this.#path };
+    const before = this.#bytes;
+    const problems: string[] = [];
     let bytes: Buffer | undefined;
     try {
       bytes = await readFile(this.#path);
       if (previous?.equals(bytes) !== true || this.#bytes?.equals(bytes) === true) return bytes;
       this.#bytes = bytes;
-      this.value = this.#parse(bytes);
+      this.value = this.#parse(bytes, (problem) => problems.push(problem), this.value);
     } catch (error) {
-      if (this.isValid)
+      if (bytes !== undefined || before !== undefined)
         log.warn("kept the previous settings, because the file is invalid", {
           ...fields,
           error: describeSystemError(error),
@@ -63,9 +71,26 @@ export class ReloadedFile<T> {
       this.#bytes = bytes;
       return bytes;
     }
+    if (this.isValid && before?.indexOf(bytes) === 0 && /\S/.test(before.toString("utf8", bytes.length)))
+      problems.unshift(
+        `line ${String(bytes).split("\n").length}: the file now ends here, and may be cut off`,
+      );
     this.isValid = true;
+    this.#warn(log, problems);
     log.info("reloaded settings", fields);
     onChange(this.value);
     return bytes;
+  }
+
+  #warn(log: Logger, problems: readonly string[]): void {
+    const shown = problems.slice(0, warningsMax);
+    if (problems.length > warningsMax)
+      shown.push(`${problems.length - warningsMax} more problems are not shown`);
+    for (const problem of shown)
+      log.warn("applied a settings file that may be wrong", {
+        flag: `--${this.#flag}`,
+        path: this.#path,
+        problem,
+      });
   }
 }

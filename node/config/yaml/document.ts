@@ -1,6 +1,6 @@
 // Reads a YAML file as etcd does. The `yaml` package parses the structure. This file interprets it as YAML 1.1 with the
 // quirks of etcd's parser: the last value of a repeated key wins, the keys of a merged mapping ("<<") count as if they
-// were written at that position, and only the first document is read. It knows nothing of etcd's keys.
+// were written at that position, and `readYaml` reads only the first document. It knows nothing of etcd's keys.
 
 import {
   type Document,
@@ -19,49 +19,54 @@ import {
 import { decodeText, YamlError } from "./encoding.ts";
 import { resolvePlain, type ScalarValue } from "./scalar.ts";
 
-interface Anchored {
+interface Located {
+  readonly line: number;
   /** True when the value has an anchor, so that other places of the file can refer to it. */
   readonly isAnchored: boolean;
 }
 
-export interface YamlScalar extends Anchored {
+export interface YamlScalar extends Located {
   readonly kind: "scalar";
   readonly value: ScalarValue;
   /** The text in the file, without quotes. */
   readonly text: string;
 }
 
-export interface YamlList extends Anchored {
+export interface YamlList extends Located {
   readonly kind: "list";
   readonly items: readonly YamlValue[];
 }
 
-export interface YamlMapping extends Anchored {
+export interface YamlMapping extends Located {
   readonly kind: "mapping";
   readonly entries: ReadonlyMap<string, YamlValue>;
+  /** The keys whose written value a later one has replaced, with the line of the later one. */
+  readonly repeated: ReadonlyMap<string, number>;
 }
 
 export type YamlValue = YamlScalar | YamlList | YamlMapping;
 
 /** Returns the value of the first document; an empty file is null. Throws YamlError. */
 export function readYaml(bytes: Uint8Array): YamlValue {
+  const [first = nullScalar] = readYamlDocuments(bytes, 1);
+  if (first instanceof YamlError) throw first;
+  return first;
+}
+
+/** Returns the value or the error of each document. Throws YamlError if the file's encoding is invalid. */
+export function readYamlDocuments(bytes: Uint8Array, countMax = Infinity): (YamlValue | YamlError)[] {
   let text = decodeText(bytes);
   for (let indented = 0; ; indented++) {
-    const { document, lines, error } = parse(text);
-    if (error === undefined) return new Reader(lines).read(document?.contents ?? null);
-    const at = indented < reindentLinesMax ? findUnderIndent(error, text) : undefined;
-    if (at === undefined) throw new YamlError(`line ${lines.linePos(error.pos[0]).line}: ${error.message}`);
+    const { documents, lines } = parse(text, countMax);
+    const error = documents.map(errorOf).find((one) => one !== undefined);
+    const at = error !== undefined && indented < reindentLinesMax ? findUnderIndent(error, text) : undefined;
+    const reader = new Reader(lines);
+    if (at === undefined) return documents.map((document) => reader.readDocument(document));
     text = text.slice(0, at) + deepIndent + text.slice(at);
   }
 }
 
-interface Parsed {
-  readonly document: Document.Parsed | undefined;
-  readonly lines: LineCounter;
-  readonly error: YAMLError | undefined;
-}
-
-function parse(text: string): Parsed {
+function parse(text: string, countMax: number): { documents: Document.Parsed[]; lines: LineCounter } {
   const lines = new LineCounter();
   const documents = parseAllDocuments(text, {
     version: "1.1",
@@ -71,9 +76,11 @@ function parse(text: string): Parsed {
     logLevel: "error",
     lineCounter: lines,
   });
-  const [document] = documents as readonly Document.Parsed[];
-  const error = document?.errors.find(({ message }) => !message.startsWith(commentSpacingError));
-  return { document, lines, error };
+  return { documents: documents.slice(0, countMax), lines };
+}
+
+function errorOf({ errors }: Document.Parsed): YAMLError | undefined {
+  return errors.find(({ message }) => !message.startsWith(commentSpacingError));
 }
 
 /**
@@ -100,7 +107,7 @@ const valuesMax = 1_000_000;
 /** The start of the `yaml` package's error for `'text'#comment`. It is ignored, because etcd accepts that syntax. */
 const commentSpacingError = "Comments must be separated";
 
-const nullScalar: YamlScalar = { kind: "scalar", value: null, text: "", isAnchored: false };
+const nullScalar: YamlScalar = { kind: "scalar", value: null, text: "", isAnchored: false, line: 1 };
 
 /** Reads nodes in the order of the file, so that an alias refers to the last anchor of that name before it. */
 class Reader {
@@ -114,8 +121,21 @@ class Reader {
     this.#lines = lines;
   }
 
-  read(node: Node | null): YamlValue {
-    if (node === null) return nullScalar;
+  readDocument(document: Document.Parsed): YamlValue | YamlError {
+    const error = errorOf(document);
+    if (error !== undefined)
+      return new YamlError(`line ${this.#lines.linePos(error.pos[0]).line}: ${error.message}`);
+    try {
+      return this.read(document.contents);
+    } catch (thrown) {
+      if (thrown instanceof YamlError) return thrown;
+      throw thrown;
+    }
+  }
+
+  /** A missing value is null, at `line`. */
+  read(node: Node | null, line = 1): YamlValue {
+    if (node === null) return { ...nullScalar, line };
     if (isAlias(node)) return this.#resolveAlias(node.source, node);
     const { anchor } = node as { readonly anchor?: string };
     const before = this.#count++;
@@ -126,14 +146,16 @@ class Reader {
   }
 
   #readContent(node: Node, isAnchored: boolean): YamlValue {
+    const line = this.#lineOf(node);
     if (isScalar(node)) {
       const text = String(node.value);
-      return { kind: "scalar", text, value: this.#valueOf(node, text), isAnchored };
+      return { kind: "scalar", text, value: this.#valueOf(node, text), isAnchored, line };
     }
     if (isSeq(node)) {
-      return { kind: "list", items: node.items.map((item) => this.read(item as Node | null)), isAnchored };
+      const items = node.items.map((item) => this.read(item as Node | null));
+      return { kind: "list", items, isAnchored, line };
     }
-    if (isMap(node)) return { kind: "mapping", entries: this.#entries(node), isAnchored };
+    if (isMap(node)) return { kind: "mapping", ...this.#entries(node), isAnchored, line };
     throw this.#error(node, "expected a scalar, a list or a mapping");
   }
 
@@ -152,19 +174,22 @@ class Reader {
     );
   }
 
-  #entries(node: YAMLMap): YamlMapping["entries"] {
+  #entries(node: YAMLMap): Pick<YamlMapping, "entries" | "repeated"> {
     const entries = new Map<string, YamlValue>();
+    const written = new Set<string>();
+    const repeated = new Map<string, number>();
     for (const pair of node.items as readonly Pair<Node | null, Node | null>[]) {
-      if (isMerge(pair.key)) {
-        for (const merged of this.#mergedMappings(pair)) {
-          for (const [key, value] of merged.entries) entries.set(key, value);
-        }
-      } else {
-        const key = this.#key(pair.key, node);
-        entries.set(key, this.read(pair.value));
+      const line = this.#lineOf(pair.key);
+      const added = isMerge(pair.key)
+        ? this.#mergedMappings(pair).flatMap((merged) => [...merged.entries])
+        : [[this.#key(pair.key, node), this.read(pair.value, line)] as const];
+      for (const [key, value] of added) {
+        if (written.has(key)) repeated.set(key, line);
+        if (!isMerge(pair.key)) written.add(key);
+        entries.set(key, value);
       }
     }
-    return entries;
+    return { entries, repeated };
   }
 
   /** Returns the mappings that "<<" merges, in reverse order, so that the first mapping wins for a duplicate key. */
@@ -197,8 +222,11 @@ class Reader {
   }
 
   #error(node: Node | null, message: string): YamlError {
-    const at = node?.range?.[0];
-    return new YamlError(at === undefined ? message : `line ${this.#lines.linePos(at).line}: ${message}`);
+    return new YamlError(`line ${this.#lineOf(node)}: ${message}`);
+  }
+
+  #lineOf(node: Node | null): number {
+    return this.#lines.linePos(node?.range?.[0] ?? 0).line;
   }
 }
 
