@@ -215,8 +215,11 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
       versions.stop();
       hashes.stop();
       promoter.stop();
+      const wasLeader = replica.isLeader;
       await handOffLeadership(api, log);
       await clientServers.stop();
+      // A leader does not know that this member is stopping, and may have handed over to it meanwhile.
+      if (!wasLeader && replica.isLeader) await handOffLeadership(api, log);
       await Promise.all(running);
       memory.stop();
       await new Promise<void>((resolve) => replica.stop(resolve));

@@ -1,7 +1,9 @@
 // Three etcdlike members bootstrapped with static flags, as seen by clients and etcdctl while members join and leave.
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { rm } from "node:fs/promises";
+import { connect } from "node:net";
 import { test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { isFull } from "../../../node/lib/testing/mode.ts";
@@ -107,6 +109,23 @@ test("a leader transfers leadership on SIGTERM before it exits", { timeout }, as
   const next = await cluster.leader();
   assert.notEqual(next, leader);
   await put(next.client, "key", "next");
+});
+
+test("a member that becomes the leader while it stops transfers leadership again", { timeout }, async (t) => {
+  const cluster = await TestCluster.start(t, { kinds: three });
+  const leader = await cluster.leader();
+  const stopping = (await cluster.followers())[0] ?? assert.fail();
+  const targetID = BigInt(`0x${await cluster.hexIdOf(stopping, leader)}`);
+  // A request without its body keeps the member draining.
+  const { hostname, port } = new URL(`http://${stopping.endpoint}`);
+  const socket = connect(Number(port), hostname);
+  socket.write("POST /v3/kv/range HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\nExpect: 100-continue\r\n\r\n");
+  await once(socket, "data");
+  process.kill(stopping.process.pid, "SIGTERM");
+  await eventually(async () => (await stopping.log()).includes("skipped leadership transfer"));
+  await succeed(leader.client, "MoveLeader", { targetID });
+  socket.destroy();
+  assert.match((await stopping.ended()).log, /leadership transfer finished/);
 });
 
 test("a learner is added, promoted, made leader and removed while the cluster serves requests", {

@@ -2,17 +2,14 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Tokens } from "../../../node/api/auth/tokens.ts";
 import type { Call, Reply } from "../../../node/api/call.ts";
 import { WriteGate } from "../../../node/api/limits/write-gate.ts";
-import { MemberApi } from "../../../node/api/member-api.ts";
 import { utf8 } from "../../../node/lib/bytes.ts";
 import { nodeId } from "../../../node/lib/ids.ts";
-import { silentLogger } from "../../../node/lib/log.ts";
 import { SeededRandom } from "../../../node/lib/random.ts";
-import { silentMetrics } from "../../../node/lib/silent-metrics.ts";
 import { isFull } from "../../../node/lib/testing/mode.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
+import { apiOf } from "./member-api.ts";
 import { ScriptedCluster } from "./scripted-cluster.ts";
 import type { SimMember } from "./sim-member.ts";
 
@@ -21,14 +18,6 @@ const keysMax = 200;
 const writersPerMember = 10;
 const queueBytesMax = 1_000_000;
 const call: Call = { metadata: new Map(), isCancelled: false, onCancel() {}, abort() {} };
-
-function apiOf(cluster: ScriptedCluster, member: SimMember): MemberApi {
-  const [replica, clock] = [cluster.replica(member.id), member.clockOf(member.incarnation)];
-  return new MemberApi({
-    ...{ replica, clock, txnOpsMax: 128, requestBytesMax: 1_000, quotaBytes: 0, slowApplyMs: 100 },
-    ...{ metrics: silentMetrics, log: silentLogger, tokens: {} as Tokens, usesCertificates: false },
-  });
-}
 
 class Flood {
   readonly cluster = new ScriptedCluster({
