@@ -67,6 +67,9 @@ export class CompactedError extends Error {
   override readonly name = "CompactedError";
 
   constructor(revision: number) {
-    super(`Revision ${revision} has been compacted. To read it, open a snapshot from that time.`);
+    super(
+      `Revision ${revision} has been compacted. To read it, open a snapshot from that time with "etcdlike console --snapshot FILE". ` +
+        `If the cluster has an archive, "etcdlike archive restore LOCATION --to-revision ${revision} --out FILE" creates one.`,
+    );
   }
 }

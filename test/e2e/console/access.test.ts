@@ -39,7 +39,7 @@ test("an API request needs the token and the console's Host and Origin, and a wr
   const member = await startMember(t, { kind: "etcdlike", ports });
   await shows(early.locator("main"), /read-only[\s\S]*no problem was found/);
   for (const [name, text] of [
-    ["keys", /No keys/],
+    ["keys", /No keys[\s\S]*start the console with --allow-writes/],
     ["usage", /No keys/],
     ["leases", /No leases/],
     ["users", /No users/],

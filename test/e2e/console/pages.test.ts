@@ -347,7 +347,7 @@ for (const kind of ["etcdlike", "etcd"] as const) {
     await step("a compacted revision, a lost member and a lost quorum are explained", async (t) => {
       await etcdctl(member, "compact", String(before + 1));
       const page = await openPage(t, `${url}#/history?prefix=/app/&revision=${before}`);
-      await shows(page.getByRole("alert"), new RegExp(`Revision ${before} has been compacted`));
+      await shows(page.getByRole("alert"), new RegExp(`Revision ${before} has been compacted.*an archive`));
       const single = await startConsole(t, ["--endpoints", cluster.member(2).process?.endpoint ?? ""]);
       const partial = await openPage(t, single.url);
       await shows(

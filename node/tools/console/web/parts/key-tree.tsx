@@ -60,7 +60,11 @@ function Children({
 }) {
   const { revision, selected, tick } = tree;
   const names = useCall("names", { prefix, separator, start, revision }, tick);
-  const limit = useAbout().kind === "etcd" || revision > 0 ? 0 : (names.data?.items.length ?? 0);
+  const { kind, allowsWrites } = useAbout();
+  const howToWrite = allowsWrites
+    ? 'To add one, use "New key".'
+    : 'To add one, run "etcdlike put KEY VALUE", or start the console with --allow-writes.';
+  const limit = kind === "etcd" || revision > 0 ? 0 : (names.data?.items.length ?? 0);
   const figures = useLoad(
     JSON.stringify([prefix, start, limit > 0]),
     // The sizes also include deleted children, so request more of them than there are listed children.
@@ -88,7 +92,7 @@ function Children({
             <Empty title="No keys">
               {revision > 0
                 ? "The prefix had no keys at this revision."
-                : "The store has no keys that you may read."}
+                : `The store has no keys that you may read. ${kind === "snapshot" ? "" : howToWrite}`}
             </Empty>
           )}
           {items.map((name, i) => {
