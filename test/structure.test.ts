@@ -94,11 +94,12 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "node/tools/archive": [...belowTools, ...tools("datadir", "object-store", "snapshot")],
   "node/tools/undo": [...belowTools, ...tools("object-store", "archive")],
   "node/tools/usage": belowTools,
+  "node/tools/kv": belowTools,
   "node/tools/console/web": [],
   "node/tools/console": [...belowTools, ...tools("archive", "undo", "usage")],
   "node/tools": [
     ...belowTools,
-    ...tools("datadir", "snapshot", "archive", "undo", "usage", "console"),
+    ...tools("datadir", "snapshot", "archive", "undo", "usage", "kv", "console"),
     "node/member",
   ],
   node: ["node/lib", "node/config", "node/observe", "node/member", "node/tools"],

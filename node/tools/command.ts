@@ -8,8 +8,8 @@ import type { Logger } from "../lib/log.ts";
 export interface Terminal {
   readonly log: Logger;
   readonly environment: Environment;
-  /** Writes immediately to standard output (1) or standard error (2). */
-  readonly write: (descriptor: 1 | 2, text: string) => void;
+  /** Writes immediately to standard output (1) or standard error (2). Returns false if the reader has gone. */
+  readonly write: (descriptor: 1 | 2, data: string | Uint8Array) => boolean;
 }
 
 export interface Context extends Terminal {

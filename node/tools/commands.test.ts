@@ -79,7 +79,11 @@ test("help lists every command, and the error for an unknown command suggests th
       1,
       /^Error: unknown command "consol" for "etcdlike"; did you mean "console"\? .* undo, /,
     ],
-    ["constructor", 1, /unknown command "constructor" for "etcdlike"\. The commands are snapshot, archive, /],
+    [
+      "constructor",
+      1,
+      /unknown command "constructor" for "etcdlike"\. The commands are put, get, del, watch, snapshot, archive, /,
+    ],
     ["snapshot lst a", 1, /for "etcdlike snapshot"; did you mean "list"\? The commands are status, /],
     ["archive --wrong", 2, /unknown flag: --wrong/],
     ["usage --endpoint x", 2, /unknown flag: --endpoint; did you mean --endpoints\?/],
@@ -146,7 +150,17 @@ test("every command that connects to a cluster reads the same flags and variable
     assert.equal(exitCode, 1, stderr);
     return stdout + stderr;
   };
-  for (const command of [upload, `archive run ${dir}`, "undo --prefix a --to-revision 1", "usage", "top"]) {
+  for (const command of [
+    upload,
+    `archive run ${dir}`,
+    "undo --prefix a --to-revision 1",
+    "usage",
+    "top",
+    "put a 1",
+    "get a",
+    "del a",
+    "watch a",
+  ]) {
     const line = `${command} --endpoints ${address} --dial-timeout 10ms --command-timeout 20ms`;
     assert.match(await errorOf(`${line} --cacert none.crt`), /--cacert: none\.crt does not exist/);
     assert.match(await errorOf(line, { ETCDCTL_CACERT: "none.crt" }), /--cacert: none\.crt does not exist/);
@@ -161,5 +175,24 @@ test("every command that connects to a cluster reads the same flags and variable
     // The archiver keeps retrying instead of timing out.
     if (!command.startsWith("archive"))
       assert.match(await errorOf(line), /failed: no response within 0\.03 s/);
+  }
+});
+
+test("put, get, del and watch reject bad arguments before they connect", async () => {
+  for (const [line, message] of [
+    ["get", /get requires at least one argument, got none/],
+    ["put a b c", /put takes at most 2 arguments, got "a" "b" "c"/],
+    ["put a b -w table", /--write-out must be simple or json, not "table"/],
+    ["get a --rev x", /--rev must be a whole number from 0 .*, not "x"/],
+    ["get a --limit=-1", /--limit must be a whole number from 0 .*, not "-1"/],
+    ["get a --print-value-only -w json", /needs --write-out=simple, not "json"/],
+    ["del a b --prefix", /--prefix takes one key, got "a" and "b"/],
+    ["del a --prefix --from-key", /exclude each other/],
+    ["del a b", /from "a" up to "b"; pass --range/],
+    ["watch a -- ./reload", /cannot run a command for each event, got ".\/reload"/],
+  ] as const) {
+    const { exitCode, stdout, stderr } = await run(line, { ETCDCTL_ENDPOINTS: "invalid://" });
+    assert.deepEqual([exitCode, stdout], [2, ""], line);
+    assert.match(stderr, message);
   }
 });

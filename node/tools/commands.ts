@@ -24,6 +24,7 @@ import {
   printed,
   type Terminal,
 } from "./command.ts";
+import { adviceFor } from "./missing-commands.ts";
 
 export const program: Program<Command> = {
   name: "etcdlike",
@@ -31,6 +32,10 @@ export const program: Program<Command> = {
   summary: 'Without a command, etcdlike starts a member. "etcdlike --help" lists the flags of a member.',
   flags: {},
   commands: {
+    put: async () => (await import("./kv/kv-commands.ts")).put,
+    get: async () => (await import("./kv/kv-commands.ts")).get,
+    del: async () => (await import("./kv/kv-commands.ts")).del,
+    watch: async () => (await import("./kv/kv-commands.ts")).watch,
     "snapshot status": async () => (await import("./snapshot/file-commands.ts")).status,
     "snapshot restore": async () => (await import("./snapshot/file-commands.ts")).restore,
     "snapshot upload": async () => (await import("./snapshot/verify-commands.ts")).uploadCommand,
@@ -62,20 +67,6 @@ export const program: Program<Command> = {
   },
 };
 
-const proxyAdvice = (word: string) =>
-  `etcdlike has no ${word} command. Run etcd's own "etcd ${word} start" with the same flags: it works in front of etcdlike members.`;
-
-/** The commands of etcd and etcdutl that etcdlike lacks, with the alternative. */
-const missingCommands = new Map([
-  ["gateway", proxyAdvice("gateway")],
-  ["grpc-proxy", proxyAdvice("grpc-proxy")],
-  [
-    "migrate",
-    "etcdlike's store has no storage version to migrate. For an older etcd, create an etcd data directory with: " +
-      "etcdlike export-datadir --data-dir DIR --out NEW-DIR, and then run: etcdutl migrate --data-dir NEW-DIR",
-  ],
-]);
-
 /** Runs the command in `argv` (without the program name). Resolves with undefined if `argv` should start a member. */
 export async function runTool(
   argv: readonly string[],
@@ -83,11 +74,12 @@ export async function runTool(
 ): Promise<CommandResult | undefined> {
   const [first = "-"] = argv;
   if (first === "--help" || first === "-h") return printed(usage(await commandsText(program, "")));
+  const advice = await adviceFor(argv);
+  if (advice !== undefined) return failureOf(new Error(advice), undefined, first);
   const found = await findCommand(program, argv);
   // Start a member if the command name may be a flag's value, as in `etcdlike --name defrag`.
   if (first.startsWith("-") && (found === undefined || found.followsUnknownFlag)) return undefined;
   try {
-    if (missingCommands.has(first)) throw new Error(missingCommands.get(first));
     if (found === undefined || found.wantsHelp)
       return printed(await helpText(program, found?.name ?? helpTopicOf(program, argv)));
     const { warnings, ...input } = readArguments(found, argv, terminal.environment);

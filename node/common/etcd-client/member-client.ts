@@ -111,8 +111,9 @@ export class MemberClient {
     request: Request,
     stop: AbortSignal,
     more: AsyncIterable<Request> | Iterable<Request> = [],
+    extraHeaders: Headers = {},
   ): AsyncGenerator<Response> {
-    const headers = await this.#session.headers(this.#authenticate(stop));
+    const headers = { ...extraHeaders, ...(await this.#session.headers(this.#authenticate(stop))) };
     yield* this.#channel.stream(method, request, { headers, stop, more });
   }
 

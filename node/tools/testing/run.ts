@@ -9,8 +9,9 @@ export async function runInProcess(
   terminal: Partial<Omit<Terminal, "write">> = {},
 ): Promise<CommandResult> {
   const written = { 1: "", 2: "" };
-  const write = (descriptor: 1 | 2, text: string) => {
-    written[descriptor] += text;
+  const write = (descriptor: 1 | 2, data: string | Uint8Array) => {
+    written[descriptor] += Buffer.from(data).toString();
+    return true;
   };
   const result = await runTool(argv, { log: silentLogger, environment: {}, ...terminal, write });
   assert.ok(result !== undefined, `${argv.join(" ")} is not a command`);

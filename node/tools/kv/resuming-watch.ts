@@ -1,0 +1,70 @@
+// A watch that continues on the next endpoint when its member stops or has no leader.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { MemberClient, RequestError } from "../../common/etcd-client/member-client.ts";
+import type { WatchCreateRequest, WatchRequest, WatchResponse } from "../../wire/rpc.ts";
+import { services } from "../../wire/services.ts";
+import { type Connection, shortTimeoutMs } from "../connection.ts";
+
+const retryIntervalMs = 500;
+/** Without this header, a partitioned member would keep the watch open and send nothing. */
+const requireLeader = { hasleader: "true" };
+
+/**
+ * Yields every event once, and the cancellation if a member cancels the watch. Rejects if no endpoint creates the
+ * watch at first. After that, it reconnects until the caller stops, and calls `onLost` once for each outage.
+ */
+export async function* resumingWatch(
+  connection: Connection,
+  request: WatchCreateRequest,
+  onLost: (error: RequestError) => void,
+): AsyncGenerator<WatchResponse> {
+  const timeoutMs = shortTimeoutMs(connection);
+  let { startRevision } = request;
+  let state: "new" | "watching" | "lost" = "new";
+  for (;;) {
+    const reasons: string[] = [];
+    for (const endpoint of connection.endpoints) {
+      const client = new MemberClient(endpoint, connection.access);
+      const stop = new AbortController();
+      const timer = setTimeout(
+        () => stop.abort(new Error(`no response within ${timeoutMs / 1000} s`)),
+        timeoutMs,
+      );
+      const create: WatchRequest = {
+        requestUnion: { case: "createRequest", value: { ...request, startRevision } },
+      };
+      try {
+        for await (const response of client.stream(
+          services.watch.watch,
+          create,
+          stop.signal,
+          [],
+          requireLeader,
+        )) {
+          clearTimeout(timer);
+          state = "watching";
+          startRevision ||= (response.header?.revision ?? 0) + 1;
+          const last = response.events.at(-1)?.kv;
+          if (last !== undefined) startRevision = last.modRevision + 1;
+          if (last !== undefined || response.canceled) yield response;
+        }
+      } catch (error) {
+        if (!(error instanceof RequestError)) throw error;
+        // A member that shuts down cancels its streams.
+        const isOutage = ["UNAVAILABLE", "CANCELLED", "DEADLINE_EXCEEDED"].includes(error.status);
+        if (!isOutage && !stop.signal.aborted) throw error;
+        reasons.push(error.message);
+        if (state === "watching") {
+          state = "lost";
+          onLost(error);
+        }
+      } finally {
+        clearTimeout(timer);
+        client.close();
+      }
+    }
+    if (state === "new") throw new Error(reasons.join("; "));
+    await sleep(retryIntervalMs);
+  }
+}
