@@ -62,7 +62,9 @@ async function build() {
   const callers = Object.fromEntries(member.map((chunk) => [chunk.fileName, callersIn(chunk)]));
   writeFileSync(join(node, "callers.json"), JSON.stringify(callers));
   const index = readFileSync(join(root, "node", "index.ts"), "utf8");
-  writeFileSync(join(node, "index.d.ts"), isolatedDeclarationSync("index.ts", index).code);
+  // The reference declares AsyncDisposable for programs whose target does not have it.
+  const reference = '/// <reference lib="esnext.disposable" />\n';
+  writeFileSync(join(node, "index.d.ts"), reference + isolatedDeclarationSync("index.ts", index).code);
   for (const [dir, chunks] of Object.entries({ node: [...member, page], operator, plugin })) {
     const packages = packagesOf(chunks);
     writeFileSync(join(dist, dir, "LICENSES"), licensesOf(packages));

@@ -18,6 +18,7 @@ import { startMember } from "./member/start-member.ts";
 import { onBusError } from "./observe/bus-error.ts";
 import { exitWith, type FatalExitOptions, installFatalExit } from "./observe/fatal-exit.ts";
 import { createLogger } from "./observe/logger.ts";
+import { exitWithParent, parentVariable, readyPrefix } from "./observe/parent-link.ts";
 import { notifySystemd } from "./observe/service-manager.ts";
 import { limitShutdown } from "./observe/shutdown-limit.ts";
 import { writeAll } from "./observe/write-all.ts";
@@ -59,6 +60,8 @@ function decisionOf(argv: readonly string[], environment: Environment): Decision
 async function runMember({ config, log, fatalExit }: Started, environment: Environment): Promise<void> {
   const exit = (error: unknown): never => exitWith(error, fatalExit);
   onBusError(config.dataDir, exit);
+  const parentTempDir = environment[parentVariable];
+  if (parentTempDir !== undefined) exitWithParent(parentTempDir);
   const starting = openFailpoints(environment, log).then(() =>
     startMember({ config, log, onFatal: exit, onUnexpected: exit }),
   );
@@ -77,7 +80,9 @@ async function runMember({ config, log, fatalExit }: Started, environment: Envir
   process.on("SIGTERM", stop);
   process.on("SIGINT", stop);
   await starting.catch(exit);
-  if (!isStopping) notifySystemd("READY=1", environment["NOTIFY_SOCKET"], log);
+  if (isStopping) return;
+  notifySystemd("READY=1", environment["NOTIFY_SOCKET"], log);
+  if (parentTempDir !== undefined) writeAll(1, `${readyPrefix}${config.advertiseClientUrls.join()}\n`);
 }
 
 export interface Started {
