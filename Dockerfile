@@ -18,6 +18,8 @@ COPY node node
 COPY operator operator
 # The console shows the runbooks.
 COPY charts/etcdlike/runbooks charts/etcdlike/runbooks
+# Git on Windows may check files out with CRLF, and a script whose first line ends that way cannot be executed.
+RUN sed -i 's/\r$//' node/bin.mjs node/image/entrypoint.sh charts/etcdlike/runbooks/*.md
 # Node could run the TypeScript directly, but every thread would then load a compiler, which costs 110 MB of memory.
 RUN npm run build
 # The bundle includes all packages except those with native addons, so only those stay in node_modules.

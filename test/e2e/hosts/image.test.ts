@@ -1,4 +1,5 @@
-// Builds the images from a checkout that only its owner may read, and runs them as their user. Needs root.
+// Builds the images from a checkout that has CRLF line endings and that only its owner may read, and runs them as their
+// user. Needs root.
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -22,6 +23,7 @@ before(async () => {
   try {
     const copy = 'git ls-files -zco --exclude-standard | xargs -0 cp --parents -t "$0" && chmod -R go= "$0"';
     await run("env", "-C", checkout, "sh", "-c", copy, context);
+    await run("sh", "-c", String.raw`grep -rIlZ "" "$0" | xargs -0 sed -i 's/$/\r/'`, context);
     for (const target of targets) {
       const name = nameOf(target);
       await buildTarget({ context, target, image: `localhost/${name}` });
