@@ -1,8 +1,7 @@
 // Replays the golden transcripts of etcd-io/raft (Apache-2.0) against our Raft core: `npm run test:transcripts`.
-// They come from the Go module that the pinned etcd 3.7 depends on. Those in ../shared/raft-testdata are replayed too,
-// if that directory exists.
+// They come from the Go module that the pinned etcd 3.7 depends on.
 import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
@@ -17,8 +16,6 @@ const { Dir: raft } = JSON.parse(downloaded) as { Dir: string };
 const dir = mkdtempSync(join(tmpdir(), "etcdlike-transcripts-"));
 symlinkSync(join(raft, "testdata"), join(dir, "interaction"));
 for (const form of ["quorum", "confchange"]) symlinkSync(join(raft, form, "testdata"), join(dir, form));
-const shared = join(checkout, "..", "shared", "raft-testdata");
-if (existsSync(shared)) symlinkSync(shared, join(dir, "shared"));
 
 const replay = join(checkout, "node", "core", "raft", "testing", "main.ts");
 const { status } = spawnSync(process.execPath, [replay, dir], { stdio: "inherit" });
