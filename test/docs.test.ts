@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { existsSync, globSync, readFileSync, statSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { test } from "node:test";
-import { parse } from "yaml";
+import { parse, parseAllDocuments } from "yaml";
 import { decide } from "../node/config/command-line.ts";
 import { exitCodes } from "../node/lib/fatal.ts";
 import { nodeId } from "../node/lib/ids.ts";
@@ -13,6 +13,7 @@ import { createMetrics } from "../node/observe/registry.ts";
 import { program } from "../node/tools/commands.ts";
 import { chartValues } from "./docs/chart-values.ts";
 import { helpTexts } from "./docs/commands.ts";
+import { example, exampleNames } from "./docs/examples.ts";
 import { code, prose, table } from "./docs/markdown.ts";
 import { referencePages } from "./docs/reference.ts";
 
@@ -85,6 +86,29 @@ test("the README links the manual's index, and the index links every page", () =
   assert.deepEqual(
     manual.filter((path) => !index.includes(`](${relative("docs", path)})`)),
     [],
+  );
+});
+
+test("the index of the examples links each of them, and the README quotes them correctly", () => {
+  const index = pages.get("docs/examples/README.md") ?? "";
+  assert.deepEqual(
+    exampleNames.filter((name) => !index.includes(`](${name})`)),
+    [],
+  );
+  const quotes = [
+    ...(pages.get("README.md") ?? "").matchAll(/-f docs\/examples\/([\w.-]+).*?```yaml\n(.*?)```/gs),
+  ];
+  assert.equal(quotes.length, 2);
+  for (const [, name = "", yaml = ""] of quotes)
+    assert.deepEqual(parse(yaml), parseAllDocuments(example(name)).at(-1)?.toJS());
+});
+
+test("the monitoring page lists every alert that has a runbook", () => {
+  const section =
+    /^## Alerts$.*?^\|(.*?)^## /ms.exec(pages.get("docs/operations/monitoring.md") ?? "")?.[1] ?? "";
+  assert.deepEqual(
+    [...section.matchAll(/`(\w+)`/g)].map(([, name]) => `Etcdlike${name}.md`).sort(),
+    globSync("*.md", { cwd: join(root, "charts", "etcdlike", "runbooks") }).sort(),
   );
 });
 

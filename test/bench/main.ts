@@ -70,6 +70,7 @@ interface Scenario {
  */
 const pageScenarios: readonly Scenario[] = [
   { name: "pods", hasSecondPeer: true, run: (one) => measurePods(one, 60) },
+  { name: "real-pods", run: (one) => measurePodsBehindApiServer(one, 1) },
   { name: "large-values", run: (one) => measureLargeValues(one, 1) },
   { name: "production", hasSecondPeer: true, run: (one) => measureProduction(one, 1) },
   { name: "production, slow-disk", hasSecondPeer: true, run: (one) => measureProduction(one, 2, 2) },

@@ -38,6 +38,7 @@ const usual = ["calls/s", "CPU us/call"] as const;
 const ofCluster = ["calls/s", "CPU us/call, all members"] as const;
 
 const steadyPods = "Kubernetes load, steady state";
+const realPods = "kube-apiserver, 3 members: create Pods of 15 kB";
 const productionPut = "3 members, mTLS, put of 2 kB, 4 x 4";
 const productionRange = "3 members, mTLS, range, 4 x 4";
 const clusterPut = "3 members, put at the leader, h2load, 10 x 100";
@@ -47,7 +48,7 @@ const failover = "3 members, first write after kill -9 of the leader, 5 kills";
 export const sections: readonly { title: string; text: string; rows: readonly Row[] }[] = [
   {
     title: "The load of Kubernetes",
-    text: `A light client sends kube-apiserver's requests to three new members with mTLS, 32 writes at a time. Six of ten writes are
+    text: `A synthetic client sends kube-apiserver's requests to three new members with mTLS as fast as they respond, 32 writes at a time. Six of ten writes are
 compare-and-swap transactions on 10,000 Pods of 15 kB, as a real kube-apiserver encodes them. Three update Leases, and one creates
 an Event with a lease. Each member has a \`prev_kv\` watcher. Every 20 s, the client compacts, and lists all Pods in pages. Only writes count
 as requests. There is no warm-up. The steady state is the second minute. The share of throughput during compactions leaves out the time of the lists.`,
@@ -62,6 +63,15 @@ as requests. There is no warm-up. The steady state is the second minute. The sha
         "compacting ms",
         "private MiB",
       ),
+    ],
+  },
+  {
+    title: "Pods through a real kube-apiserver",
+    text: `A real kube-apiserver creates and updates Pods of 15 kB on three members with mTLS, and compacts every 20 s. It shares the CPUs with
+the members, so they get far fewer requests than from the synthetic client.`,
+    rows: [
+      row(realPods, "Create Pods", ...usual),
+      row("kube-apiserver, 3 members: update Pods of 15 kB", "Update them", ...usual),
     ],
   },
   {
@@ -217,7 +227,8 @@ CPU time says more than the throughput.`,
 ];
 
 export const headline: readonly Row[] = [
-  row(steadyPods, "The load of Kubernetes, with Pods of 15 kB and mTLS", ...usual, "p99 ms"),
+  row(steadyPods, "Pods of 15 kB, mTLS, from a synthetic client at saturation", ...usual, "p99 ms"),
+  row(realPods, "Pods of 15 kB, mTLS, created by a real kube-apiserver", ...usual),
   row(productionPut, "Puts of 2 kB, mTLS, 16 in flight", "calls/s", "p99 ms", "resident MiB"),
   row(productionRange, "Linearizable gets, mTLS, 16 in flight", "calls/s"),
   row(

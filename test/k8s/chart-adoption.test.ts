@@ -6,6 +6,7 @@ import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { parse, stringify } from "yaml";
 import type { Cluster } from "../../operator/model/objects.ts";
+import { example } from "../docs/examples.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";
 import { toolPath } from "../tools/toolchain.ts";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
@@ -80,8 +81,7 @@ class Shop {
 
   /** Creates the cluster from migration.md as a user would, and sets its status to the given migration phase. */
   async migrate(phase: string, more: object = {}): Promise<void> {
-    const [manifest = ""] = blocksOf("migration.md", { heading: "Steps", language: "yaml" });
-    const { metadata, spec, ...type } = parse(manifest) as Cluster;
+    const { metadata, spec, ...type } = parse(example("takeover.yaml")) as Cluster;
     const object = {
       ...type,
       metadata: { ...metadata, namespace: this.namespace },

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { example, exampleNames } from "../docs/examples.ts";
 import { packageVersion } from "../release/version.ts";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
 import { apply, type Cli, installCrds, kubectlFor } from "./support/kubectl.ts";
@@ -476,5 +477,22 @@ test("the manifests in the documentation pass strict validation", async () => {
       ...["apply", "--dry-run=server", "--validate=strict", "--filename=-"],
     );
     assert.equal(code, 0, `${page}: ${stderr}`);
+  }
+});
+
+test("every example can be applied, with strict validation and without a warning", async () => {
+  assert.ok(exampleNames.length >= 6);
+  for (const name of exampleNames) {
+    const namespace = `example-${name.replace(".yaml", "")}`;
+    await kubectl("create", "namespace", namespace);
+    const { code, stderr } = await kubectl.withInput(
+      example(name),
+      "apply",
+      "-n",
+      namespace,
+      "--validate=strict",
+      "--filename=-",
+    );
+    assert.deepEqual([code, stderr], [0, ""], name);
   }
 });

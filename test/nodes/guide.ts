@@ -6,6 +6,7 @@ import { readFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
+import { withExamples } from "../docs/examples.ts";
 import { checkout } from "../release/version.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";
 import { adminKubeconfig } from "./harness.ts";
@@ -39,7 +40,7 @@ export class Guide {
     const section = sections.find((one) => one.startsWith(`${heading}\n`));
     assert.ok(section !== undefined, `${page} has the section "${heading}"`);
     this.#steps = reader
-      .substitute(section)
+      .substitute(withExamples(section))
       .split(/^\d+\. /m)
       .slice(1);
     this.#reader = reader;

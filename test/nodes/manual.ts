@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseAllDocuments } from "yaml";
+import { withExamples } from "../docs/examples.ts";
 import { checkout } from "../release/version.ts";
 import type { Minio } from "../tools/minio.ts";
 import type { ClusterUnderTest } from "./cluster-under-test.ts";
@@ -15,14 +16,21 @@ export interface Manifest {
   readonly spec?: Readonly<Record<string, unknown>>;
 }
 
-/** Returns the manifests of a page below docs/kubernetes in their order, all in `namespace`. */
+/** Returns the manifests that a page below docs/kubernetes shows or links, in their order, all in `namespace`. */
 export function manifestsOf(page: string, namespace: string, minio?: Minio): readonly Manifest[] {
-  const text = readFileSync(join(checkout, "docs", "kubernetes", page), "utf8")
+  const text = withExamples(readFileSync(join(checkout, "docs", "kubernetes", page), "utf8"));
+  return [...text.matchAll(/^```yaml\n([\s\S]*?)^```$/gm)].flatMap(([, yaml = ""]) =>
+    parseManifests(yaml, namespace, minio),
+  );
+}
+
+export function parseManifests(yaml: string, namespace: string, minio?: Minio): readonly Manifest[] {
+  const text = yaml
     .replaceAll("https://minio.example:9000", minio?.endpoint ?? "")
     .replaceAll("bucket: backups", `bucket: ${minio?.bucket}`)
     .replaceAll("image: etcdlike\n", `image: ${images.member}\n`);
-  return [...text.matchAll(/^```yaml\n([\s\S]*?)^```$/gm)]
-    .flatMap(([, yaml = ""]) => parseAllDocuments(yaml).map((document) => document.toJS() as Manifest))
+  return parseAllDocuments(text)
+    .map((document) => document.toJS() as Manifest)
     .map((manifest) => ({ ...manifest, metadata: { ...manifest.metadata, namespace } }));
 }
 
@@ -30,6 +38,7 @@ const successConditions: Readonly<Record<string, string>> = {
   EtcdLikeCluster: "Ready",
   EtcdLikeUser: "Ready",
   EtcdLikeRole: "Ready",
+  EtcdLikeSnapshot: "Verified",
   EtcdLikeSnapshotSchedule: "Scheduled",
   EtcdLikeRestore: "Complete",
   EtcdLikeDefrag: "Complete",
@@ -40,6 +49,8 @@ const successConditions: Readonly<Record<string, string>> = {
 export async function applyAndWait(target: ClusterUnderTest, manifests: readonly Manifest[]): Promise<void> {
   for (const manifest of manifests) {
     await applyObjects(manifest);
+    // A PVC has no condition, and the object that uses it comes next.
+    if (manifest.kind === "PersistentVolumeClaim") continue;
     const condition = successConditions[manifest.kind];
     assert.ok(condition, `what to wait for is known for a ${manifest.kind}`);
     await target.waitFor(`${manifest.kind}/${manifest.metadata.name}`, condition);

@@ -29,7 +29,7 @@ export const stages: readonly Stage[] = [
     files: [
       ...["plugin", "migration", "archiver", "migration-guide", "snapshots", "manual", "restores", "archive"],
       ...["matrix-scoped", "disaster", "heal", "manual-application", "operator-kills", "changes", "day-two"],
-      ...["kube-apiserver", "cluster-chart", "live-settings", "release", "short"],
+      ...["kube-apiserver", "cluster-chart", "examples", "live-settings", "release", "short"],
     ],
     concurrency: Math.min(4, availableParallelism()),
     parallelFile: "tls",
