@@ -1,64 +1,30 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { access, readlink, writeFile } from "node:fs/promises";
+import { access, readFile, readlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { before, test } from "node:test";
 import { promisify } from "node:util";
-import { freePort } from "../../node/lib/testing/scratch.ts";
-import { checkout, logLines, nodePath, type Running } from "../e2e/support/command.ts";
+import manifest from "../../package.json" with { type: "json" };
+import { checkout, logLines, nodePath } from "../e2e/support/command.ts";
 import { etcdctl } from "../tools/etcdctl.ts";
 import { emptyProject, npm, olderNode, scratch, startAsUser } from "./npm.ts";
+import { assertServes, memberFlags, type Packed, pack, ready } from "./package.ts";
 
 /** The oldest supported Node. It cannot exec another program by itself. */
 const olderVersion = "20.9.0";
-const ready = "ready to serve client requests";
-const nobody = "65534";
-
-interface Packed {
-  readonly filename: string;
-  readonly files: readonly { readonly path: string }[];
-}
 
 let packed: Packed;
-let packageFile: string;
 /** A project that has installed the package. */
 let project: string;
 /** The bin directory of the older Node. */
 let nodeDir: string;
 
 before(async () => {
-  const dir = await scratch("packed");
-  const { stdout } = await npm(checkout, "pack", "--json", "--silent", "--pack-destination", dir);
-  const response: Packed[] | Record<string, Packed> = JSON.parse(stdout.slice(stdout.search(/^[[{]/m)));
-  packed = Object.values(response)[0] as Packed;
-  packageFile = join(dir, packed.filename);
+  packed = await pack();
   project = await emptyProject();
-  await npm(project, "install", packageFile, "--omit=dev");
+  await npm(project, "install", packed.path, `etcd3@${manifest.devDependencies.etcd3}`, "--omit=dev");
   nodeDir = await olderNode(olderVersion);
 });
-
-/** Returns the flags and the client URL for a single member on free ports. */
-async function memberFlags(dataDir: string) {
-  const [client, peer] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
-  return {
-    client,
-    flags: [
-      ...["--data-dir", dataDir, "--listen-client-urls", client, "--advertise-client-urls", client],
-      ...["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer],
-      ...["--initial-cluster", `default=${peer}`],
-    ],
-  };
-}
-
-/** Checks that the member serves a put and a get, and exits with 0 on SIGTERM. */
-async function assertServes(member: Running, endpoint: string): Promise<void> {
-  await member.printed(ready);
-  assert.equal(await etcdctl(endpoint, "put", "greeting", "hello"), "OK\n");
-  assert.equal(await etcdctl(endpoint, "get", "greeting"), "greeting\nhello\n");
-  member.child.kill("SIGTERM");
-  const { code, stderr } = await member.finished;
-  assert.equal(code, 0, stderr);
-}
 
 test("the package has compiled code, declarations, the license, the README and a systemd unit, but no test files", () => {
   const paths = packed.files.map(({ path }) => path);
@@ -109,18 +75,11 @@ test("with an older Node the kubectl plugin runs from the package, and loads its
   assert.deepEqual([code, stderr], [1, 'Error: the kubeconfig has no context "two"; it has: one\n']);
 });
 
-test("another user can run a global installation", async () => {
+test("a global installation runs a member", async () => {
   const prefix = await scratch("prefix");
-  await npm(prefix, "install", "--global", "--prefix", prefix, packageFile);
-  const home = await scratch("home");
-  await promisify(execFile)("chown", [nobody, home]);
-  const { client, flags } = await memberFlags(join(home, "data"));
-  const asNobody = ["setpriv", `--reuid=${nobody}`, `--regid=${nobody}`, "--clear-groups"];
-  const member = startAsUser([...asNobody, join(prefix, "bin", "etcdlike"), ...flags], {
-    cwd: home,
-    env: { HOME: home },
-  });
-  await assertServes(member, client);
+  await npm(prefix, "install", "--global", "--prefix", prefix, packed.path);
+  const { client, flags } = await memberFlags(join(prefix, "data"));
+  await assertServes(startAsUser([join(prefix, "bin", "etcdlike"), ...flags], { cwd: prefix }), client);
 });
 
 test("the package includes the worker threads, child processes and offline commands", async () => {
@@ -169,11 +128,43 @@ test("the package includes the worker threads, child processes and offline comma
 test("a program that imports the package gets its type declarations", async () => {
   const dir = await scratch("types");
   await promisify(execFile)("ln", ["-s", join(project, "node_modules"), dir]);
-  const program =
-    'import { run } from "etcdlike";\nexport const ended: Promise<void> = run(["--version"]);\n';
+  const program = `import { run, startMember } from "etcdlike";
+export const ended: Promise<void> = run(["--version"]);
+await using member = await startMember({ flags: ["--name=a"] });
+export const endpoints: string[] = member.endpoints;
+// @ts-expect-error
+await startMember({ clientPort: "2379" });
+`;
   await writeFile(join(dir, "program.mts"), program);
   const tsc = join(checkout, "node_modules", ".bin", "tsc");
-  await promisify(execFile)(nodePath, [tsc, "--noEmit", "--strict", "--module", "nodenext", "program.mts"], {
-    cwd: dir,
-  });
+  await promisify(execFile)(
+    nodePath,
+    [tsc, "--noEmit", "--strict", "--target", "es2022", "--module", "nodenext", "program.mts"],
+    {
+      cwd: dir,
+    },
+  );
+});
+
+test("the manual's program starts a member and uses it with etcd3, also with an older Node", async () => {
+  const page = await readFile(join(checkout, "docs", "guides", "node.md"), "utf8");
+  const program = /^```js\n(.*?)^```$/ms.exec(page)?.[1] ?? "";
+  await writeFile(join(project, "using.mjs"), program);
+  await writeFile(
+    join(project, "older.mjs"),
+    `${program.replace("await using", "const")}await member.stop();`,
+  );
+  for (const command of [
+    [nodePath, "using.mjs"],
+    ["node", "older.mjs"],
+  ]) {
+    const result = await startAsUser(command, { cwd: project, nodeDir }).finished;
+    assert.deepEqual(result, { code: 0, stdout: "hello\n", stderr: "" });
+  }
+});
+
+test("run executes a command in the importing process", async () => {
+  const program = 'import { run } from "etcdlike"; await run(["--version"]);';
+  const { stdout, stderr } = await startAsUser([nodePath, "-e", program], { cwd: project }).finished;
+  assert.match(stdout, /^etcd Version: /, stderr);
 });

@@ -128,10 +128,12 @@ const gate: readonly Omit<Suite, "tier">[] = [
   },
   {
     name: "package",
-    checks: "The npm package installs locally, globally and from a git URL, and runs with Node 20.",
+    checks:
+      "The npm package installs locally, globally and from a git URL, and runs with Node 20. The README's local commands work.",
     command: "node test/install/main.ts",
     minutes: 3,
-    covers: [...operator, "README.md", "LICENSE", "test/install/"],
+    covers: [...operator, "README.md", "LICENSE", "docs/guides/node.md", "test/install/"],
+    needs: ["Go"],
   },
   {
     name: "conformance-slice",
@@ -145,9 +147,9 @@ const gate: readonly Omit<Suite, "tier">[] = [
   {
     name: "e2e-slice",
     checks:
-      "Mixed clusters, undo, an archive restore, the data of earlier releases, and the console in a browser.",
+      "Mixed clusters, undo, an archive restore, the data of earlier releases, the key commands, `startMember`, and the console in a browser.",
     command:
-      "node test/e2e/main.ts mixed/mixed archive/undo archive/point-in-time released/stored console/text",
+      "node test/e2e/main.ts mixed/mixed archive/undo archive/point-in-time released/stored console/text kv-commands start-member",
     minutes: 3,
     covers: [...member, "test/e2e/"],
     needs: ["Go", "Chromium"],
