@@ -18,8 +18,11 @@ const external = [/^lmdb$/, /^@koromix\//, /^@node-rs\//];
 /** The entry modules of worker threads and child processes. They are started by name, which a bundler does not follow. */
 const startedByName = "node/**/*-{worker,process}.ts";
 
-// npm also runs "prepare" after every `npm ci`. It sets npm_package_resolved only when it builds a package.
-const isWanted = !process.argv.includes("--prepare") || process.env.npm_package_resolved !== undefined;
+// npm also runs "prepare" after every `npm ci`. It sets npm_package_resolved when it builds a package.
+// npx in a checkout sets it to "null", because it only links the checkout, which runs from source.
+const { npm_command: npmCommand, npm_package_resolved: resolved } = process.env;
+const isLinkedByNpx = npmCommand === "exec" && resolved === "null";
+const isWanted = !process.argv.includes("--prepare") || (resolved !== undefined && !isLinkedByNpx);
 if (isWanted) await build();
 
 async function build() {

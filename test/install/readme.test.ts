@@ -45,4 +45,5 @@ test("the README's commands start a member, and write and read a key without etc
     assert.deepEqual([code, stdout], [0, `${command.split("# ")[1]}\n`], stderr);
   }
   assert.ok(existsSync(join(cwd, "default.etcd", "member")));
+  assert.ok(!existsSync(join(cwd, "dist")), "npx does not wait for a build");
 });
