@@ -15,7 +15,6 @@ test("the README's commands start a member, and write and read a key without etc
   const [start = "", ...commands] = [...section.matchAll(/^```sh\n(.*?)\n```$/gms)].flatMap(
     ([, block = ""]) => block.split("\n"),
   );
-  assert.ok(commands.length >= 2);
 
   const [cwd, bin] = [await scratch("clone"), await scratch("bin")];
   const copy = 'git ls-files -zco --exclude-standard | xargs -0 cp --parents -t "$0"';
@@ -39,11 +38,13 @@ test("the README's commands start a member, and write and read a key without etc
     await member.finished;
   });
   await member.printed(ready);
+  const outputs: string[] = [];
   for (const command of commands) {
     const { code, stdout, stderr } = await startAsUser(["sh", "-c", command], { cwd, env }).finished;
-    // The comment after a command is its output.
-    assert.deepEqual([code, stdout], [0, `${command.split("# ")[1]}\n`], stderr);
+    assert.equal(code, 0, stderr);
+    outputs.push(stdout);
   }
+  assert.deepEqual(outputs, ["OK\n", "greeting\nhello\n"]);
   assert.ok(existsSync(join(cwd, "default.etcd", "member")));
   assert.ok(!existsSync(join(cwd, "dist")), "npx does not wait for a build");
 });
