@@ -35,6 +35,11 @@ test("serves profiles that go tool pprof can read, and only on the client port",
   });
   t.after(() => member.stop());
   const get = (path: string, port = client): Promise<Response> => fetch(`${urlOf(port)}/debug/pprof/${path}`);
+  // These requests come first, because Go may take minutes to build pprof, and the idle connection closes meanwhile.
+  assert.match(await (await get("")).text(), /go tool pprof/);
+  assert.equal((await get("goroutine")).status, 404);
+  assert.equal((await get("profile?seconds=1e9")).status, 400);
+  assert.equal((await get("", metrics)).status, 404);
   // The load leaves most of the time to the member, which runs on the same thread.
   const work = setInterval(() => execBusy(10), 50);
   t.after(() => clearInterval(work));
@@ -49,10 +54,6 @@ test("serves profiles that go tool pprof can read, and only on the client port",
     const pprof = spawnSync("go", ["tool", "pprof", "-top", file], { encoding: "utf8" });
     if (pprof.error === undefined) assert.match(pprof.stdout, name === "heap" ? /flat%/ : /execBusy/);
   }
-  assert.match(await (await get("")).text(), /go tool pprof/);
-  assert.equal((await get("goroutine")).status, 404);
-  assert.equal((await get("profile?seconds=1e9")).status, 400);
-  assert.equal((await get("", metrics)).status, 404);
 });
 
 function execBusy(ms: number): void {
