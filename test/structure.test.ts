@@ -71,7 +71,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "node/observe": ["node/lib", "node/wire", "node/api"],
   "node/datadir": ["node/lib", "node/wire", "node/config", ...core, "node/storage"],
   "node/common/cli": ["node/lib"],
-  "node/common": [],
+  "node/common": ["node/lib"],
   "node/common/etcd-client": ["node/lib", "node/wire"],
   "node/member": [
     "node/lib",
@@ -111,7 +111,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "operator/runtime": ["operator/lib", "operator/kube"],
   "operator/model": ["operator/lib", "operator/api", "operator/kube"],
   "operator/render": ["operator/lib", "operator/api", "operator/model"],
-  "operator/member": ["operator/lib", "operator/model", "proto", "node/common/etcd-client"],
+  "operator/member": ["operator/lib", "operator/model", "proto", "node/common", "node/common/etcd-client"],
   "operator/clusters/decide": [
     "node/common",
     "operator/lib",

@@ -20,12 +20,12 @@ import type {
 } from "../wire/rpc.ts";
 import { type Call, MessagePiece } from "./call.ts";
 import { ApiError, apiError } from "./errors.ts";
+import { ReadDeadline, stallText } from "./limits/read-deadline.ts";
 import type { MemberApi } from "./member-api.ts";
 import type { SnapshotService } from "./snapshot-service.ts";
 
 /** The limit on concurrent streams, because each holds a batch of entries and may keep deleted WAL segments open. */
 const streamsMax = 8;
-const stallSeconds = 60;
 /** The interval of polling for new entries. Sending them in batches costs much less CPU than sending each commit. */
 const pollMs = 100;
 const watermarkIntervalMs = 1_000;
@@ -196,9 +196,9 @@ export class ArchiveService {
   ): Generator<MessagePiece> {
     const { api } = this.#options;
     const { startIndex } = fields;
-    const timer = api.options.clock.after(stallSeconds * 1000, () =>
-      call.abort(new ApiError("Aborted", `etcdlike: the client read no entries for ${stallSeconds}s`)),
-    );
+    const onStalled = () =>
+      call.abort(new ApiError("Aborted", `etcdlike: the client read no entries ${stallText}`));
+    const deadline = new ReadDeadline(api.options.clock, { onStalled });
     const head = codecs.EntriesResponse.encode({
       header: api.header(api.currentRevision),
       ...fields,
@@ -208,12 +208,8 @@ export class ArchiveService {
     // The entries are sent as a separate piece of the same gRPC message, which avoids copying them again.
     const packed = packEntries(entries.map(withoutToken), entriesField);
     const first = new MessagePiece(head, { offset: 0, messageBytes: head.length + packed.length });
-    try {
-      yield first;
-      yield first.followedBy(packed);
-    } finally {
-      timer.cancel();
-    }
+    yield* deadline.send(first);
+    yield* deadline.send(first.followedBy(packed));
   }
 
   async #readWatermark(): Promise<Watermark> {

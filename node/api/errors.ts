@@ -224,3 +224,11 @@ export function rpcErrorText({ code, message }: ErrorEntry): string {
 export function revisionError({ reason }: RevisionFailure): ApiError {
   return apiError(reason === "compacted" ? "compacted" : "futureRevision");
 }
+
+/** Returns the error of a read or snapshot that had to give way to maintenance. */
+export function endedForSpace(): ApiError {
+  return new ApiError(
+    "Unavailable",
+    "etcdlike: the read was ended because the member needs its space; try again",
+  );
+}

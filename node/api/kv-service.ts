@@ -142,11 +142,7 @@ export class KvService {
     const who = this.#api.callers.userOf(call);
     const { revision } = await this.#api.propose({ compaction: request }, "compaction", who);
     const header = this.#api.header(revision);
-    if (request.physical) {
-      const { replica } = this.#api;
-      await new Promise<void>((done) => replica.store.compaction.whenFinished(request.revision, done));
-      await new Promise<void>((done) => replica.flush(done));
-    }
+    if (request.physical) await this.#api.finishCompaction(request.revision, call);
     return { header };
   }
 }

@@ -1,8 +1,10 @@
 // The Maintenance service: status, hashes, alarms, defragmentation and leadership transfer.
 
 import type { HashKv, HashKvJob, HashPart } from "../core/mvcc/hash-kv.ts";
+import type { Pace } from "../core/replica/maintenance/budget.ts";
 import type { DefragmentOutcome } from "../lib/backend.ts";
 import { nodeId, noNode } from "../lib/ids.ts";
+import { defragmentInTurn } from "../lib/maintenance-limits.ts";
 import {
   AlarmAction,
   type AlarmRequest,
@@ -22,7 +24,6 @@ import { alarmText } from "./alarm-text.ts";
 import type { Call } from "./call.ts";
 import { ApiError, apiError, apiErrors, revisionError } from "./errors.ts";
 import { moveLeadership } from "./leadership.ts";
-import { awaitCompaction } from "./limits/await-compaction.ts";
 import { type MemberApi, readSlice } from "./member-api.ts";
 
 export class MaintenanceService {
@@ -59,7 +60,7 @@ export class MaintenanceService {
   async hash(_request: HashRequest, call: Call): Promise<HashResponse> {
     const { clock, metrics } = this.#api.options;
     const startedMs = clock.nowMs();
-    await awaitCompaction(this.#api, call);
+    await this.#api.finishHeldCompaction(call);
     const job = this.#api.replica.store.startHashAll();
     try {
       await this.#api.inSlices(() => job.step(readSlice), call);
@@ -70,12 +71,12 @@ export class MaintenanceService {
     }
   }
 
-  async hashKV({ revision }: HashKVRequest, call: Call): Promise<HashKVResponse> {
+  async hashKV({ revision }: HashKVRequest, call: Call, pace?: Pace): Promise<HashKVResponse> {
     const { clock, metrics } = this.#api.options;
     const startedMs = clock.nowMs();
     const started = this.#api.replica.store.startHashKv(revision);
     if (!started.ok) throw revisionError(started);
-    const hash = "known" in started ? started.known : await this.#hashInSlices(started.job, call);
+    const hash = "known" in started ? started.known : await this.#hashInSlices(started.job, call, { pace });
     metrics.hashRevSeconds.observe((clock.nowMs() - startedMs) / 1000);
     return { header: this.#api.header(this.#api.currentRevision), ...hash };
   }
@@ -84,14 +85,18 @@ export class MaintenanceService {
   async hashPart(part: HashPart, call: Call, slicesMax = Infinity): Promise<HashKVResponse> {
     const started = this.#api.replica.store.startHashPart(part);
     if (!started.ok) throw revisionError(started);
-    const hash = await this.#hashInSlices(started.job, call, slicesMax);
+    const hash = await this.#hashInSlices(started.job, call, { slicesMax });
     return { header: this.#api.header(this.#api.currentRevision), ...hash };
   }
 
   /** Defragments the store of this member only. The member keeps serving requests meanwhile. */
-  async defragment(_request: DefragmentRequest): Promise<DefragmentResponse> {
+  async defragment(_request: DefragmentRequest, call: Call): Promise<DefragmentResponse> {
     const { replica } = this.#api;
-    const outcome = await new Promise<DefragmentOutcome>((resolve) => replica.defragment(resolve));
+    const outcome = await new Promise<DefragmentOutcome>((resolve) =>
+      call.metadata.get(defragmentInTurn) === "true"
+        ? replica.maintenance.defragmentInTurn(resolve)
+        : replica.defragment(resolve),
+    );
     if (!outcome.ok) throw defragmentError(outcome);
     return { header: undefined };
   }
@@ -119,13 +124,21 @@ export class MaintenanceService {
     return { header: undefined };
   }
 
-  async #hashInSlices(job: HashKvJob, call: Call, slicesMax = Infinity): Promise<HashKv> {
+  async #hashInSlices(
+    job: HashKvJob,
+    call: Call,
+    { slicesMax, pace }: { slicesMax?: number; pace?: Pace | undefined },
+  ): Promise<HashKv> {
     let sliceCount = 0;
     try {
-      await this.#api.inSlices(() => {
-        if (sliceCount++ === slicesMax) job.shortenPart();
-        return job.step(readSlice);
-      }, call);
+      await this.#api.inSlices(
+        () => {
+          if (sliceCount++ === slicesMax) job.shortenPart();
+          return job.step(readSlice);
+        },
+        call,
+        pace,
+      );
       return job.result();
     } finally {
       job.close();

@@ -4,6 +4,7 @@
 import { type Applied, type Outcome, rejected } from "../core/apply/outcome.ts";
 import type { Requester } from "../core/auth/requester.ts";
 import type { SliceLimits } from "../core/mvcc/range/range.ts";
+import type { Pace } from "../core/replica/maintenance/budget.ts";
 import type { ReadOutcome } from "../core/replica/read-barrier.ts";
 import type { Replica } from "../core/replica/replica.ts";
 import type { RecordJob } from "../lib/backend.ts";
@@ -14,7 +15,7 @@ import type { InternalRaftRequest, ResponseHeader } from "../wire/rpc.ts";
 import { Callers } from "./auth/callers.ts";
 import type { Tokens } from "./auth/tokens.ts";
 import type { Call, Reply } from "./call.ts";
-import { apiError, responseDropped } from "./errors.ts";
+import { apiError, endedForSpace, responseDropped } from "./errors.ts";
 
 const walPollMs = 5;
 
@@ -194,12 +195,14 @@ export class MemberApi {
 
   /**
    * Runs `step` until it returns true, and yields to the event loop between calls. Rejects with an ApiError if the
-   * client cancels.
+   * client cancels. Work that no client waits for gives its `pace`.
    */
-  async inSlices(step: () => boolean, call: Pick<Call, "isCancelled">): Promise<void> {
+  async inSlices(step: () => boolean, call: Pick<Call, "isCancelled">, pace?: Pace): Promise<void> {
     const checkStore = this.createStoreCheck();
-    while (!step()) {
-      await this.yieldToLoop();
+    const { clock } = this.options;
+    for (let startedMs = clock.nowMs(); !step(); startedMs = clock.nowMs()) {
+      if (pace === undefined) await this.yieldToLoop();
+      else await this.delay(this.replica.maintenance.budget.pauseAfter(pace, clock.nowMs() - startedMs));
       checkStore();
       if (call.isCancelled) throw apiError("canceled");
     }
@@ -212,22 +215,44 @@ export class MemberApi {
   async nextSlice(job: RecordJob, usual: SliceLimits): Promise<SliceLimits> {
     const { replica } = this;
     const loaded = replica.isCold
-      ? await new Promise<number>((done) => replica.readAhead(job, done))
+      ? await new Promise<number>((done) => replica.maintenance.budget.readAhead(job, done))
       : Infinity;
     await this.yieldToLoop();
     return loaded < usual.recordsMax ? { ...usual, recordsMax: loaded } : usual;
   }
 
   /**
-   * Returns a function that throws a retryable ApiError if a Raft snapshot has replaced the store since this call. Long
-   * reads call that function between their batches.
+   * Returns a function that throws a retryable ApiError if a Raft snapshot has replaced the store since this call, or a
+   * later compaction cannot wait any longer. Long reads call that function between their batches.
    */
   createStoreCheck(): () => void {
-    const { store } = this.replica;
-    const { replacements } = store;
+    const { store, maintenance } = this.replica;
+    const { replacements, compactRevision } = store;
     return () => {
       if (store.replacements !== replacements) throw apiError("leaderChanged");
+      if (compactRevision < maintenance.readers.endedBelow) throw endedForSpace();
     };
+  }
+
+  /** Resolves when a compaction's removals are durable, and speeds it up. Rejects if the member stops or `call` is cancelled. */
+  finishCompaction(revision: number, call: Call): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const done = (isFinished: boolean) => (isFinished ? resolve() : reject(apiError("stopped")));
+      const leave = this.replica.maintenance.compactor.finish(revision, done);
+      call.onCancel(() => {
+        leave();
+        reject(apiError("canceled"));
+      });
+    });
+  }
+
+  /**
+   * Finishes a compaction that a snapshot or a hash of the whole store has paused. New ones wait for that, because the
+   * compaction would never end if they kept overlapping.
+   */
+  async finishHeldCompaction(call: Call): Promise<void> {
+    const { heldRevision } = this.replica.store.compaction;
+    if (heldRevision !== undefined) await this.finishCompaction(heldRevision, call);
   }
 
   /**

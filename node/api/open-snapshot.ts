@@ -2,9 +2,9 @@
 
 import type { SnapshotSource } from "../core/replica/snapshot/snapshot-source.ts";
 import type { AppliedState } from "../core/replica/snapshot/snapshotter.ts";
-import { apiError } from "./errors.ts";
+import { apiError, endedForSpace } from "./errors.ts";
 import { type MemberApi, readSlice } from "./member-api.ts";
-import type { SnapshotFile } from "./snapshot-port.ts";
+import type { SnapshotFile, SpoolableFile } from "./snapshot-port.ts";
 
 export interface OpenSnapshot {
   readonly file: SnapshotFile;
@@ -20,7 +20,7 @@ export interface OpenSnapshot {
  */
 export async function openSnapshot(
   api: MemberApi,
-  openFile: (source: SnapshotSource) => Promise<SnapshotFile | undefined>,
+  openFile: (source: SnapshotSource) => Promise<SpoolableFile | undefined>,
   isCancelled: () => boolean,
   onStart?: (source: SnapshotSource) => void,
 ): Promise<OpenSnapshot | undefined> {
@@ -30,7 +30,7 @@ export async function openSnapshot(
   const checkStore = api.createStoreCheck();
   const source = replica.openSnapshot();
   onStart?.(source);
-  let file: SnapshotFile | undefined;
+  let file: SpoolableFile | undefined;
   try {
     while (!source.step(readSlice)) {
       await api.yieldToLoop();
@@ -47,14 +47,52 @@ export async function openSnapshot(
     if (file === undefined) source.close();
   }
   if (file === undefined) return undefined;
-  const opened = file;
+  const close = giveWayOnDemand(api, source, file);
   return {
-    file: opened,
+    file,
     state: source.state,
     close() {
-      opened.close();
-      source.close();
+      close();
       metrics.backendSnapshotSeconds.observe((clock.nowMs() - startMs) / 1000);
     },
   };
+}
+
+/**
+ * Moves the snapshot to a temporary file when a compaction cannot wait for it, and ends it if that does not help. Returns
+ * the function that closes both the source and the file.
+ */
+function giveWayOnDemand(
+  { replica, options }: MemberApi,
+  source: SnapshotSource,
+  file: SpoolableFile,
+): () => void {
+  const { readers, space } = replica.maintenance;
+  const close = (reason?: Error): void => {
+    for (const leave of registrations.splice(0)) leave();
+    file.close(reason);
+    source.close();
+  };
+  const end = (): void => {
+    options.log.warn("ended a snapshot download because the member needs its space");
+    close(endedForSpace());
+  };
+  const spool = (): void => {
+    registrations.push(readers.add("disk", end));
+    const growthBytes = space.quotaBytes + space.bytes("spare") - replica.sizes.sizeBytes;
+    file.spool(growthBytes === Infinity ? 0 : Math.max(0, growthBytes), end).then(
+      () => {
+        leaveStore();
+        source.close();
+        options.log.info("moved a snapshot download to a temporary file, so that a compaction can go on");
+      },
+      (error: unknown) => {
+        if (registrations.length > 0)
+          options.log.warn("a snapshot download keeps delaying a compaction", { error });
+      },
+    );
+  };
+  const leaveStore = readers.add("critical", end);
+  const registrations = [leaveStore, readers.add("wanted", spool)];
+  return close;
 }

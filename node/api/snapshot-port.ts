@@ -1,5 +1,5 @@
 // The interface that turns a snapshot into an etcd snapshot file. The file is built while it is sent, so the receiver
-// does not wait for the whole file, and it is never written to disk.
+// does not wait for the whole file.
 
 import type { SnapshotSource } from "../core/replica/snapshot/snapshot-source.ts";
 
@@ -11,7 +11,7 @@ export interface SnapshotFiles {
   open(
     source: Pick<SnapshotSource, "small" | "keyEnd">,
     isCancelled: () => boolean,
-  ): Promise<SnapshotFile | undefined>;
+  ): Promise<SpoolableFile | undefined>;
 }
 
 export interface SnapshotFile {
@@ -25,4 +25,15 @@ export interface SnapshotFile {
   readonly digest: Uint8Array;
   /** Closes the file, possibly before its end. */
   close(): void;
+}
+
+export interface SpoolableFile extends SnapshotFile {
+  /**
+   * Copies the unread part to a temporary file, and resolves when the store is no longer read. It rejects if that would
+   * leave less than `keptFreeBytes` on the disk, and the snapshot then goes on as before. `onDiskFull` is called if the
+   * disk fills up later. Call it at most once.
+   */
+  spool(keptFreeBytes: number, onDiskFull: () => void): Promise<void>;
+  /** Closes the file, also a second time. `next` then rejects with `reason`. */
+  close(reason?: Error): void;
 }

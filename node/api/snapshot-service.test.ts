@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
+import { Readers } from "../core/replica/maintenance/readers.ts";
 import { concatBytes } from "../lib/bytes.ts";
 import type { SnapshotFiles } from "./snapshot-port.ts";
 import { chunkBytes, SnapshotService } from "./snapshot-service.ts";
@@ -9,15 +10,26 @@ import { FakeCall, ManualClock, memberApiOf } from "./testing/member.ts";
 interface Setup {
   readonly service: SnapshotService;
   readonly clock: ManualClock;
-  readonly compaction: { heldRevision: number | undefined };
+  readonly compaction: { heldRevision: number | undefined; finish?: (isFinished: boolean) => void };
+  readonly readers: Readers;
   /** The number of open replica snapshots and of open snapshot files. */
   readonly open: { snapshots: number; files: number };
 }
 
-function setUp({ pieces = [new Uint8Array(300_000).fill(7)], isInstalling = false } = {}): Setup {
+function setUp({
+  pieces = [new Uint8Array(300_000).fill(7)],
+  isInstalling = false,
+  canSpool = true,
+} = {}): Setup {
   const open = { snapshots: 0, files: 0 };
   const compaction: Setup["compaction"] = { heldRevision: undefined };
+  const readers = new Readers();
+  const finish = (_: number, done: (isFinished: boolean) => void): void => {
+    compaction.finish = done;
+  };
   const replica = {
+    maintenance: { readers, compactor: { finish }, space: { quotaBytes: 0, bytes: () => 0 } },
+    sizes: { sizeBytes: 0 },
     store: { replacements: 0, compaction },
     applier: { storageVersion: "3.6.0" },
     isInstalling,
@@ -37,13 +49,14 @@ function setUp({ pieces = [new Uint8Array(300_000).fill(7)], isInstalling = fals
         bytes: file.length,
         next: async () => left.shift(),
         digest: createHash("sha256").update(file).digest(),
+        spool: () => (canSpool ? Promise.resolve() : Promise.reject(new Error("no space"))),
         close: () => void open.files--,
       };
     },
   };
   const clock = new ManualClock();
   const service = new SnapshotService(memberApiOf(replica, clock), files);
-  return { service, clock, compaction, open };
+  return { service, clock, compaction, readers, open };
 }
 
 test("sends the file in chunks with decreasing remainingBytes, followed by its SHA-256", async () => {
@@ -86,33 +99,34 @@ test("aborts a snapshot whose client reads nothing for 60 s", async () => {
   assert.equal(clock.timers.size, 0);
 });
 
-test("aborts a slow snapshot client (one chunk every 10 s) only if a compaction is waiting", async () => {
-  const { service, clock, compaction, open } = setUp({ pieces: [new Uint8Array(1000 * chunkBytes)] });
+test("aborts a slow snapshot client (one chunk every 10 s) only if another snapshot is waiting", async () => {
+  const { service, clock } = setUp({ pieces: [new Uint8Array(1000 * chunkBytes)] });
   let nowMs = 0;
   clock.nowMs = () => nowMs;
   const call = new FakeCall();
   const pieces = service.snapshot({}, call)[Symbol.asyncIterator]();
   const read = async (everyMs: number): Promise<string | undefined> => {
-    for (let i = 0; i < 30; i++, nowMs += everyMs) await pieces.next();
+    for (let i = 0; i < 30; i++, nowMs += everyMs) {
+      await pieces.next();
+      for (const { delayMs, fn } of clock.timers) if (delayMs <= everyMs) fn();
+    }
     return call.aborted?.message;
   };
   assert.equal(await read(10_000), undefined);
   await read(3_000);
-  compaction.heldRevision = 5;
+  for (let i = 0; i < 4; i++) void service.snapshot({}, new FakeCall())[Symbol.asyncIterator]().next();
   assert.equal(await read(3_000), undefined);
   assert.match((await read(10_000)) ?? "", /took too little of the snapshot for 60s/);
-  assert.deepEqual(open, { snapshots: 0, files: 0 });
 });
 
 test("a new snapshot does not start while an earlier snapshot is blocking a compaction", async () => {
-  const { service, clock, compaction, open } = setUp();
+  const { service, compaction, open } = setUp();
   compaction.heldRevision = 5;
   const pieces = service.snapshot({}, new FakeCall())[Symbol.asyncIterator]();
   const first = pieces.next();
   await new Promise((resolve) => setImmediate(resolve));
   assert.equal(open.snapshots, 0);
-  compaction.heldRevision = undefined;
-  for (const { fn } of [...clock.timers]) fn();
+  compaction.finish?.(true);
   assert.equal((await first).done, false);
   await pieces.return?.();
 });
@@ -161,3 +175,16 @@ test("cancelled Snapshot requests leave the queue", async () => {
     await assert.rejects(waiting, { code: "Canceled" });
   }
 });
+
+for (const canSpool of [true, false]) {
+  test(`a snapshot that ${canSpool ? "has" : "has not"} moved to a temporary file ends only for ${canSpool ? "disk space" : "a full store"}`, async () => {
+    const { service, readers, open } = setUp({ canSpool });
+    await service.snapshot({}, new FakeCall())[Symbol.asyncIterator]().next();
+    readers.ask("wanted");
+    await new Promise((resolve) => setImmediate(resolve));
+    readers.ask(canSpool ? "critical" : "needed");
+    assert.deepEqual(open, { snapshots: canSpool ? 0 : 1, files: 1 });
+    readers.ask(canSpool ? "disk" : "critical");
+    assert.equal(open.files, 0);
+  });
+}

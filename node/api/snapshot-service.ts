@@ -1,6 +1,6 @@
 // The Snapshot RPC: sends the whole store as an etcd snapshot file in chunks, followed by the file's SHA-256.
 //
-// The file is built while it is sent, as fast as the client reads it. Compactions remove no records in the meantime.
+// The file is built while it is sent, as fast as the client reads it.
 
 import type { SnapshotSource } from "../core/replica/snapshot/snapshot-source.ts";
 import { formatDuration } from "../lib/text/duration.ts";
@@ -9,7 +9,7 @@ import { codecs } from "../wire/codecs.ts";
 import type { SnapshotRequest, SnapshotResponse } from "../wire/rpc.ts";
 import type { Call } from "./call.ts";
 import { ApiError } from "./errors.ts";
-import { awaitCompaction } from "./limits/await-compaction.ts";
+import { ReadDeadline, stallText } from "./limits/read-deadline.ts";
 import { Slots } from "./limits/slots.ts";
 import type { MemberApi } from "./member-api.ts";
 import { openSnapshot } from "./open-snapshot.ts";
@@ -20,9 +20,6 @@ export const chunkBytes = 256 * 1024;
 /** The maximum number of concurrent snapshots. Each needs a thread. */
 const runningMax = 4;
 const waitingMax = 16;
-const stallSeconds = 60;
-/** The fraction of its snapshot that a client must read per stall timeout while it blocks a compaction or snapshot. */
-const progressRatioMin = 0.01;
 
 export class SnapshotService {
   readonly #api: MemberApi;
@@ -42,7 +39,7 @@ export class SnapshotService {
   ): AsyncIterable<SnapshotResponse> {
     const release = await this.#slots.take(call);
     try {
-      await awaitCompaction(this.#api, call);
+      await this.#api.finishHeldCompaction(call);
       const isCancelled = (): boolean => call.isCancelled;
       const opened = await openSnapshot(
         this.#api,
@@ -74,33 +71,23 @@ export class SnapshotService {
     let position = 0;
     const piece = (blob: Uint8Array, remainingBytes: number): SnapshotResponse =>
       codecs.SnapshotResponse.create({ blob, remainingBytes, version: storageVersion });
-    const abort = (amount: "nothing" | "too little"): void => {
-      log.warn(`cut off a client that takes ${amount} of its snapshot`, { ...fields, sent: position });
-      const text = `etcdserver: the client took ${amount} of the snapshot for ${stallSeconds}s`;
-      call.abort(new ApiError("Aborted", text));
-    };
-    // Only the time spent at a `yield` counts as waiting for the client. The member builds the file in the other time.
-    let period = { start: 0, waitedMs: 0 };
+    const deadline = new ReadDeadline(clock, {
+      // Any speed is enough, unless other snapshots wait for this one's slot.
+      responseBytes: () => (this.#slots.hasWaiting ? file.bytes : 0),
+      onStalled(readBytes) {
+        const amount = readBytes === 0 ? "nothing" : "too little";
+        log.warn(`cut off a client that takes ${amount} of its snapshot`, { ...fields, sent: position });
+        call.abort(
+          new ApiError("Aborted", `etcdserver: the client took ${amount} of the snapshot ${stallText}`),
+        );
+      },
+    });
     // The transports encode a response before they ask for the next one, so the memory of a block can be reused.
     for (let block = await file.next(); block !== undefined; block = await file.next(true)) {
       for (let at = 0; at < block.length; at += chunkBytes) {
         const blob = block.subarray(at, at + chunkBytes);
         position += blob.length;
-        const yieldedMs = clock.nowMs();
-        // A client that stops reading leaves this generator suspended at the `yield`, so a timer detects the stall.
-        const timer = clock.after(stallSeconds * 1000, () => abort("nothing"));
-        try {
-          yield piece(blob, file.bytes - position);
-        } finally {
-          timer.cancel();
-        }
-        period.waitedMs += clock.nowMs() - yieldedMs;
-        if (period.waitedMs < stallSeconds * 1000) continue;
-        if (this.#isContended && position - period.start < progressRatioMin * file.bytes) {
-          abort("too little");
-          return;
-        }
-        period = { start: position, waitedMs: 0 };
+        yield* deadline.send(piece(blob, file.bytes - position), blob.length);
       }
     }
     const { digest } = file;
@@ -111,9 +98,5 @@ export class SnapshotService {
     yield piece(digest, 0);
     const took = formatDuration(clock.nowMs() - startedMs);
     log.info("successfully sent database snapshot to client", { ...fields, took });
-  }
-
-  get #isContended(): boolean {
-    return this.#slots.hasWaiting || this.#api.replica.store.compaction.heldRevision !== undefined;
   }
 }

@@ -98,7 +98,7 @@ const memberFlags: readonly FlagSpec[] = [
     "compaction-sleep-interval",
     "duration",
     "0s",
-    "Pause between compaction batches. With 0, a compaction takes 1/32 of the time while clients write, and half if it falls behind.",
+    "Pause between compaction batches. With 0, a compaction takes a part of the time while clients write, and runs at full speed if a request waits for it.",
   ),
   choice(
     "auto-compaction-mode",

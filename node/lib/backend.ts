@@ -161,8 +161,11 @@ export interface Engine extends BackendReader {
   flush(operations: FlushBatch, done: () => void): void;
   size(): EngineSize;
   readonly readAhead?: ReadAhead;
-  /** Returns true if both keys are on the same page, so that a flush that changes both writes it once. */
-  onSamePage(bucket: Bucket, one: Uint8Array, other: Uint8Array): boolean;
+  /** Estimates how much of `sizeInUseBytes` a defragmentation would free. It reads a few hundred pages. */
+  sparseBytes(): number;
+  /** Returns the number of the page to which a key belongs. A flush writes each page that it changes once, as a copy. */
+  pageOf(bucket: Bucket, key: Uint8Array): number;
+  readonly pageBytes: number;
   /** Durably switches to the given store for all later reads and flushes. Must not be called during a flush. */
   install(generation: StoreGeneration): void;
   /**

@@ -10,7 +10,7 @@ import { type Family, gaugeFamily, valueFamily } from "../observe/instruments.ts
 const prefixesMax = 20;
 
 export function quotaFamilies(replica: Replica, gate: WriteGate, areFilesValid: () => boolean): Family[] {
-  const { store, space } = replica;
+  const { store, maintenance } = replica;
   const samples = (field: "used" | "limit") =>
     fullestFirst(store.prefixes.uses)
       .slice(0, prefixesMax)
@@ -20,7 +20,7 @@ export function quotaFamilies(replica: Replica, gate: WriteGate, areFilesValid: 
       ])
       .filter(({ limit }) => limit < Infinity)
       .map((row) => ({ labels: row.labels, value: row[field] }));
-  const steps = space?.counts ?? {};
+  const steps = maintenance.keeper?.counts ?? {};
   return [
     gaugeFamily(
       "etcdlike_prefix_quota_used",

@@ -120,7 +120,7 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
   // Threads start early, because starting one under load delays requests, by seconds on a busy host.
   const threadsStarted = Promise.all([logStore.started, engine.start()]);
   const { contents } = opened;
-  const snapshotFiles = new StoreFiles(() => engine.pages);
+  const snapshotFiles = new StoreFiles(() => engine.pages, dataDir.snap);
   const snapshots = new PeerSnapshots({
     engine,
     snapPath: dataDir.snap,

@@ -7,6 +7,7 @@ import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } fro
 import { Channel, type Headers } from "../../node/common/etcd-client/channel.ts";
 import { RequestError } from "../../node/common/etcd-client/request-error.ts";
 import { authFailed, type Login, needsToken, Session } from "../../node/common/etcd-client/session.ts";
+import { defragmentInTurn } from "../../node/common/maintenance.ts";
 import { Archive } from "../../proto/gen/etcdlikepb/archive_pb.ts";
 import {
   AlarmRequest_AlarmAction,
@@ -43,8 +44,8 @@ const authTimeoutMs = 10_000;
 const connectionsMax = 1_000;
 /** Every member is probed about every 10 s, so a connection that is idle for this long has no member any more. */
 const idleMsMax = 180_000;
-/** Members with --membership-manager recognize the operator by this header. */
-const operatorHeaders = { "etcdlike-membership-override": "true" };
+/** Members with --membership-manager recognize the operator by the first header. */
+const operatorHeaders = { "etcdlike-membership-override": "true", [defragmentInTurn]: "true" };
 // The timeout of HashKV and Defragment, which take longer as the database grows. It only serves to clean up requests
 // that no caller waits for any more.
 const longRpcTimeoutMs = 24 * 3_600_000;
@@ -175,7 +176,7 @@ export class GrpcMembers implements Members {
     });
     if (!outcome.isOver || outcome.error === undefined) return outcome;
     const { error } = outcome;
-    // A previous operator process started this defragmentation, or the member is down. The next reconcile retries.
+    // This or another member is defragmenting already, or the member is down. The next reconcile retries.
     const shouldRetry =
       error instanceof MemberError &&
       (error.text.includes("another defragmentation") || error.code === codes.unavailable);

@@ -68,8 +68,16 @@ export class EngineWrapper implements Engine {
     return this.inner.size();
   }
 
-  onSamePage(bucket: Bucket, one: Uint8Array, other: Uint8Array): boolean {
-    return this.inner.onSamePage(bucket, one, other);
+  sparseBytes(): number {
+    return this.inner.sparseBytes();
+  }
+
+  get pageBytes(): number {
+    return this.inner.pageBytes;
+  }
+
+  pageOf(bucket: Bucket, key: Uint8Array): number {
+    return this.inner.pageOf(bucket, key);
   }
 
   defragment(done: (outcome: DefragmentOutcome) => void): void {

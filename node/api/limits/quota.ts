@@ -9,21 +9,18 @@ import type { MemberApi } from "../member-api.ts";
 /** etcd's size estimates: the overhead of a put in addition to its key and value, and the size of a lease. */
 const putOverheadBytes = 256;
 const leaseBytes = 64;
-const leaseMargin = 1.25;
 
-export function fitsQuota({ replica, options: { quotaBytes } }: MemberApi, bytes: number): boolean {
-  return (
-    quotaBytes <= 0 ||
-    bytes === 0 ||
-    (replica.space?.usedBytes ?? replica.sizes.sizeBytes) + bytes < quotaBytes
-  );
+function fitsQuota({ replica, options: { quotaBytes } }: MemberApi, bytes: number): boolean {
+  return quotaBytes <= 0 || bytes === 0 || replica.maintenance.space.usedBytes + bytes < quotaBytes;
 }
 
-/** With `--compact-near-quota`, puts wait while the store is full for a moment (write-gate.ts). Leases get a margin instead. */
+/** Puts wait while the store is full for a moment (write-gate.ts). Leases are granted meanwhile. */
 export function checkLeaseQuota(api: MemberApi): void {
-  const { space } = api.replica;
-  if (space === undefined || space.usedBytes >= leaseMargin * api.options.quotaBytes)
-    checkQuota(api, leaseBytes);
+  if (fitsQuota(api, leaseBytes)) return;
+  const { maintenance } = api.replica;
+  const { space, keeper } = maintenance;
+  const hasMargin = keeper !== undefined && space.usedBytes < space.bytes("leasesMax");
+  if (!hasMargin && !maintenance.expectsSpace(Infinity)) checkQuota(api, leaseBytes);
 }
 
 /** Raises the NOSPACE alarm and throws an ApiError if adding `bytes` to the store would exceed the quota. */

@@ -3,6 +3,7 @@
 
 import type { Clock } from "../../lib/clock.ts";
 import type { Logger } from "../../lib/log.ts";
+import { slowReader } from "../../lib/maintenance-limits.ts";
 import type { Call } from "../call.ts";
 
 export interface UnreadResponsesOptions {
@@ -29,7 +30,7 @@ interface UnreadResponse<Client> {
 }
 
 /** The least that a client must read to reset its stall timer, so that a very slow reader cannot hold memory forever. */
-const progressMin = { bytes: 64 * 1024, share: 0.01 } as const;
+const progressMin = { bytes: 64 * 1024, share: slowReader.share } as const;
 
 export class UnreadResponses<Client> {
   readonly #options: UnreadResponsesOptions;

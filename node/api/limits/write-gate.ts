@@ -1,7 +1,7 @@
 // Decides, before a put or transaction is proposed, whether it goes on, waits, or exceeds a prefix quota.
 //
 // A member does not see the writes that others have admitted until it applies them. So it admits only a small share of a
-// limit at a time, which bounds the overshoot, and lets further growth wait. With `--compact-near-quota`, writes also wait
+// limit at a time, which bounds the overshoot, and lets further growth wait. Writes also wait
 // while a full store is getting space. Each prefix has its own queue, so a flood delays no other prefix.
 
 import type { PrefixTable, PrefixUse } from "../../core/mvcc/usage/prefix-table.ts";
@@ -11,15 +11,13 @@ import type { Call, Reply } from "../call.ts";
 import { ApiError, apiError } from "../errors.ts";
 import type { MemberApi } from "../member-api.ts";
 import { callOverheadBytes } from "./admission.ts";
-import { checkQuota, fitsQuota } from "./quota.ts";
+import { checkQuota } from "./quota.ts";
 
 /** The share of a prefix's limit that one member admits at a time. A larger request is admitted alone. */
 const inFlightShare = 0.02;
 /** An upper estimate of what an encoded KeyValue has besides its key and value. */
 const recordOverheadBytes = 32;
 const pollIntervalMs = 20;
-/** How long a write to a full store waits for the next compaction or defragmentation to start, before it raises NOSPACE. */
-const fullGraceMs = 3_000;
 /** The delay of a rejection that closely follows another. A flood that retries at once would otherwise use up the CPU. */
 const rejectionPauseMs = 250;
 /** While this many bytes of rejected requests wait, further rejections are sent at once. */
@@ -67,8 +65,12 @@ export class WriteGate {
 
   /** False if every write would go on at once. */
   get isNeeded(): boolean {
-    const { space, store } = this.#api.replica;
-    return space !== undefined || store.prefixes.table !== undefined;
+    const { maintenance, store } = this.#api.replica;
+    return (
+      maintenance.keeper !== undefined ||
+      maintenance.compactor.isPending ||
+      store.prefixes.table !== undefined
+    );
   }
 
   /** Calls `run` now or later, or fails the reply. It also checks the backend quota. The request must be valid. */
@@ -115,9 +117,8 @@ export class WriteGate {
   }
 
   #expectsSpace(bytes: number, waitedMs: number): boolean {
-    const { space, applier } = this.#api.replica;
-    if (space === undefined || fitsQuota(this.#api, bytes) || !applier.alarms.isEmpty) return false;
-    return Math.min(waitedMs, this.#api.options.clock.nowMs() - space.reclaimingAtMs) < fullGraceMs;
+    const { maintenance, applier } = this.#api.replica;
+    return !maintenance.space.fits(bytes) && applier.alarms.isEmpty && maintenance.expectsSpace(waitedMs);
   }
 
   /** Returns the growth to reserve, or the prefix to wait for. Throws ApiError if the write exceeds a limit. */

@@ -11,16 +11,14 @@ import {
   SortTarget,
 } from "../../wire/rpc.ts";
 import type { Call } from "../call.ts";
-import { ApiError, revisionError } from "../errors.ts";
+import { ApiError, apiError, revisionError } from "../errors.ts";
 import { checkRange } from "../kv-checks.ts";
+import { ReadDeadline, stallText } from "../limits/read-deadline.ts";
 import { type MemberApi, readSlice } from "../member-api.ts";
 import type { Reads } from "./reads.ts";
 
 /** A minor GC runs after this many streamed bytes. */
 const garbageBytesMax = 4 * 1024 * 1024;
-
-/** How long a client may stop reading before its RangeStream is aborted, because an open stream blocks compaction. */
-const stallSeconds = 60;
 
 const customSortError = "RangeStream does not support custom sort orders";
 
@@ -51,23 +49,35 @@ export async function* streamRange(
   if (!request.serializable) await api.readBarrier();
   const { callers } = api;
   const who = callers.require({ range: request }, call);
-  const { store } = api.replica;
+  const { store, maintenance } = api.replica;
   const started = store.startRangeStream(request, api.options.requestBytesMax);
   if (!started.ok) throw revisionError(started);
   const { job } = started;
-  const checkStore = api.createStoreCheck();
+  const checkReplaced = api.createStoreCheck();
+  let isCompacted = false;
+  const giveWay = (): void => {
+    isCompacted = !job.isDone;
+    job.close();
+  };
+  const checkStore = (): void => {
+    if (isCompacted) throw apiError("compacted");
+    checkReplaced();
+  };
+  const leave = maintenance.readers.add(
+    "wanted",
+    giveWay,
+    request.revision > 0 ? request.revision : store.currentRevision,
+  );
+  const onStalled = () =>
+    call.abort(new ApiError("Aborted", `etcdserver: the client took nothing of the range ${stallText}`));
+  const deadline = new ReadDeadline(api.options.clock, { onStalled });
   try {
     let garbageBytes = 0;
-    while (!job.isDone && !call.isCancelled) {
+    while ((isCompacted || !job.isDone) && !call.isCancelled) {
       const chunk = await nextChunk(api, job, checkStore);
       callers.requireSameAuthRevision(who);
       garbageBytes += chunkBytes(chunk);
-      const timer = api.options.clock.after(stallSeconds * 1000, () => call.abort(stalledError()));
-      try {
-        yield chunk;
-      } finally {
-        timer.cancel();
-      }
+      yield* deadline.send(chunk);
       // Chunks are stored outside of the heap, where V8 lets tens of megabytes of garbage pile up. Between two chunks
       // almost nothing is in use, so a collection here takes a fraction of a millisecond and keeps the memory flat.
       if (garbageBytes < garbageBytesMax) continue;
@@ -75,6 +85,7 @@ export async function* streamRange(
       minorGc();
     }
   } finally {
+    leave();
     job.close();
   }
 }
@@ -116,10 +127,6 @@ async function nextChunk(
   }
   const { revision, count, more } = end;
   return { rangeResponse: { header: api.header(revision), kvs, more, count } };
-}
-
-function stalledError(): ApiError {
-  return new ApiError("Aborted", `etcdserver: the client took nothing of the range for ${stallSeconds}s`);
 }
 
 function chunkBytes({ rangeResponse: part }: OutgoingRangeStreamResponse): number {

@@ -8,11 +8,10 @@ import { PackedKvs, type RangeBody, SharedRange } from "../../wire/shared-range.
 import type { Call } from "../call.ts";
 import { apiError } from "../errors.ts";
 import type { Admission } from "../limits/admission.ts";
+import { ReadDeadline } from "../limits/read-deadline.ts";
 import type { MemberApi } from "../member-api.ts";
 
 const slice: SliceLimits = { recordsMax: 1000, bytesMax: 256 * 1024 };
-/** The time within which a client must read a hundredth of its response. */
-const stallMs = 60_000;
 
 interface MeasuredRange {
   readonly call: Call;
@@ -33,25 +32,25 @@ export function rereadRange(
   reservation.resize(Math.min(poolBytes, slice.bytesMax + api.options.requestBytesMax));
   const job = api.replica.store.restartRange(request, pinned);
   const checkStore = api.createStoreCheck();
-  const evictLater = () => api.options.clock.after(stallMs, () => call.delivery?.evict());
-  let stall = evictLater();
-  let progressBytes = 0;
+  const evict = () => call.delivery?.evict();
+  const deadline = new ReadDeadline(api.options.clock, {
+    onStalled: evict,
+    responseBytes: () => measured.size,
+  });
+  const leave = api.replica.maintenance.readers.add("needed", evict, job.revision);
+  deadline.offer(0);
   let isClosed = false;
   let ready: Pieces | undefined;
   const readMore = async (): Promise<void> => {
+    deadline.taken();
     checkStore();
     const limits = await api.nextSlice(job, slice);
     checkStore();
     if (isClosed) throw apiError("canceled");
     const isLast = job.step(limits);
     const kvs = PackedKvs.of(job.takeKvs());
-    progressBytes += kvs.bytes;
-    // Compactions wait for this read, so a client cannot prolong it at will.
-    if (kvs.bytes === 0 || progressBytes >= measured.size / 100) {
-      stall.cancel();
-      stall = evictLater();
-      progressBytes = 0;
-    }
+    if (isLast) leave();
+    deadline.offer(kvs.bytes);
     ready = new SharedRange(kvs, isLast && measured.more, isLast ? measured.count : 0).pieces();
   };
   const { count, kvCount, size } = measured;
@@ -59,7 +58,8 @@ export function rereadRange(
     body: { count, kvCount, size, pieces: () => ({ size, next: () => ready?.next(), readMore }) },
     close() {
       isClosed = true;
-      stall.cancel();
+      deadline.taken();
+      leave();
       job.close();
       reservation.release();
     },

@@ -1,5 +1,6 @@
 // Helpers for service tests: a stub replica, manual clocks and fake calls.
 
+import { Readers } from "../../core/replica/maintenance/readers.ts";
 import type { Replica } from "../../core/replica/replica.ts";
 import type { Clock, Timer } from "../../lib/clock.ts";
 import { silentLogger } from "../../lib/log.ts";
@@ -17,7 +18,9 @@ export function memberApiOf(replica: object, clock: Clock): MemberApi {
   const hasApplier = "applier" in replica;
   const whole = hasApplier ? replica : Object.assign(replica, { applier: { auth: { isEnabled: false } } });
   return new MemberApi({
-    replica: whole as Replica,
+    replica: ("maintenance" in whole
+      ? whole
+      : Object.assign(whole, { maintenance: { readers: new Readers() } })) as Replica,
     clock,
     txnOpsMax: 1,
     requestBytesMax: 1,

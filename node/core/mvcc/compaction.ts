@@ -12,7 +12,7 @@ import type { KeyIndex } from "./index/key-index.ts";
 import type { Pins } from "./pins.ts";
 import type { SliceLimits } from "./range/range.ts";
 import { assertRecordKey, mainOf, type Revision, revisionValue } from "./revision.ts";
-import { Sweep } from "./sweep.ts";
+import { type RemovalLimit, Sweep } from "./sweep.ts";
 
 const scheduledKey = utf8("scheduledCompactRev");
 const finishedKey = utf8("finishedCompactRev");
@@ -50,11 +50,6 @@ interface CompactionRun {
   wasHeld: boolean;
 }
 
-interface Waiter {
-  readonly revision: Revision;
-  readonly done: () => void;
-}
-
 export class Compaction {
   readonly #backend: Backend;
   readonly #options: CompactionOptions;
@@ -65,7 +60,6 @@ export class Compaction {
   /** The queued compaction. A newer compaction replaces it, because the newer one removes a superset of its records. */
   #pending: { readonly target: Revision; readonly hashFrom: Revision | undefined } | undefined;
   #hashes: HashKv[] = [];
-  #waiters: Waiter[] = [];
   #removed = 0;
   #holdCount = 0;
 
@@ -87,9 +81,6 @@ export class Compaction {
     this.#scheduledRev = Math.max(readRevision(this.#backend, scheduledKey), this.#finishedRev);
     const isUnfinished = this.#scheduledRev > this.#finishedRev;
     this.#pending = isUnfinished ? { target: this.#scheduledRev, hashFrom: undefined } : undefined;
-    const due = this.#waiters.filter(({ revision }) => revision <= this.#finishedRev);
-    this.#waiters = this.#waiters.filter(({ revision }) => revision > this.#finishedRev);
-    for (const { done } of due) done();
   }
 
   /** The revision of the last scheduled compaction. Older revisions cannot be read. */
@@ -158,14 +149,8 @@ export class Compaction {
     this.#pending = { target: revision, hashFrom };
   }
 
-  /** Calls `done` when all removals up to the revision are written, or immediately if they already are. */
-  whenFinished(revision: Revision, done: () => void): void {
-    if (this.#finishedRev >= revision) done();
-    else this.#waiters.push({ revision, done });
-  }
-
   /** Runs one bounded batch of the compaction. */
-  step(limits: SliceLimits): CompactionProgress {
+  step(limits: SliceLimits, removals?: RemovalLimit): CompactionProgress {
     this.#running ??= this.#begin();
     const run = this.#running;
     if (run === undefined) return "idle";
@@ -178,7 +163,7 @@ export class Compaction {
     }
     if (this.#holdCount > 0) run.wasHeld = true;
     if (this.#hasReaders(run)) return "waiting for readers";
-    if (run.sweep.step(limits.recordsMax)) this.#finish(run);
+    if (run.sweep.step(limits.recordsMax, removals)) this.#finish(run);
     return run.sweep.isBatch ? "removing" : "reading";
   }
 
@@ -222,9 +207,6 @@ export class Compaction {
     this.#finishedRev = run.target;
     this.#running = undefined;
     if (run.finishedHash !== undefined) this.#keepHash(run.finishedHash);
-    const due = this.#waiters.filter(({ revision }) => revision <= run.target);
-    this.#waiters = this.#waiters.filter(({ revision }) => revision > run.target);
-    for (const { done } of due) done();
   }
 }
 

@@ -312,10 +312,8 @@ function checkNoGaps({ overlay, model }: Harness): void {
 /** Finishes the compaction and compares the stored records with the model. */
 function checkStored(harness: Harness): void {
   const whole = { recordsMax: 100, bytesMax: 100_000 };
-  let finished = 0;
-  harness.store.compaction.whenFinished(harness.model.compactRevision, () => finished++);
   while (harness.store.compaction.step(whole) !== "idle");
-  assert.equal(finished, 1);
+  assert.equal(harness.store.compaction.finishedRevision, harness.model.compactRevision);
   assert.equal(harness.store.pinCount, 0);
   const stored: [Uint8Array, Uint8Array][] = [];
   const cursor = harness.overlay.cursor("key", { start: new Uint8Array(0) });

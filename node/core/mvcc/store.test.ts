@@ -343,12 +343,8 @@ test("a compaction that a restart interrupted is resumed", () => {
   harness.reopen();
   assert.equal(harness.store.compactRevision, 40);
   assert.equal(harness.store.compaction.finishedRevision, -1);
-  let finished = false;
-  harness.store.compaction.whenFinished(40, () => {
-    finished = true;
-  });
   harness.finishCompaction();
-  assert.equal(finished, true);
+  assert.equal(harness.store.compaction.finishedRevision, 40);
   assert.equal(harness.range({ revision: 40 }).count, 5);
   assert.equal(harness.overlay.get("key", recordKey(30, 0, false)), undefined);
 });
@@ -364,20 +360,17 @@ test("a compaction removes versions that an earlier compaction left behind", () 
   assert.equal(harness.overlay.get("key", recordKey(2, 0, false)), undefined);
 });
 
-test("a later compaction replaces a pending compaction, and notifies the callers of both", () => {
+test("a later compaction replaces a pending compaction", () => {
   const harness = new Harness();
   for (let i = 0; i < 9; i++) harness.txn(put("a"));
   const release = harness.store.holdRemovals();
-  const finished: number[] = [];
   for (const revision of [3, 5, 7]) {
     harness.store.compact(revision);
-    harness.store.compaction.whenFinished(revision, () => finished.push(revision));
     harness.finishCompaction();
   }
-  assert.deepEqual(finished, []);
+  assert.equal(harness.store.compaction.finishedRevision, -1);
   release();
   harness.finishCompaction();
-  assert.deepEqual(finished, [3, 5, 7]);
   assert.equal(harness.store.compaction.finishedRevision, 7);
 });
 

@@ -30,6 +30,16 @@ export interface SweepOptions {
   readonly onRemoved: () => void;
 }
 
+/** Ends a slice early, when its removals have changed enough pages. */
+export interface RemovalLimit {
+  readonly isReached: boolean;
+  /** Notes a removal. `isScattered` is true if such removals do not come in the order of their bucket. */
+  add(bucket: Bucket, key: Uint8Array, isScattered: boolean): void;
+}
+
+/** The records that are removed between two looks at the RemovalLimit. */
+const removalsPerCheck = 8;
+
 /** Work that yields when the budget of its slice is spent. No cursor is open then. */
 type Steps<T = void> = Generator<void, T, void>;
 
@@ -50,6 +60,7 @@ export class Sweep {
   readonly #found = new PackedMap();
   /** The number of entries that the current slice may still read or remove. */
   #budget = 0;
+  #limit: RemovalLimit | undefined;
   #isRemovingRecords = false;
   /** True if the last slice has walked records or changed the store, like a batch of etcd. Others read only the index. */
   isBatch = false;
@@ -59,7 +70,8 @@ export class Sweep {
   }
 
   /** Reads or removes about `entriesMax` entries. Returns true when the sweep is finished. */
-  step(entriesMax: number): boolean {
+  step(entriesMax: number, limit?: RemovalLimit): boolean {
+    this.#limit = limit;
     this.#budget = entriesMax;
     this.isBatch = false;
     return this.#steps.next().done === true;
@@ -75,7 +87,7 @@ export class Sweep {
   }
 
   *#run(): Steps {
-    const { backend, from, target } = this.#options;
+    const { from, target } = this.#options;
     const end = recordKey(target + 1, 0, false);
     for (let start = recordKey(from, 0, false); ; ) {
       const { cutAt, hasTombstone } = yield* this.#planPass({ start, end });
@@ -85,10 +97,7 @@ export class Sweep {
       );
       if (this.#found.size > 0) {
         yield* this.#removeFound();
-        yield* this.#forEachSuperseded(last, (key) => {
-          backend.delete("index_history", key);
-          this.isBatch = true;
-        });
+        yield* this.#forEachSuperseded(last, (key) => this.#remove("index_history", key));
       }
       const next = recordKey(last.main, last.sub + 1, false);
       if (hasTombstone) yield* this.#removeTombstones({ start, end: next });
@@ -148,9 +157,11 @@ export class Sweep {
 
   *#removeFound(): Steps {
     this.#isRemovingRecords = true;
+    // The records of each slice are loaded before it begins.
+    this.#budget = 0;
     while (this.#found.size > 0) {
-      yield;
-      const count = Math.min(this.#budget, this.#found.size);
+      if (this.#budget <= 0 || this.#limit?.isReached) yield;
+      const count = Math.min(this.#budget, this.#found.size, removalsPerCheck);
       this.#found.take(emptyBytes, count, (key) => this.#removeRecord(key));
       this.#budget -= count;
     }
@@ -171,8 +182,13 @@ export class Sweep {
         const id = idOf(stored);
         const location = must(findLocation(backend, key), "a tombstone's key has no index table", { ...id });
         const head = must(headOf(backend, location), "a tombstone is missing from the key index", { ...id });
-        if (head.main === id.main && head.sub === id.sub) index.removeLast(key, location);
-        else index.removeOlder(location, id);
+        if (head.main === id.main && head.sub === id.sub) {
+          index.removeLast(key, location);
+          this.#limit?.add(location.bucket, location.headKey, true);
+        } else {
+          index.removeOlder(location, id);
+          this.#limit?.add("index_history", historyKey(location, id.main, id.sub), true);
+        }
         this.#removeRecord(stored);
       },
       resumeAfter: (cursor) => successor(verifiedKey(cursor)),
@@ -180,8 +196,13 @@ export class Sweep {
   }
 
   #removeRecord(key: Uint8Array): void {
-    this.#options.backend.delete("key", key);
+    this.#remove("key", key);
     this.#options.onRemoved();
+  }
+
+  #remove(bucket: Bucket, key: Uint8Array): void {
+    this.#options.backend.delete(bucket, key);
+    this.#limit?.add(bucket, key, false);
     this.isBatch = true;
   }
 
@@ -198,7 +219,10 @@ export class Sweep {
         if (--this.#budget === 0) start = resumeAfter(cursor);
       }
       cursor.close();
-      for (const item of items) use?.(item);
+      for (const item of items) {
+        if (this.#limit?.isReached) yield;
+        use?.(item);
+      }
     }
   }
 }

@@ -59,7 +59,7 @@ export class Flusher {
   start(): void {
     if (this.#isStopped) return;
     this.#timer = this.#options.clock.after(this.#options.intervalMs, () => {
-      if (!this.#mayDefer()) this.#flushIfIdle();
+      if (!this.#mayDefer()) this.flushIfIdle();
       this.start();
     });
   }
@@ -93,7 +93,7 @@ export class Flusher {
 
   /** Called after entries were applied. */
   onApplied(): void {
-    if (this.#options.overlay.activeBytes >= this.#options.layerBytesMax) this.#flushIfIdle();
+    if (this.#options.overlay.activeBytes >= this.#options.layerBytesMax) this.flushIfIdle();
   }
 
   /**
@@ -117,7 +117,7 @@ export class Flusher {
       if (overlay.hasMoreToMerge) this.flushAll(done);
       else done();
     });
-    this.#flushIfIdle();
+    this.flushIfIdle();
   }
 
   /** Suspends flushing until `restart`, and calls back when no flush is in progress. */
@@ -141,7 +141,8 @@ export class Flusher {
     this.#timer?.cancel();
   }
 
-  #flushIfIdle(): void {
+  /** Starts a flush, unless one is in progress or there is nothing to write. */
+  flushIfIdle(): void {
     if (!this.#isIdle || this.#isStopped || this.#isSuspended) return;
     const { overlay, clock } = this.#options;
     const state = this.#options.appliedState();

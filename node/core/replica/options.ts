@@ -85,7 +85,7 @@ export interface ReplicaOptions {
   readonly responseBytesMax?: number;
   readonly requestBytesMax: number;
   readonly compactionBatchRecords: number;
-  /** The pause between compaction batches (`--compaction-sleep-interval`); see BackgroundOptions. */
+  /** The pause between compaction batches (`--compaction-sleep-interval`). By default, it follows from the budget. */
   readonly compactionPauseMs: number | undefined;
   readonly progressNotifyIntervalMs: number;
   /** `--compatible-version`: the member advertises this version even while its data has a lower version. */

@@ -5,7 +5,6 @@ import type { MemoryStorage } from "../raft/memory-storage.ts";
 import { ApplyLoop } from "./apply-loop.ts";
 import { Background } from "./background.ts";
 import { ConfChanges } from "./conf-changes.ts";
-import { Defragmenter } from "./defragmenter.ts";
 import { type DurableState, readDurableState, writeConfState } from "./durable-state.ts";
 import { Flusher } from "./flusher.ts";
 import { Inbox } from "./inbox.ts";
@@ -13,6 +12,7 @@ import { LeaderPlacement } from "./leader/leader-placement.ts";
 import { MemberReports } from "./leader/member-reports.ts";
 import { LeaseRenewals } from "./leader/renewals.ts";
 import { createStateMachines, type StateMachines } from "./machines.ts";
+import { Maintenance, type MaintenanceParts } from "./maintenance/maintenance.ts";
 import type { ReplicaOptions } from "./options.ts";
 import { PeerReports } from "./peer-reports.ts";
 import { InternalProposer, type InternalProposerDependencies } from "./proposals/internal-proposer.ts";
@@ -23,7 +23,6 @@ import type { ReadDone } from "./read-barrier.ts";
 import { type RecoveredState, recover } from "./recover.ts";
 import { type AppliedState, Snapshotter } from "./snapshot/snapshotter.ts";
 import { SnapshotInstaller } from "./snapshot/store-installation.ts";
-import { SpaceKeeper, type SpaceKeeperDependencies } from "./space-keeper.ts";
 import { TimeMarks } from "./time-marks.ts";
 
 /** How long a removed member keeps running, so that the others learn that its removal is committed. */
@@ -31,7 +30,7 @@ const removedLingerMs = 1000;
 
 /** The subset of Replica that its parts call. */
 type ReplicaView = InternalProposerDependencies["replica"] &
-  SpaceKeeperDependencies["replica"] & {
+  MaintenanceParts["replica"] & {
     readonly limitsHistory: boolean;
     readBarrier(done: ReadDone): void;
   };
@@ -51,10 +50,9 @@ export class ReplicaComponents {
   readonly peerReports: PeerReports;
   readonly inbox: Inbox;
   readonly background: Background;
-  readonly defragmenter: Defragmenter;
   readonly timeMarks: TimeMarks;
   readonly reports: MemberReports;
-  readonly space: SpaceKeeper | undefined;
+  readonly maintenance: Maintenance;
   readonly #placement: LeaderPlacement;
   readonly #options: ReplicaOptions;
   readonly #isRunning: () => boolean;
@@ -96,17 +94,16 @@ export class ReplicaComponents {
     this.internalProposer = new InternalProposer(options, { ...parts, replica });
     this.peerReports = new PeerReports(options, parts);
     this.inbox = this.#createInbox();
-    this.background = this.#createBackground(replica);
-    this.defragmenter = new Defragmenter(options);
+    this.background = new Background({ ...options, ...machines, limitsHistory: () => replica.limitsHistory });
     const reports = new MemberReports(options.electionTicks, (id) => machines.members.get(id) !== undefined);
     this.reports = reports;
     this.#placement = new LeaderPlacement(options, this.loop.rawNode, reports);
-    const { quotaBytes, compactsNearQuota } = options;
-    const keeperParts = { machines, reports, defragmenter: this.defragmenter, isRunning, replica };
-    this.space =
-      compactsNearQuota === true && quotaBytes !== undefined
-        ? new SpaceKeeper(options, keeperParts, quotaBytes)
-        : undefined;
+    const { overlay, flusher, loop } = this;
+    this.maintenance = new Maintenance(options, {
+      ...machines,
+      ...{ overlay, flusher, reports, isRunning, replica },
+      rawNode: loop.rawNode,
+    });
   }
 
   #createApplyLoop(state: DurableState): ApplyLoop {
@@ -134,7 +131,7 @@ export class ReplicaComponents {
         },
         onSliceDone: (index) => {
           if (wallMs !== undefined) this.timeMarks.note(index, this.machines.store.currentRevision);
-          this.background.runCompaction();
+          this.maintenance.compactor.run();
           this.internalProposer.publish();
           this.loop.onApplied(index);
           this.loop.driveSoon();
@@ -239,7 +236,7 @@ export class ReplicaComponents {
         this.renewals.onTick();
         this.proposer.expire();
         const priority = this.#options.leaderPriority?.() ?? 0;
-        this.reports.onTick({ ...this.space?.onTick(), priority });
+        if (this.#isRunning()) this.reports.onTick({ ...this.maintenance.onTick(), priority });
         this.#placement.onTick();
       },
       annotate: (messages) => this.reports.annotate(messages),
@@ -260,28 +257,6 @@ export class ReplicaComponents {
         this.reports.onReceived(message);
         this.loop.driveSoon();
       },
-    });
-  }
-
-  #createBackground(replica: ReplicaView): Background {
-    const { clock, engine, logger, metrics, compactionBatchRecords, compactionPauseMs } = this.#options;
-    return new Background({
-      ...{
-        clock,
-        store: this.machines.store,
-        hub: this.machines.hub,
-        usage: this.machines.usage,
-        compactionBatchRecords,
-        compactionPauseMs,
-        logger,
-        metrics,
-      },
-      readAhead: engine.readAhead,
-      isStoreFull: () => this.flusher.isFull,
-      isNearQuota: () => this.space?.isNearQuota === true,
-      limitsHistory: () => replica.limitsHistory,
-      sizes: () => engine.size(),
-      beforeCompactionSlice: this.#options.failpoints?.beforeCompactionSlice,
     });
   }
 

@@ -8,7 +8,7 @@
 // and applied before its proposer gets the result. The store is never flushed ahead of the WAL (flusher.ts).
 
 import { assert } from "../../lib/assert.ts";
-import type { DefragmentOutcome, RecordJob, StoreGeneration } from "../../lib/backend.ts";
+import type { DefragmentOutcome, StoreGeneration } from "../../lib/backend.ts";
 import type { NodeId } from "../../lib/ids.ts";
 import { compatibleVersions } from "../../lib/version.ts";
 import type { Message } from "../../wire/raft.ts";
@@ -23,6 +23,7 @@ import type { RecentUsage } from "../usage/recent-usage.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
 import type { AppliedLog } from "./entry-feed.ts";
 import type { LeaseRenewals } from "./leader/renewals.ts";
+import type { Maintenance } from "./maintenance/maintenance.ts";
 import { minLeaseTtlSeconds, offeredDataVersion, type ReplicaOptions, requestTimeoutMs } from "./options.ts";
 import type { ProposalDone } from "./proposals/proposals.ts";
 import type { Operation } from "./proposals/proposer.ts";
@@ -30,13 +31,9 @@ import type { ReadDone } from "./read-barrier.ts";
 import { ReplicaComponents } from "./replica-parts.ts";
 import { SnapshotSource } from "./snapshot/snapshot-source.ts";
 import type { AppliedState } from "./snapshot/snapshotter.ts";
-import type { SpaceKeeper } from "./space-keeper.ts";
 import type { TimeMarks } from "./time-marks.ts";
 
 type Lifecycle = "created" | "running" | "stopping" | "stopped";
-
-/** The share of the backend quota from which `limitsHistory` holds. */
-const historyLimitShare = 0.75;
 
 export class Replica {
   readonly store: Store;
@@ -46,6 +43,7 @@ export class Replica {
   readonly hub: WatchHub;
   readonly applier: Applier;
   readonly usage: RecentUsage;
+  readonly maintenance: Maintenance;
   readonly #options: ReplicaOptions;
   readonly #parts: ReplicaComponents;
   #lifecycle: Lifecycle = "created";
@@ -55,6 +53,7 @@ export class Replica {
     this.#options = options;
     this.#parts = new ReplicaComponents(options, this, () => this.#lifecycle === "running");
     this.renewals = this.#parts.renewals;
+    this.maintenance = this.#parts.maintenance;
     const { machines } = this.#parts;
     this.members = machines.members;
     this.lessor = machines.lessor;
@@ -89,6 +88,7 @@ export class Replica {
       this.#parts.flusher.start();
       this.#parts.internalProposer.start();
       this.#parts.background.start();
+      this.maintenance.compactor.run();
       this.#parts.loop.start();
     });
   }
@@ -99,6 +99,7 @@ export class Replica {
     this.#lifecycle = "stopping";
     this.#parts.internalProposer.stop();
     this.#parts.background.stop();
+    this.maintenance.stop();
     this.#parts.proposer.stop();
     this.#parts.loop.stopReads();
     // Stop applying first. Otherwise another flush could start, and save a snapshot, after the final flush.
@@ -220,15 +221,9 @@ export class Replica {
     return this.#options.engine.size();
   }
 
-  /** Undefined without `--compact-near-quota`. */
-  get space(): Pick<SpaceKeeper, "usedBytes" | "reclaimingAtMs" | "counts"> | undefined {
-    return this.#parts.space;
-  }
-
   /** True while a prefix quota also limits the prefix's history: the store is filling up, and does not compact by itself. */
   get limitsHistory(): boolean {
-    const { quotaBytes = Infinity } = this.#options;
-    return this.space === undefined && this.sizes.sizeInUseBytes >= historyLimitShare * quotaBytes;
+    return this.maintenance.keeper === undefined && this.maintenance.space.hasInUse("historyLimitedAt");
   }
 
   /** Returns another member's leader priority. Only a leader knows it. */
@@ -239,11 +234,6 @@ export class Replica {
   /** True while reads are likely to wait for the disk. */
   get isCold(): boolean {
     return this.#options.engine.readAhead?.isNeeded === true;
-  }
-
-  /** See `Background.readAhead`. */
-  readAhead(job: RecordJob, done: (recordsMax: number) => void): void {
-    this.#parts.background.readAhead(job, done);
   }
 
   /** Makes everything applied so far durable in the store. */
@@ -258,12 +248,12 @@ export class Replica {
 
   /** Defragments the store, which releases free space to the file system. The member keeps serving. `done` runs once. */
   defragment(done: (outcome: DefragmentOutcome) => void): void {
-    if (this.#lifecycle === "running") this.#parts.defragmenter.run(done);
+    if (this.#lifecycle === "running") this.maintenance.defragmenter.run(done);
     else done({ ok: false, reason: "interrupted" });
   }
 
   get isDefragmenting(): boolean {
-    return this.#parts.defragmenter.isInProgress;
+    return this.maintenance.defragmenter.isInProgress;
   }
 
   /** Opens a snapshot of the current state. The caller must close it, because it pauses compaction. */

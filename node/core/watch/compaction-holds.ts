@@ -93,6 +93,13 @@ export class CompactionHolds {
     return hasExpired;
   }
 
+  /** Drops the streams that delay a compaction now. Returns true if there was one. */
+  dropHolding(): boolean {
+    const holding = [...this.#streams].filter(([, { hold }]) => hold !== undefined);
+    for (const [stream] of holding) this.drop(stream);
+    return holding.length > 0;
+  }
+
   /** Stops delaying compactions for a stream, and releases any history that it has pinned. */
   drop(stream: WatchStream): void {
     this.#streams.get(stream)?.hold?.release();

@@ -190,6 +190,11 @@ export class WatchHub {
     return this.#catchUp.hasWork;
   }
 
+  /** Cancels the watchers that delay a compaction, as compacted. */
+  endHolds(): void {
+    if (this.#catchUp.holds.dropHolding()) this.#catchUp.cancelAllCompacted();
+  }
+
   /** Sends the periodic progress responses that are due, and releases the compaction holds that have expired. */
   tick(nowMs: number): void {
     if (this.#catchUp.holds.tick(nowMs)) this.#catchUp.cancelAllCompacted();

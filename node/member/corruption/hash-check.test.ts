@@ -40,6 +40,7 @@ function check({ own = [hashOf()], peers = [], peersOf, compactions = [] }: Scen
     memberId: nodeId(1n),
     log: { ...silentLogger, warn: record, error: record },
     localHash: async () => (owns.length > 1 ? owns.shift() : owns[0]) as LocalHash,
+    revisions: () => owns[0] as LocalHash,
     // Each part has three revisions.
     localPartHash: async ({ first, last }, pauseMinMs) => {
       nowMs += pauseMinMs;

@@ -28,6 +28,7 @@ export interface HashCheckPorts {
   readonly log: Logger;
   /** Returns the hash of everything up to a revision, by default the current one. */
   localHash(revision?: number): Promise<LocalHash>;
+  revisions(): Pick<LocalHash, "currentRevision" | "compactRevision">;
   /**
    * Returns the hash of the beginning of a part, up to the result's `hashRevision`. It first waits for `pauseMinMs`, or
    * longer to spare clients.
@@ -115,7 +116,10 @@ export class HashCheck {
     const peers = await peerHashes(own.hashRevision);
     // After the barrier, this member has applied everything that the peers had applied when they responded.
     await readBarrier();
-    const later = await localHash();
+    const { currentRevision, compactRevision } = this.#ports.revisions();
+    // After a write, a second hash could not be compared with the first.
+    const later =
+      currentRevision === own.hashRevision ? await localHash() : { ...own, currentRevision, compactRevision };
     const suspects: NodeId[] = [];
     const suspect = (id: NodeId, message: string, fields: LogFields): void => {
       log.warn(message, fields);

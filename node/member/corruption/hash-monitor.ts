@@ -7,6 +7,7 @@ import type { MemberApi } from "../../api/member-api.ts";
 import type { MemberConfig } from "../../config/member-config.ts";
 import type { Member } from "../../core/membership/member.ts";
 import type { HashPart } from "../../core/mvcc/hash-kv.ts";
+import type { Pace } from "../../core/replica/maintenance/budget.ts";
 import { hexId, type NodeId } from "../../lib/ids.ts";
 import type { Logger } from "../../lib/log.ts";
 import { formatDuration } from "../../lib/text/duration.ts";
@@ -26,8 +27,6 @@ export interface HashMonitorOptions {
 /** How often the members read their whole stores, if their compactions compute no hashes. */
 const largeStoreIntervalMs = 3_600_000;
 const slicesPerPart = 4;
-/** The pause after a part, as a multiple of its duration. Clients lose at most a sixteenth of the main thread. */
-const partPauseFactor = 15;
 
 export class HashMonitor {
   readonly #options: HashMonitorOptions;
@@ -90,7 +89,8 @@ export class HashMonitor {
     if (!api.replica.isLeader) throw apiError("leaderChanged");
     const startedMs = clock.nowMs();
     const hash = await localHash(maintenance, last, { first, slicesMax: slicesPerPart, signal });
-    this.#nextPartAtMs = clock.nowMs() + (clock.nowMs() - startedMs) * partPauseFactor;
+    this.#nextPartAtMs =
+      clock.nowMs() + api.replica.maintenance.budget.pauseAfter("check", clock.nowMs() - startedMs);
     return hash;
   }
 
@@ -124,7 +124,13 @@ export class HashMonitor {
     return new HashCheck({
       memberId: replica.nodeId,
       log,
-      localHash: (revision = 0) => localHash(maintenance, revision, { signal: this.#stopped.signal }),
+      // A hash of the whole store delays the next compaction, so it gets more time than other checks.
+      localHash: (revision = 0) =>
+        localHash(maintenance, revision, {
+          signal: this.#stopped.signal,
+          pace: isLongRunning ? "behind" : undefined,
+        }),
+      revisions: () => replica.store,
       localPartHash: (part, pauseMinMs) => this.#hashPart(part, pauseMinMs),
       compactionHashes: () => replica.store.compaction.hashes,
       peerHashes: (revision, part) => {
@@ -182,7 +188,12 @@ export class HashMonitor {
 export async function localHash(
   maintenance: MaintenanceService,
   revision: number,
-  { signal, first, slicesMax }: { signal?: AbortSignal; first?: number | undefined; slicesMax?: number },
+  {
+    signal,
+    first,
+    slicesMax,
+    pace,
+  }: { signal?: AbortSignal; pace?: Pace | undefined; first?: number | undefined; slicesMax?: number },
 ): Promise<LocalHash> {
   const call = {
     metadata: new Map<string, string>(),
@@ -193,7 +204,7 @@ export async function localHash(
     abort() {},
   };
   const { header, ...hash } = await (first === undefined
-    ? maintenance.hashKV({ revision }, call)
+    ? maintenance.hashKV({ revision }, call, pace)
     : maintenance.hashPart({ first, last: revision }, call, slicesMax));
   return { ok: true, currentRevision: header?.revision ?? 0, ...hash };
 }

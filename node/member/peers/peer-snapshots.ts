@@ -93,7 +93,7 @@ export class PeerSnapshots implements SnapshotPort {
     const { replica } = api;
     const checkStore = api.createStoreCheck();
     let first: AppliedState | undefined;
-    const openFile = async (source: SnapshotSource): Promise<SnapshotFile | undefined> => {
+    const openFile = async (source: SnapshotSource) => {
       first = source.state;
       const isBolt = (await format) === "bbolt";
       checkStore();

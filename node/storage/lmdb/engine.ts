@@ -74,6 +74,7 @@ export interface StorePages {
 }
 
 export class LmdbEngine implements Engine {
+  readonly pageBytes = pageBytes;
   readonly readAhead = new PageReadAhead(() => {
     const { file, reader } = this.#store;
     return { file, leafOf: (key) => reader.leafOf("key", key) };
@@ -180,9 +181,12 @@ export class LmdbEngine implements Engine {
     return this.#overhead.size;
   }
 
-  onSamePage(bucket: Bucket, one: Uint8Array, other: Uint8Array): boolean {
-    const { reader } = this.#store;
-    return reader.leafOf(bucket, one) === reader.leafOf(bucket, other);
+  sparseBytes(): number {
+    return this.#store.reader.sparseBytes();
+  }
+
+  pageOf(bucket: Bucket, key: Uint8Array): number {
+    return this.#store.reader.leafOf(bucket, key) ?? 0;
   }
 
   /**

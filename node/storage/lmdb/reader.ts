@@ -23,6 +23,7 @@ import { fatalOfPage, fatalOfRecord, fatalOfStoreError } from "./errors.ts";
 import { type Meta, readDataFile } from "./pages/data-file.ts";
 import { valueOfNode } from "./pages/node-value.ts";
 import { nodeBytesMax, type Page, PageError } from "./pages/page.ts";
+import { sparseBytesOf } from "./pages/sparse-pages.ts";
 import { BucketTree, TreeFile, type TreeWalk } from "./pages/tree.ts";
 
 const { copy } = Buffer.prototype;
@@ -79,6 +80,15 @@ export class StoreReader implements BackendReader {
   leafOf(bucket: Bucket, key: Uint8Array): number | undefined {
     try {
       return must(this.#treeFile, "the reader does not read pages itself").leafOf(bucket, key);
+    } catch (error) {
+      throw this.#pageReadError(error);
+    }
+  }
+
+  /** See `Engine.sparseBytes`. */
+  sparseBytes(): number {
+    try {
+      return sparseBytesOf(must(this.#treeFile, "the reader does not read pages itself"));
     } catch (error) {
       throw this.#pageReadError(error);
     }

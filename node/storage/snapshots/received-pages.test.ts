@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { closeSync, openSync, readFileSync, statSync, writeSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { type TestContext, test } from "node:test";
 import { crc32 } from "node:zlib";
 import { type BackendReader, buckets, type EngineOperation } from "../../lib/backend.ts";
@@ -68,7 +69,11 @@ function changes(random: SeededRandom, count: number): EngineOperation[] {
 
 async function allPages(engine: LmdbEngine): Promise<Uint8Array> {
   const onCaughtUp = async (keep: () => void): Promise<void> => keep();
-  const file = new StoreFiles(() => engine.pages).openPages({ estimatedBytes: 0, pieceBytes, onCaughtUp });
+  const file = new StoreFiles(() => engine.pages, tmpdir()).openPages({
+    estimatedBytes: 0,
+    pieceBytes,
+    onCaughtUp,
+  });
   const pieces: Uint8Array[] = [];
   try {
     for (let piece = await file.next(); piece !== undefined; piece = await file.next()) pieces.push(piece);
@@ -86,7 +91,7 @@ test("the received store is writable and equals the sender's store at the end of
     // Defragmentation writes pages without LMDB.
     if (seed === 2) assert.deepEqual(await defragmented(source), { ok: true });
     let expected: unknown;
-    const file = new StoreFiles(() => source.pages).openPages({
+    const file = new StoreFiles(() => source.pages, tmpdir()).openPages({
       estimatedBytes: 0,
       pieceBytes,
       async onCaughtUp(keep) {
@@ -125,7 +130,11 @@ test("a slow page transfer does not make the sender's data file keep growing, an
   const rewrite = (): Promise<void> => flushed(source, [put("lease", "large", "v".repeat(400_000))]);
   await flushed(source, records);
   const onCaughtUp = async (keep: () => void): Promise<void> => keep();
-  const file = new StoreFiles(() => source.pages).openPages({ estimatedBytes: 0, pieceBytes, onCaughtUp });
+  const file = new StoreFiles(() => source.pages, tmpdir()).openPages({
+    estimatedBytes: 0,
+    pieceBytes,
+    onCaughtUp,
+  });
   const bytesBefore = statSync(source.pages.path).size;
   let writtenBytes = 0;
   while ((await file.next()) !== undefined) {
@@ -146,7 +155,11 @@ test("a page transfer fails when the sender's store is defragmented during the t
   const source = startStore(t);
   await flushed(source, changes(new SeededRandom(1), 300));
   const onCaughtUp = (): Promise<void> => assert.fail("the copy continued");
-  const file = new StoreFiles(() => source.pages).openPages({ estimatedBytes: 0, pieceBytes, onCaughtUp });
+  const file = new StoreFiles(() => source.pages, tmpdir()).openPages({
+    estimatedBytes: 0,
+    pieceBytes,
+    onCaughtUp,
+  });
   await file.next();
   await defragmented(source);
   await assert.rejects(
@@ -160,7 +173,7 @@ test("a page transfer that has reached its final read view completes even if the
   const random = new SeededRandom(1);
   await flushed(source, changes(random, 300));
   let expected: unknown;
-  const file = new StoreFiles(() => source.pages).openPages({
+  const file = new StoreFiles(() => source.pages, tmpdir()).openPages({
     estimatedBytes: 0,
     pieceBytes,
     async onCaughtUp(keep) {

@@ -1,11 +1,14 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
+import { readdirSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { type TestContext, test } from "node:test";
 import type { EngineOperation } from "../../lib/backend.ts";
 import { concatBytes, textOf, utf8 } from "../../lib/bytes.ts";
 import { packArena } from "../../lib/collections/arena.ts";
 import type { FatalError } from "../../lib/fatal.ts";
 import { SeededRandom } from "../../lib/random.ts";
+import { scratchDir } from "../../lib/testing/scratch.ts";
 import { BoltReader } from "../bbolt/reader.ts";
 import { nodeDisk } from "../disk.ts";
 import type { LmdbEngine } from "../lmdb/engine.ts";
@@ -54,7 +57,7 @@ test("the file holds the records flushed before it was opened, despite concurren
     record(n, sizes[random.below(n % 50 === 0 ? sizes.length : 4)] as number),
   );
   await flushed(engine, records);
-  const file = await new StoreFiles(() => engine.pages).open(sourceOf(count), never);
+  const file = await new StoreFiles(() => engine.pages, tmpdir()).open(sourceOf(count), never);
   assert.ok(file);
   const pieces: Uint8Array[] = [];
   let next = count;
@@ -99,7 +102,7 @@ test("the snapshot file reuses the buffer of a chunk that the caller has release
     engine,
     Array.from({ length: count }, (_, n) => record(n, 3_000)),
   );
-  const file = await new StoreFiles(() => engine.pages).open(sourceOf(count), never);
+  const file = await new StoreFiles(() => engine.pages, tmpdir()).open(sourceOf(count), never);
   assert.ok(file);
   const hash = createHash("sha256");
   let last: Uint8Array | undefined;
@@ -114,7 +117,10 @@ test("the snapshot file reuses the buffer of a chunk that the caller has release
 
 test("an empty store produces a snapshot file", async (t) => {
   const engine = await startStore(t);
-  const file = await new StoreFiles(() => engine.pages).open({ keyEnd: utf8("z"), small: new Map() }, never);
+  const file = await new StoreFiles(() => engine.pages, tmpdir()).open(
+    { keyEnd: utf8("z"), small: new Map() },
+    never,
+  );
   const piece = await file?.next();
   assert.equal(piece?.length, file?.bytes);
   assert.equal(await file?.next(), undefined);
@@ -127,7 +133,7 @@ test("closing a file partway stops its thread and fails further reads", async (t
     engine,
     Array.from({ length: 100 }, (_, n) => record(n, 100_000)),
   );
-  const file = await new StoreFiles(() => engine.pages).open(sourceOf(100), never);
+  const file = await new StoreFiles(() => engine.pages, tmpdir()).open(sourceOf(100), never);
   await file?.next();
   file?.close();
   await assert.rejects(async () => {
@@ -137,7 +143,7 @@ test("closing a file partway stops its thread and fails further reads", async (t
 
 test("opening a canceled snapshot returns no file", async (t) => {
   const engine = await startStore(t);
-  assert.equal(await new StoreFiles(() => engine.pages).open(sourceOf(1), () => true), undefined);
+  assert.equal(await new StoreFiles(() => engine.pages, tmpdir()).open(sourceOf(1), () => true), undefined);
 });
 
 test("a damaged record is not sent, and causes a fatal STORE_DAMAGED error", async (t) => {
@@ -155,7 +161,7 @@ test("a damaged record is not sent, and causes a fatal STORE_DAMAGED error", asy
   assert.ok(at > 0);
   nodeDisk.pwrite(file, utf8("X"), at + 50);
   nodeDisk.close(file);
-  const sent = await new StoreFiles(() => engine.pages).open(sourceOf(500), never);
+  const sent = await new StoreFiles(() => engine.pages, tmpdir()).open(sourceOf(500), never);
   await assert.rejects(async () => {
     while ((await sent?.next()) !== undefined);
   }, /damaged record of the bucket key: the checksum is/);
@@ -165,3 +171,32 @@ test("a damaged record is not sent, and causes a fatal STORE_DAMAGED error", asy
     ["STORE_DAMAGED"],
   );
 });
+
+for (const way of ["before it is read on", "while it is read", "without disk space"] as const) {
+  test(`a file that moves to a temporary file ${way} arrives whole, and leaves nothing behind`, async (t) => {
+    const engine = await startStore(t);
+    const dir = scratchDir(t);
+    const records = Array.from({ length: 3_000 }, (_, n) => record(n, 3_000));
+    await flushed(engine, records);
+    const file =
+      (await new StoreFiles(() => engine.pages, dir).open(sourceOf(3_000), never)) ?? assert.fail();
+    let piece = await file.next();
+    const moving = file.spool(way === "without disk space" ? 2 ** 60 : 0, assert.fail);
+    if (way === "without disk space") await assert.rejects(moving, { code: "ENOSPC" });
+    else if (way === "before it is read on") {
+      await moving;
+      await flushed(
+        engine,
+        records.map((one) => ({ ...one, value: undefined })),
+      );
+    }
+    const pieces: Uint8Array[] = [];
+    for (; piece !== undefined; piece = await file.next(true)) pieces.push(piece.slice());
+    if (way === "while it is read") await moving;
+    assert.equal(concatBytes(pieces).length, file.bytes);
+    assert.deepEqual(file.digest, new Uint8Array(createHash("sha256").update(concatBytes(pieces)).digest()));
+    assert.deepEqual(readdirSync(dir), []);
+    file.close(new Error("the reason"));
+    await assert.rejects(file.next(), /the reason/);
+  });
+}

@@ -4,7 +4,7 @@
 
 import { close } from "node:fs";
 import { Worker } from "node:worker_threads";
-import type { SnapshotFile, SnapshotFiles } from "../../api/snapshot-port.ts";
+import type { SnapshotFile, SnapshotFiles, SpoolableFile } from "../../api/snapshot-port.ts";
 import { must } from "../../lib/assert.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { smallYoungGeneration } from "../../lib/memory/garbage.ts";
@@ -12,25 +12,29 @@ import { siblingModule } from "../../lib/sibling-module.ts";
 import { type DiskFile, nodeDisk } from "../disk.ts";
 import type { StorePages } from "../lmdb/engine.ts";
 import type { PinnedView } from "../lmdb/reader.ts";
+import { SpooledFile } from "./spooled-file.ts";
 import type { FromStoreFileWorker, StoreFileWorkerData, ToStoreFileWorker } from "./store-file-worker.ts";
 
 type Source = Parameters<SnapshotFiles["open"]>[0];
 
 export class StoreFiles implements SnapshotFiles {
   readonly #pages: () => StorePages;
+  readonly #spoolDir: string;
 
-  /** `pages` returns access to the pages of the currently live store. */
-  constructor(pages: () => StorePages) {
+  /** `pages` returns access to the pages of the currently live store. `spoolDir` takes temporary files. */
+  constructor(pages: () => StorePages, spoolDir: string) {
+    this.#spoolDir = spoolDir;
     this.#pages = pages;
   }
 
-  async open(source: Source, isCancelled: () => boolean): Promise<SnapshotFile | undefined> {
+  async open(source: Source, isCancelled: () => boolean): Promise<SpoolableFile | undefined> {
     const { keyEnd, small } = source;
     const thread = new StoreFileThread(this.#pages(), { format: "bbolt", keyEnd, small });
     try {
       while (!isCancelled()) {
         const response = await thread.request();
-        if (response.kind === "counted") return new StoreFile(thread, response.fileBytes, async () => {});
+        if (response.kind === "counted")
+          return new SpooledFile(new StoreFile(thread, response.fileBytes, async () => {}), this.#spoolDir);
       }
     } catch (error) {
       thread.end();

@@ -112,9 +112,16 @@ export class MemoryEngine implements Engine {
     return { sizeBytes: this.#sizeBytes, sizeInUseBytes: this.#sizeInUseBytes };
   }
 
+  sparseBytes(): number {
+    return 0;
+  }
+
+  readonly pageBytes = 128;
+  #pageCount = 0;
+
   /** There are no pages, so no two records share one. */
-  onSamePage(): boolean {
-    return false;
+  pageOf(): number {
+    return this.#pageCount++;
   }
 
   close(done: () => void): void {

@@ -141,7 +141,7 @@ function etcdlikeFacts(member: string): StoreFacts | null {
   if (nodeDisk.stat(file) === undefined)
     throw new FatalError("STORE_DAMAGED", "the file is missing", { file });
   const dataFile = readDataFile(nodeDisk, file);
-  const fault = dataFile.endsEarly ? checkFreeList(nodeDisk, file, dataFile) : undefined;
+  const fault = dataFile.endsEarly ? checkFreeList(nodeDisk, file) : undefined;
   if (fault !== undefined) {
     throw new FatalError("STORE_DAMAGED", `the file ends before its last page: ${fault}`, {
       file,

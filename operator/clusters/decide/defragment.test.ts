@@ -165,6 +165,12 @@ test("a finished defragmentation reports the reclaimed space, and disarms NOSPAC
   assert.equal(whole.status.conditions?.[0]?.type, "Complete");
   assert.deepEqual(end({ alarms, sizes: [95, 40, 100] }, "Defragmented", "Skipped", "Skipped").disarm, []);
   assert.deepEqual(end({ alarms, sizes: [40, 40, 100] }, "Skipped", "Skipped", "Skipped").disarm, []);
+  const spec = { version: "0.4.0", options: { compactNearQuota: true } };
+  assert.deepEqual(
+    end({ alarms, sizes: [40, 40, 100], spec }, "Defragmented").disarm,
+    [],
+    "the members disarm",
+  );
   const corrupt = [{ memberId: "a1", alarm: "CORRUPT" }];
   assert.deepEqual(end({ alarms: corrupt, sizes: [40, 40, 100] }, "Defragmented").disarm, []);
   assert.equal(end({}, "Defragmented", "Failed").status.phase, "PartiallySucceeded");

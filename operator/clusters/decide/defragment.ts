@@ -1,6 +1,7 @@
 // Runs an EtcdLikeDefrag one member at a time, the leader last. It only proceeds while every member is healthy and the others
 // have quorum on their own. Each result is recorded in the run's status, so an interrupted run resumes.
 
+import { quotaShares } from "../../../node/common/maintenance.ts";
 import type { Operation } from "../../api/cluster-status.ts";
 import type { DefragOutcome, DefragRule, DefragSpec, DefragStatus } from "../../api/defrag.ts";
 import { must } from "../../lib/assert.ts";
@@ -8,14 +9,13 @@ import { plainLine } from "../../lib/plain-text.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { Defrag } from "../../model/objects.ts";
 import { scaledTimeoutOf } from "../../model/time-limits.ts";
+import { compactsNearQuota } from "../../render/member-env.ts";
 import { act, begin, type Step, wait } from "./decision.ts";
 import { reasonToSkip } from "./defrag-rule.ts";
 import { byAge, type MemberView, mayRestart, type View } from "./view.ts";
 
 /** The ttlSecondsAfterFinished of the EtcdLikeDefrags that are created for spec.maintenance.defrag. */
 const policyTtlSeconds = 86_400;
-// The fraction of the quota below which NOSPACE is disarmed. A fuller member would raise the alarm again immediately.
-const disarmQuotaRatio = 0.9;
 
 /** Returns the next step of the existing runs or of spec.maintenance.defrag; undefined if there is nothing to do. */
 export function stepToDefragment(view: View): Step | undefined {
@@ -120,7 +120,7 @@ function plannedStatus(view: View, { spec }: Defrag): DefragStatus {
 }
 
 function stepToFinish(view: View, run: Defrag, { message: _, ...status }: DefragStatus): Step {
-  const { nowMs, memberList } = view.observation;
+  const { cluster, nowMs, memberList } = view.observation;
   const members = status.members ?? [];
   const failed = members.filter((one) => one.outcome === "Failed");
   const done = members.filter((one) => one.outcome === "Defragmented");
@@ -128,9 +128,13 @@ function stepToFinish(view: View, run: Defrag, { message: _, ...status }: Defrag
   const message = failed.map((one) => `${one.name}: ${one.reason ?? ""}`).join(", ");
   const full = (memberList?.alarms ?? []).filter(({ alarm }) => alarm === "NOSPACE");
   const hasFreeSpace = view.members.every(({ probe }) => {
-    return probe !== undefined && probe.dbSizeBytes < probe.dbQuotaBytes * disarmQuotaRatio;
+    return probe !== undefined && probe.dbSizeBytes < probe.dbQuotaBytes * quotaShares.nearlyFull;
   });
-  const disarm = done.length > 0 && hasFreeSpace ? full.map(({ memberId }) => memberId) : [];
+  // Members that compact near the quota disarm their alarms themselves.
+  const disarm =
+    done.length > 0 && hasFreeSpace && !compactsNearQuota(cluster)
+      ? full.map(({ memberId }) => memberId)
+      : [];
   const completedAt = secondTime(nowMs);
   const finished: DefragStatus = {
     ...status,

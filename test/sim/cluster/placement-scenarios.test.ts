@@ -156,8 +156,56 @@ test("after deletes, members defragment one at a time and the alarm is disarmed"
   );
   cluster.runUntil(() => {
     assert.ok(cluster.running.filter(({ isDefragmenting }) => isDefragmenting).length <= 1);
-    return cluster.running.every(({ space }) => space?.counts.defragmentation === 1);
+    return cluster.running.every(({ maintenance }) => maintenance.keeper?.counts.defragmentation === 1);
   }, "three defragmentations");
-  cluster.runUntil(() => replica.space?.counts.disarm === 1, "the alarm is disarmed");
+  cluster.runUntil(() => replica.maintenance.keeper?.counts.disarm === 1, "the alarm is disarmed");
   cluster.write(one, "k", value);
+});
+
+/** Leaves files above the quota, whose space is mostly free. */
+function fillAndDelete(cluster: ScriptedCluster): void {
+  for (let i = 0; i < 280; i++) cluster.write(one, `k${i}`, value);
+  cluster.runFor(1_000);
+  const deleteRange = codecs.DeleteRangeRequest.create({ key: utf8("k"), rangeEnd: utf8("k4") });
+  cluster.replica(one).propose({ deleteRange }, () => {});
+}
+
+function defragmentationsOf({ running }: ScriptedCluster): string {
+  return running.map(({ maintenance }) => maintenance.keeper?.counts.defragmentation).join();
+}
+
+test("while a member is down, its alarm is disarmed, and another defragments only if its writes are waiting", () => {
+  const cluster = withQuota();
+  cluster.member(far).crash(false);
+  cluster.awaitLeader();
+  fillAndDelete(cluster);
+  const replica = cluster.replica(one);
+  replica.propose(
+    { alarm: { action: AlarmAction.ACTIVATE, memberID: far, alarm: AlarmType.NOSPACE } },
+    () => {},
+  );
+  cluster.runFor(20_000);
+  assert.equal(cluster.awaitLeader().maintenance.keeper?.counts.disarm, 1);
+  assert.equal(defragmentationsOf(cluster), "0,0");
+  cluster.runUntil(() => {
+    assert.ok(replica.maintenance.expectsSpace(Infinity));
+    return defragmentationsOf(cluster) === "1,0";
+  }, "the member whose writes wait defragments");
+  cluster.member(far).start();
+  cluster.runUntil(() => defragmentationsOf(cluster).startsWith("1,1"), "the other follows");
+});
+
+test("defragmentations that the operator asks for take turns, and are rejected while the quorum depends on the member", () => {
+  const cluster = withQuota();
+  const outcomes: unknown[] = [];
+  for (const { maintenance } of cluster.running) maintenance.defragmentInTurn(({ ok }) => outcomes.push(ok));
+  cluster.runUntil(() => {
+    assert.ok(cluster.running.filter(({ isDefragmenting }) => isDefragmenting).length <= 1);
+    return outcomes.length === 3;
+  }, "three defragmentations");
+  cluster.member(far).crash(false);
+  cluster.runFor(5_000);
+  cluster.replica(one).maintenance.defragmentInTurn((outcome) => outcomes.push(outcome));
+  cluster.runFor(10_000);
+  assert.deepEqual(outcomes, [true, true, true, { ok: false, reason: "underWay" }]);
 });

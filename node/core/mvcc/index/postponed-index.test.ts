@@ -106,8 +106,8 @@ test("postponed index changes are readable, survive crashes, and are eventually 
 
 test("index changes are written immediately instead of being postponed when they share a disk page", () => {
   class OnePage extends MemoryEngine {
-    override onSamePage(): boolean {
-      return true;
+    override pageOf(): number {
+      return 0;
     }
   }
   for (const [engine, isPostponed] of [

@@ -27,6 +27,7 @@ const filterKeysPerFlushMax = 32_768;
 export class Overlay implements Backend {
   readonly #engine: Engine;
   #active = new Layer();
+  #layerNumber = 0;
   #flushing: Layer | undefined;
   /** True while the engine writes the flushing layer. */
   #isSubmitted = false;
@@ -49,6 +50,11 @@ export class Overlay implements Backend {
   /** The size of the active layer in bytes, bookkeeping included. */
   get activeBytes(): number {
     return this.#active.bytes;
+  }
+
+  /** A number that changes whenever a new active layer begins. */
+  get layerNumber(): number {
+    return this.#layerNumber;
   }
 
   /** Returns the number of changes to a bucket in the active layer. */
@@ -137,6 +143,7 @@ export class Overlay implements Backend {
   reset(): void {
     assert(this.#flushing === undefined, "the overlay was reset during a flush");
     this.#active = new Layer();
+    this.#layerNumber++;
     this.#indexFilter = undefined;
     this.#postponed = new PostponedIndex(this.#engine, this.#postponing);
   }
@@ -146,6 +153,7 @@ export class Overlay implements Backend {
     assert(this.#flushing === undefined, "a layer was closed while another one waits for its flush");
     this.#flushing = this.#active;
     this.#active = new Layer();
+    this.#layerNumber++;
   }
 
   /**
@@ -157,7 +165,8 @@ export class Overlay implements Backend {
     if (this.#flushing === undefined) this.seal();
     const layer = must(this.#flushing, "there is no closed layer to flush");
     this.#isSubmitted = true;
-    this.#postponed.exchange(layer, (one, other) => this.#engine.onSamePage("index", one, other));
+    const pageOf = (key: Uint8Array) => this.#engine.pageOf("index", key);
+    this.#postponed.exchange(layer, (one, other) => pageOf(one) === pageOf(other));
     layer.hasPostponed = this.hasPostponed;
     this.#advanceIndexFilter();
     this.#engine.flush(layer, () => {

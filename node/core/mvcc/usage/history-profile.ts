@@ -1,13 +1,18 @@
-// Measures how much space a compaction would free, for each revision at which it could end.
+// Measures how much space a compaction would free, for each revision at which it could end. It reads only the older
+// versions, so its cost does not depend on the number of keys.
 
-import { emptyBytes } from "../../../lib/bytes.ts";
+import { must } from "../../../lib/assert.ts";
+import { emptyBytes, successor } from "../../../lib/bytes.ts";
+import { isHistoryOf, type KeyLocation, locationOf } from "../index/index-key.ts";
+import { headOf } from "../index/key-index.ts";
+import { decodeVersion, type RecordId } from "../index/version.ts";
 import { recordSize } from "../records.ts";
+import { isTombstoneKey, recordKey } from "../revision.ts";
 import type { ScanView } from "./scan.ts";
-import { StoredVersions } from "./stored-versions.ts";
 
 const stepsMax = 1024;
-/** The approximate space that a version takes besides its record: its revision, checksum and index entry. */
-const versionOverheadBytes = 100;
+/** The approximate space that a version takes besides its record and the key of its index entry. */
+const versionOverheadBytes = 95;
 
 export interface CompactionGoal {
   readonly wantedBytes: number;
@@ -18,37 +23,80 @@ export interface CompactionGoal {
 
 export class HistoryProfile {
   readonly #view: ScanView;
-  readonly #versions: StoredVersions;
   readonly #stepRevisions: number;
   /** The bytes that each step of `#stepRevisions` revisions frees, oldest first. */
   readonly #freedBytes = new Float64Array(stepsMax);
+  /** Where the scans go on: that of the last compaction's own revision until it is done, and that of the older versions. */
+  #keptStart: Uint8Array | undefined;
+  #start: Uint8Array = emptyBytes;
+  #location: KeyLocation | undefined;
+  /** The revision of the version that was read last. A key's versions come newest first. */
+  #newer = 0;
 
+  /** The view's last compaction must be finished, and no other may be scheduled while the profile is stepped. */
   constructor(view: ScanView) {
-    const { reader, compactRevision, currentRevision } = view;
     this.#view = view;
-    this.#stepRevisions = Math.ceil((currentRevision - compactRevision) / stepsMax);
-    let newer = 0;
-    this.#versions = new StoredVersions(
-      view,
-      { start: emptyBytes, end: undefined },
-      {
-        key: () => true,
-        version: (version, isLive) => {
-          // A compaction removes a put once it is replaced, and a tombstone one revision after its own.
-          const removedAt = version.isTombstone ? version.main + 1 : newer;
-          newer = version.main;
-          if (isLive || removedAt > currentRevision || removedAt <= compactRevision) return;
-          const step = Math.floor((removedAt - compactRevision - 1) / this.#stepRevisions);
-          const bytes = recordSize(reader, version) + versionOverheadBytes;
-          this.#freedBytes[step] = (this.#freedBytes[step] as number) + bytes;
-        },
-      },
-    );
+    if (view.currentRevision > view.compactRevision && view.compactRevision > 0)
+      this.#keptStart = recordKey(view.compactRevision, 0, false);
+    this.#stepRevisions = Math.ceil((view.currentRevision - view.compactRevision) / stepsMax);
   }
 
-  /** Visits about `entriesMax` versions. Returns true when the profile is complete. */
+  /** Visits up to `entriesMax` versions. Returns true when the profile is complete. */
   step(entriesMax: number): boolean {
-    return this.#versions.step(entriesMax);
+    if (this.#keptStart !== undefined) {
+      this.#keptStart = this.#addKeptTombstones(this.#keptStart, entriesMax);
+      return false;
+    }
+    const { reader } = this.#view;
+    const cursor = reader.cursor("index_history", { start: this.#start });
+    let leftCount = entriesMax;
+    while (leftCount > 0 && cursor.next()) {
+      if (this.#location === undefined || !isHistoryOf(this.#location, cursor.key)) {
+        this.#location = locationOf(cursor.key);
+        this.#newer = Infinity;
+        this.#add(
+          must(headOf(reader, this.#location), "a key has older versions, but no newest one"),
+          this.#location,
+        );
+      }
+      this.#add(decodeVersion(cursor.value), this.#location);
+      if (--leftCount === 0) this.#start = successor(cursor.key);
+    }
+    cursor.close();
+    return leftCount > 0;
+  }
+
+  /** The last compaction has kept the tombstones of its own revision, which no older version leads to. */
+  #addKeptTombstones(start: Uint8Array, entriesMax: number): Uint8Array | undefined {
+    const { reader, compactRevision } = this.#view;
+    const cursor = reader.cursor("key", {
+      start,
+      end: recordKey(compactRevision + 1, 0, false),
+      isLazy: true,
+    });
+    let leftCount = entriesMax;
+    for (; leftCount > 0 && cursor.next(); leftCount--) {
+      // The record and the index each hold the key.
+      if (isTombstoneKey(cursor.key)) this.#free(compactRevision + 1, 2 * cursor.value.length);
+    }
+    const next = leftCount === 0 ? successor(cursor.key) : undefined;
+    cursor.close();
+    return next;
+  }
+
+  #add(version: RecordId, { headKey }: KeyLocation): void {
+    const { reader, compactRevision, currentRevision } = this.#view;
+    // A compaction removes a put once it is replaced, and a tombstone one revision after its own.
+    const removedAt = version.isTombstone ? version.main + 1 : this.#newer;
+    this.#newer = version.main;
+    const isCounted = version.isTombstone && version.main === compactRevision;
+    if (!isCounted && removedAt > compactRevision && removedAt <= currentRevision)
+      this.#free(removedAt, recordSize(reader, version) + headKey.length);
+  }
+
+  #free(removedAt: number, bytes: number): void {
+    const step = Math.floor((removedAt - this.#view.compactRevision - 1) / this.#stepRevisions);
+    this.#freedBytes[step] = (this.#freedBytes[step] as number) + bytes + versionOverheadBytes;
   }
 
   /** Returns the lowest revision whose compaction meets the goal, or comes closest, and the bytes that it frees. */

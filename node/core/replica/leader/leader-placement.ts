@@ -45,7 +45,8 @@ export class LeaderPlacement {
       this.#ledTicks = 0;
       if (lead !== noNode) this.#suspects = new Set([lead]);
     }
-    if (this.#ledTicks === 0 || this.#reports.others.size === 0) this.#candidates.clear();
+    const hasPriorities = [...this.#reports.others.values()].some(({ priority }) => priority > 0);
+    if (this.#ledTicks === 0 || !hasPriorities) this.#candidates.clear();
     else {
       const [best] = this.#qualified().sort((a, b) => b.priority - a.priority);
       if (best !== undefined && this.#ledTicks > firstReportTicks) this.#transferTo(best.id, best.priority);

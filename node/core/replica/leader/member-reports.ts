@@ -5,7 +5,8 @@
 import type { NodeId } from "../../../lib/ids.ts";
 import type { Message } from "../../../wire/raft.ts";
 
-export const defragmentationStates = { none: 0, wanted: 1, running: 2 } as const;
+/** A wanted defragmentation waits while the quorum depends on its member. 0.3.0 neither sends nor grants that state. */
+export const defragmentationStates = { none: 0, needed: 1, running: 2, wanted: 3 } as const;
 
 export interface MemberReport {
   /** Sent as `rejectHint`. */
@@ -21,7 +22,7 @@ export class MemberReports {
   own: MemberReport = { priority: 0, watchedRevision: 0, defragmentation: 0 };
   /** On the leader, the member whose turn it is to defragment. Heartbeats to it have `index` 1. */
   turn: NodeId | undefined;
-  /** On a follower, whether the leader's last heartbeat gave it the turn. */
+  /** On a follower, whether a heartbeat since the last tick gave it the turn. */
   hasTurn = false;
   /** The last term in which this member campaigned because of a leadership transfer. */
   transferTerm = 0;
@@ -35,7 +36,7 @@ export class MemberReports {
     this.#isMember = isMember;
   }
 
-  /** The recent reports of other members, except those that are all zeros. Only a leader gets any. */
+  /** The recent reports of other members. Only a leader gets any. */
   get others(): ReadonlyMap<NodeId, MemberReport> {
     return this.#others;
   }
@@ -43,6 +44,8 @@ export class MemberReports {
   /** Updates this member's report, and ages the others. */
   onTick(own: Partial<MemberReport>): void {
     this.own = { ...this.own, ...own };
+    // A turn is used at the next tick or not at all, because the leader may be gone later.
+    this.hasTurn = false;
     for (const [id, report] of this.#others)
       if (++report.ageTicks > this.#ageTicksMax) this.#others.delete(id);
   }
@@ -51,7 +54,7 @@ export class MemberReports {
     if (type === "MsgTimeoutNow") this.transferTerm = term + 1;
     else if (type === "MsgHeartbeat") this.hasTurn = index === 1;
     else if (type !== "MsgHeartbeatResp") return;
-    else if (rejectHint + index + logTerm === 0 || !this.#isMember(from)) this.#others.delete(from);
+    else if (!this.#isMember(from)) this.#others.delete(from);
     else {
       const report = { priority: rejectHint, watchedRevision: index, defragmentation: logTerm };
       this.#others.set(from, { ...report, ageTicks: 0 });

@@ -151,6 +151,11 @@ export class Page {
     return this.#uint32(20);
   }
 
+  /** The unused space between the offsets and the nodes. */
+  get freeBytes(): number {
+    return this.#word(22) - this.#word(20);
+  }
+
   /** Reports whether the value is the record of a named database. */
   isNamedDatabase(node: number): boolean {
     return (this.#word(node + 4) & namedDatabaseFlag) !== 0;

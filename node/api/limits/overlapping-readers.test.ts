@@ -4,20 +4,19 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Overlay } from "../../core/mvcc/overlay/overlay.ts";
 import { Store } from "../../core/mvcc/store.ts";
+import { compactorOf } from "../../core/replica/testing/compactor.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { noLease } from "../../lib/ids.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { MaintenanceService } from "../maintenance-service.ts";
 import { FakeCall, memberApiOf, TurnClock } from "../testing/member.ts";
-import { awaitCompaction } from "./await-compaction.ts";
 
 const limits = { recordsMax: 500, bytesMax: 1 << 20 };
 const all = codecs.RangeRequest.create({ key: utf8("k"), rangeEnd: utf8("l") });
 
 /** A store with three versions of each of 1,000 keys. */
-function newStore(): Store {
-  const store = new Store(new Overlay(new MemoryEngine()));
+function newStore(store = new Store(new Overlay(new MemoryEngine()))): Store {
   for (const value of ["1", "2", "3"]) {
     const txn = store.beginWrite();
     for (let i = 0; i < 1000; i++) txn.put({ key: utf8(`k${i}`), value: utf8(value), lease: noLease });
@@ -69,9 +68,10 @@ test("a read view opened during a compaction can still read at the compact revis
 });
 
 test("a continuous series of overlapping Hash requests does not starve a compaction, and every request succeeds", async () => {
-  const store = newStore();
   const clock = new TurnClock();
-  const service = new MaintenanceService(memberApiOf({ store }, clock));
+  const maintenance = compactorOf({ clock });
+  const store = newStore(maintenance.store);
+  const service = new MaintenanceService(memberApiOf({ store, maintenance }, clock));
   const hashes = [service.hash({}, new FakeCall())];
   store.compact(store.currentRevision);
   for (let i = 0; i < 300; i++) {
@@ -81,7 +81,7 @@ test("a continuous series of overlapping Hash requests does not starve a compact
     await clock.turn();
   }
   assert.equal(store.compaction.finishedRevision, store.currentRevision);
-  for (const { fn } of clock.timers) fn();
+  maintenance.compactor.run();
   await clock.turn();
   await clock.settle();
   await Promise.all(hashes);
@@ -89,14 +89,14 @@ test("a continuous series of overlapping Hash requests does not starve a compact
 });
 
 test("a request that is waiting for a paused compaction fails when the client cancels the request", async () => {
-  const store = newStore();
   const clock = new TurnClock();
+  const maintenance = compactorOf({ clock });
+  const store = newStore(maintenance.store);
   store.holdRemovals();
   store.compact(store.currentRevision);
   while (store.compaction.step(limits) !== "waiting for readers");
   const call = new FakeCall();
-  const turn = awaitCompaction(memberApiOf({ store }, clock), call);
+  const turn = memberApiOf({ store, maintenance }, clock).finishHeldCompaction(call);
   call.cancel();
-  for (const { fn } of clock.timers) fn();
   await assert.rejects(turn, { code: "Canceled" });
 });

@@ -1,0 +1,161 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { ReadAhead } from "../../../lib/backend.ts";
+import type { Clock } from "../../../lib/clock.ts";
+import { noLease } from "../../../lib/ids.ts";
+import { silentLogger } from "../../../lib/log.ts";
+import { silentMetrics } from "../../../lib/silent-metrics.ts";
+import { MemoryEngine } from "../../../storage/testing/memory-engine.ts";
+import { mainOf } from "../../mvcc/revision.ts";
+import type { FailpointHooks, ReplicaOptions } from "../options.ts";
+import { compactorOf } from "../testing/compactor.ts";
+import { Defragmenter } from "./defragmenter.ts";
+
+const sliceMs = 4;
+
+/** A scheduled compaction of 49 versions, in slices of 10 that take `sliceMs` each. */
+function setUp(options: Partial<ReplicaOptions> = {}) {
+  const time = { nowMs: 0 };
+  const pauses: number[] = [];
+  const asked: string[] = [];
+  const due: (() => void)[] = [];
+  const clock: Clock = {
+    nowMs: () => time.nowMs,
+    after(ms, fn) {
+      pauses.push(ms);
+      time.nowMs += ms;
+      due.push(fn);
+      return { cancel() {} };
+    },
+    defer: (fn) => void due.push(fn),
+  };
+  const beforeCompactionSlice = (): void => {
+    time.nowMs += sliceMs;
+  };
+  const failpoints = { beforeCompactionSlice } as FailpointHooks;
+  const parts = compactorOf({ clock, compactionBatchRecords: 10, failpoints, ...options }, () => {
+    if (!asked.includes("watchers")) asked.push("watchers");
+  });
+  const { store, compactor, flusher, readers } = parts;
+  const write = (bytes = 10): void => {
+    const txn = store.beginWrite();
+    txn.put({ key: Uint8Array.of(1), value: new Uint8Array(bytes), lease: noLease });
+    txn.end();
+    flusher.flushIfIdle();
+  };
+  for (let i = 0; i < 50; i++) write();
+  parts.budget.pauseAfter("usual", 0);
+  time.nowMs = 1000;
+  store.compact(store.currentRevision);
+  compactor.run();
+  for (const demand of ["wanted", "needed", "critical"] as const)
+    readers.add(demand, () => asked.push(demand));
+  /** Returns the distinct pauses. */
+  const run = ({ ms = 10_000, hasWrites = false } = {}): number[] => {
+    for (const endMs = time.nowMs + ms; due.length > 0 && time.nowMs < endMs; due.shift()?.())
+      if (hasWrites) write();
+    return [...new Set(pauses.splice(0))];
+  };
+  return { ...parts, time, asked, write, run };
+}
+
+test("a compaction takes a quarter of the time under writes, half once the next one is queued, and most without writes", () => {
+  assert.deepEqual(setUp().run({ hasWrites: true }), [3 * sliceMs]);
+  assert.deepEqual(setUp().run(), [sliceMs / 4]);
+  const { store, write, run } = setUp();
+  write();
+  store.compact(store.currentRevision);
+  assert.deepEqual(run({ ms: 50, hasWrites: true }), [sliceMs]);
+});
+
+test("a compaction that a caller waits for does not pause under writes, and is logged and durable before the response", () => {
+  const events: unknown[] = [];
+  const { compactor, store, overlay, run } = setUp({
+    logger: {
+      ...silentLogger,
+      info: (text, fields) => events.push([text, fields?.["compact-revision"], typeof fields?.["hash"]]),
+    },
+    metrics: { ...silentMetrics, compactionTotalMs: { observe: () => events.push("duration") } },
+  });
+  for (const revision of [7, 51])
+    compactor.finish(revision, (ok) => events.push([ok, store.compaction.removed, overlay.activeBytes]));
+  assert.deepEqual(run({ hasWrites: true }), []);
+  assert.deepEqual(events, [
+    "duration",
+    ["finished scheduled compaction", 51, "number"],
+    [true, 49, 0],
+    [true, 49, 0],
+  ]);
+});
+
+test("a defragmentation first finishes a pending compaction, at full speed", () => {
+  const { options, store, compactor, run } = setUp();
+  const before = options.engine.size().sizeBytes;
+  let after = Infinity;
+  new Defragmenter(options, store, compactor).run(() => {
+    after = options.engine.size().sizeBytes;
+  });
+  assert.deepEqual(run(), []);
+  assert.ok(after < before / 10, `${after} of ${before} bytes are left`);
+});
+
+test("a caller that has left is not called, and the others are told when the member stops", () => {
+  const { compactor } = setUp();
+  const outcomes: boolean[] = [];
+  compactor.finish(51, () => assert.fail())();
+  compactor.finish(51, (ok) => outcomes.push(ok));
+  compactor.stop();
+  assert.deepEqual(outcomes, [false]);
+});
+
+test("a compaction sleeps for the configured interval after it has walked or removed records, but not after it has hashed them", () => {
+  assert.deepEqual(setUp({ compactionPauseMs: 10 }).run(), [sliceMs / 4, 10]);
+});
+
+test("a compaction removes no more records in a batch than were loaded for it, and does not pause for loads when it is awaited", () => {
+  const firstRevisions: number[] = [];
+  const load: ReadAhead["load"] = ({ keys }, done) => {
+    firstRevisions.push(mainOf(keys[0] as Uint8Array));
+    time.nowMs += 5;
+    write();
+    done(Math.min(keys.length, 7));
+  };
+  const engine = Object.assign(new MemoryEngine(), { readAhead: { isNeeded: true, load } });
+  const { compactor, time, write, run } = setUp({ engine });
+  compactor.finish(51, () => {});
+  assert.deepEqual(run(), []);
+  assert.deepEqual(firstRevisions, [2, 9, 16, 23, 30, 37, 44]);
+});
+
+test("jobs share one budget", () => {
+  const { budget, time, write } = setUp();
+  write();
+  assert.equal(budget.pauseAfter("check", 10), 150);
+  time.nowMs += 10;
+  assert.equal(budget.pauseAfter("usual", 10), 60);
+});
+
+test("readers give way step by step as writes take the space that was left, and not for time alone", () => {
+  const { store, readers, asked, write, run } = setUp({ quotaBytes: 1_000_000 });
+  store.holdRemovals();
+  readers.add("wanted", () => assert.fail("this reader does not delay the compaction"), 51);
+  const after = (bytes: number, ms: number): string => {
+    write(bytes);
+    run({ ms });
+    return asked.join();
+  };
+  assert.equal(after(200_000, 600_000), "");
+  assert.equal(after(100_000, 100), "wanted");
+  assert.equal(after(500_000, 2_900), "wanted,needed,watchers");
+  assert.equal(readers.endedBelow, -1);
+  assert.equal(after(0, 200), "wanted,needed,watchers,critical");
+  assert.equal(readers.endedBelow, 51);
+});
+
+test("a waiting caller makes readers give way, but never ends a snapshot", () => {
+  const { store, compactor, asked, run } = setUp();
+  store.holdRemovals();
+  compactor.finish(51, () => {});
+  const steps = [900, 200, 600_000].map((ms) => run({ ms }) && asked.join());
+  assert.deepEqual(steps, ["", "wanted", "wanted,needed,watchers"]);
+});

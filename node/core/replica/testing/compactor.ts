@@ -1,0 +1,41 @@
+// A Compactor over a store in memory, whose flushes end at once.
+
+import { MemoryEngine } from "../../../storage/testing/memory-engine.ts";
+import { Overlay } from "../../mvcc/overlay/overlay.ts";
+import { Store } from "../../mvcc/store.ts";
+import { Budget } from "../maintenance/budget.ts";
+import { Compactor } from "../maintenance/compactor.ts";
+import { Readers } from "../maintenance/readers.ts";
+import { Space } from "../maintenance/space.ts";
+import type { ReplicaOptions } from "../options.ts";
+import { quietOptions } from "./options.ts";
+
+export function compactorOf(
+  given: Partial<ReplicaOptions> & Pick<ReplicaOptions, "clock">,
+  endHolds = () => {},
+) {
+  // The compactor uses neither the WAL nor the network.
+  const options = {
+    ...quietOptions(),
+    compactionPauseMs: undefined,
+    engine: new MemoryEngine(),
+    ...given,
+  } as ReplicaOptions;
+  const overlay = new Overlay(options.engine);
+  const store = new Store(overlay);
+  const flusher = {
+    isFull: false,
+    flushAll: (done: () => void) => overlay.flush(done),
+    flushIfIdle: () => overlay.flush(() => {}),
+  };
+  const parts = {
+    store,
+    overlay,
+    flusher,
+    hub: { endHolds },
+    readers: new Readers(),
+    budget: new Budget(options, store),
+    space: new Space(options, overlay),
+  };
+  return { ...parts, options, compactor: new Compactor(options, parts) };
+}

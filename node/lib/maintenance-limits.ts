@@ -1,0 +1,63 @@
+// Every threshold of maintenance (core/replica/maintenance). The table is here because the operator reads it too.
+
+/** Shares of the quota. */
+export const quotaShares = {
+  /** From here on, a prefix quota also limits its history, unless the members compact near the quota. */
+  historyLimitedAt: 0.75,
+  /** `--compact-near-quota` starts a compaction when this much is in use, and aims at `compactedTo`. */
+  compactAt: 0.8,
+  compactedTo: 0.7,
+  keptHistory: 0.05,
+  /** A compaction that would free less is not worth its cost. */
+  freedMin: 0.01,
+  /** From here on, writes are about to stop: nothing is spared or postponed any more, and an alarm stays. */
+  nearlyFull: 0.95,
+  /** The free pages that do not count against the quota, because maintenance needs them. More is worth a defragmentation. */
+  spare: 0.1,
+  /** `--compact-near-quota` grants leases up to here, because they are small and cannot wait. */
+  leasesMax: 1.25,
+} as const;
+
+/** How long a write to a full store waits for `--compact-near-quota` to find space, before it raises NOSPACE. */
+export const fullGraceMs = 3_000;
+export const defragmentationRetryMs = 60_000;
+
+/** The share of the main thread that background work takes while clients write. */
+export const threadShares = {
+  /** A caller or a write is waiting for the work. */
+  awaited: 1,
+  /** No client writes. The rest is left for reads. */
+  idle: 4 / 5,
+  behind: 1 / 2,
+  usual: 1 / 4,
+  /** A check that nothing waits for. Its share also applies without writes. */
+  check: 1 / 16,
+} as const;
+/** A compaction is behind after this time, or when the next one is queued, or near the quota. */
+export const compactionBehindMs = 30_000;
+
+/**
+ * The pages that a compaction may change in one flush: a share of the file, but for a small file up to `bytesMin`. LMDB
+ * copies each such page and perhaps its neighbor, and reuses the originals two flushes later. So the file grows by at
+ * most four times this share, which is within `quotaShares.spare`.
+ */
+export const rewritesPerFlush = { share: 0.02, bytesMin: 1024 * 1024 } as const;
+
+/**
+ * When readers have to give way to a compaction that they delay: after they have kept a caller waiting for `callerMs`,
+ * or `graceMs` after writes have taken this share of the space that was left when the compaction began.
+ */
+export const readerDemands = {
+  /** A snapshot moves to a temporary file, and a RangeStream fails as in etcd. */
+  wanted: { callerMs: 1_000, spaceShare: 1 / 4, graceMs: 0 },
+  /** Watchers of a large revision and very large ranges end, although etcd would serve them from memory. */
+  needed: { callerMs: 30_000, spaceShare: 1 / 2, graceMs: 0 },
+  /** Every read ends, also a snapshot that has not moved in time. */
+  critical: { callerMs: Infinity, spaceShare: 3 / 4, graceMs: 3_000 },
+} as const;
+
+/** A client is a slow reader if it takes less than `share` of a response within `stallMs`. */
+export const slowReader = { stallMs: 60_000, share: 0.01 } as const;
+
+/** The metadata entry whose value `true` makes a Defragment request wait for the member's turn. */
+export const defragmentInTurn = "etcdlike-defragment-in-turn";
