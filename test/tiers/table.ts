@@ -82,7 +82,7 @@ const gate: readonly Omit<Suite, "tier">[] = [
     name: "sim-slice",
     checks: "The first 600 seeds of the cluster simulator.",
     command: "node test/sim/choose.ts --seeds 600",
-    minutes: 2,
+    minutes: 1.4,
     covers: [...core, "test/sim/"],
     partOf: "sim",
   },
@@ -100,6 +100,14 @@ const gate: readonly Omit<Suite, "tier">[] = [
     command: "node --test test/requests/requests.test.ts",
     minutes: 0.5,
     covers: member,
+  },
+  {
+    name: "space-slice",
+    checks: "The first 6 seeds of the suite `space`.",
+    command: "node test/space/main.ts --seeds 6",
+    minutes: 0.6,
+    covers: member,
+    partOf: "space",
   },
   {
     name: "gate-tools",
@@ -319,6 +327,14 @@ const release: readonly Omit<Suite, "tier">[] = [
     minutes: 3,
     covers: member,
     needs: ["Go", "root"],
+  },
+  {
+    name: "space",
+    checks:
+      "Compactions and slow readers cause no NOSPACE and leak no page, for 40 seeds or in the full form 500. Injected bugs are found.",
+    command: "node test/space/main.ts --mutants",
+    minutes: 4,
+    covers: member,
   },
   {
     name: "memory-limit",

@@ -19,6 +19,13 @@ const directories = [
     lease: "214772396fab48bc",
     user: "root:root-password",
   },
+  {
+    name: "57e4b25-killed",
+    hash: 3064421509,
+    revision: 265,
+    lease: "60be58c71eed2a6a",
+    user: "root:root-password",
+  },
 ];
 
 for (const { name, hash, revision, lease, user } of directories) {
