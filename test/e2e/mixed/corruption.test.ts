@@ -147,7 +147,11 @@ for (const kinds of [
         "two checks",
         async () => (await countOf(leader, compactionCheck.done)) >= checkedCount + 2,
       );
+      // If a check came when only the victim had finished, etcd would find no majority, and name no member.
+      process.kill(victim.process.pid, "SIGSTOP");
       await compact();
+      await eventually("the second compaction", async () => (await compactions()).length > 1);
+      process.kill(victim.process.pid, "SIGCONT");
     }
     await eventually("the alarm", async () => (await alarmsOf(leader)).length > 0);
     assert.deepEqual(await alarmsOf(leader), [`${id} CORRUPT`]);

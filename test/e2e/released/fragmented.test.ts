@@ -37,6 +37,7 @@ for (const commit of ["1b8264f", "57e4b25"]) {
       const hash = await hashKv(first.client, revision);
       last.program = program;
       await last.start();
+      await expectAgreement(cluster);
       assert.match(await last.log(), /received and saved database snapshot/);
       const load = new ClusterLoad(cluster);
       load.start();
@@ -52,6 +53,8 @@ for (const commit of ["1b8264f", "57e4b25"]) {
       await load.expectNoLostWrites();
       await expectAgreement(cluster);
       for (const { client } of cluster.members) assert.equal(await hashKv(client, revision), hash);
+      // The next round's writers use the same keys.
+      await succeed(first.client, "DeleteRange", { key: "load/", range_end: "load0" });
     }
     for (const member of cluster.members) {
       await member.kill();
