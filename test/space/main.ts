@@ -1,13 +1,12 @@
 // Seeded workloads on real members with small quotas, which check the rules of maintenance (ARCHITECTURE.md).
 //
-//   npm run test:space -- [--from N] [--seeds N] [--concurrency N] [--mutants] [--mutant NAME] [--release COMMIT]
+//   npm run test:space -- [--from N] [--seeds N] [--concurrency N] [--mutants] [--mutant NAME]
 //
 // A seed decides the workload and the faults, but not the timing. --mutants also checks that each injected bug is found.
-// --mutant and --release run the seeds on one injected bug, or on a released commit.
+// --mutant runs the seeds on one injected bug.
 import { parseArgs } from "node:util";
 import { exitProcess } from "../../node/lib/exit-process.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
-import { releasedProgram } from "../tools/released.ts";
 import { mutants, mutatedProgram } from "./mutants.ts";
 import { runSeed, stopMembers } from "./run.ts";
 
@@ -18,7 +17,6 @@ const { values } = parseArgs({
     concurrency: { type: "string", default: "2" },
     mutants: { type: "boolean", default: false },
     mutant: { type: "string" },
-    release: { type: "string" },
   },
 });
 
@@ -42,8 +40,7 @@ async function problemOfMutant(name: string): Promise<string | undefined> {
   return `none of the seeds ${seeds} showed ${symptom}`;
 }
 
-const mutated = values.mutant === undefined ? undefined : mutatedProgram(values.mutant);
-const program = values.release === undefined ? mutated : await releasedProgram(values.release);
+const program = values.mutant === undefined ? undefined : mutatedProgram(values.mutant);
 const jobs = Array.from({ length: Number(values.seeds) }, (_, i) => Number(values.from) + i).map(
   (seed) => () => report(`seed ${seed}`, runSeed(seed, program, note)),
 );
