@@ -8,7 +8,7 @@ import { passwordRefOf } from "../model/accounts.ts";
 import { userBindingNameOf } from "../model/bindings.ts";
 import { nextCondition } from "../model/conditions.ts";
 import type { Role, User } from "../model/objects.ts";
-import type { AccountReport } from "./decide/accounts.ts";
+import type { AccountReport } from "./decide/auth/accounts.ts";
 import { patchStatus } from "./requests.ts";
 
 interface Ports {

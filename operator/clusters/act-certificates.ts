@@ -14,7 +14,7 @@ import { isOwnedBy, ownerOf, ownerRefTo, secretLabelsOf } from "../model/owner.t
 import { caSecretNameOf } from "../model/tls-names.ts";
 import type { KeyPair, Pki } from "../pki/port.ts";
 import type { CertificateAction } from "./decide/action.ts";
-import { caValidityMs, certificateValidityMs } from "./decide/certificates.ts";
+import { caValidityMs, certificateValidityMs } from "./decide/objects/certificates.ts";
 import { createIfAbsent, isUnlabelled, patch } from "./requests.ts";
 import { nextCertEntry, nextKeyEntry, type Secret, textOf } from "./secrets.ts";
 

@@ -9,7 +9,7 @@ import type { Members } from "../member/port.ts";
 import type { Defrag } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
 import type { Action } from "./decide/action.ts";
-import { withOutcome } from "./decide/defragment.ts";
+import { withOutcome } from "./decide/storage/defragment.ts";
 import { endpointOf } from "./endpoint.ts";
 import { ignoreGone, type Outcome, patch } from "./requests.ts";
 

@@ -31,7 +31,7 @@ import { deleteBinding } from "./bindings.ts";
 import { type Action, actionKeyOf, isCertificateAction, isDestructive, memberOf } from "./decide/action.ts";
 import { decide } from "./decide/decide.ts";
 import type { Decision, Step } from "./decide/decision.ts";
-import { statusWithoutCluster } from "./decide/defragment.ts";
+import { statusWithoutCluster } from "./decide/storage/defragment.ts";
 import { hasOwnFinalizer, updateFinalizers } from "./finalizers.ts";
 import { stopMembers, warnUnarchived } from "./last-writes.ts";
 import { memberStatusesOf } from "./member-status.ts";

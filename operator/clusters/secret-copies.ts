@@ -1,4 +1,4 @@
-// Reads and writes a migrated cluster's Secret copies (model/secret-copies.ts). decide/secret-copies.ts decides when.
+// Reads and writes a migrated cluster's Secret copies (model/secret-copies.ts). A decision says when.
 
 import { annotations } from "../api/group.ts";
 import type { KubeClient } from "../kube/client.ts";

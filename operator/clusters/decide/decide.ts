@@ -12,36 +12,36 @@ import { jwtKeyRefOf } from "../../model/secret-copies.ts";
 import { isUsable } from "../../model/volumes.ts";
 import { liveAnnotations, liveSettingsOf } from "../../render/live-settings.ts";
 import { originOf } from "../../render/restore-source.ts";
-import { stepBeforeAdopting } from "./adopt.ts";
-import { lockoutOf, stepsToAccounts } from "./auth.ts";
-import { stepToClusterBinding, stepToWriteBinding } from "./bindings.ts";
-import { stepsToCertificates } from "./certificates.ts";
-import { stepOnCorruptAlarm, stepToDisarm } from "./corruption.ts";
+import { lockoutOf, stepsToAccounts } from "./auth/auth.ts";
+import { stepToClusterBinding, stepToWriteBinding } from "./auth/bindings.ts";
+import { stepBeforeAdopting } from "./bootstrap/adopt.ts";
+import { stepsToRecord, withRestoreHistory } from "./bootstrap/record.ts";
+import { stepToRecoverClusterId, stepToRestore } from "./bootstrap/restore.ts";
 import { act, begin, type Decision, type Step, wait } from "./decision.ts";
-import { stepToDefragment } from "./defragment.ts";
-import { stepOnIgnoredFence, stepToFence } from "./fence.ts";
-import { reasonToReplace } from "./healing.ts";
-import { learnersOf, newName } from "./joining.ts";
-import { blocksRestore, stepOfDeletion, stepOfMigration, stepToChangePhase } from "./migration.ts";
-import { stepBeforeJoining } from "./migration-start.ts";
-import { selectsPreviousCluster, stepsToObjects, waitIfPeerServiceTaken } from "./objects.ts";
-import { stepOfOperation } from "./operations.ts";
-import { stepsToOwnership } from "./orphans.ts";
-import { podBlockerOf, withPodPreconditions } from "./pod-preconditions.ts";
-import { checkNewQuotaFits, checkQuotaFits } from "./quota.ts";
-import { stepsToRecord, withRestoreHistory } from "./record.ts";
-import { rejectionOfStep, StepRetryQueue } from "./rejected-steps.ts";
-import { stepToRecoverClusterId, stepToRestore } from "./restore.ts";
+import { stepOnCorruptAlarm, stepToDisarm } from "./membership/corruption.ts";
+import { stepOnIgnoredFence, stepToFence } from "./membership/fence.ts";
+import { reasonToReplace } from "./membership/healing.ts";
+import { learnersOf, newName } from "./membership/joining.ts";
+import { stepOfOperation } from "./membership/operations.ts";
+import { podBlockerOf, withPodPreconditions } from "./membership/pod-preconditions.ts";
 import {
   stepToChangeStorageClass,
   stepToCleanUp,
   stepToRemoveUnwantedLearner,
   stepToScale,
   stepToWaitForRetry,
-} from "./scaling.ts";
-import { stepsToCopy } from "./secret-copies.ts";
-import { statusOf } from "./status.ts";
-import { stepToExpandVolume } from "./storage.ts";
+} from "./membership/scaling.ts";
+import { blocksRestore, stepOfDeletion, stepOfMigration, stepToChangePhase } from "./migration/migration.ts";
+import { stepBeforeJoining } from "./migration/migration-start.ts";
+import { stepsToCertificates } from "./objects/certificates.ts";
+import { selectsPreviousCluster, stepsToObjects, waitIfPeerServiceTaken } from "./objects/objects.ts";
+import { stepsToOwnership } from "./objects/orphans.ts";
+import { stepsToCopy } from "./objects/secret-copies.ts";
+import { rejectionOfStep, StepRetryQueue } from "./rejected-steps.ts";
+import { statusOf } from "./status/status.ts";
+import { stepToDefragment } from "./storage/defragment.ts";
+import { checkNewQuotaFits, checkQuotaFits } from "./storage/quota.ts";
+import { stepToExpandVolume } from "./storage/storage.ts";
 import {
   isVoter,
   lostQuorumText,
