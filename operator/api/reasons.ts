@@ -122,6 +122,7 @@ export const snapshotReasons = [
   "ContentDiffers",
   "NotRestorable",
   "DeletionFailed",
+  "SnapshotInUse",
   "SnapshotNotUsable",
   "SnapshotDamaged",
   "MemberNotFound",

@@ -7,6 +7,8 @@ import type { Problem } from "./observation.ts";
 export interface Pod extends KubeObject {
   readonly spec?: {
     readonly nodeName?: string;
+    readonly restartPolicy?: string;
+    readonly activeDeadlineSeconds?: number;
     readonly volumes?: readonly {
       readonly name: string;
       readonly secret?: { readonly secretName: string };
@@ -19,6 +21,8 @@ export interface Pod extends KubeObject {
   };
   readonly status?: {
     readonly phase?: string;
+    readonly reason?: string;
+    readonly message?: string;
     readonly podIP?: string;
     readonly conditions?: readonly PodCondition[];
     readonly initContainerStatuses?: readonly ContainerStatus[];

@@ -17,6 +17,12 @@ export function hasEnded(status: SnapshotStatus | RestoreStatus | undefined): bo
   return status?.phase === "Succeeded" || status?.phase === "Failed";
 }
 
+/** Whether the restore was created before anyone deleted the snapshot, so that the snapshot's file is kept for it. */
+export function precedesDeletion(restore: Pick<Restore, "metadata">, { metadata }: Snapshot): boolean {
+  const deletedMs = Date.parse(metadata.deletionTimestamp ?? "");
+  return !(deletedMs <= Date.parse(restore.metadata.creationTimestamp ?? ""));
+}
+
 /** Returns when the snapshot was taken, in Unix ms. creationTimestamp is too late if the object was recreated. */
 export function takenMsOf({ metadata, status }: Snapshot): number {
   const createdMs = Date.parse(metadata.creationTimestamp ?? "");
@@ -37,17 +43,21 @@ export interface JobFact {
   /** The UID of the object that the Job was created for. */
   readonly ownerUid: string;
   readonly isTerminating: boolean;
+  /** A Job is Complete as soon as one of its agents has succeeded, whatever the Pod's other containers do. */
   readonly outcome: "Active" | "Complete" | "Failed";
-  /** Why the Job failed, as Kubernetes reports it. */
+  /** Why the Job failed: the cause of its last failed attempt if a Pod shows it, and the limit that it reached. */
   readonly message: string;
-  /** Whether the Job's main container has exited, but an injected sidecar keeps the Job from finishing. */
-  readonly isBlockedBySidecar?: boolean;
   /** Whether the Job has a Pod that has not terminated. */
   readonly isRunning: boolean;
   /** Why the Job's Pod does not run, or is not created. */
   readonly problem?: Problem;
   /** The termination message of the Job's last Pod; undefined if no Pod with one is left. */
   readonly result: AgentResult | undefined;
+}
+
+/** Returns why a Job that has ended gave no usable result, if another Job would not give one either. */
+export function errorOf({ outcome, message, result }: JobFact): string | undefined {
+  return outcome === "Failed" ? message : result?.error;
 }
 
 /** The Deployment of an archiver. */
@@ -83,11 +93,7 @@ export interface ArchiverPod {
  * Job is kept for a while for its logs.
  */
 export function isDisposable(job: JobFact, { metadata }: Snapshot | Restore): boolean {
-  return (
-    job.ownerUid === metadata.uid &&
-    !job.isTerminating &&
-    (job.outcome === "Complete" || job.isBlockedBySidecar === true)
-  );
+  return job.ownerUid === metadata.uid && !job.isTerminating && job.outcome === "Complete";
 }
 
 /** The termination message of a snapshot or restore container (the agent). Invalid fields are treated as absent. */

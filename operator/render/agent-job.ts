@@ -48,6 +48,8 @@ export interface AgentJob {
   /** The revision and KV hash that were recorded when the snapshot was written. */
   readonly known: { readonly revision?: number; readonly hash?: number };
   readonly activeDeadlineSeconds: number;
+  /** Whether the Job stays after it has failed, until someone deletes it. */
+  readonly isKept?: boolean;
   /** The EtcdLikeCluster, or undefined if it was deleted. The Take task requires it. */
   readonly cluster: Cluster | undefined;
   /** The client URLs of the members that the agent may connect to. */
@@ -96,7 +98,7 @@ type Workload = Pick<AgentJob, "name" | "owner" | "cluster"> & {
 };
 
 export function jobWithPodSpec(
-  job: Workload & { readonly activeDeadlineSeconds: number; readonly retries?: number },
+  job: Workload & Pick<AgentJob, "activeDeadlineSeconds" | "isKept"> & { readonly retries?: number },
   podSpec: k8s.PodSpec,
 ): k8s.Job {
   const { metadata, podMetadata } = agentMetadataOf(job, { isSafeToEvict: false });
@@ -107,7 +109,7 @@ export function jobWithPodSpec(
     spec: {
       backoffLimit: job.retries ?? retriesMax,
       activeDeadlineSeconds: job.activeDeadlineSeconds,
-      ttlSecondsAfterFinished: failedJobTtlSeconds,
+      ...(job.isKept === true ? {} : { ttlSecondsAfterFinished: failedJobTtlSeconds }),
       template: { metadata: podMetadata, spec: podSpec },
     },
   };

@@ -12,7 +12,7 @@ import { tmpMount, tmpVolume } from "./pod-parts.ts";
 const mountDir = "/survivor";
 
 /** The Job's deadline. A volume that cannot be mounted within this time is most likely on a lost node. */
-export const inspectTimeoutSeconds = 120;
+const inspectTimeoutSeconds = 120;
 
 export function inspectJobNameOf(restore: string, member: string): string {
   return `${restore}-i${fnv1a(member).toString(36)}`;

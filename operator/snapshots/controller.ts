@@ -16,6 +16,7 @@ import { WorkQueue } from "../runtime/work-queue.ts";
 import type { ArchiveStatusCache, SnapshotPorts } from "./ports.ts";
 import { reconcileRestore, reconcileSchedule, reconcileSnapshot } from "./reconcile.ts";
 import { cachedArchiveStatus, reconcileArchive } from "./reconcile-archive.ts";
+import { reconcilePod } from "./reconcile-pod.ts";
 
 const workers = 2;
 
@@ -32,11 +33,12 @@ export interface SnapshotControllerOptions {
   readonly isSynced: (namespace: string) => boolean;
 }
 
-const reconcilers: Readonly<Record<string, typeof reconcileSnapshot>> = {
+export const reconcilers: Readonly<Record<string, typeof reconcileSnapshot>> = {
   [kinds.snapshot.plural]: reconcileSnapshot,
   [kinds.schedule.plural]: reconcileSchedule,
   [kinds.restore.plural]: reconcileRestore,
   [kinds.cluster.plural]: reconcileArchive,
+  [kinds.pod.plural]: reconcilePod,
 };
 
 export class SnapshotController {
@@ -134,7 +136,7 @@ export class SnapshotController {
 }
 
 /** Returns the keys of the objects that a change concerns, as PLURAL/NAMESPACE/NAME. */
-function keysOf(resource: Resource, { metadata }: KubeObject): readonly string[] {
+export function keysOf(resource: Resource, { metadata }: KubeObject): readonly string[] {
   const key = (kind: Resource, name: string) => `${kind.plural}/${metadata.namespace ?? ""}/${name}`;
   if (resource.kind === kinds.schedule.kind) return [key(kinds.schedule, metadata.name)];
   if (resource.kind === kinds.restore.kind) return [key(kinds.restore, metadata.name)];
@@ -146,6 +148,7 @@ function keysOf(resource: Resource, { metadata }: KubeObject): readonly string[]
     return [
       key(kinds.snapshot, name),
       key(kinds.restore, name),
+      ...(resource.kind === kinds.pod.kind ? [key(kinds.pod, metadata.name)] : []),
       ...(cluster === undefined ? [] : [key(kinds.cluster, cluster)]),
     ];
   }

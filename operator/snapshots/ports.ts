@@ -13,11 +13,12 @@ import { loginRefOf } from "../model/accounts.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
 import { isAtLeast030 } from "../model/releases.ts";
-import type { JobFact } from "../model/snapshot-objects.ts";
+import type { JobFact, Restore } from "../model/snapshot-objects.ts";
 import { referencesOf, serviceAccountError } from "../render/artifact.ts";
 import { imageError } from "../render/image.ts";
-import type { Obstacle } from "./decide/decide-snapshot.ts";
-import { type Caches, jobsOf, type ObjectKey } from "./read.ts";
+import type { Obstacle, SnapshotObservation } from "./decide/decide-snapshot.ts";
+import { type Caches, hasLiveAgent, jobsOf, type ObjectKey } from "./read.ts";
+import { list } from "./requests.ts";
 
 /** The last status of each archive, by NAMESPACE/NAME of its cluster. */
 export type ArchiveStatusCache = Map<string, { readonly uid: string; readonly status: ArchiveStatus }>;
@@ -87,7 +88,7 @@ export async function findObstacle(
 
 /** Returns the Jobs of a snapshot, restore or archive. For a Job without a Pod, the cause is read from its Events. */
 export async function jobsFor(
-  { client, caches }: SnapshotPorts,
+  { client, caches }: { readonly client: KubeClient; readonly caches: Pick<Caches, "jobs" | "pods"> },
   object: { readonly metadata: ObjectKey },
 ): Promise<readonly JobFact[]> {
   const { namespace } = object.metadata;
@@ -98,6 +99,21 @@ export async function jobsFor(
       return event === undefined ? job : { ...job, problem: rejectionOfPod(event) };
     }),
   );
+}
+
+/** Reads who may still write or need a snapshot's file. A cache could lack one of them, so this asks the API server. */
+export async function usersOfFile(
+  { client, clock }: SnapshotPorts,
+  snapshot: { readonly metadata: ObjectKey },
+): Promise<Pick<SnapshotObservation, "jobs" | "hasLiveAgent" | "restores">> {
+  const { namespace, name } = snapshot.metadata;
+  const own = { namespace, labelSelector: `${labels.snapshot}=${name}` };
+  const [jobs, pods] = [await list(client, kinds.job, own), await list(client, kinds.pod, own)];
+  return {
+    jobs: await jobsFor({ client, caches: { jobs: () => jobs, pods: () => pods } }, snapshot),
+    hasLiveAgent: hasLiveAgent(pods, clock.wallMs()),
+    restores: await list<Restore>(client, kinds.restore, { namespace }),
+  };
 }
 
 /** Describes the credentials Secret for `findBrokenReference`, which rejects it if it belongs to another cluster. */

@@ -91,9 +91,21 @@ function labeled(objects: Iterable<KubeObject>, { namespace, name }: ObjectKey):
   );
 }
 
-export function jobsOf(caches: Caches, { metadata }: { readonly metadata: ObjectKey }): readonly JobFact[] {
+export function jobsOf(
+  caches: Pick<Caches, "jobs" | "pods">,
+  { metadata }: { readonly metadata: ObjectKey },
+): readonly JobFact[] {
   const pods = labeled(caches.pods(), metadata);
   return labeled(caches.jobs(), metadata).map((job) => jobFactOf(job, pods));
+}
+
+/** A Pod is taken to have stopped this long after its grace period, even if its node does not say so. */
+const lostPodMs = 60_000;
+
+/** Whether one of these Pods has an agent that is running or may still start. A Pod can outlive its Job. */
+export function hasLiveAgent(pods: readonly Pod[], nowMs: number): boolean {
+  const isLost = ({ metadata }: Pod) => Date.parse(metadata.deletionTimestamp ?? "") + lostPodMs < nowMs;
+  return pods.some((pod) => isRunning(pod) && agentExitOf(pod) === undefined && !isLost(pod));
 }
 
 export function archiverFactOf({ metadata, spec, status }: Deployment): ArchiverFact {
@@ -130,66 +142,70 @@ function agentOf(spec: Pod["spec"]) {
 
 export function jobFactOf({ metadata, status }: Job, pods: readonly Pod[]): JobFact {
   const uid = metadata.uid ?? "";
-  const own = pods.filter((pod) => controllerOf(pod)?.uid === uid);
+  const own = pods
+    .filter((pod) => controllerOf(pod)?.uid === uid)
+    .toSorted((a, b) =>
+      (a.metadata.creationTimestamp ?? "").localeCompare(b.metadata.creationTimestamp ?? ""),
+    );
   const ended = (type: string) =>
     status?.conditions?.find((one) => one.type === type && one.status === "True");
-  const failed = ended("Failed");
-  const isOver = failed !== undefined || ended("Complete") !== undefined;
-  const sidecarBlockedExit = isOver
-    ? undefined
-    : own.map(exitBeforeSidecarsOf).find((end) => end !== undefined);
-  const problem = isOver ? undefined : own.filter(isRunning).map(problemOf).find(Boolean);
+  // Failed is only set when all Pods have stopped, which a Pod on a lost node never does.
+  const failed = ended("Failed") ?? ended("FailureTarget");
+  const isComplete = ended("Complete") !== undefined || own.some((pod) => agentExitOf(pod)?.exitCode === 0);
+  const outcome = isComplete ? "Complete" : failed !== undefined ? "Failed" : "Active";
+  const problem = outcome === "Active" ? own.filter(isRunning).map(problemOf).find(Boolean) : undefined;
   return {
     name: metadata.name,
     uid,
     ownerUid: controllerOf({ metadata })?.uid ?? "",
     isTerminating: metadata.deletionTimestamp !== undefined,
-    outcome:
-      ended("Complete") !== undefined || sidecarBlockedExit?.exitCode === 0
-        ? "Complete"
-        : failed !== undefined || sidecarBlockedExit !== undefined
-          ? "Failed"
-          : "Active",
-    message: failed?.message ?? "",
-    ...(sidecarBlockedExit === undefined ? {} : { isBlockedBySidecar: true }),
+    outcome,
+    message:
+      failed === undefined
+        ? ""
+        : [own.map(failureOf).findLast(Boolean), failed.message].filter(Boolean).join("; "),
     isRunning: own.some(isRunning),
     ...(problem === undefined ? {} : { problem }),
-    result: resultOf(own),
+    result: resultOf(own, isComplete),
   };
 }
 
+/** Returns why a Pod waits. An injected init container can hold up the agent, too. */
 function problemOf({ status }: Pod): JobFact["problem"] {
   const text = unschedulableText(status?.conditions);
   if (text !== undefined) return { reason: "Unschedulable", message: `its Pod cannot be scheduled: ${text}` };
-  return problemOfContainer(containerOf(status?.containerStatuses, agentContainer));
+  const agent = containerOf(status?.containerStatuses, agentContainer);
+  return [agent, ...(status?.initContainerStatuses ?? [])].map(problemOfContainer).find(Boolean);
 }
 
-function isRunning({ status }: Pod): boolean {
+/** Returns why an attempt has failed or never started. */
+function failureOf(pod: Pod): string | undefined {
+  const { initContainerStatuses = [], reason, message } = pod.status ?? {};
+  const exit = agentExitOf(pod);
+  const known = agentResultOf(exit?.message ?? "")?.error ?? problemOf(pod)?.message;
+  if (known !== undefined) return known;
+  if (reason === "Evicted") return `its Pod was evicted: ${message}`;
+  if (exit !== undefined) return `the agent exited with code ${exit.exitCode}`;
+  const init = initContainerStatuses.find(({ state }) => state?.terminated?.exitCode);
+  return init && `its init container ${init.name} exited with code ${init.state?.terminated?.exitCode}`;
+}
+
+export function isRunning({ status }: Pod): boolean {
   return status?.phase !== "Succeeded" && status?.phase !== "Failed";
 }
 
-function agentExitOf({ status }: Pod) {
+export function agentExitOf({ status }: Pod) {
   return containerOf(status?.containerStatuses, agentContainer)?.state?.terminated;
 }
 
-/** Returns the agent's termination state in a Pod whose other containers keep running. */
-function exitBeforeSidecarsOf(pod: Pod) {
-  const hasNoSidecar = (pod.status?.containerStatuses?.length ?? 0) < 2;
-  return hasNoSidecar || !isRunning(pod) ? undefined : agentExitOf(pod);
-}
-
-/** Returns the result of the Pod that succeeded, or else of the last one that failed. */
-function resultOf(pods: readonly Pod[]): JobFact["result"] {
-  const results = pods
-    .toSorted((a, b) =>
-      (a.metadata.creationTimestamp ?? "").localeCompare(b.metadata.creationTimestamp ?? ""),
-    )
-    .flatMap((pod) => {
-      const end = agentExitOf(pod);
-      const result = end?.message === undefined ? undefined : agentResultOf(end.message);
-      return result === undefined ? [] : [{ result, isSuccess: end?.exitCode === 0 }];
-    });
-  return (results.find(({ isSuccess }) => isSuccess) ?? results.at(-1))?.result;
+/** Returns the result of the agent that succeeded, or of the last one that failed if the Job is not complete. */
+function resultOf(pods: readonly Pod[], isComplete: boolean): JobFact["result"] {
+  const exits = pods
+    .flatMap((pod) => agentExitOf(pod) ?? [])
+    .filter(({ exitCode }) => !isComplete || exitCode === 0);
+  const results = exits.flatMap(({ message = "" }) => agentResultOf(message) ?? []);
+  if (!isComplete || exits.length === 0) return results.at(-1);
+  return results[0] ?? { error: "the agent exited without a readable result" };
 }
 
 function controllerOf({ metadata }: KubeObject): OwnerReference | undefined {

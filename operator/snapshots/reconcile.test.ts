@@ -1,11 +1,9 @@
-// Reconciles snapshots and schedules while the operator crashes and restarts before and after every single change.
+// Reconciles snapshots and restores in situations that the seeds of test/sim/operator do not draw.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { annotations } from "../api/group.ts";
 import { observationOf } from "../clusters/decide/testing/situation.ts";
-import { crashPoints } from "../clusters/testing/crash-points.ts";
 import { ApiError } from "../kube/client.ts";
-import { SnapshotSimulation, type SnapshotSimulationOptions } from "./testing/simulation.ts";
+import { SnapshotSimulation } from "./testing/simulation.ts";
 
 const { cluster } = observationOf({});
 const s3 = {
@@ -17,53 +15,13 @@ const spec = {
   deletionPolicy: "Delete",
   activeDeadlineSeconds: 3_600,
 };
-const [snapshots, schedules] = ["etcdlikesnapshots", "etcdlikesnapshotschedules"] as const;
-
-type Options = Omit<SnapshotSimulationOptions, "cluster">;
+const snapshots = "etcdlikesnapshots";
 
 function verified(sim: SnapshotSimulation, name: string): string | undefined {
   const { conditions = [] } = sim.status(snapshots, name) as {
     conditions?: { type: string; status: string }[];
   };
   return conditions.find(({ type }) => type === "Verified")?.status;
-}
-
-/** Takes a snapshot, damages it, verifies it again, and deletes it with its file. */
-async function oneSnapshot(options: Options): Promise<SnapshotSimulation> {
-  const sim = new SnapshotSimulation({ cluster, ...options });
-  await sim.create(snapshots, "one", { spec });
-  await sim.until(() => verified(sim, "one") === "True");
-  const [location] = [...sim.artifacts.keys()];
-  assert.ok(location !== undefined);
-  assert.match(location, /^s3:\/\/backups\/c\/one-uid-/);
-  assert.equal(sim.artifacts.size, 1);
-  sim.artifacts.set(location, { isDamaged: true });
-  sim.api.edit(snapshots, "one", { metadata: { annotations: { [annotations.verify]: "now" } } });
-  await sim.until(() => verified(sim, "one") === "False");
-  assert.equal(sim.artifacts.size, 1, "a damaged one is kept for whoever looks into it");
-  await sim.api.request({
-    method: "DELETE",
-    path: `/apis/etcdlike.io/v1alpha1/namespaces/default/${snapshots}/one`,
-  });
-  await sim.until(() => sim.names(snapshots).length === 0);
-  assert.equal(sim.artifacts.size, 0);
-  return sim;
-}
-
-/** Runs a schedule four times with keepLast 2, and checks that there is one file per remaining snapshot. */
-async function aSchedule(options: Options): Promise<SnapshotSimulation> {
-  const sim = new SnapshotSimulation({ cluster, ...options });
-  const { clusterRef, ...template } = spec;
-  const times = { schedule: "*/5 * * * *", timeZone: "Etc/UTC", suspend: false, concurrencyPolicy: "Forbid" };
-  const retention = { keepLast: 2 };
-  await sim.create(schedules, "often", { spec: { clusterRef, ...times, template, retention } });
-  const nameAt = (time: string) => `often-${Date.parse(`2026-03-10T${time}:00Z`) / 1000}`;
-  await sim.until(() => verified(sim, nameAt("03:15")) === "True");
-  await sim.until(() => sim.names(snapshots).length === 2);
-  assert.deepEqual(sim.names(snapshots), ["03:10", "03:15"].map(nameAt));
-  assert.equal(sim.artifacts.size, 2);
-  assert.equal(sim.status(schedules, "often")["lastScheduleTime"], "2026-03-10T03:15:00Z");
-  return sim;
 }
 
 test("reports a missing Secret or PVC immediately, and takes the snapshot once the object exists", async () => {
@@ -110,6 +68,15 @@ test("a restore from a survivor inspects an unreachable member's volume with a r
   await sim.add("persistentvolumeclaims", { metadata: { name: "data-c-1", labels: labelSet } });
   const restore = { clusterRef: { name: "c" }, consent: "c", survivor: {}, bumpRevision: 1 };
   await sim.create("etcdlikerestores", "go-on", { spec: { ...restore, activeDeadlineSeconds: 60 } });
+  // The time to read a volume does not count from the restore's creation, and a rejected Job is reported.
+  sim.nowMs += 3_600_000;
+  sim.onRequest = ({ method }) => {
+    if (method === "POST")
+      throw new ApiError({ status: 403, reason: "Forbidden", message: "exceeded quota: q" });
+  };
+  for (let round = 0; round < 3; round++) await sim.reconcile();
+  assert.deepEqual(sim.events, ["go-on CompleteQuotaExceeded: exceeded quota: q (403 Forbidden)"]);
+  sim.onRequest = () => {};
   for (let round = 0; round < 3; round++) await sim.reconcile();
   const jobs = sim.api.all("jobs").map((job) => JSON.stringify(job["spec"]));
   assert.equal(jobs.length, 1, "c-0 has no volume");
@@ -148,24 +115,6 @@ test("deleting an EtcdLikeSnapshot in a terminating namespace leaves the snapsho
   assert.equal(sim.artifacts.size, 1);
   assert.match(sim.events.at(-1) ?? "", /^default SnapshotLeftBehind: .* s3:\/\/backups\/c\/one-uid-/);
 });
-
-for (const [name, play, stride] of [
-  ["a snapshot is taken, fails a later verification, and is deleted", oneSnapshot, 1],
-  ["a schedule takes snapshots on time and keeps the latest", aSchedule, 5],
-] as const) {
-  test(`${name}, with an operator crash at any change`, async () => {
-    const whole = await play({});
-    assert.ok(whole.changes > 7);
-    for (const { change, isDone } of crashPoints({ end: whole.changes, stride })) {
-      try {
-        const { crashes } = await play({ crashAt: { change, isDone } });
-        assert.equal(crashes, 1);
-      } catch (cause) {
-        throw new Error(`stopped at change ${change}, ${isDone ? "done" : "not done"}`, { cause });
-      }
-    }
-  });
-}
 
 test("a snapshot object recreated from a backup reuses its file and is verified again", async () => {
   const sim = new SnapshotSimulation({ cluster });

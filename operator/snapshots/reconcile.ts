@@ -29,12 +29,13 @@ import {
 import { decideSchedule, type ScheduleAction, type ScheduleObservation } from "./decide/decide-schedule.ts";
 import {
   decideSnapshot,
+  deleteJobLimitsOf,
   reuseCutoffOf,
   type SnapshotAction,
   type SnapshotObservation,
   statusOfRejectedJob,
 } from "./decide/decide-snapshot.ts";
-import { findObstacle, isManagedByOtherOperator, jobsFor, type SnapshotPorts } from "./ports.ts";
+import { findObstacle, isManagedByOtherOperator, jobsFor, type SnapshotPorts, usersOfFile } from "./ports.ts";
 import { clusterOf, findIn, snapshotsIn, snapshotsOf } from "./read.ts";
 import { create, createJob, ignoreStatuses, patchMetadata, remove, withOrigin } from "./requests.ts";
 import { findUnreachableVolumes } from "./unreachable-volumes.ts";
@@ -61,7 +62,9 @@ export async function reconcileSnapshot(
   const needsRecheck = hasMissingRef(snapshot) && snapshot.metadata.deletionTimestamp === undefined;
   // The prerequisites of a Delete Job are not checked. If the namespace is being deleted, the Secret may already be
   // gone, and the deletion must still be attempted.
-  if (needsRecheck || (first?.kind === "CreateJob" && first.task !== "Delete")) {
+  if (first?.kind === "CreateJob" && first.task === "Delete") {
+    decision = decideSnapshot({ ...observation, ...(await usersOfFile(ports, snapshot)) });
+  } else if (needsRecheck || first?.kind === "CreateJob") {
     const obstacle = await findObstacle(ports, cluster, { namespace, source: sourceOf(snapshot) });
     if (obstacle !== undefined) decision = decideSnapshot({ ...observation, obstacle });
   }
@@ -133,10 +136,11 @@ function tlsOf(cluster: Cluster | undefined): Pick<AgentJob, "tlsSecret" | "isCa
 }
 
 async function actOnSnapshot(
-  { client, settings }: SnapshotPorts,
+  ports: SnapshotPorts,
   observation: SnapshotObservation,
   action: SnapshotAction,
 ): Promise<void> {
+  const { client, settings } = ports;
   const { snapshot, cluster } = observation;
   const { namespace, name, resourceVersion, finalizers = [] } = snapshot.metadata;
   switch (action.kind) {
@@ -149,6 +153,11 @@ async function actOnSnapshot(
       const patched = patchMetadata(client, path, { resourceVersion, finalizers: wanted });
       await ignoreStatuses([404, 409], patched);
       return;
+    }
+    case "LeaveFile": {
+      const message = `the snapshot recorded no file, but one may be left at ${uriOf(snapshot)}: ${action.why}`;
+      ports.recordEvent(kinds.snapshot, snapshot, { type: "Warning", reason: "SnapshotLeftBehind", message });
+      return actOnSnapshot(ports, observation, { kind: "RemoveFinalizer" });
     }
     case "CreateJob": {
       const { task, endpoints } = action;
@@ -168,6 +177,7 @@ async function actOnSnapshot(
           snapshot.status?.artifact?.sizeBytes ?? (maxDbBytesOf(cluster) || dbBytesBoundOf(cluster)),
         ),
         ...{ cluster, endpoints, ...tlsOf(cluster), settings },
+        ...(task === "Delete" && deleteJobLimitsOf(observation)),
       });
       await createJob(client, body, snapshot);
       return;
@@ -263,25 +273,28 @@ export async function reconcileRestore(
   if (written === undefined) return undefined;
   emitEvents(ports, kinds.restore, restore, decision.status);
   const { action } = decision;
-  if (action?.kind === "InspectVolume" && cluster !== undefined) {
-    const body = inspectJobOf({ restore, kind: kinds.restore.kind, cluster, ...action.volume, settings });
-    await createJob(client, body, restore);
-  } else if (action?.kind === "DeleteJob") {
+  if (action?.kind === "DeleteJob") {
     await remove(client, resourcePath(kinds.job, { namespace, name: action.name }), action.uid);
-  } else if (action?.kind === "CreateJob") {
-    const body = agentJobOf({
-      name: restoreJobNameOf(name),
-      task: "Verify",
-      owner: { kind: kinds.restore.kind, metadata: restore.metadata },
-      source: action.source,
-      latest: action.latest,
-      archive: action.archive,
-      identitySecretRef: action.identitySecretRef,
-      checksLogin: cluster !== undefined && needsLoginCheck(cluster),
-      known: {},
-      activeDeadlineSeconds: scaledTimeoutOf(restore.spec.activeDeadlineSeconds, dbBytesBoundOf(cluster)),
-      ...{ cluster, endpoints: [], tlsSecret: undefined, settings },
-    });
+  } else if (action !== undefined && cluster !== undefined) {
+    const body =
+      action.kind === "InspectVolume"
+        ? inspectJobOf({ restore, kind: kinds.restore.kind, cluster, ...action.volume, settings })
+        : agentJobOf({
+            name: restoreJobNameOf(name),
+            task: "Verify",
+            owner: { kind: kinds.restore.kind, metadata: restore.metadata },
+            source: action.source,
+            latest: action.latest,
+            archive: action.archive,
+            identitySecretRef: action.identitySecretRef,
+            checksLogin: needsLoginCheck(cluster),
+            known: {},
+            activeDeadlineSeconds: scaledTimeoutOf(
+              restore.spec.activeDeadlineSeconds,
+              dbBytesBoundOf(cluster),
+            ),
+            ...{ cluster, endpoints: [], tlsSecret: undefined, settings },
+          });
     try {
       await createJob(client, body, restore);
     } catch (error) {
@@ -340,7 +353,8 @@ function emitEvents(
     if (before?.status === now && before.reason === reason) continue;
     if (now !== "True" && (reason === "Running" || reason === "Restoring" || reason === "Verifying"))
       continue;
-    const eventType = now === "True" ? "Normal" : "Warning";
+    const isExpected = now === "True" ? reason !== "DeletionFailed" : reason === "Survivor";
+    const eventType = isExpected ? "Normal" : "Warning";
     ports.recordEvent(resource, object, { type: eventType, reason: `${type}${reason}`, message });
   }
 }

@@ -32,6 +32,15 @@ export async function withOrigin<T extends Snapshot | Restore>(
   return (await ignoreStatuses<T>([403, 404, 409], patched)) ?? object;
 }
 
+export async function list<T = KubeObject>(
+  client: KubeClient,
+  resource: Resource,
+  { namespace, ...query }: { readonly namespace: string; readonly labelSelector?: string },
+): Promise<readonly T[]> {
+  const path = resourcePath(resource, { namespace });
+  return ((await client.request({ method: "GET", path, query })) as { readonly items: readonly T[] }).items;
+}
+
 export function patchMetadata(client: KubeClient, path: string, metadata: object): Promise<unknown> {
   const body = { metadata };
   return client.request({

@@ -1,10 +1,11 @@
 // Finds the volumes of unreachable members, before a restore chooses the survivor.
 import { labels } from "../api/group.ts";
 import type { KubeClient } from "../kube/client.ts";
-import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
+import { type KubeObject, kinds } from "../kube/objects.ts";
 import type { Cluster, Member } from "../model/objects.ts";
 import { isOwnedBy } from "../model/owner.ts";
 import type { UnreachableVolume } from "./decide/log-positions.ts";
+import { list } from "./requests.ts";
 
 type Pvc = KubeObject & { readonly status?: { readonly phase?: string } };
 
@@ -14,14 +15,13 @@ export async function findUnreachableVolumes(
 ): Promise<readonly UnreachableVolume[]> {
   const unreachable = (status?.members ?? []).filter(({ raftIndex }) => raftIndex === undefined);
   if (unreachable.length === 0) return [];
-  const list = async (resource: Resource): Promise<readonly KubeObject[]> => {
-    const path = resourcePath(resource, { namespace: metadata.namespace });
-    const query = { labelSelector: `${labels.cluster}=${metadata.name}` };
-    return ((await client.request({ method: "GET", path, query })) as { items: KubeObject[] }).items;
-  };
-  const [members, pvcs] = await Promise.all([list(kinds.member), list(kinds.pvc)]);
-  const usable = new Set((pvcs as readonly Pvc[]).filter(isUsable).map((pvc) => pvc.metadata.name));
-  return (members as unknown as readonly Member[])
+  const selector = { namespace: metadata.namespace, labelSelector: `${labels.cluster}=${metadata.name}` };
+  const [members, pvcs] = await Promise.all([
+    list<Member>(client, kinds.member, selector),
+    list<Pvc>(client, kinds.pvc, selector),
+  ]);
+  const usable = new Set(pvcs.filter(isUsable).map((pvc) => pvc.metadata.name));
+  return members
     .filter((member) => isOwnedBy(member, metadata.uid))
     .filter(
       ({ metadata: own, spec }) =>

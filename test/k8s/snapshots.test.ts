@@ -246,6 +246,30 @@ test("a failed Job's error appears in the snapshot's status", async () => {
   assert.equal(await kubectl("get", "els", "failing", "-o", "jsonpath={.status.phase}"), "Failed");
 });
 
+test("a Pod whose agent has failed next to a running sidecar gets an expired deadline, and the Job is retried", async () => {
+  assert.equal((await apply(kubectl, snapshot("meshed"))).code, 0);
+  const pods = async (field: string) => {
+    const output = `jsonpath={.items[*].${field}}`;
+    return (await kubectl("get", "pods", "-l", "etcdlike.io/snapshot=meshed", "-o", output)).trim();
+  };
+  const name = await eventually("the Job has a Pod", () => pods("metadata.name"));
+  const report = (status: object) =>
+    kubectl("patch", "pod", name, "--subresource=status", "--type=merge", "-p", JSON.stringify({ status }));
+  const container = { image: "i", imageID: "i", ready: false, restartCount: 0 };
+  const containerStatuses = [
+    { ...container, name: "agent", state: { terminated: { exitCode: 1 } } },
+    { ...container, name: "proxy", state: { running: {} } },
+  ];
+  await report({ phase: "Running", containerStatuses });
+  await eventually("the Pod has a deadline", async () => (await pods("spec.activeDeadlineSeconds")) === "1");
+  await report({ phase: "Failed", reason: "DeadlineExceeded" });
+  await eventually(
+    "a second Pod joins the first",
+    async () => (await pods("metadata.name")).split(" ").length === 2,
+  );
+  assert.equal(await kubectl("get", "els", "meshed", "-o", "jsonpath={.status.phase}"), "Running");
+});
+
 test("a schedule creates a snapshot that is named after its scheduled time", async () => {
   assert.equal((await apply(kubectl, schedule("often", { schedule: "* * * * *" }))).code, 0);
   const name = await eventually("a snapshot is created", async () => {

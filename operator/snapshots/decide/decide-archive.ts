@@ -135,8 +135,7 @@ function decideRehearsal(
   // A Job is only deleted once the cluster's status has its result. A failed Job is kept for a while for its logs.
   const storedMs = Date.parse(cluster.status?.archive?.rehearsal?.scheduledAt ?? "");
   const disposable = rehearsals.find(
-    ({ name, outcome, isBlockedBySidecar }) =>
-      (outcome === "Complete" || isBlockedBySidecar === true) && (dueMsOfJob(cluster, name) ?? 0) <= storedMs,
+    ({ name, outcome }) => outcome === "Complete" && (dueMsOfJob(cluster, name) ?? 0) <= storedMs,
   );
   if (disposable !== undefined) return { action: deletionOf("job", disposable) };
   if (spec.rehearsal === undefined) return {};

@@ -7,10 +7,12 @@ import { isCopiedRestore, restoreIdOf } from "../../model/origin.ts";
 import { needsCurrentLogin } from "../../model/restore-login.ts";
 import { isSuperseded } from "../../model/restore-order.ts";
 import {
+  errorOf,
   hasEnded,
   isDisposable,
   type JobFact,
   type Problem,
+  precedesDeletion,
   type Restore,
   type Snapshot,
 } from "../../model/snapshot-objects.ts";
@@ -153,13 +155,20 @@ function inferredRejection({ metadata, spec }: Restore, { status }: Cluster): st
 }
 
 function decideTrialRestore(observation: RestoreObservation): RestoreDecision {
-  const { restore, jobs } = observation;
+  const { restore, jobs, snapshots } = observation;
   if (restore.spec.survivor !== undefined) return decideSurvivor(observation, restore.spec.survivor);
   const found = findSourceOfRestore(restore, observation);
   if (!found.ok) {
     const report = found.isFinal ? failed : pending;
     return report(observation, "SnapshotNotUsable", found.message);
   }
+  const snapshot = snapshots.find(({ metadata }) => metadata.name === restore.spec.snapshotRef?.name);
+  if (snapshot !== undefined && !precedesDeletion(restore, snapshot))
+    return failed(
+      observation,
+      "SnapshotNotUsable",
+      `EtcdLikeSnapshot ${snapshot.metadata.name} is being deleted`,
+    );
   const job = jobs.find(({ name }) => name === restoreJobNameOf(restore.metadata.name));
   if (job !== undefined && job.ownerUid !== restore.metadata.uid) {
     return pending(observation, "NameInUse", "a Job of a previous restore still exists");
@@ -179,7 +188,8 @@ function decideTrialRestore(observation: RestoreObservation): RestoreDecision {
     return polling(observation, { phase: "Verifying" }, verifyingCondition(obstacle ?? job.problem));
   }
   const verification = job.result?.verification;
-  if (job.outcome === "Failed") return failed(observation, "JobFailed", job.result?.error ?? job.message);
+  const error = errorOf(job);
+  if (error !== undefined) return failed(observation, "JobFailed", error);
   if (verification === undefined) return deletingJob(observation, job);
   if (!verification.isSound) {
     const reason = found.archive === undefined ? "SnapshotDamaged" : "SnapshotNotUsable";
@@ -233,7 +243,7 @@ function verifyingCondition(problem: Problem | undefined): ConditionUpdate {
   return complete("False", reason, message);
 }
 
-/** Returns the status after the creation of the trial restore's Job was rejected. */
+/** Returns the status after the creation of one of the restore's Jobs was rejected. */
 export function statusOfRejectedTrial(observation: RestoreObservation, problem: Problem): RestoreStatus {
   return withoutAction(observation, { phase: "Verifying" }, verifyingCondition(problem)).status;
 }
@@ -257,13 +267,11 @@ function decideSurvivor(
   if (awaited.length > 0) {
     const names = awaited.map(({ volume }) => volume.member).join(", ");
     const message = `reading the last Raft log position from the volumes of members that do not respond: ${names}`;
-    const inspecting = polling(
-      observation,
-      { phase: "Verifying", members },
-      complete("False", "Verifying", message),
-    );
     const volume = awaited.find(({ hasJob }) => !hasJob)?.volume;
     const action = volume === undefined ? undefined : ({ kind: "InspectVolume", volume } as const);
+    const rejection = action && rejectionIn(observation.restore);
+    const reported = verifyingCondition(rejection ?? { reason: "Verifying", message });
+    const inspecting = polling(observation, { phase: "Verifying", members }, reported);
     return { ...inspecting, action };
   }
   const message = "the data of the surviving member will be read after all members have stopped";

@@ -4,6 +4,7 @@
 import type { Condition } from "../../api/conditions.ts";
 import type { SnapshotReason } from "../../api/reasons.ts";
 import type { ScheduleStatus } from "../../api/snapshot-schedule.ts";
+import { canonical } from "../../lib/canonical.ts";
 import { type CronSchedule, parseCron } from "../../lib/cron.ts";
 import { secondTime } from "../../lib/time.ts";
 import { conditionOf } from "../../model/conditions.ts";
@@ -82,8 +83,10 @@ function decideRun(
   const defaultUpdate: ConditionUpdate = spec.suspend
     ? ["False", "Suspended", "spec.suspend is set"]
     : ["True", "Scheduled", ""];
-  if (dueMs === undefined || dueMs <= sinceMs) return { update: defaultUpdate };
-  if (spec.suspend) return { settledMs: dueMs, update: defaultUpdate };
+  if (spec.suspend || dueMs === undefined || dueMs <= sinceMs) return { update: defaultUpdate };
+  // A run that was due during a suspension is not made up.
+  if (conditionOf(schedule, "Scheduled")?.reason === "Suspended")
+    return { settledMs: dueMs, update: defaultUpdate };
   const name = snapshotNameOf(schedule, dueMs);
   if (snapshots.some((one) => one.metadata.name === name)) return { settledMs: dueMs, update: defaultUpdate };
   const skip = (reason: SnapshotReason, why: string): RunDecision => ({
@@ -96,15 +99,21 @@ function decideRun(
   }
   if (otherNames.includes(name)) return skip("NameInUse", `another EtcdLikeSnapshot has the name ${name}`);
   const [active] = snapshots.filter(isActive);
-  if (active !== undefined && spec.concurrencyPolicy === "Forbid") {
+  if (active !== undefined && spec.concurrencyPolicy === "Forbid" && !isObsolete(active, schedule)) {
     return skip("StillActive", `${active.metadata.name} was still being taken`);
   }
-  if (active !== undefined && spec.concurrencyPolicy === "Replace") {
+  if (active !== undefined && spec.concurrencyPolicy !== "Allow") {
     const { name: activeName, uid } = active.metadata;
     const why = "the schedule replaces it with a newer snapshot";
     return { action: { kind: "DeleteSnapshot", name: activeName, uid, why }, update: defaultUpdate };
   }
   return { action: { kind: "CreateSnapshot", name }, update: defaultUpdate };
+}
+
+/** Whether the snapshot cannot run, and the schedule's destination has changed since. It could block all later runs. */
+function isObsolete(snapshot: Snapshot, { spec }: Schedule): boolean {
+  const isBlocked = (conditionOf(snapshot, "Complete")?.reason ?? "Running") !== "Running";
+  return isBlocked && canonical(snapshot.spec.destination) !== canonical(spec.template.destination);
 }
 
 function snapshotNameOf({ metadata }: Schedule, timeMs: number): string {

@@ -4,16 +4,20 @@ import { labels, snapshotFinalizer } from "../../api/group.ts";
 import { type SnapshotReason, snapshotReasons } from "../../api/reasons.ts";
 import type { SnapshotStatus } from "../../api/snapshot.ts";
 import { secondTime } from "../../lib/time.ts";
+import { conditionOf } from "../../model/conditions.ts";
 import { definedOf } from "../../model/defined.ts";
 import { clientUrlOf } from "../../model/names.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { statusOfOriginal } from "../../model/origin.ts";
 import {
   type AgentResult,
+  errorOf,
   hasEnded,
   isDisposable,
   type JobFact,
   type Problem,
+  precedesDeletion,
+  type Restore,
   type Snapshot,
   type Task,
 } from "../../model/snapshot-objects.ts";
@@ -27,6 +31,10 @@ export interface SnapshotObservation {
   readonly cluster: Cluster | undefined;
   /** The Jobs labeled with the snapshot's name. They may belong to an earlier snapshot of the same name. */
   readonly jobs: readonly JobFact[];
+  /** Whether an agent of the snapshot is running or may still start. Only read before a Delete Job is created. */
+  readonly hasLiveAgent?: boolean;
+  /** The restores in the snapshot's namespace. Only read before a Delete Job is created. */
+  readonly restores?: readonly Restore[];
   /** A problem that keeps the snapshot's Job from running, such as a missing Secret. */
   readonly obstacle?: Obstacle;
 }
@@ -38,6 +46,8 @@ export interface Obstacle extends Problem {
 
 export type SnapshotAction =
   | { readonly kind: "AddFinalizer" | "RemoveFinalizer" }
+  /** Removes the finalizer, although the file could not be deleted. */
+  | { readonly kind: "LeaveFile"; readonly why: string }
   | { readonly kind: "CreateJob"; readonly task: Task; readonly endpoints: readonly string[] }
   | { readonly kind: "DeleteJob"; readonly name: string; readonly uid: string };
 
@@ -58,13 +68,13 @@ export function decideSnapshot(observation: SnapshotObservation): SnapshotDecisi
   const original = phase === undefined ? statusOfOriginal(snapshot) : undefined;
   if (original !== undefined) return decideRecreated(observation, original);
   if (hasEnded(snapshot.status)) {
-    // The status already has the results of these Jobs, so they can be deleted.
-    const handled = [
-      jobNameOf(snapshot, "Take"),
-      ...(needsVerification(snapshot) ? [] : [jobNameOf(snapshot, "Verify")]),
+    // A Job can go once its result is in the status, but the log of a failed snapshot is kept.
+    const kept = [
+      ...(phase === "Failed" ? [jobNameOf(snapshot, "Take")] : []),
+      ...(needsVerification(snapshot) ? [jobNameOf(snapshot, "Verify")] : []),
     ];
     const disposable = observation.jobs.find(
-      (job) => isDisposable(job, snapshot) && handled.includes(job.name),
+      (job) => isDisposable(job, snapshot) && !kept.includes(job.name),
     );
     if (disposable === undefined) return decideVerification(observation);
     return decision(observation, {}, { kind: "DeleteJob", name: disposable.name, uid: disposable.uid });
@@ -135,9 +145,9 @@ function decideNewSnapshot(observation: SnapshotObservation): SnapshotDecision {
     // No watch event signals that a Pod was rejected, or that a missing object has appeared, so this polls.
     return problem === undefined && job.isRunning ? running : { ...running, requeueAfterMs: waitMs };
   }
-  if (job.outcome === "Failed") {
-    const message = job.result?.error ?? job.message;
-    const failed = complete("False", "JobFailed", message);
+  const error = errorOf(job);
+  if (error !== undefined) {
+    const failed = complete("False", "JobFailed", error);
     return decision(observation, { phase: "Failed", completedAt: secondTime(nowMs) }, undefined, failed);
   }
   const { result } = job;
@@ -254,10 +264,9 @@ function decideVerification(observation: SnapshotObservation): SnapshotDecision 
     ...(request === undefined ? {} : { verifyRequest: request }),
     verifiedAt: secondTime(nowMs),
   };
-  if (job.outcome === "Failed") {
-    const message = job.result?.error ?? job.message;
-    return decision(observation, handled, undefined, verified("Unknown", "JobFailed", message));
-  }
+  const error = errorOf(job);
+  if (error !== undefined)
+    return decision(observation, handled, undefined, verified("Unknown", "JobFailed", error));
   const { verification } = job.result ?? {};
   if (verification === undefined) {
     return decision(observation, {}, { kind: "DeleteJob", name: job.name, uid: job.uid });
@@ -266,33 +275,66 @@ function decideVerification(observation: SnapshotObservation): SnapshotDecision 
   return decision(observation, status, undefined, verifiedCondition(verification));
 }
 
-/** Deletes the stored file before the object, if the policy says so. A Job that could still write the file is deleted first. */
+/** Deletes the stored file before the object, if the policy says so. Nothing may still write or need the file by then. */
 function decideDeletion(observation: SnapshotObservation): SnapshotDecision {
-  const { snapshot } = observation;
+  const { snapshot, jobs, restores = [] } = observation;
   if (!hasFinalizer(snapshot)) return decision(observation, {}, undefined);
-  const takeJob = jobOf(observation, "Take");
-  const isUntouched = takeJob === undefined && snapshot.status?.startedAt === undefined;
+  const isUntouched = jobOf(observation, "Take") === undefined && snapshot.status?.startedAt === undefined;
   if (isUntouched) return decision(observation, {}, { kind: "RemoveFinalizer" });
-  if (typeof takeJob === "object" && takeJob.outcome === "Active" && !takeJob.isTerminating) {
-    return decision(observation, {}, { kind: "DeleteJob", name: takeJob.name, uid: takeJob.uid });
-  }
-  if (typeof takeJob === "object" && takeJob.isRunning) return polling(observation);
   const job = jobOf(observation, "Delete");
   if (job === "Foreign") return polling(observation);
-  if (job === undefined)
-    return decision(observation, {}, { kind: "CreateJob", task: "Delete", endpoints: [] });
+  if (job !== undefined) return decideDeleteJob(observation, job);
+  // Even a Job whose agent has succeeded starts another Pod if a sidecar has failed.
+  const writer = jobs.find(
+    ({ ownerUid, isTerminating }) => ownerUid === snapshot.metadata.uid && !isTerminating,
+  );
+  if (writer !== undefined)
+    return decision(observation, {}, { kind: "DeleteJob", name: writer.name, uid: writer.uid });
+  const user = restores.find((restore) => needsFileOf(restore, snapshot));
+  if (user !== undefined) {
+    const message = `the file is kept until EtcdLikeRestore ${user.metadata.name} has ended or is deleted`;
+    return polling(observation, {}, deletionCondition(observation, "SnapshotInUse", message));
+  }
+  if (observation.hasLiveAgent === true) return polling(observation);
+  return decision(observation, {}, { kind: "CreateJob", task: "Delete", endpoints: [] });
+}
+
+function needsFileOf(restore: Restore, snapshot: Snapshot): boolean {
+  if (restore.spec.snapshotRef?.name !== snapshot.metadata.name || hasEnded(restore.status)) return false;
+  return precedesDeletion(restore, snapshot) || conditionOf(restore, "Verified") !== undefined;
+}
+
+/** A failed Job is not deleted here. The next one starts when its TTL has expired, or when a user has deleted it. */
+function decideDeleteJob(observation: SnapshotObservation, job: JobFact): SnapshotDecision {
   if (job.outcome === "Complete") return decision(observation, {}, { kind: "RemoveFinalizer" });
   if (job.outcome === "Active" || job.isTerminating) {
     const reported = job.problem === undefined ? [] : [deletionFailure(observation, job.problem.message)];
     return polling(observation, {}, ...reported);
   }
-  const kept = deletionFailure(observation, job.result?.error ?? job.message);
-  return decision(observation, {}, { kind: "DeleteJob", name: job.name, uid: job.uid }, kept);
+  // The destination may never have worked, and a snapshot that recorded no file is not worth waiting for.
+  if (observation.snapshot.status?.artifact === undefined)
+    return decision(observation, {}, { kind: "LeaveFile", why: job.message });
+  const remedy = `delete Job ${job.name} to try again, or remove the finalizer to keep the file`;
+  return decision(observation, {}, undefined, deletionFailure(observation, `${job.message}; ${remedy}`));
 }
 
-function deletionFailure({ snapshot }: SnapshotObservation, why: string): ConditionUpdate {
-  const message = `the snapshot file could not be deleted: ${why}`;
-  return complete(snapshot.status?.artifact === undefined ? "False" : "True", "DeletionFailed", message);
+/** A failed deletion is repeated whenever the Job's TTL expires, for this long. */
+const deletionRetriesMs = 24 * 3_600_000;
+/** The deadline for deleting a file that may not exist. It ends the wait for a Secret or PVC that was never there. */
+const unrecordedFileSeconds = 600;
+
+/** Returns the limits of a Delete Job, where they differ from those of the snapshot's other Jobs. */
+export function deleteJobLimitsOf({ snapshot: { metadata, status }, nowMs }: SnapshotObservation) {
+  if (status?.artifact === undefined) return { activeDeadlineSeconds: unrecordedFileSeconds };
+  return { isKept: nowMs - Date.parse(metadata.deletionTimestamp ?? "") > deletionRetriesMs };
+}
+
+function deletionFailure(observation: SnapshotObservation, why: string): ConditionUpdate {
+  return deletionCondition(observation, "DeletionFailed", `the snapshot file could not be deleted: ${why}`);
+}
+
+function deletionCondition({ snapshot }: SnapshotObservation, reason: SnapshotReason, message: string) {
+  return complete(snapshot.status?.artifact === undefined ? "False" : "True", reason, message);
 }
 
 function hasFinalizer({ metadata }: Snapshot): boolean {

@@ -3,7 +3,7 @@ import type { RestoreStatus } from "../../api/restore.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { JobFact, Restore } from "../../model/snapshot-objects.ts";
-import { inspectJobNameOf, inspectTimeoutSeconds } from "../../render/inspect-job.ts";
+import { inspectJobNameOf } from "../../render/inspect-job.ts";
 
 /** The volume of an unreachable member. */
 export interface UnreachableVolume {
@@ -46,12 +46,11 @@ export function logPositionsOf(of: {
     const seen = { raftIndex: commit, lastLogTerm: lastTerm, lastLogIndex: lastIndex };
     return [{ name, ...seen, seenAt: secondTime(nowMs) }];
   });
-  const ageMs = nowMs - Date.parse(restore.metadata.creationTimestamp ?? "");
   const awaited = unreachableVolumes.flatMap((volume) => {
     const job = jobOf(volume.member);
     // The first result is final, although Kubernetes retries a Pod that exits with code 1 for a damaged store.
     const isOver = job !== undefined && (job.outcome !== "Active" || job.result !== undefined);
-    return isOver || ageMs > 2 * inspectTimeoutSeconds * 1_000 ? [] : [{ volume, hasJob: job !== undefined }];
+    return isOver ? [] : [{ volume, hasJob: job !== undefined }];
   });
   return { members, awaited };
 }

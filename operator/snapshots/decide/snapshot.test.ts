@@ -10,8 +10,8 @@ import {
   type JobFact,
   type Snapshot,
 } from "../../model/snapshot-objects.ts";
-import { jobNameOf } from "../../render/agent-job.ts";
-import { decideSnapshot, type SnapshotDecision } from "./decide-snapshot.ts";
+import { jobNameOf, jobWithPodSpec } from "../../render/agent-job.ts";
+import { decideSnapshot, deleteJobLimitsOf, type SnapshotDecision } from "./decide-snapshot.ts";
 
 const nowMs = Date.parse("2026-01-01T12:00:00Z");
 const now = "2026-01-01T12:00:00Z";
@@ -127,7 +127,7 @@ test("a stored snapshot that cannot be restored is Failed and not verified", () 
 
 test("reports the error of a failed Job, and reruns a Job whose result is lost", () => {
   const failed = decide({
-    jobs: [{ outcome: "Failed", message: "BackoffLimit", result: { error: "no bucket" } }],
+    jobs: [{ outcome: "Failed", message: "no bucket" }],
   });
   assert.equal(failed.status.conditions?.[0]?.message, "no bucket");
   assert.equal(failed.status.phase, "Failed");
@@ -152,29 +152,28 @@ test("a new value of the verify annotation triggers one more verification", () =
   assert.equal(decide({ status: found.status, verify: "2" }).action?.kind, "CreateJob");
 });
 
-test("with deletionPolicy Delete, deletes the snapshot file before it removes the EtcdLikeSnapshot's finalizer", () => {
+test("a snapshot that never started is deleted without a Job", () => {
   assert.equal(decide({ isDeleted: true, status: taken }).action, undefined);
-  assert.deepEqual(decide({ deletionPolicy: "Delete" }).action, { kind: "AddFinalizer" });
-  const base: Given = {
-    ...{ deletionPolicy: "Delete", finalizers: ["other", snapshotFinalizer], isDeleted: true },
+  const finalizers = ["other", snapshotFinalizer];
+  assert.deepEqual(decide({ deletionPolicy: "Delete", finalizers, isDeleted: true }).action, {
+    kind: "RemoveFinalizer",
+  });
+});
+
+test("a day after the deletion, a Delete Job has no TTL, so that it is the last one", () => {
+  const snapshot = snapshotOf({ isDeleted: true, status: taken });
+  const ttlAfter = (hours: number) => {
+    const limits = deleteJobLimitsOf({
+      nowMs: nowMs + hours * 3_600_000,
+      snapshot,
+      cluster: undefined,
+      jobs: [],
+    });
+    const owner = { kind: "EtcdLikeSnapshot", metadata: snapshot.metadata };
+    const job = { name: "nightly-delete", owner, cluster: undefined, activeDeadlineSeconds: 60, ...limits };
+    return jobWithPodSpec(job, { containers: [] }).spec.ttlSecondsAfterFinished;
   };
-  assert.deepEqual(decide(base).action, { kind: "RemoveFinalizer" }, "nothing was ever stored");
-  const stored = { ...base, status: taken };
-  const taking = { outcome: "Active" } as const;
-  assert.equal(decide({ ...stored, jobs: [taking] }).action?.kind, "DeleteJob", "it could still write");
-  const stopping = { ...taking, isTerminating: true };
-  assert.equal(decide({ ...stored, jobs: [stopping] }).action, undefined, "its Pod is still there");
-  assert.deepEqual(decide({ ...stored, jobs: [{ ...baseJob, ...ended }] }).action, {
-    ...{ kind: "CreateJob", task: "Delete", endpoints: [] },
-  });
-  const removing = { name: "nightly-delete", ...ended };
-  assert.deepEqual(decide({ ...stored, jobs: [removing] }).action, { kind: "RemoveFinalizer" });
-  const failed = decide({
-    ...stored,
-    jobs: [{ ...removing, outcome: "Failed", result: { error: "denied" } }],
-  });
-  assert.equal(failed.action?.kind, "DeleteJob", "it is tried again");
-  assert.equal(conditionOf(failed, "Complete"), "True DeletionFailed");
+  assert.deepEqual([0, 23, 25].map(ttlAfter), [3_600, 3_600, undefined]);
 });
 
 test("ignores a malformed termination message and invalid fields", () => {

@@ -1,28 +1,15 @@
-// A simulated Kubernetes for snapshot tests. Its agents store, verify and delete files, and its operator can crash at every
-// change. It throws a Violation from any request that breaks an invariant.
+// A simulated Kubernetes for scripted snapshot tests. Its agents store, verify and delete files, and never fail. The seeds of
+// test/sim/operator draw faults and crashes.
 
 import type { ArchiveStatus } from "../../api/backup-spec.ts";
 import { MemoryApi, type StoredObject } from "../../clusters/testing/memory-api.ts";
+import { Violation } from "../../clusters/testing/violation.ts";
 import type { ApiRequest, KubeClient } from "../../kube/client.ts";
 import { type KubeObject, kinds } from "../../kube/objects.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { ArchiveStatusCache, SnapshotPorts } from "../ports.ts";
 import { reconcileRestore, reconcileSchedule, reconcileSnapshot } from "../reconcile.ts";
 import { cachedArchiveStatus, reconcileArchive } from "../reconcile-archive.ts";
-
-export class Violation extends Error {
-  override readonly name = "Violation";
-}
-
-class Crash extends Error {
-  override readonly name = "Crash";
-}
-
-export interface SnapshotSimulationOptions {
-  readonly cluster: Cluster;
-  /** The change at which the operator crashes, and whether that change is still applied. */
-  readonly crashAt?: { readonly change: number; readonly isDone: boolean };
-}
 
 interface Artifact {
   isDamaged: boolean;
@@ -37,7 +24,6 @@ export class SnapshotSimulation {
   readonly artifacts = new Map<string, Artifact>();
   /** The number of changes that the operator has requested. */
   changes = 0;
-  crashes = 0;
   readonly events: string[] = [];
   /** Called for every change that the operator requests. */
   onRequest: (request: ApiRequest) => void = () => {};
@@ -45,10 +31,8 @@ export class SnapshotSimulation {
   /** The response of every archiver to /status. */
   report: object | undefined;
   readonly #archives: ArchiveStatusCache = new Map();
-  readonly #options: SnapshotSimulationOptions;
 
-  constructor(options: SnapshotSimulationOptions) {
-    this.#options = options;
+  constructor(options: { readonly cluster: Cluster }) {
     this.cluster = options.cluster;
     this.api.wallMs = () => this.nowMs;
     const data = { AWS_ACCESS_KEY_ID: "YQ==", AWS_SECRET_ACCESS_KEY: "Yg==" };
@@ -102,22 +86,18 @@ export class SnapshotSimulation {
   }
 
   async #reconcile(reconcile: typeof reconcileSnapshot, name: string): Promise<void> {
-    try {
-      await reconcile(this.#ports(), namespace, name);
-    } catch (error) {
-      if (!(error instanceof Crash)) throw error;
-      this.crashes++;
-    }
+    await reconcile(this.#ports(), namespace, name);
   }
 
   #ports(): SnapshotPorts {
     const { api } = this;
     const all = (plural: string) => () => api.all(plural);
     const client: KubeClient = {
-      request: (request) => {
+      request: async (request) => {
         if (request.method === "GET") return api.request(request);
         this.onRequest(request);
-        return this.#change(() => api.request(request));
+        this.changes++;
+        return api.request(request);
       },
       watch: () => api.watch(),
     };
@@ -138,13 +118,6 @@ export class SnapshotSimulation {
       recordEvent: (_resource, { metadata }, { reason, message }) =>
         this.events.push(`${metadata.name} ${reason}: ${message}`),
     };
-  }
-
-  async #change<T>(change: () => Promise<T>): Promise<T> {
-    const { crashAt } = this.#options;
-    if (crashAt?.change !== this.changes++) return change();
-    if (crashAt.isDone) await change();
-    throw new Crash();
   }
 
   /** Advances time by twenty seconds. An agent starts in one tick and exits in the next. */
