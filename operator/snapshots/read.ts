@@ -140,7 +140,7 @@ function agentOf(spec: Pod["spec"]) {
   return spec?.containers?.find(({ name }) => name === agentContainer);
 }
 
-export function jobFactOf({ metadata, status }: Job, pods: readonly Pod[]): JobFact {
+function jobFactOf({ metadata, status }: Job, pods: readonly Pod[]): JobFact {
   const uid = metadata.uid ?? "";
   const own = pods
     .filter((pod) => controllerOf(pod)?.uid === uid)
