@@ -180,7 +180,8 @@ const healing = object(
     replaceAfterSeconds: integer({
       description:
         "Time that a member may be unreachable, or keep crashing without a known exit reason, before " +
-        "the operator replaces it, in seconds. Defaults to 900 (15 minutes).",
+        "the operator replaces it, in seconds. Time without a quorum, or while paused, does not count. " +
+        "Defaults to 900 (15 minutes).",
       minimum: 10,
       maximum: 86_400,
       default: 900,
@@ -198,7 +199,8 @@ const healing = object(
       description:
         "Maximum number of automatic member replacements per hour. Further replacements wait, so that " +
         "a bad image cannot destroy the cluster. 0 disables automatic replacement. Deleting an " +
-        "EtcdLikeMember replaces it regardless of this limit. Defaults to 2.",
+        "EtcdLikeMember or its PVC replaces a running member regardless of this limit, and does not count. " +
+        "Defaults to 2.",
       minimum: 0,
       maximum: 20,
       default: 2,
@@ -377,7 +379,7 @@ export const clusterSpec = object(
     progressDeadlineSeconds: integer({
       description:
         "Time that one operation may take before it is reported as stuck, in seconds. A new member " +
-        "that has not joined by then is removed again. Defaults to 600 (10 minutes). " +
+        "that has not joined by then is removed again, up to three times in a row. Defaults to 600 (10 minutes). " +
         "The limit grows in proportion for a database above 8 GiB.",
       minimum: 30,
       maximum: 86_400,

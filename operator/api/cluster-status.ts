@@ -37,7 +37,10 @@ const memberStatus = object(
       },
     ),
     reason: optional(string({ description: "Why the member is not healthy.", maxLength: 256 })),
-    since: dateTime("Time when the member last changed between healthy and unhealthy."),
+    since: dateTime(
+      "Time when the member last changed between healthy and unhealthy. For an unhealthy member, it moves " +
+        "forward by the length of a hibernation, an outage or a pause.",
+    ),
     version: optional(name("The etcd version that the member is compatible with.")),
     release: optional(name("The etcdlike release that the member runs, or ran last.")),
     dbSizeBytes: optional(int64("Size of the member's database, in bytes.")),
@@ -90,13 +93,16 @@ const operation = object(
     ),
     clusterId: optional(id("ID of the deleted cluster whose PVCs are being adopted.")),
     survivor: optional(name("Name of the surviving member whose data is being restored.")),
-    startedAt: dateTime("Time when the operation was recorded, before its first step."),
+    startedAt: dateTime(
+      "Time when the operation was recorded, before its first step. It moves forward by the length of a " +
+        "hibernation, an outage or a pause that interrupts a change of members.",
+    ),
     holder: name("Identity of the operator instance that recorded the operation."),
     order: optional(
       oneOf(["LearnerFirst", "RemoveFirst"], {
         description:
-          "Order of a replacement. LearnerFirst: the old member is removed after the new one has caught " +
-          "up. RemoveFirst: it is removed before.",
+          "Order of a replacement. LearnerFirst: the new member joins before the old one is removed, if it " +
+          "has room. RemoveFirst: the members reject a learner until the failed member is removed.",
       }),
     ),
     isAbandoned: optional(
@@ -337,14 +343,15 @@ export const clusterStatus = object(
       ),
     ),
     retryAfter: optional(
-      dateTime(
-        "The operator adds no member before this time. It is set when a new member fails to join in time.",
-      ),
+      dateTime("The operator adds no member before this time. It is set when a new member fails to join."),
+    ),
+    failedJoins: optional(
+      count("Number of new members in a row that failed to join. A change of the spec resets it."),
     ),
     replacedAt: optional(
       list(dateTime("Start time of a member replacement."), {
         description:
-          "Start times of the member replacements in the last hour, for spec.healing.maxReplacementsPerHour.",
+          "Start times of the automatic member replacements in the last hour, for spec.healing.maxReplacementsPerHour.",
         maxItems: 20,
       }),
     ),

@@ -35,7 +35,9 @@ export const clusterReasons = {
     "QuorumDegraded",
     "Bootstrapping",
     "Hibernated",
+    "Restarting",
     "QuorumLost",
+    "MembersUnreachable",
     "LoginRefused",
     ...alarms,
   ],
@@ -59,7 +61,16 @@ export const clusterReasons = {
     ...problems,
     ...rejectionReasons,
   ],
-  Degraded: ["AllHealthy", "MemberUnhealthy", "CertificateProblem", "SecretMissing", ...alarms, "Alarm"],
+  Degraded: [
+    "AllHealthy",
+    "MemberUnhealthy",
+    "MemberMissing",
+    "VolumeDeleted",
+    "CertificateProblem",
+    "SecretMissing",
+    ...alarms,
+    "Alarm",
+  ],
   AllMembersUpdated: ["Updated", "Outdated"],
   VersionsCompatible: ["Compatible", "OperatorTooOld", "MemberTooOld"],
   AuthReady: ["Enabled", "Disabled", "Changing", "SecretMissing", "SecretUnfit", "LoginRefused", "Unknown"],
@@ -85,7 +96,7 @@ export type ClusterCondition =
 interface ConditionOf<T extends string, R extends string> {
   readonly type: T;
   /** Undefined means that the condition's status is Unknown. */
-  readonly isTrue: T extends "ArchiveReady" ? boolean | undefined : boolean;
+  readonly isTrue: T extends "Available" | "ArchiveReady" ? boolean | undefined : boolean;
   readonly reason: R;
   readonly message: string;
 }

@@ -1,11 +1,10 @@
 // Creates member Pods. They depend on spec.template, so only the API server can tell whether they are valid.
-import { labels } from "../api/group.ts";
 import { ApiError, fieldManager, isStatus, type KubeClient } from "../kube/client.ts";
-import { type KubeObject, kinds, resourcePath } from "../kube/objects.ts";
-import { fitsQuotaWithout, type PodResources } from "../kube/quota-headroom.ts";
+import { kinds, resourcePath } from "../kube/objects.ts";
 import { rejectionOf } from "../kube/rejection.ts";
 import type { Observation } from "../model/observation.ts";
 import { ownerRefTo } from "../model/owner.ts";
+import { fitsQuotaWithout } from "../model/quota-headroom.ts";
 import { podLabels, podOf } from "../render/pod.ts";
 import { create, findAndRelabel, type Outcome } from "./requests.ts";
 
@@ -61,7 +60,7 @@ export async function dryRunPod(
   leave: readonly string[],
   initialClusterState: "new" | "existing" = "existing",
 ): Promise<void> {
-  const { namespace, name: cluster } = observation.cluster.metadata;
+  const { namespace } = observation.cluster.metadata;
   const path = resourcePath(kinds.pod, { namespace });
   try {
     await client.request({
@@ -76,11 +75,9 @@ export async function dryRunPod(
     if (error.reason === "AlreadyExists" || error.message.includes("dry run")) return;
     const rejection = rejectionOf(error);
     if (rejection?.reason !== "QuotaExceeded") throw error;
-    const query = { labelSelector: `${labels.cluster}=${cluster}` };
-    const { items } = (await client.request({ method: "GET", path, query })) as {
-      readonly items: readonly (KubeObject & { readonly spec: PodResources })[];
-    };
-    const leaving = items.filter(({ metadata }) => leave.includes(metadata.name)).map(({ spec }) => spec);
+    const leaving = observation.pods.flatMap(({ name, resources = {} }) =>
+      leave.includes(name) ? [resources] : [],
+    );
     if (!fitsQuotaWithout(leaving, rejection.message)) throw error;
   }
 }

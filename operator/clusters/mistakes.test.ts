@@ -10,7 +10,7 @@ function progressing(run: Run) {
 
 test("a new cluster with a wrong version forms once the version is corrected", async () => {
   const run = new Run({ spec: { version: "0.1.9" } });
-  run.sim.missingImages.add("etcdlike:0.1.9");
+  run.sim.pods.missingImages.add("etcdlike:0.1.9");
   await run.until(() => progressing(run)?.reason === "ImagePullBackOff", 30);
   assert.match(progressing(run)?.message ?? "", /its image etcdlike:0\.1\.9 cannot be pulled/);
   run.set({ version: "0.1.0" });
@@ -21,10 +21,10 @@ test("a wrong storage size and StorageClass can be corrected until the cluster i
   const run = new Run({
     spec: { storage: { size: "100Ti", storageClassName: "fast", reclaimPolicy: "Delete" } },
   });
-  run.sim.missingImages.add("etcdlike:0.2.0");
+  run.sim.pods.missingImages.add("etcdlike:0.2.0");
   await run.until(() => progressing(run)?.reason === "ImagePullBackOff", 30);
   run.set({ storage: { size: "1Gi", storageClassName: null } });
-  run.sim.missingImages.clear();
+  run.sim.pods.missingImages.clear();
   await run.until(() => run.isReady(), 120);
   for (const pvc of run.sim.api.all("persistentvolumeclaims")) {
     const spec = pvc["spec"] as { storageClassName?: string; resources: { requests: { storage: string } } };
@@ -35,7 +35,7 @@ test("a wrong storage size and StorageClass can be corrected until the cluster i
 test("a joining member whose PVC is too large gets a new PVC once the size is corrected", async () => {
   const run = new Run({ spec: { replicas: 1 } });
   await run.until(() => run.isReady());
-  run.sim.volumeBytesMax = 2 ** 40;
+  run.sim.pods.volumeBytesMax = 2 ** 40;
   run.set({ replicas: 3, storage: { size: "100Ti" } });
   const pvcs = () => run.sim.api.all("persistentvolumeclaims");
   await run.until(() => pvcs().length === 3, 30);
@@ -52,7 +52,7 @@ test("a joining member whose PVC is too large gets a new PVC once the size is co
 test("reverting a wrong image restarts only the member that was updated to it", async () => {
   const run = new Run({ spec: { version: "0.1.0" } });
   await run.until(() => run.isReady());
-  run.sim.missingImages.add("etcdlike:0.2.0");
+  run.sim.pods.missingImages.add("etcdlike:0.2.0");
   run.set({ version: "0.2.0" });
   await run.until(() => progressing(run)?.reason === "ImagePullBackOff", 60);
   // This field lets the API server accept the lower minor version again.
@@ -70,7 +70,7 @@ test("bootstrapping and scaling cause no warnings, and a problem causes no dupli
   run.set({ replicas: 5 });
   await run.until(() => run.isReady() && run.sim.entries.length === 5);
   assert.deepEqual(run.warnings, []);
-  run.sim.missingImages.add("etcdlike:0.2.1");
+  run.sim.pods.missingImages.add("etcdlike:0.2.1");
   run.set({ version: "0.2.1" });
   await run.until(() => progressing(run)?.reason === "ImagePullBackOff", 60);
   await run.runFor(30);

@@ -162,7 +162,8 @@ async function act(ports: ReconcilePorts, observation: Observation, action: Acti
       return 0;
     }
     const operation = observation.cluster.status?.operation;
-    const isReplacing = operation?.type === "Replace" && operation.order === "LearnerFirst";
+    const old = observation.cluster.status?.members?.find(({ name }) => name === operation?.member);
+    const isReplacing = operation?.order === "LearnerFirst" && old?.health !== "Healthy";
     if (
       outcome.kind === "Unhealthy" &&
       isReplacing &&
@@ -304,6 +305,8 @@ async function writeStatus(
 /** Whether the Wait step describes a problem that the Progressing condition does not report yet. */
 function isUnreported(cluster: Cluster, { reason, message }: Step & { readonly kind: "Wait" }): boolean {
   if (reason === "Waiting" || reason === "Paused" || reason === "MigrationPaused") return false;
+  // The Available condition has its own Event, which is not repeated whenever another member responds or stops.
+  if (reason === "QuorumLost" || reason === "MembersUnreachable") return false;
   return conditionOf(cluster, "Progressing")?.message !== message;
 }
 
@@ -334,9 +337,8 @@ function emitEvents(ports: ReconcilePorts, cluster: Cluster, { status, step }: D
     ports.recordEvent(cluster, { type: "Normal", reason: `${type}Started`, message: `${member}: ${reason}` });
   } else if (step.kind === "Finish" && cluster.status?.operation !== undefined) {
     const { type, member, isAbandoned } = cluster.status.operation;
-    const isWarning = isAbandoned === true || step.isUndone === true;
-    const reason = `${type}${isWarning ? "Abandoned" : "Finished"}`;
-    ports.recordEvent(cluster, { type: isWarning ? "Warning" : "Normal", reason, message: member });
+    const reason = `${type}${isAbandoned === true || step.isUndone === true ? "Abandoned" : "Finished"}`;
+    ports.recordEvent(cluster, { type: "Normal", reason, message: member });
   } else if (step.kind === "Migrate" && step.migration.phase !== cluster.status?.migration?.phase) {
     const { phase } = step.migration;
     ports.recordEvent(cluster, {
@@ -359,13 +361,17 @@ function emitEvents(ports: ReconcilePorts, cluster: Cluster, { status, step }: D
     ports.recordEvent(cluster, { type: "Warning", reason: "OriginalSecretDeleted", message });
   }
   for (const { type, status: now, reason, message } of status.conditions ?? []) {
-    const before = conditionOf(cluster, type)?.status;
-    if (before === undefined || before === now) continue;
+    const before = conditionOf(cluster, type);
+    const hasWorsened = reason === "QuorumLost" && before?.reason !== reason;
+    if (before === undefined || (before.status === now && !(type === "Available" && hasWorsened))) continue;
     // Available only returns to Bootstrapping after an aborted migration, which has a separate Event.
     if (type === "Available" && reason !== "Bootstrapping") {
-      ports.recordEvent(cluster, { type: now === "True" ? "Normal" : "Warning", reason, message });
+      const isFine = now === "True" || reason === "Hibernated" || reason === "Restarting";
+      ports.recordEvent(cluster, { type: isFine ? "Normal" : "Warning", reason, message });
     } else if (type === "AuthReady") {
-      const isFine = now === "True" || reason === "Changing";
+      // Without a quorum the users cannot be listed, which the Available condition reports.
+      const isFine =
+        now === "True" || reason === "Changing" || (reason === "Unknown" && status.leader === undefined);
       ports.recordEvent(cluster, { type: isFine ? "Normal" : "Warning", reason: `Auth${reason}`, message });
     } else if ((type === "Degraded" && now === "True") || (type === "HistoryCompacted" && now === "False")) {
       ports.recordEvent(cluster, { type: "Warning", reason, message });

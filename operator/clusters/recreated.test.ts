@@ -99,7 +99,7 @@ test("a cluster that adopts PVCs keeps the previous backend quota, regardless of
     await run.until(() => run.isReady());
     const { clusterId, quotaBackendBytes } = run.cluster().status ?? {};
     assert.ok(quotaBackendBytes !== undefined);
-    run.sim.volumeBytesMax = amountOf(size);
+    run.sim.pods.volumeBytesMax = amountOf(size);
     await run.recreate();
     run.set({ bootstrap: { adoptFrom: { clusterId } }, storage: { size: sizeAfter } });
     await run.until(() => run.isReady());

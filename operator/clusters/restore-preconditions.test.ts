@@ -77,7 +77,7 @@ test("a restore waits for the Secret with root's new password", async () => {
 test("a restore waits while the image of spec.version cannot be pulled", async () => {
   const run = new Run({ spec: { healing: { replaceAfterSeconds: 600, maintenanceSeconds: 600 } } });
   await run.until(() => run.isReady());
-  run.sim.missingImages.add("etcdlike:0.2.1");
+  run.sim.pods.missingImages.add("etcdlike:0.2.1");
   run.set({ version: "0.2.1" });
   await run.until(() => run.condition("Progressing")?.reason === "ImagePullBackOff");
   await assertWaits(run, /could not start.*etcdlike:0.2.1 cannot be pulled/, () =>
@@ -112,11 +112,11 @@ test("a restore waits while the new PVC cannot be provisioned", async () => {
   const run = new Run({ spec: {} });
   await run.until(() => run.isReady());
   const { sim } = run;
-  sim.volumeBytesMax = 0;
+  sim.pods.volumeBytesMax = 0;
   const request = sim.api.request.bind(sim.api);
   const event = { type: "Warning", message: "the storage pool is full", metadata: { name: "e" } };
   sim.api.request = async (asked) => (asked.path.endsWith("/events") ? { items: [event] } : request(asked));
   await assertWaits(run, /not bound: .*the storage pool is full/, () => {
-    sim.volumeBytesMax = Number.POSITIVE_INFINITY;
+    sim.pods.volumeBytesMax = Number.POSITIVE_INFINITY;
   });
 });

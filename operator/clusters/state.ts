@@ -63,6 +63,7 @@ export function podFactOf(pod: Pod): PodFact {
   const container = containerOf(status?.containerStatuses, memberContainer);
   const restore = containerOf(status?.initContainerStatuses, restoreContainer);
   const exit = exitOf(container);
+  const ready = status?.conditions?.find(({ type }) => type === "Ready");
   const since = metadata.deletionTimestamp;
   const unschedulable = unschedulableText(status?.conditions);
   const { args = [], env = [] } = pod.spec?.containers?.find(({ name }) => name === memberContainer) ?? {};
@@ -77,7 +78,15 @@ export function podFactOf(pod: Pod): PodFact {
     phase: status?.phase ?? "Pending",
     isTerminating: since !== undefined,
     ...(since === undefined ? {} : { graceEndsAtMs: Date.parse(since) }),
-    isReady: status?.conditions?.some((one) => one.type === "Ready" && one.status === "True") === true,
+    // A sidecar or a readiness gate may keep the Pod from being Ready although the member is.
+    isReady:
+      ready?.status === "True" ||
+      (container?.ready === true && /^(Containers|ReadinessGates)NotReady$/.test(ready?.reason ?? "")),
+    ...(metadata.creationTimestamp === undefined
+      ? {}
+      : { createdMs: Date.parse(metadata.creationTimestamp) }),
+    ...pick("resources", pod.spec),
+    ...(restore?.state?.running !== undefined && { isRestoring: true }),
     ...(pod.spec?.nodeName === undefined ? {} : { nodeName: pod.spec.nodeName }),
     ...pick("unschedulable", unschedulable),
     ...(status?.podIP === undefined ? {} : { address: status.podIP }),

@@ -10,6 +10,7 @@ import type { Bindings } from "./bindings.ts";
 import type { SecretFact } from "./certificates.ts";
 import type { ExitReason } from "./exits.ts";
 import type { Cluster, Defrag, Member, Role, User } from "./objects.ts";
+import type { PodResources } from "./quota-headroom.ts";
 import type { BrokenReference } from "./references.ts";
 import type { OutdatedCopy } from "./secret-copies.ts";
 import type { Restore, Snapshot } from "./snapshot-objects.ts";
@@ -156,10 +157,17 @@ export interface PodFact {
   readonly isTerminating: boolean;
   /** The wall-clock time at which the Pod's grace period ends. */
   readonly graceEndsAtMs?: number;
+  /** Whether the member passes its readiness probe, which needs a quorum. It stays true for some seconds after a failure. */
   readonly isReady: boolean;
+  /** The wall-clock time of the Pod's creation. */
+  readonly createdMs?: number;
+  /** What the Pod counts against a ResourceQuota. */
+  readonly resources?: PodResources;
   readonly nodeName?: string;
   /** Whether none of the Pod's containers is running. */
   readonly isIdle?: boolean;
+  /** Set while the init container restores a backup. */
+  readonly isRestoring?: true;
   /** Why the kubelet does not run the Pod. */
   readonly problem?: Problem;
   /** The scheduler's message while the Pod is unschedulable. */

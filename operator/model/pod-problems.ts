@@ -3,9 +3,10 @@
 
 import type { KubeObject } from "../kube/objects.ts";
 import type { Problem } from "./observation.ts";
+import type { PodResources, Resources } from "./quota-headroom.ts";
 
 export interface Pod extends KubeObject {
-  readonly spec?: {
+  readonly spec?: Omit<PodResources, "containers"> & {
     readonly nodeName?: string;
     readonly restartPolicy?: string;
     readonly activeDeadlineSeconds?: number;
@@ -15,6 +16,7 @@ export interface Pod extends KubeObject {
     }[];
     readonly containers?: readonly {
       readonly name: string;
+      readonly resources?: Resources;
       readonly args?: readonly string[];
       readonly env?: readonly { readonly name: string; readonly value?: string }[];
     }[];
@@ -39,6 +41,7 @@ interface ContainerState {
 export interface ContainerStatus {
   readonly name: string;
   readonly image?: string;
+  readonly ready?: boolean;
   readonly restartCount?: number;
   readonly state?: ContainerState;
   readonly lastState?: ContainerState;

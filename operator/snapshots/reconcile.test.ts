@@ -124,7 +124,7 @@ test("a snapshot object recreated from a backup reuses its file and is verified 
   const { artifact, revision, startedAt } = sim.status(snapshots, "one");
   for (const isDamaged of [false, true]) {
     const { name, annotations: annotationSet } = api.get(snapshots, "one")?.metadata ?? {};
-    api.objects.delete(`${snapshots}/one`);
+    api.drop(snapshots, "one");
     for (const file of sim.artifacts.values()) file.isDamaged = isDamaged;
     await sim.create(snapshots, "one", { metadata: { name, annotations: annotationSet }, spec });
     await sim.until(

@@ -1,2 +1,3 @@
-// `npm run test:sim` runs the cluster simulator, or the continuous archive simulator with --archive.
-await import(process.argv.includes("--archive") ? "./archive/main.ts" : "./cluster/main.ts");
+// `npm run test:sim` runs the cluster simulator, or with --archive or --operator the simulator of that part.
+const isPart = process.argv.includes("--archive") || process.argv.includes("--operator");
+await import(isPart ? "./seeded/main.ts" : "./cluster/main.ts");

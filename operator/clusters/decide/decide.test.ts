@@ -177,7 +177,7 @@ test("a rolling update restarts one member at a time, followers first and the le
   assert.equal(next({ outdated: ["c-0", "c-2"], leader: "c-0" }), "Begin Update c-2");
   assert.equal(next({ outdated: ["c-0"], leader: "c-0" }), "Begin Update c-0");
   assert.equal(next({ outdated: ["c-0", "c-1"], unreachable: ["c-2"] }), "Wait Waiting");
-  assert.equal(next({ outdated: ["c-1", "c-2"], unreachable: ["c-2"] }), "Begin Update c-2");
+  assert.equal(next({ outdated: ["c-1", "c-2"], unreachable: ["c-2"] }), "DeletePod c-2");
   assert.equal(next({ outdated: ["c-1"], spec: { updateStrategy: { type: "OnDelete" } } }), "Idle");
   assert.equal(
     next({ outdated: ["c-1"], exits: { "c-2": { reason: "UNKNOWN_ENTRY", restarts: 1 } } }),

@@ -1,18 +1,15 @@
 // Decides the single next step from an observation. The function is pure, and every decision carries its reason. Tested by tables
-// (decide.test.ts) and by a simulation that crashes the operator at every step (crash-safety.test.ts).
+// (decide.test.ts) and by the seeded simulator (test/sim/operator).
 
 import type { Operation } from "../../api/cluster-status.ts";
 import { annotations, instanceLabel, labels } from "../../api/group.ts";
-import { isWithin } from "../../lib/time.ts";
-import { blocksDeletion, isHibernating, migrationOf } from "../../model/migration.ts";
+import { blocksDeletion, migrationOf } from "../../model/migration.ts";
 import { initialClusterOf, memberOfPeerUrl, schemeOf } from "../../model/names.ts";
 import type { Observation } from "../../model/observation.ts";
 import { withLastRestoreTime } from "../../model/restore-order.ts";
-import { jwtKeyRefOf } from "../../model/secret-copies.ts";
-import { isUsable } from "../../model/volumes.ts";
 import { liveAnnotations, liveSettingsOf } from "../../render/live-settings.ts";
 import { originOf } from "../../render/restore-source.ts";
-import { lockoutOf, stepsToAccounts } from "./auth/auth.ts";
+import { stepsToAccounts } from "./auth/auth.ts";
 import { stepToClusterBinding, stepToWriteBinding } from "./auth/bindings.ts";
 import { stepBeforeAdopting } from "./bootstrap/adopt.ts";
 import { stepsToRecord, withRestoreHistory } from "./bootstrap/record.ts";
@@ -20,41 +17,35 @@ import { stepToRecoverClusterId, stepToRestore } from "./bootstrap/restore.ts";
 import { act, begin, type Decision, type Step, wait } from "./decision.ts";
 import { stepOnCorruptAlarm, stepToDisarm } from "./membership/corruption.ts";
 import { stepOnIgnoredFence, stepToFence } from "./membership/fence.ts";
-import { reasonToReplace } from "./membership/healing.ts";
-import { learnersOf, newName } from "./membership/joining.ts";
-import { stepOfOperation } from "./membership/operations.ts";
-import { podBlockerOf, withPodPreconditions } from "./membership/pod-preconditions.ts";
+import { stepToHeal } from "./membership/healing.ts";
+import { newName } from "./membership/joining.ts";
+import { withPodPreconditions } from "./membership/pod-preconditions.ts";
+import { withNewAttempt } from "./membership/retries.ts";
 import {
   stepToChangeStorageClass,
   stepToCleanUp,
-  stepToRemoveUnwantedLearner,
+  stepToRemoveLeftover,
   stepToScale,
-  stepToWaitForRetry,
 } from "./membership/scaling.ts";
+import { stepsToRecreatePods, stepsToReplaceBrokenPods, stepToUpdate } from "./membership/updating.ts";
 import { blocksRestore, stepOfDeletion, stepOfMigration, stepToChangePhase } from "./migration/migration.ts";
 import { stepBeforeJoining } from "./migration/migration-start.ts";
 import { stepsToCertificates } from "./objects/certificates.ts";
 import { selectsPreviousCluster, stepsToObjects, waitIfPeerServiceTaken } from "./objects/objects.ts";
 import { stepsToOwnership } from "./objects/orphans.ts";
 import { stepsToCopy } from "./objects/secret-copies.ts";
+import { stepOfOperation } from "./operations.ts";
+import { isStopping, waitForQuorum, withoutOutage } from "./outage.ts";
 import { rejectionOfStep, StepRetryQueue } from "./rejected-steps.ts";
 import { statusOf } from "./status/status.ts";
 import { stepToDefragment } from "./storage/defragment.ts";
-import { checkNewQuotaFits, checkQuotaFits } from "./storage/quota.ts";
+import { checkQuotaFits } from "./storage/quota.ts";
 import { stepToExpandVolume } from "./storage/storage.ts";
-import {
-  isVoter,
-  lostQuorumText,
-  type MemberView,
-  mayRemove,
-  mayRestart,
-  mustTransferLeadership,
-  type View,
-  viewOf,
-} from "./view.ts";
+import { type View, viewOf } from "./view.ts";
 
 export function decide(observed: Observation): Decision {
-  const cluster = withRestoreHistory(withLastRestoreTime(observed.cluster, observed.restores), observed);
+  const restored = withRestoreHistory(withLastRestoreTime(observed.cluster, observed.restores), observed);
+  const cluster = withNewAttempt(withoutOutage(restored, observed), observed.nowMs);
   const view = viewOf({ ...observed, cluster });
   const postponed = new StepRetryQueue(view);
   const step = withPodPreconditions(view, nextStep(view, postponed));
@@ -79,7 +70,7 @@ function nextStep(view: View, postponed: StepRetryQueue): Step {
     const members = view.members.filter(({ member }) => member?.metadata.deletionTimestamp === undefined);
     const isOnHold = step.kind === "Wait" && step.reason !== "Waiting";
     return (
-      (isOnHold ? postponed.firstOf([stepToRecreatePod({ ...view, members }, undefined)]) : undefined) ?? step
+      (isOnHold ? postponed.firstOf(stepsToRecreatePods({ ...view, members }, undefined)) : undefined) ?? step
     );
   }
   const mismatch = schemeMismatch(view);
@@ -111,7 +102,7 @@ function mainStep(view: View, postponed: StepRetryQueue): Step {
   // A restore supersedes any operation in progress, because that operation concerns members that are about to stop.
   if (operation?.type === "Restore") {
     const step = stepOfOperation(view, operation);
-    return postponed.firstOf([stepWhileRestoreBlocked(view, operation, step)]) ?? step;
+    return postponed.firstOf(stepsWhileRestoreBlocked(view, operation, step)) ?? step;
   }
   const restore =
     status.clusterId === undefined || blocksRestore(view) ? undefined : stepToRestore(view, newName(view, 0));
@@ -122,32 +113,29 @@ function mainStep(view: View, postponed: StepRetryQueue): Step {
   }
   const expansion = postponed.firstOf([stepToExpandVolume(view)]);
   if (expansion !== undefined) return expansion;
-  if (isHibernating(observation.cluster)) return stepToHibernate(view);
+  if (isStopping(view)) return stepToHibernate(view);
 
   // Missing Pods are recreated before any planned work, because their members are down.
-  const missing = stepToRecreatePod(view, operation);
+  const missing = postponed.firstOf(stepsToRecreatePods(view, operation));
   if (missing !== undefined) return missing;
   const disarmed = stepToDisarm(view);
   if (disarmed !== undefined) return disarmed;
   if (operation !== undefined) return stepOfOperation(view, operation);
-  const lockout = lockoutOf(observation);
-  if (lockout !== undefined) return wait(lockout, "LoginRefused");
-  if (!view.hasQuorum)
-    return wait(`cannot make changes without quorum: ${lostQuorumText(view)}`, "QuorumLost");
+  if (!view.hasQuorum) return waitForQuorum(view);
   const migration = migrationOf(observation.cluster);
   if (migration !== undefined) return stepToSyncPodMetadata(view) ?? stepOfMigration(view, migration);
   return (
     stepToSyncPodMetadata(view) ??
     stepToFence(view) ??
-    stepToRemoveUnwantedLearner(view) ??
-    stepToHeal(view) ??
-    stepToCleanUp(view) ??
+    stepToRemoveLeftover(view) ??
     postponed.firstActionable(maintenanceSteps(view)) ?? { kind: "Idle" }
   );
 }
 
-/** Yields the steps that apply once the cluster has all its members. */
+/** Yields the next operations by priority. One that has to wait does not hold up the others. */
 function* maintenanceSteps(view: View): Generator<Step | undefined> {
+  yield stepToHeal(view);
+  yield stepToCleanUp(view);
   const corruption = stepOnCorruptAlarm(view);
   if (corruption === undefined) {
     yield stepToScale(view);
@@ -200,22 +188,6 @@ function stepBeforeBootstrap(view: View): Step {
   });
 }
 
-/** Immediately replaces outdated Pods that are not running, because the new spec may fix them. */
-function* stepsToReplaceBrokenPods({ observation, members, templateHash }: View): Generator<Step> {
-  const { spec, status } = observation.cluster;
-  if (spec.updateStrategy.type === "OnDelete" && status?.clusterId !== undefined) return;
-  for (const { name, member, pod } of members) {
-    if (member === undefined || pod?.isIdle !== true || pod.isTerminating) continue;
-    // A Pod that mounts the original JWT Secret instead of the cluster's copy cannot restart once the original is gone.
-    const isCurrent =
-      pod.templateHash === templateHash(name) &&
-      pod.jwtSecret === jwtKeyRefOf(observation.cluster)?.secretName;
-    if (isCurrent || podBlockerOf(observation, name) !== undefined) continue;
-    const why = "its Pod is not running and does not match the spec";
-    yield act({ kind: "DeletePod", name, uid: pod.uid, isReplaced: true, why });
-  }
-}
-
 function stepToHibernate(view: View): Step {
   const running = view.members.filter((one) => one.pod !== undefined && !one.pod.isTerminating);
   const last = running.toSorted((a, b) => Number(a.isLeader) - Number(b.isLeader))[0];
@@ -230,44 +202,17 @@ function stepToHibernate(view: View): Step {
   return { kind: "Idle" };
 }
 
-/** Recreates a missing or terminated Pod on the same volume, which is enough to recover from most failures. */
-function stepToRecreatePod(view: View, operation: Operation | undefined): Step | undefined {
-  for (const one of view.members) {
-    // A member that is being removed also gets its Pod back, because it is a voter until it leaves the member list.
-    if (one.member === undefined || one.isFenced) continue;
-    // Without quorum the member list is unknown, so every member gets a Pod, which may restore the quorum.
-    if (view.hasQuorum && operation !== undefined && isManagedByOperation(operation, one.name)) continue;
-    const { pod, volume } = one;
-    if (pod !== undefined && !pod.isTerminating && (pod.phase === "Failed" || pod.phase === "Succeeded")) {
-      const why = `its Pod terminated with phase ${pod.phase}`;
-      return act({ kind: "DeletePod", name: one.name, uid: pod.uid, why });
-    }
-    const isRemoved = view.hasQuorum && one.entry === undefined;
-    if (pod === undefined && isUsable(volume) && !isRemoved && one.member.spec.initialCluster !== undefined) {
-      const why = "the member has no Pod";
-      return act({ kind: "CreatePod", member: one.name, initialClusterState: "existing", why });
-    }
-  }
-  return undefined;
-}
-
 /** Recreates missing Pods of the old members while a restore is blocked, as they serve until the restore stops them. */
-function stepWhileRestoreBlocked(view: View, operation: Operation, step: Step): Step | undefined {
+function stepsWhileRestoreBlocked(view: View, operation: Operation, step: Step): Iterable<Step> {
   // `isPreparing` may already be cleared although the old Pods still run, if the new Pod's dry run was rejected.
-  const isStopping = step.kind === "Act" && step.action.kind === "DeletePods";
-  if ((operation.isPreparing !== true && !isStopping) || view.observation.cluster.spec.replicas === 0)
-    return undefined;
+  const isLastStep = step.kind === "Act" && step.action.kind === "DeletePods";
+  if ((operation.isPreparing !== true && !isLastStep) || view.observation.cluster.spec.replicas === 0)
+    return [];
   const next = withPodPreconditions(view, step);
   const needsUser = next.kind === "Wait" && next.reason !== "Waiting";
-  if (!needsUser && rejectionOfStep(view, next) === undefined) return undefined;
+  if (!needsUser && rejectionOfStep(view, next) === undefined) return [];
   const members = view.members.filter(({ name }) => name !== operation.member);
-  return stepToRecreatePod({ ...view, members }, undefined);
-}
-
-/** Whether the operation manages this member's Pod. A Replace leaves the old member's Pod alone, as it may recover. */
-function isManagedByOperation(operation: Operation, name: string): boolean {
-  if (operation.type === "Defragment" || operation.type === "Adopt") return false;
-  return name === (operation.type === "Replace" ? operation.replacement : operation.member);
+  return stepsToRecreatePods({ ...view, members }, undefined);
 }
 
 /** Migrates labels from older operators: adds the cluster UID to Pods, and removes the instance label from PVCs. */
@@ -332,78 +277,4 @@ function stepToSyncPodMetadata(view: View): Step | undefined {
     }
   }
   return undefined;
-}
-
-function stepToHeal(view: View): Step | undefined {
-  const { observation } = view;
-  const { cluster, nowMs } = observation;
-  const voters = view.members.filter(isVoter);
-  const order = (one: MemberView) => (one.health === "Healthy" ? 2 : one.health === "Failed" ? 0 : 1);
-  const candidates = voters
-    .map((one) => ({ one, reason: reasonToReplace(view, one) }))
-    .filter((each): each is { one: MemberView; reason: string } => each.reason !== undefined)
-    .toSorted((a, b) => order(a.one) - order(b.one));
-  const [first] = candidates;
-  if (first === undefined) return undefined;
-  const { one, reason } = first;
-  if (view.voters.length === 1 && one.health !== "Healthy") {
-    return wait(`cannot replace ${one.name}, the only voter: ${reason}`, "DataLost");
-  }
-  if (view.voters.length > 1 && !mayRemove(view, one)) {
-    return wait(`cannot replace ${one.name} without losing quorum: ${reason}`, "NotSafe");
-  }
-  const count = (cluster.status?.replacedAt ?? []).filter((at) => isWithin(hourMs, at, nowMs)).length;
-  const isRequested = one.member?.metadata.deletionTimestamp !== undefined;
-  if (!isRequested && count >= cluster.spec.healing.maxReplacementsPerHour) {
-    return wait(
-      `not replacing ${one.name}: ${count} ${count === 1 ? "member was" : "members were"} replaced in the last hour (healing.maxReplacementsPerHour)`,
-      "RateLimited",
-    );
-  }
-  return (
-    stepToWaitForRetry(view) ??
-    begin(observation, {
-      type: "Replace",
-      member: one.name,
-      // An existing learner is reused, because it may be left over from a Replace whose status.operation was lost.
-      replacement: learnersOf(view)[0]?.name ?? newName(view, one.member?.spec.slot ?? 0),
-      order: "LearnerFirst",
-      reason,
-    })
-  );
-}
-
-const hourMs = 3_600_000;
-
-function stepToUpdate(view: View): Step | undefined {
-  const { spec } = view.observation.cluster;
-  const outdated = view.members
-    .filter((one) => one.pod !== undefined && one.pod.templateHash !== view.templateHash(one.name))
-    .toSorted(
-      (a, b) =>
-        Number(a.health === "Healthy") - Number(b.health === "Healthy") ||
-        Number(a.isLeader) - Number(b.isLeader),
-    )[0];
-  if (outdated?.pod === undefined || spec.updateStrategy.type === "OnDelete") return undefined;
-  const incompatible = view.members.find((one) => one.exitReason === "UNKNOWN_ENTRY");
-  if (incompatible !== undefined && incompatible.name !== outdated.name) {
-    return wait(`rolling update is stopped: ${incompatible.name} exited with UNKNOWN_ENTRY`, "NotSafe");
-  }
-  const unhealthy = view.members.find((one) => one.health !== "Healthy" && one.name !== outdated.name);
-  if (unhealthy !== undefined)
-    return wait(`not updating ${outdated.name} while ${unhealthy.name} is not healthy: ${unhealthy.reason}`);
-  const obstacle = podBlockerOf(view.observation, outdated.name);
-  if (obstacle !== undefined) {
-    return wait(`not updating ${outdated.name}: ${obstacle.message}`, obstacle.reason);
-  }
-  const tooLarge = checkNewQuotaFits(view.observation, outdated);
-  if (tooLarge !== undefined) return tooLarge;
-  if (!mayRestart(view, outdated)) return wait(`restarting ${outdated.name} would lose quorum`, "NotSafe");
-  const { name, pod } = outdated;
-  const reason = "its Pod does not match the spec";
-  const replaced = act({ kind: "DeletePod", name, uid: pod.uid, isReplaced: true, why: reason });
-  // A rejected Pod replacement is retried without an Update operation, unless leadership must be transferred first.
-  const skipsOperation =
-    rejectionOfStep(view, replaced) !== undefined && !mustTransferLeadership(view, outdated);
-  return skipsOperation ? replaced : begin(view.observation, { type: "Update", member: name, reason });
 }

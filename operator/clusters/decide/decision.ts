@@ -28,13 +28,10 @@ type StepKind =
   | { readonly kind: "Act"; readonly action: Action }
   /** Records the operation in the status, before its first step is decided. */
   | { readonly kind: "Begin"; readonly operation: Operation }
-  /**
-   * Clears status.operation. `retryAfterMs` means that the operation failed, and no member is added for that long.
-   * `isUndone` means that the operation was canceled before it changed anything, so that other work can run.
-   */
-  | { readonly kind: "Finish"; readonly retryAfterMs?: number; readonly isUndone?: true }
-  /** Updates the record of the operation in progress. */
-  | { readonly kind: "UpdateOperation"; readonly operation: Operation }
+  /** Clears status.operation. `isUndone` means that the operation was canceled, so that other work can run. */
+  | { readonly kind: "Finish"; readonly isUndone?: true }
+  /** Updates the record of the operation in progress. `retryAfterMs` means that a join failed, and the next waits that long. */
+  | { readonly kind: "UpdateOperation"; readonly operation: Operation; readonly retryAfterMs?: number }
   /** Records the ID of the formed cluster, after which no member is ever started as a new cluster. */
   | { readonly kind: "RecordClusterId"; readonly clusterId: string; readonly clusterToken?: string }
   /** Updates status.migration. Depending on the phase, status.clusterId is set to the source cluster's ID. */
@@ -58,12 +55,14 @@ export type WaitReason =
   | "MigrationPaused"
   | "MigrationBlocked"
   | "QuorumLost"
+  | "MembersUnreachable"
   | "VolumesExist"
   | "NameTaken"
   | "NotSafe"
   | "QuotaTooLarge"
   | "RateLimited"
   | "NoEligibleNode"
+  | "JoinFailed"
   | "DataLost"
   | "CertificateProblem"
   | "ImageNotAllowed"

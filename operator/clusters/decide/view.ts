@@ -3,6 +3,7 @@
 import type { MemberStatus } from "../../api/cluster-status.ts";
 import { loginHealthRevision } from "../../api/group.ts";
 import { secondTime } from "../../lib/time.ts";
+import { cutOffReason } from "../../model/advice.ts";
 import { type ExitReason, remedies } from "../../model/exits.ts";
 import { migrationOf, migrationUrlOf, sourceEntriesOf } from "../../model/migration.ts";
 import { externalMemberNameOf, memberOfPeerUrl, peerUrlOf } from "../../model/names.ts";
@@ -32,6 +33,8 @@ export interface MemberView {
   readonly isCorrupt: boolean;
   /** Whether spec.fencedMembers names this member, and the other members are enough for a quorum. */
   readonly isFenced: boolean;
+  /** Whether the member passes its readiness probe but does not respond to the operator. It may well be serving. */
+  readonly isCutOff: boolean;
   readonly health: MemberStatus["health"];
   readonly reason: string;
   readonly exitReason: ExitReason | undefined;
@@ -115,7 +118,7 @@ function memberView(observation: Observation, name: string): MemberView {
   const given = observation.probes[name];
   const probe = given?.hasResponded === true ? given : undefined;
   const exitReason = pod?.exit?.reason;
-  const problem = problemOf(pod, volume);
+  const problem = problemOf(pod, volume, nowMs);
   const isCorrupt =
     memberList?.alarms.some(({ alarm, memberId }) => alarm === "CORRUPT" && memberId === entry?.id) === true;
   const found = healthOf({ observation, member, pod, probe: given, entry, problem });
@@ -127,9 +130,11 @@ function memberView(observation: Observation, name: string): MemberView {
       ? (["Fenced", "it is listed in spec.fencedMembers"] as const)
       : found;
   const before = cluster.status?.members?.find((one) => one.name === name);
-  // Fencing or unfencing resets `sinceMs`, so time spent fenced does not count towards the replacement timeout.
+  const isCutOff = reason.startsWith(cutOffReason);
+  // These changes reset `sinceMs`, so time spent fenced or cut off does not count towards the replacement timeout.
   const isUnchanged =
     before !== undefined &&
+    (before.reason?.startsWith(cutOffReason) === true) === isCutOff &&
     ["Healthy", "Fenced"].every((one) => (before.health === one) === (health === one));
   return {
     name,
@@ -141,6 +146,7 @@ function memberView(observation: Observation, name: string): MemberView {
     isLeader: probe?.isParticipating === true && probe.leaderId === probe.memberId,
     isCorrupt,
     isFenced,
+    isCutOff,
     health,
     reason,
     exitReason,
@@ -162,13 +168,22 @@ function fencedNamesOf({ cluster: { spec }, members }: Observation): readonly st
   return known.slice(0, Math.max(0, count - quorumOf(count)));
 }
 
-function problemOf(pod: PodFact | undefined, volume: VolumeFact | undefined): Problem | undefined {
+/** For this long, it is normal that a new Pod cannot be scheduled because its PVC is still being provisioned. */
+const provisioningMs = 30_000;
+
+function problemOf(
+  pod: PodFact | undefined,
+  volume: VolumeFact | undefined,
+  nowMs: number,
+): Problem | undefined {
   if (pod === undefined || pod.isTerminating || pod.isIdle === false) return undefined;
   if (volume?.problem !== undefined) {
     const { reason, message } = volume.problem;
     return { reason, message: `its PVC ${volume.name} is not bound: ${message}` };
   }
   if (pod.unschedulable !== undefined) {
+    const isNew = nowMs - (pod.createdMs ?? 0) < provisioningMs;
+    if (isNew && pod.unschedulable.includes("unbound immediate PersistentVolumeClaims")) return undefined;
     return { reason: "Unschedulable", message: `its Pod cannot be scheduled: ${pod.unschedulable}` };
   }
   return pod.problem;
@@ -208,7 +223,12 @@ function healthOf(of: {
   if (pod.exit !== undefined) return ["Unreachable", `it exited with code ${pod.exit.code}`];
   if (pod.nodeName === undefined) return ["Starting", "its Pod is not scheduled"];
   if (pod.address === undefined) return ["Starting", "its Pod has no IP address yet"];
-  return [pod.isReady ? "Unreachable" : "Starting", probe?.error ?? "it has not been probed yet"];
+  const error = probe?.error ?? "it has not been probed yet";
+  return pod.isReady ? ["Unreachable", `${cutOffReason}: ${error}`] : ["Starting", error];
+}
+
+export function findMember({ members }: View, name: string | undefined): MemberView | undefined {
+  return members.find((one) => one.name === name);
 }
 
 export function isVoter(view: MemberView | undefined): boolean {
@@ -217,6 +237,22 @@ export function isVoter(view: MemberView | undefined): boolean {
 
 export function isHealthyVoter(view: MemberView): boolean {
   return view.health === "Healthy" && isVoter(view);
+}
+
+/** Whether the member serves clients, as far as the operator can tell. */
+export function mayServe({ health, isCutOff }: MemberView): boolean {
+  return health === "Healthy" || isCutOff;
+}
+
+/** Whether the member's PVC is being deleted, and only its Pod still keeps the data. */
+export function isLosingVolume({ volume, pod }: MemberView): boolean {
+  return volume?.isTerminating === true && pod?.isTerminating === false;
+}
+
+/** Whether a healthy voter other than `except` has the data on a volume that outlives its Pod. */
+export function hasLastingCopy({ members, sources }: View, except: MemberView): boolean {
+  const lasting = members.filter((one) => one !== except && isUsable(one.volume));
+  return [...lasting, ...sources].some(isHealthyVoter);
 }
 
 /** Whether the member was in the member list and no longer is. The result is only meaningful with quorum. */
@@ -252,16 +288,17 @@ function votesWithout(view: View, of: MemberView): Votes {
   };
 }
 
-/** Whether the cluster stays writable while this member is down. */
+/** Whether the cluster stays writable while this member is down, and the member keeps its data. */
 export function mayRestart(view: View, of: MemberView): boolean {
-  if (!view.hasQuorum) return false;
+  if (!view.hasQuorum || isLosingVolume(of)) return false;
   return !isVoter(of) || canRestart(votesWithout(view, of));
 }
 
-/** Whether the cluster stays writable without this member. */
+/** Whether the cluster stays writable without this member, and does not lose its last lasting copy with it. */
 export function mayRemove(view: View, of: MemberView): boolean {
   if (!view.hasQuorum) return false;
-  return !isVoter(of) || canRemove(votesWithout(view, of));
+  const isLastCopy = mayServe(of) && isUsable(of.volume) && !hasLastingCopy(view, of);
+  return !isVoter(of) || (canRemove(votesWithout(view, of)) && !isLastCopy);
 }
 
 /** Whether leadership must be transferred before this member stops. */
@@ -277,13 +314,6 @@ export function displayNameOf({ name, member, entry }: MemberView): string {
 /** Names a member with its node, for messages. */
 export function nameWithNode({ name, pod }: MemberView): string {
   return pod?.nodeName === undefined ? name : `${name} on node ${pod.nodeName}`;
-}
-
-/** Returns a message that names the unreachable members and says how to restore quorum. */
-export function lostQuorumText({ members }: View): string {
-  const unreachable = members.filter(({ probe }) => probe === undefined).map(nameWithNode);
-  const who = unreachable.length === 0 ? "" : `no response from ${unreachable.join(", ")}. `;
-  return `${who}Bring the nodes and volumes back; if they are lost for good, create an EtcdLikeRestore`;
 }
 
 /** Formats the healthy voters, the quorum size and the number of further failures tolerated, as in "3/2 (+1)". */

@@ -45,7 +45,7 @@ async function ready(run: Run, count: number, formations = 1): Promise<void> {
 /** Bootstraps from a damaged snapshot, and checks that the status reports it. */
 async function rejected(run: Run): Promise<void> {
   const source = { pvc: { claimName: "backups", path: "damaged.db" } };
-  run.sim.damagedFiles.add(source.pvc.path);
+  run.sim.pods.damagedFiles.add(source.pvc.path);
   run.set({ bootstrap: { restoreFrom: { source, bumpRevision: 1_000 } } });
   const reports = (type: string) =>
     run
@@ -423,57 +423,3 @@ for (const scenario of scenarios) {
     }
   });
 }
-
-/** xorshift32: numbers in [0, 1) from a seed. */
-function randomOf(seed: number): () => number {
-  let state = (seed * 2_654_435_761) >>> 0 || 1;
-  return () => {
-    state ^= state << 13;
-    state ^= state >>> 17;
-    state ^= state << 5;
-    return (state >>> 0) / 2 ** 32;
-  };
-}
-
-const faults: readonly ((run: Run, name: string, random: () => number) => void)[] = [
-  (run, name) => run.sim.kill(name),
-  (run, name) => run.sim.api.edit("pods", name, { metadata: { deletionTimestamp: now(run) } }),
-  (run, name) => run.sim.mayLoseOne && run.sim.wipe(name),
-  (run, name) => run.sim.mayLoseOne && run.sim.damage(name),
-  (run, name) => run.sim.api.edit("etcdlikemembers", name, { metadata: { deletionTimestamp: now(run) } }),
-  (run, name) => run.sim.mayLoseOne && run.sim.loseNodeOf(name),
-  (run, _name, random) => run.set({ replicas: [1, 3, 5][Math.floor(random() * 3)] }),
-  (run, _name, random) => run.set({ options: { snapshotCount: 1_000 + Math.floor(random() * 1_000) } }),
-];
-
-function now(run: Run): string {
-  return new Date(run.sim.nowMs).toISOString();
-}
-
-test("converges without a safety violation under random faults, crashes and stale caches", async () => {
-  for (let seed = 1; seed <= (isFull ? 100 : 3); seed++) {
-    const random = randomOf(seed);
-    const run = new Run({
-      spec: {},
-      crash: () => (random() < 0.1 ? (random() < 0.5 ? "before" : "after") : "no"),
-      staleness: () => (random() < 0.3 ? Math.floor(random() * 4) : 0),
-    });
-    try {
-      await ready(run, 3);
-      for (let round = 0; round < 8; round++) {
-        const pods = run.sim.podNames();
-        const name = pods[Math.floor(random() * pods.length)] ?? "";
-        faults[Math.floor(random() * faults.length)]?.(run, name, random);
-        for (let tick = Math.floor(random() * 40); tick > 0; tick--) {
-          await run.reconcileUntilIdle();
-          run.sim.tick();
-        }
-      }
-      run.set({ replicas: 3 });
-      await run.until(() => run.isReady() && memberCount(run) === 3, 3_000);
-      await ready(run, 3);
-    } catch (error) {
-      throw new Error(`seed ${seed}`, { cause: error });
-    }
-  }
-});

@@ -222,10 +222,12 @@ test("the per-member host names of an alias Service follow a member replacement,
     assert.equal(published().length, 4);
   };
   await run.until(() => run.isReady());
+  await run.runFor(2);
   leadsToAllPods();
   const [lost = ""] = run.sim.podNames();
   run.sim.wipe(lost);
   await run.until(() => !run.sim.podNames().includes(lost) && run.isReady());
+  await run.runFor(2);
   leadsToAllPods();
   run.set({ services: { aliases: null } });
   await run.until(() => run.isReady());

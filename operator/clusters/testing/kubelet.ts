@@ -1,9 +1,30 @@
 // Simulates what a kubelet and a storage driver read from objects and write to them.
-import { annotations } from "../../api/group.ts";
+import { annotations, labels } from "../../api/group.ts";
 import { must } from "../../lib/assert.ts";
 import { amountOf } from "../../lib/quantity.ts";
 import { textOf } from "../secrets.ts";
 import type { MemoryApi, StoredObject } from "./memory-api.ts";
+
+/** Whether the Pod is a member's, and not that of a Job or an application. */
+export function isMemberPod({ metadata }: StoredObject): boolean {
+  return (
+    metadata.labels?.[labels.member] !== undefined ||
+    metadata.annotations?.[annotations.initialCluster] !== undefined
+  );
+}
+
+export function nodeNameOf(pod: StoredObject): string | undefined {
+  return (pod["spec"] as { nodeName?: string }).nodeName;
+}
+
+export function isReady(pod: StoredObject): boolean {
+  const { conditions = [] } = (pod["status"] ?? {}) as { conditions?: { type: string; status: string }[] };
+  return conditions.some(({ type, status }) => type === "Ready" && status === "True");
+}
+
+export function setReady(api: MemoryApi, { metadata: { name } }: StoredObject, passes: boolean): void {
+  api.edit("pods", name, { status: { conditions: [{ type: "Ready", status: passes ? "True" : "False" }] } });
+}
 
 /** Returns the name of the PVC that holds the member's data. */
 export function pvcNameOf(pod: StoredObject): string {
@@ -15,7 +36,9 @@ export function pvcNameOf(pod: StoredObject): string {
 }
 
 interface Container {
+  readonly name: string;
   readonly image?: string;
+  readonly resources?: Partial<Record<"requests" | "limits", Readonly<Record<string, string>>>>;
   readonly args?: readonly string[];
   readonly env?: readonly {
     readonly name: string;
@@ -24,11 +47,16 @@ interface Container {
   }[];
 }
 
+/** The name of a container that runs beside the member and never exits. */
+export const sidecar = "proxy";
+
 export function containerOf(
   pod: StoredObject,
   list: "containers" | "initContainers" = "containers",
 ): Container | undefined {
-  return (pod["spec"] as Partial<Record<typeof list, readonly Container[]>>)[list]?.[0];
+  return (pod["spec"] as Partial<Record<typeof list, readonly Container[]>>)[list]?.find(
+    ({ name }) => name !== sidecar,
+  );
 }
 
 /** Returns the value of a variable as the container gets it. */
@@ -54,13 +82,25 @@ export function isFirst({ metadata }: StoredObject): boolean {
   return metadata.annotations?.[annotations.initialClusterState] === "new";
 }
 
-export function setContainer(api: MemoryApi, { metadata: { name } }: StoredObject, state: object): void {
-  const before = api.get("pods", name)?.["status"] as
-    | { containerStatuses?: { restartCount: number }[] }
-    | undefined;
-  const old = before?.containerStatuses?.[0];
-  const restartCount = old === undefined ? 0 : old.restartCount + 1;
-  api.edit("pods", name, { status: { containerStatuses: [{ name: "etcdlike", restartCount, state }] } });
+/** Sets the state of the member's container. Restarts are counted up to the third, after which a crash loop changes nothing. */
+export function setContainer(
+  api: MemoryApi,
+  { metadata: { name }, ...pod }: StoredObject,
+  state: object,
+): void {
+  const { containerStatuses: before = [] } = (pod["status"] ?? {}) as {
+    containerStatuses?: { name: string; restartCount: number; state: object }[];
+  };
+  const old = before.find((one) => one.name !== sidecar);
+  const restartCount = Math.min(3, (old?.restartCount ?? 0) + Number("terminated" in (old?.state ?? {})));
+  const hasSidecar = (pod["spec"] as { containers: Container[] }).containers.some(
+    (one) => one.name === sidecar,
+  );
+  const containerStatuses = [
+    ...(hasSidecar ? [{ name: sidecar, restartCount: 0, state: { running: {} } }] : []),
+    { name: "etcdlike", restartCount, state },
+  ];
+  api.edit("pods", name, { status: { containerStatuses } });
 }
 
 export function failToPull(api: MemoryApi, { metadata: { name } }: StoredObject, image: string): void {
@@ -75,15 +115,18 @@ export function failToRestore(api: MemoryApi, { metadata: { name } }: StoredObje
   api.edit("pods", name, { status: { phase: "Pending", initContainerStatuses } });
 }
 
+export function hasMissingClass(pvc: StoredObject): boolean {
+  return (pvc["spec"] as { storageClassName?: string } | undefined)?.storageClassName === "missing";
+}
+
 /** Binds a PVC whose StorageClass exists, and expands it to its requested size. */
-export function provision(api: MemoryApi, { metadata, ...pvc }: StoredObject, bytesMax: number): void {
-  const { resources, storageClassName } = pvc["spec"] as {
-    resources: { requests: { storage: string } };
-    storageClassName?: string;
-  };
-  const { storage } = resources.requests;
-  if (amountOf(storage) > bytesMax || storageClassName === "missing") return;
+export function provision(api: MemoryApi, pvc: StoredObject, bytesMax: number): void {
+  const { resources } = (pvc["spec"] ?? {}) as { resources?: { requests: { storage: string } } };
+  const storage = resources?.requests.storage;
+  if (storage === undefined || amountOf(storage) > bytesMax || hasMissingClass(pvc)) return;
   const status = pvc["status"] as { capacity?: { storage: string } } | undefined;
   if (status?.capacity?.storage === storage) return;
-  api.edit("persistentvolumeclaims", metadata.name, { status: { phase: "Bound", capacity: { storage } } });
+  api.edit("persistentvolumeclaims", pvc.metadata.name, {
+    status: { phase: "Bound", capacity: { storage } },
+  });
 }

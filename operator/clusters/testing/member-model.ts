@@ -1,13 +1,22 @@
 // The state of a member in the simulated cluster.
 
 import { codes, MemberError } from "../../member/port.ts";
+import type { ExitReason } from "../../model/exits.ts";
 import type { StoredObject } from "./memory-api.ts";
 
 export interface Disk {
   /** Undefined until a member has started on it. */
   memberId?: string;
-  isDamaged: boolean;
+  /** The reason with which a member exits when it starts on this disk. */
+  fault?: ExitReason | undefined;
   dbSizeBytes: number;
+}
+
+/** Whether the disk has a member's data, which a restart or a remedy can make available. */
+export function hasData({ memberId, fault }: Disk): boolean {
+  return (
+    memberId !== undefined && fault !== "STORE_DAMAGED" && fault !== "WAL_DAMAGED" && fault !== "IO_ERROR"
+  );
 }
 
 export interface Running {

@@ -18,9 +18,14 @@ interface ObjectPath {
 }
 
 export class MemoryApi implements KubeClient {
-  readonly objects = new Map<string, StoredObject>();
+  readonly #objects = new Map<string, StoredObject>();
+  /** Keyed by PLURAL/NAME. */
+  readonly objects: ReadonlyMap<string, StoredObject> = this.#objects;
+  readonly #byKind = new Map<string, Map<string, StoredObject>>();
   /** Called before anything is changed; may throw. */
   beforeChange: (request: ApiRequest) => void = () => {};
+  /** Called before an object is created, also in a dry run; may throw an ApiError. */
+  admit: (plural: string, object: StoredObject) => void = () => {};
   wallMs: () => number = () => 0;
   #revision = 0;
   #uids = 0;
@@ -31,33 +36,38 @@ export class MemoryApi implements KubeClient {
   }
 
   all(plural: string): StoredObject[] {
-    const [prefix, found] = [`${plural}/`, [] as StoredObject[]];
-    for (const [key, object] of this.objects) if (key.startsWith(prefix)) found.push(object);
-    return found;
+    return [...(this.#byKind.get(plural)?.values() ?? [])];
   }
 
   get(plural: string, name: string): StoredObject | undefined {
-    return this.objects.get(`${plural}/${name}`);
+    return this.#byKind.get(plural)?.get(name);
   }
 
   /** Patches an object without optimistic locking, as a kubelet or a user would. */
   edit(plural: string, name: string, change: object): void {
     const object = this.get(plural, name);
-    if (object !== undefined) this.#store(plural, merged(object, change) as StoredObject);
+    if (object !== undefined && !contains(object, change))
+      this.#store(plural, merged(object, change) as StoredObject);
   }
 
   /** Removes an object at once, ignoring its finalizers, and deletes its dependents. */
   erase(plural: string, name: string): void {
     const object = this.get(plural, name);
     if (object === undefined) return;
-    this.objects.delete(`${plural}/${name}`);
+    this.drop(plural, name);
     for (const [key, dependent] of [...this.objects]) {
       const owners = dependent.metadata.ownerReferences ?? [];
       if (owners.some((owner) => owner.uid === object.metadata.uid)) {
         const [kind = "", dependentName = ""] = key.split("/");
-        this.#delete(kind, dependentName);
+        this.delete(kind, dependentName);
       }
     }
+  }
+
+  /** Removes an object at once, and leaves its dependents. */
+  drop(plural: string, name: string): void {
+    this.#objects.delete(`${plural}/${name}`);
+    this.#byKind.get(plural)?.delete(name);
   }
 
   async request(request: ApiRequest): Promise<unknown> {
@@ -87,6 +97,7 @@ export class MemoryApi implements KubeClient {
     const body = request.body as StoredObject;
     switch (request.method) {
       case "POST":
+        this.admit(at.plural, body);
         if (this.get(at.plural, body.metadata.name) !== undefined) throw rejection(409, "AlreadyExists");
         if (request.query?.["dryRun"] !== undefined) return body;
         return this.#create(at, body);
@@ -108,9 +119,12 @@ export class MemoryApi implements KubeClient {
         if (uid !== undefined && uid !== before.metadata.uid) {
           throw rejection(422, "Invalid", "metadata.uid: Invalid value: field is immutable");
         }
-        const patched = merged(before, body) as StoredObject;
+        // An apply replaces a Service's selector as a whole.
+        const base =
+          isApply && at.plural === "services" ? merged(before, { spec: { selector: null } }) : before;
+        const patched = merged(base, body) as StoredObject;
         const isReleased = patched.metadata.deletionTimestamp !== undefined && hasNoFinalizer(patched);
-        if (isReleased && at.plural !== "pods") {
+        if (isReleased && at.plural !== "pods" && at.plural !== "persistentvolumeclaims") {
           this.erase(at.plural, name);
           return patched;
         }
@@ -120,7 +134,7 @@ export class MemoryApi implements KubeClient {
         const now = this.#must(at);
         const uid = (body as { preconditions?: { uid?: string } } | undefined)?.preconditions?.uid;
         if (uid !== undefined && uid !== now.metadata.uid) throw rejection(409, "Conflict");
-        this.#delete(at.plural, now.metadata.name);
+        this.delete(at.plural, now.metadata.name);
         return {};
       }
       default:
@@ -144,13 +158,15 @@ export class MemoryApi implements KubeClient {
       ...object,
       metadata: { ...object.metadata, resourceVersion: String(++this.#revision) },
     } as StoredObject;
-    this.objects.set(`${plural}/${object.metadata.name}`, stored);
+    this.#objects.set(`${plural}/${object.metadata.name}`, stored);
+    this.#byKind.set(plural, (this.#byKind.get(plural) ?? new Map()).set(object.metadata.name, stored));
     return stored;
   }
 
   /** Pods wait for their kubelet, PVCs for the Pods that use them, and other objects for their finalizers. */
-  #delete(plural: string, name: string): void {
-    const object = must(this.get(plural, name), "what is deleted is there");
+  delete(plural: string, name: string): void {
+    const object = this.get(plural, name);
+    if (object === undefined) return;
     const waits = plural === "pods" || plural === "persistentvolumeclaims" || !hasNoFinalizer(object);
     if (!waits) {
       this.erase(plural, name);
@@ -192,6 +208,12 @@ function merged(target: unknown, patch: unknown): unknown {
     else result[key] = merged(result[key], value);
   }
   return result;
+}
+
+/** Whether the merge patch would change nothing. */
+function contains(target: unknown, patch: unknown): boolean {
+  if (!isObject(patch)) return JSON.stringify(target ?? null) === JSON.stringify(patch);
+  return isObject(target) && Object.entries(patch).every(([key, value]) => contains(target[key], value));
 }
 
 function isObject(value: unknown): value is Record<string, unknown> {

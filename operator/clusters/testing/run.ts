@@ -17,6 +17,7 @@ import { type Secret, textOf } from "../secrets.ts";
 import type { ClusterState, Pvc } from "../state.ts";
 import { cachingPki } from "./caching-pki.ts";
 import type { CrashPoint } from "./crash-points.ts";
+import { hasMissingClass } from "./kubelet.ts";
 import type { StoredObject } from "./memory-api.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 import { Violation } from "./violation.ts";
@@ -82,6 +83,9 @@ export class Run {
   /** Why users and roles cannot be listed. */
   accountsObstacle: string | undefined;
   fetchPage: ReconcilePorts["fetchPage"] = async () => undefined;
+  /** The caches that have stopped following the API server, with their content. */
+  frozen: Partial<ClusterState> = {};
+  onEvent: ReconcilePorts["recordEvent"] = () => {};
   readonly #options: RunOptions;
   #memory = new ReconcileMemory();
   #secrets = this.#newSecretReader();
@@ -104,7 +108,9 @@ export class Run {
       if (request.method === "DELETE" && request.path.includes("/pods/")) {
         const { metadata, spec, status } = this.cluster();
         const isDeleted = metadata.deletionTimestamp !== undefined;
-        sim.checkPodDeletion(name, spec.replicas === 0 || status?.operation?.type === "Restore" || isDeleted);
+        const isDiscarded =
+          status?.operation?.type === "Restore" || status?.clusterId === undefined || isDeleted;
+        sim.checkPodDeletion(name, isDiscarded ? "Discard" : spec.replicas === 0 ? "Hibernate" : "None");
       }
       if (request.method === "DELETE" && request.path.includes("/persistentvolumeclaims/")) {
         if (sim.api.get("persistentvolumeclaims", name) !== undefined) sim.checkVolumeDeletion(name);
@@ -276,28 +282,32 @@ export class Run {
 
   async reconcileUntilIdle(): Promise<void> {
     for (let i = 0; i < 100; i++) {
-      if (this.#options.staleness !== undefined) this.#history.push(this.#state());
+      if (this.#options.staleness !== undefined) this.#history.push(this.state());
       try {
-        if ((await reconcile(this.#ports(), "default", "c")) !== 0) return;
+        if ((await reconcile(this.ports(), "default", "c")) !== 0) return;
       } catch (error) {
         if (error instanceof Violation) throw error;
-        if (error instanceof Crash) {
-          this.crashes++;
-          this.holder++;
-          this.#memory = new ReconcileMemory();
-          this.#secrets = this.#newSecretReader();
-        } else if (!(error instanceof Error) || error.name === "AssertionFailure") throw error;
+        if (error instanceof Crash) this.restartOperator();
+        else if (!(error instanceof Error) || error.name === "AssertionFailure") throw error;
         else return;
       }
     }
     throw new Error("a hundred passes in one second");
   }
 
+  restartOperator(): void {
+    this.crashes++;
+    this.holder++;
+    this.frozen = {};
+    this.#memory = new ReconcileMemory();
+    this.#secrets = this.#newSecretReader();
+  }
+
   #newSecretReader(): SecretReader {
     return new SecretReader(this.sim.api, { nowMs: () => this.sim.nowMs });
   }
 
-  #ports(): ReconcilePorts {
+  ports(): ReconcilePorts {
     const { api } = this.sim;
     const guard = async <T>(change: () => Promise<T>): Promise<T> => {
       const { crashAt, crash } = this.#options;
@@ -317,6 +327,13 @@ export class Run {
         request: async (request) => {
           if (request.query?.["fieldSelector"] === `metadata.name=${snapshotFile.pvc.claimName}`) {
             return { items: [{ metadata: { name: snapshotFile.pvc.claimName } }] };
+          }
+          const about = /involvedObject.name=([^,]+)/.exec(request.query?.["fieldSelector"] ?? "")?.[1];
+          const pvc = about === undefined ? undefined : api.get("persistentvolumeclaims", about);
+          if (pvc !== undefined && hasMissingClass(pvc)) {
+            return {
+              items: [{ type: "Warning", message: 'storageclass.storage.k8s.io "missing" not found' }],
+            };
           }
           return request.method === "GET" ? api.request(request) : guard(() => api.request(request));
         },
@@ -360,11 +377,13 @@ export class Run {
       memory: this.#memory,
       readCached: () => {
         const age = this.#options.staleness?.() ?? 0;
-        return this.#history[Math.max(0, this.#history.length - 1 - age)] ?? this.#state();
+        const state = this.#history[Math.max(0, this.#history.length - 1 - age)] ?? this.state();
+        return { ...state, ...this.frozen };
       },
-      readFresh: async () => this.#state(),
-      readRemainingObjects: async () => this.#state(),
-      recordEvent: (_cluster, { type, reason, message }) => {
+      readFresh: async () => this.state(),
+      readRemainingObjects: async () => this.state(),
+      recordEvent: (cluster, { type, reason, message }) => {
+        this.onEvent(cluster, { type, reason, message });
         if (type === "Warning") this.warnings.push(`${reason}: ${message}`);
         if (this.events.push(`${reason}: ${message}`) > eventsMax) this.events.shift();
       },
@@ -372,7 +391,7 @@ export class Run {
     };
   }
 
-  #state(): ClusterState {
+  state(): ClusterState {
     const { api } = this.sim;
     // Stored objects are replaced, never changed.
     const of = <T>(plural: string) => api.all(plural) as unknown as T[];

@@ -1,36 +1,30 @@
-// A simulated cluster for the operator: kubelets that start and stop members, disks that can be wiped or damaged, and members
-// that follow etcd's membership rules. It throws a Violation from any request that the operator must never send.
+// A simulated cluster for the operator: members that follow etcd's membership rules, on disks that can be wiped or damaged, in
+// simulated Pods (pods.ts). It throws a Violation from any request that the operator must never send.
 
-import type { Operation } from "../../api/cluster-status.ts";
+import type { ClusterStatus } from "../../api/cluster-status.ts";
 import { annotations } from "../../api/group.ts";
 import { must } from "../../lib/assert.ts";
 import type { Defragmentation, Endpoint, Members, ProbeResult } from "../../member/port.ts";
 import { codes } from "../../member/port.ts";
+import type { ExitReason } from "../../model/exits.ts";
+import { volumeNameOf } from "../../model/names.ts";
 import type { MemberList, MemberListEntry } from "../../model/observation.ts";
 import { Accounts } from "./accounts.ts";
 import { Certificates } from "./certificates.ts";
-import {
-  containerOf,
-  failToPull,
-  failToRestore,
-  isFirst,
-  peerUrlOf,
-  provision,
-  pvcNameOf,
-  setContainer,
-  variableOf,
-} from "./kubelet.ts";
+import { containerOf, isFirst, peerUrlOf, pvcNameOf, variableOf } from "./kubelet.ts";
 import {
   catchUpTicks,
   type Disk,
   dbInUseBytes,
   dbQuotaBytes,
   defragmentTicks,
+  hasData,
   type Running,
   rejection,
   type Source,
 } from "./member-model.ts";
 import { MemoryApi, type StoredObject } from "./memory-api.ts";
+import { Pods } from "./pods.ts";
 import { Violation } from "./violation.ts";
 
 export class SimulatedCluster
@@ -44,26 +38,31 @@ export class SimulatedCluster
   readonly #disks = new Map<string, Disk>();
   /** Keyed by Pod UID. */
   readonly #running = new Map<string, Running>();
-  readonly #addresses = new Map<string, string>();
+  readonly pods = new Pods(this.api, this.certificates, {
+    start: (pod, pvcUid) => this.#start(pod, pvcUid),
+    stop: (uid) => void this.#running.delete(uid),
+    isRunning: (uid) => this.#running.has(uid),
+    isServing: (uid) =>
+      this.hasQuorum && this.voters.some(({ id }) => id === this.#running.get(uid)?.memberId),
+    eraseDisk: (uid) => void this.#disks.delete(uid),
+  });
+  /** Whether the operator's connections reach the Pod with this name. */
+  isReachable: (podName: string) => boolean = () => true;
   #formations = 0;
   /** The number of first members that were restored from a snapshot. */
   restorations = 0;
-  /** The snapshot files on PVCs that fail to restore. */
-  readonly damagedFiles = new Set<string>();
-  /** The images that cannot be pulled. */
-  readonly missingImages = new Set<string>();
-  /** PVCs that request more than this stay unbound. */
-  volumeBytesMax = Number.POSITIVE_INFINITY;
   /** The disks of members that a restore has stopped. */
   readonly #former = new Set<Disk>();
+  /** The disk of the last first member. */
+  #formed: Disk | undefined;
   #clusterId = "";
   #entries: MemberListEntry[] = [];
   #leaderId = "";
   #ids = 0;
-  /** The UIDs of Pods on lost nodes, which neither run nor get deleted. */
-  readonly #lostPods = new Set<string>();
   /** As in etcd up to 3.6, no member can be added unless all voters are connected. */
   isStrict = false;
+  /** Whether the members reject additions and removals, as they do while their connections are new. */
+  rejectsChanges = false;
   /** The IDs of the members that raised NOSPACE. */
   readonly fullMembers = new Set<string>();
   /** The IDs of the members that raised CORRUPT. Each has a different KV hash. */
@@ -96,7 +95,7 @@ export class SimulatedCluster
 
   /** How many more voters may fail. */
   get tolerance(): number {
-    return this.#voters.filter(({ id }) => this.#runs(id)).length - Math.floor(this.#voters.length / 2) - 1;
+    return this.voters.filter(({ id }) => this.runs(id)).length - Math.floor(this.voters.length / 2) - 1;
   }
 
   /** Called when the cluster was deleted, so that another may be formed while its members still run. */
@@ -108,68 +107,27 @@ export class SimulatedCluster
   tick(seconds = 1): void {
     this.#tick++;
     this.nowMs += seconds * 1_000;
-    for (const pod of this.api.all("pods")) {
-      if (this.#lostPods.has(pod.metadata.uid)) this.#running.delete(pod.metadata.uid);
-      else if (pod.metadata.deletionTimestamp !== undefined) this.#end(pod);
-      else if (!this.#running.has(pod.metadata.uid)) this.#start(pod);
-    }
-    for (const volume of this.api.all("persistentvolumeclaims")) {
-      provision(this.api, volume, this.volumeBytesMax);
-      const isUsed = this.api.all("pods").some((pod) => pvcNameOf(pod) === volume.metadata.name);
-      if (volume.metadata.deletionTimestamp !== undefined && !isUsed) {
-        this.#disks.delete(volume.metadata.uid);
-        this.api.erase("persistentvolumeclaims", volume.metadata.name);
-      }
-    }
+    this.pods.tick();
     this.source?.tick();
     this.#elect();
-    const running = this.api.all("pods").filter((pod) => this.#running.has(pod.metadata.uid));
+    this.pods.probe();
+    const running = this.pods.all.filter((pod) => this.#running.has(pod.metadata.uid));
     this.certificates.tick(running, this.nowMs);
   }
 
-  #end(pod: StoredObject): void {
-    this.#running.delete(pod.metadata.uid);
-    this.api.erase("pods", pod.metadata.name);
-  }
-
-  #start(pod: StoredObject): void {
-    const pvc = this.api.get("persistentvolumeclaims", pvcNameOf(pod));
-    if (pvc?.["status"] === undefined || pvc.metadata.deletionTimestamp !== undefined) return;
-    if (!this.certificates.mount(pod, this.nowMs)) return;
-    const { image = "" } = containerOf(pod) ?? {};
-    if (this.missingImages.has(image)) {
-      failToPull(this.api, pod, image);
-      return;
-    }
-    const uid = pod.metadata.uid;
-    const address = this.#addresses.get(uid) ?? `10.0.0.${this.#addresses.size + 1}`;
-    this.#addresses.set(uid, address);
-    this.api.edit("pods", pod.metadata.name, {
-      spec: { nodeName: "node" },
-      status: { phase: "Running", podIP: address },
-    });
-    const disk = this.#disks.get(pvc.metadata.uid) ?? { isDamaged: false, dbSizeBytes: 1_000_000 };
-    this.#disks.set(pvc.metadata.uid, disk);
-    const damaged = [...this.damagedFiles].find((file) => JSON.stringify(pod["spec"]).includes(`/${file}"`));
-    if (damaged !== undefined) {
-      failToRestore(this.api, pod, `${damaged} is damaged`);
-      return;
-    }
+  #start(pod: StoredObject, pvcUid: string): string | undefined {
+    const disk = this.#disks.get(pvcUid) ?? { dbSizeBytes: 1_000_000 };
+    this.#disks.set(pvcUid, disk);
     const outcome = this.#boot(pod, disk);
-    if (typeof outcome === "object") {
-      this.#running.set(uid, outcome);
-      setContainer(this.api, pod, { running: {} });
-    } else {
-      setContainer(this.api, pod, {
-        terminated: { exitCode: 1, message: JSON.stringify({ reason: outcome }) },
-      });
-    }
+    if (typeof outcome === "string") return outcome;
+    this.#running.set(pod.metadata.uid, outcome);
+    return undefined;
   }
 
   /** Simulates a member's start from its disk and configuration. Returns the running member or its exit reason. */
   #boot(pod: StoredObject, disk: Disk): Running | string {
     const annotated = pod.metadata.annotations ?? {};
-    if (disk.isDamaged) return "STORE_DAMAGED";
+    if (disk.fault !== undefined) return disk.fault;
     if (disk.memberId !== undefined) {
       const isMember = this.#entries.some((entry) => entry.id === disk.memberId);
       return isMember ? { memberId: disk.memberId, startedTick: this.#tick } : "REMOVED";
@@ -181,7 +139,13 @@ export class SimulatedCluster
       const isRestored = agent !== undefined;
       if (isRestored) this.restorations++;
       if (isRestored) this.accounts.restore(variableOf(this.api, agent, "ETCDLIKE_ROOT_PASSWORD"));
-      if (this.#formations > 1) this.#checkRestoreFormation(isRestored);
+      // A first member that failed before its cluster was recorded has served no client.
+      const isRetry =
+        this.#status()?.clusterId === undefined &&
+        this.#running.size === 0 &&
+        this.#formed?.fault !== undefined;
+      if (this.#formations > 1 && !isRetry) this.#checkRestoreFormation(isRestored);
+      this.#formed = disk;
       this.#clusterId = (0xc000 + this.#formations).toString(16);
       const id = this.#newId();
       this.#entries = [{ id, name: pod.metadata.name, peerUrl, isLearner: false }];
@@ -193,7 +157,7 @@ export class SimulatedCluster
     if (entry === undefined) return "not a member";
     const urls = (annotated[annotations.initialCluster] ?? "").split(",").map((pair) => pair.split("=")[1]);
     const peers = this.#entries.filter((one) => one !== entry && urls.includes(one.peerUrl));
-    if (!peers.some((one) => this.#runs(one.id))) return "no member responds";
+    if (!peers.some((one) => this.runs(one.id))) return "no member responds";
     if (entry.name !== "") return "DATA_LOST";
     const known = this.#entries.map((one) => one.peerUrl);
     if (urls.toSorted().join() !== known.toSorted().join()) return "the member count is unequal";
@@ -206,9 +170,9 @@ export class SimulatedCluster
 
   /** Checks that only a recorded restore forms a second cluster, and only after all old members have stopped. */
   #checkRestoreFormation(isRestored: boolean): void {
-    if (this.#operation()?.type !== "Restore" || !isRestored)
+    if (this.#status()?.operation?.type !== "Restore" || !isRestored)
       throw new Violation("a second cluster was formed");
-    const left = this.api.all("pods").filter((pod) => this.#lostPods.has(pod.metadata.uid) && !isFirst(pod));
+    const left = this.pods.all.filter((pod) => this.pods.isLost(pod) && !isFirst(pod));
     if (this.#running.size > 0 || left.length > 0)
       throw new Violation("members of before a restore still run");
     for (const disk of this.#disks.values()) if (disk.memberId !== undefined) this.#former.add(disk);
@@ -218,27 +182,22 @@ export class SimulatedCluster
     return (0xa000 + ++this.#ids).toString(16);
   }
 
-  #runs(id: string): boolean {
+  runs(id: string): boolean {
     return [...this.#running.values()].some((one) => one.memberId === id);
   }
 
-  get #voters(): readonly MemberListEntry[] {
+  get voters(): readonly MemberListEntry[] {
     return this.#entries.filter((entry) => !entry.isLearner);
   }
 
   get hasQuorum(): boolean {
-    return this.#voters.filter((entry) => this.#runs(entry.id)).length > this.#voters.length / 2;
-  }
-
-  /** Whether the data survives the loss of any one disk. */
-  get mayLoseOne(): boolean {
-    return this.#voters.length >= 3 && this.#voters.every((entry) => this.#runs(entry.id));
+    return this.voters.filter((entry) => this.runs(entry.id)).length > this.voters.length / 2;
   }
 
   #elect(): void {
-    const hasLeader = this.#voters.some((entry) => entry.id === this.#leaderId) && this.#runs(this.#leaderId);
+    const hasLeader = this.voters.some((entry) => entry.id === this.#leaderId) && this.runs(this.#leaderId);
     if (hasLeader || !this.hasQuorum) return;
-    this.#leaderId = this.#voters.find((entry) => this.#runs(entry.id))?.id ?? "";
+    this.#leaderId = this.voters.find((entry) => this.runs(entry.id))?.id ?? "";
   }
 
   // ---- Faults ----
@@ -257,41 +216,49 @@ export class SimulatedCluster
   /** The Pod stops at once, so that it no longer counts as a good copy of the data. */
   loseNodeOf(podName: string): void {
     const pod = this.api.get("pods", podName);
-    if (pod !== undefined) this.#lostPods.add(pod.metadata.uid);
+    if (pod !== undefined) this.pods.lost.add(pod.metadata.uid);
     this.kill(podName);
   }
 
   /** Brings the node back, so that its kubelet completes pending deletions. */
   recoverNodeOf(podName: string): void {
     const pod = this.api.get("pods", podName);
-    if (pod !== undefined) this.#lostPods.delete(pod.metadata.uid);
+    if (pod !== undefined) this.pods.lost.delete(pod.metadata.uid);
+  }
+
+  /** Removes a member as `etcdctl member remove` does, if the members allow that. */
+  removeExternally(name: string): boolean {
+    if (this.tolerance < 1) return false;
+    this.#entries = this.#entries.filter((entry) => entry.name !== name);
+    this.kill(name);
+    return true;
   }
 
   wipe(podName: string): void {
-    this.#changeDisk(podName, (disk) => {
-      delete disk.memberId;
-    });
-  }
-
-  damage(podName: string): void {
-    this.#changeDisk(podName, (disk) => {
-      disk.isDamaged = true;
-    });
-  }
-
-  #changeDisk(podName: string, change: (disk: Disk) => void): void {
-    const pod = this.api.get("pods", podName);
-    const pvc = pod && this.api.get("persistentvolumeclaims", pvcNameOf(pod));
-    const disk = pvc && this.#disks.get(pvc.metadata.uid);
-    if (disk !== undefined) change(disk);
+    delete this.diskOf(podName)?.memberId;
     this.kill(podName);
   }
 
+  /** The member exits, and does so at every start until the fault is cleared. */
+  damage(podName: string, fault: ExitReason = "STORE_DAMAGED"): void {
+    Object.assign(this.diskOf(podName) ?? {}, { fault });
+    this.kill(podName);
+  }
+
+  /** Returns the disk of the member with this name, once a container has started on it. */
+  diskOf(member: string): Disk | undefined {
+    return this.#disks.get(this.api.get("persistentvolumeclaims", volumeNameOf(member))?.metadata.uid ?? "");
+  }
+
+  /** Whether the member's data is intact, on a PVC that outlives its Pod. */
+  hasLastingCopy({ id, name }: MemberListEntry): boolean {
+    const disk = this.diskOf(name);
+    const isDeleted = this.api.get("persistentvolumeclaims", volumeNameOf(name))?.metadata.deletionTimestamp;
+    return disk?.memberId === id && hasData(disk) && isDeleted === undefined;
+  }
+
   podNames(): string[] {
-    return this.api
-      .all("pods")
-      .map((pod) => pod.metadata.name)
-      .sort();
+    return this.pods.all.map((pod) => pod.metadata.name).sort();
   }
 
   leaderName(): string | undefined {
@@ -300,23 +267,25 @@ export class SimulatedCluster
 
   // ---- Safety invariants, checked before a change to Pods or PVCs ----
 
-  /** Checks that the cluster stays writable without this Pod, unless it is meant to stop. */
-  checkPodDeletion(name: string, isAllowedToStop: boolean): void {
+  /** Checks that the Pod holds no needed data, and that the cluster stays writable without it unless it is meant to stop. */
+  checkPodDeletion(name: string, purpose: "Hibernate" | "Discard" | "None"): void {
     const pod = this.api.get("pods", name);
-    const running = pod && this.#running.get(pod.metadata.uid);
-    if (running === undefined || pod?.metadata.deletionTimestamp !== undefined || isAllowedToStop) return;
-    const isVoter = this.#voters.some((entry) => entry.id === running.memberId);
-    if (!isVoter || this.#voters.length === 1) return;
-    const others = this.#voters.filter((entry) => entry.id !== running.memberId && this.#runs(entry.id));
-    if (others.length <= this.#voters.length / 2) throw new Violation(`deleting ${name} loses the quorum`);
+    const voter = this.voters.find((entry) => entry.name === name);
+    if (pod === undefined || pod.metadata.deletionTimestamp !== undefined) return;
+    if (voter === undefined || purpose === "Discard") return;
+    const isDeleted = this.api.get("persistentvolumeclaims", pvcNameOf(pod))?.metadata.deletionTimestamp;
+    const disk = this.diskOf(name);
+    const copies = this.voters.filter((entry) => this.hasLastingCopy(entry)).length;
+    if (isDeleted !== undefined && disk !== undefined && hasData(disk) && copies <= this.voters.length / 2)
+      throw new Violation(`deleting ${name} deletes its PVC, and leaves ${copies} lasting copies`);
+    if (purpose === "None" && this.voters.length > 1 && this.runs(voter.id) && this.tolerance === 0)
+      throw new Violation(`deleting ${name} loses the quorum`);
   }
 
   /** Checks that all old members have stopped before a Pod bootstraps another cluster. */
   checkPodCreation(pod: StoredObject): void {
     const isAbandoned = (one: StoredObject) => isFirst(one) && one.metadata.deletionTimestamp !== undefined;
-    const other = this.api
-      .all("pods")
-      .find((one) => one.metadata.name !== pod.metadata.name && !isAbandoned(one));
+    const other = this.pods.all.find((one) => one.metadata.name !== pod.metadata.name && !isAbandoned(one));
     this.source?.checkPodCreation(pod);
     if (isFirst(pod) && this.#formations > 0 && other !== undefined) {
       throw new Violation(`${pod.metadata.name} is to form a cluster while ${other.metadata.name} may run`);
@@ -328,13 +297,10 @@ export class SimulatedCluster
     const disk = this.#disks.get(pvc.metadata.uid);
     if (disk?.memberId === undefined) return;
     if (this.#former.has(disk)) throw new Violation(`volume ${name} of before a restore is deleted`);
-    if (this.#voters.some((entry) => entry.id === disk.memberId)) {
+    if (this.voters.some((entry) => entry.id === disk.memberId)) {
       throw new Violation(`volume ${name} of a voter is deleted`);
     }
-    const good = [...this.#disks.values()].filter(
-      (one) => one !== disk && !one.isDamaged && this.#voters.some((entry) => entry.id === one.memberId),
-    );
-    if (good.length === 0 && this.source?.hasMembers !== true)
+    if (!this.voters.some((entry) => this.hasLastingCopy(entry)) && this.source?.hasMembers !== true)
       throw new Violation(`volume ${name} may be the last good copy`);
   }
 
@@ -362,7 +328,7 @@ export class SimulatedCluster
       isParticipating,
       raftIndex: hasCaughtUp ? 1_000 : 10,
       version: this.source?.version ?? "0.1.0",
-      dbSizeBytes: this.#diskOf(entry.id)?.dbSizeBytes ?? 0,
+      dbSizeBytes: this.#diskOfId(entry.id)?.dbSizeBytes ?? 0,
       dbInUseBytes,
       dbQuotaBytes,
     };
@@ -384,11 +350,11 @@ export class SimulatedCluster
     if (this.#entries.some((entry) => entry.peerUrl === peerUrl)) {
       throw rejection("etcdserver: Peer URLs already exists");
     }
-    const pod = this.#podAt(at);
+    const pod = this.pods.at(at.address);
     const learnersMax = Number(variableOf(this.api, pod && containerOf(pod), "ETCD_MAX_LEARNERS") ?? 1);
-    if (this.#entries.length - this.#voters.length >= learnersMax)
+    if (this.#entries.length - this.voters.length >= learnersMax)
       throw rejection("etcdserver: too many learner members in cluster");
-    if (this.isStrict && this.#voters.some((entry) => !this.#runs(entry.id))) {
+    if (this.rejectsChanges || (this.isStrict && this.voters.some((entry) => !this.runs(entry.id)))) {
       throw rejection("etcdserver: unhealthy cluster");
     }
     this.#entries = [...this.#entries, { id: this.#newId(), name: "", peerUrl, isLearner: true }];
@@ -412,7 +378,11 @@ export class SimulatedCluster
     this.#change(at, `remove ${id}`);
     const entry = this.#entries.find((one) => one.id === id);
     if (entry === undefined) throw rejection("etcdserver: member not found");
-    if (id === this.#leaderId && this.#voters.length > 1) throw new Violation(`the leader ${id} is removed`);
+    if (id === this.#leaderId && this.voters.length > 1) throw new Violation(`the leader ${id} is removed`);
+    if (this.rejectsChanges) throw rejection("etcdserver: unhealthy cluster");
+    const isLast = this.voters.every((one) => this.hasLastingCopy(one) === (one === entry));
+    if (isLast && !entry.isLearner && this.runs(id) && this.source === undefined)
+      throw new Violation(`${entry.name} has the last good copy`);
     this.#entries = this.#entries.filter((one) => one.id !== id);
     if (!this.hasQuorum) throw new Violation(`removing ${id} loses the quorum`);
     for (const [uid, running] of this.#running) if (running.memberId === id) this.#running.delete(uid);
@@ -428,7 +398,7 @@ export class SimulatedCluster
   async moveLeader(at: Endpoint, toId: string): Promise<void> {
     this.#change(at, `move leader to ${toId}`);
     if (this.#at(at)?.memberId !== this.#leaderId) throw rejection("etcdserver: not leader");
-    if (!this.#runs(toId)) throw rejection("etcdserver: bad leader transferee");
+    if (!this.runs(toId)) throw rejection("etcdserver: bad leader transferee");
     this.#leaderId = toId;
   }
 
@@ -437,18 +407,18 @@ export class SimulatedCluster
     const name = this.#entries.find((entry) => entry.id === running?.memberId)?.name ?? "";
     this.#change(at, `defragment ${name}`);
     const member = must(running, "a member that has responded is running");
-    const operation = must(this.#operation(), "the change before was checked for it");
+    const operation = must(this.#status()?.operation, "the change before was checked for it");
     if (operation.type !== "Defragment" || operation.member !== name) {
       throw new Violation(`${name} is defragmented while ${operation.type} ${operation.member} is on record`);
     }
-    const others = this.#voters.filter((entry) => entry.id !== member.memberId && this.#runs(entry.id));
-    if (this.#voters.length > 1 && others.length <= this.#voters.length / 2) {
+    const others = this.voters.filter((entry) => entry.id !== member.memberId && this.runs(entry.id));
+    if (this.voters.length > 1 && others.length <= this.voters.length / 2) {
       throw new Violation(`${name} is defragmented although the rest has no quorum`);
     }
     member.defragmentingSince ??= this.#tick;
     if (this.#tick - member.defragmentingSince < defragmentTicks) return { isOver: false };
     delete member.defragmentingSince;
-    const disk = must(this.#diskOf(member.memberId), "a member that runs has a disk");
+    const disk = must(this.#diskOfId(member.memberId), "a member that runs has a disk");
     disk.dbSizeBytes = dbInUseBytes;
     return { isOver: true };
   }
@@ -465,8 +435,8 @@ export class SimulatedCluster
     (alarm === "NOSPACE" ? this.fullMembers : this.corruptMembers).delete(id);
   }
 
-  #diskOf(memberId: string): Disk | undefined {
-    return [...this.#disks.values()].find((disk) => disk.memberId === memberId && !disk.isDamaged);
+  #diskOfId(memberId: string): Disk | undefined {
+    return [...this.#disks.values()].find((disk) => disk.memberId === memberId && hasData(disk));
   }
 
   #change(at: Endpoint, what: string): void {
@@ -474,25 +444,17 @@ export class SimulatedCluster
     this.history.push(what);
     const running = this.#at(at);
     if (running === undefined || !this.hasQuorum) throw rejection("etcdserver: no leader", codes.unavailable);
-    if (this.source?.permits(what) !== true && this.#operation() === undefined)
+    if (this.source?.permits(what) !== true && this.#status()?.operation === undefined)
       throw new Violation(`${what} without an operation on record`);
   }
 
-  /** Returns status.operation. */
-  #operation(): Operation | undefined {
-    const status = this.api.all("etcdlikeclusters")[0]?.["status"];
-    return (status as { operation?: Operation } | undefined)?.operation;
-  }
-
-  #podAt(at: Endpoint): StoredObject | undefined {
-    const ip = at.address.split(":")[0];
-    const uid = [...this.#addresses].find(([, one]) => one === ip)?.[0];
-    return this.api.all("pods").find(({ metadata }) => metadata.uid === uid);
+  #status(): ClusterStatus | undefined {
+    return this.api.all("etcdlikeclusters")[0]?.["status"] as ClusterStatus | undefined;
   }
 
   #at(at: Endpoint): Running | undefined {
-    const pod = this.#podAt(at);
-    return pod !== undefined && this.certificates.admits(pod, at)
+    const pod = this.pods.at(at.address);
+    return pod !== undefined && this.isReachable(pod.metadata.name) && this.certificates.admits(pod, at)
       ? this.#running.get(pod.metadata.uid)
       : this.#running.get(at.address);
   }

@@ -5,7 +5,7 @@ import type { MemoryApi } from "./memory-api.ts";
 export function backUpAndDelete(api: MemoryApi): (...plurals: readonly string[]) => Promise<void> {
   const isPvc = (key: string) => key.startsWith("persistentvolumeclaims/");
   const backup = [...api.objects].filter(([key]) => !isPvc(key));
-  for (const [key] of backup) api.objects.delete(key);
+  for (const [key, { metadata }] of backup) api.drop(key.split("/")[0] ?? "", metadata.name);
   for (const { metadata } of api.all("persistentvolumeclaims")) {
     api.edit("persistentvolumeclaims", metadata.name, { metadata: { ownerReferences: [] } });
   }

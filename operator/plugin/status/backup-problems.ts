@@ -73,7 +73,7 @@ export function* backupProblems(facts: StatusFacts): Generator<Problem> {
 
 /** Whether the cluster cannot be backed up. An alarm does not count, because members still serve reads. */
 function isDown(cluster: Cluster): boolean {
-  return ["QuorumLost", "Hibernated", "Bootstrapping"].includes(
+  return ["QuorumLost", "Hibernated", "Restarting", "Bootstrapping"].includes(
     conditionOf(cluster, "Available")?.reason ?? "",
   );
 }

@@ -69,10 +69,10 @@ export function pageOf(facts: StatusFacts): StatusPage {
 function stateOf(cluster: Cluster, problems: readonly Problem[]): StatusPage["state"] {
   const has = (wanted: string) =>
     problems.some(({ code, severity }) => code === wanted || severity === wanted);
-  if (has("OperatorSilent")) return "Unknown";
+  if (has("OperatorSilent") || has("MembersUnreachable") || has("LoginRefused")) return "Unknown";
   if (has("Hibernated")) return "Hibernated";
   if (has("MigrationPaused") && !has("Warning") && !has("Critical")) return "Paused";
-  if (conditionOf(cluster, "Available")?.reason === "Bootstrapping") return "Starting";
+  if (conditionOf(cluster, "Available")?.reason === "Bootstrapping" || has("Restarting")) return "Starting";
   if (has("Critical")) return "Unavailable";
   if (has("Warning")) return "Degraded";
   return isClusterReady(cluster) ? "Healthy" : "Progressing";

@@ -4,6 +4,7 @@
 import { alarmEffects, alerts } from "../../../node/common/alerts.ts";
 import type { MemberStatus } from "../../api/cluster-status.ts";
 import { secondTime } from "../../lib/time.ts";
+import { adviceFor, adviceSeparator, cutOffAdvice, cutOffReason } from "../../model/advice.ts";
 import { remedies } from "../../model/exits.ts";
 import { isInPhase, isJoined, migrationOf } from "../../model/migration.ts";
 import type { Cluster } from "../../model/objects.ts";
@@ -27,6 +28,8 @@ const probeAgeMsMax = 3 * 60_000;
 const staleSizeFactor = 1.1;
 /** How long before a certificate expires a notice is shown. It precedes the warning, as renewal can take a while. */
 const certificateNoticeMs = 14 * 86_400_000;
+/** The reasons of the Available condition that explain why members are down and the operator waits. */
+const outages = ["QuorumLost", "MembersUnreachable", "LoginRefused", "Hibernated"];
 const severities = ["Critical", "Warning", "Notice"];
 
 /** Returns the problems, the most severe first. */
@@ -73,7 +76,15 @@ function* availabilityProblems(facts: StatusFacts): Generator<Problem> {
     yield { code: "Restoring", severity: "Critical", cause, advice };
     return;
   }
-  if (status !== "False" || reason === undefined) return;
+  if (reason === "MembersUnreachable") {
+    const cause = sentenceOf(message?.replace(`: ${cutOffAdvice}`, "") ?? reason);
+    yield warning(
+      reason,
+      `${cause}. Until it can, it neither heals nor updates them`,
+      `${sentenceOf(cutOffAdvice)}.`,
+    );
+  }
+  if (status === "True" || reason === undefined || reason === "MembersUnreachable") return;
   // During a migration, the cluster has no members until they join the source cluster.
   if (reason === "Bootstrapping" && migrationOf(cluster) !== undefined) return;
   if (reason === "QuorumLost") {
@@ -83,6 +94,7 @@ function* availabilityProblems(facts: StatusFacts): Generator<Problem> {
   const advice: Readonly<Record<string, readonly string[]>> = {
     Hibernated: ["Raise spec.replicas to start the members again."],
     Bootstrapping: waitAdvice(cluster, "the first member"),
+    Restarting: waitAdvice(cluster, "the members"),
     LoginRefused: ["Put the password of a user with the root role into the Secret that the cause names."],
     AlarmNoSpace: [
       ...spaceAdvice(cluster),
@@ -92,7 +104,11 @@ function* availabilityProblems(facts: StatusFacts): Generator<Problem> {
       "The operator replaces a member whose data differs from a majority's, and then disarms the alarm.",
     ],
   };
-  const severity = reason === "Hibernated" || reason === "Bootstrapping" ? "Notice" : "Critical";
+  const severity = ["Hibernated", "Bootstrapping", "Restarting"].includes(reason)
+    ? "Notice"
+    : reason === "LoginRefused"
+      ? "Warning"
+      : "Critical";
   const details: Readonly<Record<string, string>> = {
     AlarmNoSpace: `. ${usageText(cluster)}. Until the alarm is disarmed, the cluster ${alarmEffects["NOSPACE"]}`,
     AlarmCorrupt: `. Until the alarm is disarmed, the cluster ${alarmEffects["CORRUPT"]}`,
@@ -150,7 +166,7 @@ function nodeText({ nodeName = "" }: MemberStatus, nodes: StatusFacts["nodeProbl
 function* memberProblems({ cluster, nodeProblems, nowMs }: StatusFacts): Generator<Problem> {
   const { members = [], operation } = cluster.status ?? {};
   const { reason: availability = "" } = conditionOf(cluster, "Available") ?? {};
-  if (["QuorumLost", "Hibernated", "Bootstrapping", "LoginRefused"].includes(availability)) return;
+  if ([...outages, "Bootstrapping", "Restarting"].includes(availability)) return;
   if (operation?.type === "Restore" && !operation.isPreparing) return;
   for (const member of members) {
     const { name, health, reason, since } = member;
@@ -163,6 +179,14 @@ function* memberProblems({ cluster, nodeProblems, nowMs }: StatusFacts): Generat
     if (health === "Fenced") {
       const advice = `Start it again with ${commandText(cluster, "unfence", name)}.`;
       yield warning("MemberFenced", `Member ${name} is fenced. ${toleranceText(cluster)}`, advice);
+      continue;
+    }
+    if (node === undefined && reason?.startsWith(cutOffReason) === true) {
+      yield warning(
+        "MemberUnreachable",
+        `Member ${name} may be serving: ${reason}`,
+        `${sentenceOf(cutOffAdvice)}.`,
+      );
       continue;
     }
     const why = node === undefined ? reason : `${node} (${reason})`;
@@ -232,32 +256,23 @@ function healingAdvice(
   ];
 }
 
-const stuckAdvice: Readonly<Record<string, string>> = {
-  Unschedulable: "Free or add a node, or relax spec.spread and the affinity in spec.template.",
-  VolumeNotBound: "Check the StorageClass in spec.storage, and the PVC's Events.",
-  ImagePullBackOff: "Correct spec.version or spec.image. The operator then recreates the Pod.",
-  OOMKilled: "Raise the memory limit in spec.template.resources.",
-  QuotaExceeded: "Raise the namespace's ResourceQuota, or lower spec.template.resources.",
-  LimitRange: "Set spec.template.resources within the namespace's LimitRange.",
-  NotAllowed:
-    "Give the operator the RBAC permission that the cause names, for example by upgrading its chart.",
-};
-
 /** Reports a blocked rolling update, and any other operation that needs manual intervention. */
 function* progressProblems({ cluster }: StatusFacts): Generator<Problem> {
   const { spec, status: { members = [], updatedReplicas = 0, operation } = {} } = cluster;
-  const { status, reason = "Idle", message = "" } = conditionOf(cluster, "Progressing") ?? {};
+  const { status, reason = "Idle", message: text = "" } = conditionOf(cluster, "Progressing") ?? {};
+  // An older operator leaves the advice out of its message.
+  const [message = "", known = adviceFor[reason]] = text.split(adviceSeparator);
   const { reason: availability = "" } = conditionOf(cluster, "Available") ?? {};
-  if (["QuorumLost", "LoginRefused", "Hibernated"].includes(availability) && operation?.type !== "Restore")
-    return;
+  if (outages.includes(availability) && operation?.type !== "Restore") return;
   if (reason === "MigrationPaused") {
     yield notice(reason, sentenceOf(message));
     return;
   }
   const isStuck = status === "False" && reason !== "Idle";
   const remedy =
-    stuckAdvice[reason] ??
-    `Correct the cause. ${commandText(cluster, "logs", "--operator")} shows what the operator has tried.`;
+    known !== undefined
+      ? `${sentenceOf(known)}.`
+      : `Correct the cause. ${commandText(cluster, "logs", "--operator")} shows what the operator has tried.`;
   // A member without a Pod counts as outdated, although no update is due. A migration postpones updates.
   const running = members.filter(({ health }) => health !== "Stopped" && health !== "Fenced");
   const outdated = migrationOf(cluster) === undefined ? running.length - updatedReplicas : 0;
@@ -362,7 +377,8 @@ const otherConditions: Readonly<Record<string, readonly [advice: string, ...beni
 function* conditionProblems({ cluster }: StatusFacts): Generator<Problem> {
   // The condition's message already contains the advice.
   const { reason: code, message: cause = "" } = conditionOf(cluster, "Degraded") ?? {};
-  if (code === "SecretMissing") yield warning(code, sentenceOf(cause));
+  if (code === "SecretMissing" || code === "VolumeDeleted" || code === "MemberMissing")
+    yield warning(code, sentenceOf(cause));
   for (const [type, [advice, ...benign]] of Object.entries(otherConditions)) {
     const { status, reason = "", message = "" } = conditionOf(cluster, type) ?? {};
     if (status === "False" && !benign.includes(reason))

@@ -1,23 +1,17 @@
 // Bugs that the simulator has to find. Each replaces a string in a source file of node/tools/archive at load time.
 
-export interface Edit {
-  readonly file: string;
-  readonly from: string;
-  readonly to: string;
-}
+import type { Edit, Mutant } from "../seeded/runs.ts";
 
-export interface Mutant extends Edit {
-  readonly name: string;
-  /** The rule that must be reported as violated. */
-  readonly breaks: string;
-}
+export const sourceDir = "node/tools/archive";
 
 /** Every run has this edit, so that its few hundred segments fill several directories. */
-export const smallDirectories: Edit = {
-  file: "format.ts",
-  from: "segmentsPerFolder = 1_000",
-  to: "segmentsPerFolder = 16",
-};
+export const commonEdits: readonly Edit[] = [
+  {
+    file: "format.ts",
+    from: "segmentsPerFolder = 1_000",
+    to: "segmentsPerFolder = 16",
+  },
+];
 
 export const mutants: readonly Mutant[] = [
   {

@@ -1,6 +1,6 @@
 // Bugs in snapshots, schedules and restores that the seeds have to find. Each replaces a string in a source file below
 // operator/ at load time.
-import type { Mutant } from "../archive/mutants.ts";
+import type { Mutant } from "../seeded/runs.ts";
 
 const [read, snapshot] = ["snapshots/read.ts", "snapshots/decide/decide-snapshot.ts"];
 

@@ -5,10 +5,11 @@ import { definedOf } from "../../../model/defined.ts";
 import type { PodFact } from "../../../model/observation.ts";
 import { act, begin, type Step } from "../decision.ts";
 import { isStuck, newName } from "../membership/joining.ts";
-import { type MemberView, nameWithNode, type View } from "../view.ts";
+import { isTiedToNode } from "../membership/room.ts";
+import { type MemberView, nameWithNode, needsReplacement, type View } from "../view.ts";
 
-/** The minimum age of a first member that is replaced because no node can mount its volume. It limits the retry rate. */
-const unschedulableMaxMs = 120_000;
+/** The minimum age of a first member that is replaced because its volume is damaged or out of reach. It limits the retry rate. */
+const seedAgeMsMin = 120_000;
 
 /** During a Bootstrap or Restore, replaces the first member if its node is lost, and deletes the replaced member. */
 export function stepOnLostSeed(view: View, operation: Operation): Step | undefined {
@@ -37,15 +38,14 @@ function isUnformedSeed({ observation }: View, { member }: MemberView, { type, r
 
 function isUnrecoverable(view: View, seed: MemberView): boolean {
   if (isStuck(view, seed)) return true;
-  const { member, pod, volume } = seed;
+  const { member } = seed;
+  const ageMs = view.observation.nowMs - Date.parse(member?.metadata.creationTimestamp ?? "");
+  if (ageMs <= seedAgeMsMin) return false;
+  if (needsReplacement(seed)) return true;
   // If the Pod also mounts a PVC to restore from, that PVC may be the cause, and would block a new member too.
   const origin = member?.spec.restoreFrom;
   if (origin?.survivor !== undefined || origin?.source?.pvc !== undefined) return false;
-  const hasAffinityConflict = /volume node affinity conflict|PersistentVolume's node affinity/.test(
-    pod?.unschedulable ?? "",
-  );
-  const ageMs = view.observation.nowMs - Date.parse(member?.metadata.creationTimestamp ?? "");
-  return hasAffinityConflict && volume?.bound !== undefined && ageMs > unschedulableMaxMs;
+  return isTiedToNode(seed);
 }
 
 /** Whether this is the terminating Pod of a first member that never served clients. Nothing has to wait for its deletion. */

@@ -13,9 +13,22 @@ import {
 import type { Observation } from "../../../model/observation.ts";
 import { quorumOf } from "../../../model/quorum.ts";
 import { isAtLeast020 } from "../../../model/releases.ts";
-import { act, type Step, wait } from "../decision.ts";
+import { act, begin, type Step, wait } from "../decision.ts";
+import { adviceOn, waitForQuorum } from "../outage.ts";
 import { releaseOf } from "../status/versions.ts";
-import { isVoter, type MemberView, type View } from "../view.ts";
+import { hasLastingCopy, hasLeft, isVoter, type MemberView, type View } from "../view.ts";
+import { stepToWaitForRetry } from "./retries.ts";
+
+/** Begins to replace a member, unless the last new member has only just failed to join. */
+export function beginReplace(view: View, old: MemberView, reason: string): Step {
+  // A member that has begun to join for another operation is reused.
+  const joiner = view.members.find((one) => !isVoter(one) && !hasLeft(one));
+  const replacement = joiner?.name ?? newName(view, old.member?.spec.slot ?? 0);
+  return (
+    stepToWaitForRetry(view) ??
+    begin(view.observation, { type: "Replace", member: old.name, replacement, order: "LearnerFirst", reason })
+  );
+}
 
 /** Returns the next step to add and start a learner, or undefined once the learner responds. */
 export function stepToAddLearner(view: View, name: string, slot: number, why: string): Step | undefined {
@@ -25,7 +38,7 @@ export function stepToAddLearner(view: View, name: string, slot: number, why: st
   if (joiner?.member === undefined) {
     return act({ kind: "CreateMember", name, spec: memberSpecOf(observation, name, slot, "Joiner"), why });
   }
-  if (memberList === undefined) return wait("adding a member requires quorum", "QuorumLost");
+  if (memberList === undefined) return waitForQuorum(view);
   const peerUrl = joinUrlOf(cluster, name);
   if (joiner.entry === undefined) {
     const other = view.learners[needsTwoLearners(view) ? 1 : 0];
@@ -56,9 +69,9 @@ export function stepToAddLearner(view: View, name: string, slot: number, why: st
   if (!hasStarted && joiner.pod.initialCluster !== initialCluster && !joiner.pod.isTerminating) {
     return act({ kind: "UpdatePod", name, initialCluster, why: listChanged });
   }
-  if (joiner.probe === undefined) {
-    const reason = joiner.pod.unschedulable === undefined ? "Waiting" : "NoEligibleNode";
-    return wait(`${name} is not responding yet: ${joiner.reason}`, reason);
+  if (joiner.probe === undefined || joiner.pod.isTerminating) {
+    const message = adviceOn(view, joiner, `${name} is not responding yet: ${joiner.reason}`);
+    return wait(message, joiner.problem?.reason === "Unschedulable" ? "NoEligibleNode" : "Waiting");
   }
   return undefined;
 }
@@ -119,12 +132,16 @@ export function stepToPromote(joiner: MemberView, why: string): Step | undefined
 /** Removes a joining member with its Pod, PVC and object. Returns undefined when nothing is left. */
 export function stepToRollBackJoin(view: View, name: string, why: string): Step | undefined {
   const joiner = view.members.find((one) => one.name === name);
-  if (!view.hasQuorum) return wait("removing a member requires quorum", "QuorumLost");
+  if (!view.hasQuorum) return waitForQuorum(view);
   if (joiner?.entry !== undefined) {
     return act({ kind: "RemoveMember", member: name, id: joiner.entry.id, why });
   }
-  // A learner's volume holds no data that the voters lack.
-  return stepToCleanUpMember(view, joiner, "Delete", why);
+  return stepToCleanUpMember(view, joiner, fateOfVolume(view, joiner, "Delete"), why);
+}
+
+/** Returns what becomes of the PVC of a member that has left. It is kept if it may be the last lasting copy of the data. */
+export function fateOfVolume(view: View, left: MemberView | undefined, policy: "Delete" | "Retain") {
+  return left?.volume?.bound === undefined || hasLastingCopy(view, left) ? policy : "Quarantine";
 }
 
 /** Cleans up the Pod, PVC and object of a member that has left the member list. */

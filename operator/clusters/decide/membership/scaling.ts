@@ -1,18 +1,21 @@
 // Decides which member to add or remove next, on a cluster that has quorum and no member that needs replacing.
 import { begin, type Step, wait } from "../decision.ts";
 import { needsClassChange } from "../storage/storage.ts";
-import { compare, hasLeft, isHealthyVoter, type MemberView, mayRemove, type View } from "../view.ts";
-import { freeSlot, learnersOf, needsTwoLearners, newName } from "./joining.ts";
-import { retryAfterMs } from "./operations.ts";
+import { compare, hasLeft, isHealthyVoter, isVoter, type MemberView, mayRemove, type View } from "../view.ts";
+import { beginReplace, freeSlot, learnersOf, needsTwoLearners, newName } from "./joining.ts";
+import { stepToWaitForRetry } from "./retries.ts";
 
-/** Removes a learner that is no longer wanted, because it would prevent adding another learner. */
-export function stepToRemoveUnwantedLearner(view: View): Step | undefined {
-  const learner = learnersOf(view).find(
-    ({ member }) => member === undefined || member.metadata.deletionTimestamp !== undefined,
-  );
-  if (learner === undefined) return undefined;
-  const reason = "it is a learner without an EtcdLikeMember";
-  return begin(view.observation, { type: "Remove", member: learner.name, reason });
+/** Removes what is left of a member that has left, and a learner that is no longer wanted. Both may be in a new member's way. */
+export function stepToRemoveLeftover(view: View): Step | undefined {
+  for (const one of view.members) {
+    const { name, member } = one;
+    const remove = (reason: string) => begin(view.observation, { type: "Remove", member: name, reason });
+    if (hasLeft(one)) return withRemovalWarning(remove("it is no longer in the member list"), [name]);
+    const isUnwanted = member === undefined || member.metadata.deletionTimestamp !== undefined;
+    if (isUnwanted && !isVoter(one))
+      return remove("it does not vote yet, and its EtcdLikeMember was deleted");
+  }
+  return undefined;
 }
 
 /** Finishes a half-done join or removal, as after a lost status.operation, and adds a second learner if one is needed. */
@@ -25,17 +28,10 @@ export function stepToCleanUp(view: View): Step | undefined {
   if (isWaitingForSecond && unlisted === undefined) return stepToAdd(view);
   const pending = isWaitingForSecond ? unlisted : (unreachable ?? learners[0] ?? unlisted);
   if (pending === undefined) return undefined;
-  const { name: member, entry } = pending;
-  // A member that was never added still has to join. A member that has left the member list counts as removed.
-  const isRemoved =
-    hasLeft(pending) || (entry === undefined && pending.member?.metadata.deletionTimestamp !== undefined);
-  if (!isRemoved) return begin(view.observation, { type: "Add", member, reason: "it was about to join" });
-  const step = begin(view.observation, {
-    type: "Remove",
-    member,
-    reason: "it is no longer in the member list",
-  });
-  return hasLeft(pending) ? withRemovalWarning(step, [member]) : step;
+  return (
+    stepToRemoveLeftover(view) ??
+    begin(view.observation, { type: "Add", member: pending.name, reason: "it was about to join" })
+  );
 }
 
 export function withRemovalWarning(step: Step, names: readonly string[]): Step {
@@ -54,7 +50,7 @@ export function stepToScale(view: View): Step | undefined {
       return wait(`not adding a member while ${unhealthy.name} is not healthy: ${unhealthy.reason}`);
     return stepToAdd(view);
   }
-  if (count === replicas) return undefined;
+  if (count === replicas || replicas === 0) return undefined;
   const leaving = view.members.toSorted(removalOrder(view))[0];
   if (leaving === undefined) return undefined;
   if (!mayRemove(view, leaving)) {
@@ -89,16 +85,7 @@ export function stepToChangeStorageClass(view: View): Step | undefined {
     return wait(
       `not moving ${next.name} to the new StorageClass while ${unhealthy.name} is not healthy: ${unhealthy.reason}`,
     );
-  return (
-    stepToWaitForRetry(view) ??
-    begin(view.observation, {
-      type: "Replace",
-      member: next.name,
-      replacement: newName(view, next.member?.spec.slot ?? 0),
-      order: "LearnerFirst",
-      reason: `spec.storage.storageClassName is ${storage.storageClassName}`,
-    })
-  );
+  return beginReplace(view, next, `spec.storage.storageClassName is ${storage.storageClassName}`);
 }
 
 /** Orders members for removal: unhealthy ones first, then followers, then those that share a node, then the highest slot. */
@@ -113,11 +100,4 @@ function removalOrder(view: View): (a: MemberView, b: MemberView) => number {
     colocatedCount(b) - colocatedCount(a) ||
     (b.member?.spec.slot ?? 0) - (a.member?.spec.slot ?? 0) ||
     compare(a.name, b.name);
-}
-
-export function stepToWaitForRetry(view: View): Step | undefined {
-  const { cluster, nowMs } = view.observation;
-  const at = cluster.status?.retryAfter;
-  if (at === undefined || nowMs >= Date.parse(at) || Date.parse(at) - nowMs > retryAfterMs) return undefined;
-  return wait(`a new member did not join in time; retrying after ${at}`);
 }

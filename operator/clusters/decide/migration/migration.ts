@@ -15,7 +15,7 @@ import { awaitsHandOver } from "../../../render/aliases.ts";
 import { act, begin, type Step, wait } from "../decision.ts";
 import { reasonToReplace } from "../membership/healing.ts";
 import { blocksPromotion, learnersOf, stepToRollBackJoin } from "../membership/joining.ts";
-import { stepToMoveLeader } from "../membership/operations.ts";
+import { stepToMoveLeader } from "../membership/leaving.ts";
 import { stepToAdd, stepToCleanUp, withRemovalWarning } from "../membership/scaling.ts";
 import { displayNameOf, hasLeft, isHealthyVoter, type MemberView, mayRemove, type View } from "../view.ts";
 import { finalChecksOf, ordinalOf } from "./migration-checks.ts";

@@ -3,22 +3,32 @@
 import type { ClusterStatus } from "../../../api/cluster-status.ts";
 import type { Condition } from "../../../api/conditions.ts";
 import type { ClusterCondition, ClusterConditionOf } from "../../../api/reasons.ts";
+import { withAdvice } from "../../../model/advice.ts";
 import { nextCondition } from "../../../model/conditions.ts";
-import { isHibernating, migrationOf } from "../../../model/migration.ts";
+import { migrationOf } from "../../../model/migration.ts";
+import { quorumOf } from "../../../model/quorum.ts";
 import { isOverdue } from "../../../model/time-limits.ts";
 import { isBackgroundAction } from "../action.ts";
-import { authConditionOf, lockoutOf } from "../auth/auth.ts";
+import { authConditionOf } from "../auth/auth.ts";
 import { bindingsConditionOf } from "../auth/bindings.ts";
 import type { Step } from "../decision.ts";
-import { needsTwoLearners } from "../membership/joining.ts";
 import type { CertificatesReport } from "../objects/certificates.ts";
 import { objectsConditionOf } from "../objects/objects.ts";
 import { missingSecretOf } from "../objects/secret-copies.ts";
+import { adviceOn, isRestartPlanned, isStarting, isStopping, outageOf } from "../outage.ts";
 import { rejectionOfStep } from "../rejected-steps.ts";
 import { historyConditionOf } from "../storage/history.ts";
 import { quotaConditionOf } from "../storage/quota.ts";
 import { storageConditionOf } from "../storage/storage.ts";
-import { isHealthyVoter, lostQuorumText, type MemberView, type View } from "../view.ts";
+import {
+  findMember,
+  hasLeft,
+  isHealthyVoter,
+  isLosingVolume,
+  isVoter,
+  type MemberView,
+  type View,
+} from "../view.ts";
 import { archiveConditionOf } from "./backups.ts";
 import { accessConditionOf } from "./client-access.ts";
 import { versionsConditionOf } from "./versions.ts";
@@ -38,7 +48,7 @@ export function conditionsOf(
     status.clusterId !== undefined &&
     migrationOf(cluster) === undefined &&
     view.members.length === cluster.spec.replicas &&
-    view.learners.length === 0;
+    view.members.every(isHealthyVoter);
   const updated = updatedOf(view, status);
   // With OnDelete, and while paused, the user decides when members are updated.
   const isOutdated =
@@ -52,14 +62,14 @@ export function conditionsOf(
   const isAuthMissing = cluster.spec.auth?.enabled !== undefined && auth.some(({ isTrue }) => !isTrue);
   const versions = versionsConditionOf(view);
   const isReady =
-    available.isTrue &&
+    available.isTrue === true &&
     versions.isTrue &&
     !progressing.isTrue &&
     !degraded.isTrue &&
     (objects.isTrue || objects.reason === "Changed") &&
     !isAuthMissing &&
     !isOutdated &&
-    (isComplete || cluster.spec.paused);
+    (isComplete || (cluster.spec.paused && view.healthyVoters === view.voters.length));
   const firstProblem = [
     !versions.isTrue && versions,
     migrationOf(cluster) !== undefined && (status.clusterId === undefined || available.isTrue) && progressing,
@@ -108,12 +118,13 @@ export function conditionsOf(
 function availableOf(view: View, step: Step, status: ClusterStatus): ClusterConditionOf<"Available"> {
   const type = "Available";
   const { cluster } = view.observation;
-  if (status.clusterId === undefined) {
+  // No member list is trusted before the cluster ID has been written.
+  if (status.clusterId === undefined || cluster.status?.clusterId === undefined) {
     const problem = problemOf(view, step);
     const why = problem === undefined ? "" : `: ${problem.message}`;
     return { type, isTrue: false, reason: "Bootstrapping", message: `the cluster is not formed yet${why}` };
   }
-  if (isHibernating(cluster)) {
+  if (isStopping(view) && !(cluster.spec.paused && view.hasQuorum)) {
     return {
       type,
       isTrue: false,
@@ -126,24 +137,23 @@ function availableOf(view: View, step: Step, status: ClusterStatus): ClusterCond
     const message = `the cluster rejects writes: ${alarmSourceOf(raised)} raised the ${raised.alarm} alarm`;
     if (reason !== undefined) return { type, isTrue: false, reason, message };
   }
-  const lockout = lockoutOf(view.observation);
-  if (lockout !== undefined) return { type, isTrue: false, reason: "LoginRefused", message: lockout };
   if (!view.hasQuorum) {
-    return {
-      type,
-      isTrue: false,
-      reason: "QuorumLost",
-      message: `${`quorum is lost; ${status.quorum ?? ""}`.trim()}: ${lostQuorumText(view)}`,
-    };
+    const outage = outageOf(view);
+    const isUnknown = outage.reason === "MembersUnreachable" || outage.reason === "LoginRefused";
+    return { type, isTrue: isUnknown ? undefined : false, ...outage };
   }
-  const areVotersHealthy = view.voters.every((entry) =>
-    [...view.members, ...view.sources].some((one) => one.entry === entry && isHealthyVoter(one)),
-  );
+  // During a migration, the members of the source vote too.
+  const wanted = migrationOf(cluster) === undefined ? cluster.spec.replicas : 0;
+  const count = Math.max(view.voters.length, wanted);
+  const message = `${view.healthyVoters} of ${count} voters are healthy, and a quorum is ${quorumOf(view.voters.length)}`;
+  const late = view.members.filter((one) => isVoter(one) && one.health !== "Healthy");
+  if (isRestartPlanned(view) && late.some((one) => isStarting(view, one)))
+    return { type, isTrue: true, reason: "Restarting", message };
   return {
     type,
     isTrue: true,
-    reason: areVotersHealthy ? "QuorumHealthy" : "QuorumDegraded",
-    message: `healthy voters: ${status.quorum ?? ""}`,
+    reason: view.healthyVoters < count ? "QuorumDegraded" : "QuorumHealthy",
+    message,
   };
 }
 
@@ -164,7 +174,7 @@ function progressingOf(view: View, step: Step, status: ClusterStatus): ClusterCo
   const { operation } = status;
   const problem = problemOf(view, step);
   if (problem !== undefined) return { type, isTrue: false, ...problem };
-  if (operation !== undefined) {
+  if (operation !== undefined && !(step.kind === "Idle" && isStopping(view))) {
     const message = `${operation.type} ${operation.member}: ${operation.message ?? operation.reason}`;
     // A defragmentation has its own timeout per member.
     if (isOverdue(view.observation, operation) && operation.type !== "Defragment")
@@ -200,14 +210,20 @@ function problemOf(
 ): Pick<ClusterConditionOf<"Progressing">, "reason" | "message"> | undefined {
   const rejected = rejectionOfStep(view, step);
   if (step.kind === "Act" && rejected !== undefined) {
-    return { reason: rejected.reason, message: `${step.action.why}: ${rejected.message}` };
+    return {
+      reason: rejected.reason,
+      message: withAdvice(`${step.action.why}: ${rejected.message}`, rejected.reason),
+    };
   }
   if (step.kind !== "Wait" || step.reason === "Paused") return undefined;
   if (step.reason === "MigrationPaused") return { reason: step.reason, message: step.message };
   if (step.reason !== "Waiting") return { reason: "Blocked", message: step.message };
   const stuck = view.members.find(({ problem }) => problem !== undefined);
   if (stuck?.problem === undefined) return undefined;
-  return { reason: stuck.problem.reason, message: `${stuck.name}: ${stuck.problem.message}` };
+  return {
+    reason: stuck.problem.reason,
+    message: withAdvice(`${stuck.name}: ${stuck.problem.message}`, stuck.problem.reason),
+  };
 }
 
 /** Maps each alarm that makes members reject writes to its condition reason. */
@@ -230,28 +246,64 @@ function degradedOf(view: View, { problems }: CertificatesReport): ClusterCondit
   }
   const missing = missingSecretOf(view.observation);
   if (missing !== undefined) return { type, isTrue: true, reason: "SecretMissing", message: missing };
-  const unhealthy = isHibernating(view.observation.cluster)
-    ? []
-    : view.members.filter((one) => one.health !== "Healthy" && !isStartingUp(view, one));
-  const [first] = unhealthy;
-  if (first === undefined && problems.length > 0) {
-    return { type, isTrue: true, reason: "CertificateProblem", message: problems.join("; ") };
+  const { members, observation } = view;
+  const losing = members.filter(isLosingVolume).map(({ name }) => name);
+  if (losing.length > 0) {
+    const message = `the PVCs of ${losing.join(", ")} are being deleted: do not delete these Pods before the operator has replaced them`;
+    return {
+      type,
+      isTrue: true,
+      reason: "VolumeDeleted",
+      message: [message, ...unhealthyOf(view)].join(". "),
+    };
   }
-  if (first === undefined) return { type, isTrue: false, reason: "AllHealthy", message: "" };
-  const list = unhealthy.map((one) => `${one.name} is ${one.health} (${one.reason})`).join(", ");
-  return { type, isTrue: true, reason: "MemberUnhealthy", message: list };
+  const unhealthy = unhealthyOf(view);
+  if (unhealthy.length > 0)
+    return { type, isTrue: true, reason: "MemberUnhealthy", message: unhealthy.join(", ") };
+  const { member, replacement } = observation.cluster.status?.operation ?? {};
+  const isVacant =
+    replacement !== undefined && ![member, replacement].some((name) => isVoter(findMember(view, name)));
+  if (isVacant && view.hasQuorum)
+    return {
+      type,
+      isTrue: true,
+      reason: "MemberMissing",
+      message: `${member} has left, and ${replacement} does not vote yet`,
+    };
+  if (problems.length > 0)
+    return { type, isTrue: true, reason: "CertificateProblem", message: problems.join("; ") };
+  return { type, isTrue: false, reason: "AllHealthy", message: "" };
 }
 
-/** Whether the member is starting for the first time without a problem, which does not degrade the cluster. */
-function isStartingUp(view: View, { name, entry, problem, exitReason }: MemberView): boolean {
-  if (problem !== undefined || exitReason !== undefined) return false;
-  // When two learners join together, the first learner starts during the operation that adds the second.
-  if (entry?.isLearner === true && needsTwoLearners(view)) return true;
-  const { operation } = view.observation.cluster.status ?? {};
-  const isNew = name === (operation?.type === "Replace" ? operation.replacement : operation?.member);
-  const hasVoted = entry !== undefined && !entry.isLearner;
-  const isAddingMember = operation !== undefined && ["Bootstrap", "Add", "Replace"].includes(operation.type);
-  return isAddingMember && isNew && !hasVoted;
+/** Describes each member that is not healthy although it should be, with what a user can do about it. */
+function unhealthyOf(view: View): readonly string[] {
+  if (isStopping(view)) return [];
+  return view.members
+    .filter((one) => one.health !== "Healthy" && !isDownAsPlanned(view, one))
+    .map((one) => {
+      const { name, health, reason, pod } = one;
+      const isKept =
+        view.observation.cluster.spec.updateStrategy.type === "OnDelete" &&
+        pod !== undefined &&
+        pod.templateHash !== view.templateHash(name);
+      const text = adviceOn(view, one, reason);
+      return `${name} is ${health} (${text}${isKept ? "; its Pod is outdated, and with OnDelete you have to delete it" : ""})`;
+    });
+}
+
+/** Whether the member is joining, leaving or restarting because the operator wants that, and has no problem. */
+function isDownAsPlanned(view: View, one: MemberView): boolean {
+  const { type, member, replacement, isPreparing } = view.observation.cluster.status?.operation ?? {};
+  const isNamed = one.name === member || one.name === replacement;
+  if ((isNamed && view.hasQuorum && hasLeft(one)) || (type === "Restore" && !isNamed && isPreparing !== true))
+    return true;
+  if (one.problem !== undefined || one.exitReason !== undefined) return false;
+  if (one.health === "Lagging" && !view.hasQuorum && outageOf(view).reason === "Restarting") return true;
+  // A new member has no time limit here, because it may have much data to copy.
+  const isNew = view.hasQuorum
+    ? !isVoter(one)
+    : one.name === replacement || (isNamed && /Bootstrap|Add|Restore/.test(type ?? ""));
+  return isNew || (isStarting(view, one) && (isRestartPlanned(view) || (isNamed && type === "Update")));
 }
 
 function certificatesReadyOf({

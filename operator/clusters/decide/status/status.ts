@@ -14,13 +14,23 @@ import { accountsPlanOf } from "../auth/accounts.ts";
 import { bindingStatusOf } from "../auth/bindings.ts";
 import { protectionRecordOf } from "../bootstrap/record.ts";
 import type { Decision, Step } from "../decision.ts";
+import { isRequested } from "../membership/healing.ts";
+import { retryRecordOf } from "../membership/retries.ts";
 import { migrationRecordOf } from "../migration/migration-start.ts";
 import { certificatesReportOf } from "../objects/certificates.ts";
 import { aliasRecordOf } from "../objects/objects.ts";
 import { compactionRecordOf } from "../storage/history.ts";
 import { quotaRecordOf } from "../storage/quota.ts";
 import { needsClassChange, storageRecordOf } from "../storage/storage.ts";
-import { displayNameOf, isHealthyVoter, type MemberView, quorumText, type View } from "../view.ts";
+import {
+  displayNameOf,
+  findMember,
+  isHealthyVoter,
+  type MemberView,
+  mayServe,
+  quorumText,
+  type View,
+} from "../view.ts";
 import { backupStatusOf } from "./backups.ts";
 import { accessRecordOf } from "./client-access.ts";
 import { conditionsOf } from "./conditions.ts";
@@ -108,16 +118,11 @@ function recordOf(view: View, step: Step): Partial<ClusterStatus> {
   const begun = step.kind === "Begin" ? step.operation.type : undefined;
   const assignsName = begun === "Bootstrap" || begun === "Add" || begun === "Replace" || begun === "Restore";
   const defragmentedAt = begun === "Defragment" ? secondTime(nowMs) : before.defragmentedAt;
-  const replacedAt = [
-    ...(before.replacedAt ?? []).filter((at) => isWithin(hourMs, at, nowMs)),
-    ...(isHealing(view, step) ? [secondTime(nowMs)] : []),
-  ].slice(-20);
+  const replacedAt = [...new Set([...(before.replacedAt ?? []), ...healingTimeOf(view, step)])]
+    .filter((at) => isWithin(hourMs, at, nowMs))
+    .slice(-20);
   const lastRestore = lastRestoreOf(view, step);
   const revisionCeiling = revisionCeilingOf(view.observation);
-  const retryAfter =
-    step.kind === "Finish" && step.retryAfterMs !== undefined
-      ? secondTime(nowMs + step.retryAfterMs)
-      : before.retryAfter;
   return {
     ...(clusterId === undefined ? {} : { clusterId }),
     ...(operation === undefined ? {} : { operation }),
@@ -127,7 +132,7 @@ function recordOf(view: View, step: Step): Partial<ClusterStatus> {
     ...(lastRestore === undefined ? {} : { lastRestore }),
     ...(before.restored === undefined ? {} : { restored: before.restored }),
     ...(revisionCeiling === undefined ? {} : { revisionCeiling }),
-    ...(retryAfter === undefined || Date.parse(retryAfter) <= nowMs ? {} : { retryAfter }),
+    ...retryRecordOf(view, step),
   };
 }
 
@@ -138,14 +143,17 @@ function clusterIdOf({ clusterId }: ClusterStatus, step: Step): string | undefin
   return joinedPhases.includes(step.migration.phase) ? step.migration.clusterId : undefined;
 }
 
-/** Whether the step counts against healing.maxReplacementsPerHour. A move to another StorageClass does not. */
-function isHealing(view: View, step: Step): boolean {
-  if (step.kind !== "Begin") return false;
-  const old = view.members.find(({ name }) => name === step.operation.member);
-  // A migration replaces a failed member by removing it first. An external removal does not count as a failure.
-  if (step.operation.type === "Remove") return isJoined(view.observation.cluster) && old?.entry !== undefined;
-  if (step.operation.type !== "Replace") return false;
-  return old === undefined || old.health !== "Healthy" || !needsClassChange(view, old);
+/** Returns the start time of an automatic replacement once its step removes the old member. Attempts that fail do not count. */
+function healingTimeOf(view: View, step: Step): readonly string[] {
+  const { cluster } = view.observation;
+  const { operation } = cluster.status ?? {};
+  const isRemoval =
+    step.kind === "Act" && step.action.kind === "RemoveMember" && step.action.member === operation?.member;
+  const old = isRemoval ? findMember(view, operation?.member) : undefined;
+  if (operation === undefined || old === undefined) return [];
+  // A migration replaces a failed member by removing it first.
+  if (operation.type === "Remove" && isJoined(cluster)) return [operation.startedAt];
+  return operation.type === "Replace" && !isRequested(old) && !mayServe(old) ? [operation.startedAt] : [];
 }
 
 function plaintextMembersOf({ observation, members }: View): Pick<ClusterStatus, "plaintextMembers"> {

@@ -4,7 +4,7 @@ import { milliValueOf } from "../lib/quantity.ts";
 
 type Amounts = Readonly<Record<string, string | number>>;
 
-interface Resources {
+export interface Resources {
   readonly requests?: Amounts;
   readonly limits?: Amounts;
 }

@@ -1,20 +1,19 @@
-// The command of the archive simulator (simulation.ts):
-//   npm run test:sim -- --archive                       20,000 seeds and every mutant
+// The command of the archive's simulator (../archive) and, with --operator in place of --archive, the operator's (../operator):
+//   npm run test:sim -- --archive                       20,000 seeds (the operator: 5,000) and every mutant
 //   npm run test:sim -- --archive --seed N --seeds M [--trace]
 //   npm run test:sim -- --archive --mutants
 // Exits with 1 when a rule was broken or a mutant survived.
 
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
-import { mutants } from "./mutants.ts";
-import { runSeeds, type Task } from "./runs.ts";
+import { mutantsOf, runSeeds, type Task } from "./runs.ts";
 
-const seedsPerTask = 500;
 const mutantSeedsMax = 2_000;
 
 const { values } = parseArgs({
   options: {
     archive: { type: "boolean" },
+    operator: { type: "boolean" },
     seed: { type: "string", default: "1" },
     seeds: { type: "string" },
     workers: { type: "string", default: String(availableParallelism()) },
@@ -22,9 +21,12 @@ const { values } = parseArgs({
     mutants: { type: "boolean", default: false },
   },
 });
+const simulator = values.operator ? "operator" : "archive";
+const [seedsDefault, seedsPerTask] = values.operator ? ["5000", 250] : ["20000", 500];
+const { mutants } = await mutantsOf(simulator);
 const [first, seeds, workers] = [
   values.seed,
-  values.seeds ?? (values.mutants ? "0" : "20000"),
+  values.seeds ?? (values.mutants ? "0" : seedsDefault),
   values.workers,
 ].map((text) => {
   if (!/^\d{1,9}$/.test(text)) throw new Error(`expected a number, got "${text}"`);
@@ -32,12 +34,18 @@ const [first, seeds, workers] = [
 }) as [number, number, number];
 
 const tasks: Task[] = (values.mutants || values.seeds === undefined ? mutants : []).map(({ name }) => ({
+  simulator,
   first,
   seeds: mutantSeedsMax,
   mutant: name,
 }));
 for (let at = first; at < first + seeds; at += seedsPerTask)
-  tasks.push({ first: at, seeds: Math.min(seedsPerTask, first + seeds - at), isTraced: values.trace });
+  tasks.push({
+    simulator,
+    first: at,
+    seeds: Math.min(seedsPerTask, first + seeds - at),
+    isTraced: values.trace,
+  });
 
 const totals = new Map<string, number>();
 let [passed, failed] = [0, 0];

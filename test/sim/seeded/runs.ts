@@ -1,11 +1,39 @@
-// Runs seeds of the archive simulator in a thread, which loads its own copy of the archive's code, with or without a mutant.
+// Runs seeds of the archive's or the operator's simulator in a thread, which loads its own copy of the code under test, with
+// or without a mutant.
 
 import { once } from "node:events";
 import { registerHooks } from "node:module";
 import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
-import { mutants, smallDirectories } from "./mutants.ts";
+
+/** Replaces a string in a source file at load time. */
+export interface Edit {
+  /** The path below the simulator's `sourceDir`. */
+  readonly file: string;
+  readonly from: string;
+  readonly to: string;
+}
+
+/** A bug that the simulator has to find. */
+export interface Mutant extends Edit {
+  readonly name: string;
+  /** The rule that must be reported as violated. */
+  readonly breaks: string;
+  /** Further edits that the bug needs. */
+  readonly more?: readonly Edit[];
+}
+
+export type Simulator = "archive" | "operator";
+
+export function mutantsOf(simulator: Simulator): Promise<{
+  readonly sourceDir: string;
+  readonly mutants: readonly Mutant[];
+  readonly commonEdits?: readonly Edit[];
+}> {
+  return simulator === "archive" ? import("../archive/mutants.ts") : import("../operator/mutants.ts");
+}
 
 export interface Task {
+  readonly simulator: Simulator;
   readonly first: number;
   readonly seeds: number;
   /** With a mutant, the run ends at the first violation of the rule that the mutant breaks. */
@@ -28,14 +56,15 @@ export async function runSeeds(task: Task): Promise<Result> {
   return result;
 }
 
-async function work({ first, seeds, mutant: name, isTraced }: Task): Promise<Result> {
+async function work({ simulator, first, seeds, mutant: name, isTraced }: Task): Promise<Result> {
+  const { sourceDir, mutants, commonEdits = [] } = await mutantsOf(simulator);
   const mutant = mutants.find((one) => one.name === name);
-  const pending = new Set([smallDirectories, ...(mutant ? [mutant] : [])]);
+  const pending = new Set([...commonEdits, ...(mutant ? [mutant, ...(mutant.more ?? [])] : [])]);
   registerHooks({
     load(url, context, next) {
       const loaded = next(url, context);
       let source: string | undefined;
-      for (const edit of [...pending].filter(({ file }) => url.endsWith(`/node/tools/archive/${file}`))) {
+      for (const edit of [...pending].filter(({ file }) => url.endsWith(`/${sourceDir}/${file}`))) {
         source ??= Buffer.from(loaded.source as string).toString();
         if (source.split(edit.from).length === 2) pending.delete(edit);
         source = source.replace(edit.from, edit.to);
@@ -43,7 +72,9 @@ async function work({ first, seeds, mutant: name, isTraced }: Task): Promise<Res
       return source === undefined ? loaded : { ...loaded, source };
     },
   });
-  const { simulate } = await import("./simulation.ts");
+  const { simulate } = await (simulator === "archive"
+    ? import("../archive/simulation.ts")
+    : import("../operator/simulation.ts"));
   for (const { file, from } of pending) throw new Error(`${file} does not have "${from}" exactly once`);
   const result = {
     seeds: 0,

@@ -1,0 +1,61 @@
+// Decides the next step of the operation in status.operation. Each step follows from the current state alone, so a restarted
+// operator or another replica continues where the last one stopped, and an operation can end at any step for a more urgent one.
+
+import type { Operation } from "../../api/cluster-status.ts";
+import { never } from "../../lib/assert.ts";
+import { migrationOf } from "../../model/migration.ts";
+import { stepOfAdopt } from "./bootstrap/adopt.ts";
+import { stepOfBootstrap } from "./bootstrap/forming.ts";
+import { stepOfRestore } from "./bootstrap/restore.ts";
+import type { Step } from "./decision.ts";
+import { stepOfAdd, stepOfReplace } from "./membership/adding.ts";
+import { stepOfFence } from "./membership/fence.ts";
+import { stepToHeal, urgencies, urgencyOf } from "./membership/healing.ts";
+import { stepOfRemove } from "./membership/leaving.ts";
+import { stepOfUpdate } from "./membership/updating.ts";
+import { stepOfDefragment } from "./storage/defragment.ts";
+import { findMember, hasLeft, type View } from "./view.ts";
+
+export function stepOfOperation(view: View, operation: Operation): Step {
+  if (givesWay(view, operation)) return { kind: "Finish", isUndone: true };
+  switch (operation.type) {
+    case "Bootstrap":
+      return stepOfBootstrap(view, operation);
+    case "Add":
+      return stepOfAdd(view, operation);
+    case "Replace":
+      return stepOfReplace(view, operation);
+    case "Remove":
+      return stepOfRemove(view, operation);
+    case "Update":
+      return stepOfUpdate(view, operation);
+    case "Defragment":
+      return stepOfDefragment(view, operation);
+    case "Adopt":
+      return stepOfAdopt(view, operation);
+    case "Restore":
+      return stepOfRestore(view, operation);
+    case "Fence":
+      return stepOfFence(view, operation);
+    default:
+      return never(operation.type);
+  }
+}
+
+/** Whether an operation that may take long ends, because another member has failed or left. Its new member is reused. */
+function givesWay(view: View, { type, member, replacement, isAbandoned }: Operation): boolean {
+  const mayTakeLong = type === "Add" || type === "Replace" || type === "Update";
+  if (!mayTakeLong || isAbandoned === true || !view.hasQuorum) return false;
+  const old = type === "Replace" ? findMember(view, member) : undefined;
+  // Only this operation knows that the PVC of the member that it has removed must be quarantined.
+  if (migrationOf(view.observation.cluster) !== undefined || (old !== undefined && hasLeft(old)))
+    return false;
+  if (view.members.some((one) => hasLeft(one) && one.name !== replacement)) return true;
+  const next = stepToHeal(view);
+  const other = next?.kind === "Begin" ? findMember(view, next.operation.member) : undefined;
+  return (
+    other !== undefined &&
+    other.name !== member &&
+    urgencyOf(other) > (old === undefined ? urgencies.losingVolume : urgencyOf(old))
+  );
+}

@@ -1,0 +1,108 @@
+// Tells apart the reasons why no member returns the member list: the members restart as planned, the operator cannot reach them
+// or log in, or the quorum is lost. It also keeps the time of an outage from counting against the members.
+import type { ClusterStatus } from "../../api/cluster-status.ts";
+import { secondTime } from "../../lib/time.ts";
+import { cutOffAdvice, withAdvice } from "../../model/advice.ts";
+import { conditionOf } from "../../model/conditions.ts";
+import { isHibernating } from "../../model/migration.ts";
+import type { Cluster } from "../../model/objects.ts";
+import type { Observation } from "../../model/observation.ts";
+import { quorumOf } from "../../model/quorum.ts";
+import { isUsable } from "../../model/volumes.ts";
+import { lockoutOf } from "./auth/auth.ts";
+import { type Step, wait } from "./decision.ts";
+import { isLosingVolume, type MemberView, nameWithNode, type View } from "./view.ts";
+
+/** A member that the operator has restarted counts as failed if it does not serve after this long. */
+const plannedStartMs = 120_000;
+
+export interface Outage {
+  readonly reason: "LoginRefused" | "MembersUnreachable" | "Restarting" | "QuorumLost";
+  readonly message: string;
+}
+
+/** Returns why the operator sees no quorum. */
+export function outageOf(view: View): Outage {
+  const { members, observation } = view;
+  const lockout = lockoutOf(observation);
+  if (lockout !== undefined) return { reason: "LoginRefused", message: lockout };
+  const { operation, votingMembers = members.length } = observation.cluster.status ?? {};
+  const isRestoring = operation?.type === "Restore" && operation.isPreparing !== true;
+  const coming = members.filter((one) => isStarting(view, one) || one.health === "Lagging");
+  const isComing = coming.length >= quorumOf(votingMembers) && coming.some((one) => isStarting(view, one));
+  const cutOff = members.filter(({ isCutOff }) => isCutOff).map(({ name }) => name);
+  if (isRestoring || (isRestartPlanned(view) && cutOff.length === 0 && isComing)) {
+    return { reason: "Restarting", message: "waiting for the members to start" };
+  }
+  if (cutOff.length > 0) {
+    const message = `the operator cannot reach ${cutOff.join(", ")}, but the cluster may be serving, because their Pods are Ready`;
+    return { reason: "MembersUnreachable", message: `${message}: ${cutOffAdvice}` };
+  }
+  const silent = members.filter(({ probe }) => probe === undefined).map(nameWithNode);
+  const message =
+    `quorum is lost: ${silent.length === 0 ? "" : `no response from ${silent.join(", ")}. `}` +
+    "If a change of the spec caused this, revert it. Bring the nodes and volumes back; if they are lost for good, " +
+    "create an EtcdLikeRestore";
+  return { reason: "QuorumLost", message };
+}
+
+export function waitForQuorum(view: View): Step {
+  const { reason, message } = outageOf(view);
+  return wait(message, reason === "Restarting" ? "Waiting" : reason);
+}
+
+/** Whether the members are to stop. Those whose PVCs are being deleted first get successors, or the data would be lost. */
+export function isStopping({ observation: { cluster }, members }: View): boolean {
+  return isHibernating(cluster) && !members.some(isLosingVolume);
+}
+
+/** Whether the operator has stopped the members that the quorum needs, and not all have served since. */
+export function isRestartPlanned({ observation: { cluster } }: View): boolean {
+  const { reason = "" } = conditionOf(cluster, "Available") ?? {};
+  const { operation, votingMembers = 0 } = cluster.status ?? {};
+  const isUpdatingAlone = operation?.type === "Update" && votingMembers === 1;
+  return reason === "Hibernated" || reason === "Restarting" || isUpdatingAlone;
+}
+
+/** Whether nothing keeps the member from starting, and it has not taken too long yet. */
+export function isStarting({ observation }: View, { pod, volume, problem, isFenced }: MemberView): boolean {
+  const { nowMs, cluster, rejections = [] } = observation;
+  if (problem !== undefined || isFenced || !isUsable(volume)) return false;
+  if (pod === undefined)
+    return !cluster.spec.paused && !rejections.some(({ action }) => action === `CreatePod ${volume.member}`);
+  const sinceMs = pod.graceEndsAtMs ?? (pod.exit === undefined ? pod.createdMs : undefined);
+  return nowMs - (sinceMs ?? 0) < plannedStartMs;
+}
+
+/** Appends to a message what a user can do about this member, which is not healthy. */
+export function adviceOn(view: View, one: MemberView, message: string): string {
+  if (one.isCutOff) return `${message}; ${cutOffAdvice}`;
+  const isSilent = one.pod?.address !== undefined && one.probe === undefined && !one.pod.isTerminating;
+  const isLate = isSilent && one.health !== "LoginRefused" && !isStarting(view, one);
+  return withAdvice(message, one.exitReason ?? one.problem?.reason ?? (isLate ? "NotResponding" : undefined));
+}
+
+/**
+ * Returns the cluster with the timers of its status moved forward by an outage or a pause that has just ended. A member needs a
+ * quorum and its Pod to be healthy or to join, so that time must not count towards its replacement or its deadline.
+ */
+export function withoutOutage(cluster: Cluster, { memberList, nowMs }: Observation): Cluster {
+  const [available, paused] = [conditionOf(cluster, "Available"), conditionOf(cluster, "Paused")];
+  const wasDown = available?.status !== "True" && !/^(Alarm|Bootstrapping)/.test(available?.reason ?? "");
+  const ended = [
+    wasDown && memberList !== undefined && !isHibernating(cluster) ? available : undefined,
+    paused?.status === "True" && !cluster.spec.paused ? paused : undefined,
+  ];
+  const outageMs = Math.max(0, ...ended.map((one) => (one ? nowMs - Date.parse(one.lastTransitionTime) : 0)));
+  if (outageMs === 0) return cluster;
+  const moved = (time: string) => secondTime(Math.min(nowMs, Date.parse(time) + outageMs));
+  const { members = [], operation } = cluster.status ?? {};
+  const timers: ClusterStatus = {
+    members: members.map((one) => ({ ...one, since: moved(one.since) })),
+    ...(operation !== undefined &&
+      ["Add", "Replace", "Remove", "Update"].includes(operation.type) && {
+        operation: { ...operation, startedAt: moved(operation.startedAt) },
+      }),
+  };
+  return { ...cluster, status: { ...cluster.status, ...timers } };
+}

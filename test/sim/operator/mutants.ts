@@ -1,0 +1,94 @@
+// Bugs that the simulator has to find. Each replaces a string in a source file of the operator at load time.
+import type { Edit, Mutant } from "../seeded/runs.ts";
+import { backupMutants } from "./backup-mutants.ts";
+
+export const sourceDir = "operator";
+
+const edit = (file: string, from: string, to: string): Edit => ({
+  file: `clusters/decide/${file}.ts`,
+  from,
+  to,
+});
+
+const removesFirst = edit(
+  "membership/adding",
+  "isPromotion(step) && !mayServe(old) ?",
+  "isPromotion(step) ?",
+);
+const handsOverToNoLeaver = edit(
+  "membership/leaving",
+  ".filter((one) => hasGoodData(view, one))",
+  ".filter((one) => !mustLeave(one))",
+);
+
+const clusterMutants: readonly Mutant[] = [
+  {
+    name: "a failed member keeps the place that its successor needs",
+    breaks: "rule 2",
+    ...edit("membership/adding", "return isBlocking ||", "return"),
+  },
+  {
+    name: "a replacement after a deletion of all PVCs deadlocks, and deletes the learner's PVC",
+    breaks: "rule 1: volume",
+    ...edit("membership/joining", "hasLastingCopy(view, left) ?", "true ?"),
+    more: [removesFirst, handsOverToNoLeaver],
+  },
+  {
+    name: "a member whose PVC is being deleted counts as AllHealthy",
+    breaks: "rule 3",
+    ...edit("status/conditions", "if (losing.length > 0)", "if (false)"),
+  },
+  {
+    name: "a leader hands over to no member that was deleted too",
+    breaks: "rule 2",
+    ...handsOverToNoLeaver,
+    more: [removesFirst],
+  },
+  {
+    name: "members that the operator cannot reach have lost their quorum",
+    breaks: "rule 3",
+    ...edit("outage", "if (cutOff.length > 0)", "if (false)"),
+  },
+  {
+    name: "a corrected spec does not reach a running Pod without a quorum",
+    breaks: "rule 2",
+    ...edit(
+      "membership/updating",
+      "if (pod?.isIdle === true) return true;",
+      "if (pod?.isIdle || !hasQuorum) return pod.isIdle;",
+    ),
+  },
+  {
+    name: "a hibernation counts towards the replacement of a member that is late",
+    breaks: "rule 4: c-",
+    ...edit("outage", "wasDown && memberList", 'wasDown && available?.reason === "QuorumLost" && memberList'),
+  },
+  { name: "a healthy member is removed before its successor votes", breaks: "rule 1", ...removesFirst },
+  {
+    name: "a Pod is deleted although it keeps the last copy of the data",
+    breaks: "rule 1",
+    ...edit("outage", " && !members.some(isLosingVolume)", ""),
+  },
+  {
+    name: "a failed member waits for the operation in progress",
+    breaks: "rule 2",
+    ...edit("operations", "if (givesWay(view, operation))", "if (false)"),
+  },
+  {
+    name: "replacements that a user asks for count against the rate limit",
+    breaks: "rule 4: the rate limit",
+    ...edit("status/status", " && !isRequested(old) && !mayServe(old)", ""),
+  },
+  {
+    name: "a rolling update causes Warnings",
+    breaks: "rule 4: Warning",
+    ...edit("status/conditions", '(isNamed && type === "Update")', "false"),
+  },
+  {
+    name: "a member is added again and again",
+    breaks: "rule 4: the operator keeps writing",
+    ...edit("membership/adding", " || failedJoins >= failuresMax.late", ""),
+  },
+];
+
+export const mutants: readonly Mutant[] = [...clusterMutants, ...backupMutants];

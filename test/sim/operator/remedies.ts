@@ -1,0 +1,225 @@
+// What a user does about a cluster that is stuck. A remedy is applied only if a condition names it, and only if its cause is real.
+import { labels } from "../../../operator/api/group.ts";
+import { containerOf } from "../../../operator/clusters/testing/kubelet.ts";
+import type { StoredObject } from "../../../operator/clusters/testing/memory-api.ts";
+import { tooManyCpus } from "../../../operator/clusters/testing/nodes.ts";
+import { tooLittleCpu, tooLittleMemory } from "../../../operator/clusters/testing/pods.ts";
+import type { ExitReason } from "../../../operator/model/exits.ts";
+import { missingImage, type World } from "./world.ts";
+
+interface Remedy {
+  readonly name: string;
+  /** Matches the advice in a condition's message. */
+  readonly advice: RegExp;
+  readonly isNeeded: (world: World, match: RegExpExecArray) => boolean;
+  readonly apply: (world: World, match: RegExpExecArray) => unknown;
+}
+
+function isBad(resources: unknown, image: string | undefined): boolean {
+  const text = JSON.stringify(resources ?? {});
+  const values = [tooLittleCpu, tooLittleMemory, tooManyCpus];
+  return values.some((value) => text.includes(`"${value}"`)) || image?.startsWith(missingImage) === true;
+}
+
+const hasBadSpec = ({ spec }: World) => isBad(spec.template.resources, spec.image.repository);
+export const isBadPod = (pod: StoredObject) => isBad(containerOf(pod)?.resources, containerOf(pod)?.image);
+const correctSpec = ({ run }: World) =>
+  run.set({ image: { repository: null }, template: { resources: null } });
+
+function disksWith({ sim }: World, fault: ExitReason) {
+  return sim
+    .podNames()
+    .flatMap((name) => (sim.diskOf(name)?.fault === fault ? (sim.diskOf(name) ?? []) : []));
+}
+
+function clearFault(world: World, fault: ExitReason): void {
+  for (const disk of disksWith(world, fault)) disk.fault = undefined;
+}
+
+/** The Pods that the cluster needs at once. A single member cannot leave before its successor has the data. */
+function podsNeeded({ spec, sim, run }: World): number {
+  const isReplacing = run.cluster().status?.operation?.type === "Replace";
+  const running = sim.voters.filter(({ id }) => sim.runs(id)).length;
+  // Nor can a member leave first if the others would have no quorum.
+  const needsSpare = isReplacing && running - 1 <= (sim.voters.length - 1) / 2;
+  return Math.max(
+    spec.replicas,
+    needsSpare ? sim.voters.length + 1 : 0,
+    sim.hasQuorum ? 0 : sim.voters.length,
+  );
+}
+
+function quarantined({ sim }: World): readonly StoredObject[] {
+  return sim.api
+    .all("persistentvolumeclaims")
+    .filter(({ metadata }) => metadata.labels?.[labels.quarantined]);
+}
+
+const remedies: readonly Remedy[] = [
+  {
+    name: "unpause",
+    advice: /spec\.paused is set/,
+    isNeeded: ({ spec }) => spec.paused,
+    apply: ({ run }) => run.set({ paused: false }),
+  },
+  {
+    name: "let the operator reach the members",
+    advice: /check the NetworkPolicies/,
+    isNeeded: ({ cutOff }) => cutOff.size > 0,
+    apply: ({ cutOff }) => cutOff.clear(),
+  },
+  {
+    name: "recreate a password Secret",
+    advice: /Recreate the Secret|into Secret c-root-login/,
+    isNeeded: ({ deletedLogins }) => deletedLogins.size > 0,
+    apply: async ({ sim: { api }, deletedLogins }) => {
+      for (const [name, body] of deletedLogins) {
+        api.drop("secrets", name);
+        await api.request({ method: "POST", path: "/api/v1/namespaces/default/secrets", body });
+      }
+      deletedLogins.clear();
+    },
+  },
+  {
+    name: "adopt the PVCs",
+    advice: /Adopt them with spec\.bootstrap\.adoptFrom\.clusterId: (\w+)/,
+    isNeeded: ({ sim }) => sim.api.all("etcdlikemembers").length === 0,
+    apply: ({ run }, [, clusterId]) => run.set({ bootstrap: { adoptFrom: { clusterId } } }),
+  },
+  {
+    name: "unfence",
+    advice: /spec\.fencedMembers/,
+    isNeeded: ({ spec }) => spec.fencedMembers !== undefined,
+    apply: ({ run }) => run.set({ fencedMembers: null }),
+  },
+  {
+    name: "correct the spec",
+    advice: /spec\.image|spec\.template\.resources|revert/,
+    isNeeded: hasBadSpec,
+    apply: correctSpec,
+  },
+  {
+    name: "delete outdated Pods",
+    advice: /OnDelete/,
+    isNeeded: ({ spec, sim }) => spec.updateStrategy.type === "OnDelete" && sim.pods.all.some(isBadPod),
+    apply: ({ sim }) =>
+      sim.pods.all.filter(isBadPod).map(({ metadata }) => sim.api.delete("pods", metadata.name)),
+  },
+  {
+    name: "correct the StorageClass",
+    advice: /StorageClass/,
+    isNeeded: ({ spec }) => spec.storage.storageClassName === "missing",
+    apply: ({ run }) => run.set({ storage: { storageClassName: "fast" } }),
+  },
+  {
+    name: "allow replacements",
+    advice: /maxReplacementsPerHour/,
+    isNeeded: ({ spec }) => spec.healing.maxReplacementsPerHour === 0,
+    apply: ({ run }) => run.set({ healing: { maxReplacementsPerHour: 20 } }),
+  },
+  {
+    name: "expand the volumes",
+    advice: /raise spec\.storage\.size/,
+    isNeeded: (world) => disksWith(world, "DISK_FULL").length > 0,
+    apply: (world) => {
+      world.run.set({ storage: { size: `${Number.parseInt(String(world.spec.storage.size), 10) + 1}Gi` } });
+      clearFault(world, "DISK_FULL");
+    },
+  },
+  ...(["UNKNOWN_ENTRY", "ADDRESS_SPACE_FULL"] as const).map((fault) => ({
+    name: `correct ${fault}`,
+    advice: fault === "UNKNOWN_ENTRY" ? /set spec\.version back/ : /address space limit/,
+    isNeeded: (world: World) => disksWith(world, fault).length > 0,
+    apply: (world: World) => clearFault(world, fault),
+  })),
+  {
+    name: "replace a member of another cluster",
+    advice: /(c-\d-\w+) is Failed \(CLUSTER_MISMATCH[^)]*delete its EtcdLikeMember/,
+    isNeeded: ({ sim }, [, name = ""]) =>
+      sim.hasQuorum && !sim.api.get("etcdlikemembers", name)?.metadata.deletionTimestamp,
+    apply: ({ sim }, [, name = ""]) => sim.api.delete("etcdlikemembers", name),
+  },
+  {
+    name: "retry a join",
+    advice: /(c-\d-\w+) cannot join.*delete its EtcdLikeMember to try again/,
+    isNeeded: ({ counts }) => (counts.get("Event: JoinFailed") ?? 0) >= 8,
+    apply: ({ sim }, [, name = ""]) => sim.api.delete("etcdlikemembers", name),
+  },
+  {
+    name: "delete quarantined PVCs",
+    advice: /delete quarantined PVCs/,
+    isNeeded: (world) => quarantined(world).some(({ metadata }) => metadata.deletionTimestamp === undefined),
+    apply: (world) =>
+      quarantined(world).map(({ metadata }) => world.sim.api.delete("persistentvolumeclaims", metadata.name)),
+  },
+  {
+    name: "raise the quota",
+    advice: /raise the namespace's ResourceQuota/,
+    isNeeded: (world) => {
+      const { nodes } = world.sim.pods;
+      const { pods = Number.NaN, persistentvolumeclaims = Number.NaN } = nodes.quota;
+      return pods < podsNeeded(world) || persistentvolumeclaims <= nodes.used("persistentvolumeclaims");
+    },
+    apply: ({ sim }) => Object.assign(sim.pods.nodes, { quota: {} }),
+  },
+  {
+    name: "add nodes",
+    advice: /add or uncordon a node/,
+    isNeeded: (world) => {
+      const { usable, all } = world.sim.pods.nodes;
+      // The operator removes no healthy member for a Pod that may only be waiting for the end of a node's maintenance.
+      const isHeldBack =
+        world.run.cluster().status?.operation?.type === "Replace" && all.some((one) => one.isCordoned);
+      return usable.length < podsNeeded(world) + Number(isHeldBack);
+    },
+    apply: ({ sim }) => {
+      const { all } = sim.pods.nodes;
+      all.push(...Array.from({ length: 6 }, (_, i) => ({ name: `node-${all.length + i}` })));
+    },
+  },
+  {
+    name: "delete a Pod by force",
+    advice: /kubectl delete pod (\S+) --force/,
+    isNeeded: ({ sim }, [, name]) =>
+      sim.pods.all.some((pod) => pod.metadata.name === name && sim.pods.isLost(pod)),
+    apply: ({ sim }, [, name = ""]) => sim.api.erase("pods", name),
+  },
+  {
+    name: "bring the nodes back",
+    advice: /Bring the nodes and volumes back/,
+    isNeeded: ({ sim }) => !sim.hasQuorum && sim.pods.nodes.usable.length < sim.pods.nodes.all.length,
+    apply: ({ sim }) =>
+      sim.pods.nodes.all.map((node) => Object.assign(node, { isCordoned: false, lostAtMs: undefined })),
+  },
+  {
+    name: "restore",
+    advice: /create an EtcdLikeRestore/,
+    isNeeded: ({ sim }) => {
+      const isLeft = (one: (typeof sim.voters)[number]) =>
+        sim.runs(one.id) || (sim.hasLastingCopy(one) && sim.diskOf(one.name)?.fault !== "CLUSTER_MISMATCH");
+      return sim.voters.filter(isLeft).length <= sim.voters.length / 2;
+    },
+    apply: (world) => {
+      const { run, sim } = world;
+      const survivor = world.pick(
+        sim.voters.filter((one) => sim.runs(one.id) && sim.hasLastingCopy(one)),
+      )?.name;
+      const from =
+        survivor && world.oneIn(2) ? { survivor: { member: survivor, acceptBehind: survivor } } : undefined;
+      return (from === undefined && world.backups.restore()) || run.restore(`at-${sim.nowMs}`, from);
+    },
+  },
+];
+
+/** Applies the first remedy that a condition names and whose cause is real. Returns false if there is none. */
+export async function applyRemedy(world: World): Promise<boolean> {
+  const text = (world.run.cluster().status?.conditions ?? []).map(({ message }) => message).join("\n");
+  for (const { name, advice, isNeeded, apply } of remedies) {
+    const match = advice.exec(text);
+    if (match === null || !isNeeded(world, match)) continue;
+    world.note(`remedy: ${name}`);
+    await apply(world, match);
+    return true;
+  }
+  return false;
+}

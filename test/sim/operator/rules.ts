@@ -1,0 +1,169 @@
+// The rules that are checked while a seed runs. simulation.ts lists them. The simulated members and Pods check the rest of
+// rule 1 themselves, at each request.
+import type { ClusterStatus } from "../../../operator/api/cluster-status.ts";
+import { tooLittleCpu } from "../../../operator/clusters/testing/pods.ts";
+import { volumeNameOf } from "../../../operator/model/names.ts";
+import { problemsOf } from "../../../operator/plugin/status/problems.ts";
+import { isBadPod } from "./remedies.ts";
+import { isHeartbeat, type Observer, type World } from "./world.ts";
+
+/** The operator samples the members' health, so its times may differ from the true ones by this much. */
+const samplingMs = 25_000;
+
+export class Rules implements Observer {
+  readonly #world: World;
+  /** By member name, for how long it has been down while the others had quorum. */
+  readonly #downMs = new Map<string, number>();
+  /** When the operator removed each member that it replaced without being asked to. */
+  readonly #healedAtMs: number[] = [];
+  /** The members whose early removal the operator has announced. */
+  readonly #announced = new Set<string>();
+
+  constructor(world: World) {
+    this.#world = world;
+    const { run, sim } = world;
+    const wrote = (what: string) => {
+      world.lastWrite = { atMs: sim.nowMs, what };
+      world.trace(what);
+    };
+    const { beforeChange } = sim.api;
+    sim.api.beforeChange = (request) => {
+      beforeChange(request);
+      const { method, path, query, body } = request;
+      if (query?.["dryRun"] !== undefined) return;
+      const { status, metadata } = (body ?? {}) as { status?: ClusterStatus; metadata?: { name?: string } };
+      const target = `${path
+        .split("/")
+        .slice(path.startsWith("/api/") ? 5 : 6)
+        .join("/")} ${metadata?.name ?? ""}`;
+      if (!path.endsWith("/c/status") || status === undefined) {
+        // A creation counts once it is admitted, because a rejected one is retried for as long as it is needed.
+        if (method === "POST") sim.api.admit(path.split("/").at(-1) ?? "", body as never);
+        wrote(`${method} ${target}`);
+      } else if (!isHeartbeat(run.cluster().status, status)) wrote(summaryOf(status));
+    };
+    sim.beforeCall = (what) => {
+      if (what.startsWith("remove ")) this.#checkRemoval(what.slice("remove ".length));
+      world.trace(`requests: ${what}`);
+    };
+    run.onEvent = (_, { type, reason, message }) => {
+      world.trace(`${type} ${reason}: ${message}`);
+      world.count(`Event: ${reason}`);
+      if (type === "Warning" && world.isQuiet)
+        throw new Error(`rule 4: Warning ${reason} without a fault: ${message}`);
+      const [name = ""] = /c-\d-\w+/.exec(message) ?? [];
+      if (type === "Warning" && reason === "RemovingHealthyMember") this.#announced.add(name);
+      if (reason === "ReplaceStarted" && message.includes("has not been healthy since"))
+        this.#checkTimeout(name);
+    };
+  }
+
+  beforeTick(ms: number): void {
+    const { sim, cutOff } = this.#world;
+    if (!sim.hasQuorum) return;
+    for (const { id, name } of sim.voters) {
+      // The operator cannot know of a recovery that it does not see.
+      const isSeen = cutOff.size === 0 && !this.#world.isInterleaved;
+      if (sim.runs(id) && isSeen) this.#downMs.delete(name);
+      else if (!sim.runs(id)) this.#downMs.set(name, (this.#downMs.get(name) ?? 0) + ms);
+    }
+  }
+
+  #checkTimeout(name: string): void {
+    const downMs = this.#downMs.get(name) ?? 0;
+    if (downMs + samplingMs < this.#world.spec.healing.replaceAfterSeconds * 1_000)
+      throw new Error(
+        `rule 4: ${name} is replaced after it was down for ${downMs / 1_000} s beside a quorum`,
+      );
+  }
+
+  #checkRemoval(id: string): void {
+    const { sim, run, spec } = this.#world;
+    const leaving = sim.voters.find((one) => one.id === id);
+    const { type, replacement = "" } = run.cluster().status?.operation ?? {};
+    if (leaving === undefined || sim.rejectsChanges) return;
+    const { name } = leaving;
+    const isDeleted = (plural: string, name: string) => sim.api.get(plural, name)?.metadata.deletionTimestamp;
+    const isRequested =
+      isDeleted("etcdlikemembers", name) ?? isDeleted("persistentvolumeclaims", volumeNameOf(name));
+    if (type === "Replace" && isRequested === undefined) this.#healedAtMs.push(sim.nowMs);
+    const successor = sim.entries.find(({ peerUrl }) => peerUrl.includes(`/${replacement}.`));
+    const isSpare = type === "Replace" ? successor?.isLearner === false : sim.voters.length > spec.replicas;
+    const pod = sim.api.get("pods", name);
+    // With too little CPU, a member looks like one that hangs on its disk. A Pod that is tied to a node never gets to fail.
+    const isSpecAtFault =
+      pod !== undefined &&
+      isBadPod(pod) &&
+      ![`"${tooLittleCpu}"`, "PersistentVolume's node affinity"].some((text) =>
+        JSON.stringify(pod).includes(text),
+      );
+    const isStarted = successor !== undefined && sim.runs(successor.id);
+    if (
+      isSpecAtFault &&
+      sim.hasLastingCopy(leaving) &&
+      !isSpare &&
+      !isStarted &&
+      !sim.isStrict &&
+      !this.#world.counts.has("member: rejects membership changes")
+    )
+      throw new Error(`rule 1: ${name} is removed for a mistake in the spec, which its successor shares`);
+    if (!sim.runs(id) || isDeleted("pods", name) || isSpare || !sim.isReachable(name)) return;
+    this.#world.count("a healthy member is removed first");
+    if (isStarted)
+      throw new Error(`rule 1: the healthy ${name} is removed although its successor could vote first`);
+    if (!this.#announced.has(name) && run.crashes === 0)
+      throw new Error(`rule 1: the healthy ${name} is removed without a successor or a Warning`);
+  }
+
+  afterReconciles(): void {
+    const { run, sim } = this.#world;
+    const cluster = run.cluster();
+    const { spec, status } = cluster;
+    const fail = (text: string) => {
+      throw new Error(`rule 3: ${text}: ${summaryOf(status ?? {})}`);
+    };
+    const { status: available, reason = "" } = run.condition("Available") ?? {};
+    if (status?.clusterId === undefined) return;
+    if (available === "True" && !sim.hasQuorum) fail("Available without a quorum");
+    const facts = { nowMs: sim.nowMs, cluster, snapshots: [], schedules: [], restores: [] };
+    const problems = problemsOf({ ...facts, nodeProblems: new Map(), listErrors: new Map() });
+    const isRestoring = status.operation?.type === "Restore";
+    const staying = sim.voters.filter(
+      ({ id, name }) => sim.runs(id) && !sim.api.get("pods", name)?.metadata.deletionTimestamp,
+    );
+    if (staying.length > sim.voters.length / 2 && spec.replicas > 0 && !isRestoring) {
+      const texts = [
+        ...(status.conditions ?? []).map(({ message }) => message),
+        ...problems.flatMap(({ advice }) => advice),
+      ];
+      if (available === "False") fail(`${reason}, but the cluster serves`);
+      if (texts.some((text) => /EtcdLikeRestore|etcdlike restore/.test(text))) fail("a restore is advised");
+      if (problems.some(({ severity }) => severity === "Critical")) fail("the plugin reports an outage");
+    }
+    if (available !== "True" && !problems.some(({ code }) => code === reason || code === "Restoring"))
+      fail(`the plugin does not report ${reason}`);
+    const isSound = sim.voters.every((one) => sim.runs(one.id) && sim.hasLastingCopy(one));
+    if (run.isReady() && !(isSound && (spec.paused || sim.voters.length === spec.replicas))) fail("Ready");
+    const atRisk = staying.find((one) => !sim.hasLastingCopy(one));
+    if (atRisk !== undefined && !isRestoring && status.members?.some(({ name }) => name === atRisk.name)) {
+      if (run.condition("Degraded")?.status !== "True") fail(`the PVC of ${atRisk.name} is being deleted`);
+      if (!problems.some(({ severity }) => severity !== "Notice")) fail("the plugin overlooks a deleted PVC");
+    }
+    const healed = this.#healedAtMs.filter((atMs) => sim.nowMs - atMs <= 3_600_000).length;
+    const isLimited = run.condition("Progressing")?.message.includes("maxReplacementsPerHour") === true;
+    if (isLimited && healed < spec.healing.maxReplacementsPerHour && run.crashes === 0)
+      throw new Error(`rule 4: the rate limit applies after ${healed} automatic replacements`);
+  }
+}
+
+export function summaryOf({ conditions = [], members = [], operation }: ClusterStatus): string {
+  const shown = conditions
+    .filter(
+      ({ type, reason }) =>
+        ["Available", "Progressing", "Degraded"].includes(type) ||
+        (type === "Ready" && /Auth|Secret|Object|Version/.test(reason)),
+    )
+    .map(({ status, reason, message }) => `${reason}${status === "True" ? "" : `=${status}`} (${message})`);
+  const health = members.map(({ name, role = "", health }) => `${name} ${role.slice(0, 4)} ${health}`);
+  return `status [${operation?.type ?? ""}] ${health.join(", ")} | ${shown.join(" | ")}`;
+}

@@ -1,0 +1,219 @@
+// One seed's cluster, with its nodes, quota and spec, and the loop that advances its time and runs the operator.
+import { SeededRandom } from "../../../node/lib/random.ts";
+import type { ClusterSpec } from "../../../operator/api/cluster-spec.ts";
+import { reconcile } from "../../../operator/clusters/reconcile.ts";
+import { hasData } from "../../../operator/clusters/testing/member-model.ts";
+import { Crash, Run } from "../../../operator/clusters/testing/run.ts";
+import type { SimulatedCluster } from "../../../operator/clusters/testing/simulated-cluster.ts";
+import { ApiError } from "../../../operator/kube/client.ts";
+import { canonical } from "../../../operator/lib/canonical.ts";
+import { MemberError } from "../../../operator/member/port.ts";
+import { Backups } from "./backups.ts";
+
+export const antiAffinity = {
+  podAntiAffinity: {
+    requiredDuringSchedulingIgnoredDuringExecution: [
+      {
+        topologyKey: "kubernetes.io/hostname",
+        labelSelector: { matchLabels: { "etcdlike.io/cluster": "c" } },
+      },
+    ],
+  },
+};
+export const missingImage = "typo";
+/** The longest step of time. Steps start at a second, and double while nothing happens. */
+const stepSecondsMax = 600;
+/** A seed in which the operator comes to rest takes far fewer steps of time. */
+const stepsMax = 3_000;
+/** The operator takes fewer steps than this in a row, unless it is in a loop. */
+const reconcilesMax = 200;
+
+/** What the rules need to know. */
+export interface Observer {
+  /** Called before time advances by this much. */
+  beforeTick(ms: number): void;
+  /** Called when the operator has nothing more to do at this instant, and its caches are current. */
+  afterReconciles(): void;
+}
+
+export class World {
+  readonly random: SeededRandom;
+  readonly run: Run;
+  readonly sim: SimulatedCluster;
+  readonly backups: Backups;
+  /** In a quiet run, nothing fails, there is room for everything, and users make no mistakes. */
+  readonly isQuiet: boolean;
+  readonly counts = new Map<string, number>();
+  readonly trace: (text: string) => void;
+  observer: Observer | undefined;
+  /** When the operator last changed something other than its heartbeat, and what that was. */
+  lastWrite = { atMs: 0, what: "" };
+  /** The operator crashes at one in this many changes. 0 means never. */
+  crashOdds = 0;
+  /** Whether the operator may be interrupted between any two of its steps. */
+  isInterleaved = false;
+  /** The members that the operator cannot reach. "*" stands for all. */
+  readonly cutOff = new Set<string>();
+  /** The password Secrets that a user has deleted, as a backup has them. */
+  readonly deletedLogins = new Map<string, unknown>();
+  /** The ends of temporary faults. */
+  #timers: { readonly atMs: number; readonly end: () => void }[] = [];
+  #stepSeconds = 1;
+  #steps = 0;
+
+  constructor(seed: number, print?: (line: string) => void) {
+    this.random = new SeededRandom(seed);
+    this.isQuiet = this.oneIn(7);
+    const replicas = this.pick([1, 3, 3, 3, 3, 5]);
+    const spec = {
+      replicas,
+      version: this.pick(["0.4.0", "0.4.0", "0.4.0", "0.2.0"]),
+      // Certificates take most of the time of a seed that has them.
+      ...(!this.oneIn(25) && { tls: plaintext }),
+      ...(this.oneIn(10) && { auth: { enabled: true } }),
+      storage: { size: "1Gi", reclaimPolicy: this.pick(["Retain", "Delete"]) },
+      template: { terminationGracePeriodSeconds: 30, ...(this.oneIn(3) && { affinity: antiAffinity }) },
+      healing: {
+        replaceAfterSeconds: this.pick([120, 900]),
+        maintenanceSeconds: 1_800,
+        maxReplacementsPerHour: this.pick([1, 2, 2, 20]),
+      },
+      // No seed waits for the longest deadline, so an operator that depends on it is caught.
+      progressDeadlineSeconds: this.pick([180, 600, 86_400]),
+    };
+    const crash = () =>
+      this.crashOdds > 0 && this.oneIn(this.crashOdds) ? this.pick(["before", "after"]) : "no";
+    this.run = new Run({ spec, crash, allowsPodTemplates: true });
+    const { sim } = this.run;
+    this.sim = sim;
+    const startedMs = sim.nowMs;
+    this.trace = (text) => print?.(`${String((sim.nowMs - startedMs) / 1_000).padStart(6)} ${text}`);
+
+    const { pods } = sim;
+    const nodeCount = this.isQuiet ? 7 : Math.max(3, replicas) + this.pick([0, 0, 1, 2]);
+    pods.nodes.all = Array.from({ length: nodeCount }, (_, i) => ({ name: `node-${i}` }));
+    pods.nodes.areVolumesZonal = this.oneIn(2);
+    if (!this.isQuiet && this.oneIn(4)) pods.nodes.quota.pods = replicas + this.pick([0, 0, 1]);
+    if (!this.isQuiet && this.oneIn(12))
+      pods.nodes.quota.persistentvolumeclaims = replicas + this.pick([0, 1]);
+    [pods.startMs, pods.stopMs] = [this.pick([0, 2_000, 6_000]), this.pick([0, 0, 4_000])];
+    pods.missingImages.add(`${missingImage}:${spec.version}`);
+    sim.isStrict = this.oneIn(5);
+    sim.isReachable = (name) => !this.cutOff.has(name) && !this.cutOff.has("*");
+    this.backups = new Backups({
+      api: sim.api,
+      client: this.run.ports().client,
+      random: this.random,
+      nowMs: () => sim.nowMs,
+      isServing: () => sim.hasQuorum && this.cutOff.size === 0,
+      recordEvent: (type, reason, message) => this.run.onEvent(this.run.cluster(), { type, reason, message }),
+      trace: this.trace,
+      logOn: (pvc) =>
+        hasData(sim.diskOf(pvc.replace(/^data-/, "")) ?? { dbSizeBytes: 0 })
+          ? { lastTerm: 2, lastIndex: 1_000, commit: 1_000 }
+          : undefined,
+    });
+    const { areVolumesZonal, quota } = pods.nodes;
+    this.trace(JSON.stringify({ isQuiet: this.isQuiet, nodeCount, areVolumesZonal, quota, spec }));
+  }
+
+  get spec(): ClusterSpec {
+    return this.run.cluster().spec;
+  }
+
+  oneIn(count: number): boolean {
+    return this.random.below(count) === 0;
+  }
+
+  pick<const T>(items: readonly [T, ...T[]]): T;
+  pick<T>(items: readonly T[]): T | undefined;
+  pick<T>(items: readonly T[]): T | undefined {
+    return items.length === 0 ? undefined : items[this.random.below(items.length)];
+  }
+
+  count(what: string): void {
+    this.counts.set(what, (this.counts.get(what) ?? 0) + 1);
+  }
+
+  /** Records that something has happened from outside the operator, so that time passes slowly again. */
+  note(what: string, detail = ""): void {
+    this.count(what);
+    this.trace(`* ${what} ${detail}`);
+    this.#stepSeconds = 1;
+  }
+
+  after(seconds: number, end: () => void): void {
+    this.#timers.push({ atMs: this.sim.nowMs + seconds * 1_000, end });
+  }
+
+  endTemporaryFaults(): void {
+    for (const { end } of this.#timers.splice(0)) end();
+  }
+
+  /** Runs the operator and everything else for this long, or until `isDone` returns true. */
+  async advance(seconds: number, isDone: () => boolean = () => false): Promise<void> {
+    const { sim } = this;
+    const endMs = sim.nowMs + seconds * 1_000;
+    do {
+      const written = this.lastWrite;
+      await this.#reconcile();
+      if (isDone()) return;
+      if (written !== this.lastWrite) this.#stepSeconds = 1;
+      if (++this.#steps > stepsMax)
+        throw new Error(`rule 4: the operator keeps writing: ${this.lastWrite.what}`);
+      const untilMs = Math.min(endMs, ...this.#timers.map(({ atMs }) => atMs));
+      const stepSeconds = Math.max(1, Math.min(this.#stepSeconds, (untilMs - sim.nowMs) / 1_000));
+      this.observer?.beforeTick(stepSeconds * 1_000);
+      const { version } = sim.api;
+      sim.tick(stepSeconds);
+      this.backups.tick();
+      this.#stepSeconds = version === sim.api.version ? Math.min(stepSecondsMax, this.#stepSeconds * 2) : 2;
+      for (const timer of this.#timers.filter(({ atMs }) => atMs <= sim.nowMs)) {
+        this.#timers = this.#timers.filter((one) => one !== timer);
+        timer.end();
+        this.#stepSeconds = 1;
+      }
+    } while (sim.nowMs < endMs);
+  }
+
+  async #reconcile(): Promise<void> {
+    const { run } = this;
+    const isStale = Object.keys(run.frozen).length > 0;
+    const limit = isStale || (this.isInterleaved && this.oneIn(2)) ? 1 + this.random.below(3) : reconcilesMax;
+    await this.#attempt(() => this.backups.reconcile());
+    for (let count = 0; count < limit; count++) {
+      const requeueMs = await this.#attempt(() => reconcile(run.ports(), "default", "c"));
+      if (requeueMs === "failed") return;
+      if (requeueMs === 0) continue;
+      if (!isStale) this.observer?.afterReconciles();
+      return;
+    }
+    if (limit === reconcilesMax) throw new Error(`rule 4: the operator is in a loop: ${this.lastWrite.what}`);
+  }
+
+  /** Handles a failed reconcile as the controller does. Any error other than a failed request is a bug. */
+  async #attempt<T>(work: () => Promise<T>): Promise<T | "failed"> {
+    try {
+      return await work();
+    } catch (error) {
+      if (error instanceof Crash) this.run.restartOperator();
+      else if (!(error instanceof ApiError || error instanceof MemberError)) throw error;
+      this.trace(`the reconcile fails: ${error.name} ${error.message}`);
+      return "failed";
+    }
+  }
+}
+
+const plaintext = {
+  peer: { mode: "None", source: "Auto" },
+  client: { mode: "None", source: "Auto" },
+  rotation: { renewBeforeSeconds: 30 * 86_400, caOverlapSeconds: 600 },
+};
+
+/** Whether two statuses differ only in the operator's heartbeat. */
+export function isHeartbeat(before: object | undefined, after: object): boolean {
+  return (
+    canonical({ ...before, lastProbeTime: "", replacedAt: [] }) ===
+    canonical({ ...after, lastProbeTime: "", replacedAt: [] })
+  );
+}
