@@ -4,7 +4,7 @@ import { ApiError } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
 import { blocksDeletion, migrationOf } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
-import { isAtLeast030 } from "../model/releases.ts";
+import { supports } from "../model/releases.ts";
 import type { LastWritePorts } from "./last-writes.ts";
 import { ignoreGone, patch } from "./requests.ts";
 
@@ -19,7 +19,9 @@ function desiredFinalizersOf(cluster: Cluster): readonly string[] {
   if (metadata.deletionTimestamp !== undefined)
     return blocksDeletion(cluster) ? (metadata.finalizers ?? []) : [];
   return [
-    ...(spec.backup?.continuous !== undefined && isAtLeast030(spec.version) ? [archiveFinalizer] : []),
+    ...(spec.backup?.continuous !== undefined && supports(spec.version, "writeFence")
+      ? [archiveFinalizer]
+      : []),
     ...(migrationOf(cluster) === undefined ? [] : [migrationFinalizer]),
   ];
 }

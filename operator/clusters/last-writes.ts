@@ -12,7 +12,7 @@ import { hostPort, metricsPort } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
 import type { Pod } from "../model/pod-problems.ts";
-import { isAtLeast030 } from "../model/releases.ts";
+import { versionError } from "../model/releases.ts";
 import { archiveLabelOf } from "../render/archive.ts";
 import { endpointOf } from "./endpoint.ts";
 import { ignoreGone, remove } from "./requests.ts";
@@ -66,7 +66,8 @@ async function archiveLastWrites(
 ): Promise<string | undefined> {
   const { clock, members } = ports;
   const { cluster, probes, memberList } = observation;
-  if (!isAtLeast030(cluster.spec.version)) return "fencing writes needs spec.version 0.3.0 or newer";
+  const tooOld = versionError(cluster.spec.version, "writeFence", "fencing writes");
+  if (tooOld !== undefined) return tooOld;
   if (memberList === undefined) return "the cluster has no quorum, or rejects the operator's login";
   const voters = Object.entries(probes).filter(([, probe]) => probe.hasResponded && !probe.isLearner);
   const revisions = voters.map(([name]) => members.fenceWrites(endpointOf(observation, name), fenceSeconds));

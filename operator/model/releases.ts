@@ -1,4 +1,4 @@
-// Compares etcdlike releases and etcd versions.
+// Says which member release has which feature, and compares etcdlike releases and etcd versions.
 
 /** The version for the earlier of two builds released as 0.1.0. Its suffix makes it sort before the later build. */
 export const firstRelease = "0.1.0-82b1ff0";
@@ -14,12 +14,37 @@ export function compareVersions(a: string, b: string): number {
   return differences.find((difference) => difference !== 0) ?? 0;
 }
 
-/** Whether this spec.version has the features of 0.2.0, such as snapshot manifests and two concurrent learners. */
-export function isAtLeast020(version: string): boolean {
-  return compareVersions(version, "0.2.0") >= 0;
+/** The first release of the members' image with each feature. Add a row for everything that an older image lacks. */
+export const firstReleaseWith = {
+  authentication: "0.1.0",
+  archive: "0.2.0",
+  defaultCorruptionChecks: "0.2.0",
+  etcd37: "0.2.0",
+  latestSnapshot: "0.2.0",
+  migration: "0.2.0",
+  rootPasswordReset: "0.2.0",
+  twoLearners: "0.2.0",
+  compactNearQuota: "0.3.0",
+  /** Prefix quotas and leader priorities. */
+  liveSettings: "0.3.0",
+  membershipProtection: "0.3.0",
+  quotaCountsPadding: "0.3.0",
+  restoreLoginCheck: "0.3.0",
+  /** Server-side encryption and proxies. */
+  s3Options: "0.3.0",
+  survivorWithoutLogin: "0.3.0",
+  writeFence: "0.3.0",
+} as const;
+
+export type Feature = keyof typeof firstReleaseWith;
+
+/** `release` is a spec.version, or the release that a member reports. */
+export function supports(release: string, feature: Feature): boolean {
+  return compareVersions(release, firstReleaseWith[feature]) >= 0;
 }
 
-/** Whether this spec.version has the features of 0.3.0, such as write fencing and the login check of a trial restore. */
-export function isAtLeast030(version: string): boolean {
-  return compareVersions(version, "0.3.0") >= 0;
+/** Returns a message if spec.version lacks the feature. `name` is the message's subject. */
+export function versionError(version: string, feature: Feature, name: string): string | undefined {
+  if (supports(version, feature)) return undefined;
+  return `${name} needs etcdlike ${firstReleaseWith[feature]} or newer, but spec.version is ${version}`;
 }

@@ -2,23 +2,25 @@
 // root's password, or verify the login in its trial restore. Failing both, the members must accept the login now.
 import { loginRefOf } from "./accounts.ts";
 import type { Cluster } from "./objects.ts";
-import { isAtLeast020, isAtLeast030 } from "./releases.ts";
+import { supports } from "./releases.ts";
 import type { Restore } from "./snapshot-objects.ts";
 
 export function resetsRootPassword({ spec }: Cluster): boolean {
-  return spec.auth?.enabled === true && isAtLeast020(spec.version);
+  return spec.auth?.enabled === true && supports(spec.version, "rootPasswordReset");
 }
 
 /** Whether the trial restore must verify the operator's login against the backup. It cannot verify a certificate login. */
 export function needsLoginCheck(cluster: Cluster): boolean {
   const mayUseCertificate = cluster.spec.tls.client.mode === "Mutual" && loginRefOf(cluster) === undefined;
-  return isAtLeast030(cluster.spec.version) && !resetsRootPassword(cluster) && !mayUseCertificate;
+  return (
+    supports(cluster.spec.version, "restoreLoginCheck") && !resetsRootPassword(cluster) && !mayUseCertificate
+  );
 }
 
 /** Whether the restore must not run while the members reject the operator's login. */
 export function needsCurrentLogin(cluster: Cluster, { spec }: Restore): boolean {
-  // Before 0.3.0, a restore from a member's volume needs the operator's login to read the data.
+  // With an older image, a restore from a member's volume needs the operator's login to read the data.
   if (spec.survivor !== undefined)
-    return !(resetsRootPassword(cluster) && isAtLeast030(cluster.spec.version));
+    return !(resetsRootPassword(cluster) && supports(cluster.spec.version, "survivorWithoutLogin"));
   return !resetsRootPassword(cluster) && !needsLoginCheck(cluster);
 }

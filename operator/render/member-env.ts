@@ -5,7 +5,7 @@ import { must } from "../lib/assert.ts";
 import type * as k8s from "../lib/manifests.ts";
 import { isJoined } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
-import { isAtLeast020, isAtLeast030 } from "../model/releases.ts";
+import { supports } from "../model/releases.ts";
 import { sourcePeerUrlsOf } from "./migration.ts";
 
 type Variables = Readonly<Record<string, string | undefined>>;
@@ -16,19 +16,20 @@ export const learnersVariable = "ETCD_MAX_LEARNERS";
 export function compactsNearQuota(cluster: Cluster): boolean {
   const { spec, status } = cluster;
   const isDefault = status?.membershipProtection === true && !isJoined(cluster);
-  return (spec.options.compactNearQuota ?? isDefault) && isAtLeast030(spec.version);
+  return (spec.options.compactNearQuota ?? isDefault) && supports(spec.version, "compactNearQuota");
 }
 
 /** Returns the variables that follow from the spec. Changing one triggers a rolling update. */
 export function declaredVariablesOf(cluster: Cluster): Variables {
   const { metadata, spec, status } = cluster;
   const isProtected =
-    (spec.membershipProtection ?? status?.membershipProtection) === true && isAtLeast030(spec.version);
+    (spec.membershipProtection ?? status?.membershipProtection) === true &&
+    supports(spec.version, "membershipProtection");
   // A derived quota is a share of the volume. Older clusters, which lack this status field, keep their size and their Pods.
   const countsPadding =
     spec.options.quotaBackendBytes === undefined &&
     status?.membershipProtection === true &&
-    isAtLeast030(spec.version);
+    supports(spec.version, "quotaCountsPadding");
   const manager = `EtcdLikeCluster ${metadata.namespace}/${metadata.name}: change its spec.replicas, or delete an EtcdLikeMember to replace it`;
   const {
     logLevel,
@@ -59,7 +60,7 @@ export function defaultVariablesOf(cluster: Cluster): Variables {
     ETCD_BLOCKED_PEER_URLS: sourcePeerUrlsOf(cluster),
   };
   // Corruption checks stay off during a migration, because an alarm would stop writes to the source cluster.
-  if (!isAtLeast020(cluster.spec.version) || isJoined(cluster)) return always;
+  if (!supports(cluster.spec.version, "defaultCorruptionChecks") || isJoined(cluster)) return always;
   return {
     ...always,
     ETCD_CORRUPT_CHECK_TIME: "6h",

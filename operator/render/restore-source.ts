@@ -3,7 +3,7 @@
 import type { ArtifactSource, LatestSource, PointInTime, RestoreOrigin, SecretRef } from "../api/artifact.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
-import { isAtLeast020 } from "../model/releases.ts";
+import { versionError } from "../model/releases.ts";
 import type { Restore, Snapshot } from "../model/snapshot-objects.ts";
 import { isUsable } from "../model/volumes.ts";
 import { archiveIn } from "./archive.ts";
@@ -71,9 +71,8 @@ function findArchive(
   { metadata, spec }: Cluster,
 ): SourceResult {
   const waiting = (message: string) => ({ ok: false, isFinal: false, message }) as const;
-  if (!isAtLeast020(spec.version)) {
-    return waiting(`an archive needs etcdlike 0.2.0 or newer, but spec.version is ${spec.version}`);
-  }
+  const tooOld = versionError(spec.version, "archive", "an archive");
+  if (tooOld !== undefined) return waiting(tooOld);
   const destination = archive ?? spec.backup?.continuous?.destination;
   if (destination === undefined)
     return waiting("the cluster has no spec.backup.continuous, so the restore needs spec.archive");
@@ -92,10 +91,8 @@ function snapshotDirOf({ cluster }: LatestSource, ownName: string): string {
 }
 
 function findLatest(latest: LatestSource, { metadata, spec }: Cluster): SourceResult {
-  if (!isAtLeast020(spec.version)) {
-    const message = `latest needs etcdlike 0.2.0 or newer, but spec.version is ${spec.version}`;
-    return { ok: false, isFinal: false, message };
-  }
+  const message = versionError(spec.version, "latestSnapshot", "latest");
+  if (message !== undefined) return { ok: false, isFinal: false, message };
   const { cluster = metadata.name, before } = latest;
   const source = sourceIn(latest, snapshotDirOf(latest, metadata.name));
   return { ok: true, source, latest: { cluster, ...(before === undefined ? {} : { before }) } };

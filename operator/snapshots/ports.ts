@@ -12,7 +12,7 @@ import type { Clock } from "../lib/clock.ts";
 import { loginRefOf } from "../model/accounts.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
-import { isAtLeast030 } from "../model/releases.ts";
+import { versionError } from "../model/releases.ts";
 import type { JobFact } from "../model/snapshot-objects.ts";
 import { referencesOf, serviceAccountError } from "../render/artifact.ts";
 import { imageError } from "../render/image.ts";
@@ -70,12 +70,10 @@ export async function findObstacle(
   const identity = serviceAccountError(source, settings);
   if (identity !== undefined)
     return { reason: "ServiceAccountNotAllowed", message: identity, mayAppear: false };
-  // Agents before 0.3.0 would silently ignore serverSideEncryption and proxyUrl.
-  const version = cluster?.spec.version;
-  if ((source.s3?.serverSideEncryption ?? source.s3?.proxyUrl) && version && !isAtLeast030(version)) {
-    const message = `serverSideEncryption and proxyUrl need etcdlike 0.3.0 or newer, but spec.version is ${version}`;
-    return { reason: "VersionTooOld", message, mayAppear: false };
-  }
+  // An older agent would silently ignore these options.
+  const option = (["serverSideEncryption", "proxyUrl"] as const).find((name) => source.s3?.[name]);
+  const tooOld = option && cluster && versionError(cluster.spec.version, "s3Options", option);
+  if (tooOld !== undefined) return { reason: "VersionTooOld", message: tooOld, mayAppear: false };
   const { secrets, pvcs } = referencesOf(source, identitySecretRef);
   const broken = await findBrokenReference(client, namespace, {
     secrets: [...secrets, ...loginReferenceOf(cluster)],

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { before, type TestContext, test } from "node:test";
 import { isFull } from "../../node/lib/testing/mode.ts";
 import { scratchDir } from "../../node/lib/testing/scratch.ts";
-import { firstRelease, isAtLeast020 } from "../../operator/model/releases.ts";
+import { firstRelease, supports } from "../../operator/model/releases.ts";
 import { checkout, packageVersion, releases } from "../release/version.ts";
 import { startMinio } from "../tools/minio.ts";
 import { gatewayOf } from "./addresses.ts";
@@ -95,7 +95,7 @@ for (const released of isFull ? releases : releases.slice(-1)) {
     await run("tar", "-xf", join(directory, "chart.tar"), "-C", directory);
     await helm("install", "one", join(directory, "charts", "etcdlike"), ...values);
     await applyObjects(firstCluster({ storage: { size: "1Gi", reclaimPolicy: "Delete" } }));
-    const hasArchive = isAtLeast020(version);
+    const hasArchive = supports(version, "archive");
     const until = (wanted: string) =>
       untilOperator(t, wanted, hasArchive ? "ArchiveReady" : "VersionsCompatible");
     await until(version);

@@ -5,7 +5,7 @@ import { secondTime } from "../../lib/time.ts";
 import { toStatusText } from "../../model/archiver-report.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { Settings } from "../../model/observation.ts";
-import { isAtLeast020 } from "../../model/releases.ts";
+import { versionError } from "../../model/releases.ts";
 import type { JobFact } from "../../model/snapshot-objects.ts";
 import { type ArchiveConfig, archiveIn, dueMsOfJob, rehearsalJobOf } from "../../render/archive.ts";
 import { uriOfSource } from "../../render/artifact.ts";
@@ -87,8 +87,8 @@ function keyStatusOf(
 
 /** Returns why neither the archiver nor a rehearsal may run. */
 function reasonNotToRun({ spec, status }: Cluster): string | undefined {
-  if (!isAtLeast020(spec.version))
-    return `an archive needs etcdlike 0.2.0 or newer, but spec.version is ${spec.version}`;
+  const tooOld = versionError(spec.version, "archive", "an archive");
+  if (tooOld !== undefined) return tooOld;
   if (spec.replicas === 0 && (status?.readyReplicas ?? 0) === 0) return "the cluster is hibernated";
   return status?.clusterId === undefined ? "waiting for the cluster to be formed" : undefined;
 }

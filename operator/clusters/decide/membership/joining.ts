@@ -12,7 +12,7 @@ import {
 } from "../../../model/names.ts";
 import type { Observation } from "../../../model/observation.ts";
 import { quorumOf } from "../../../model/quorum.ts";
-import { isAtLeast020 } from "../../../model/releases.ts";
+import { supports } from "../../../model/releases.ts";
 import { act, type Step, wait } from "../decision.ts";
 import { releaseOf } from "../status/versions.ts";
 import { isVoter, type MemberView, type View } from "../view.ts";
@@ -71,7 +71,7 @@ export function needsTwoLearners(view: View): boolean {
   const { replicas, version } = view.observation.cluster.spec;
   const voter = view.members.find(isVoter);
   if (view.voters.length !== 1 || replicas < 3 || voter?.pod?.allowsTwoLearners !== true) return false;
-  return isAtLeast020(version) && isAtLeast020(releaseOf(view, voter) ?? version);
+  return supports(version, "twoLearners") && supports(releaseOf(view, voter) ?? version, "twoLearners");
 }
 
 /**

@@ -15,7 +15,7 @@ import {
 import { externalMemberNameOf, ordinalNamesOf } from "../../../model/names.ts";
 import type { HookFact, MemberListEntry, Observation, Probe } from "../../../model/observation.ts";
 import { quorumOf } from "../../../model/quorum.ts";
-import { isAtLeast020 } from "../../../model/releases.ts";
+import { versionError } from "../../../model/releases.ts";
 import { hasTls } from "../../../model/tls-names.ts";
 import { imageError } from "../../../render/image.ts";
 import { checkPodOf } from "../../../render/migration.ts";
@@ -90,8 +90,8 @@ function loginProblemOf({ cluster, passwords }: Observation): string | undefined
 type SuccessfulProbe = Probe & { readonly hasResponded: true };
 
 function versionCheckOf({ cluster: { spec } }: Observation, results: readonly SuccessfulProbe[]): Result {
-  if (!isAtLeast020(spec.version))
-    return failed(`a migration needs spec.version 0.2.0 or newer, not ${spec.version}`);
+  const tooOld = versionError(spec.version, "migration", "a migration");
+  if (tooOld !== undefined) return failed(tooOld);
   const versions = [...new Set(results.map(({ version }) => version))].toSorted();
   const text = `the source runs etcd ${versions.join(" and ")}`;
   const minors = new Set(versions.map((version) => /^3\.[5-7](?=\.)/.exec(version)?.[0]));

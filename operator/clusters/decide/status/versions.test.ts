@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { clusterSpec } from "../../../api/cluster-spec.ts";
 import { schemaRevision } from "../../../api/group.ts";
-import { compareVersions, firstRelease } from "../../../model/releases.ts";
+import { compareVersions, firstRelease, supports } from "../../../model/releases.ts";
 import { decide } from "../decide.ts";
 import type { Decision } from "../decision.ts";
 import { observationOf, type Situation } from "../testing/situation.ts";
@@ -74,4 +75,61 @@ test("does not enable authentication while any member, even a stopped one, runs 
 test("a member that is too old is updated when spec.version is raised", () => {
   const { step } = decide(observationOf({ ...enablingAuth, releases: mixed, outdated: ["c-1"] }));
   assert.deepEqual(step.kind === "Begin" && [step.operation.type, step.operation.member], ["Update", "c-1"]);
+});
+
+const continuous = { destination: { pvc: { claimName: "backups" } } };
+const viaProxy = { destination: { s3: { bucket: "backups", proxyUrl: "http://proxy:3128" } } };
+const settings = [
+  [{ options: { compatibleVersion: "3.7" } }, "0.1.0", "0.2.0"],
+  [{ backup: { continuous } }, "0.1.0", "0.2.0"],
+  [{ backup: { continuous: viaProxy } }, "0.2.0", "0.3.0"],
+  [{ options: { compactNearQuota: true } }, "0.2.0", "0.3.0"],
+  [{ membershipProtection: true }, "0.2.0", "0.3.0"],
+  [{ prefixQuotas: [{ prefix: "/a", keys: 1 }] }, "0.2.0", "0.3.0"],
+  [{ leadership: { preferredZones: ["a"] } }, "0.2.0", "0.3.0"],
+] as const;
+
+function versionsMessageOf(situation: Situation): string {
+  const { conditions } = decide(observationOf(situation)).status;
+  const { reason, message } = conditions?.find(({ type }) => type === "VersionsCompatible") ?? {};
+  return `${reason}: ${message}`;
+}
+
+for (const [spec, older, first] of settings) {
+  test(`${JSON.stringify(spec)} is reported until spec.version and all members are at ${first}`, () => {
+    const needs = `^MemberTooOld: .* needs etcdlike ${first} or newer, but`;
+    assert.match(
+      versionsMessageOf({ spec: { ...spec, version: older } }),
+      RegExp(`${needs} spec.version is ${older}`),
+    );
+    const raised = { spec: { ...spec, version: first } };
+    assert.match(
+      versionsMessageOf({ ...raised, releases: { "c-1": older } }),
+      RegExp(`${needs} c-1 runs ${older}`),
+    );
+    assert.match(versionsMessageOf({ ...raised, releases: { "c-1": first } }), /^Compatible/);
+  });
+}
+
+test("a feature that is turned off, or is only on by default, needs no newer version", () => {
+  const options = { compactNearQuota: false };
+  const off = { version: "0.1.0", membershipProtection: false, options };
+  assert.match(versionsMessageOf({ spec: off }), /^Compatible/);
+  const status = { membershipProtection: true };
+  assert.match(versionsMessageOf({ spec: { version: "0.2.0" }, status }), /^Compatible/);
+});
+
+test("an unsupported setting does not hold back changes to authentication", () => {
+  const spec = { ...enablingAuth.spec, version: "0.2.0", options: { compactNearQuota: true } };
+  const decision = decide(observationOf({ ...enablingAuth, spec }));
+  assert.equal(conditionValuesOf(decision)[0], "False MemberTooOld");
+  assert.equal(decision.action?.kind, "ChangeAccounts");
+});
+
+test("the CRD's rule for prefixQuotas and leadership rejects exactly the versions that lack them", () => {
+  const rules = JSON.stringify(clusterSpec.json["x-kubernetes-validations"]);
+  const [, pattern = ""] = /has\(self.leadership\)\) \|\| !self.version.matches\('(.+?)'\)/.exec(rules) ?? [];
+  for (const version of ["0.1.0", "0.2.9", "0.3.0", "0.10.0", "0.20.0", "1.0.0"]) {
+    assert.equal(RegExp(pattern).test(version), !supports(version, "liveSettings"), version);
+  }
 });

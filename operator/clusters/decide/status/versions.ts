@@ -5,28 +5,44 @@ import { schemaRevision } from "../../../api/group.ts";
 import type { ClusterConditionOf } from "../../../api/reasons.ts";
 import { definedOf } from "../../../model/defined.ts";
 import type { Observation } from "../../../model/observation.ts";
-import { compareVersions } from "../../../model/releases.ts";
+import {
+  compareVersions,
+  type Feature,
+  firstReleaseWith,
+  supports,
+  versionError,
+} from "../../../model/releases.ts";
 import type { MemberView, View } from "../view.ts";
 
-interface Feature {
-  /** The name of the feature in messages. */
-  readonly name: string;
-  /** The first member release that supports it. */
-  readonly since: string;
-  readonly isUsed: (observation: Observation) => boolean;
+/** A setting's name in messages, the feature that it needs, and whether the cluster uses it. */
+type Setting = readonly [name: string, feature: Feature, isUsed: boolean];
+
+function authSettingsOf({ cluster, users, roles }: Observation): readonly Setting[] {
+  return [
+    ["spec.auth.enabled", "authentication", cluster.spec.auth?.enabled === true],
+    ["an EtcdLikeUser", "authentication", users.length > 0],
+    ["an EtcdLikeRole", "authentication", roles.length > 0],
+  ];
 }
 
-/** The features that need a minimum member release. Add a row for every field that older members do not support. */
-const features: readonly Feature[] = [
-  { name: "spec.auth.enabled", since: "0.1.0", isUsed: ({ cluster }) => cluster.spec.auth?.enabled === true },
-  { name: "an EtcdLikeUser", since: "0.1.0", isUsed: ({ users }) => users.length > 0 },
-  { name: "an EtcdLikeRole", since: "0.1.0", isUsed: ({ roles }) => roles.length > 0 },
-  {
-    name: "spec.options.compatibleVersion 3.7",
-    since: "0.2.0",
-    isUsed: ({ cluster }) => cluster.spec.options.compatibleVersion === "3.7",
-  },
-];
+/** Returns the settings that have no effect with an older spec.version. Add a row for every such field. */
+function podSettingsOf({ cluster: { spec } }: Observation): readonly Setting[] {
+  const { options, backup } = spec;
+  const { serverSideEncryption, proxyUrl } = backup?.continuous?.destination.s3 ?? {};
+  return [
+    ["spec.options.compatibleVersion 3.7", "etcd37", options.compatibleVersion === "3.7"],
+    ["spec.backup.continuous", "archive", backup?.continuous !== undefined],
+    [
+      "the archive's serverSideEncryption or proxyUrl",
+      "s3Options",
+      Boolean(serverSideEncryption ?? proxyUrl),
+    ],
+    ["spec.options.compactNearQuota", "compactNearQuota", options.compactNearQuota === true],
+    ["spec.membershipProtection", "membershipProtection", spec.membershipProtection === true],
+    ["spec.prefixQuotas", "liveSettings", spec.prefixQuotas !== undefined],
+    ["spec.leadership", "liveSettings", spec.leadership !== undefined],
+  ];
+}
 
 /** Returns the member's etcdlike release. If the member is down, returns its last known release from the status. */
 export function releaseOf({ observation }: View, { name, probe }: MemberView): string | undefined {
@@ -46,15 +62,28 @@ export function lowestVersionsOf(
   });
 }
 
-/** Returns a message naming the first member whose release lacks a feature in use, or undefined if there is none. */
+/** Returns a message naming the first member whose release lacks authentication although it is in use. */
 export function memberTooOldOf(view: View): string | undefined {
-  const { observation, members } = view;
-  for (const { name, since } of features.filter(({ isUsed }) => isUsed(observation))) {
-    for (const member of members) {
-      const release = releaseOf(view, member);
-      if (release === undefined || compareVersions(release, since) >= 0) continue;
-      return `${name} needs etcdlike ${since} or newer, but ${member.name} runs ${release}: raise spec.version`;
-    }
+  return authSettingsOf(view.observation)
+    .map((setting) => memberErrorOf(view, setting))
+    .find(Boolean);
+}
+
+function memberErrorOf(view: View, [name, feature, isUsed]: Setting): string | undefined {
+  const member = view.members.find(
+    (one) => !supports(releaseOf(view, one) ?? firstReleaseWith[feature], feature),
+  );
+  if (!isUsed || member === undefined) return undefined;
+  const remedy = "raise spec.version, or let the update finish";
+  return `${name} needs etcdlike ${firstReleaseWith[feature]} or newer, but ${member.name} runs ${releaseOf(view, member)}: ${remedy}`;
+}
+
+function ignoredSettingOf(view: View): string | undefined {
+  const { version } = view.observation.cluster.spec;
+  for (const setting of podSettingsOf(view.observation)) {
+    const [name, feature, isUsed] = setting;
+    const error = isUsed ? (versionError(version, feature, name) ?? memberErrorOf(view, setting)) : undefined;
+    if (error !== undefined) return error;
   }
   return undefined;
 }
@@ -66,7 +95,7 @@ export function versionsConditionOf(view: View): ClusterConditionOf<"VersionsCom
     const message = `the CRDs have schema revision ${crdRevision}, but the operator only knows ${schemaRevision} and ignores newer fields: upgrade the operator`;
     return { type, isTrue: false, reason: "OperatorTooOld", message };
   }
-  const tooOld = memberTooOldOf(view);
+  const tooOld = memberTooOldOf(view) ?? ignoredSettingOf(view);
   if (tooOld !== undefined) return { type, isTrue: false, reason: "MemberTooOld", message: tooOld };
   return {
     type,
