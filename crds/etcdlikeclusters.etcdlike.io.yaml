@@ -6,7 +6,7 @@ metadata:
   labels:
     servicebinding.io/provisioned-service: "true"
   annotations:
-    etcdlike.io/schema-revision: "21"
+    etcdlike.io/schema-revision: "22"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -1864,6 +1864,10 @@ spec:
                   enum:
                     - OwnNamespace
                   description: Which clients may connect if spec.access is unset. It is missing on clusters that were open to all clients before spec.access existed.
+                createdByRelease:
+                  type: string
+                  description: The operator release whose defaults the cluster got when it was created, such as that of spec.options.compactNearQuota. It is missing on clusters that were created before 0.3.0.
+                  maxLength: 253
                 membershipProtection:
                   type: boolean
                   description: The default of spec.membershipProtection. It is true, except on clusters that were created before that field existed.

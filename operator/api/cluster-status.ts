@@ -219,6 +219,12 @@ export const clusterStatus = object(
           "to all clients before spec.access existed.",
       }),
     ),
+    createdByRelease: optional(
+      name(
+        "The operator release whose defaults the cluster got when it was created, such as that of " +
+          "spec.options.compactNearQuota. It is missing on clusters that were created before 0.3.0.",
+      ),
+    ),
     membershipProtection: optional(
       boolean({
         description:

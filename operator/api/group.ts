@@ -5,7 +5,7 @@ export const version = "v1alpha1";
 export const apiVersion = `${group}/${version}`;
 
 /** The revision of the CRD schemas. Increment it with every schema change. */
-export const schemaRevision = 21;
+export const schemaRevision = 22;
 /**
  * The oldest supported CRD schema revision, that of the first release. The operator does not act on older CRDs, which
  * would prune required fields such as status.operation. Fields added by later revisions are optional.
@@ -19,6 +19,8 @@ export const archiveConditionRevision = 18;
 export const loginHealthRevision = 18;
 /** The first CRD schema revision with status.secretCopies, status.aliases and the UpgradeHook and Hashes checks. */
 export const takeoverRevision = 19;
+/** The first CRD schema revision with status.createdByRelease. */
+export const createdByRevision = 22;
 export const schemaRevisionAnnotation = `${group}/schema-revision`;
 
 /** Kind, plural and short name of every custom resource. */

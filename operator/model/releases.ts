@@ -1,4 +1,5 @@
 // Says which member release has which feature, and compares etcdlike releases and etcd versions.
+import type { Cluster } from "./objects.ts";
 
 /** The version for the earlier of two builds released as 0.1.0. Its suffix makes it sort before the later build. */
 export const firstRelease = "0.1.0-82b1ff0";
@@ -47,4 +48,12 @@ export function supports(release: string, feature: Feature): boolean {
 export function versionError(version: string, feature: Feature, name: string): string | undefined {
   if (supports(version, feature)) return undefined;
   return `${name} needs etcdlike ${firstReleaseWith[feature]} or newer, but spec.version is ${version}`;
+}
+
+/**
+ * Returns the release whose defaults the cluster has, or undefined before 0.3.0. Operator 0.3.0 and its CRDs lack
+ * status.createdByRelease, and mark their clusters only with status.membershipProtection.
+ */
+export function createdByReleaseOf({ status }: Cluster): string | undefined {
+  return status?.createdByRelease ?? (status?.membershipProtection === true ? "0.3.0" : undefined);
 }

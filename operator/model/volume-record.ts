@@ -8,6 +8,8 @@ export interface VolumeRecord {
   readonly quotaBackendBytes?: number;
   /** Whether clients may connect from anywhere while spec.access is absent. */
   readonly isOpen: boolean;
+  /** A copy of status.createdByRelease. */
+  readonly createdByRelease?: string;
   /** A copy of status.membershipProtection. */
   readonly isProtected?: true;
   /** A copy of status.restored: the IDs of the restores that have already run. */
@@ -28,7 +30,7 @@ export function parseVolumeRecord(text: string | undefined): VolumeRecord | unde
   } catch {
     return undefined;
   }
-  const { quotaBackendBytes, isOpen, isProtected, restored, accounts } = fields;
+  const { quotaBackendBytes, isOpen, createdByRelease, isProtected, restored, accounts } = fields;
   if (
     typeof isOpen !== "boolean" ||
     !areHashes(restored, restoreHistoryMax) ||
@@ -37,9 +39,11 @@ export function parseVolumeRecord(text: string | undefined): VolumeRecord | unde
     return undefined;
   }
   const hasQuota = Number.isSafeInteger(quotaBackendBytes) && Number(quotaBackendBytes) > 0;
+  const isRelease = typeof createdByRelease === "string" && /^\d{1,6}(\.\d{1,6}){2}$/.test(createdByRelease);
   return {
     ...(hasQuota ? { quotaBackendBytes: Number(quotaBackendBytes) } : {}),
     isOpen,
+    ...(isRelease && { createdByRelease }),
     ...(isProtected === true && { isProtected }),
     restored,
     accounts,

@@ -5,7 +5,7 @@ import { must } from "../lib/assert.ts";
 import type * as k8s from "../lib/manifests.ts";
 import { isJoined } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
-import { supports } from "../model/releases.ts";
+import { createdByReleaseOf, supports } from "../model/releases.ts";
 import { sourcePeerUrlsOf } from "./migration.ts";
 
 type Variables = Readonly<Record<string, string | undefined>>;
@@ -14,8 +14,8 @@ export const learnersVariable = "ETCD_MAX_LEARNERS";
 
 /** It deletes history, so it is not the default for a cluster of an older operator, or for a migration's source. */
 export function compactsNearQuota(cluster: Cluster): boolean {
-  const { spec, status } = cluster;
-  const isDefault = status?.membershipProtection === true && !isJoined(cluster);
+  const { spec } = cluster;
+  const isDefault = createdByReleaseOf(cluster) !== undefined && !isJoined(cluster);
   return (spec.options.compactNearQuota ?? isDefault) && supports(spec.version, "compactNearQuota");
 }
 
@@ -25,10 +25,10 @@ export function declaredVariablesOf(cluster: Cluster): Variables {
   const isProtected =
     (spec.membershipProtection ?? status?.membershipProtection) === true &&
     supports(spec.version, "membershipProtection");
-  // A derived quota is a share of the volume. Older clusters, which lack this status field, keep their size and their Pods.
+  // A derived quota is a share of the volume. Clusters that were created before 0.3.0 keep their size and their Pods.
   const countsPadding =
     spec.options.quotaBackendBytes === undefined &&
-    status?.membershipProtection === true &&
+    createdByReleaseOf(cluster) !== undefined &&
     supports(spec.version, "quotaCountsPadding");
   const manager = `EtcdLikeCluster ${metadata.namespace}/${metadata.name}: change its spec.replicas, or delete an EtcdLikeMember to replace it`;
   const {

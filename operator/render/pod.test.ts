@@ -122,10 +122,10 @@ test("counts padding toward a derived quota, except on clusters that an earlier 
     const [container] = podOf({ ...observation, cluster }, "c-0", "existing").spec.containers;
     return container?.env?.some(({ name }) => name === "ETCD_QUOTA_COUNTS_PADDING");
   };
-  assert.equal(countsPadding({}, { membershipProtection: true }), true);
+  assert.equal(countsPadding({}, { createdByRelease: "0.4.0" }), true);
   assert.equal(countsPadding({}, {}), false);
   assert.equal(
-    countsPadding({ options: { quotaBackendBytes: 2 ** 30 } }, { membershipProtection: true }),
+    countsPadding({ options: { quotaBackendBytes: 2 ** 30 } }, { createdByRelease: "0.4.0" }),
     false,
   );
 });

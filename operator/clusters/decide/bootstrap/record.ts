@@ -1,9 +1,12 @@
 // Keeps the record on the members' PVCs (model/volume-record.ts) in sync with the status, and recovers the status from it.
+import { defaultVersion } from "../../../api/cluster-spec.ts";
 import { accountsMax, type ClusterStatus, restoreHistoryMax } from "../../../api/cluster-status.ts";
+import { createdByRevision } from "../../../api/group.ts";
 import { canonical } from "../../../lib/canonical.ts";
 import type { Cluster } from "../../../model/objects.ts";
 import type { Observation } from "../../../model/observation.ts";
 import { restoreIdOf } from "../../../model/origin.ts";
+import { createdByReleaseOf } from "../../../model/releases.ts";
 import { accountHashOf, recordsOf, type VolumeRecord } from "../../../model/volume-record.ts";
 import { isUsable } from "../../../model/volumes.ts";
 import { act, type Step } from "../decision.ts";
@@ -24,19 +27,29 @@ export function withRestoreHistory(cluster: Cluster, { restores, volumes }: Obse
   return { ...cluster, status: { ...cluster.status, restored: all.slice(0, restoreHistoryMax) } };
 }
 
-/** Returns status.membershipProtection. It is set with a cluster's first member, and recovered from the PVCs if lost. */
-export function protectionRecordOf(
-  { cluster, volumes }: Observation,
+/** Returns the status fields that are set with a cluster's first member. They are recovered from the PVCs if lost. */
+export function creationRecordOf(
+  { cluster, volumes, crdRevision = createdByRevision }: Observation,
   step: Step,
-): Pick<ClusterStatus, "membershipProtection"> {
-  const { clusterId, membershipProtection } = cluster.status ?? {};
+): Pick<ClusterStatus, "createdByRelease" | "membershipProtection"> {
+  const { clusterId, membershipProtection, createdByRelease } = cluster.status ?? {};
   const isFirst =
     (step.kind === "Begin" && step.operation.type === "Bootstrap") ||
     (step.kind === "Migrate" && step.migration.phase === "Snapshotting");
-  const isRecorded =
+  const records = recordsOf(volumes.filter((one) => clusterId === undefined || one.clusterId === clusterId));
+  const isProtected =
+    isFirst ||
     membershipProtection === true ||
-    (clusterId === undefined && recordsOf(volumes).some((one) => one.isProtected));
-  return isFirst || isRecorded ? { membershipProtection: true } : {};
+    (clusterId === undefined && records.some((one) => one.isProtected));
+  const release = isFirst
+    ? defaultVersion
+    : (createdByRelease ??
+      records.map((one) => one.createdByRelease).find(Boolean) ??
+      createdByReleaseOf(cluster));
+  return {
+    ...(release !== undefined && crdRevision >= createdByRevision && { createdByRelease: release }),
+    ...(isProtected && { membershipProtection: true }),
+  };
 }
 
 export function* stepsToRecord({ observation, members }: View): Generator<Step> {
@@ -60,12 +73,14 @@ export function volumeRecordOf(observation: Observation): VolumeRecord {
   const {
     quotaBackendBytes,
     accessFrom,
+    createdByRelease,
     membershipProtection,
     restored = [],
   } = observation.cluster.status ?? {};
   return {
     ...(quotaBackendBytes === undefined ? {} : { quotaBackendBytes }),
     isOpen: accessFrom === undefined,
+    ...(createdByRelease !== undefined && { createdByRelease }),
     ...(membershipProtection === true && { isProtected: true }),
     restored,
     accounts: accountHashesOf(observation),

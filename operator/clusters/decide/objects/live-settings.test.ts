@@ -68,7 +68,7 @@ test("compacts near the quota by default only in clusters that this operator has
       "c-0",
       "existing",
     ).spec.containers[0]?.env?.some(({ name }) => name === "ETCD_COMPACT_NEAR_QUOTA");
-  const created = { membershipProtection: true };
+  const created = { createdByRelease: "0.4.0" };
   assert.deepEqual(
     [isOn({}, created), isOn({}, {}), isOn({ version: "0.2.0" }, created)],
     [true, false, false],

@@ -12,7 +12,7 @@ import { revisionCeilingOf } from "../../../model/revisions.ts";
 import { hasTls } from "../../../model/tls-names.ts";
 import { accountsPlanOf } from "../auth/accounts.ts";
 import { bindingStatusOf } from "../auth/bindings.ts";
-import { protectionRecordOf } from "../bootstrap/record.ts";
+import { creationRecordOf } from "../bootstrap/record.ts";
 import type { Decision, Step } from "../decision.ts";
 import { migrationRecordOf } from "../migration/migration-start.ts";
 import { certificatesReportOf } from "../objects/certificates.ts";
@@ -67,7 +67,7 @@ export function statusOf(
     ...storageRecordOf(view),
     ...quotaRecordOf(view, step),
     ...accessRecordOf(view, step),
-    ...protectionRecordOf(view.observation, step),
+    ...creationRecordOf(view.observation, step),
     ...aliasRecordOf(view),
     ...(view.leader === undefined ? {} : { leader: displayNameOf(view.leader).slice(0, 253) }),
     ...lowestVersionsOf(members, before),
