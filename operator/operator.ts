@@ -25,8 +25,7 @@ import type { Logger } from "./lib/log.ts";
 import { realClock } from "./lib/real-clock.ts";
 import { GrpcMembers } from "./member/grpc-members.ts";
 import { fetchPage } from "./member/metrics-page.ts";
-import type { Cluster } from "./model/objects.ts";
-import type { Schedule, Snapshot } from "./model/snapshot-objects.ts";
+import { objectsOf } from "./model/stored.ts";
 import {
   certificateSeriesOf,
   readySeriesOf,
@@ -62,7 +61,7 @@ export async function runOperator(
 ): Promise<"stopped" | "lost"> {
   const clock = realClock;
   const queue = new WorkQueue({ clock, random: Math.random });
-  const clusters = () => objectsOf<Cluster>(scope.accessible, kinds.cluster);
+  const clusters = () => objectsOf(scope.accessible, kinds.cluster);
   const metrics = createMetrics({
     queueDepth: () => queue.depth,
     queueAdds: () => queue.adds,
@@ -77,8 +76,8 @@ export async function runOperator(
   registerClusterMetrics(metrics.registry, clusters);
   registerSnapshotMetrics(
     metrics.registry,
-    () => objectsOf<Schedule>(scope.accessible, kinds.schedule),
-    () => objectsOf<Snapshot>(scope.accessible, kinds.snapshot),
+    () => objectsOf(scope.accessible, kinds.schedule),
+    () => objectsOf(scope.accessible, kinds.snapshot),
   );
   registerArchiveMetrics(metrics.registry, clusters, clock);
   let respondedAtMs = clock.nowMs();
@@ -180,7 +179,7 @@ export async function runOperator(
         fetchPage,
         archiveOf: (cluster) => snapshots.archiveOf(cluster),
         readCached: (namespace, name) =>
-          readCaches(cachesOf(scope.accessible), namespace, name, scope.accountsObstacleOf(namespace)),
+          readCaches(scope.accessible, namespace, name, scope.accountsObstacleOf(namespace)),
         readFresh: (namespace, name) => readFresh(client, namespace, name),
         readRemainingObjects: (namespace, name) => readRemainingObjects(client, namespace, name),
         recordEvent: (cluster, event) => void recorder.recordEvent(kinds.cluster, cluster, event),
@@ -263,11 +262,8 @@ function createCache(of: {
     namespace,
     name: `${resource.plural}${namespace === undefined ? "" : ` in ${namespace}`}`,
     reflector,
+    all: () => reflector.all(),
   };
-}
-
-function cachesOf(watched: readonly Watched[]) {
-  return watched.map(({ resource, reflector }) => ({ resource, all: () => reflector.all() }));
 }
 
 function stalledWatchError(watched: readonly Watched[]): string | undefined {
@@ -275,12 +271,6 @@ function stalledWatchError(watched: readonly Watched[]): string | undefined {
   return silent.length === 0
     ? undefined
     : `watches without recent data: ${silent.map(({ name }) => name).join(", ")}`;
-}
-
-function objectsOf<T>(watched: readonly Watched[], { kind }: Resource): readonly T[] {
-  return watched
-    .filter(({ resource }) => resource.kind === kind)
-    .flatMap(({ reflector }) => [...reflector.all()] as unknown as T[]);
 }
 
 /** Waits until the installed CRDs have all fields that this operator depends on. */

@@ -13,7 +13,7 @@ export const schemaRevision = 22;
 export const schemaRevisionMin = 4;
 /** The first CRD schema revision with status.accounts. Without that field, the operator changes no user or role. */
 export const accountsRevision = 7;
-/** The first CRD schema revision that fits the ArchiveReady condition. Older CRDs allow only 16 conditions. */
+/** The first CRD schema revision that fits the conditions ArchiveReady and SpecPlausible. Older CRDs allow only 16 conditions. */
 export const archiveConditionRevision = 18;
 /** The first CRD schema revision that accepts LoginRefused as a member's health. */
 export const loginHealthRevision = 18;

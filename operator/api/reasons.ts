@@ -9,6 +9,7 @@ const problems = [
   "CreateContainerConfigError",
   "CreateContainerError",
   "RunContainerError",
+  "InitContainerFailed",
 ] as const;
 export type ProblemReason = (typeof problems)[number];
 
@@ -62,6 +63,7 @@ export const clusterReasons = {
   Degraded: ["AllHealthy", "MemberUnhealthy", "CertificateProblem", "SecretMissing", ...alarms, "Alarm"],
   AllMembersUpdated: ["Updated", "Outdated"],
   VersionsCompatible: ["Compatible", "OperatorTooOld", "MemberTooOld"],
+  SpecPlausible: ["Plausible", "TinyQuantity", "ZoneWithoutMembers"],
   AuthReady: ["Enabled", "Disabled", "Changing", "SecretMissing", "SecretUnfit", "LoginRefused", "Unknown"],
   CertificatesReady: ["Valid", "Issuing", "Problem"],
   StorageReady: ["Sized", "Resizing", "ResizeRefused", "NotBound", "Incomplete", "ChangingClass"],

@@ -1,6 +1,8 @@
 // A mistake in the spec is reported with Kubernetes' message, and correcting it recovers at every step that waits for a Pod.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { decide } from "./decide/decide.ts";
+import { observationOf } from "./decide/testing/situation.ts";
 import { podFactOf } from "./state.ts";
 import { Run } from "./testing/run.ts";
 
@@ -95,6 +97,35 @@ test("reads the status of the member's container, and ignores sidecars", () => {
     [fact.isIdle, fact.restarts, fact.problem?.reason, fact.exit?.code],
     [true, 3, "OOMKilled", 137],
   );
+});
+
+test("the conditions name a member's failing init container", () => {
+  const observation = observationOf({ unreachable: ["c-1"] });
+  const terminated = { exitCode: 1 };
+  const { problem, isIdle } = podFactOf({
+    metadata: { name: "c-1" },
+    status: { initContainerStatuses: [{ name: "vault", state: { terminated } }] },
+  });
+  const pods = observation.pods.map((pod) =>
+    pod.name === "c-1" ? Object({ ...pod, problem, isIdle }) : pod,
+  );
+  const { conditions } = decide({ ...observation, pods }).status;
+  const ready = conditions?.find(({ type }) => type === "Ready");
+  assert.match(ready?.message ?? "", /c-1 .*its init container vault fails: it exited with code 1/);
+});
+
+test("a quantity in milli-units gets one Event and a condition, which clears once it is corrected", async () => {
+  const run = new Run({ spec: { version: "0.3.0", prefixQuotas: [{ prefix: "/a", bytes: "100m" }] } });
+  await run.until(() => run.isReady());
+  await run.runFor(20);
+  const message = "spec.prefixQuotas[0].bytes is 100m, which is 0.1 bytes: use a unit such as Mi or Gi";
+  assert.deepEqual(
+    [run.warnings, run.condition("SpecPlausible")?.message],
+    [[`TinyQuantity: ${message}`], message],
+  );
+  run.set({ prefixQuotas: [{ prefix: "/a", bytes: "100Mi" }] });
+  await run.until(() => run.isReady());
+  assert.deepEqual([run.warnings.length, run.condition("SpecPlausible")?.status], [1, "True"]);
 });
 
 test("retained PVCs and Secrets never get Argo CD's instance label, even if spec.objectLabels contains it", async () => {

@@ -5,7 +5,8 @@ import { annotations } from "../api/group.ts";
 import type { MigrationSpec } from "../api/migration-spec.ts";
 import { sourceMembersMax } from "../api/migration-status.ts";
 import { isStatus, type KubeClient } from "../kube/client.ts";
-import { type KubeObject, kinds, resourcePath } from "../kube/objects.ts";
+import { kinds, resourcePath } from "../kube/objects.ts";
+import type * as k8s from "../lib/manifests.ts";
 import { MemberError, type Members, type ProbeResult } from "../member/port.ts";
 import { checkPodNameOf, isEndpointUrl, sourceEntriesOf } from "../model/migration.ts";
 import { externalMemberNameOf } from "../model/names.ts";
@@ -18,7 +19,7 @@ import type {
   SourceFact,
   StatefulSetFact,
 } from "../model/observation.ts";
-import { containerOf, type Pod, problemOfContainer, unschedulableText } from "../model/pod-problems.ts";
+import { containerOf, type Pod, problemOfPod, unschedulableText } from "../model/pod-problems.ts";
 import { agentContainer } from "../render/agent-job.ts";
 import { sourceEndpointOf } from "./endpoint.ts";
 import { readJwt } from "./jwt.ts";
@@ -194,21 +195,14 @@ async function authOf(
   return jwt === undefined ? { kind: "SimpleToken" } : { kind: "Jwt", ...jwt };
 }
 
-interface StatefulSet extends KubeObject {
-  readonly spec?: {
-    readonly replicas?: number;
-    readonly persistentVolumeClaimRetentionPolicy?: { readonly whenScaled?: string };
-  };
-}
-
 async function statefulSetOf(
   client: KubeClient,
   cluster: Cluster,
   name: string,
-): Promise<StatefulSet | string> {
+): Promise<k8s.StoredStatefulSet | string> {
   try {
     const path = resourcePath(kinds.statefulSet, { namespace: cluster.metadata.namespace, name });
-    return (await client.request({ method: "GET", path })) as StatefulSet;
+    return (await client.request({ method: "GET", path })) as k8s.StoredStatefulSet;
   } catch (error) {
     if (isStatus(error, 404)) return `StatefulSet ${name} does not exist`;
     if (isStatus(error, 403)) return `the operator may not read StatefulSet ${name}: upgrade its chart`;
@@ -216,7 +210,7 @@ async function statefulSetOf(
   }
 }
 
-function statefulSetFactOf({ metadata, spec }: StatefulSet): StatefulSetFact {
+function statefulSetFactOf({ metadata, spec }: k8s.StoredStatefulSet): StatefulSetFact {
   const owner = metadata.ownerReferences?.find(({ controller }) => controller === true);
   return {
     uid: metadata.uid ?? "",
@@ -226,7 +220,8 @@ function statefulSetFactOf({ metadata, spec }: StatefulSet): StatefulSetFact {
   };
 }
 
-function checkPodFactOf({ metadata, status }: Pod): CheckPodFact {
+function checkPodFactOf(pod: Pod): CheckPodFact {
+  const { metadata, status } = pod;
   const container = containerOf(status?.containerStatuses, agentContainer);
   const end = container?.state?.terminated;
   const hasFailed = end === undefined ? status?.phase === "Failed" : end.exitCode !== 0;
@@ -240,6 +235,6 @@ function checkPodFactOf({ metadata, status }: Pod): CheckPodFact {
     outcome: hasFailed ? "Failed" : end === undefined ? "Running" : "Passed",
     message: hasFailed
       ? error
-      : (unschedulableText(status?.conditions) ?? problemOfContainer(container)?.message),
+      : (unschedulableText(status?.conditions) ?? problemOfPod(pod, agentContainer)?.message),
   };
 }

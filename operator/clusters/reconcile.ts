@@ -359,6 +359,8 @@ function emitEvents(ports: ReconcilePorts, cluster: Cluster, { status, step }: D
     ports.recordEvent(cluster, { type: "Warning", reason: "OriginalSecretDeleted", message });
   }
   for (const { type, status: now, reason, message } of status.conditions ?? []) {
+    if (type === "SpecPlausible" && now === "False" && message !== conditionOf(cluster, type)?.message)
+      ports.recordEvent(cluster, { type: "Warning", reason, message });
     const before = conditionOf(cluster, type)?.status;
     if (before === undefined || before === now) continue;
     // Available only returns to Bootstrapping after an aborted migration, which has a separate Event.

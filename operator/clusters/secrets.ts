@@ -1,7 +1,7 @@
 // Parses TLS Secrets.
 
 import { annotations, group } from "../api/group.ts";
-import type { KubeObject } from "../kube/objects.ts";
+import type * as k8s from "../lib/manifests.ts";
 import { caPhases, type SecretAnnotations, type SecretFact } from "../model/certificates.ts";
 import { definedOf } from "../model/defined.ts";
 import { migrationOf } from "../model/migration.ts";
@@ -10,10 +10,7 @@ import type { MemberAccess } from "../model/observation.ts";
 import { hasTls, operatorSecretNameOf, planes } from "../model/tls-names.ts";
 import { readPem } from "../pki/read.ts";
 
-export interface Secret extends KubeObject {
-  readonly type?: string;
-  readonly data?: Readonly<Record<string, string>>;
-}
+export type Secret = k8s.StoredSecret;
 
 /** Returns the decoded value of a key, or undefined if the key is missing. */
 export function textOf({ data }: Secret, key: string): string | undefined {

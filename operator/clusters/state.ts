@@ -2,6 +2,7 @@
 
 import { annotations, instanceLabel, labels, resources } from "../api/group.ts";
 import type { KubeObject } from "../kube/objects.ts";
+import type * as k8s from "../lib/manifests.ts";
 import { amountOf } from "../lib/quantity.ts";
 import { exitReasonOf } from "../model/exits.ts";
 import type { Cluster, Defrag, Member, Role, User } from "../model/objects.ts";
@@ -11,7 +12,7 @@ import {
   type ContainerStatus,
   containerOf,
   type Pod,
-  problemOfContainer,
+  problemOfPod,
   unschedulableText,
 } from "../model/pod-problems.ts";
 import { agentResultOf, type Restore, type Snapshot } from "../model/snapshot-objects.ts";
@@ -45,17 +46,7 @@ export interface ClusterState {
   readonly others: readonly KubeObject[];
 }
 
-export interface Pvc extends KubeObject {
-  readonly spec?: {
-    readonly storageClassName?: string;
-    readonly resources?: { readonly requests?: { readonly storage?: string | number } };
-  };
-  readonly status?: {
-    readonly phase?: string;
-    readonly capacity?: { readonly storage?: string | number };
-    readonly conditions?: readonly { readonly type: string; readonly status: string }[];
-  };
-}
+export type Pvc = k8s.StoredPvc;
 
 export function podFactOf(pod: Pod): PodFact {
   const { metadata, status } = pod;
@@ -88,7 +79,7 @@ export function podFactOf(pod: Pod): PodFact {
     ...pick("initialClusterState", annotationSet[annotations.initialClusterState]),
     ...(live.length > 0 && { liveSettings: Object.fromEntries(live) }),
     isIdle: container?.state?.running === undefined && restore?.state?.running === undefined,
-    ...pick("problem", problemOfContainer(restore) ?? problemOfContainer(container)),
+    ...pick("problem", problemOfPod(pod, memberContainer, restoreContainer)),
     ...(exit === undefined ? {} : { exit }),
     restarts: container?.restartCount ?? 0,
     ...pick("restoreError", restoreErrorOf(restore)),
@@ -121,12 +112,12 @@ export function volumeFactOf({ metadata, spec, status }: Pvc): VolumeFact {
   const isFileSystemPending =
     status?.conditions?.some((one) => one.type === "FileSystemResizePending" && one.status === "True") ===
     true;
-  const requestedBytes = amountOf(spec?.resources?.requests?.storage ?? 0);
+  const requestedBytes = amountOf(spec?.resources?.requests?.["storage"] ?? 0);
   const bound =
     status?.phase === "Bound"
       ? {
           requestedBytes,
-          capacityBytes: amountOf(status.capacity?.storage ?? 0),
+          capacityBytes: amountOf(status.capacity?.["storage"] ?? 0),
           isFileSystemPending,
         }
       : undefined;

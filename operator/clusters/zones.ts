@@ -2,15 +2,10 @@
 
 import type { KubeClient } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
+import type * as k8s from "../lib/manifests.ts";
 import { peerServiceName } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
-
-interface Slice {
-  readonly endpoints?:
-    | readonly { readonly zone?: string; readonly targetRef?: { readonly name?: string } }[]
-    | null;
-}
 
 /** Resolves to undefined if the request fails, because that must not keep the operator from repairing members. */
 export async function readZones(client: KubeClient, cluster: Cluster): Promise<Observation["zones"]> {
@@ -22,7 +17,7 @@ export async function readZones(client: KubeClient, cluster: Cluster): Promise<O
       query: { labelSelector: `kubernetes.io/service-name=${peerServiceName(cluster)}` },
     })
     .then(
-      (found) => found as { readonly items: readonly Slice[] },
+      (found) => found as { readonly items: readonly k8s.StoredEndpointSlice[] },
       () => undefined,
     );
   const endpoints = list?.items.flatMap((slice) => slice.endpoints ?? []);

@@ -1,5 +1,7 @@
 // Checks the user-provided Secrets and PVCs that a Pod references. If one is missing, the Pod would hang until its Job's
 // deadline. If one belongs to something else, the Pod could expose data that its user may not read.
+
+import type * as k8s from "../lib/manifests.ts";
 import { type KubeClient, unlessStatus } from "./client.ts";
 import { type KubeObject, kinds, listByName, resourcePath } from "./objects.ts";
 
@@ -69,7 +71,7 @@ export async function findBrokenReference(
   return undefined;
 }
 
-type Secret = KubeObject & { readonly data?: Readonly<Record<string, string>> };
+type Secret = k8s.StoredSecret;
 
 export async function readSecret(
   client: KubeClient,

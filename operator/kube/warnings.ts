@@ -1,13 +1,7 @@
 // Kubernetes reports some problems only in Events, such as why a PVC is not bound or a Job has no Pod.
+import type * as k8s from "../lib/manifests.ts";
 import { type KubeClient, unlessStatus } from "./client.ts";
 import { kinds, type Resource, resourcePath } from "./objects.ts";
-
-interface Event {
-  readonly type?: string;
-  readonly reason?: string;
-  readonly message?: string;
-  readonly lastTimestamp?: string | null;
-}
 
 /** Event reasons that report a problem despite having type Normal, as for a PVC that has no StorageClass. */
 const normalTypeFailures = ["FailedBinding"];
@@ -26,7 +20,9 @@ export async function lastWarningOf(
     query: { fieldSelector: selector.join() },
   });
   // The RBAC roles of the first release do not allow listing Events.
-  const list = (await unlessStatus(403, request)) as { readonly items: readonly Event[] } | undefined;
+  const list = (await unlessStatus(403, request)) as
+    | { readonly items: readonly k8s.StoredEvent[] }
+    | undefined;
   const warnings = (list?.items ?? []).filter(
     ({ type, reason = "" }) => type !== "Normal" || normalTypeFailures.includes(reason),
   );

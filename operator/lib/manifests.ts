@@ -1,5 +1,4 @@
-// The types of the Kubernetes objects that the operator creates, derived from the models of client-node. Only types are
-// imported, so none of the package's code is loaded for them.
+// The types of the Kubernetes objects that the operator creates and reads, derived from the models of client-node.
 import type * as models from "@kubernetes/client-node";
 
 /**
@@ -52,3 +51,30 @@ export type OwnerReference = Wire<models.V1OwnerReference>;
 export type Toleration = Wire<models.V1Toleration>;
 export type Volume = Wire<models.V1Volume>;
 export type VolumeMount = Wire<models.V1VolumeMount>;
+
+/** Makes a model's fields optional at every level, except the mandatory ones that identify a list item or its result. */
+type Sparse<T> = T extends readonly (infer Item)[]
+  ? readonly Sparse<Item>[]
+  : string extends keyof T
+    ? T
+    : T extends object
+      ? { readonly [K in keyof T as K extends KeptKey ? K : never]: Sparse<T[K]> } & {
+          readonly [K in keyof T as K extends KeptKey ? never : K]?: Sparse<T[K]>;
+        }
+      : T;
+type KeptKey = "name" | "type" | "status" | "exitCode";
+
+/** An object that was read from the API server. Items of lists lack their kind. */
+type Stored<T> = Sparse<Wire<Omit<T, "metadata">>> & { readonly metadata: ObjectMeta };
+
+export type StoredPod = Stored<models.V1Pod>;
+export type StoredPvc = Stored<models.V1PersistentVolumeClaim>;
+export type StoredSecret = Stored<models.V1Secret>;
+export type StoredEvent = Stored<models.CoreV1Event>;
+export type StoredStatefulSet = Stored<models.V1StatefulSet>;
+export type StoredLease = Stored<models.V1Lease>;
+export type StoredJob = Stored<models.V1Job>;
+export type StoredDeployment = Stored<models.V1Deployment>;
+export type StoredEndpointSlice = Stored<models.V1EndpointSlice>;
+export type ContainerStatus = Sparse<Wire<models.V1ContainerStatus>>;
+export type PodCondition = Wire<models.V1PodCondition>;

@@ -1,51 +1,10 @@
-// Declares the parts of a Pod that the operator reads, and finds out from its status why it does not run. The messages are
-// Kubernetes' own, and tell the user what to correct.
+// Finds out from a Pod's status why it does not run. The messages are Kubernetes' own, and tell the user what to correct.
 
-import type { KubeObject } from "../kube/objects.ts";
+import type * as k8s from "../lib/manifests.ts";
 import type { Problem } from "./observation.ts";
 
-export interface Pod extends KubeObject {
-  readonly spec?: {
-    readonly nodeName?: string;
-    readonly volumes?: readonly {
-      readonly name: string;
-      readonly secret?: { readonly secretName: string };
-    }[];
-    readonly containers?: readonly {
-      readonly name: string;
-      readonly args?: readonly string[];
-      readonly env?: readonly { readonly name: string; readonly value?: string }[];
-    }[];
-  };
-  readonly status?: {
-    readonly phase?: string;
-    readonly podIP?: string;
-    readonly conditions?: readonly PodCondition[];
-    readonly initContainerStatuses?: readonly ContainerStatus[];
-    readonly containerStatuses?: readonly ContainerStatus[];
-  };
-}
-
-interface ContainerState {
-  readonly running?: object;
-  readonly waiting?: { readonly reason?: string; readonly message?: string };
-  readonly terminated?: { readonly exitCode: number; readonly reason?: string; readonly message?: string };
-}
-
-export interface ContainerStatus {
-  readonly name: string;
-  readonly image?: string;
-  readonly restartCount?: number;
-  readonly state?: ContainerState;
-  readonly lastState?: ContainerState;
-}
-
-export interface PodCondition {
-  readonly type: string;
-  readonly status: string;
-  readonly reason?: string;
-  readonly message?: string;
-}
+export type Pod = k8s.StoredPod;
+export type ContainerStatus = k8s.ContainerStatus;
 
 const pullReasons: readonly (string | undefined)[] = [
   ...["ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull", "ImageInspectError"],
@@ -60,7 +19,22 @@ export function containerOf(
   return statuses?.find((one) => one.name === name);
 }
 
-export function problemOfContainer(container: ContainerStatus | undefined): Problem | undefined {
+/** Returns why the main container does not run. The caller reports the exit of `ownInit`, the operator's init container. */
+export function problemOfPod({ status }: Pod, main: string, ownInit?: string): Problem | undefined {
+  const container = containerOf(status?.containerStatuses, main);
+  if (container?.state?.running !== undefined) return undefined;
+  for (const init of status?.initContainerStatuses?.filter(({ ready }) => ready !== true) ?? []) {
+    const problem = problemOfContainer(init);
+    if (init.name === ownInit && problem !== undefined) return problem;
+    const { exitCode = 0 } = init.state?.terminated ?? init.lastState?.terminated ?? {};
+    if (init.name === ownInit || (problem === undefined && exitCode === 0)) continue;
+    const why = problem?.message ?? `it exited with code ${exitCode}`;
+    return { reason: "InitContainerFailed", message: `its init container ${init.name} fails: ${why}` };
+  }
+  return problemOfContainer(container);
+}
+
+function problemOfContainer(container: ContainerStatus | undefined): Problem | undefined {
   const { waiting, running, terminated } = container?.state ?? {};
   const { reason, message = "" } = waiting ?? {};
   if (pullReasons.includes(reason)) {
@@ -79,7 +53,7 @@ export function problemOfContainer(container: ContainerStatus | undefined): Prob
 }
 
 /** Returns the scheduler's message while the Pod is unschedulable, and undefined otherwise. */
-export function unschedulableText(conditions: readonly PodCondition[] | undefined): string | undefined {
+export function unschedulableText(conditions: readonly k8s.PodCondition[] | undefined): string | undefined {
   const unplaced = conditions?.find(
     ({ type, status, reason }) => type === "PodScheduled" && status === "False" && reason === "Unschedulable",
   );

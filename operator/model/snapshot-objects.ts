@@ -56,6 +56,7 @@ export interface ArchiverFact {
   readonly uid: string;
   readonly resourceVersion: string;
   readonly hash: string | undefined;
+  readonly image: string;
   readonly hasOneReplica: boolean;
   /** The ID of the cluster that the archiver may adopt as the source of its archive. */
   readonly adoptableClusterId: string | undefined;

@@ -370,7 +370,9 @@ test("the status command reports NoBackup only if it could list the schedules", 
 });
 
 test("the status command reports a lagging archive and an expiring certificate", () => {
-  const base = clusterIn({ spec: { backup: { continuous: {} } } });
+  const base = clusterIn({
+    spec: { version: "0.3.0", backup: { continuous: { destination: { s3: { bucket: "b" } } } } },
+  });
   const archive = { uri: "s3://b/a", enabledAt: secondTime(0), archivedUntil: secondTime(nowMs - 130_000) };
   const certificates = [
     { plane: "Client", source: "Secret", expiresAt: secondTime(nowMs + 3 * 86_400_000) },
@@ -392,7 +394,7 @@ const branched: ArchiveStatus = {
   ],
 };
 const archived = (archive: ArchiveStatus): Situation => ({
-  spec: { backup: { continuous: {} } },
+  spec: { version: "0.3.0", backup: { continuous: { destination: { s3: { bucket: "b" } } } } },
   status: { quotaBackendBytes: 2 ** 28, archive },
 });
 

@@ -4,9 +4,10 @@
 // `mayAct` is checked before every write. It becomes false several seconds before others may take over, even if this process was
 // suspended meanwhile. If the Lease is unchanged after an API server outage, no other operator has acted, and this one continues.
 import { isStatus, type KubeClient, unlessStatus } from "../kube/client.ts";
-import { type KubeObject, kinds, resourcePath } from "../kube/objects.ts";
+import { kinds, resourcePath } from "../kube/objects.ts";
 import { type Clock, pause } from "../lib/clock.ts";
 import { describeError, type Logger } from "../lib/log.ts";
+import type * as k8s from "../lib/manifests.ts";
 import { microTime } from "../lib/time.ts";
 
 export interface LeaderElectionOptions {
@@ -26,15 +27,7 @@ const renewDeadlineMs = 10_000;
 const retryMs = 2_000;
 const requestTimeoutMs = 5_000;
 
-interface Lease extends KubeObject {
-  readonly spec?: {
-    readonly holderIdentity?: string;
-    readonly leaseDurationSeconds?: number;
-    readonly acquireTime?: string;
-    readonly renewTime?: string;
-    readonly leaseTransitions?: number;
-  };
-}
+type Lease = k8s.StoredLease;
 
 export class LeaderElection {
   readonly #options: LeaderElectionOptions;

@@ -11,4 +11,5 @@ export interface Watched {
   readonly namespace: string | undefined;
   readonly name: string;
   readonly reflector: Reflector<KubeObject>;
+  all(): Iterable<KubeObject>;
 }

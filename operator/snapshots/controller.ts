@@ -8,6 +8,7 @@ import { must } from "../lib/assert.ts";
 import type { Clock, Random } from "../lib/clock.ts";
 import type { Logger } from "../lib/log.ts";
 import type { Cluster } from "../model/objects.ts";
+import { objectsOf } from "../model/stored.ts";
 import { clusterOfArchiveLabel } from "../render/archive.ts";
 import { runController } from "../runtime/controller.ts";
 import { Reflector } from "../runtime/reflector.ts";
@@ -27,7 +28,7 @@ export interface SnapshotControllerOptions {
   readonly random: Random;
   readonly log: Logger;
   /** Returns the clusters from the cluster controller's cache. */
-  readonly clusters: () => Iterable<KubeObject>;
+  readonly clusters: () => Iterable<Cluster>;
   /** Whether the caches of a namespace have synced. Objects in other namespaces wait. */
   readonly isSynced: (namespace: string) => boolean;
 }
@@ -74,10 +75,10 @@ export class SnapshotController {
   /** Runs until the signal is aborted. The caches must have synced before it is called. */
   async run(ports: Omit<SnapshotPorts, "caches" | "clock" | "archives">, signal: AbortSignal): Promise<void> {
     const { clock, log, clusters, isSynced } = this.#options;
-    const all = (kind: Resource) => () =>
-      this.watched
-        .filter(({ resource }) => resource.kind === kind.kind)
-        .flatMap(({ reflector }) => [...reflector.all()]);
+    const all =
+      <R extends Resource>(kind: R) =>
+      () =>
+        objectsOf(this.watched, kind);
     const caches = {
       clusters,
       snapshots: all(kinds.snapshot),
@@ -129,6 +130,7 @@ export class SnapshotController {
       namespace,
       name: `${resource.plural}${isJobOrPod ? " of snapshots" : ""}${where}`,
       reflector,
+      all: () => reflector.all(),
     };
   }
 }

@@ -24,3 +24,12 @@ test("a Job counts as finished when its main container exits, even if a sidecar 
   assert.deepEqual(factOf(1, ["istio-proxy"]), ["Failed", true, 5]);
   assert.deepEqual(factOf(1, []), ["Active", undefined, 5], "Kubernetes tries again by itself");
 });
+
+test("names an init container that keeps a Job's agent from starting", () => {
+  const initContainerStatuses = [{ name: "istio-init", state: { terminated: { exitCode: 2 } } }];
+  const metadata = { name: "one-take-x", ownerReferences: [owner] };
+  assert.deepEqual(jobFactOf(job, [{ metadata, status: { initContainerStatuses } }]).problem, {
+    reason: "InitContainerFailed",
+    message: "its init container istio-init fails: it exited with code 2",
+  });
+});

@@ -1,14 +1,9 @@
 // Collects what the reconcile of a snapshot or a schedule needs from the reflectors' caches.
 import { annotations, labels } from "../api/group.ts";
 import type { KubeObject, OwnerReference } from "../kube/objects.ts";
+import type * as k8s from "../lib/manifests.ts";
 import type { Cluster } from "../model/objects.ts";
-import {
-  containerOf,
-  type Pod,
-  type PodCondition,
-  problemOfContainer,
-  unschedulableText,
-} from "../model/pod-problems.ts";
+import { containerOf, type Pod, problemOfPod, unschedulableText } from "../model/pod-problems.ts";
 import {
   type ArchiverFact,
   type ArchiverPod,
@@ -24,13 +19,13 @@ import type { ScheduleObservation } from "./decide/decide-schedule.ts";
 
 /** Functions that return the cached objects, in no particular order. */
 export interface Caches {
-  readonly snapshots: () => Iterable<KubeObject>;
-  readonly schedules: () => Iterable<KubeObject>;
-  readonly restores: () => Iterable<KubeObject>;
-  readonly clusters: () => Iterable<KubeObject>;
-  readonly jobs: () => Iterable<KubeObject>;
+  readonly snapshots: () => Iterable<Snapshot>;
+  readonly schedules: () => Iterable<Schedule>;
+  readonly restores: () => Iterable<Restore>;
+  readonly clusters: () => Iterable<Cluster>;
+  readonly jobs: () => Iterable<k8s.StoredJob>;
   /** The Pods of the Jobs and of the archivers. */
-  readonly pods: () => Iterable<KubeObject>;
+  readonly pods: () => Iterable<Pod>;
 }
 
 export interface ObjectKey {
@@ -38,10 +33,13 @@ export interface ObjectKey {
   readonly name: string;
 }
 
-export function findIn<T>(objects: Iterable<KubeObject>, { namespace, name }: ObjectKey): T | undefined {
+export function findIn<T extends KubeObject>(
+  objects: Iterable<T>,
+  { namespace, name }: ObjectKey,
+): T | undefined {
   for (const object of objects) {
     const { metadata } = object;
-    if (metadata.name === name && metadata.namespace === namespace) return object as unknown as T;
+    if (metadata.name === name && metadata.namespace === namespace) return object;
   }
   return undefined;
 }
@@ -54,9 +52,7 @@ export function clusterOf(
 }
 
 export function snapshotsIn(caches: Caches, namespace: string): readonly Snapshot[] {
-  return ([...caches.snapshots()] as unknown as Snapshot[]).filter(
-    (one) => one.metadata.namespace === namespace,
-  );
+  return [...caches.snapshots()].filter((one) => one.metadata.namespace === namespace);
 }
 
 /**
@@ -77,15 +73,7 @@ export function snapshotsOf(
   };
 }
 
-interface Job extends KubeObject {
-  readonly status?: { readonly conditions?: readonly PodCondition[] };
-}
-
-export interface Deployment extends Job {
-  readonly spec: { readonly replicas: number; readonly template: { readonly spec: Pod["spec"] } };
-}
-
-function labeled(objects: Iterable<KubeObject>, { namespace, name }: ObjectKey): readonly KubeObject[] {
+function labeled<T extends KubeObject>(objects: Iterable<T>, { namespace, name }: ObjectKey): readonly T[] {
   return [...objects].filter(
     ({ metadata }) => metadata.namespace === namespace && metadata.labels?.[labels.snapshot] === name,
   );
@@ -96,12 +84,13 @@ export function jobsOf(caches: Caches, { metadata }: { readonly metadata: Object
   return labeled(caches.jobs(), metadata).map((job) => jobFactOf(job, pods));
 }
 
-export function archiverFactOf({ metadata, spec, status }: Deployment): ArchiverFact {
+export function archiverFactOf({ metadata, spec, status }: k8s.StoredDeployment): ArchiverFact {
   const { name, uid = "", resourceVersion = "" } = metadata;
   return {
     ...{ name, uid, resourceVersion, hash: metadata.annotations?.[annotations.templateHash] },
-    hasOneReplica: spec.replicas === 1,
-    adoptableClusterId: agentOf(spec.template.spec)?.env?.find((one) => one.name === adoptClusterVariable)
+    image: agentOf(spec?.template?.spec)?.image ?? "",
+    hasOneReplica: spec?.replicas === 1,
+    adoptableClusterId: agentOf(spec?.template?.spec)?.env?.find((one) => one.name === adoptClusterVariable)
       ?.value,
     problem: status?.conditions?.find(({ type }) => type === "ReplicaFailure")?.message,
   };
@@ -109,7 +98,7 @@ export function archiverFactOf({ metadata, spec, status }: Deployment): Archiver
 
 /** Returns the running archiver Pods. `at.name` is the value of their etcdlike.io/snapshot label. */
 export function archiverPodsOf(caches: Caches, at: ObjectKey): readonly ArchiverPod[] {
-  const pods: readonly Pod[] = labeled(caches.pods(), at);
+  const pods = labeled(caches.pods(), at);
   return pods
     .filter((pod) => isRunning(pod) && pod.metadata.labels?.[labels.task] !== "rehearse")
     .map((pod) => {
@@ -128,7 +117,7 @@ function agentOf(spec: Pod["spec"]) {
   return spec?.containers?.find(({ name }) => name === agentContainer);
 }
 
-export function jobFactOf({ metadata, status }: Job, pods: readonly Pod[]): JobFact {
+export function jobFactOf({ metadata, status }: k8s.StoredJob, pods: readonly Pod[]): JobFact {
   const uid = metadata.uid ?? "";
   const own = pods.filter((pod) => controllerOf(pod)?.uid === uid);
   const ended = (type: string) =>
@@ -158,10 +147,10 @@ export function jobFactOf({ metadata, status }: Job, pods: readonly Pod[]): JobF
   };
 }
 
-function problemOf({ status }: Pod): JobFact["problem"] {
-  const text = unschedulableText(status?.conditions);
+function problemOf(pod: Pod): JobFact["problem"] {
+  const text = unschedulableText(pod.status?.conditions);
   if (text !== undefined) return { reason: "Unschedulable", message: `its Pod cannot be scheduled: ${text}` };
-  return problemOfContainer(containerOf(status?.containerStatuses, agentContainer));
+  return problemOfPod(pod, agentContainer);
 }
 
 function isRunning({ status }: Pod): boolean {

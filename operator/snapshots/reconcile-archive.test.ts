@@ -273,3 +273,66 @@ test("reports a key that cannot decrypt the archive, without revealing the key",
   await sim.run(15, report);
   assert.equal(sim.health(), "True Restorable true");
 });
+
+const archiverImageOf = ({ api }: ArchiveSimulation): string =>
+  Object(api.get("deployments", "c-archiver")?.["spec"]).template.spec.containers[0].image;
+
+/** Changes the spec, and sets the status that the cluster's reconcile writes for three members. */
+function declare(
+  sim: ArchiveSimulation,
+  change: object,
+  updatedReplicas: number,
+  readyReplicas: number,
+): void {
+  const { metadata, spec, status } = sim.cluster;
+  const generation = (metadata.generation ?? 0) + 1;
+  sim.cluster = {
+    metadata: { ...metadata, generation },
+    spec: { ...spec, ...change },
+    status: { ...status, observedGeneration: generation, replicas: 3, updatedReplicas, readyReplicas },
+  };
+}
+
+const digest = `sha256:${"a".repeat(64)}`;
+for (const [change, image] of [
+  [{ version: "0.3.9" }, "etcdlike:0.3.9"],
+  [{ image: { pullPolicy: "IfNotPresent", repository: "registry:5000/other" } }, "registry:5000/other:0.3.0"],
+  [{ image: { pullPolicy: "IfNotPresent", digest } }, `etcdlike@${digest}`],
+] as const) {
+  test(`the archiver keeps running with its image until a member is healthy with ${image}`, async () => {
+    const sim = new ArchiveSimulation();
+    await sim.run(15);
+    await sim.startPod();
+    const { changes } = sim;
+    declare(sim, change, 3, 3);
+    sim.cluster = { ...sim.cluster, status: { ...sim.cluster.status, observedGeneration: 0 } };
+    await sim.run(15, () => sim.written(own));
+    declare(sim, change, 1, 2);
+    await sim.run(300, () => sim.written(own));
+    assert.deepEqual([sim.changes, sim.archive?.archivedUntil], [changes, secondTime(sim.nowMs)]);
+    declare(sim, change, 1, 3);
+    await sim.run(15);
+    assert.equal(archiverImageOf(sim), image);
+    declare(sim, { version: "0.3.10", image: { pullPolicy: "IfNotPresent" } }, 1, 2);
+    await sim.run(15);
+    assert.equal(archiverImageOf(sim), image);
+  });
+}
+
+test("the archiver gets other changes while it keeps its image, except those that this image would ignore", async () => {
+  const sim = new ArchiveSimulation();
+  declare(sim, { version: "0.2.0" }, 3, 3);
+  await sim.run(15);
+  const deployment = () => JSON.stringify(sim.api.get("deployments", "c-archiver"));
+  sim.set({ window: "3d" });
+  declare(sim, {}, 1, 2);
+  await sim.run(15);
+  assert.deepEqual([archiverImageOf(sim), deployment().includes("--window=3d")], ["etcdlike:0.2.0", true]);
+  const s3 = { bucket: "backups", credentialsSecretRef: { name: "keys" }, proxyUrl: "http://proxy:3128" };
+  sim.set({ destination: { s3: { ...s3, region: "eu-central-1", forcePathStyle: true } } });
+  await sim.run(15);
+  assert.doesNotMatch(deployment(), /s3:/);
+  declare(sim, {}, 1, 3);
+  await sim.run(15);
+  assert.deepEqual([archiverImageOf(sim), deployment().includes("s3:")], ["etcdlike:0.3.0", true]);
+});

@@ -8,6 +8,7 @@ import { kinds, resourcePath } from "../kube/objects.ts";
 import { readSecret } from "../kube/references.ts";
 import { nameTaken, rejectionOf } from "../kube/rejection.ts";
 import { publicKeysOf } from "../lib/age.ts";
+import type * as k8s from "../lib/manifests.ts";
 import { type ArchiverReport, archiverReportOf } from "../model/archiver-report.ts";
 import { hostPort, metricsPort } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";
@@ -15,7 +16,7 @@ import type { ArchiverPod } from "../model/snapshot-objects.ts";
 import { archiveIn, archiveLabelOf, archiverNameOf, archiverOf, locationArgOf } from "../render/archive.ts";
 import { identityKey } from "../render/artifact.ts";
 import { type ArchiveObservation, decideArchive, withMessage } from "./decide/decide-archive.ts";
-import type { ArchiveAction } from "./decide/decide-archiver.ts";
+import { type ArchiveAction, withWorkingImage } from "./decide/decide-archiver.ts";
 import {
   type ArchiveStatusCache,
   findObstacle,
@@ -23,7 +24,7 @@ import {
   jobsFor,
   type SnapshotPorts,
 } from "./ports.ts";
-import { archiverFactOf, archiverPodsOf, type Deployment, findIn } from "./read.ts";
+import { archiverFactOf, archiverPodsOf, findIn } from "./read.ts";
 import { create, createJob, ignoreStatuses, remove } from "./requests.ts";
 
 /** The archiver's poll interval. It is long because each new report causes an update of the cluster's status. */
@@ -45,14 +46,14 @@ export async function reconcileArchive(
 ): Promise<number | undefined> {
   const { caches, archives } = ports;
   const key = `${namespace}/${name}`;
-  const cluster = findIn<Cluster>(caches.clusters(), { namespace, name });
+  const cluster = findIn(caches.clusters(), { namespace, name });
   if (cluster === undefined || isManagedByOtherOperator(ports, cluster)) {
     archives.delete(key);
     return cluster?.spec.backup === undefined ? undefined : pollMs;
   }
   const observation = await observe(ports, cluster);
   const { action, adoptableClusterId, ...decision } = decideArchive(observation);
-  const obstacle = action && (await act(ports, cluster, action));
+  const obstacle = action && (await act(ports, observation.cluster, action));
   if (decision.status === undefined) {
     archives.delete(key);
     return observation.jobs.length === 0 && observation.deployment === undefined ? undefined : pollMs;
@@ -67,13 +68,14 @@ export async function reconcileArchive(
   return pollMs;
 }
 
-async function observe(ports: SnapshotPorts, cluster: Cluster): Promise<ArchiveObservation> {
+async function observe(ports: SnapshotPorts, declared: Cluster): Promise<ArchiveObservation> {
   const { caches, archives, settings, clock } = ports;
+  const deployment = await deploymentOf(ports, declared);
+  const cluster = withWorkingImage(declared, settings, deployment);
   const at = { namespace: cluster.metadata.namespace, name: archiveLabelOf(cluster.metadata.name) };
   const pods = archiverPodsOf(caches, at);
-  const [jobs, deployment, publicKeys, report] = await Promise.all([
+  const [jobs, publicKeys, report] = await Promise.all([
     jobsFor(ports, { metadata: at }),
-    deploymentOf(ports, cluster),
     publicKeysIn(ports, cluster),
     reportOf(ports, cluster, pods),
   ]);
@@ -91,7 +93,10 @@ async function deploymentOf(
 ): Promise<ArchiveObservation["deployment"]> {
   const { namespace, name } = cluster.metadata;
   const path = resourcePath(kinds.deployment, { namespace, name: archiverNameOf(cluster) });
-  const deployment = await ignoreStatuses<Deployment>([403, 404], client.request({ method: "GET", path }));
+  const deployment = await ignoreStatuses<k8s.StoredDeployment>(
+    [403, 404],
+    client.request({ method: "GET", path }),
+  );
   const isOurs = deployment?.metadata.labels?.[labels.snapshot] === archiveLabelOf(name);
   return isOurs ? archiverFactOf(deployment) : undefined;
 }

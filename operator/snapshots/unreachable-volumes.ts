@@ -1,12 +1,11 @@
 // Finds the volumes of unreachable members, before a restore chooses the survivor.
 import { labels } from "../api/group.ts";
 import type { KubeClient } from "../kube/client.ts";
-import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
-import type { Cluster, Member } from "../model/objects.ts";
+import { kinds, type Resource, resourcePath } from "../kube/objects.ts";
+import type { Cluster } from "../model/objects.ts";
 import { isOwnedBy } from "../model/owner.ts";
+import type { Stored } from "../model/stored.ts";
 import type { UnreachableVolume } from "./decide/log-positions.ts";
-
-type Pvc = KubeObject & { readonly status?: { readonly phase?: string } };
 
 export async function findUnreachableVolumes(
   client: KubeClient,
@@ -14,14 +13,14 @@ export async function findUnreachableVolumes(
 ): Promise<readonly UnreachableVolume[]> {
   const unreachable = (status?.members ?? []).filter(({ raftIndex }) => raftIndex === undefined);
   if (unreachable.length === 0) return [];
-  const list = async (resource: Resource): Promise<readonly KubeObject[]> => {
+  const list = async <R extends Resource>(resource: R) => {
     const path = resourcePath(resource, { namespace: metadata.namespace });
     const query = { labelSelector: `${labels.cluster}=${metadata.name}` };
-    return ((await client.request({ method: "GET", path, query })) as { items: KubeObject[] }).items;
+    return ((await client.request({ method: "GET", path, query })) as { items: Stored<R>[] }).items;
   };
   const [members, pvcs] = await Promise.all([list(kinds.member), list(kinds.pvc)]);
-  const usable = new Set((pvcs as readonly Pvc[]).filter(isUsable).map((pvc) => pvc.metadata.name));
-  return (members as unknown as readonly Member[])
+  const usable = new Set(pvcs.filter(isUsable).map((pvc) => pvc.metadata.name));
+  return members
     .filter((member) => isOwnedBy(member, metadata.uid))
     .filter(
       ({ metadata: own, spec }) =>
@@ -30,7 +29,7 @@ export async function findUnreachableVolumes(
     .map(({ metadata: own, spec }) => ({ member: own.name, volumeName: spec.volumeName }));
 }
 
-function isUsable({ metadata, status }: Pvc): boolean {
+function isUsable({ metadata, status }: Stored<typeof kinds.pvc>): boolean {
   const isQuarantined = metadata.labels?.[labels.quarantined] === "true";
   return metadata.deletionTimestamp === undefined && !isQuarantined && status?.phase !== "Lost";
 }

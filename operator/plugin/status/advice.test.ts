@@ -140,7 +140,9 @@ test("the status command does not suggest adopting quarantined PVCs", () => {
   assert.doesNotMatch(mixed, /clusterId: a1|Wait for the first member/);
 });
 
-const archived: Situation = { spec: { backup: { continuous: {} } } };
+const archived: Situation = {
+  spec: { version: "0.3.0", backup: { continuous: { destination: { s3: { bucket: "b" } } } } },
+};
 const down: Situation = { unreachable: ["c-1", "c-2"], hasQuorum: false };
 
 test("the status command suggests checking the archive's destination only if the archiver runs and the cluster is available", () => {

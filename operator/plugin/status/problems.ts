@@ -236,6 +236,8 @@ const stuckAdvice: Readonly<Record<string, string>> = {
   Unschedulable: "Free or add a node, or relax spec.spread and the affinity in spec.template.",
   VolumeNotBound: "Check the StorageClass in spec.storage, and the PVC's Events.",
   ImagePullBackOff: "Correct spec.version or spec.image. The operator then recreates the Pod.",
+  InitContainerFailed:
+    "Read the log of that init container, and correct it in spec.template.pod or in the webhook that adds it.",
   OOMKilled: "Raise the memory limit in spec.template.resources.",
   QuotaExceeded: "Raise the namespace's ResourceQuota, or lower spec.template.resources.",
   LimitRange: "Set spec.template.resources within the namespace's LimitRange.",
@@ -343,6 +345,7 @@ const otherConditions: Readonly<Record<string, readonly [advice: string, ...beni
   CertificatesReady: ["Correct the Secret that the cause names.", "Issuing"],
   AuthReady: ["Correct the Secret with root's password.", "Changing", "Disabled", "LoginRefused", "Unknown"],
   VersionsCompatible: ["Upgrade the operator, or raise spec.version, as the cause says."],
+  SpecPlausible: ["Correct the field that the cause names."],
   StorageReady: [
     "Check the PVCs' Events, the StorageClass and the ResourceQuota.",
     "Resizing",

@@ -55,6 +55,7 @@ const deployment = {
   uid: "d",
   resourceVersion: "1",
   hash,
+  image: "etcdlike:0.2.0",
   hasOneReplica: true,
   adoptableClusterId: undefined,
   problem: undefined,

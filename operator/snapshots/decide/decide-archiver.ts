@@ -1,8 +1,11 @@
 // Decides the next step for the Deployment that runs a cluster's archiver. The function is pure.
 import type * as k8s from "../../lib/manifests.ts";
 import type { ArchiverReport } from "../../model/archiver-report.ts";
+import type { Cluster } from "../../model/objects.ts";
+import type { Settings } from "../../model/observation.ts";
 import type { ArchiverFact, ArchiverPod, JobFact } from "../../model/snapshot-objects.ts";
 import { type ArchiveConfig, type ArchiveJob, archiverOf, dueMsOfJob } from "../../render/archive.ts";
+import { repositoryOf } from "../../render/image.ts";
 
 export type ArchiveAction =
   | { readonly kind: "CreateJob"; readonly job: ArchiveJob }
@@ -67,6 +70,32 @@ export function decideArchiver(
   if (old !== undefined) return { action: deletionOf("job", old), message: startingMessage };
   if (report !== undefined) return { message: report.problems.join("; ") || undefined };
   return { message: `the archiver does not respond: ${pod.problem ?? `see the logs of Deployment ${name}`}` };
+}
+
+/**
+ * Returns the cluster with the archiver's current image in its spec, until a member is healthy with the declared image.
+ * The old Pod stops before the new one starts, so an image that does not work would otherwise stop the archiving.
+ */
+export function withWorkingImage(
+  cluster: Cluster,
+  settings: Settings,
+  deployment: ArchiverFact | undefined,
+): Cluster {
+  const { metadata, spec, status = {} } = cluster;
+  const { observedGeneration, updatedReplicas = 0, readyReplicas = 0, replicas = 0 } = status;
+  // The two counts can only exceed the number of members if one member is both updated and healthy.
+  const isProven = observedGeneration === metadata.generation && updatedReplicas + readyReplicas > replicas;
+  const continuous = spec.backup?.continuous;
+  if (isProven || deployment === undefined || continuous === undefined) return cluster;
+  if (deployment.hash === archiverOf({ cluster, spec: continuous, settings }).hash) return cluster;
+  const repository = repositoryOf(deployment.image);
+  const [tag = "", digest] = deployment.image.slice(repository.length).split("@");
+  const { digest: _, ...image } = spec.image;
+  const version = tag.slice(1) || (status.settledVersion ?? spec.version);
+  return {
+    ...cluster,
+    spec: { ...spec, version, image: { ...image, repository, ...(digest && { digest }) } },
+  };
 }
 
 export function deletionOf(

@@ -4,8 +4,9 @@
 import type { ArchiveStatus } from "../../api/backup-spec.ts";
 import { MemoryApi, type StoredObject } from "../../clusters/testing/memory-api.ts";
 import type { ApiRequest, KubeClient } from "../../kube/client.ts";
-import { type KubeObject, kinds } from "../../kube/objects.ts";
+import { kinds, type Resource } from "../../kube/objects.ts";
 import type { Cluster } from "../../model/objects.ts";
+import { objectsOf } from "../../model/stored.ts";
 import type { ArchiveStatusCache, SnapshotPorts } from "../ports.ts";
 import { reconcileRestore, reconcileSchedule, reconcileSnapshot } from "../reconcile.ts";
 import { cachedArchiveStatus, reconcileArchive } from "../reconcile-archive.ts";
@@ -112,7 +113,10 @@ export class SnapshotSimulation {
 
   #ports(): SnapshotPorts {
     const { api } = this;
-    const all = (plural: string) => () => api.all(plural);
+    const all =
+      <R extends Resource>(resource: R) =>
+      () =>
+        objectsOf([{ resource, all: () => api.all(resource.plural) }], resource);
     const client: KubeClient = {
       request: (request) => {
         if (request.method === "GET") return api.request(request);
@@ -124,12 +128,12 @@ export class SnapshotSimulation {
     return {
       client,
       caches: {
-        clusters: () => [this.cluster as unknown as KubeObject],
-        snapshots: all(kinds.snapshot.plural),
-        schedules: all(kinds.schedule.plural),
-        restores: all(kinds.restore.plural),
-        jobs: all(kinds.job.plural),
-        pods: all(kinds.pod.plural),
+        clusters: () => [this.cluster],
+        snapshots: all(kinds.snapshot),
+        schedules: all(kinds.schedule),
+        restores: all(kinds.restore),
+        jobs: all(kinds.job),
+        pods: all(kinds.pod),
       },
       clock: { nowMs: () => this.nowMs, wallMs: () => this.nowMs, after: () => () => {} },
       settings: { memberImageRepository: "etcdlike", operator: "system/operator" },

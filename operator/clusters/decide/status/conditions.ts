@@ -21,6 +21,7 @@ import { storageConditionOf } from "../storage/storage.ts";
 import { isHealthyVoter, lostQuorumText, type MemberView, type View } from "../view.ts";
 import { archiveConditionOf } from "./backups.ts";
 import { accessConditionOf } from "./client-access.ts";
+import { plausibilityConditionOf } from "./plausibility.ts";
 import { versionsConditionOf } from "./versions.ts";
 
 /** Returns status.conditions. `step` is the step that the conditions describe. */
@@ -91,6 +92,7 @@ export function conditionsOf(
     objects,
     bindingsConditionOf(view),
     ...historyConditionOf(view),
+    ...plausibilityConditionOf(view.observation),
     ...archiveConditionOf(view.observation, status),
     {
       type: "Paused",
