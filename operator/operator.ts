@@ -110,7 +110,7 @@ export async function runOperator(
     random: Math.random,
     log,
     clusters,
-    isSynced: (namespace) => scope.isSynced(namespace),
+    mayReconcile: (namespace) => scope.mayReconcile(namespace),
   });
   const cachesIn = (namespace: string | undefined): NamespaceCaches => {
     const cachesFor = (resources: readonly Resource[]) =>
@@ -121,6 +121,7 @@ export async function runOperator(
       namespace,
       watched: [...cachesFor([kinds.cluster, ...ownedKinds, kinds.defrag]), ...snapshotCaches],
       accounts: new AuthCaches({ client, clock, log, paths, createCaches: () => cachesFor(accountKinds) }),
+      self: namespace === undefined ? undefined : namespaceCacheOf(client, log, namespace),
     };
   };
   const scope: Scope = new Scope(
@@ -143,7 +144,7 @@ export async function runOperator(
     },
     ready: { name: "copies", problem: () => scope.problem },
   });
-  const reflectorsDone = scope.run({ clock, log }, shutdown.signal);
+  const reflectorsDone = scope.run({ client, clock, log }, shutdown.signal);
   const members = new GrpcMembers();
   let outcome: "stopped" | "lost" = "stopped";
   try {
@@ -210,7 +211,7 @@ export async function runOperator(
           },
           reconcile: async (key) => {
             const [namespace = "", name = ""] = key.split("/");
-            if (scope.isSynced(namespace)) return reconcile(ports, namespace, name);
+            if (scope.mayReconcile(namespace)) return reconcile(ports, namespace, name);
             // A binding Secret can enqueue a cluster in an unwatched namespace. Such a key is not requeued.
             const isInScope = settings.namespaces.length === 0 || settings.namespaces.includes(namespace);
             return isInScope ? unsyncedRetryMs : undefined;
@@ -264,6 +265,12 @@ function createCache(of: {
     reflector,
     all: () => reflector.all(),
   };
+}
+
+/** The field selector lets an RBAC rule with resourceNames allow the watch. */
+function namespaceCacheOf(client: KubeClient, log: Logger, name: string): Reflector<KubeObject> {
+  const selected = { path: resourcePath(kinds.namespace), fieldSelector: `metadata.name=${name}` };
+  return new Reflector({ client, log, ...selected, clock: realClock, random: Math.random, onChange() {} });
 }
 
 function stalledWatchError(watched: readonly Watched[]): string | undefined {

@@ -55,7 +55,7 @@ export async function removeAll(ports: RemoveAllPorts, signal: AbortSignal): Pro
         if (needsDelete && declared.includes(resource)) await remove(ports, resource, object);
       }
       if (ports.clock.nowMs() - progressAtMs >= timeoutMs) {
-        for (const one of found) await dropFinalizers(ports, one);
+        for (const one of found) await dropFinalizers(ports, one, "no operator has removed it");
         // Owned objects are garbage-collected whenever their owners are finally deleted.
         const left = found.filter(({ resource }) => declared.includes(resource));
         if (left.length > 0 && left.every(hasOnlyForeignFinalizers)) break;
@@ -104,15 +104,16 @@ async function remove(
   await ignoreGoneOrReplaced(() => client.request({ method: "DELETE", path, body: deleteOptionsOf(uid) }));
 }
 
-async function dropFinalizers({ client, log }: RemoveAllPorts, { resource, object }: Listed): Promise<void> {
+/** Removes the operator's finalizers from an object, without the work that they stand for. */
+export async function dropFinalizers(
+  { client, log }: Pick<RemoveAllPorts, "client" | "log">,
+  { resource, object }: Listed,
+  why: string,
+): Promise<void> {
   const { namespace, name, uid, finalizers = [] } = object.metadata;
   const others = finalizers.filter((one) => !ownFinalizers.includes(one));
   if (others.length === finalizers.length) return;
-  log.warn("removing a finalizer because no operator has removed it", {
-    kind: resource.kind,
-    namespace,
-    name,
-  });
+  log.warn(`removing a finalizer because ${why}`, { kind: resource.kind, namespace, name });
   const path = resourcePath(resource, { namespace, name });
   const body = { metadata: { uid, finalizers: others } };
   await ignoreGoneOrReplaced(() =>

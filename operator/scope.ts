@@ -1,8 +1,15 @@
 // The operator's caches, by namespace. If a namespace of --namespaces is missing or forbidden, only its own objects wait, and the
-// operator stays ready for the others. Tested in operator.test.ts.
+// operator stays ready for the others. Tested in operator.test.ts and test/k8s/namespace-deletion.test.ts.
+//
+// Kubernetes starts to empty a namespace five seconds after its deletion, and also deletes the operator's Role there. The
+// operator must therefore remove its finalizers before then, although their objects are not being deleted yet.
 import type { AuthCaches } from "./auth-caches.ts";
+import type { KubeClient } from "./kube/client.ts";
+import type { KubeObject } from "./kube/objects.ts";
 import { type Clock, pause } from "./lib/clock.ts";
-import type { Logger } from "./lib/log.ts";
+import { describeError, type Logger } from "./lib/log.ts";
+import { dropFinalizers } from "./remove-all.ts";
+import type { Reflector } from "./runtime/reflector.ts";
 import type { Watched } from "./runtime/watched.ts";
 
 const accessCheckIntervalMs = 1_000;
@@ -13,6 +20,8 @@ export interface NamespaceCaches {
   /** The caches that every reconcile needs. */
   readonly watched: readonly Watched[];
   readonly accounts: AuthCaches<Watched>;
+  /** The cache of the Namespace object. It stays empty with RBAC roles before 0.4.0, which forbid the watch. */
+  readonly self: Reflector<KubeObject> | undefined;
 }
 
 export class Scope {
@@ -46,10 +55,15 @@ export class Scope {
     return unsynced.length === 0 ? undefined : `caches not synced yet: ${unsynced.join(", ")}`;
   }
 
-  /** Whether the caches of this namespace are synced and current. */
-  isSynced(namespace: string): boolean {
+  /** Whether the caches of this namespace are synced and current, and the namespace is not being deleted. */
+  mayReconcile(namespace: string): boolean {
     const caches = this.#cachesIn(namespace);
-    return caches !== undefined && rejectionOf(caches) === undefined && unsyncedCaches(caches).length === 0;
+    return (
+      caches !== undefined &&
+      !isTerminating(caches) &&
+      rejectionOf(caches) === undefined &&
+      unsyncedCaches(caches).length === 0
+    );
   }
 
   accountsObstacleOf(namespace: string): string | undefined {
@@ -58,12 +72,16 @@ export class Scope {
 
   /** Runs the reflectors until the signal is aborted, and logs when access to a namespace changes. It does not reject. */
   async run(
-    { clock, log }: { readonly clock: Clock; readonly log: Logger },
+    { client, clock, log }: { readonly client: KubeClient; readonly clock: Clock; readonly log: Logger },
     signal: AbortSignal,
   ): Promise<void> {
     const running = this.#namespaceCaches
-      .flatMap(({ watched, accounts }) => [...watched.map(({ reflector }) => reflector), accounts])
-      .map((one) => one.run(signal));
+      .flatMap(({ watched, accounts, self }) => [
+        ...watched.map(({ reflector }) => reflector),
+        accounts,
+        self,
+      ])
+      .map((one) => one?.run(signal));
     const inaccessible = new Set<NamespaceCaches>();
     while (!signal.aborted) {
       for (const caches of this.#namespaceCaches) {
@@ -78,9 +96,24 @@ export class Scope {
           error,
         });
       }
+      await this.#releaseTerminating(client, log);
       await pause(clock, accessCheckIntervalMs, signal);
     }
     await Promise.all(running);
+  }
+
+  /** Standby replicas do this too, because there is no time to wait for a leader election. */
+  async #releaseTerminating(client: KubeClient, log: Logger): Promise<void> {
+    const removals = this.#namespaceCaches
+      .filter((caches) => isTerminating(caches) && rejectionOf(caches) === undefined)
+      .flatMap(({ watched }) => watched)
+      .flatMap(({ resource, all }) =>
+        [...all()].map((object) =>
+          dropFinalizers({ client, log }, { resource, object }, "its namespace is being deleted"),
+        ),
+      );
+    const failed = (await Promise.allSettled(removals)).find((one) => one.status === "rejected");
+    if (failed !== undefined) log.error("cannot remove a finalizer", { error: describeError(failed.reason) });
   }
 
   #cachesIn(namespace: string): NamespaceCaches | undefined {
@@ -90,6 +123,10 @@ export class Scope {
 
 function cachesOf({ watched, accounts }: NamespaceCaches): readonly Watched[] {
   return [...watched, ...accounts.watched];
+}
+
+function isTerminating({ self }: NamespaceCaches): boolean {
+  return [...(self?.all() ?? [])].some(({ metadata }) => metadata.deletionTimestamp !== undefined);
 }
 
 function rejectionOf({ watched }: NamespaceCaches): string | undefined {

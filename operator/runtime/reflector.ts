@@ -11,6 +11,7 @@ export interface ReflectorOptions<T extends KubeObject> {
   readonly client: KubeClient;
   readonly path: string;
   readonly labelSelector?: string;
+  readonly fieldSelector?: string;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -104,7 +105,7 @@ export class Reflector<T extends KubeObject> {
   }
 
   async #list(signal: AbortSignal): Promise<void> {
-    const { client, path, labelSelector, clock } = this.#options;
+    const { client, path, labelSelector, fieldSelector, clock } = this.#options;
     const found = new Map<string, T>();
     let continueToken = "";
     let resourceVersion = "";
@@ -115,6 +116,7 @@ export class Reflector<T extends KubeObject> {
         query: {
           limit: String(pageSize),
           ...(labelSelector === undefined ? {} : { labelSelector }),
+          ...(fieldSelector === undefined ? {} : { fieldSelector }),
           ...(continueToken === "" ? {} : { continue: continueToken }),
         },
         signal,
@@ -139,7 +141,7 @@ export class Reflector<T extends KubeObject> {
   }
 
   async #watch(signal: AbortSignal): Promise<void> {
-    const { client, path, labelSelector, clock, random } = this.#options;
+    const { client, path, labelSelector, fieldSelector, clock, random } = this.#options;
     const ended = new AbortController();
     const onAbort = () => ended.abort(signal.reason);
     signal.addEventListener("abort", onAbort, { once: true });
@@ -162,6 +164,7 @@ export class Reflector<T extends KubeObject> {
           allowWatchBookmarks: "true",
           timeoutSeconds: String(watchTimeoutSeconds + Math.floor(random() * 60)),
           ...(labelSelector === undefined ? {} : { labelSelector }),
+          ...(fieldSelector === undefined ? {} : { fieldSelector }),
         },
         signal: ended.signal,
         onBytes: feedWatchdog,

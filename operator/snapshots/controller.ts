@@ -29,8 +29,8 @@ export interface SnapshotControllerOptions {
   readonly log: Logger;
   /** Returns the clusters from the cluster controller's cache. */
   readonly clusters: () => Iterable<Cluster>;
-  /** Whether the caches of a namespace have synced. Objects in other namespaces wait. */
-  readonly isSynced: (namespace: string) => boolean;
+  /** Whether a namespace's caches have synced, and it is not being deleted. Objects in other namespaces wait. */
+  readonly mayReconcile: (namespace: string) => boolean;
 }
 
 const reconcilers: Readonly<Record<string, typeof reconcileSnapshot>> = {
@@ -74,7 +74,7 @@ export class SnapshotController {
 
   /** Runs until the signal is aborted. The caches must have synced before it is called. */
   async run(ports: Omit<SnapshotPorts, "caches" | "clock" | "archives">, signal: AbortSignal): Promise<void> {
-    const { clock, log, clusters, isSynced } = this.#options;
+    const { clock, log, clusters, mayReconcile } = this.#options;
     const all =
       <R extends Resource>(kind: R) =>
       () =>
@@ -100,7 +100,7 @@ export class SnapshotController {
         },
         reconcile: async (key) => {
           const [kind = "", namespace = "", name = ""] = key.split("/");
-          if (!isSynced(namespace)) return unsyncedRetryMs;
+          if (!mayReconcile(namespace)) return unsyncedRetryMs;
           const reconcile = must(reconcilers[kind], "a key begins with a kind that is worked on", { key });
           return reconcile(given, namespace, name);
         },

@@ -120,7 +120,7 @@ test("CRDs are kept on uninstall unless crds.keep=false, and match the files in 
   }
 });
 
-test("no RBAC rule has a wildcard, and the namespaced mode's only cluster-wide permission is reading CRDs", async () => {
+test("no RBAC rule has a wildcard, and the namespaced mode's only cluster-wide permissions are reading the CRDs and its Namespaces", async () => {
   for (const flags of matrix) {
     for (const { rules = [] } of await rendered(...flags)) {
       assert.ok(!JSON.stringify(rules).includes('"*"'));
@@ -130,8 +130,12 @@ test("no RBAC rule has a wildcard, and the namespaced mode's only cluster-wide p
   const wide = objects.filter(({ kind }) => kind === "ClusterRole").flatMap(({ rules = [] }) => rules);
   assert.deepEqual(
     wide.map(({ resources, verbs }) => [resources, verbs]),
-    [[["customresourcedefinitions"], ["get"]]],
+    [
+      [["customresourcedefinitions"], ["get"]],
+      [["namespaces"], ["list", "watch"]],
+    ],
   );
+  assert.deepEqual(wide[1]?.resourceNames, ["a", "b"]);
   const roles = objects.filter(({ kind }) => kind === "Role").map(({ metadata }) => metadata.namespace);
   assert.deepEqual(roles.toSorted(), ["a", "b", "system"]);
 });

@@ -28,7 +28,7 @@ before(async () => {
   const { cluster } = observationOf({});
   const controller = new SnapshotController({
     ...{ client, namespaces: ["default"], clock: realClock, random: Math.random, log: silentLogger },
-    isSynced: () => true,
+    mayReconcile: () => true,
     clusters: () => [cluster as never],
   });
   const reflecting = controller.watched.map(({ reflector }) => reflector.run(stop.signal));

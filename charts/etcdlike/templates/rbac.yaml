@@ -67,6 +67,13 @@ rules:
       - etcdlikeusers.etcdlike.io
       - etcdlikeroles.etcdlike.io
     verbs: [get]
+  {{- with .Values.scope.namespaces }}
+  # When one of these namespaces is deleted, the operator removes its finalizers before it loses its Role there.
+  - apiGroups: [""]
+    resources: [namespaces]
+    resourceNames: {{- toYaml . | nindent 6 }}
+    verbs: [list, watch]
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
