@@ -1,10 +1,15 @@
+// Tests the transport with the in-cluster configuration of client-node, whose behaviour the operator relies on.
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
-import type { RequestOptions } from "node:https";
+import { once } from "node:events";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { createServer } from "node:https";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { KubeConfig } from "@kubernetes/client-node";
 import { scratchDir } from "../../node/lib/testing/scratch.ts";
-import { ServiceAccount } from "./access.ts";
+import { createPki } from "../pki/issuer.ts";
+import { createTransport } from "./transport.ts";
 
 function setEnvironment(t: TestContext, values: Readonly<Record<string, string>>): void {
   const before = { ...process.env };
@@ -18,7 +23,7 @@ function setEnvironment(t: TestContext, values: Readonly<Record<string, string>>
 }
 
 test("finds the API server from KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT", (t) => {
-  const account = new ServiceAccount();
+  const config = new KubeConfig();
   const servers = [
     ["10.0.0.1", "443", "https://10.0.0.1:443"],
     ["fd00::1", "6443", "https://[fd00::1]:6443"],
@@ -26,26 +31,37 @@ test("finds the API server from KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_P
   ] as const;
   for (const [host, port, server] of servers) {
     setEnvironment(t, { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port });
-    assert.deepEqual(account.getCurrentCluster(), { server });
+    config.loadFromCluster(scratchDir(t));
+    assert.equal(config.getCurrentCluster()?.server, server);
   }
 });
 
-test("picks up a renewed token and CA within a minute", async (t) => {
-  const folder = scratchDir(t);
-  const renew = (number: number): void => {
-    writeFileSync(join(folder, "token"), `token ${number}\n`);
-    writeFileSync(join(folder, "ca.crt"), `authority ${number}`);
+test("picks up a rotated token and CA within a minute", async (t) => {
+  const root = scratchDir(t);
+  const dir = join(root, "var/run/secrets/kubernetes.io/serviceaccount");
+  mkdirSync(dir, { recursive: true });
+  const server = createServer((request, response) =>
+    response.setHeader("connection", "close").end(JSON.stringify(request.headers.authorization)),
+  );
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close());
+  const rotate = async (token: string) => {
+    const pki = createPki();
+    const validity = { notBeforeMs: Date.now() - 3_600_000, notAfterMs: Date.now() + 3_600_000 };
+    const ca = await pki.createCa(token, validity);
+    const leaf = await pki.issue(ca, { ...validity, commonName: "api", hosts: ["127.0.0.1"] });
+    server.setSecureContext({ cert: leaf.certPem, key: leaf.keyPem });
+    writeFileSync(join(dir, "token"), token);
+    writeFileSync(join(dir, "ca.crt"), ca.certPem);
   };
-  let nowMs = 0;
-  const account = new ServiceAccount(folder, () => nowMs);
-  const asked = async (): Promise<readonly unknown[]> => {
-    const options: RequestOptions = { headers: { accept: "x" } };
-    await account.applyToHTTPSOptions(options);
-    return [options.headers, String(options.ca)];
-  };
-  renew(1);
-  assert.deepEqual(await asked(), [{ accept: "x", authorization: "Bearer token 1" }, "authority 1"]);
-  renew(2);
-  nowMs = 60_001;
-  assert.deepEqual(await asked(), [{ accept: "x", authorization: "Bearer token 2" }, "authority 2"]);
+  const port = String((server.address() as AddressInfo).port);
+  setEnvironment(t, { KUBERNETES_SERVICE_HOST: "127.0.0.1", KUBERNETES_SERVICE_PORT: port });
+  await rotate("first");
+  const config = new KubeConfig();
+  config.loadFromCluster(root);
+  const client = createTransport(config, { userAgent: "test" });
+  assert.equal(await client.request({ method: "GET", path: "/" }), "Bearer first");
+  await rotate("second");
+  t.mock.timers.enable({ apis: ["Date"], now: Date.now() + 61_000 });
+  assert.equal(await client.request({ method: "GET", path: "/" }), "Bearer second");
 });

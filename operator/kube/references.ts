@@ -1,6 +1,5 @@
 // Checks the user-provided Secrets and PVCs that a Pod references. If one is missing, the Pod would hang until its Job's
 // deadline. If one belongs to something else, the Pod could expose data that its user may not read.
-
 import type * as k8s from "../lib/manifests.ts";
 import { type KubeClient, unlessStatus } from "./client.ts";
 import { type KubeObject, kinds, listByName, resourcePath } from "./objects.ts";
