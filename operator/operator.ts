@@ -25,8 +25,7 @@ import type { Logger } from "./lib/log.ts";
 import { realClock } from "./lib/real-clock.ts";
 import { GrpcMembers } from "./member/grpc-members.ts";
 import { fetchPage } from "./member/metrics-page.ts";
-import type { Cluster } from "./model/objects.ts";
-import type { Schedule, Snapshot } from "./model/snapshot-objects.ts";
+import { objectsOf } from "./model/stored.ts";
 import {
   certificateSeriesOf,
   readySeriesOf,
@@ -62,7 +61,7 @@ export async function runOperator(
 ): Promise<"stopped" | "lost"> {
   const clock = realClock;
   const queue = new WorkQueue({ clock, random: Math.random });
-  const clusters = () => objectsOf<Cluster>(scope.accessible, kinds.cluster);
+  const clusters = () => objectsOf(scope.accessible, kinds.cluster);
   const metrics = createMetrics({
     queueDepth: () => queue.depth,
     queueAdds: () => queue.adds,
@@ -77,8 +76,8 @@ export async function runOperator(
   registerClusterMetrics(metrics.registry, clusters);
   registerSnapshotMetrics(
     metrics.registry,
-    () => objectsOf<Schedule>(scope.accessible, kinds.schedule),
-    () => objectsOf<Snapshot>(scope.accessible, kinds.snapshot),
+    () => objectsOf(scope.accessible, kinds.schedule),
+    () => objectsOf(scope.accessible, kinds.snapshot),
   );
   registerArchiveMetrics(metrics.registry, clusters, clock);
   let respondedAtMs = clock.nowMs();
@@ -111,7 +110,7 @@ export async function runOperator(
     random: Math.random,
     log,
     clusters,
-    isSynced: (namespace) => scope.isSynced(namespace),
+    mayReconcile: (namespace) => scope.mayReconcile(namespace),
   });
   const cachesIn = (namespace: string | undefined): NamespaceCaches => {
     const cachesFor = (resources: readonly Resource[]) =>
@@ -122,6 +121,7 @@ export async function runOperator(
       namespace,
       watched: [...cachesFor([kinds.cluster, ...ownedKinds, kinds.defrag]), ...snapshotCaches],
       accounts: new AuthCaches({ client, clock, log, paths, createCaches: () => cachesFor(accountKinds) }),
+      self: namespace === undefined ? undefined : namespaceCacheOf(client, log, namespace),
     };
   };
   const scope: Scope = new Scope(
@@ -144,7 +144,7 @@ export async function runOperator(
     },
     ready: { name: "copies", problem: () => scope.problem },
   });
-  const reflectorsDone = scope.run({ clock, log }, shutdown.signal);
+  const reflectorsDone = scope.run({ client, clock, log }, shutdown.signal);
   const members = new GrpcMembers();
   let outcome: "stopped" | "lost" = "stopped";
   try {
@@ -180,7 +180,7 @@ export async function runOperator(
         fetchPage,
         archiveOf: (cluster) => snapshots.archiveOf(cluster),
         readCached: (namespace, name) =>
-          readCaches(cachesOf(scope.accessible), namespace, name, scope.accountsObstacleOf(namespace)),
+          readCaches(scope.accessible, namespace, name, scope.accountsObstacleOf(namespace)),
         readFresh: (namespace, name) => readFresh(client, namespace, name),
         readRemainingObjects: (namespace, name) => readRemainingObjects(client, namespace, name),
         recordEvent: (cluster, event) => void recorder.recordEvent(kinds.cluster, cluster, event),
@@ -211,7 +211,7 @@ export async function runOperator(
           },
           reconcile: async (key) => {
             const [namespace = "", name = ""] = key.split("/");
-            if (scope.isSynced(namespace)) return reconcile(ports, namespace, name);
+            if (scope.mayReconcile(namespace)) return reconcile(ports, namespace, name);
             // A binding Secret can enqueue a cluster in an unwatched namespace. Such a key is not requeued.
             const isInScope = settings.namespaces.length === 0 || settings.namespaces.includes(namespace);
             return isInScope ? unsyncedRetryMs : undefined;
@@ -263,11 +263,14 @@ function createCache(of: {
     namespace,
     name: `${resource.plural}${namespace === undefined ? "" : ` in ${namespace}`}`,
     reflector,
+    all: () => reflector.all(),
   };
 }
 
-function cachesOf(watched: readonly Watched[]) {
-  return watched.map(({ resource, reflector }) => ({ resource, all: () => reflector.all() }));
+/** The field selector lets an RBAC rule with resourceNames allow the watch. */
+function namespaceCacheOf(client: KubeClient, log: Logger, name: string): Reflector<KubeObject> {
+  const selected = { path: resourcePath(kinds.namespace), fieldSelector: `metadata.name=${name}` };
+  return new Reflector({ client, log, ...selected, clock: realClock, random: Math.random, onChange() {} });
 }
 
 function stalledWatchError(watched: readonly Watched[]): string | undefined {
@@ -275,12 +278,6 @@ function stalledWatchError(watched: readonly Watched[]): string | undefined {
   return silent.length === 0
     ? undefined
     : `watches without recent data: ${silent.map(({ name }) => name).join(", ")}`;
-}
-
-function objectsOf<T>(watched: readonly Watched[], { kind }: Resource): readonly T[] {
-  return watched
-    .filter(({ resource }) => resource.kind === kind)
-    .flatMap(({ reflector }) => [...reflector.all()] as unknown as T[]);
 }
 
 /** Waits until the installed CRDs have all fields that this operator depends on. */

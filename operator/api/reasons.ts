@@ -9,6 +9,7 @@ const problems = [
   "CreateContainerConfigError",
   "CreateContainerError",
   "RunContainerError",
+  "InitContainerFailed",
 ] as const;
 export type ProblemReason = (typeof problems)[number];
 
@@ -73,6 +74,7 @@ export const clusterReasons = {
   ],
   AllMembersUpdated: ["Updated", "Outdated"],
   VersionsCompatible: ["Compatible", "OperatorTooOld", "MemberTooOld"],
+  SpecPlausible: ["Plausible", "TinyQuantity", "ZoneWithoutMembers"],
   AuthReady: ["Enabled", "Disabled", "Changing", "SecretMissing", "SecretUnfit", "LoginRefused", "Unknown"],
   CertificatesReady: ["Valid", "Issuing", "Problem"],
   StorageReady: ["Sized", "Resizing", "ResizeRefused", "NotBound", "Incomplete", "ChangingClass"],

@@ -361,6 +361,8 @@ function emitEvents(ports: ReconcilePorts, cluster: Cluster, { status, step }: D
     ports.recordEvent(cluster, { type: "Warning", reason: "OriginalSecretDeleted", message });
   }
   for (const { type, status: now, reason, message } of status.conditions ?? []) {
+    if (type === "SpecPlausible" && now === "False" && message !== conditionOf(cluster, type)?.message)
+      ports.recordEvent(cluster, { type: "Warning", reason, message });
     const before = conditionOf(cluster, type);
     const hasWorsened = reason === "QuorumLost" && before?.reason !== reason;
     if (before === undefined || (before.status === now && !(type === "Available" && hasWorsened))) continue;

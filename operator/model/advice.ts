@@ -6,6 +6,8 @@ export const adviceFor: Readonly<Record<string, string>> = {
     "add or uncordon a node, lower spec.template.resources, or relax spec.spread and the affinity in spec.template",
   VolumeNotBound: "check the StorageClass in spec.storage, and the PVC's Events",
   ImagePullBackOff: "correct spec.version or spec.image",
+  InitContainerFailed:
+    "read the log of that init container, and correct it in spec.template.pod or in the webhook that adds it",
   OOMKilled: "raise the memory limit in spec.template.resources",
   QuotaExceeded:
     "raise the namespace's ResourceQuota, lower spec.template.resources, or delete quarantined PVCs",

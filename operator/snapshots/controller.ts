@@ -8,6 +8,7 @@ import { must } from "../lib/assert.ts";
 import type { Clock, Random } from "../lib/clock.ts";
 import type { Logger } from "../lib/log.ts";
 import type { Cluster } from "../model/objects.ts";
+import { objectsOf } from "../model/stored.ts";
 import { clusterOfArchiveLabel } from "../render/archive.ts";
 import { runController } from "../runtime/controller.ts";
 import { Reflector } from "../runtime/reflector.ts";
@@ -28,9 +29,9 @@ export interface SnapshotControllerOptions {
   readonly random: Random;
   readonly log: Logger;
   /** Returns the clusters from the cluster controller's cache. */
-  readonly clusters: () => Iterable<KubeObject>;
-  /** Whether the caches of a namespace have synced. Objects in other namespaces wait. */
-  readonly isSynced: (namespace: string) => boolean;
+  readonly clusters: () => Iterable<Cluster>;
+  /** Whether a namespace's caches have synced, and it is not being deleted. Objects in other namespaces wait. */
+  readonly mayReconcile: (namespace: string) => boolean;
 }
 
 export const reconcilers: Readonly<Record<string, typeof reconcileSnapshot>> = {
@@ -75,11 +76,11 @@ export class SnapshotController {
 
   /** Runs until the signal is aborted. The caches must have synced before it is called. */
   async run(ports: Omit<SnapshotPorts, "caches" | "clock" | "archives">, signal: AbortSignal): Promise<void> {
-    const { clock, log, clusters, isSynced } = this.#options;
-    const all = (kind: Resource) => () =>
-      this.watched
-        .filter(({ resource }) => resource.kind === kind.kind)
-        .flatMap(({ reflector }) => [...reflector.all()]);
+    const { clock, log, clusters, mayReconcile } = this.#options;
+    const all =
+      <R extends Resource>(kind: R) =>
+      () =>
+        objectsOf(this.watched, kind);
     const caches = {
       clusters,
       snapshots: all(kinds.snapshot),
@@ -101,7 +102,7 @@ export class SnapshotController {
         },
         reconcile: async (key) => {
           const [kind = "", namespace = "", name = ""] = key.split("/");
-          if (!isSynced(namespace)) return unsyncedRetryMs;
+          if (!mayReconcile(namespace)) return unsyncedRetryMs;
           const reconcile = must(reconcilers[kind], "a key begins with a kind that is worked on", { key });
           return reconcile(given, namespace, name);
         },
@@ -131,6 +132,7 @@ export class SnapshotController {
       namespace,
       name: `${resource.plural}${isJobOrPod ? " of snapshots" : ""}${where}`,
       reflector,
+      all: () => reflector.all(),
     };
   }
 }

@@ -1,13 +1,12 @@
 // Finds the volumes of unreachable members, before a restore chooses the survivor.
 import { labels } from "../api/group.ts";
 import type { KubeClient } from "../kube/client.ts";
-import { type KubeObject, kinds } from "../kube/objects.ts";
-import type { Cluster, Member } from "../model/objects.ts";
+import { kinds } from "../kube/objects.ts";
+import type { Cluster } from "../model/objects.ts";
 import { isOwnedBy } from "../model/owner.ts";
+import type { Stored } from "../model/stored.ts";
 import type { UnreachableVolume } from "./decide/log-positions.ts";
 import { list } from "./requests.ts";
-
-type Pvc = KubeObject & { readonly status?: { readonly phase?: string } };
 
 export async function findUnreachableVolumes(
   client: KubeClient,
@@ -17,8 +16,8 @@ export async function findUnreachableVolumes(
   if (unreachable.length === 0) return [];
   const selector = { namespace: metadata.namespace, labelSelector: `${labels.cluster}=${metadata.name}` };
   const [members, pvcs] = await Promise.all([
-    list<Member>(client, kinds.member, selector),
-    list<Pvc>(client, kinds.pvc, selector),
+    list<Stored<typeof kinds.member>>(client, kinds.member, selector),
+    list<Stored<typeof kinds.pvc>>(client, kinds.pvc, selector),
   ]);
   const usable = new Set(pvcs.filter(isUsable).map((pvc) => pvc.metadata.name));
   return members
@@ -30,7 +29,7 @@ export async function findUnreachableVolumes(
     .map(({ metadata: own, spec }) => ({ member: own.name, volumeName: spec.volumeName }));
 }
 
-function isUsable({ metadata, status }: Pvc): boolean {
+function isUsable({ metadata, status }: Stored<typeof kinds.pvc>): boolean {
   const isQuarantined = metadata.labels?.[labels.quarantined] === "true";
   return metadata.deletionTimestamp === undefined && !isQuarantined && status?.phase !== "Lost";
 }

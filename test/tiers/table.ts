@@ -310,6 +310,14 @@ const release: readonly Omit<Suite, "tier">[] = [
     partOf: "archive-sim",
   },
   {
+    name: "operator-sim-slice",
+    checks: "The first 500 seeds of the operator's simulator, which also finds every injected bug.",
+    command: "node test/sim/choose.ts --operator --seeds 500 --mutants",
+    minutes: 6,
+    covers: ["operator/", "test/sim/"],
+    partOf: "operator-sim",
+  },
+  {
     name: "e2e",
     checks:
       "Real members, alone and with etcd members, with etcdctl, client libraries, a browser, S3 and Patroni.",
@@ -370,6 +378,14 @@ const nightly: readonly Omit<Suite, "tier">[] = [
     command: "node test/sim/choose.ts --archive",
     minutes: 20,
     covers: ["node/tools/archive/", "node/tools/object-store/", "node/tools/snapshot/", "test/sim/"],
+  },
+  {
+    name: "operator-sim",
+    checks:
+      "The operator heals, loses no data and reports the truth under overlapping changes and faults, for 5,000 seeds.",
+    command: "node test/sim/choose.ts --operator",
+    minutes: 20,
+    covers: ["operator/", "test/sim/"],
   },
   {
     name: "fresh-seeds",

@@ -1,6 +1,7 @@
 // Reconciles a simulated cluster while the operator crashes and restarts before and after changes. The full form crashes it at
 // every single change, each in its own run. The simulation throws from any request that forms a second cluster, loses quorum,
 // changes the membership without a recorded operation, or deletes needed data. Every run must converge.
+// Scaling, healing, updates and hibernation are left to the seeds of test/sim/operator.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -23,12 +24,6 @@ interface Scenario {
 
 function names(run: Run): string[] {
   return run.sim.entries.map((entry) => entry.name).sort();
-}
-
-function first(run: Run): string {
-  const [name] = run.sim.podNames();
-  assert.ok(name);
-  return name;
 }
 
 function memberCount(run: Run): number {
@@ -97,17 +92,6 @@ const scenarios: readonly Scenario[] = [
     },
   },
   {
-    name: "scaling out to five and in to one",
-    from: bootstrapChanges,
-    play: async (run) => {
-      await ready(run, 3);
-      run.set({ replicas: 5 });
-      await ready(run, 5);
-      run.set({ replicas: 1 });
-      await ready(run, 1);
-    },
-  },
-  {
     name: "the leader's disk is wiped",
     from: bootstrapChanges,
     play: async (run) => {
@@ -135,72 +119,6 @@ const scenarios: readonly Scenario[] = [
       await run.until(() => !names(run).includes(leader.name));
       await ready(run, 3);
       assert.equal(sim.corruptMembers.size, 0, "the alarm was taken back");
-    },
-  },
-  {
-    name: "a damaged member in a cluster that accepts no learner while a voter is down",
-    from: bootstrapChanges,
-    play: async (run) => {
-      run.sim.isStrict = true;
-      await ready(run, 3);
-      const name = first(run);
-      run.sim.damage(name);
-      await run.until(() => !names(run).includes(name));
-      await ready(run, 3);
-    },
-  },
-  {
-    name: "a member's Pod and PVC are deleted",
-    from: bootstrapChanges,
-    play: async (run) => {
-      await ready(run, 3);
-      const name = first(run);
-      run.sim.api.edit("persistentvolumeclaims", `data-${name}`, {
-        metadata: { deletionTimestamp: new Date(run.sim.nowMs).toISOString() },
-      });
-      run.sim.api.edit("pods", name, {
-        metadata: { deletionTimestamp: new Date(run.sim.nowMs).toISOString() },
-      });
-      await run.until(() => !names(run).includes(name));
-      await ready(run, 3);
-    },
-  },
-  {
-    name: "the user deletes an EtcdLikeMember",
-    from: bootstrapChanges,
-    play: async (run) => {
-      await ready(run, 3);
-      const name = run.sim.leaderName() ?? "";
-      run.sim.api.edit("etcdlikemembers", name, {
-        metadata: { deletionTimestamp: new Date(run.sim.nowMs).toISOString() },
-      });
-      await run.until(() => run.sim.api.get("etcdlikemembers", name) === undefined);
-      await ready(run, 3);
-    },
-  },
-  {
-    name: "a node is lost with its Pod",
-    from: bootstrapChanges,
-    play: async (run) => {
-      await ready(run, 3);
-      const name = first(run);
-      run.sim.loseNodeOf(name);
-      await run.until(() => !names(run).includes(name));
-      await run.until(() => run.sim.api.get("etcdlikemembers", name) === undefined);
-      await ready(run, 3);
-    },
-  },
-  {
-    name: "a rolling update",
-    from: bootstrapChanges,
-    play: async (run) => {
-      await ready(run, 3);
-      const uids = () => run.sim.api.all("pods").map(({ metadata }) => metadata.uid);
-      const before = uids();
-      run.set({ options: { snapshotCount: 5_000 } });
-      await run.until(() => run.cluster().status?.updatedReplicas === 3 && run.isReady());
-      await ready(run, 3);
-      assert.ok(uids().every((uid) => !before.includes(uid)));
     },
   },
   {
@@ -371,19 +289,6 @@ const scenarios: readonly Scenario[] = [
       await ready(run, 3);
       assert.deepEqual(names(run), before);
       assert.equal(run.cluster().status?.lastRestore, undefined);
-    },
-  },
-  {
-    name: "hibernation and waking up",
-    from: bootstrapChanges,
-    play: async (run) => {
-      await ready(run, 3);
-      const before = names(run);
-      run.set({ replicas: 0 });
-      await run.until(() => run.sim.podNames().length === 0);
-      run.set({ replicas: 3 });
-      await ready(run, 3);
-      assert.deepEqual(names(run), before);
     },
   },
 ];

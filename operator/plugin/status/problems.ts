@@ -358,6 +358,7 @@ const otherConditions: Readonly<Record<string, readonly [advice: string, ...beni
   CertificatesReady: ["Correct the Secret that the cause names.", "Issuing"],
   AuthReady: ["Correct the Secret with root's password.", "Changing", "Disabled", "LoginRefused", "Unknown"],
   VersionsCompatible: ["Upgrade the operator, or raise spec.version, as the cause says."],
+  SpecPlausible: ["Correct the field that the cause names."],
   StorageReady: [
     "Check the PVCs' Events, the StorageClass and the ResourceQuota.",
     "Resizing",

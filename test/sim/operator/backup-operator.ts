@@ -5,6 +5,7 @@ import type { StoredObject } from "../../../operator/clusters/testing/memory-api
 import { Violation } from "../../../operator/clusters/testing/violation.ts";
 import { kinds, type Resource } from "../../../operator/kube/objects.ts";
 import { must } from "../../../operator/lib/assert.ts";
+import { objectsOf } from "../../../operator/model/stored.ts";
 import { keysOf, reconcilers } from "../../../operator/snapshots/controller.ts";
 import type { SnapshotPorts } from "../../../operator/snapshots/ports.ts";
 import { type BackupWorld, clusterName, namespace } from "./backup-world.ts";
@@ -27,14 +28,18 @@ export class BackupOperator {
 
   constructor(world: BackupWorld, given: Pick<SnapshotPorts, "client" | "recordEvent">) {
     this.#world = world;
-    const cache = (resource: Resource) => () => this.cached(resource);
+    const cache =
+      <R extends Resource>(resource: R) =>
+      () =>
+        objectsOf([{ resource, all: () => this.cached(resource) }], resource);
     const cluster = () => world.api.get(kinds.cluster.plural, clusterName);
     const nowMs = () => world.nowMs();
     const snapshotServiceAccounts = this.serviceAccounts;
     this.#ports = {
       ...given,
       caches: {
-        clusters: () => [cluster() ?? []].flat(),
+        clusters: () =>
+          objectsOf([{ resource: kinds.cluster, all: () => [cluster() ?? []].flat() }], kinds.cluster),
         ...{ snapshots: cache(kinds.snapshot), schedules: cache(kinds.schedule) },
         ...{ restores: cache(kinds.restore), jobs: cache(kinds.job), pods: cache(kinds.pod) },
       },

@@ -7,6 +7,8 @@
 //    (remedies.ts), and that remedy works.
 // 3. Truth. The conditions and the kubectl plugin agree with the simulated state.
 // 4. Quiet. A run without faults emits no Warning. Retries end, and limits count only what their documentation says.
+import { annotations } from "../../../operator/api/group.ts";
+import type { StoredObject } from "../../../operator/clusters/testing/memory-api.ts";
 import { Violation } from "../../../operator/clusters/testing/violation.ts";
 import { eventsOf } from "./events.ts";
 import { applyRemedy } from "./remedies.ts";
@@ -40,7 +42,7 @@ export async function simulate(seed: number, print?: (line: string) => void): Pr
     return { failure: undefined, counts: world.counts };
   } catch (error) {
     if (!(error instanceof Error)) throw error;
-    const text = /^rule \d/.test(error.message) ? error.message : undefined;
+    const text = /^(rule \d|safety|liveness|truth|quiet)/.test(error.message) ? error.message : undefined;
     const failure = text ?? (error instanceof Violation ? `rule 1: ${error.message}` : `bug: ${error.stack}`);
     return { failure, counts: world.counts };
   }
@@ -100,6 +102,9 @@ function differenceFromSpec({ run, sim, spec }: World): string | undefined {
   const pods = sim.pods.all.filter((pod) => !sim.pods.isLost(pod));
   if ([members, pods, sim.entries].some(({ length }) => length !== spec.replicas))
     return "members are left over";
-  const isOpen = ({ status }: (typeof members)[number]) => !(status as { completedAt?: string })?.completedAt;
+  const isOutdated = (pod: StoredObject) =>
+    pod.metadata.annotations?.[annotations.restartedAt] !== spec.restartedAt;
+  if (spec.updateStrategy.type !== "OnDelete" && pods.some(isOutdated)) return "a Pod was not restarted";
+  const isOpen = ({ status }: StoredObject) => !(status as { completedAt?: string })?.completedAt;
   return sim.api.all("etcdlikedefrags").some(isOpen) ? "a defragmentation is open" : undefined;
 }

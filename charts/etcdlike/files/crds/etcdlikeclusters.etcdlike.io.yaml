@@ -6,7 +6,7 @@ metadata:
   labels:
     servicebinding.io/provisioned-service: "true"
   annotations:
-    etcdlike.io/schema-revision: "21"
+    etcdlike.io/schema-revision: "22"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -853,7 +853,7 @@ spec:
                     replaceAfterSeconds:
                       type: integer
                       format: int32
-                      description: Time that a member may be unreachable, or keep crashing without a known exit reason, before the operator replaces it, in seconds. Defaults to 900 (15 minutes).
+                      description: Time that a member may be unreachable, or keep crashing without a known exit reason, before the operator replaces it, in seconds. Time without a quorum, or while paused, does not count. Defaults to 900 (15 minutes).
                       default: 900
                       minimum: 10
                       maximum: 86400
@@ -867,7 +867,7 @@ spec:
                     maxReplacementsPerHour:
                       type: integer
                       format: int32
-                      description: Maximum number of automatic member replacements per hour. Further replacements wait, so that a bad image cannot destroy the cluster. 0 disables automatic replacement. Deleting an EtcdLikeMember replaces it regardless of this limit. Defaults to 2.
+                      description: Maximum number of automatic member replacements per hour. Further replacements wait, so that a bad image cannot destroy the cluster. 0 disables automatic replacement. Deleting an EtcdLikeMember or its PVC replaces a running member regardless of this limit, and does not count. Defaults to 2.
                       default: 2
                       minimum: 0
                       maximum: 20
@@ -1790,7 +1790,7 @@ spec:
                 progressDeadlineSeconds:
                   type: integer
                   format: int32
-                  description: Time that one operation may take before it is reported as stuck, in seconds. A new member that has not joined by then is removed again. Defaults to 600 (10 minutes). The limit grows in proportion for a database above 8 GiB.
+                  description: Time that one operation may take before it is reported as stuck, in seconds. A new member that has not joined by then is removed again, up to three times in a row. Defaults to 600 (10 minutes). The limit grows in proportion for a database above 8 GiB.
                   default: 600
                   minimum: 30
                   maximum: 86400
@@ -1864,6 +1864,10 @@ spec:
                   enum:
                     - OwnNamespace
                   description: Which clients may connect if spec.access is unset. It is missing on clusters that were open to all clients before spec.access existed.
+                createdByRelease:
+                  type: string
+                  description: The operator release whose defaults the cluster got when it was created, such as that of spec.options.compactNearQuota. It is missing on clusters that were created before 0.3.0.
+                  maxLength: 253
                 membershipProtection:
                   type: boolean
                   description: The default of spec.membershipProtection. It is true, except on clusters that were created before that field existed.
@@ -1983,7 +1987,7 @@ spec:
                       since:
                         type: string
                         format: date-time
-                        description: Time when the member last changed between healthy and unhealthy.
+                        description: Time when the member last changed between healthy and unhealthy. For an unhealthy member, it moves forward by the length of a hibernation, an outage or a pause.
                       version:
                         type: string
                         description: The etcd version that the member is compatible with.
@@ -2191,7 +2195,7 @@ spec:
                     startedAt:
                       type: string
                       format: date-time
-                      description: Time when the operation was recorded, before its first step.
+                      description: Time when the operation was recorded, before its first step. It moves forward by the length of a hibernation, an outage or a pause that interrupts a change of members.
                     holder:
                       type: string
                       description: Identity of the operator instance that recorded the operation.
@@ -2201,7 +2205,7 @@ spec:
                       enum:
                         - LearnerFirst
                         - RemoveFirst
-                      description: "Order of a replacement. LearnerFirst: the old member is removed after the new one has caught up. RemoveFirst: it is removed before."
+                      description: "Order of a replacement. LearnerFirst: the new member joins before the old one is removed, if it has room. RemoveFirst: the members reject a learner until the failed member is removed."
                     isAbandoned:
                       type: boolean
                       description: True if the operation was abandoned and the joining member is being removed again.
@@ -2638,10 +2642,15 @@ spec:
                 retryAfter:
                   type: string
                   format: date-time
-                  description: The operator adds no member before this time. It is set when a new member fails to join in time.
+                  description: The operator adds no member before this time. It is set when a new member fails to join.
+                failedJoins:
+                  type: integer
+                  format: int32
+                  description: Number of new members in a row that failed to join. A change of the spec resets it.
+                  minimum: 0
                 replacedAt:
                   type: array
-                  description: Start times of the member replacements in the last hour, for spec.healing.maxReplacementsPerHour.
+                  description: Start times of the automatic member replacements in the last hour, for spec.healing.maxReplacementsPerHour.
                   maxItems: 20
                   x-kubernetes-list-type: atomic
                   items:

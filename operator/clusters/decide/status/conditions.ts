@@ -31,6 +31,7 @@ import {
 } from "../view.ts";
 import { archiveConditionOf } from "./backups.ts";
 import { accessConditionOf } from "./client-access.ts";
+import { plausibilityConditionOf } from "./plausibility.ts";
 import { versionsConditionOf } from "./versions.ts";
 
 /** Returns status.conditions. `step` is the step that the conditions describe. */
@@ -101,6 +102,7 @@ export function conditionsOf(
     objects,
     bindingsConditionOf(view),
     ...historyConditionOf(view),
+    ...plausibilityConditionOf(view.observation),
     ...archiveConditionOf(view.observation, status),
     {
       type: "Paused",

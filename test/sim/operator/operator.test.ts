@@ -1,0 +1,25 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { isFull } from "../../../node/lib/testing/mode.ts";
+import { runSeeds } from "../seeded/runs.ts";
+
+test("the operator keeps its four rules in simulated runs that include replacements, remedies and snapshots", async () => {
+  const { failures, counts } = await runSeeds({ simulator: "operator", first: 1, seeds: isFull ? 500 : 50 });
+  assert.deepEqual(failures, []);
+  for (const what of [
+    "Event: ReplaceFinished",
+    "Event: VolumeDeleted",
+    "Event: MembersUnreachable",
+    "Event: CompleteStored",
+    "a healthy member is removed first",
+    "remedy: correct the spec",
+  ])
+    assert.ok(counts.has(what), `no seed has reached "${what}"`);
+});
+
+test("a seed produces the same trace on every run", async () => {
+  const task = { simulator: "operator", first: 7, seeds: 1, isTraced: true } as const;
+  const { trace } = await runSeeds(task);
+  assert.ok(trace.length > 50);
+  assert.deepEqual((await runSeeds(task)).trace, trace);
+});
