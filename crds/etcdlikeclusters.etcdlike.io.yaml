@@ -2643,6 +2643,10 @@ spec:
                   type: string
                   format: date-time
                   description: The operator adds no member before this time. It is set when a new member fails to join.
+                interruptedAt:
+                  type: string
+                  format: date-time
+                  description: Time since which the cluster has been hibernated, paused or without a quorum that the operator sees.
                 failedJoins:
                   type: integer
                   format: int32

@@ -351,6 +351,11 @@ export const clusterStatus = object(
     retryAfter: optional(
       dateTime("The operator adds no member before this time. It is set when a new member fails to join."),
     ),
+    interruptedAt: optional(
+      dateTime(
+        "Time since which the cluster has been hibernated, paused or without a quorum that the operator sees.",
+      ),
+    ),
     failedJoins: optional(
       count("Number of new members in a row that failed to join. A change of the spec resets it."),
     ),

@@ -21,6 +21,8 @@ export const loginHealthRevision = 18;
 export const takeoverRevision = 19;
 /** The first CRD schema revision with status.createdByRelease. */
 export const createdByRevision = 22;
+/** The first CRD schema revision with status.interruptedAt. */
+export const interruptionRevision = 22;
 export const schemaRevisionAnnotation = `${group}/schema-revision`;
 
 /** Kind, plural and short name of every custom resource. */

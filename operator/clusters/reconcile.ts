@@ -364,8 +364,8 @@ function emitEvents(ports: ReconcilePorts, cluster: Cluster, { status, step }: D
     if (type === "SpecPlausible" && now === "False" && message !== conditionOf(cluster, type)?.message)
       ports.recordEvent(cluster, { type: "Warning", reason, message });
     const before = conditionOf(cluster, type);
-    const hasWorsened = reason === "QuorumLost" && before?.reason !== reason;
-    if (before === undefined || (before.status === now && !(type === "Available" && hasWorsened))) continue;
+    const hasWorsened = type === "Available" && now !== "True" && reason !== before?.reason;
+    if (before === undefined || (before.status === now && !hasWorsened)) continue;
     // Available only returns to Bootstrapping after an aborted migration, which has a separate Event.
     if (type === "Available" && reason !== "Bootstrapping") {
       const isFine = now === "True" || reason === "Hibernated" || reason === "Restarting";

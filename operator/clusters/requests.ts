@@ -8,7 +8,7 @@ import {
   type Resource,
   resourcePath,
 } from "../kube/objects.ts";
-import { nameTaken } from "../kube/rejection.ts";
+import { nameTaken, rejectionOf } from "../kube/rejection.ts";
 import { amountOf } from "../lib/quantity.ts";
 import { isOwnedBy } from "../model/owner.ts";
 import type { Pvc } from "./state.ts";
@@ -31,7 +31,18 @@ export async function create(
   body: KubeObject,
   query: Readonly<Record<string, string>> = {},
 ): Promise<Outcome> {
-  if (await createIfAbsent(client, resource, namespace, body, query)) return done;
+  const isCreated = await createIfAbsent(client, resource, namespace, body, query).catch(
+    async (error: unknown) => {
+      // A quota is checked before the name, so it also rejects an object that exists but is not in the cache yet.
+      if (
+        rejectionOf(error)?.reason === "QuotaExceeded" &&
+        (await findAndRelabel(client, resource, namespace, body))
+      )
+        return true;
+      throw error;
+    },
+  );
+  if (isCreated) return done;
   // The operator never reuses a name, so this is usually an earlier attempt whose response was lost.
   await findAndRelabel(client, resource, namespace, body);
   return done;

@@ -35,7 +35,7 @@ import { selectsPreviousCluster, stepsToObjects, waitIfPeerServiceTaken } from "
 import { stepsToOwnership } from "./objects/orphans.ts";
 import { stepsToCopy } from "./objects/secret-copies.ts";
 import { stepOfOperation } from "./operations.ts";
-import { isStopping, waitForQuorum, withoutOutage } from "./outage.ts";
+import { isStopping, waitForQuorum, withoutInterruption } from "./outage.ts";
 import { rejectionOfStep, StepRetryQueue } from "./rejected-steps.ts";
 import { statusOf } from "./status/status.ts";
 import { stepToDefragment } from "./storage/defragment.ts";
@@ -45,7 +45,7 @@ import { type View, viewOf } from "./view.ts";
 
 export function decide(observed: Observation): Decision {
   const restored = withRestoreHistory(withLastRestoreTime(observed.cluster, observed.restores), observed);
-  const cluster = withNewAttempt(withoutOutage(restored, observed), observed.nowMs);
+  const cluster = withNewAttempt(withoutInterruption(restored, observed), observed.nowMs);
   const view = viewOf({ ...observed, cluster });
   const postponed = new StepRetryQueue(view);
   const step = withPodPreconditions(view, nextStep(view, postponed));

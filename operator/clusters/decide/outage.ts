@@ -1,6 +1,7 @@
 // Tells apart the reasons why no member returns the member list: the members restart as planned, the operator cannot reach them
 // or log in, or the quorum is lost. It also keeps the time of an outage from counting against the members.
 import type { ClusterStatus } from "../../api/cluster-status.ts";
+import { interruptionRevision } from "../../api/group.ts";
 import { secondTime } from "../../lib/time.ts";
 import { cutOffAdvice, withAdvice } from "../../model/advice.ts";
 import { conditionOf } from "../../model/conditions.ts";
@@ -31,7 +32,7 @@ export function outageOf(view: View): Outage {
   const coming = members.filter((one) => isStarting(view, one) || one.health === "Lagging");
   const isComing = coming.length >= quorumOf(votingMembers) && coming.some((one) => isStarting(view, one));
   const cutOff = members.filter(({ isCutOff }) => isCutOff).map(({ name }) => name);
-  if (isRestoring || (isRestartPlanned(view) && cutOff.length === 0 && isComing)) {
+  if (isRestoring || (isRestartPlanned(view) && isComing)) {
     return { reason: "Restarting", message: "waiting for the members to start" };
   }
   if (cutOff.length > 0) {
@@ -82,19 +83,34 @@ export function adviceOn(view: View, one: MemberView, message: string): string {
   return withAdvice(message, one.exitReason ?? one.problem?.reason ?? (isLate ? "NotResponding" : undefined));
 }
 
+/** Whether members can be expected to become healthy and to join. For that they need a quorum, and the operator's help. */
+function isOperating({ cluster, memberList }: Observation): boolean {
+  return memberList !== undefined && !cluster.spec.paused && !isHibernating(cluster);
+}
+
+/** Returns status.interruptedAt. An operator before 0.4.0 left only the Available condition as a record of an outage. */
+export function interruptionRecordOf(observation: Observation): Pick<ClusterStatus, "interruptedAt"> {
+  const { cluster, nowMs, crdRevision = interruptionRevision } = observation;
+  if (
+    isOperating(observation) ||
+    cluster.status?.clusterId === undefined ||
+    crdRevision < interruptionRevision
+  )
+    return {};
+  const available = conditionOf(cluster, "Available");
+  const before = available?.status === "False" ? available.lastTransitionTime : undefined;
+  return { interruptedAt: cluster.status.interruptedAt ?? before ?? secondTime(nowMs) };
+}
+
 /**
- * Returns the cluster with the timers of its status moved forward by an outage or a pause that has just ended. A member needs a
- * quorum and its Pod to be healthy or to join, so that time must not count towards its replacement or its deadline.
+ * Returns the cluster with the timers of its status moved forward by an outage, a hibernation or a pause that has just ended.
+ * That time must not count towards a member's replacement or an operation's deadline.
  */
-export function withoutOutage(cluster: Cluster, { memberList, nowMs }: Observation): Cluster {
-  const [available, paused] = [conditionOf(cluster, "Available"), conditionOf(cluster, "Paused")];
-  const wasDown = available?.status !== "True" && !/^(Alarm|Bootstrapping)/.test(available?.reason ?? "");
-  const ended = [
-    wasDown && memberList !== undefined && !isHibernating(cluster) ? available : undefined,
-    paused?.status === "True" && !cluster.spec.paused ? paused : undefined,
-  ];
-  const outageMs = Math.max(0, ...ended.map((one) => (one ? nowMs - Date.parse(one.lastTransitionTime) : 0)));
-  if (outageMs === 0) return cluster;
+export function withoutInterruption(cluster: Cluster, observation: Observation): Cluster {
+  const { interruptedAt } = cluster.status ?? {};
+  if (interruptedAt === undefined || !isOperating(observation)) return cluster;
+  const { nowMs } = observation;
+  const outageMs = Math.max(0, nowMs - Date.parse(interruptedAt));
   const moved = (time: string) => secondTime(Math.min(nowMs, Date.parse(time) + outageMs));
   const { members = [], operation } = cluster.status ?? {};
   const timers: ClusterStatus = {

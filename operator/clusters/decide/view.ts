@@ -143,7 +143,11 @@ function memberView(observation: Observation, name: string): MemberView {
     volume,
     probe,
     entry,
-    isLeader: probe?.isParticipating === true && probe.leaderId === probe.memberId,
+    isLeader: isCutOff
+      ? Object.values(observation.probes).some(
+          (one) => one.hasResponded && one.isParticipating && one.leaderId === entry?.id,
+        )
+      : probe?.isParticipating === true && probe.leaderId === probe.memberId,
     isCorrupt,
     isFenced,
     isCutOff,

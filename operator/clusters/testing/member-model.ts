@@ -24,6 +24,7 @@ export interface Running {
   /** The tick at which the defragmentation in progress started. */
   defragmentingSince?: number;
   readonly startedTick: number;
+  readonly startedMs?: number;
 }
 
 export const dbInUseBytes = 500_000;

@@ -120,7 +120,7 @@ export class SimulatedCluster
     this.#disks.set(pvcUid, disk);
     const outcome = this.#boot(pod, disk);
     if (typeof outcome === "string") return outcome;
-    this.#running.set(pod.metadata.uid, outcome);
+    this.#running.set(pod.metadata.uid, { ...outcome, startedMs: this.nowMs });
     return undefined;
   }
 
@@ -259,6 +259,12 @@ export class SimulatedCluster
 
   podNames(): string[] {
     return this.pods.all.map((pod) => pod.metadata.name).sort();
+  }
+
+  uptimeMsOf(podName: string): number {
+    return (
+      this.nowMs - (this.#running.get(this.api.get("pods", podName)?.metadata.uid ?? "")?.startedMs ?? 0)
+    );
   }
 
   leaderName(): string | undefined {

@@ -2,6 +2,9 @@
 // operator/ at load time.
 import type { Mutant } from "../seeded/runs.ts";
 
+/** The seeds that are multiples of this draw mostly events of backups. */
+export const backupSeedStep = 5;
+
 const [read, snapshot] = ["snapshots/read.ts", "snapshots/decide/decide-snapshot.ts"];
 
 export const backupMutants: readonly Mutant[] = [

@@ -149,7 +149,11 @@ const faults: Readonly<Record<string, Event>> = {
       world.after(world.pick(durations), () => Object.assign(node, { lostAtMs: undefined }));
     return node.name;
   }),
-  "Kubernetes: fails a Pod": onPod((world, _, pod) => world.sim.pods.isLost(pod) || world.sim.pods.fail(pod)),
+  "Kubernetes: fails a Pod": onPod((world, _, pod) => {
+    if (world.sim.pods.isLost(pod)) return;
+    world.sim.kill(pod.metadata.name);
+    world.sim.pods.fail(pod);
+  }),
   "Kubernetes: restarts all nodes": (world) => {
     // The members come back one by one, as after a power failure.
     const { sim } = world;
@@ -221,6 +225,10 @@ export function eventsOf(world: World): () => void {
   const all = Object.entries(world.isQuiet ? changes : { ...changes, ...faults });
   const weighted = [...all, ...all.filter(([name]) => frequent.test(name)).flatMap((one) => [one, one])];
   const kinds = Array.from({ length: 2 + world.random.below(6) }, () => world.pick(weighted));
+  // Backups have many faults of their own, which need several draws to meet.
+  const backups = all.filter(([name]) => /snapshots|restores|backups/.test(name));
+  if (world.isAboutBackups)
+    kinds.splice(1, kinds.length, ...backups, ...Array(4).fill(backups.at(-1 - Number(world.isQuiet))));
   return () => {
     const [name = "", event] = world.pick(kinds) ?? [];
     world.note(name, JSON.stringify(event?.(world)) ?? "");

@@ -1,6 +1,6 @@
 // Bugs that the simulator has to find. Each replaces a string in a source file of the operator at load time.
 import type { Edit, Mutant } from "../seeded/runs.ts";
-import { backupMutants } from "./backup-mutants.ts";
+import { backupMutants, backupSeedStep } from "./backup-mutants.ts";
 
 export const sourceDir = "operator";
 
@@ -61,7 +61,11 @@ const clusterMutants: readonly Mutant[] = [
   {
     name: "a hibernation counts towards the replacement of a member that is late",
     breaks: "rule 4: c-",
-    ...edit("outage", "wasDown && memberList", 'wasDown && available?.reason === "QuorumLost" && memberList'),
+    ...edit(
+      "outage",
+      "const outageMs =",
+      'if (conditionOf(cluster, "Available")?.reason === "Restarting") return cluster; const outageMs =',
+    ),
   },
   { name: "a healthy member is removed before its successor votes", breaks: "rule 1", ...removesFirst },
   {
@@ -91,4 +95,7 @@ const clusterMutants: readonly Mutant[] = [
   },
 ];
 
-export const mutants: readonly Mutant[] = [...clusterMutants, ...backupMutants];
+export const mutants: readonly Mutant[] = [
+  ...clusterMutants,
+  ...backupMutants.map((one) => ({ ...one, seedStep: backupSeedStep })),
+];

@@ -53,6 +53,13 @@ export class Rules implements Observer {
         throw new Error(`rule 4: Warning ${reason} without a fault: ${message}`);
       const [name = ""] = /c-\d-\w+/.exec(message) ?? [];
       if (type === "Warning" && reason === "RemovingHealthyMember") this.#announced.add(name);
+      const rejected = /(pods|persistentvolumeclaims) "(\S+)" is forbidden/.exec(message);
+      if (
+        reason === "QuotaExceeded" &&
+        message.includes("has no Pod") &&
+        sim.api.get(rejected?.[1] ?? "", rejected?.[2] ?? "")
+      )
+        throw new Error(`rule 3: a quota is said to reject ${rejected?.[2]}, which exists`);
       if (reason === "ReplaceStarted" && message.includes("has not been healthy since"))
         this.#checkTimeout(name);
     };

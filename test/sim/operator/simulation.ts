@@ -54,7 +54,7 @@ async function disturb(world: World): Promise<void> {
   await world.advance(world.oneIn(12) ? world.random.below(20) : 600, () => run.isReady());
   world.isInterleaved = true;
   const drawEvent = eventsOf(world);
-  for (let left = 2 + world.random.below(6); left > 0; left--) {
+  for (let left = 2 + world.random.below(world.isAboutBackups ? 12 : 6); left > 0; left--) {
     drawEvent();
     // Most events land in the operation that the previous one has caused.
     if (world.oneIn(2)) await world.advance(1_000, () => operation() !== undefined || run.isReady());

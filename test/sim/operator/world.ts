@@ -8,6 +8,7 @@ import type { SimulatedCluster } from "../../../operator/clusters/testing/simula
 import { ApiError } from "../../../operator/kube/client.ts";
 import { canonical } from "../../../operator/lib/canonical.ts";
 import { MemberError } from "../../../operator/member/port.ts";
+import { backupSeedStep } from "./backup-mutants.ts";
 import { Backups } from "./backups.ts";
 
 export const antiAffinity = {
@@ -43,6 +44,8 @@ export class World {
   readonly backups: Backups;
   /** In a quiet run, nothing fails, there is room for everything, and users make no mistakes. */
   readonly isQuiet: boolean;
+  /** Most events of such a run concern snapshots, schedules and restores. */
+  readonly isAboutBackups: boolean;
   readonly counts = new Map<string, number>();
   readonly trace: (text: string) => void;
   observer: Observer | undefined;
@@ -64,7 +67,8 @@ export class World {
   constructor(seed: number, print?: (line: string) => void) {
     this.random = new SeededRandom(seed);
     this.isQuiet = this.oneIn(7);
-    const replicas = this.pick([1, 3, 3, 3, 3, 5]);
+    this.isAboutBackups = seed % backupSeedStep === 0;
+    const replicas = this.pick(this.isAboutBackups ? [1, 1, 3] : [1, 3, 3, 3, 3, 5]);
     const spec = {
       replicas,
       version: this.pick(["0.4.0", "0.4.0", "0.4.0", "0.2.0"]),
@@ -98,8 +102,11 @@ export class World {
       pods.nodes.quota.persistentvolumeclaims = replicas + this.pick([0, 1]);
     [pods.startMs, pods.stopMs] = [this.pick([0, 2_000, 6_000]), this.pick([0, 0, 4_000])];
     pods.missingImages.add(`${missingImage}:${spec.version}`);
+    // The kubelet may see a member start before the operator has connected to it again.
+    const reconnectMs = this.pick([0, 0, 3_000]);
     sim.isStrict = this.oneIn(5);
-    sim.isReachable = (name) => !this.cutOff.has(name) && !this.cutOff.has("*");
+    sim.isReachable = (name) =>
+      !this.cutOff.has(name) && !this.cutOff.has("*") && sim.uptimeMsOf(name) >= reconnectMs;
     this.backups = new Backups({
       api: sim.api,
       client: this.run.ports().client,

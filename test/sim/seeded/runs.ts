@@ -18,6 +18,8 @@ export interface Mutant extends Edit {
   readonly name: string;
   /** The rule that must be reported as violated. */
   readonly breaks: string;
+  /** Only the multiples of this are tried as seeds, because the others rarely reach the bug. */
+  readonly seedStep?: number;
   /** Further edits that the bug needs. */
   readonly more?: readonly Edit[];
 }
@@ -83,6 +85,7 @@ async function work({ simulator, first, seeds, mutant: name, isTraced }: Task): 
     trace: [] as string[],
   };
   for (let seed = first; seed < first + seeds; seed++) {
+    if (seed % (mutant?.seedStep ?? 1) !== 0) continue;
     const { failure, counts } = await simulate(
       seed,
       isTraced ? (line) => result.trace.push(line) : undefined,

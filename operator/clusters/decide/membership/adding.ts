@@ -6,6 +6,7 @@ import { isWithin } from "../../../lib/time.ts";
 import { isOverdue } from "../../../model/time-limits.ts";
 import { type Step, wait } from "../decision.ts";
 import { isStarting, waitForQuorum } from "../outage.ts";
+import { rejectionOfStep } from "../rejected-steps.ts";
 import { needsClassChange } from "../storage/storage.ts";
 import {
   findMember,
@@ -101,8 +102,9 @@ export function stepOfReplace(view: View, operation: Operation): Step {
   if (joiner !== undefined && isVoter(joiner)) return stepAfterPromotion(view, joiner, old, why);
   if (old?.entry === undefined) {
     const step = stepToBringIn(view, operation, { name, slot: old?.member?.spec.slot, isObsolete: false });
-    // A promotion is more urgent than the cleanup, which in turn makes room for a successor that is still waiting.
-    return isPromotion(step) ? step : (stepToCleanUpMember(view, old, "Quarantine", why) ?? step);
+    // The successor gets the new member list and its vote first. If it has to wait, the cleanup may make room for it.
+    const isReady = step.kind === "Act" && rejectionOfStep(view, step) === undefined;
+    return isReady ? step : (stepToCleanUpMember(view, old, "Quarantine", why) ?? step);
   }
   // A member that crashes has no exit reason while it restarts, so only one that serves or is fenced has recovered.
   const hasRecovered =

@@ -49,7 +49,7 @@ function stepToReplace(view: View, one: MemberView, reason: string): Step {
   if (view.voters.length === 1 && !mayServe(one)) {
     return wait(
       `cannot replace ${one.name}, the only voter: ${reason}`,
-      one.health === "Failed" ? "DataLost" : "Waiting",
+      one.pod?.isTerminating === true ? "Waiting" : "DataLost",
     );
   }
   if (hasSpareVoter(view) && mayRemove(view, one))

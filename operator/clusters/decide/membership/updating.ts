@@ -123,9 +123,10 @@ export function stepToUpdate(view: View): Step | undefined {
 export function stepOfUpdate(view: View, { member: name, reason: why }: Operation): Step {
   const updated = findMember(view, name);
   if (updated?.member === undefined) return { kind: "Finish" };
-  if (!view.hasQuorum) return waitForQuorum(view);
+  // The problem of the new Pod says more than the outage that it has caused.
+  if (!view.hasQuorum && updated.problem === undefined) return waitForQuorum(view);
   const { pod } = updated;
-  if (isBeyondUpdate(view, updated)) return { kind: "Finish" };
+  if (view.hasQuorum && isBeyondUpdate(view, updated)) return { kind: "Finish" };
   if (pod === undefined || pod.isTerminating) return wait(`the Pod of ${name} is being recreated`);
   if (pod.templateHash !== view.templateHash(name)) {
     const replaced = act({ kind: "DeletePod", name, uid: pod.uid, isReplaced: true, why });

@@ -141,7 +141,7 @@ function availableOf(view: View, step: Step, status: ClusterStatus): ClusterCond
   }
   if (!view.hasQuorum) {
     const outage = outageOf(view);
-    const isUnknown = outage.reason === "MembersUnreachable" || outage.reason === "LoginRefused";
+    const isUnknown = outage.reason === "LoginRefused" || view.members.some(({ isCutOff }) => isCutOff);
     return { type, isTrue: isUnknown ? undefined : false, ...outage };
   }
   // During a migration, the members of the source vote too.
@@ -297,8 +297,10 @@ function unhealthyOf(view: View): readonly string[] {
 function isDownAsPlanned(view: View, one: MemberView): boolean {
   const { type, member, replacement, isPreparing } = view.observation.cluster.status?.operation ?? {};
   const isNamed = one.name === member || one.name === replacement;
-  if ((isNamed && view.hasQuorum && hasLeft(one)) || (type === "Restore" && !isNamed && isPreparing !== true))
-    return true;
+  const isGone = view.hasQuorum
+    ? hasLeft(one)
+    : one.exitReason === "REMOVED" || one.volume?.isQuarantined === true;
+  if ((isNamed && isGone) || (type === "Restore" && !isNamed && isPreparing !== true)) return true;
   if (one.problem !== undefined || one.exitReason !== undefined) return false;
   if (one.health === "Lagging" && !view.hasQuorum && outageOf(view).reason === "Restarting") return true;
   // A new member has no time limit here, because it may have much data to copy.

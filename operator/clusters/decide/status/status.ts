@@ -19,6 +19,7 @@ import { retryRecordOf } from "../membership/retries.ts";
 import { migrationRecordOf } from "../migration/migration-start.ts";
 import { certificatesReportOf } from "../objects/certificates.ts";
 import { aliasRecordOf } from "../objects/objects.ts";
+import { interruptionRecordOf } from "../outage.ts";
 import { compactionRecordOf } from "../storage/history.ts";
 import { quotaRecordOf } from "../storage/quota.ts";
 import { needsClassChange, storageRecordOf } from "../storage/storage.ts";
@@ -133,6 +134,7 @@ function recordOf(view: View, step: Step): Partial<ClusterStatus> {
     ...(before.restored === undefined ? {} : { restored: before.restored }),
     ...(revisionCeiling === undefined ? {} : { revisionCeiling }),
     ...retryRecordOf(view, step),
+    ...interruptionRecordOf(view.observation),
   };
 }
 
