@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ApiError, type ApiRequest } from "../kube/client.ts";
-import { Run } from "./testing/run.ts";
+import { Run, snapshotFile } from "./testing/run.ts";
 
 test("a blocked restore does not run after a newer restore has run", async () => {
   for (const isUpgraded of [false, true]) {
@@ -138,3 +138,12 @@ function evict(run: Run, name: string): void {
   const deletionTimestamp = new Date(run.sim.nowMs).toISOString();
   run.sim.api.edit("pods", name, { metadata: { deletionTimestamp } });
 }
+
+test("a restore whose first member cannot start reports a lost quorum, so that the alert fires", async () => {
+  const run = new Run({ spec: {} });
+  await run.until(() => run.isReady());
+  run.sim.pods.damagedFiles.add(snapshotFile.pvc.path);
+  await run.restore("back");
+  await run.until(() => run.condition("Available")?.reason === "Restarting");
+  await run.until(() => run.condition("Available")?.reason === "QuorumLost", 30);
+});

@@ -9,10 +9,11 @@ import { isHibernating } from "../../model/migration.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
 import { quorumOf } from "../../model/quorum.ts";
+import { isOverdue } from "../../model/time-limits.ts";
 import { isUsable } from "../../model/volumes.ts";
 import { lockoutOf } from "./auth/auth.ts";
 import { type Step, wait } from "./decision.ts";
-import { isLosingVolume, type MemberView, nameWithNode, type View } from "./view.ts";
+import { findMember, isLosingVolume, type MemberView, nameWithNode, type View } from "./view.ts";
 
 /** A member that the operator has restarted counts as failed if it does not serve after this long. */
 const plannedStartMs = 120_000;
@@ -27,14 +28,8 @@ export function outageOf(view: View): Outage {
   const { members, observation } = view;
   const lockout = lockoutOf(observation);
   if (lockout !== undefined) return { reason: "LoginRefused", message: lockout };
-  const { operation, votingMembers = members.length } = observation.cluster.status ?? {};
-  const isRestoring = operation?.type === "Restore" && operation.isPreparing !== true;
-  const coming = members.filter((one) => isStarting(view, one) || one.health === "Lagging");
-  const isComing = coming.length >= quorumOf(votingMembers) && coming.some((one) => isStarting(view, one));
+  if (isRestarting(view)) return { reason: "Restarting", message: "waiting for the members to start" };
   const cutOff = members.filter(({ isCutOff }) => isCutOff).map(({ name }) => name);
-  if (isRestoring || (isRestartPlanned(view) && isComing)) {
-    return { reason: "Restarting", message: "waiting for the members to start" };
-  }
   if (cutOff.length > 0) {
     const message = `the operator cannot reach ${cutOff.join(", ")}, but the cluster may be serving, because their Pods are Ready`;
     return { reason: "MembersUnreachable", message: `${message}: ${cutOffAdvice}` };
@@ -45,6 +40,22 @@ export function outageOf(view: View): Outage {
     "If a change of the spec caused this, revert it. Bring the nodes and volumes back; if they are lost for good, " +
     "create an EtcdLikeRestore";
   return { reason: "QuorumLost", message };
+}
+
+/** Whether the operator has stopped the members, and enough of them are on their way back. Otherwise it is an outage. */
+function isRestarting(view: View): boolean {
+  const { members, observation } = view;
+  const { operation, votingMembers = members.length } = observation.cluster.status ?? {};
+  if (operation?.type === "Restore" && operation.isPreparing !== true) {
+    const { problem, pod } = findMember(view, operation.member) ?? {};
+    return problem === undefined && pod?.restoreError === undefined && !isOverdue(observation, operation);
+  }
+  const coming = members.filter((one) => isStarting(view, one) || one.health === "Lagging");
+  return (
+    isRestartPlanned(view) &&
+    coming.length >= quorumOf(votingMembers) &&
+    coming.some((one) => isStarting(view, one))
+  );
 }
 
 export function waitForQuorum(view: View): Step {
