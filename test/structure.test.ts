@@ -92,6 +92,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "node/tools/object-store": [...belowTools, ...tools("datadir")],
   "node/tools/snapshot": [...belowTools, ...tools("datadir", "object-store")],
   "node/tools/archive": [...belowTools, ...tools("datadir", "object-store", "snapshot")],
+  "node/tools/salvage": [...belowTools, ...tools("datadir", "snapshot", "archive")],
   "node/tools/undo": [...belowTools, ...tools("object-store", "archive")],
   "node/tools/usage": belowTools,
   "node/tools/kv": belowTools,
@@ -99,7 +100,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "node/tools/console": [...belowTools, ...tools("archive", "undo", "usage")],
   "node/tools": [
     ...belowTools,
-    ...tools("datadir", "snapshot", "archive", "undo", "usage", "kv", "console"),
+    ...tools("datadir", "snapshot", "archive", "salvage", "undo", "usage", "kv", "console"),
     "node/member",
   ],
   node: ["node/lib", "node/config", "node/observe", "node/member", "node/tools"],

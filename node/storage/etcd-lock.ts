@@ -13,13 +13,19 @@ export function rejectIfEtcdRuns(disk: Disk, walDirectory: string): void {
   const newest = listSegments(disk, walDirectory).at(-1);
   if (newest === undefined) return;
   const file = `${walDirectory}/${segmentName(newest)}`;
+  if (isLocked(file)) throw new FatalError("LOCKED", `${file} is held by a running etcd`, { file });
+}
+
+/** Reports whether another process has locked the file. This process must not have, since closing it would unlock it. */
+export function isLocked(file: string): boolean {
   const { DatabaseSync: Database } = sqlite();
   const database = new Database(file, { readOnly: true, timeout: 0 });
   try {
     database.exec("PRAGMA schema_version");
+    return false;
   } catch (error) {
-    if (isBusy(error)) throw new FatalError("LOCKED", `${file} is held by a running etcd`, { file }, error);
-    // The file is not a database, so SQLite has read it, and there was no lock.
+    // Any other error says that the file is not a database, so SQLite has read it, and there was no lock.
+    return isBusy(error);
   } finally {
     database.close();
   }

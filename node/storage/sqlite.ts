@@ -1,4 +1,4 @@
-// Loads node:sqlite, which is used only for its file locks, because Node itself has none.
+// Loads node:sqlite, which is used for its file locks, because Node itself has none, and for the tables of a salvage.
 
 import { createRequire } from "node:module";
 

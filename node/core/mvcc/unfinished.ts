@@ -17,7 +17,7 @@ export interface UnfinishedTxn {
 /** The key of the marker in `index_chunks`. It sorts before all tables and after the ID of the next table. */
 const markerKey = new Uint8Array([0, 0, 0, 0, 0, 0, 0, 0, 1]);
 
-export function readUnfinishedTxn(reader: BackendReader): UnfinishedTxn | undefined {
+export function readUnfinishedTxn(reader: Pick<BackendReader, "get">): UnfinishedTxn | undefined {
   const marker = reader.get("index_chunks", markerKey);
   return marker === undefined ? undefined : { revision: readUint64(marker, 0), steps: readUint64(marker, 8) };
 }

@@ -5,7 +5,7 @@ import { createWriteStream } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { Applier } from "../../core/apply/applier.ts";
+import { Applier, type Operations } from "../../core/apply/applier.ts";
 import { type DecodedEntry, readEntry } from "../../core/apply/entry.ts";
 import { checkStoreVersion } from "../../core/apply/store-version.ts";
 import { Lessor } from "../../core/lease/lessor.ts";
@@ -104,14 +104,25 @@ export async function withSnapshotStore<T>(
   use: (replay: Replay) => T | Promise<T>,
 ): Promise<T> {
   const { directory, identities, onProgress } = workspace;
+  onProgress("loading the snapshot");
+  const load = (generation: string) =>
+    withSnapshot({ path, scratchDir: directory, identities }, (snapshot) => {
+      rejectStale(snapshot);
+      if (snapshot.file.hasDigest) snapshot.file.verifyDigest();
+      return loadStore(generation, new BoltReader(snapshot.file), { complete() {} });
+    });
+  return withLoadedStore({ directory, load, minTtlSeconds }, use);
+}
+
+/** Calls `use` with a temporary store in `directory`, which `load` builds. */
+export async function withLoadedStore<T>(
+  options: { directory: string; load: (generation: string) => Promise<void>; minTtlSeconds: number },
+  use: (replay: Replay) => T | Promise<T>,
+): Promise<T> {
+  const { directory, load, minTtlSeconds } = options;
   const generation = join(directory, "store");
   await mkdir(generation, { mode: 0o700 });
-  onProgress("loading the snapshot");
-  await withSnapshot({ path, scratchDir: directory, identities }, (snapshot) => {
-    rejectStale(snapshot);
-    if (snapshot.file.hasDigest) snapshot.file.verifyDigest();
-    return loadStore(generation, new BoltReader(snapshot.file), { complete() {} });
-  });
+  await load(generation);
   let result: T | undefined;
   const work = async (engine: Engine) => {
     const replay = new Replay(engine, minTtlSeconds);
@@ -190,7 +201,7 @@ export class Replay {
       readonly onRevision: ((replayed: ReplayedEntry) => boolean) | undefined;
     },
   ): Promise<boolean> {
-    const { store, backend } = this;
+    const { store } = this;
     const marks = marksOf(segment.header);
     let next = 0;
     for (const entry of unpackEntries(entries)) {
@@ -200,14 +211,7 @@ export class Replay {
         throw new ArchiveError(`${name} has entry ${index}, expected ${this.#index + 1}`);
       const before = store.currentRevision;
       const request = requestOf(entry, name);
-      const begun = request && this.#applier.begin(request, index, isNeverAwaited);
-      if (begun !== undefined && !("ok" in begun)) {
-        for (this.#applier.budget.begin(); begun.next().done !== true; this.#applier.budget.begin()) {
-          if (backend.activeBytes >= flushBytes) await this.#flush();
-        }
-      }
-      this.#index = index;
-      this.#term = entry.term;
+      await this.apply(entry, request);
       while ((marks[next]?.index ?? index) < index) next++;
       const mark = marks[next];
       if (mark?.index === index && mark.revision !== store.currentRevision) {
@@ -216,10 +220,25 @@ export class Replay {
       }
       const isNew = request !== undefined && store.currentRevision > before;
       if ((isNew && onRevision?.({ request, store, timeMs: mark?.timeMs })) || isAtEnd()) return true;
-      if (request?.compaction !== undefined) await this.#finishCompaction();
-      if (backend.activeBytes >= flushBytes) await this.#flush();
     }
     return false;
+  }
+
+  /** Applies the next entry. `request` is its decoded content, if it has any. */
+  async apply(
+    { index, term }: Pick<Entry, "index" | "term">,
+    request: Operations | undefined,
+  ): Promise<void> {
+    const begun = request && this.#applier.begin(request, index, isNeverAwaited);
+    if (begun !== undefined && !("ok" in begun)) {
+      for (this.#applier.budget.begin(); begun.next().done !== true; this.#applier.budget.begin()) {
+        await this.flushIfLarge();
+      }
+    }
+    this.#index = index;
+    this.#term = term;
+    if (request?.compaction !== undefined) await this.#finishCompaction();
+    await this.flushIfLarge();
   }
 
   /** Brings the backend to the state that a snapshot would have. Membership is not replayed: a restore replaces it. */
@@ -231,12 +250,13 @@ export class Replay {
 
   async #finishCompaction(): Promise<void> {
     while (this.store.compaction.step(compactionSlice) !== "idle") {
-      if (this.backend.activeBytes >= flushBytes) await this.#flush();
+      await this.flushIfLarge();
     }
   }
 
-  /** Starts a backend commit, which runs in the store's thread while the next entries are applied. */
-  async #flush(): Promise<void> {
+  /** Starts a backend commit if one is due. It runs in the store's thread while the next entries are applied. */
+  async flushIfLarge(): Promise<void> {
+    if (this.backend.activeBytes < flushBytes) return;
     await this.#flushed;
     this.#flushed = new Promise((done) => this.backend.flush(done));
     this.#garbage.check();
@@ -245,7 +265,7 @@ export class Replay {
 
 const isNeverAwaited = () => false;
 
-function requestOf(entry: Entry, name: string): DecodedEntry | undefined {
+export function requestOf(entry: Entry, name: string): DecodedEntry | undefined {
   try {
     return entry.type === "EntryNormal" && entry.data.length > 0 ? readEntry(entry) : undefined;
   } catch (cause) {

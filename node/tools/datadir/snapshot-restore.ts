@@ -59,6 +59,9 @@ export interface RestoreOptions {
   readonly log: Logger;
 }
 
+/** The directory, inside the new data directory, in which a bootstrap prepares the snapshot. */
+export const fetchingName = "member.fetching";
+
 const firstTerm = 1;
 /** These buckets and keys are not copied, because the restore writes new values for the new cluster. */
 const replacedBuckets: readonly Bucket[] = ["members", "members_removed"];
@@ -124,7 +127,8 @@ async function newCluster(options: Omit<RestoreOptions, "path">): Promise<NewClu
 
 function checkTarget({ dataDir, walDir }: Omit<RestoreOptions, "path">): void {
   const stat = nodeDisk.stat(dataDir);
-  if (stat !== undefined && (!stat.isDirectory || nodeDisk.readdir(dataDir).length > 0)) {
+  const isForeign = (name: string) => name !== fetchingName;
+  if (stat !== undefined && (!stat.isDirectory || nodeDisk.readdir(dataDir).some(isForeign))) {
     throw new Error(`data-dir "${dataDir}" not empty or could not be read`);
   }
   if (walDir !== undefined && nodeDisk.stat(walDir) !== undefined)

@@ -4,7 +4,7 @@
 import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { restoringPath } from "../../storage/data-dir.ts";
-import { type RestoreOptions, restoreSnapshot } from "../datadir/snapshot-restore.ts";
+import { fetchingName, type RestoreOptions, restoreSnapshot } from "../datadir/snapshot-restore.ts";
 import type { Digest } from "./digest.ts";
 
 export interface FirstMemberOptions extends Omit<RestoreOptions, "path" | "hashCheck"> {
@@ -33,10 +33,9 @@ export async function bootstrapMember(
   // If an existing cluster lost the disk of its first member, restoring old data here would start a second cluster.
   if (clusterState !== "new") return { restored: false, reason: "ClusterExists" };
   await mkdir(dataDir, { recursive: true, mode: 0o700 });
-  // The snapshot may not fit into memory, so it goes next to the data directory, on the same volume.
-  const dir = join(dataDir, "..", "first-member");
-  await rm(dir, { recursive: true, force: true });
-  await rm(restoringPath(dataDir), { recursive: true, force: true });
+  // The snapshot may not fit into memory, so it goes into the data directory. A killed attempt leaves these two behind.
+  const dir = join(dataDir, fetchingName);
+  for (const path of [dir, restoringPath(dataDir)]) await rm(path, { recursive: true, force: true });
   if ((await readdir(dataDir)).length > 0) return { restored: false, reason: "DataExists" };
   try {
     await mkdir(dir, { mode: 0o700 });

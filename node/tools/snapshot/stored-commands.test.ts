@@ -189,12 +189,13 @@ test("bootstrap restores a snapshot only if the data directory has no data and t
 
   // The leftovers of an attempt that was killed halfway.
   mkdirSync(join(dataDir, "member.restoring"));
+  mkdirSync(join(dataDir, "member.fetching"));
+  writeFileSync(join(dataDir, "member.fetching", "artifact.db"), "half");
   mkdirSync(join(dataDir, "..", "first-member"));
-  writeFileSync(join(dataDir, "..", "first-member", "artifact.db"), "half");
   const done = await run("bootstrap", ...options, "--sha256", sha256(bytes));
   assert.deepEqual(done.result, { restored: true, sizeBytes: bytes.length, sha256: sha256(bytes) });
   assert.deepEqual(readdirSync(dataDir), ["member"]);
-  assert.deepEqual(readdirSync(join(dir, "volume")), ["data"]);
+  assert.deepEqual(readdirSync(join(dir, "volume")), ["data", "first-member"]);
 
   const again = await run("bootstrap", ...options);
   assert.deepEqual(again.result, { restored: false, reason: "DataExists" });

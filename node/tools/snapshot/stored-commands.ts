@@ -1,4 +1,4 @@
-// The commands `snapshot list|fetch|bootstrap|salvage|delete`, and helpers that they share with verify-commands.ts.
+// The commands `snapshot list|fetch|bootstrap|delete`, and helpers that they share with verify-commands.ts.
 
 import { join } from "node:path";
 import type { Flags } from "../../common/cli/flags.ts";
@@ -27,7 +27,6 @@ import {
 import { snapshotJson, snapshotTable } from "./list-output.ts";
 import { removeManifest } from "./manifest.ts";
 import { resultFlag, withJsonResult } from "./result.ts";
-import { salvage } from "./salvage.ts";
 import { digestFault, fetchTo, hashCheckOf } from "./verify.ts";
 
 export const locationHelp = `LOCATION is the snapshot file: s3://BUCKET/KEY or a local path. The result is one line of JSON.\n${storageHelp}`;
@@ -110,20 +109,6 @@ export const bootstrapCommand: Command = {
       return { path, digest, hashCheck: hashCheckOf(chosen.sha256 !== undefined) };
     });
     return context.given.isSet("latest") && chosen ? { ...result, artifact: chosen.artifact } : result;
-  }),
-};
-
-export const salvageCommand: Command = {
-  synopsis: "DIR --data-dir DIR --name NAME --initial-advertise-peer-urls URL [flags]",
-  summary: "Creates a data directory from that of a stopped member, after the cluster has lost quorum.",
-  details:
-    "Does not modify DIR, and does nothing if --data-dir already contains data. The result is one line of JSON.",
-  wordCount: [1, 1],
-  flags: { ...firstMemberFlags, ...resultFlag },
-  ignores: legacyFlags,
-  run: withJsonResult(async (context) => {
-    const [program = process.execPath, script = ""] = process.argv;
-    return salvage({ ...firstMemberOf(context), from: context.words[0] ?? "", command: [program, script] });
   }),
 };
 

@@ -67,7 +67,7 @@ const mergeCountMin = 64;
 const batchBytesMax = 32_000;
 
 /** The key prefix of the batches in `index_chunks`. It sorts after unfinished.ts's marker key and before all tables. */
-const batchesStart = new Uint8Array([0, 0, 0, 0, 0, 0, 0, 0, 2]);
+export const batchesStart = new Uint8Array([0, 0, 0, 0, 0, 0, 0, 0, 2]);
 const batches: KeyRange = { start: batchesStart, end: new Uint8Array([0, 0, 0, 0, 0, 0, 0, 0, 3]) };
 
 /** Says whether a store has batches of unmerged index changes, without loading them. */

@@ -80,7 +80,7 @@ interface MetaLocation {
   readonly page: number;
 }
 
-function readMeta(disk: Disk, file: DiskFile, { path, fileBytes, page }: MetaLocation): Meta {
+export function readMeta(disk: Disk, file: DiskFile, { path, fileBytes, page }: MetaLocation): Meta {
   const bytes = new Uint8Array(headerBytes + metaBytes);
   const start = page * pageBytes;
   const count = disk.pread(file, bytes, start);

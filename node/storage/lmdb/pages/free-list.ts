@@ -17,7 +17,7 @@ const slotBytes = 8;
 /** The slots of a value that fills one overflow page. */
 const slotsPerPage = (pageBytes - headerBytes) / slotBytes - 1;
 
-const pageRoles = { other: 0, free: 1, list: 2 } as const;
+export const pageRoles = { other: 0, free: 1, list: 2 } as const;
 
 export interface FreeList {
   /** For each page of the file, whether it is free, holds a part of the list, or neither. See `pageRoles`. */

@@ -1,0 +1,116 @@
+// Reads the intact parts of a damaged WAL. After damage, reading resumes at the next sync mark or segment. Both state
+// their own position, so a block that belongs elsewhere is never taken for the continuation.
+
+import { readFileSync } from "node:fs";
+import { nodeDisk } from "../../storage/disk.ts";
+import { checkedCrc, Frame, frameAlignment, isSyncMark, readFrame } from "../../storage/wal/frame.ts";
+import { WalReplay } from "../../storage/wal/replay.ts";
+import { listSegments, segmentName } from "../../storage/wal/segments.ts";
+import { isTorn, lastNonZero } from "../../storage/wal/torn.ts";
+import type { Entry } from "../../wire/raft.ts";
+import { unlessDamaged } from "./store-file.ts";
+
+export class WalScan {
+  readonly #paths: readonly string[];
+  /** The undamaged stretches of the WAL, oldest first. The last one is empty if the WAL ends with damage. */
+  readonly #runs: WalReplay[];
+
+  constructor(directory: string) {
+    const segments = listSegments(nodeDisk, directory);
+    this.#paths = segments.map((segment) => `${directory}/${segmentName(segment)}`);
+    let run = new WalReplay(segments[0]?.firstIndex ?? 0);
+    this.#runs = [run];
+    const frame = new Frame();
+    let crc: number | undefined;
+    for (const [position, { sequence }] of segments.entries()) {
+      const bytes = this.#load(position);
+      const end = lastNonZero(bytes, 0);
+      const beginRun = () => {
+        // The first entry replaces this base index.
+        run = new WalReplay(Number.MAX_SAFE_INTEGER);
+        for (let i = 0; i <= position; i++) run.beginSegment();
+        this.#runs.push(run);
+      };
+      const isMarkAt = (at: number) =>
+        readFrame(bytes, at, frame) === "frame" && isSyncMark(bytes, frame, sequence, at);
+      run.beginSegment();
+      if (readFrame(bytes, 0, frame) === "frame" && frame.crc !== crc) {
+        if (position > 0) beginRun();
+        crc = frame.crc;
+      }
+      let hasMarks = false;
+      for (let at = 0; at < Math.max(end, 1); ) {
+        hasMarks ||= isMarkAt(at);
+        const next = readFrame(bytes, at, frame) === "frame" ? checkedCrc(crc ?? 0, bytes, frame) : undefined;
+        if (next !== undefined && unlessDamaged(() => run.add(bytes, frame) === undefined)) {
+          [crc, at] = [next, frame.end];
+          continue;
+        }
+        const isLast = position === segments.length - 1;
+        if (isLast && at > 0 && next === undefined && isTorn(bytes, { sequence, offset: at, hasMarks }))
+          break;
+        beginRun();
+        do at += frameAlignment;
+        while (at < end && !isMarkAt(at));
+        crc = at < end ? frame.crc : undefined;
+      }
+    }
+  }
+
+  /** The index of the last entry that is known to have existed; 0 without a WAL. */
+  get lastIndex(): number {
+    return Math.max(...this.#runs.map((run) => Math.max(run.hardState.commit, lastIndexOf(run))));
+  }
+
+  /** True if no intact entry follows the last damage, which may therefore have destroyed the newest entries. */
+  get endsWithDamage(): boolean {
+    return lastIndexOf(this.#runs.at(-1) as WalReplay) === 0;
+  }
+
+  /** True if the WAL begins with an empty cluster. That of a restore has a snapshot in term 1, before any leader. */
+  get isFromStart(): boolean {
+    const { baseIndex, lastTerm = 0, snapshots } = this.#runs[0] as WalReplay;
+    return baseIndex === 0 && lastTerm > 1 && !snapshots.some(({ index, term }) => index > 0 && term === 1);
+  }
+
+  /** The index of the newest committed Raft snapshot. */
+  get snapshotIndex(): number {
+    const commit = Math.max(...this.#runs.map(({ hardState }) => hardState.commit));
+    return this.#runs.flatMap((run) => run.snapshots).findLast(({ index }) => index <= commit)?.index ?? 0;
+  }
+
+  /** Yields the intact entries above `index` in ascending order. An entry's data is valid until the next step. */
+  *entriesAfter(index: number): Generator<Entry> {
+    for (const { run, last } of this.#spans())
+      yield* run.scan(index + 1, last + 1, (position) => this.#load(position));
+  }
+
+  /** Returns the highest index up to which all entries after `index` are intact. */
+  reachFrom(index: number): number {
+    let reached = index;
+    for (const { run, last } of this.#spans())
+      if (run.baseIndex <= reached) reached = Math.max(reached, last);
+    return reached;
+  }
+
+  /** Returns the runs with entries, each with the last of its entries that no later leader can have replaced. */
+  #spans(): readonly { readonly run: WalReplay; readonly last: number }[] {
+    const runs = this.#runs.filter((run) => lastIndexOf(run) > 0);
+    return runs.map((run, i) => {
+      const later = runs.slice(i + 1);
+      const hasSameLeader =
+        later[0] === undefined || later[0].termOf(later[0].baseIndex + 1) === run.lastTerm;
+      const last = hasSameLeader ? run.lastIndex : Math.min(run.lastIndex, run.hardState.commit);
+      return { run, last: Math.min(last, ...later.map(({ baseIndex }) => baseIndex)) };
+    });
+  }
+
+  #load(position: number): Uint8Array {
+    const { buffer, byteOffset, length } = readFileSync(this.#paths[position] as string);
+    return new Uint8Array(buffer, byteOffset, length);
+  }
+}
+
+function lastIndexOf({ lastIndex }: WalReplay): number {
+  return lastIndex === Number.MAX_SAFE_INTEGER - 1 ? 0 : lastIndex;
+}
