@@ -234,7 +234,7 @@ interface SegmentBytes {
  * Loads WAL segments and caches only the last one loaded, because two segments take more memory than a small member
  * has. Most members need only entries of the newest segment, which the cache avoids reading twice.
  */
-class SegmentLoader {
+export class SegmentLoader {
   readonly #disk: Disk;
   #cached: (SegmentBytes & { readonly path: string }) | undefined;
 

@@ -50,9 +50,17 @@ const smallBucketLosses = {
 } as const;
 const neededBuckets = ["key", "meta", "auth", "index_chunks", ...Object.keys(smallBucketLosses)] as Bucket[];
 
+/** Enables authentication if `mayBeEnabled`. If it is enabled, creates a lost root user, whose password nothing matches. */
+export function keepAuth(backend: Backend, mayBeEnabled: boolean): void {
+  const auth = new AuthRecords(backend);
+  if (mayBeEnabled) auth.isEnabled = true;
+  if (!auth.isEnabled || auth.user(root)?.roles.includes(root)) return;
+  auth.putUser({ name: utf8(root), password: emptyBytes, roles: [root], options: { noPassword: false } });
+}
+
 export class Rebuild implements StoreSource {
   readonly scan: StoreScan;
-  /** The index of the last applied entry; undefined if it is lost. */
+  /** The index of the last applied entry; undefined if it is lost, or if the store was still being built. */
   readonly index: number | undefined;
   /** True if nothing is missing that a new store needs. */
   readonly isIntact: boolean;
@@ -69,7 +77,7 @@ export class Rebuild implements StoreSource {
     this.scan = scan;
     const index = scan.get("meta", utf8("consistent_index"));
     const compacted = scan.get("meta", utf8("scheduledCompactRev"));
-    this.index = index === undefined ? (scan.isComplete("meta") ? 0 : undefined) : counterOf(index);
+    this.index = index && counterOf(index);
     this.#compactRevision = compacted ? mainOf(compacted) : scan.isComplete("meta") ? 0 : Infinity;
     this.#endRevision = readUnfinishedTxn(scan)?.revision ?? Infinity;
     const hasIndex =
@@ -109,14 +117,6 @@ export class Rebuild implements StoreSource {
     return !scan.isComplete("authUsers") || scan.get("authUsers", utf8(root)) !== undefined;
   }
 
-  /** Enables authentication if it is unknown, and creates a lost root user, with a password that nothing matches. */
-  completeAuth(backend: Backend): void {
-    const auth = new AuthRecords(backend);
-    if (this.isAuthUnknown) auth.isEnabled = true;
-    if (!auth.isEnabled || auth.user(root)?.roles.includes(root)) return;
-    auth.putUser({ name: utf8(root), password: emptyBytes, roles: [root], options: { noPassword: false } });
-  }
-
   /** Reports whether the key's newest version is a put whose value is lost. */
   isLost(key: Uint8Array): boolean {
     return this.#lostRowOf(key) !== undefined;
@@ -149,7 +149,7 @@ export class Rebuild implements StoreSource {
       if (!scan.isComplete(bucket as Bucket)) yield loss;
   }
 
-  /** Names the first revisions above the compact revision that have no record at all, or lack one between two others. */
+  /** Names the first revisions above the compact revision that have no record at all. */
   #gapsText(): string {
     const gaps: string[] = [];
     let last = Math.max(1, this.#compactRevision);

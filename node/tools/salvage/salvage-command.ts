@@ -74,7 +74,7 @@ async function runSalvage(context: Context): Promise<Result> {
       if (lost.count > 0 && !given.isSet("accept-loss")) {
         throw new Error(
           `data is lost (${lost.first.join("; ")}). The log lists all ${lost.count} losses. Nothing was created: ` +
-            "use another member or a backup, or accept the loss with --accept-loss",
+            "use another member or a backup, or accept the loss with --accept-loss (on Kubernetes, survivor.acceptLoss)",
         );
       }
       const auth = new AuthRecords(backend);
@@ -91,7 +91,7 @@ async function runSalvage(context: Context): Promise<Result> {
 }
 
 function rejectOverlap({ source, target }: { readonly source: string; readonly target: string }): void {
-  if (!existsSync(source)) throw new Error(`${source} does not exist`);
+  if (!existsSync(source)) return;
   const parent = nearestDirectory(resolve(target));
   const [one, other] = [realpathSync(source), join(realpathSync(parent), relative(parent, resolve(target)))];
   if (`${one}/`.startsWith(`${other}/`) || `${other}/`.startsWith(`${one}/`))

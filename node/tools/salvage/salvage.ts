@@ -5,7 +5,7 @@
 // Entries that the member did not know to be committed are applied too. A lost leader may have acknowledged them, and
 // if it did not, their clients got no response, so either outcome is allowed.
 //
-// It is tested by damaging each block of real stores, and comparing the result with the undamaged data.
+// test/e2e/datadir/salvage-damage.test.ts damages each block of a real store, and compares the result with the original.
 
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -29,7 +29,7 @@ import { findLiveStore } from "../../storage/lmdb/store-dir.ts";
 import { readFormat } from "../../storage/lmdb/store-format.ts";
 import { readWal } from "../../storage/wal/read.ts";
 import { type Replay, withLoadedStore } from "../archive/replay.ts";
-import { type Loss, Rebuild } from "./rebuild.ts";
+import { keepAuth, type Loss, Rebuild } from "./rebuild.ts";
 import { StoreFile, unlessDamaged } from "./store-file.ts";
 import { ranks, StoreScan } from "./store-scan.ts";
 import { applyWal, recoverValues, walLosses } from "./wal-entries.ts";
@@ -102,14 +102,13 @@ function replayOn<T>(base: Base, job: Job<T>) {
   const complete = (backend: Backend) => {
     if (readDurableState(backend) === undefined)
       writeDurableState(backend, { index: base.index ?? 0, term: 0, confState: emptyConfState });
-    rebuild?.completeAuth(backend);
+    if (rebuild?.isIntact === false) keepAuth(backend, rebuild.isAuthUnknown);
   };
   const load = (generation: string) => loadStore(generation, source, { complete });
   const withStore = job.withStore?.(source, complete) ?? withLoadedStore;
   return withStore({ directory: scratchDir, load, minTtlSeconds: 0 }, async (replay) => {
     const { store, backend } = replay;
-    if (base.isIntact) checkHistory(base, replay, walDir);
-    const revision = store.currentRevision;
+    checkHistory(base, replay, walDir);
     await applyWal(replay, wal, { rebuild, onLoss });
     const lastRevision = store.currentRevision;
     const [last] = (base !== newest && newest.rebuild?.scan.records("key", ranks.current, "DESC")) || [];
@@ -123,7 +122,7 @@ function replayOn<T>(base: Base, job: Job<T>) {
       await replay.flushIfLarge();
     }
     for (const loss of walLosses(replay, wal, { index: base.index, lastRevision })) onLoss(loss);
-    if (rebuild?.hasHistory === false) store.compact(revision);
+    if (rebuild?.hasHistory === false) store.compact(lastRevision);
     await replay.complete();
     return { result: await use(replay, base.name) };
   });
@@ -203,7 +202,11 @@ function checkHistory(base: Base, { backend, index }: Replay, walDir: string): v
   const confState = reading.snapshots.at(-1)?.confState ?? emptyConfState;
   const snapshot = { index: reading.firstIndex - 1, term: 0, confState, data: emptyBytes };
   const summary = summaryOf(contentsOfBackend(backend));
-  const mismatch = findMismatch({ ...summary, term: summary.term || undefined }, { reading, snapshot });
+  const lastChange = base.isIntact ? summary.lastChange : "unknown";
+  const mismatch = findMismatch(
+    { ...summary, lastChange, term: summary.term || undefined },
+    { reading, snapshot },
+  );
   if (mismatch !== undefined) throw twoHistories(base, mismatch, walDir);
 }
 

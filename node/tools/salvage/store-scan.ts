@@ -99,7 +99,11 @@ export class StoreScan {
     const promote = this.database.prepare("UPDATE records SET rank = 0 WHERE bucket = ? AND rank = 1");
     for (const bucket of wanted) {
       if (!databases.has(bucket) ? isAllRead : hasAll(bucket, ranks.current)) this.#complete.add(bucket);
-      else if (hasAll(bucket, ranks.headerless) && promote.run(bucket)) this.#complete.add(bucket);
+      else if (hasAll(bucket, ranks.headerless)) {
+        // The count shows that none of these records is a leftover.
+        promote.run(bucket);
+        this.#complete.add(bucket);
+      }
     }
   }
 

@@ -2,14 +2,13 @@
 
 import type { Operations } from "../../core/apply/applier.ts";
 import { isLongTxn } from "../../core/apply/long-requests.ts";
-import { AuthRecords } from "../../core/auth/auth-records.ts";
 import { root } from "../../core/auth/requester.ts";
 import type { Bucket } from "../../lib/backend.ts";
 import { noLease } from "../../lib/ids.ts";
 import type { Entry } from "../../wire/raft.ts";
 import { CompareTarget, type PutRequest, type TxnRequest } from "../../wire/rpc.ts";
 import { type Replay, requestOf } from "../archive/replay.ts";
-import type { Loss, Rebuild } from "./rebuild.ts";
+import { keepAuth, type Loss, type Rebuild } from "./rebuild.ts";
 import type { WalScan } from "./wal-scan.ts";
 
 /** Applies the entries up to the first gap, and reports those whose outcome may depend on something that is lost. */
@@ -50,7 +49,7 @@ function isUnsure(request: Operations, index: number, rebuild: Rebuild): boolean
   );
 }
 
-/** Reports the entries that could not be applied to the base at `index`. If one enables authentication, it is enabled. */
+/** Reports the entries that could not be applied to the base at `index`. If one shows authentication, it is enabled. */
 export function* walLosses(
   replay: Replay,
   wal: WalScan,
@@ -70,11 +69,13 @@ export function* walLosses(
   let enablesAuth = false;
   for (const entry of wal.entriesAfter(replay.index)) {
     const request = operationsOf(entry);
-    enablesAuth = request.authEnable !== undefined || (enablesAuth && request.authDisable === undefined);
+    enablesAuth =
+      (request.authEnable ?? request.authenticate) !== undefined ||
+      (enablesAuth && request.authDisable === undefined);
     for (const key of index === undefined ? [] : keysOf(request))
       yield { kind: "outdated", key, text: `entry ${entry.index} may have changed it` };
   }
-  if (enablesAuth) new AuthRecords(replay.backend).isEnabled = true;
+  if (enablesAuth) keepAuth(replay.backend, true);
 }
 
 /**

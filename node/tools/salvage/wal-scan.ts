@@ -1,16 +1,17 @@
 // Reads the intact parts of a damaged WAL. After damage, reading resumes at the next sync mark or segment. Both state
 // their own position, so a block that belongs elsewhere is never taken for the continuation.
 
-import { readFileSync } from "node:fs";
 import { nodeDisk } from "../../storage/disk.ts";
 import { checkedCrc, Frame, frameAlignment, isSyncMark, readFrame } from "../../storage/wal/frame.ts";
+import { SegmentLoader } from "../../storage/wal/read.ts";
 import { WalReplay } from "../../storage/wal/replay.ts";
 import { listSegments, segmentName } from "../../storage/wal/segments.ts";
-import { isTorn, lastNonZero } from "../../storage/wal/torn.ts";
+import { isTorn } from "../../storage/wal/torn.ts";
 import type { Entry } from "../../wire/raft.ts";
 import { unlessDamaged } from "./store-file.ts";
 
 export class WalScan {
+  readonly #loader = new SegmentLoader(nodeDisk);
   readonly #paths: readonly string[];
   /** The undamaged stretches of the WAL, oldest first. The last one is empty if the WAL ends with damage. */
   readonly #runs: WalReplay[];
@@ -23,8 +24,7 @@ export class WalScan {
     const frame = new Frame();
     let crc: number | undefined;
     for (const [position, { sequence }] of segments.entries()) {
-      const bytes = this.#load(position);
-      const end = lastNonZero(bytes, 0);
+      const { bytes, contentEnd: end } = this.#loader.load(this.#paths[position] as string);
       const beginRun = () => {
         // The first entry replaces this base index.
         run = new WalReplay(Number.MAX_SAFE_INTEGER);
@@ -82,7 +82,11 @@ export class WalScan {
   /** Yields the intact entries above `index` in ascending order. An entry's data is valid until the next step. */
   *entriesAfter(index: number): Generator<Entry> {
     for (const { run, last } of this.#spans())
-      yield* run.scan(index + 1, last + 1, (position) => this.#load(position));
+      yield* run.scan(
+        index + 1,
+        last + 1,
+        (position) => this.#loader.load(this.#paths[position] as string).bytes,
+      );
   }
 
   /** Returns the highest index up to which all entries after `index` are intact. */
@@ -103,11 +107,6 @@ export class WalScan {
       const last = hasSameLeader ? run.lastIndex : Math.min(run.lastIndex, run.hardState.commit);
       return { run, last: Math.min(last, ...later.map(({ baseIndex }) => baseIndex)) };
     });
-  }
-
-  #load(position: number): Uint8Array {
-    const { buffer, byteOffset, length } = readFileSync(this.#paths[position] as string);
-    return new Uint8Array(buffer, byteOffset, length);
   }
 }
 

@@ -1,14 +1,14 @@
+// Salvages small data directories with chosen damage, in this process, and compares the result with the undamaged data.
+
 import assert from "node:assert/strict";
 import { cpSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { textOf, utf8 } from "../../lib/bytes.ts";
-import { SeededRandom } from "../../lib/random.ts";
-import { isFull } from "../../lib/testing/mode.ts";
-import { scratchDir } from "../../lib/testing/scratch.ts";
-import { codecs } from "../../wire/codecs.ts";
-import { CompareTarget } from "../../wire/rpc.ts";
-import { salvageInMemory } from "./testing/in-memory.ts";
+import { textOf, utf8 } from "../../../node/lib/bytes.ts";
+import { SeededRandom } from "../../../node/lib/random.ts";
+import { isFull } from "../../../node/lib/testing/mode.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
+import { salvageInMemory } from "../../../node/tools/salvage/testing/in-memory.ts";
 import {
   addUser,
   compact,
@@ -22,7 +22,10 @@ import {
   type Step,
   txn,
   writeMember,
-} from "./testing/member-files.ts";
+} from "../../../node/tools/salvage/testing/member-files.ts";
+import { runInProcess } from "../../../node/tools/testing/run.ts";
+import { codecs } from "../../../node/wire/codecs.ts";
+import { CompareTarget } from "../../../node/wire/rpc.ts";
 
 async function salvage({ from }: MemberFiles, walDir?: string) {
   const { losses, replay } = await salvageInMemory(from, walDir);
@@ -91,9 +94,8 @@ test("names the keys that may be outdated when both records and the key index ar
 
 test("finds the current version in postponed index changes", async (t) => {
   const keyOf = (i: number) => `${i}/${"k".repeat(1_880)}`;
-  const all = (value: string, step: number) =>
-    txn(Array.from({ length: 2_000 / step }, (_, i) => put(keyOf(i * step), `${value}${i * step}.`)));
-  const member = await writeMember(scratchDir(t), [all("old", 1), "flush", all("new", 2), "flush"], 4);
+  const all = (value: string) => txn(Array.from({ length: 1_100 }, (_, i) => put(keyOf(i), `${value}${i}.`)));
+  const member = await writeMember(scratchDir(t), [all("old"), "flush", all("new"), "flush"], 4);
   assert.match(readFileSync(join(dirname(member.store), "FORMAT"), "utf8"), / 2\.0/);
   damage(member.store, "flip", "new998\\.");
   const lost = keyOf(998);
@@ -167,6 +169,24 @@ test("authentication stays enabled when its record is lost, and a deleted user s
   );
 });
 
+test("never falls back to the unfinished state of a restore, which has the keys but no users", async (t) => {
+  const dir = scratchDir(t);
+  const member = await restoredMember(t, [put("a", "1"), addUser("shop"), ...enableAuth]);
+  const from = join(dir, "restored");
+  const restore = ["snapshot", "restore", member.from, "--skip-hash-check", `--data-dir=${from}`];
+  assert.equal((await runInProcess(restore)).exitCode, 0);
+  damage(join(from, "member", "store-1", "data.mdb"), "flip", "hash-of-shop");
+  const { others, named } = await salvage({ ...member, from });
+  assert.deepEqual([others[0], named], ["auth true", ["auth"]]);
+});
+
+test("a lost value that the WAL has replaced cannot be read at an older revision", async (t) => {
+  const member = await restoredMember(t, [put("a", "current")], [put("a", "next")]);
+  damage(member.store, "flip", "current");
+  const { keys, named, compactRevision } = await salvage(member);
+  assert.deepEqual([keys, named, compactRevision], [member.contents.keys, [], 3]);
+});
+
 test("a lost lease is granted again, so that its keys still expire", async (t) => {
   const member = await restoredMember(t, [grant(0x4c45415345494421n), put("a", "1", 0x4c45415345494421n)]);
   damage(member.store, "flip", "LEASEID!\x08");
@@ -191,6 +211,7 @@ test("stops at a gap in the WAL, names the keys written after it, and keeps auth
   damage(member.wal, "flip", "damaged");
   const { keys, others, named } = await salvage(member);
   assert.deepEqual([[...keys.keys()], others[0], named], [["a"], "auth true", ["revisions", "outdated a"]]);
+  assert.match(others[1] ?? "", /root/);
 });
 
 test("reports a WAL that is shorter than the store or missing, and reads one from another directory", async (t) => {
