@@ -14,6 +14,7 @@ import { memoryLimit } from "./lib/memory-limit.ts";
 import { humanBytes } from "./lib/text/human-bytes.ts";
 import { describeSystemError } from "./lib/text/system-errors.ts";
 import { openFailpoints } from "./member/failpoints/open-failpoints.ts";
+import { withNextStep } from "./member/next-step.ts";
 import { startMember } from "./member/start-member.ts";
 import { onBusError } from "./observe/bus-error.ts";
 import { exitWith, type FatalExitOptions, installFatalExit } from "./observe/fatal-exit.ts";
@@ -58,7 +59,7 @@ function decisionOf(argv: readonly string[], environment: Environment): Decision
 
 /** Runs a member until it receives a stop signal or fails. */
 async function runMember({ config, log, fatalExit }: Started, environment: Environment): Promise<void> {
-  const exit = (error: unknown): never => exitWith(error, fatalExit);
+  const exit = (error: unknown): never => exitWith(withNextStep(error, config), fatalExit);
   onBusError(config.dataDir, exit);
   const parentTempDir = environment[parentVariable];
   if (parentTempDir !== undefined) exitWithParent(parentTempDir);
@@ -112,7 +113,7 @@ export function start(
     case "run": {
       const { config, notices } = decision;
       const fatalExit: FatalExitOptions = { terminationLog: config.terminationLog };
-      installFatalExit(fatalExit);
+      installFatalExit((error) => exitWith(withNextStep(error, config), fatalExit));
       const log = openLog(config.log);
       logStart(log, argv, notices);
       logHost(log);

@@ -1,6 +1,6 @@
 // Validates a data directory using all of its files: the WAL, the `.snap` files, etcd's `snap/db`, CURRENT and our
 // stores. It either selects the store that the member starts from, or fails with an error that names the conflicting
-// files and the remedy. It runs before anything is repaired or removed. test/e2e/datadir has the table of combinations.
+// files (member/next-step.ts adds the last resort). It runs before anything is repaired or removed. test/e2e/datadir has the table of combinations.
 //
 // etcd's store and ours derive from the same Raft log, so the store with the higher applied index is used, whichever
 // program ran last. No acknowledged write is lost: entries that the store lacks are in the WAL.
@@ -34,9 +34,7 @@ export type ReadGeneration = (memberDir: string, dir: string) => Promise<StoreSu
 
 export type StoreAtPath = StoreSummary & { readonly path: string };
 
-const lastResortAdvice =
-  "replace the member (remove it from the cluster and add it again with an empty data directory), or restore a snapshot";
-const mismatchAdvice = `Put back the files that belong together. If they are lost, ${lastResortAdvice}`;
+const mismatchAdvice = "Put back the files that belong together, if you have them";
 
 /**
  * Returns undefined for the directory of a member that has never started. Rejects with a FatalError: DATA_LOST for data
@@ -111,15 +109,9 @@ async function checkNoData(
   const search = walExists(nodeDisk, inside)
     ? `There is one in ${inside}: start without --wal-dir, or move it`
     : "If the WAL is on another disk, mount it and check --wal-dir";
-  const source = hasOwn ? memberDir.replace(/\/member$/, "") : etcdStorePath(memberDir);
-  const lastResort =
-    hasOwn || hasEtcd
-      ? `. As a last resort, "etcdlike snapshot restore ${source} --skip-hash-check" creates a new cluster from the store`
-      : "";
   throw new FatalError(
     "DATA_LOST",
-    `there is no write-ahead log in ${directory}, but the data directory has ${files.join(", ")}. ` +
-      `${search}. If it is lost, ${lastResortAdvice}${lastResort}`,
+    `there is no write-ahead log in ${directory}, but the data directory has ${files.join(", ")}. ${search}`,
     { file: directory },
   );
 }
@@ -233,6 +225,6 @@ function withAdvice<T>(read: () => T): T {
 /** Appends the remedy to a file reader's error, which only says what is wrong with the file. */
 function throwWithAdvice(error: unknown): never {
   if (!(error instanceof FatalError) || !error.reason.endsWith("_DAMAGED")) throw error;
-  const advice = `Put back the original file if it was moved or replaced; otherwise ${lastResortAdvice}`;
+  const advice = "Put back the original file if it was moved or replaced";
   throw new FatalError(error.reason, `${error.message}. ${advice}`, error.details, error.cause);
 }

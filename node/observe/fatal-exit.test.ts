@@ -60,7 +60,7 @@ test("a fatal error writes the same single line to stderr and the termination lo
     assert.deepEqual([reason, file, offset, index], ["WAL_DAMAGED", "w", 16, 3]);
 
     const bug = run(
-      `installFatalExit({ terminationLog: process.env.TERMINATION_LOG }); Promise.reject(new TypeError("a bug"));`,
+      `installFatalExit((error) => exitWith(error, { terminationLog: process.env.TERMINATION_LOG })); Promise.reject(new TypeError("a bug"));`,
     );
     assert.equal(bug.status, 1);
     const fields = JSON.parse(bug.stderr) as Record<string, unknown>;

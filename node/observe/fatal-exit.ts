@@ -74,8 +74,8 @@ function exitImmediately(exitCode: number): never {
   exitProcess(exitCode);
 }
 
-/** Handles uncaught exceptions and unhandled rejections with `exitWith`. */
-export function installFatalExit(options: FatalExitOptions): void {
-  process.on("uncaughtException", (error) => exitWith(error, options));
-  process.on("unhandledRejection", (reason) => exitWith(reason, options));
+/** Handles uncaught exceptions and unhandled rejections with `exit`. */
+export function installFatalExit(exit: (error: unknown) => never): void {
+  process.on("uncaughtException", exit);
+  process.on("unhandledRejection", exit);
 }

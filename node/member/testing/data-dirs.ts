@@ -200,7 +200,11 @@ export async function expectRightOrRejected(sources: Sources, combination: Combi
       rejection.message.includes(`${dataDir}/member/`),
       `${label} names no file: ${rejection.message}`,
     );
-    assert.match(rejection.message, /replace the member|to continue from it, move/, label);
+    assert.match(
+      rejection.message,
+      /Put back the|check --wal-dir|without --wal-dir|to continue from it, move/,
+      label,
+    );
     assert.deepEqual(fingerprintOf(dataDir), before, label);
     return;
   }

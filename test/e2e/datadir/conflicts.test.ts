@@ -51,13 +51,9 @@ test("a member checks at startup that the files in its data directory are consis
       [
         { ...etcdFiles, wal: "missing" },
         "DATA_LOST",
-        /no write-ahead log in \S+\/wal, but .*snap\/db.*--wal-dir.*restore \S+\/db /,
+        /no write-ahead log in \S+\/wal, but .*snap\/db.*--wal-dir/,
       ],
-      [
-        { ...ours, wal: "missing" },
-        "DATA_LOST",
-        /has \S+\/CURRENT, \S+\/store-2.*restore \S+\/combined --skip/,
-      ],
+      [{ ...ours, wal: "missing" }, "DATA_LOST", /has \S+\/CURRENT, \S+\/store-2.*--wal-dir/],
       [
         { ...ours, wal: "older", snap: "older" },
         "STORE_DAMAGED",
