@@ -100,6 +100,7 @@ test("bumping the revision raises it and marks all earlier revisions as compacte
     return outcome.count;
   };
   assert.equal(countOf(store), countOf(original.store));
+  assert.equal(store.keyCount, countOf(original.store));
   assert.throws(() => records.bump(Number.MAX_SAFE_INTEGER), /is above 2\^53/);
 });
 

@@ -5,7 +5,7 @@
 
 import { pagesOf, rangeOf, type Span } from "../../common/etcd-client/key-pages.ts";
 import { type ClusterAccess, MemberClient, RequestError } from "../../common/etcd-client/member-client.ts";
-import { VersionWalk } from "../../core/mvcc/index/version-walk.ts";
+import { ofClientKeys, VersionWalk } from "../../core/mvcc/index/version-walk.ts";
 import { recordAt } from "../../core/mvcc/records.ts";
 import type { BackendReader } from "../../lib/backend.ts";
 import { compareBytes, equalBytes } from "../../lib/bytes.ts";
@@ -107,7 +107,7 @@ export async function* keysInCluster(
 
 /** Yields the keys of a span in a store that is not being written. The revision must not be compacted. */
 export function* keysInStore(reader: BackendReader, span: Span, revision: number): Generator<KeyValue> {
-  const walk = new VersionWalk(reader, { ...span, revision });
+  const walk = new VersionWalk(reader, ofClientKeys({ ...span, revision }));
   while (!walk.isDone) {
     const page: Uint8Array[] = [];
     for (let bytes = 0; bytes < pageBytes && page.length < pageKeysMax && walk.next(); ) {

@@ -6,7 +6,7 @@ import type { Backend } from "../../../lib/backend.ts";
 import { emptyBytes } from "../../../lib/bytes.ts";
 import { bytesOfSortKey, type SortKey, sortKeyOf } from "../../../lib/collections/sort-key.ts";
 import { type Revision, readUint64, writeUint64 } from "../revision.ts";
-import { VersionWalk } from "./version-walk.ts";
+import { ofClientKeys, VersionWalk } from "./version-walk.ts";
 
 /** The key of the stored count in `index_chunks`. It sorts after postponed-index.ts's batches and before all tables. */
 const countKey = new Uint8Array([0, 0, 0, 0, 0, 0, 0, 0, 3]);
@@ -61,7 +61,7 @@ export class KeyTotal {
   /** Counts the next batch of keys. This must not run while a transaction is in progress. */
   step(revision: Revision): void {
     const start = bytesOfSortKey(this.#next ?? "");
-    const walk = new VersionWalk(this.#backend, { start, end: undefined, revision });
+    const walk = new VersionWalk(this.#backend, ofClientKeys({ start, end: undefined, revision }));
     walk.allow(entriesPerStep);
     while (walk.next()) this.#count++;
     this.#next = walk.isDone ? undefined : sortKeyOf(walk.pause() ?? emptyBytes);

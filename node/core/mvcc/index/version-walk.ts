@@ -26,6 +26,11 @@ export interface WalkRange {
   readonly revision: Revision;
 }
 
+/** Leaves out the empty key. No client can read or write it, but a revision bump stores it, as in etcd. */
+export function ofClientKeys<Range extends Pick<WalkRange, "start">>(range: Range): Range {
+  return range.start.length > 0 ? range : { ...range, start: Uint8Array.of(0) };
+}
+
 /** A range for a walk that visits the newest version of every key in the index, including tombstones. */
 type HeadsRange = Omit<WalkRange, "revision"> & { readonly revision: "any" };
 

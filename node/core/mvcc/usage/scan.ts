@@ -6,7 +6,7 @@
 // and never visit others. They are tested against an array of versions, with writes and compactions between the slices.
 
 import type { BackendReader } from "../../../lib/backend.ts";
-import { VersionWalk } from "../index/version-walk.ts";
+import { ofClientKeys, VersionWalk } from "../index/version-walk.ts";
 import type { Revision } from "../revision.ts";
 
 /** The keys in [start, end). Without `end`, the span goes up to the last key. */
@@ -41,7 +41,7 @@ export const bytesPerEntry = 256;
 
 /** Returns a walk over the keys of a span that exist at the view's revision. */
 export function walkOf({ reader, currentRevision }: ScanView, span: KeySpan): VersionWalk {
-  return new VersionWalk(reader, { ...span, revision: currentRevision });
+  return new VersionWalk(reader, ofClientKeys({ ...span, revision: currentRevision }));
 }
 
 /** The children of a prefix are the keys directly below it, and the longer prefixes that end at the next separator. */

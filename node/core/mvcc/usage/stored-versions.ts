@@ -9,7 +9,7 @@ import type { Cursor } from "../../../lib/backend.ts";
 import { successor } from "../../../lib/bytes.ts";
 import { historyKey, isHistoryOf, type KeyLocation, type Table } from "../index/index-key.ts";
 import { decodeVersion, type RecordId } from "../index/version.ts";
-import { VersionWalk } from "../index/version-walk.ts";
+import { ofClientKeys, VersionWalk } from "../index/version-walk.ts";
 import { bytesPerEntry, type KeySpan, type ScanView } from "./scan.ts";
 
 export interface VersionVisitor {
@@ -41,7 +41,7 @@ export class StoredVersions {
   constructor(view: ScanView, span: KeySpan, visitor: VersionVisitor) {
     this.#view = view;
     this.#visitor = visitor;
-    this.#walk = new VersionWalk(view.reader, { ...span, revision: "any" });
+    this.#walk = new VersionWalk(view.reader, ofClientKeys({ ...span, revision: "any" as const }));
   }
 
   /** Visits about `entriesMax` index entries, and at least one. Returns true when the scan is finished. */
