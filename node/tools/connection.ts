@@ -1,9 +1,17 @@
 // The only parser of connection flags, which match etcdctl's flags and variables. Invalid values throw UsageError.
 
 import type { Arguments, Flag, Flags } from "../common/cli/flags.ts";
-import { type ClusterAccess, firstResponding, type Login } from "../common/etcd-client/member-client.ts";
+import {
+  type ClusterAccess,
+  firstResponding,
+  type Login,
+  MemberClient,
+  RequestError,
+} from "../common/etcd-client/member-client.ts";
+import { hexId } from "../lib/ids.ts";
+import { plainLine } from "../lib/text/plain-text.ts";
 import { services } from "../wire/services.ts";
-import { fail } from "./command.ts";
+import { type Context, fail, type Terminal } from "./command.ts";
 
 const etcdctlFlags = {
   endpoints: { value: "URL,...", help: "client URLs of the cluster's members" },
@@ -94,8 +102,54 @@ export function loginOf(given: Arguments): Login | undefined {
   return { name: user.slice(0, colon), password: user.slice(colon + 1) };
 }
 
+/** Describes the clusters if the endpoints that respond within the dial timeout belong to more than one. */
+async function separateClustersOf(connection: Connection): Promise<string | undefined> {
+  const { endpoints, access, dialTimeoutMs } = connection;
+  const ask = async (endpoint: string) => {
+    const client = new MemberClient(endpoint, access);
+    try {
+      const stop = AbortSignal.timeout(dialTimeoutMs);
+      const list = services.cluster.memberList;
+      const { header, members } = await client.call(list, { linearizable: false }, dialTimeoutMs, stop);
+      const urls = members.find(({ ID }) => ID === header?.memberId)?.clientURLs.join() ?? "";
+      return [{ endpoint, clusterId: header?.clusterId ?? 0n, memberId: header?.memberId, urls }];
+    } catch (error) {
+      // The command itself reports an endpoint that it needs and cannot use.
+      if (error instanceof RequestError) return [];
+      throw error;
+    } finally {
+      client.close();
+    }
+  };
+  const all = endpoints.length < 2 ? [] : (await Promise.all(endpoints.map(ask))).flat();
+  // Members that were restored with the same flags have the same IDs, but each publishes its own client URLs.
+  const isSeparate = all.some((a) =>
+    all.some((b) => a.clusterId !== b.clusterId || (a.memberId === b.memberId && a.urls !== b.urls)),
+  );
+  const list = all
+    .map(({ endpoint, clusterId }) => `${endpoint} (cluster ID ${hexId(clusterId)})`)
+    .join(", ");
+  return isSeparate ? `the endpoints belong to separate clusters: ${list}` : undefined;
+}
+
+export async function warnOfSeparateClusters({ write }: Terminal, connection: Connection): Promise<void> {
+  const text = await separateClustersOf(connection);
+  if (text !== undefined) write(2, `Warning: ${plainLine(text)}\n`);
+}
+
+/** For commands that must not guess which history is meant. */
+export async function rejectSeparateClusters(connection: Connection): Promise<void> {
+  const text = await separateClustersOf(connection);
+  if (text !== undefined) throw new Error(`${text}. Pass the endpoints of only one of them`);
+}
+
 /** With --cluster, replaces the endpoints by one client URL of each member that has started. Rejects if no member responds. */
-export async function withMembers(given: Arguments, connection = connectionOf(given)): Promise<Connection> {
+export async function withMembers(
+  context: Context,
+  connection = connectionOf(context.given),
+): Promise<Connection> {
+  const { given } = context;
+  await warnOfSeparateClusters(context, connection);
   if (!given.isSet("cluster")) return connection;
   const { client, result } = await firstResponding(connection, (one) =>
     one.call(services.cluster.memberList, { linearizable: false }, shortTimeoutMs(connection)),

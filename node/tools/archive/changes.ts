@@ -5,6 +5,7 @@ import { equalBytes } from "../../lib/bytes.ts";
 import { KeyValueScan } from "../../wire/hot-kv.ts";
 import type { Archive } from "./archive.ts";
 import { ArchiveError, type BaseRecord } from "./format.ts";
+import { type Fate, fatesOf } from "./lineage.ts";
 import { overviewOf, rowsOf } from "./overview.ts";
 import { notFoundError } from "./points.ts";
 import { type ReplayedEntry, type Workspace, withReplay } from "./replay.ts";
@@ -13,6 +14,8 @@ export interface Change {
   /** An upper bound on the time of the change. Undefined if the archive has no timestamp for it. */
   readonly timeMs: number | undefined;
   readonly timeline: number;
+  /** Absent if the archive has one timeline. */
+  readonly fate?: Fate;
   readonly revision: number;
   /** The user who made the change; empty if authentication is disabled. */
   readonly user: string;
@@ -41,6 +44,8 @@ export async function listChanges(
   const overview = await overviewOf(archive);
   const ranges = overview.ranges.filter(({ record }) => (timeline ?? record.timeline) === record.timeline);
   if (rowsOf(ranges).length === 0) throw notFoundError(overview, { kind: "latest", timeline });
+  const hasTimelines = new Set(overview.ranges.map(({ record }) => record.timeline)).size > 1;
+  const fateOf = fatesOf(overview.ranges);
   for (const [record, span] of ranges.flatMap((range) =>
     range.spans.map((one) => [range.record, one] as const),
   )) {
@@ -57,6 +62,7 @@ export async function listChanges(
       const about = {
         timeMs,
         timeline: record.timeline,
+        ...(hasTimelines && { fate: fateOf(record.timeline, store.currentRevision) }),
         revision: store.currentRevision,
         user: request.username,
       };

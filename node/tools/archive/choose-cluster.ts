@@ -25,6 +25,8 @@ export interface Candidate {
   readonly range?: RangeState;
   /** The reason why archiving from this member cannot append to `range`; undefined if it can. */
   readonly blocker?: string;
+  /** The revision of `range`'s timeline that the member was restored to, if that is known. */
+  readonly fork?: { readonly revision: number } | undefined;
 }
 
 export interface Survey {
@@ -116,8 +118,9 @@ async function candidateOf(
   );
   const timeline = copied?.record.timeline ?? (restoredFrom && timelineOf(restoredFrom, ranges));
   const range = lastRanges.find(({ record }) => record.timeline === timeline);
+  const fork = copied === undefined && restoredFrom ? { revision: restoredFrom.revision } : undefined;
   if (range !== undefined)
-    return { kind: "restored", member, range, blocker: `it was restored from timeline ${timeline}` };
+    return { kind: "restored", member, range, fork, blocker: `it was restored from timeline ${timeline}` };
   const isOwnMember = ranges.some(({ record }) =>
     restoredFrom?.members.some((id) => record.members.includes(id)),
   );
@@ -167,7 +170,7 @@ function timelineOf(backup: Backup, ranges: readonly RangeState[]): number | und
 
 /** Builds the metadata record for a new archive range that starts at the chosen member's last index. */
 export function newRangeOf(
-  { kind, member, range }: Candidate,
+  { kind, member, range, fork }: Candidate,
   { ranges, lastNumber }: Overview,
   fields: Pick<RangeRecord, "id" | "startedMs" | "members">,
 ): RangeRecord {
@@ -187,6 +190,11 @@ export function newRangeOf(
     parent:
       range === undefined
         ? null
-        : { timeline: range.record.timeline, rangeId: range.record.id, coveredMs: archivedMsOf(range) },
+        : {
+            timeline: range.record.timeline,
+            rangeId: range.record.id,
+            coveredMs: archivedMsOf(range),
+            ...fork,
+          },
   };
 }

@@ -33,6 +33,8 @@ export interface ParentTimeline {
   /** The ID of the parent timeline's last range. */
   readonly rangeId: string;
   readonly coveredMs: number;
+  /** The revision that was restored, before any bump. Absent if it is unknown, as in files from before release 0.4.0. */
+  readonly revision?: number;
 }
 
 /** A contiguous sequence of archived Raft entries, which begins after `lastIndex`. */
@@ -217,7 +219,12 @@ const listOf =
   (value) =>
     Array.isArray(value) && value.every((one) => typeof one === "string" && pattern.test(one));
 const isBaseName: Check = (value) => listOf(/^bases\/[\d.-]+\.json$/)([value]);
-const isParent = hasFields<ParentTimeline>({ timeline: isCount, rangeId: isHex, coveredMs: isCount });
+const isParent = hasFields<ParentTimeline>({
+  timeline: isCount,
+  rangeId: isHex,
+  coveredMs: isCount,
+  revision: (value) => value === undefined || isCount(value),
+});
 const isPeriod = hasFields<Period>({
   ...{ sequence: isCount, index: isCount, sinceMs: isTime, revision: isCount },
   ...{ skewMs: Number.isSafeInteger, previousUntilMs: isTime },

@@ -27,6 +27,30 @@ export function lineageOf(ranges: readonly RangeState[], newest: RangeState): re
   return lineage;
 }
 
+/** Whether the newest timeline has a change, was restored without it, or is not known to be related to it. */
+export type Fate = "kept" | "abandoned" | "unknown";
+
+/** Returns a function that tells the fate of a timeline's revision. `ranges` must not be empty. */
+export function fatesOf(ranges: readonly RangeState[]): (timeline: number, revision: number) => Fate {
+  const lineage = lineageOf(ranges, ranges.at(-1) as RangeState);
+  // The newest timeline and its ancestors, each with the last of its revisions that was kept, if that is known.
+  const forks = new Map<number | undefined, number | undefined>([[lineage[0]?.record.timeline, Infinity]]);
+  for (const { record } of lineage.slice(0, -1)) {
+    const { parent, reason } = record;
+    if (reason !== "gap" && parent !== null && parent !== "unknown")
+      forks.set(parent.timeline, parent.revision);
+  }
+  const siblings = ranges
+    .filter((range) => !forks.has(range.record.timeline))
+    .filter((range) => lineageOf(ranges, range).some(({ record }) => forks.has(record.timeline)))
+    .map(({ record }) => record.timeline);
+  return (timeline, revision) => {
+    const fork = forks.get(timeline);
+    if (fork !== undefined) return revision <= fork ? "kept" : "abandoned";
+    return siblings.includes(timeline) ? "abandoned" : "unknown";
+  };
+}
+
 /** Returns the first range of `range`'s timeline. Follows ancestry, because a lost record's timeline is only guessed. */
 export function firstRangeOf(ranges: readonly RangeState[], range: RangeState): RangeState {
   const lineage = lineageOf(ranges, range);

@@ -92,19 +92,23 @@ function gapsOf(rows: readonly Row[]) {
 }
 
 /** The columns have fixed widths, because the lines are printed while the log is read. */
-const changeRow = (time: string, revision: string, user: string, type: string, key: string) =>
-  `${time.padEnd(24)}  ${revision.padEnd(10)}  ${user.padEnd(12)}  ${type.padEnd(6)}  ${key}\n`;
+const changeRow = (cells: readonly string[], key: string) =>
+  `${cells.map((cell, i) => cell.padEnd([24, 10, 12, 6, 12][i] ?? 0)).join("  ")}  ${key}\n`;
 
-export const changeHeading = changeRow("TIME", "REVISION", "USER", "TYPE", "KEY");
+/** An archive with several timelines has one more column, so the heading depends on the first change. */
+export function changeHeading(first?: Change): string {
+  return changeRow(["TIME", "REVISION", "USER", "TYPE", ...(first?.fate ? ["TIMELINE"] : [])], "KEY");
+}
 
-export function changeLine({ timeMs, revision, user, type, key }: Change): string {
-  return changeRow(
+export function changeLine({ timeMs, timeline, fate, revision, user, type, key }: Change): string {
+  const cells = [
     timeMs === undefined ? "-" : timeText(timeMs),
     String(revision),
     plainLine(user) || "-",
     type,
-    keyText(key),
-  );
+  ];
+  if (fate !== undefined) cells.push(fate === "kept" ? String(timeline) : `${timeline}:${fate}`);
+  return changeRow(cells, keyText(key));
 }
 
 /** Returns one line of JSON. The key is in base64, as in etcdctl's output. */

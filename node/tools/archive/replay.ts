@@ -16,6 +16,7 @@ import { type DurableState, readDurableState, writeDurableState } from "../../co
 import { WatchHub } from "../../core/watch/watch-hub.ts";
 import { loadStore } from "../../datadir/load/load-store.ts";
 import type { Engine } from "../../lib/backend.ts";
+import type { NodeId } from "../../lib/ids.ts";
 import { GarbageLimit } from "../../lib/memory/garbage.ts";
 import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
 import { SeededRandom } from "../../lib/random.ts";
@@ -24,6 +25,7 @@ import { BoltReader } from "../../storage/bbolt/reader.ts";
 import { withGeneration } from "../../storage/lmdb/build-generation.ts";
 import { unpackEntries } from "../../wire/packed-entries.ts";
 import type { Entry } from "../../wire/raft.ts";
+import { raftCodecs } from "../../wire/raft-codec.ts";
 import { rejectStale, withSnapshot } from "../datadir/open-snapshot.ts";
 import { type Archive, entriesOf } from "./archive.ts";
 import { ArchiveError, marksOf, names, type Segment } from "./format.ts";
@@ -142,6 +144,8 @@ export async function withLoadedStore<T>(
 export class Replay {
   readonly backend: Overlay;
   readonly store: Store;
+  /** The cluster's members after the last applied segment entry. The backend has those of the base snapshot. */
+  readonly memberIds: Set<NodeId>;
   readonly #applier: Applier;
   readonly #garbage = new GarbageLimit();
   readonly #base: DurableState | undefined;
@@ -165,6 +169,7 @@ export class Replay {
       nowMs: () => 0,
       metrics: silentMetrics,
     });
+    this.memberIds = new Set(members.list().map(({ id }) => id));
     this.backend = backend;
     this.store = store;
     this.#base = readDurableState(backend);
@@ -212,6 +217,9 @@ export class Replay {
       const before = store.currentRevision;
       const request = requestOf(entry, name);
       await this.apply(entry, request);
+      const change = entry.type === "EntryConfChange" ? raftCodecs.ConfChange.decode(entry.data) : undefined;
+      if (change?.type === "ConfChangeRemoveNode") this.memberIds.delete(change.nodeId);
+      else if (change !== undefined) this.memberIds.add(change.nodeId);
       while ((marks[next]?.index ?? index) < index) next++;
       const mark = marks[next];
       if (mark?.index === index && mark.revision !== store.currentRevision) {

@@ -6,7 +6,12 @@ import type { Flags } from "../../common/cli/flags.ts";
 import { plainLine } from "../../lib/text/plain-text.ts";
 import { type CommandResult, fail, printed } from "../command.ts";
 import { connectionFlags, loginOf, withMembers } from "../connection.ts";
-import { checkRestore, nearestDirectory, restoreSnapshot } from "../datadir/snapshot-restore.ts";
+import {
+  checkRestore,
+  fewerMembersWarning,
+  nearestDirectory,
+  restoreSnapshot,
+} from "../datadir/snapshot-restore.ts";
 import { FileStore } from "../object-store/file-store.ts";
 import { digestOf } from "../snapshot/digest.ts";
 import { bootstrapMember } from "../snapshot/first-member.ts";
@@ -100,12 +105,13 @@ async function runRestore(context: ArchiveContext): Promise<CommandResult> {
   const output = options?.dataDir ?? out;
   const restoreIn = async (workspace: Workspace) => {
     const job = await restoreJobOf({ archive, overview, workspace }, target);
-    const { path, revision, timeline } = await restoreToSnapshot(job);
+    const { path, revision, timeline, memberCount } = await restoreToSnapshot(job);
     const missing = highestRevisionOf(overview) - revision;
     if (options !== undefined && options.bumpRevision > 0 && options.bumpRevision <= missing) {
       const advice = `Clients that have seen it will miss changes; restore again with a --bump-revision well above ${missing}`;
       write(2, `Warning: the cluster has already been at revision ${revision + missing}. ${advice}\n`);
     }
+    if (options !== undefined) write(2, fewerMembersWarning(options, memberCount));
     if (options !== undefined) await restoreSnapshot({ ...options, path, range: job.point.range.id });
     else if (!(await new FileStore(out).write(createReadStream(path, { highWaterMark: 1 << 20 }))))
       throw new Error(`${out} exists`);
@@ -132,7 +138,7 @@ async function runRehearsal(context: ArchiveContext): Promise<Result> {
   if (given.has("endpoints") && !isLatest)
     fail("--endpoints compares the cluster's current revision, so it excludes a target");
   const isCompared = isLatest && given.text("endpoints") !== undefined;
-  const cluster = isCompared ? await withMembers(given) : undefined;
+  const cluster = isCompared ? await withMembers(context) : undefined;
   const loginCheck = given.isSet("check-login") ? { login: loginOf(given) } : undefined;
   try {
     const overview = await overviewOf(archive);
@@ -168,7 +174,7 @@ async function runBootstrap(context: ArchiveContext): Promise<Result> {
     };
     const overview = await overviewOf(archive);
     const job = await restoreJobOf({ archive, overview, workspace }, target);
-    const { path, ...rest } = await restoreToSnapshot(job);
+    const { path, memberCount: _, ...rest } = await restoreToSnapshot(job);
     reached = rest;
     const more = isFromHighest ? Math.max(0, highestRevisionOf(overview) - rest.revision) : 0;
     return {

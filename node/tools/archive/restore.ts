@@ -26,14 +26,16 @@ export interface RestoredState {
 }
 
 /** Writes the snapshot into the workspace, with etcd's checksum at its end. Rejects as `withReplay` does. */
-export async function restoreToSnapshot(job: RestoreJob): Promise<RestoredState & { readonly path: string }> {
+export async function restoreToSnapshot(
+  job: RestoreJob,
+): Promise<RestoredState & { readonly path: string; readonly memberCount: number }> {
   const { directory, onProgress } = job.workspace;
   const path = join(directory, "snapshot.db");
   const reached = await withReplay(job, async (replay) => {
     await replay.complete();
     onProgress("writing the snapshot");
     writeNewFile(withoutSyncs(nodeDisk), path, (file) => writeBuckets(replay.backend, file));
-    return restoredStateOf(replay, job.point);
+    return { ...restoredStateOf(replay, job.point), memberCount: replay.memberIds.size };
   });
   const sha = createHash("sha256");
   for await (const block of createReadStream(path, { highWaterMark: 1 << 20 })) sha.update(block);

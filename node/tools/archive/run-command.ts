@@ -6,7 +6,7 @@ import { MemberClient } from "../../common/etcd-client/member-client.ts";
 import { hexId } from "../../lib/ids.ts";
 import { realClock } from "../../observe/real-clock.ts";
 import { listenAddressOf, printed } from "../command.ts";
-import { connectionFlags, connectionOf } from "../connection.ts";
+import { connectionFlags, connectionOf, warnOfSeparateClusters } from "../connection.ts";
 import { packingFlags, packingOf } from "../snapshot/flags.ts";
 import { withJsonResult } from "../snapshot/result.ts";
 import { Archiver } from "./archiver.ts";
@@ -42,9 +42,11 @@ export const run = withArchive({
   },
   async run(context) {
     const { given, archive, log } = context;
-    const { endpoints, access } = connectionOf(given);
+    const connection = connectionOf(given);
+    const { endpoints, access } = connection;
     // Fail at startup on a malformed endpoint or an unreadable certificate, instead of retrying.
     for (const endpoint of endpoints) new MemberClient(endpoint, access).close();
+    void warnOfSeparateClusters(context, connection);
     const ending = Promise.withResolvers<Error | undefined>();
     const archiver = new Archiver({
       archive,

@@ -56,6 +56,7 @@ export const status = withArchive({
 export const log = withArchive({
   synopsis: "LOCATION [flags]",
   summary: "Lists the changes of keys, with time, revision and user.",
+  details: 'If there are several timelines, a change that a restore has undone is marked as "abandoned".',
   flags: {
     prefix: { value: "PREFIX", help: "only the keys with this prefix" },
     since: { value: "TIME", help: `from this time: ${timeHelp}` },
@@ -71,14 +72,15 @@ export const log = withArchive({
       untilMs: given.timeMs("until") ?? Number.POSITIVE_INFINITY,
       timeline: given.integer("timeline", 0),
     };
-    let heading = isJson ? "" : changeHeading;
+    let needsHeading = !isJson;
     await withWorkspace(context, (workspace) =>
       listChanges({ archive, workspace }, filter, (change) => {
-        write(1, heading + (isJson ? changeJson(change) : changeLine(change)));
-        heading = "";
+        if (needsHeading) write(1, changeHeading(change));
+        needsHeading = false;
+        write(1, isJson ? changeJson(change) : changeLine(change));
       }),
     );
-    return printed(heading);
+    return printed(needsHeading ? changeHeading() : "");
   },
 });
 

@@ -44,7 +44,7 @@ gives access. Any other address requires --listen-cert and --listen-key, and the
   async run(context) {
     const listener = listenerOf(context.given);
     if (context.given.has("snapshot")) await serveSnapshot(context, listener);
-    else await serve(await sessionsOf(context.given, listener), listener, context);
+    else await serve(await sessionsOf(context, listener), listener, context);
     return printed();
   },
 };
@@ -67,14 +67,15 @@ function listenerOf(given: Arguments): ListenOptions {
   return { ...plain, tls: { cert: readFileSync(certificate.path), key: readFileSync(key.path) } };
 }
 
-async function sessionsOf(given: Arguments, { tls }: ListenOptions): Promise<Sessions> {
+async function sessionsOf(context: Context, { tls }: ListenOptions): Promise<Sessions> {
+  const { given } = context;
   const connection = connectionOf(given);
-  if (tls === undefined) return new TokenSession(new ClusterSource(await withMembers(given, connection)));
+  if (tls === undefined) return new TokenSession(new ClusterSource(await withMembers(context, connection)));
   if (connection.access.login !== undefined)
     fail(
       "--user and --listen-cert exclude each other: each user of the console logs in with an account of their own",
     );
-  return new LoginSessions(connection, (options) => withMembers(given, options));
+  return new LoginSessions(connection, (options) => withMembers(context, options));
 }
 
 function serveSnapshot(context: Context, listener: ListenOptions): Promise<void> {

@@ -4,7 +4,7 @@
 // atomically at the end.
 
 import { rmSync } from "node:fs";
-import { dirname } from "node:path";
+import { dirname, resolve } from "node:path";
 import { checkOwnMember, type InitialMember } from "../../config/member-config.ts";
 import { SameUrls } from "../../config/same-urls.ts";
 import { confChangeOf } from "../../core/membership/change.ts";
@@ -75,8 +75,8 @@ interface NewCluster {
   readonly confState: ConfState;
 }
 
-/** On failure, leaves no files and rejects with an Error or FatalError. */
-export async function restoreSnapshot(options: RestoreOptions): Promise<void> {
+/** Returns the number of members in the snapshot. On failure, leaves no files and rejects with an Error or FatalError. */
+export async function restoreSnapshot(options: RestoreOptions): Promise<number> {
   const { path, dataDir, walDir, identities, log } = options;
   const cluster = await newCluster(options);
   checkTarget(options);
@@ -87,14 +87,31 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<void> {
     "snap-dir": `${dataDir}/member/snap`,
   };
   log.info("restoring snapshot", fields);
-  await withSnapshot({ path, scratchDir: nearestDirectory(dataDir), identities }, (snapshot) => {
+  const input = { path, scratchDir: nearestDirectory(dataDir), identities };
+  const memberCount = await withSnapshot(input, async (snapshot) => {
     rejectStale(snapshot);
     const reader = checkedReader(snapshot.file, options);
     checkContent(reader);
     if (snapshot.warning !== undefined) log.warn("the file may be stale", { path, reason: snapshot.warning });
-    return build(reader, cluster, options);
+    await build(reader, cluster, options);
+    return [...reader.records("members")].length;
   });
   log.info("restored snapshot", fields);
+  return memberCount;
+}
+
+/** Returns a line for standard error if the new cluster has fewer members than the source had, and otherwise "". */
+export function fewerMembersWarning(
+  { initialCluster }: Omit<RestoreOptions, "path">,
+  sourceCount: number,
+): string {
+  const count = new Set(initialCluster.map(({ name }) => name)).size;
+  if (count >= sourceCount) return "";
+  return (
+    `Warning: the source had ${sourceCount} members, but --initial-cluster has ${count}. Members that are restored ` +
+    "without each other form separate clusters, whatever flags they start with. To restore all members, pass each " +
+    "one's --name and --initial-advertise-peer-urls, and the same --initial-cluster\n"
+  );
 }
 
 /** Validates the cluster settings and target directories as `restoreSnapshot` does, without changing anything. */
@@ -171,17 +188,25 @@ function textAt(reader: BoltReader, bucket: Bucket, name: string): string | unde
 async function build(reader: BoltReader, cluster: NewCluster, options: RestoreOptions): Promise<void> {
   const { dataDir, walDir } = options;
   const tempDir = restoringPath(dataDir);
-  ensureDir(nodeDisk, tempDir);
+  // Only directories that this restore has created may be removed, so creating one that exists must fail.
+  const created: string[] = [];
+  const create = (path: string) => {
+    ensureDir(nodeDisk, dirname(path));
+    nodeDisk.mkdir(path);
+    created.push(path);
+    nodeDisk.fsyncDir(dirname(path));
+  };
   try {
+    create(tempDir);
     const revision = await buildStore(reader, tempDir, cluster, options);
     const { index, memberIds: members } = summaryOf(contentsOfBolt(reader));
     await writeOrigin(tempDir, { members, index, revision, range: options.range ?? "" });
+    if (walDir !== undefined && resolve(walDir) !== resolve(dataDir)) create(walDir);
     buildWal({ disk: nodeDisk, memberDir: tempDir, walDir }, cluster);
     nodeDisk.rename(tempDir, `${dataDir}/member`);
     nodeDisk.fsyncDir(dataDir);
   } catch (error) {
-    rmSync(tempDir, { recursive: true, force: true });
-    if (walDir !== undefined) rmSync(walDir, { recursive: true, force: true });
+    for (const path of created) rmSync(path, { recursive: true, force: true });
     throw error;
   }
 }

@@ -123,7 +123,7 @@ export const watch: Command = {
       prevKv: given.isSet("prev-kv"),
     });
     const warn = ({ message }: Error) => write(2, `Warning: ${message}; reconnecting\n`);
-    for await (const response of resumingWatch(await withMembers(given), request, warn)) {
+    for await (const response of resumingWatch(await withMembers(context), request, warn)) {
       const hasReader = write(1, joinLines([linesOf(response)].flat()));
       if (!hasReader) break;
       if (response.compactRevision > 0)
@@ -155,7 +155,7 @@ async function sendAndPrint<Request, Response>(
   simpleLines: (response: Response) => readonly Line[],
 ): Promise<CommandResult> {
   const linesOf = isJson(context) ? (response: Response) => [goJson(response)] : simpleLines;
-  const connection = await withMembers(context.given);
+  const connection = await withMembers(context);
   const timeoutMs = shortTimeoutMs(connection);
   // A read chooses the endpoint, because a write that timed out may have been applied and must not be sent again.
   const { client } = await firstResponding(connection, async (one) => {

@@ -16,7 +16,7 @@ import {
 } from "../command.ts";
 import { formatHash, hashOfFile } from "../datadir/file-hash.ts";
 import { type OpenedSnapshot, withSnapshot } from "../datadir/open-snapshot.ts";
-import { restoreSnapshot } from "../datadir/snapshot-restore.ts";
+import { fewerMembersWarning, restoreSnapshot } from "../datadir/snapshot-restore.ts";
 import { formatStatus, type OutputFormat, outputFormat, snapshotStatus } from "../datadir/snapshot-status.ts";
 import { identitiesOf, identityFlag, ignoredByRestore, restoreFlags, restoreOptionsOf } from "./flags.ts";
 
@@ -48,8 +48,12 @@ export const restore: Command = {
   ignores: ignoredByRestore,
   async run(context) {
     const options = restoreOptionsOf(context, ArgumentsError);
-    await restoreSnapshot({ ...options, path: pathOf(context), identities: identitiesOf(context) });
-    return printed();
+    const count = await restoreSnapshot({
+      ...options,
+      path: pathOf(context),
+      identities: identitiesOf(context),
+    });
+    return { ...printed(), stderr: fewerMembersWarning(options, count) };
   },
 };
 

@@ -115,6 +115,8 @@ test("verify reports the revision, key count and checksum of an intact snapshot"
   writeFileSync(path, bytes);
   const result = join(dir, "result");
   const options = ["--scratch-dir", join(dir, "scratch"), "--result-file", result];
+  // A directory of the user, which must survive.
+  mkdirSync(join(dir, "scratch", "verify"), { recursive: true });
   const first = await run("verify", path, ...options, "--sha256", sha256(bytes));
   assert.equal(first.exitCode, 0, first.stderr);
   const { hash, ...rest } = first.result.verification ?? {};
@@ -130,7 +132,7 @@ test("verify reports the revision, key count and checksum of an intact snapshot"
   assert.deepEqual(JSON.parse(readFileSync(result, "utf8")), first.result);
   const known = ["--revision", "4", "--hash", String(hash)];
   assert.equal((await run("verify", path, ...options, ...known)).result.verification?.["isSound"], true);
-  assert.deepEqual(readdirSync(join(dir, "scratch")), []);
+  assert.deepEqual(readdirSync(join(dir, "scratch")), ["verify"]);
 });
 
 test("verify distinguishes a wrong checksum, unexpected content and an unrestorable file", async (t) => {

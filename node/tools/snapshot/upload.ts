@@ -17,6 +17,8 @@ export interface UploadResult extends Digest {
 export interface UploadOptions extends ClusterAccess {
   readonly store: ArtifactStore;
   readonly packing: Packing;
+  /** Whether a member without a leader may be used if there is no other. */
+  readonly allowsNoLeader?: boolean;
   readonly log: Logger;
 }
 
@@ -36,15 +38,31 @@ export async function upload(options: UploadOptions): Promise<UploadResult> {
   });
 }
 
-async function sourceMember({ endpoints, access }: UploadOptions): Promise<MemberStatus> {
+async function sourceMember({
+  endpoints,
+  access,
+  allowsNoLeader,
+  log,
+}: UploadOptions): Promise<MemberStatus> {
   const statusOf = (endpoint: string) => withClient(endpoint, access, (client) => client.status());
   const requests = await Promise.allSettled(endpoints.map(statusOf));
-  const chosen = chooseMember(requests.flatMap((one) => (one.status === "fulfilled" ? [one.value] : [])));
+  const statuses = requests.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
+  const chosen = chooseMember(statuses);
   if (chosen !== undefined) return chosen;
+  const [survivor] = statuses
+    .filter(({ hasLeader }) => !hasLeader)
+    .toSorted((a, b) => b.raftIndex - a.raftIndex);
+  if (survivor !== undefined && allowsNoLeader) {
+    log.warn("the member has no leader, so its snapshot may lack acknowledged writes", {
+      endpoint: survivor.endpoint,
+    });
+    return survivor;
+  }
   const reasons = requests.map((one, i) =>
     one.status === "rejected"
       ? String((one.reason as Error).message)
       : `${endpoints[i]} has no leader, is a learner or is far behind`,
   );
-  throw new Error(`no member can give a snapshot: ${reasons.join("; ")}`);
+  const advice = survivor === undefined ? "" : ". If the quorum is lost, pass --without-quorum";
+  throw new Error(`no member can give a snapshot: ${reasons.join("; ")}${advice}`);
 }

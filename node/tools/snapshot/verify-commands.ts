@@ -4,7 +4,13 @@ import type { Flags } from "../../common/cli/flags.ts";
 import { type ClusterAccess, type KvHash, MemberClient } from "../../common/etcd-client/member-client.ts";
 import { newIdentity } from "../../lib/age.ts";
 import type { Command, Context } from "../command.ts";
-import { connectionFlags, connectionOf, loginOf } from "../connection.ts";
+import {
+  connectionFlags,
+  connectionOf,
+  loginOf,
+  rejectSeparateClusters,
+  warnOfSeparateClusters,
+} from "../connection.ts";
 import { serverOf, storageFlags } from "../object-store/flags.ts";
 import { locationIn, openStore, parseLocation, splitLocation } from "../object-store/location.ts";
 import { type ArtifactLocation, type ArtifactStore, isUnlistable, uriOf } from "../object-store/store.ts";
@@ -42,6 +48,9 @@ export const uploadCommand: Command = {
       variable: "ETCDLIKE_REUSE_BEFORE",
       help: "for NAME-UUID.db: report a file with the same NAME from before TIME instead of taking a snapshot",
     },
+    "without-quorum": {
+      help: "if no member has a leader, use the one with the highest commit index, which may lack acknowledged writes",
+    },
     ...verifyFlags,
   },
   ignores: legacyFlags,
@@ -65,6 +74,7 @@ export const verifyCommand: Command = {
     const { store, sha256, artifact } = await selectSnapshot(context);
     // Compare only if --endpoints is passed: ETCDCTL_ENDPOINTS may point to a different cluster than the snapshot's.
     const cluster = given.list("endpoints").some(Boolean) ? connectionOf(given) : undefined;
+    if (cluster !== undefined) await warnOfSeparateClusters(context, cluster);
     const verdict = await runVerify(context, { store, sha256, cluster, identities: identitiesOf(context) });
     const digest = verdict.isSound ? verdict.digest : undefined;
     const findings = { digest, verdict, clusterId: undefined, takenMs: undefined };
@@ -86,11 +96,18 @@ async function runUpload(context: Context): Promise<Result> {
   const named = parseLocation(words[0] ?? "", serverOf(given));
   const earlier = await earlierFile(context, named);
   const location = earlier?.location ?? named;
+  await rejectSeparateClusters(connection);
   const stopping = new AbortController();
   const store = await openStore(location, stopping.signal);
   const stop = () => stopping.abort(new Error("the upload was stopped by SIGTERM"));
   process.once("SIGTERM", stop);
-  const taking = upload({ store, ...connection, packing, log });
+  const taking = upload({
+    store,
+    ...connection,
+    packing,
+    log,
+    allowsNoLeader: given.isSet("without-quorum"),
+  });
   const { member, takenMs, ...digest } = await taking.finally(() => process.off("SIGTERM", stop));
   // The running cluster may have different data than a reused file, so their hashes are not compared.
   const cluster = earlier === undefined ? connection : undefined;
@@ -101,6 +118,7 @@ async function runUpload(context: Context): Promise<Result> {
     artifact: { uri: uriOf(location), ...digest },
     ...(earlier && { reused: { name: earlier.name, takenAt: new Date(takenMsOf(earlier)).toISOString() } }),
     ...(member && { endpoint: member.endpoint, clusterId: member.clusterId }),
+    ...(member?.hasLeader === false && { hasQuorum: false }),
     ...(verdict && { verification: resultOf(verdict) }),
     ...(await record(context, store, { digest, verdict, clusterId: member?.clusterId, takenMs })),
   };

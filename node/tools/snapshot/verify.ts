@@ -2,7 +2,7 @@
 // and compares that store's revision and KV hash with the expected values.
 
 import { createWriteStream } from "node:fs";
-import { mkdir, rm } from "node:fs/promises";
+import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import type { KvHash, Login } from "../../common/etcd-client/member-client.ts";
@@ -74,9 +74,8 @@ export interface VerifyOptions {
 
 /** Verifies the snapshot. Rejects with an Error if it cannot be checked, such as when the storage is unreachable. */
 export async function verify(options: VerifyOptions): Promise<Verdict> {
-  const work = join(options.scratchDir, "verify");
-  await rm(work, { recursive: true, force: true });
-  await mkdir(work, { recursive: true });
+  await mkdir(options.scratchDir, { recursive: true });
+  const work = await mkdtemp(join(options.scratchDir, "verify-"));
   try {
     return await verifyIn(work, options);
   } finally {

@@ -13,7 +13,7 @@ import { timeText } from "../archive/overview.ts";
 import type { Target } from "../archive/points.ts";
 import { withWorkspace, workspaceFlags } from "../archive/workspace.ts";
 import { type Command, type CommandResult, type Context, fail, type Terminal } from "../command.ts";
-import { connectionFlags, connectionOf, withMembers } from "../connection.ts";
+import { connectionFlags, connectionOf, rejectSeparateClusters, withMembers } from "../connection.ts";
 import { serverOf, storageFlags } from "../object-store/flags.ts";
 import { openStore, parseDir } from "../object-store/location.ts";
 import { applyUndo, keysInCluster, type Outcome, planUndo, tryReadAt } from "./undo.ts";
@@ -73,7 +73,8 @@ async function run(context: Context): Promise<CommandResult> {
     snapshotPath: given.text("snapshot"),
     allowsOtherCluster: given.isSet("allow-other-cluster"),
   };
-  const cluster = await withMembers(given, connection);
+  await rejectSeparateClusters(connection);
+  const cluster = await withMembers(context, connection);
   const { client } = await firstResponding(cluster, (one) => tryReadAt(one, span, 0));
   return withWorkspace(context, (workspace) =>
     undo({ given, terminal: context, cluster, client, span, target, workspace, ...sources }),

@@ -58,10 +58,11 @@ Keys are printed with backslashes, control characters and invalid UTF-8 escaped.
     ...formatFlag,
     ...localConnectionFlags,
   },
-  async run({ given, words }) {
+  async run(context) {
+    const { given, words } = context;
     const print = printerOf(given);
     const query = queryOf(given, words);
-    const connection = await withMembers(given);
+    const connection = await withMembers(context);
     // Find a responsive member with a short request first, because the scan itself has a long deadline.
     const probe = { prefix: emptyBytes, pattern: emptyBytes, isGlob: false, limit: 1, startKey: emptyBytes };
     const { client } = await firstResponding(connection, (one) =>
@@ -86,10 +87,11 @@ A user without the root role sees only the keys that it may read, and its own re
     ...formatFlag,
     ...localConnectionFlags,
   },
-  async run({ given }) {
+  async run(context) {
+    const { given } = context;
     const print = printerOf(given);
     const limit = limitOf(given, topLimits);
-    const connection = await withMembers(given);
+    const connection = await withMembers(context);
     const clients = connection.endpoints.map((endpoint) => new MemberClient(endpoint, connection.access));
     const found = await clusterTop(clients, limit, shortTimeoutMs(connection))
       .catch(throwWithHint)
