@@ -252,6 +252,9 @@ spec:
                           description: Name of the surviving member's PersistentVolumeClaim.
                           maxLength: 253
                           minLength: 1
+                        acceptLoss:
+                          type: boolean
+                          description: Whether the restore continues if damage has destroyed data.
                       required:
                         - volumeName
                     bumpRevision:

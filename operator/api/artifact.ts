@@ -356,7 +356,12 @@ export const restoreOrigin = object(
     identitySecretRef: optional(identitySecretRef("Private key for an encrypted source.")),
     survivor: optional(
       object(
-        { volumeName: nonEmptyName("Name of the surviving member's PersistentVolumeClaim.") },
+        {
+          volumeName: nonEmptyName("Name of the surviving member's PersistentVolumeClaim."),
+          acceptLoss: optional(
+            boolean({ description: "Whether the restore continues if damage has destroyed data." }),
+          ),
+        },
         { description: "The surviving member of the previous cluster whose data is restored." },
       ),
     ),

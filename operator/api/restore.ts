@@ -10,7 +10,7 @@ import {
 } from "./artifact.ts";
 import { conditions } from "./conditions.ts";
 import { int64, shortString } from "./fields.ts";
-import { dateTime, type Infer, list, object, oneOf, optional, string } from "./schema.ts";
+import { boolean, dateTime, type Infer, list, object, oneOf, optional, string } from "./schema.ts";
 import { clusterRef, deadline, snapshotRef } from "./snapshot.ts";
 
 /** The maximum length of an EtcdLikeRestore's name, from which the name of its Job is derived. */
@@ -49,6 +49,13 @@ export const restoreSpec = object(
                 "it. Writes that only the others have are lost.",
               minLength: 1,
               maxLength: 63,
+            }),
+          ),
+          acceptLoss: optional(
+            boolean({
+              description:
+                "Continues if the member's volume is damaged and data is lost. The log of the new member's " +
+                "init container lists the losses.",
             }),
           ),
         },

@@ -97,6 +97,17 @@ test("a restore from a surviving member bumps the revision to just above the hig
   assert.ok(restored > 3_000_000_000 && restored < 3_100_000_000, String(restored));
 });
 
+test("the first member salvages a survivor with --accept-loss only if the restore sets acceptLoss", async () => {
+  for (const consent of [{}, { acceptLoss: true }]) {
+    const { run } = await readyAt(900);
+    const before = run.sim.podNames();
+    await run.restore("back", { survivor: { member: before[0] ?? "", ...consent } });
+    await run.until(() => seedPodOf(run, before) !== undefined);
+    const { args } = containerOf(seedPodOf(run, before) as StoredObject, "initContainers") ?? {};
+    assert.equal(args?.includes("--accept-loss"), "acceptLoss" in consent);
+  }
+});
+
 test("a restore bumps the revision past the bumps of restores that an older operator version ran", async () => {
   const { run } = await readyAt(1_000_000_600);
   const { api } = run.sim;

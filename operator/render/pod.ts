@@ -166,9 +166,9 @@ function restoreAccessOf({ source, latest, archive, identitySecretRef, survivor 
         : ["archive", "bootstrap", ...access.args, ...pointArgsOf(archive)];
     return { ...access, args, env: [...access.env, ...identityEnvOf(identitySecretRef)] };
   }
-  const { volumeName } = must(survivor, "data begins with a snapshot or a member of before");
+  const { volumeName, acceptLoss } = must(survivor, "data begins with a snapshot or a member of before");
   return {
-    args: ["snapshot", "salvage", `${survivorMount}/data`],
+    args: ["snapshot", "salvage", `${survivorMount}/data`, ...(acceptLoss ? ["--accept-loss"] : [])],
     env: [],
     identity: {},
     volumes: [{ name: "survivor", persistentVolumeClaim: { claimName: volumeName } }],

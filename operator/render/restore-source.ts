@@ -148,7 +148,8 @@ export function originOfRestore(
   if (!isUsable(volume)) {
     return { ok: false, isFinal: true, message: `there is no member ${name} with a volume` };
   }
-  return { ok: true, origin: { survivor: { volumeName: volume.name }, bumpRevision } };
+  const consent = survivor.acceptLoss === true && { acceptLoss: true };
+  return { ok: true, origin: { survivor: { volumeName: volume.name, ...consent }, bumpRevision } };
 }
 
 export type DataSourceResult =

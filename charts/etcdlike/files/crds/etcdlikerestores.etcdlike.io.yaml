@@ -474,6 +474,9 @@ spec:
                       description: Set this to the same name as member to restore from that member even if others are ahead of it. Writes that only the others have are lost.
                       maxLength: 63
                       minLength: 1
+                    acceptLoss:
+                      type: boolean
+                      description: Continues if the member's volume is damaged and data is lost. The log of the new member's init container lists the losses.
                 bumpRevision:
                   type: integer
                   format: int64
