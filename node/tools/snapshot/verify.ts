@@ -91,7 +91,8 @@ async function verifyIn(work: string, options: VerifyOptions): Promise<Verdict> 
   if (differing !== undefined) return differing;
   const dataDir = join(work, "data");
   const restored = await restoredContent(file, dataDir, options);
-  if ("isSound" in restored) return restored;
+  // The temporary directory has a random name, and is gone when the message is read.
+  if ("isSound" in restored) return { ...restored, message: restored.message.replaceAll(`${work}/`, "") };
   const memberPath = dataDirPaths(dataDir).member;
   const loginProblem =
     loginCheck &&
