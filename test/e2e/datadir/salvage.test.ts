@@ -59,7 +59,11 @@ test("a loss needs consent, is reported by key, keeps authentication, and cancel
   assert.equal(await asRoot("get", "", "--prefix"), "b\nintact\n");
   await assert.rejects(etcdctl(saved, "get", "b"), /user name is empty/);
   await assert.rejects(asRoot("watch", "a", "--rev=106"), /compacted/);
-  await asRoot("put", "a", "again");
+  const backup = [`--snapshot=${join(dir, "s.db")}`, "--allow-other-cluster", "--yes"];
+  const access = [`--endpoints=${saved.endpoint}`, "--user=root:secret"];
+  // The cluster's own history is compacted, so the value comes from the snapshot.
+  const undone = await etcdlike("undo", "--key=a", ...backup, ...access);
+  assert.equal(await asRoot("get", "a"), "a\ncurrent-value\n", undone.stderr);
   await saved.stop();
   assert.equal((await etcdlike("inspect", to)).code, 0);
 
