@@ -1,6 +1,7 @@
 // Validates a data directory using all of its files: the WAL, the `.snap` files, etcd's `snap/db`, CURRENT and our
 // stores. It either selects the store that the member starts from, or fails with an error that names the conflicting
-// files (member/next-step.ts adds the last resort). It runs before anything is repaired or removed. test/e2e/datadir has the table of combinations.
+// files (member/next-step.ts adds the last resort). It runs before anything is repaired or removed. test/e2e/datadir has
+// the table of combinations.
 //
 // etcd's store and ours derive from the same Raft log, so the store with the higher applied index is used, whichever
 // program ran last. No acknowledged write is lost: entries that the store lacks are in the WAL.

@@ -42,27 +42,22 @@ The result is one line of JSON.`,
 };
 
 async function runSalvage(context: Context): Promise<Result> {
-  const { given, log, words } = context;
+  const { given, log, words, write } = context;
   const [member, from, walDir] = [firstMemberOf(context), words[0] ?? "", given.value("wal-dir")];
   for (const source of [from, walDir ?? from]) rejectOverlap({ source, target: member.dataDir });
-  if (
-    given
-      .value("initial-cluster")
-      ?.split(",")
-      .some((one) => !one.startsWith(`${member.name}=`))
-  )
+  const initialCluster = given.value("initial-cluster")?.split(",") ?? [];
+  if (initialCluster.some((one) => !one.startsWith(`${member.name}=`)))
     log.warn(
       "ignoring the other members in --initial-cluster: salvage on one member only, and add the others to it",
     );
   const lost = { count: 0, first: [] as string[] };
   const onLoss = ({ kind, key, revision, text }: Loss): void => {
     const name = key && keyText(key);
-    log.warn("data is lost", {
-      kind,
-      ...(name && { key: name }),
-      ...(revision && { revision }),
-      details: text,
-    });
+    // The logger drops lines when its reader is slow, and this list must be complete.
+    write(
+      2,
+      `${JSON.stringify({ level: "warn", msg: "data is lost", kind, key: name, revision, details: text })}\n`,
+    );
     const shown = name === undefined ? text : `key ${name.slice(0, shownCharsMax / 2)}: ${text}`;
     if (lost.count++ < shownLossesMax) lost.first.push(shown.slice(0, shownCharsMax));
   };
