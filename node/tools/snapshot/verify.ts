@@ -2,7 +2,7 @@
 // and compares that store's revision and KV hash with the expected values.
 
 import { createWriteStream } from "node:fs";
-import { mkdir, rm } from "node:fs/promises";
+import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import type { KvHash, Login } from "../../common/etcd-client/member-client.ts";
@@ -74,9 +74,8 @@ export interface VerifyOptions {
 
 /** Verifies the snapshot. Rejects with an Error if it cannot be checked, such as when the storage is unreachable. */
 export async function verify(options: VerifyOptions): Promise<Verdict> {
-  const work = join(options.scratchDir, "verify");
-  await rm(work, { recursive: true, force: true });
-  await mkdir(work, { recursive: true });
+  await mkdir(options.scratchDir, { recursive: true });
+  const work = await mkdtemp(join(options.scratchDir, "verify-"));
   try {
     return await verifyIn(work, options);
   } finally {
@@ -92,7 +91,8 @@ async function verifyIn(work: string, options: VerifyOptions): Promise<Verdict> 
   if (differing !== undefined) return differing;
   const dataDir = join(work, "data");
   const restored = await restoredContent(file, dataDir, options);
-  if ("isSound" in restored) return restored;
+  // The temporary directory has a random name, and is gone when the message is read.
+  if ("isSound" in restored) return { ...restored, message: restored.message.replaceAll(`${work}/`, "") };
   const memberPath = dataDirPaths(dataDir).member;
   const loginProblem =
     loginCheck &&
