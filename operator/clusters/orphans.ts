@@ -2,7 +2,7 @@
 // policies and Secrets, and the members keep serving. A cluster that is recreated with the same name adopts them. Objects that
 // are restored from a backup have no owner either, including Pods and the Secrets of users.
 
-import { clusterLabels } from "../api/group.ts";
+import { clusterLabels, memberFinalizer } from "../api/group.ts";
 import { type KubeObject, kinds } from "../kube/objects.ts";
 import {
   namedCredentialsOf,
@@ -36,8 +36,9 @@ export function orphansOf(
   ];
   return found
     .filter(({ object: { metadata } }) => {
-      const { ownerReferences: owners = [], deletionTimestamp } = metadata;
-      return owners.length === 0 && deletionTimestamp === undefined;
+      const { ownerReferences: owners = [], deletionTimestamp, finalizers = [] } = metadata;
+      // A member whose replacement was requested still serves, and may be the only one.
+      return owners.length === 0 && (deletionTimestamp === undefined || finalizers.includes(memberFinalizer));
     })
     .map(({ object: { metadata }, ...rest }) => ({ ...rest, name: metadata.name, uid: metadata.uid ?? "" }));
 }

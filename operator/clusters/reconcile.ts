@@ -251,9 +251,10 @@ function isGone({ cluster }: Pick<ClusterState, "cluster">): boolean {
   );
 }
 
-/** Returns the members of a previous cluster that was deleted and recreated before they were gone. */
+/** Returns the members of a previous cluster that was deleted and recreated before they were gone. Orphans are adopted. */
 function membersOfPreviousCluster({ cluster, members }: ClusterState): readonly Member[] {
-  return members.filter((member) => !isOwnedBy(member, cluster?.metadata.uid));
+  const owned = members.filter(({ metadata }) => (metadata.ownerReferences ?? []).length > 0);
+  return owned.filter((member) => !isOwnedBy(member, cluster?.metadata.uid));
 }
 
 /** Removes the finalizers of deleted members. Their whole cluster is gone, so no MemberRemove is needed. */

@@ -147,3 +147,13 @@ test("a restore whose first member cannot start reports a lost quorum, so that t
   await run.until(() => run.condition("Available")?.reason === "Restarting");
   await run.until(() => run.condition("Available")?.reason === "QuorumLost", 30);
 });
+
+test("a restore that accepts a loss stops no member whose version cannot salvage a damaged volume", async () => {
+  const run = new Run({ spec: { replicas: 1, version: "0.3.0" } });
+  await run.until(() => run.isReady());
+  const [member] = run.sim.podNames();
+  await run.restore("rescue", { survivor: { member, acceptLoss: true } });
+  await run.runFor(30);
+  assert.match(run.condition("Progressing")?.message ?? "", /survivor.acceptLoss needs etcdlike 0.4.0/);
+  assert.ok(run.sim.hasQuorum);
+});

@@ -35,6 +35,8 @@ export const firstReleaseWith = {
   s3Options: "0.3.0",
   survivorWithoutLogin: "0.3.0",
   writeFence: "0.3.0",
+  /** A restore from a survivor whose volume is damaged. */
+  acceptLoss: "0.4.0",
 } as const;
 
 export type Feature = keyof typeof firstReleaseWith;

@@ -145,6 +145,10 @@ export function originOfRestore(
   if (!isUsable(volume)) {
     return { ok: false, isFinal: true, message: `there is no member ${name} with a volume` };
   }
+  const tooOld =
+    survivor.acceptLoss &&
+    versionError(observation.cluster.spec.version, "acceptLoss", "survivor.acceptLoss");
+  if (tooOld) return { ok: false, isFinal: true, message: tooOld };
   const consent = survivor.acceptLoss === true && { acceptLoss: true };
   return { ok: true, origin: { survivor: { volumeName: volume.name, ...consent }, bumpRevision } };
 }

@@ -53,8 +53,6 @@ export class SimulatedCluster
   restorations = 0;
   /** The disks of members that a restore has stopped. */
   readonly #former = new Set<Disk>();
-  /** The disk of the last first member. */
-  #formed: Disk | undefined;
   #clusterId = "";
   #entries: MemberListEntry[] = [];
   #leaderId = "";
@@ -140,12 +138,10 @@ export class SimulatedCluster
       if (isRestored) this.restorations++;
       if (isRestored) this.accounts.restore(variableOf(this.api, agent, "ETCDLIKE_ROOT_PASSWORD"));
       // A first member that failed before its cluster was recorded has served no client.
+      const { clusterId, operation } = this.#status() ?? {};
       const isRetry =
-        this.#status()?.clusterId === undefined &&
-        this.#running.size === 0 &&
-        this.#formed?.fault !== undefined;
+        clusterId === undefined && this.#running.size === 0 && /^starting over/.test(operation?.reason ?? "");
       if (this.#formations > 1 && !isRetry) this.#checkRestoreFormation(isRestored);
-      this.#formed = disk;
       this.#clusterId = (0xc000 + this.#formations).toString(16);
       const id = this.#newId();
       this.#entries = [{ id, name: pod.metadata.name, peerUrl, isLearner: false }];

@@ -119,7 +119,11 @@ const faults: Readonly<Record<string, Event>> = {
   "user: pauses": (world) => change(world, { paused: true }, 2),
   "user: fences": onPod((world, name) => change(world, { fencedMembers: [name] }, 2)),
   "user: deletes Pods": (world) => remove(world, "pods"),
-  "user: deletes PVCs": (world) => remove(world, "persistentvolumeclaims", world.oneIn(2)),
+  "user: deletes PVCs": (world) => [
+    remove(world, "persistentvolumeclaims", world.oneIn(2)),
+    // The data now lasts only as long as the Pods, which these changes would stop.
+    world.oneIn(3) && change(world, world.oneIn(2) ? { replicas: 0 } : { restartedAt: "after" }),
+  ],
   "user: deletes other objects": (world) =>
     remove(
       world,

@@ -81,12 +81,6 @@ const remedies: readonly Remedy[] = [
     },
   },
   {
-    name: "adopt the PVCs",
-    advice: /Adopt them with spec\.bootstrap\.adoptFrom\.clusterId: (\w+)/,
-    isNeeded: ({ sim }) => sim.api.all("etcdlikemembers").length === 0,
-    apply: ({ run }, [, clusterId]) => run.set({ bootstrap: { adoptFrom: { clusterId } } }),
-  },
-  {
     name: "unfence",
     advice: /spec\.fencedMembers/,
     isNeeded: ({ spec }) => spec.fencedMembers !== undefined,

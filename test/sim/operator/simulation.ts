@@ -94,12 +94,15 @@ async function settle(world: World): Promise<void> {
 
 function differenceFromSpec({ run, sim, spec }: World): string | undefined {
   if (spec.paused) return "the cluster is paused";
-  if (spec.replicas === 0) return sim.pods.all.length === 0 ? undefined : "Pods are left";
+  // Only its kubelet can complete the deletion of a Pod.
+  const pods = sim.pods.all.filter(
+    (pod) => !sim.pods.isLost(pod) || pod.metadata.deletionTimestamp === undefined,
+  );
+  if (spec.replicas === 0) return pods.length === 0 ? undefined : "Pods are left";
   if (!run.isReady()) return "the cluster is not Ready";
   const members = sim.api.all("etcdlikemembers");
   if (members.some(({ metadata }) => metadata.deletionTimestamp !== undefined))
     return "a deleted member is left";
-  const pods = sim.pods.all.filter((pod) => !sim.pods.isLost(pod));
   if ([members, pods, sim.entries].some(({ length }) => length !== spec.replicas))
     return "members are left over";
   const isOutdated = (pod: StoredObject) =>

@@ -112,7 +112,8 @@ export class World {
       client: this.run.ports().client,
       random: this.random,
       nowMs: () => sim.nowMs,
-      isServing: () => sim.hasQuorum && this.cutOff.size === 0,
+      isServing: () =>
+        sim.hasQuorum && sim.voters.every(({ id, name }) => !sim.runs(id) || sim.isReachable(name)),
       recordEvent: (type, reason, message) => this.run.onEvent(this.run.cluster(), { type, reason, message }),
       trace: this.trace,
       logOn: (pvc) =>
@@ -164,6 +165,7 @@ export class World {
     do {
       const written = this.lastWrite;
       await this.#reconcile();
+      await this.#attempt(() => this.backups.reconcile());
       if (isDone()) return;
       if (written !== this.lastWrite) this.#stepSeconds = 1;
       if (++this.#steps > stepsMax)
@@ -187,7 +189,6 @@ export class World {
     const { run } = this;
     const isStale = Object.keys(run.frozen).length > 0;
     const limit = isStale || (this.isInterleaved && this.oneIn(2)) ? 1 + this.random.below(3) : reconcilesMax;
-    await this.#attempt(() => this.backups.reconcile());
     for (let count = 0; count < limit; count++) {
       const requeueMs = await this.#attempt(() => reconcile(run.ports(), "default", "c"));
       if (requeueMs === "failed") return;

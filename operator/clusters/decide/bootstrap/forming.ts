@@ -24,7 +24,7 @@ export function stepToFormCluster(
   if (seed.pod === undefined) {
     return act({ kind: "CreatePod", member: name, initialClusterState: isFormed ? "existing" : "new", why });
   }
-  if (seed.pod.phase === "Failed" && !seed.pod.isTerminating && isUsable(seed.volume))
+  if (seed.pod.phase === "Failed" && !seed.pod.isTerminating && (!isFormed || isUsable(seed.volume)))
     return act({ kind: "DeletePod", name, uid: seed.pod.uid, why: "its Pod terminated with phase Failed" });
   if (!isFormed) {
     if (seed.probe?.isParticipating !== true) return stepToWaitFor(view, seed);
