@@ -2,7 +2,7 @@
 // simulated Pods (pods.ts). It throws a Violation from any request that the operator must never send.
 
 import type { ClusterStatus } from "../../api/cluster-status.ts";
-import { annotations } from "../../api/group.ts";
+import { annotations, labels } from "../../api/group.ts";
 import { must } from "../../lib/assert.ts";
 import type { Defragmentation, Endpoint, Members, ProbeResult } from "../../member/port.ts";
 import { codes } from "../../member/port.ts";
@@ -131,6 +131,16 @@ export class SimulatedCluster
       return isMember ? { memberId: disk.memberId, startedTick: this.#tick } : "REMOVED";
     }
     const peerUrl = peerUrlOf(pod);
+    const [only] = this.#entries;
+    // The same flags give the same IDs, and no client reaches a first member before its Pod has a role.
+    if (
+      isFirst(pod) &&
+      only?.name === pod.metadata.name &&
+      pod.metadata.labels?.[labels.role] === undefined
+    ) {
+      disk.memberId = only.id;
+      return { memberId: only.id, startedTick: this.#tick };
+    }
     if (isFirst(pod)) {
       this.#formations++;
       const agent = containerOf(pod, "initContainers");

@@ -112,8 +112,7 @@ export class World {
       client: this.run.ports().client,
       random: this.random,
       nowMs: () => sim.nowMs,
-      isServing: () =>
-        sim.hasQuorum && sim.voters.every(({ id, name }) => !sim.runs(id) || sim.isReachable(name)),
+      isServing: () => this.#isServing(),
       recordEvent: (type, reason, message) => this.run.onEvent(this.run.cluster(), { type, reason, message }),
       trace: this.trace,
       logOn: (pvc) =>
@@ -183,6 +182,15 @@ export class World {
         this.#stepSeconds = 1;
       }
     } while (sim.nowMs < endMs);
+  }
+
+  /** Whether the operator can see a healthy member, which a snapshot needs. */
+  #isServing(): boolean {
+    const { sim } = this;
+    const stays = (name: string) => sim.api.get("pods", name)?.metadata.deletionTimestamp === undefined;
+    return (
+      sim.hasQuorum && sim.voters.some(({ id, name }) => sim.runs(id) && sim.isReachable(name) && stays(name))
+    );
   }
 
   async #reconcile(): Promise<void> {

@@ -152,6 +152,14 @@ export function stepOfRestore(view: View, operation: Operation): Step {
   if (seed?.member === undefined) {
     if (restore === undefined) return { kind: "Finish" };
     const found = originOfRestore(restore, observation, operation.survivor);
+    // The snapshot was deleted after its verification. Waiting for it would keep the members from being healed.
+    if (!found.ok && !found.isFinal && restore.spec.snapshotRef !== undefined)
+      return {
+        kind: "RejectRestore",
+        name: restore.metadata.name,
+        uid: restore.metadata.uid,
+        message: found.message,
+      };
     if (!found.ok) return wait(found.message, found.isFinal ? "RestoreRefused" : "Waiting");
     const { clusterId: _, ...spec } = memberSpecOf(observation, name, 0, "Seed");
     const clusterToken = `${clusterTokenOf(cluster)}-${restore.metadata.uid}`;

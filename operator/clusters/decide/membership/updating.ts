@@ -9,6 +9,7 @@ import { checkNewQuotaFits } from "../storage/quota.ts";
 import {
   findMember,
   isLosingVolume,
+  isVoter,
   type MemberView,
   mayRestart,
   mustTransferLeadership,
@@ -100,7 +101,7 @@ export function stepToUpdate(view: View): Step | undefined {
   if (incompatible !== undefined && incompatible.name !== outdated.name) {
     return wait(`rolling update is stopped: ${incompatible.name} exited with UNKNOWN_ENTRY`, "NotSafe");
   }
-  const unhealthy = view.members.find((one) => one.health !== "Healthy" && one.name !== outdated.name);
+  const unhealthy = view.members.find((one) => isVoter(one) && one.health !== "Healthy" && one !== outdated);
   if (unhealthy !== undefined)
     return wait(`not updating ${outdated.name} while ${unhealthy.name} is not healthy: ${unhealthy.reason}`);
   if (view.members.some(isLosingVolume)) return undefined;

@@ -113,7 +113,7 @@ function recordOf(view: View, step: Step): Partial<ClusterStatus> {
   const operation =
     step.kind === "Begin" || step.kind === "UpdateOperation"
       ? step.operation
-      : step.kind === "Finish"
+      : step.kind === "Finish" || (step.kind === "RejectRestore" && step.uid === before.operation?.runUid)
         ? undefined
         : before.operation && withMessage(before.operation, step);
   const begun = step.kind === "Begin" ? step.operation.type : undefined;
