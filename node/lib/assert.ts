@@ -36,6 +36,6 @@ export function must<T>(
   return value;
 }
 
-function describe(details: Readonly<Record<string, unknown>>): string {
+export function describe(details: Readonly<Record<string, unknown>>): string {
   return JSON.stringify(details, (_key, value) => (typeof value === "bigint" ? value.toString(16) : value));
 }

@@ -1,6 +1,8 @@
 // The reasons for a fatal exit. Each has its own exit code, so that a supervisor or the operator can decide between
 // replacing and restarting the member without reading logs.
 
+import { describe } from "./assert.ts";
+
 /** The exit code of each reason. They avoid 0-2 (usage), the codes that Node uses itself, and 128 + signal. */
 export const exitCodes = {
   WAL_DAMAGED: 60,
@@ -42,4 +44,24 @@ export class FatalError extends Error {
 export function fatalOfSystemError(error: NodeJS.ErrnoException, file: string): FatalError {
   const reason = error.code === "ENOSPC" || error.code === "EDQUOT" ? "DISK_FULL" : "IO_ERROR";
   return new FatalError(reason, `${error.message} (${file})`, { file }, error);
+}
+
+/** Like `assert`, for a relation between stored records. Each has a valid checksum, so the disk has lost a write. */
+export function assertStored(
+  condition: boolean,
+  message: string,
+  details: Readonly<Record<string, unknown>> = {},
+): asserts condition {
+  if (!condition)
+    throw new FatalError("STORE_DAMAGED", `the store is inconsistent: ${message} ${describe(details)}`);
+}
+
+/** Like `must`, for a record that other stored records refer to. */
+export function mustBeStored<T>(
+  value: T | undefined,
+  message: string,
+  details?: Readonly<Record<string, unknown>>,
+): T {
+  assertStored(value !== undefined, message, details);
+  return value;
 }

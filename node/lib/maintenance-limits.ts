@@ -33,6 +33,11 @@ export const threadShares = {
   /** A check that nothing waits for. Its share also applies without writes. */
   check: 1 / 16,
 } as const;
+/**
+ * The checker begins its next pass `intervalMs` after the last one ended. A store with up to `atStartBytesMax` in use is
+ * checked before the member serves or applies anything.
+ */
+export const storeCheck = { intervalMs: 3_600_000, atStartBytesMax: 2 * 1024 * 1024 } as const;
 /** A compaction is behind after this time, or when the next one is queued, or near the quota. */
 export const compactionBehindMs = 30_000;
 

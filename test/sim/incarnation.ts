@@ -76,6 +76,7 @@ export class Incarnation {
   readonly #log: ObservedLog;
   readonly #clock: Clock;
   #isClientRequest = false;
+  #indexCheck: Generator<void, unknown> | undefined;
   isReady = false;
   isStopping = false;
   /** Set after a fatal error. The member may keep running briefly, as a real process does. */
@@ -163,6 +164,9 @@ export class Incarnation {
 
   /** Proposes an operation on behalf of a client, as a gRPC service does. */
   propose(operation: Operation, done: ProposalDone): void {
+    // The checker must find nothing in any state, also in the middle of a compaction or of a long entry.
+    this.#indexCheck ??= this.replica.maintenance.checkIndex();
+    if (this.#indexCheck.next().done === true) this.#indexCheck = undefined;
     this.#isClientRequest = true;
     this.replica.propose(operation, done);
     this.#isClientRequest = false;

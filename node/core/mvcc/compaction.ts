@@ -5,7 +5,7 @@
 // restart, an unfinished removal starts over.
 
 import { assert } from "../../lib/assert.ts";
-import type { Backend, UpcomingRecords } from "../../lib/backend.ts";
+import type { Backend, BackendReader, UpcomingRecords } from "../../lib/backend.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { type HashKv, HashKvJob } from "./hash-kv.ts";
 import type { KeyIndex } from "./index/key-index.ts";
@@ -67,7 +67,7 @@ export class Compaction {
     this.#backend = backend;
     this.#options = options;
     this.#finishedRev = readRevision(backend, finishedKey);
-    this.#scheduledRev = Math.max(readRevision(backend, scheduledKey), this.#finishedRev);
+    this.#scheduledRev = storedCompactRevision(backend);
     if (this.#scheduledRev > this.#finishedRev)
       this.#pending = { target: this.#scheduledRev, hashFrom: undefined };
   }
@@ -78,7 +78,7 @@ export class Compaction {
     this.#running = undefined;
     this.#hashes = [];
     this.#finishedRev = readRevision(this.#backend, finishedKey);
-    this.#scheduledRev = Math.max(readRevision(this.#backend, scheduledKey), this.#finishedRev);
+    this.#scheduledRev = storedCompactRevision(this.#backend);
     const isUnfinished = this.#scheduledRev > this.#finishedRev;
     this.#pending = isUnfinished ? { target: this.#scheduledRev, hashFrom: undefined } : undefined;
   }
@@ -210,7 +210,12 @@ export class Compaction {
   }
 }
 
-function readRevision(backend: Backend, key: Uint8Array): Revision {
+/** Returns the revision of the last scheduled compaction. */
+export function storedCompactRevision(reader: BackendReader): Revision {
+  return Math.max(readRevision(reader, scheduledKey), readRevision(reader, finishedKey));
+}
+
+function readRevision(backend: BackendReader, key: Uint8Array): Revision {
   const value = backend.get("meta", key);
   if (value === undefined) return neverCompacted;
   assertRecordKey(value);

@@ -7,10 +7,11 @@
 // at exactly the compact revision is never included. So the result does not depend on how many records the compaction
 // has removed so far.
 
-import { assert, must } from "../../lib/assert.ts";
+import { assert } from "../../lib/assert.ts";
 import type { BackendReader } from "../../lib/backend.ts";
 import { emptyBytes, successor, utf8 } from "../../lib/bytes.ts";
 import { updateCrc32c, updateCrc32cWith } from "../../lib/crc32c.ts";
+import { mustBeStored } from "../../lib/fatal.ts";
 import { findLocation, isSuperseded, versionAt } from "./index/key-index.ts";
 import { VersionWalk } from "./index/version-walk.ts";
 import type { SliceLimits } from "./range/range.ts";
@@ -147,7 +148,7 @@ export class HashKvJob {
     if (isTombstoneKey(key)) return false;
     // A superseded record is hashed only if it is the key's newest version at the hashed revision. If no key is live at
     // that revision, the compact revision is used instead.
-    const location = must(
+    const location = mustBeStored(
       findLocation(this.#reader, keyOfRecord(value)),
       "a stored record is missing from the key index",
       { main },

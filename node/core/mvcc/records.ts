@@ -1,8 +1,8 @@
 // Reads the records in the bucket `key`, which are ordered by revision.
 
-import { must } from "../../lib/assert.ts";
 import type { BackendReader, UpcomingRecords } from "../../lib/backend.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
+import { mustBeStored } from "../../lib/fatal.ts";
 import { noLease } from "../../lib/ids.ts";
 import { encodeKeyValue, KeyValueScan } from "../../wire/hot-kv.ts";
 import type { RecordId } from "./index/version.ts";
@@ -14,7 +14,11 @@ const keyTag = 0x0a;
 /** Returns the record that an index entry refers to. It exists, because compaction removes both together. */
 export function recordAt(reader: BackendReader, { main, sub, isTombstone }: RecordId): Uint8Array {
   const record = reader.get("key", recordKey(main, sub, isTombstone));
-  return must(record, "a record of the key index is missing from the store", { main, sub, isTombstone });
+  return mustBeStored(record, "a record of the key index is missing from the store", {
+    main,
+    sub,
+    isTombstone,
+  });
 }
 
 /** Returns the length of a record, if possible without reading it. */

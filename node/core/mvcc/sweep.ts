@@ -12,6 +12,7 @@
 import { must } from "../../lib/assert.ts";
 import type { Backend, Bucket, Cursor, KeyRange, UpcomingRecords } from "../../lib/backend.ts";
 import { emptyBytes, successor } from "../../lib/bytes.ts";
+import { mustBeStored } from "../../lib/fatal.ts";
 import { historyKey, isHistoryOf, type KeyLocation, locationOf } from "./index/index-key.ts";
 import { findLocation, headOf, type KeyIndex } from "./index/key-index.ts";
 import { decodeVersion, type RecordId } from "./index/version.ts";
@@ -142,7 +143,9 @@ export class Sweep {
         const version = decodeVersion(value);
         const isKept =
           isLater(version) ||
-          isLater(newer ?? must(headOf(backend, location), "a key has older versions, but no newest one"));
+          isLater(
+            newer ?? mustBeStored(headOf(backend, location), "a key has older versions, but no newest one"),
+          );
         newer = version;
         return isKept ? undefined : { key, version };
       },
@@ -180,8 +183,12 @@ export class Sweep {
           : undefined,
       use: ({ stored, key }) => {
         const id = idOf(stored);
-        const location = must(findLocation(backend, key), "a tombstone's key has no index table", { ...id });
-        const head = must(headOf(backend, location), "a tombstone is missing from the key index", { ...id });
+        const location = mustBeStored(findLocation(backend, key), "a tombstone's key has no index table", {
+          ...id,
+        });
+        const head = mustBeStored(headOf(backend, location), "a tombstone is missing from the key index", {
+          ...id,
+        });
         if (head.main === id.main && head.sub === id.sub) {
           index.removeLast(key, location);
           this.#limit?.add(location.bucket, location.headKey, true);

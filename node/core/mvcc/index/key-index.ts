@@ -6,8 +6,8 @@
 // kept in memory. This file does not know records, transactions or when to compact. It is tested against a sorted array
 // of versions.
 
-import { assert } from "../../../lib/assert.ts";
 import type { Backend, BackendReader } from "../../../lib/backend.ts";
+import { assertStored } from "../../../lib/fatal.ts";
 import { type Revision, readUint64, subMax, writeUint64 } from "../revision.ts";
 import {
   bucketOf,
@@ -156,7 +156,9 @@ export class KeyIndex {
   /** Removes a key's only remaining version, and any index tables that become empty. */
   removeLast(key: Uint8Array, location: KeyLocation): void {
     const older = olderVersionAt(this.#backend, location, Number.MAX_SAFE_INTEGER);
-    assert(older === undefined, "the newest version was removed before an older one", { main: older?.main });
+    assertStored(older === undefined, "the newest version was removed before an older one", {
+      main: older?.main,
+    });
     this.#backend.delete(location.bucket, location.headKey);
     if (key.length > chunkBytesMax) this.#pruneTables(key);
   }
@@ -179,7 +181,7 @@ export class KeyIndex {
     for (let start = 0; key.length - start > chunkBytesMax; start += chunkBytesMax) {
       const linkKey = indexKey(table, key, { start, end: start + chunkBytesMax }, endings.link);
       const link = this.#backend.get(bucketOf(table), linkKey);
-      assert(link !== undefined, "the key index has no links for a long key", { table });
+      assertStored(link !== undefined, "the key index has no links for a long key", { table });
       const child = readUint64(link, 0);
       links.push({ table, linkKey, child });
       table = child;

@@ -21,10 +21,10 @@
 // A store with batches has a different format version, because a release that ignores them would read stale data.
 // This file is tested with the overlay, and by the simulator, which crashes members between any two flushes.
 
-import { must } from "../../../lib/assert.ts";
 import type { BackendReader, KeyRange } from "../../../lib/backend.ts";
 import { compareBytes, emptyBytes } from "../../../lib/bytes.ts";
 import { ArenaReader } from "../../../lib/collections/arena.ts";
+import { mustBeStored } from "../../../lib/fatal.ts";
 import { Changes, type Layer } from "../overlay/layer.ts";
 import { type PackedCursor, PackedMap } from "../overlay/packed-map.ts";
 import { writeUint64 } from "../revision.ts";
@@ -329,7 +329,7 @@ export class PostponedIndex {
 
   /** Merges the newest change of every key in a batch, regardless of the round's position. */
   #mergeBatch({ key }: Batch, merged: Changes): void {
-    const value = must(
+    const value = mustBeStored(
       this.#store.get("index_chunks", key),
       "a batch of postponed changes is not in the store",
     );

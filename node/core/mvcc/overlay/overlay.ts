@@ -24,8 +24,10 @@ const filterKeysPerMiss = 8;
 /** The most keys added to the index filter per flush. Adding them takes a few milliseconds. */
 const filterKeysPerFlushMax = 32_768;
 
+type OverlaidEngine = Pick<Engine, "get" | "cursor" | "recordBytes" | "flush" | "pageOf">;
+
 export class Overlay implements Backend {
-  readonly #engine: Engine;
+  readonly #engine: OverlaidEngine;
   #active = new Layer();
   #layerNumber = 0;
   #flushing: Layer | undefined;
@@ -41,7 +43,7 @@ export class Overlay implements Backend {
   readonly #undoLayers = new Set<Layer>();
 
   /** Without `postponing`, flushes write index changes in place, and merge any that an earlier run left unmerged. */
-  constructor(engine: Engine, postponing?: PostponingOptions) {
+  constructor(engine: OverlaidEngine, postponing?: PostponingOptions) {
     this.#engine = engine;
     this.#postponing = postponing;
     this.#postponed = new PostponedIndex(engine, postponing);

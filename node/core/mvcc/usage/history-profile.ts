@@ -1,8 +1,8 @@
 // Measures how much space a compaction would free, for each revision at which it could end. It reads only the older
 // versions, so its cost does not depend on the number of keys.
 
-import { must } from "../../../lib/assert.ts";
 import { emptyBytes, successor } from "../../../lib/bytes.ts";
+import { mustBeStored } from "../../../lib/fatal.ts";
 import { isHistoryOf, type KeyLocation, locationOf } from "../index/index-key.ts";
 import { headOf } from "../index/key-index.ts";
 import { decodeVersion, type RecordId } from "../index/version.ts";
@@ -55,7 +55,7 @@ export class HistoryProfile {
         this.#location = locationOf(cursor.key);
         this.#newer = Infinity;
         this.#add(
-          must(headOf(reader, this.#location), "a key has older versions, but no newest one"),
+          mustBeStored(headOf(reader, this.#location), "a key has older versions, but no newest one"),
           this.#location,
         );
       }

@@ -10,6 +10,7 @@ import { electionTimeoutMs, type ReplicaOptions, requestTimeoutMs } from "../opt
 import { Budget } from "./budget.ts";
 import { Compactor } from "./compactor.ts";
 import { type DefragmentDone, Defragmenter } from "./defragmenter.ts";
+import { checkIndex } from "./index-check.ts";
 import { Readers } from "./readers.ts";
 import { Space } from "./space.ts";
 import { SpaceKeeper, type SpaceKeeperParts } from "./space-keeper.ts";
@@ -34,12 +35,14 @@ export class Maintenance {
   readonly keeper: SpaceKeeper | undefined;
   readonly #options: ReplicaOptions;
   readonly #hub: WatchHub;
+  readonly #overlay: MaintenanceParts["overlay"];
   readonly #turns: Turns;
   #awaitingTurn: { readonly done: DefragmentDone; readonly untilMs: number } | undefined;
 
   constructor(options: ReplicaOptions, given: MaintenanceParts) {
     this.#options = options;
     this.#hub = given.hub;
+    this.#overlay = given.overlay;
     this.space = new Space(options, given.overlay);
     this.budget = new Budget(options, given.store);
     const parts = { ...given, space: this.space, budget: this.budget, readers: this.readers };
@@ -89,6 +92,11 @@ export class Maintenance {
     if (this.keeper === undefined) this.defragmenter.run(done);
     else if (this.#awaitingTurn === undefined) this.#awaitingTurn = { done, untilMs };
     else done({ ok: false, reason: "underWay" });
+  }
+
+  /** Starts a check of the index. The caller runs its steps, but not while a snapshot is being installed. */
+  checkIndex(): Generator<void, readonly string[]> {
+    return checkIndex(this.#overlay);
   }
 
   stop(): void {
