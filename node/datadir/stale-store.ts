@@ -9,7 +9,8 @@ import type { Logger } from "../lib/log.ts";
 import { nodeDisk, readWhole, writeAtomically } from "../storage/disk.ts";
 import { findLiveStore } from "../storage/lmdb/store-dir.ts";
 import { etcdStorePath } from "./etcd-store.ts";
-import { readStoreInChild } from "./store-facts.ts";
+import { readStore } from "./read-store.ts";
+import { contentsOfBackend, summaryOf } from "./store-summary.ts";
 
 export const staleNoteName = "db.STALE.txt";
 export const staleStoreMessage =
@@ -90,7 +91,9 @@ export function stalenessOf(path: string, index: number): "stale" | "current" | 
 function lmdbAppliedIndex(memberDir: string): number {
   try {
     const dir = findLiveStore(memberDir, 0);
-    return dir === undefined ? Number.POSITIVE_INFINITY : readStoreInChild(dir).summary.index;
+    return dir === undefined
+      ? Number.POSITIVE_INFINITY
+      : readStore(dir, (reader) => summaryOf(contentsOfBackend(reader))).index;
   } catch (error) {
     if (!(error instanceof Error)) throw error;
     return Number.POSITIVE_INFINITY;

@@ -1,16 +1,12 @@
-// Reads the metadata (applied index, revisions, versions, members) of an LMDB or bbolt store, for users and scripts. A
-// damaged file can make LMDB crash the process that reads it, so an LMDB store is read in a child process.
+// Reads the metadata (applied index, revisions, versions, members) of an LMDB or bbolt store, for users and scripts.
 
-import { spawnSync } from "node:child_process";
-import { fileURLToPath } from "node:url";
 import { decodeMember } from "../core/membership/member.ts";
 import { mainOf } from "../core/mvcc/revision.ts";
 import { counterOf, decodeConfState } from "../core/replica/durable-state.ts";
 import { textOf } from "../lib/bytes.ts";
 import { hexId } from "../lib/ids.ts";
-import { siblingModule } from "../lib/sibling-module.ts";
 import type { ConfState } from "../wire/raft.ts";
-import type { StoreContents, StoreSummary } from "./store-summary.ts";
+import type { StoreContents } from "./store-summary.ts";
 
 export interface StoreFacts {
   /** In this field and the following ones, null means that the store does not have the value. */
@@ -37,22 +33,6 @@ export interface MemberFacts {
   readonly peerURLs: readonly string[];
   readonly clientURLs: readonly string[];
   readonly isLearner: boolean;
-}
-
-export interface StoreReport {
-  readonly facts: StoreFacts;
-  readonly summary: StoreSummary;
-}
-
-/** Reads an LMDB store without locking its data directory. Throws an Error that says why it cannot be read. */
-export function readStoreInChild(dir: string): StoreReport {
-  const file = fileURLToPath(siblingModule(import.meta.url, "store-facts-process"));
-  const result = spawnSync(process.execPath, [file, dir], { encoding: "utf8", maxBuffer: 1 << 26 });
-  if (result.error !== undefined) throw result.error;
-  if (result.signal !== null)
-    throw new Error(`the process that reads the store was ended by ${result.signal}`);
-  if (result.status !== 0) throw new Error(result.stderr.trim());
-  return JSON.parse(result.stdout) as StoreReport;
 }
 
 export function factsOf({ small, lastRecord }: StoreContents): StoreFacts {

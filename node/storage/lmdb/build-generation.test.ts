@@ -9,7 +9,7 @@ import { buildGeneration, withGeneration } from "./build-generation.ts";
 import { nodeStoreDisk, StoreDir } from "./store-dir.ts";
 import { Crash, crashingDisk } from "./testing/crashing-disk.ts";
 import { closed, newMemberPath, openEngine } from "./testing/test-store.ts";
-import { walkStore } from "./walk.ts";
+import { walkStore } from "./testing/walk.ts";
 
 const key = utf8("key");
 
@@ -33,7 +33,7 @@ async function contentOf(memberPath: string): Promise<string | undefined> {
 
 async function finish(memberPath: string): Promise<void> {
   const live = new StoreDir(memberPath).livePath;
-  if (live !== undefined) await new Promise((done) => walkStore(live, done));
+  if (live !== undefined) await walkStore(live);
 }
 
 for (const before of [undefined, "before"])

@@ -1,13 +1,22 @@
 import assert from "node:assert/strict";
 import { cpSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { after, before, test } from "node:test";
+import type { Bucket } from "../../lib/backend.ts";
 import { utf8 } from "../../lib/bytes.ts";
+import { packArena } from "../../lib/collections/arena.ts";
 import { FatalError } from "../../lib/fatal.ts";
-import { flushed, put, recordsOf } from "../testing/engine-contract.ts";
+import { nodeDisk } from "../disk.ts";
+import { flushed, put, recordsOf, remove } from "../testing/engine-contract.ts";
+import type { LmdbEngine } from "./engine.ts";
+import { Environment } from "./environment.ts";
 import { fatalOfFailedWrite, fatalOfStoreError } from "./errors.ts";
+import { BucketTree } from "./pages/bucket-tree.ts";
+import { readDataFile } from "./pages/data-file.ts";
+import { Page } from "./pages/page.ts";
 import { pageBytes } from "./pages/page-size.ts";
-import { probeStore } from "./probe.ts";
+import { withTreeFile } from "./pages/tree.ts";
 import { closed, newMemberPath, openEngine } from "./testing/test-store.ts";
+import { StoreWriter } from "./writer.ts";
 
 const recordCount = 400;
 const value = (n: number): string => `value-${String(n).padStart(5, "0")}-`.padEnd(300, "x");
@@ -184,13 +193,102 @@ test("detects corruption in a value that spans several pages", async () => {
   await closed(engine);
 });
 
-test("probeStore names a damaged record and accepts an intact store", () => {
+test("the checker names the page of a damaged record, and accepts an intact store", async () => {
   restore(pristine);
-  assert.equal(probeStore(`${copy}/store-1`), undefined);
+  const intact = openEngine(copy);
+  Array.from(intact.checkPages());
+  assert.equal(intact.isChecked, true);
+  await closed(intact);
   const damaged = Buffer.from(pristine);
-  damaged[pristine.lastIndexOf(value(7))] = 0;
+  const at = pristine.lastIndexOf(value(7));
+  damaged[at] = 0;
   restore(damaged);
-  assert.match(probeStore(`${copy}/store-1`) ?? "", /bucket key, key 6b65792d3030303037: the checksum is/);
+  const engine = openEngine(copy, () => {});
+  const error = fatalOf(() => Array.from(engine.checkPages()));
+  assert.match(error.message, /damaged record of the bucket key: the checksum is/);
+  assert.equal(error.details.offset, at - (at % pageBytes));
+  await closed(engine);
+});
+
+/** Returns the offset of the node that holds a key, and that of its leaf. */
+function nodeOf(bucket: Bucket, name: string): { readonly leaf: number; readonly node: number } {
+  return withTreeFile(nodeDisk, `${intact}/store-1/data.mdb`, (file) => {
+    const tree = new BucketTree(file, bucket);
+    const leaf = (tree.find(utf8(name))?.leaf.number ?? 0) * pageBytes;
+    return { leaf, node: leaf + (tree.node ?? assert.fail(name)) };
+  });
+}
+
+test("a key is not reported as absent when its record is damaged after the store was checked", async () => {
+  const name = key(100);
+  const { leaf, node } = nodeOf("index", name);
+  const damages: Record<string, (bytes: Buffer) => void> = {
+    "a larger key": (bytes) => bytes.write("x", node + 8 + name.length - 1),
+    "a smaller key": (bytes) => bytes.write("!", node + 8 + name.length - 1),
+    "a zeroed block": (bytes) => bytes.fill(0, node & ~4095, (node & ~4095) + 4096),
+    "a lower count": (bytes) => bytes.writeUInt16LE(2, leaf + 20),
+  };
+  for (const [what, damage] of Object.entries(damages)) {
+    const range = { start: utf8(name), end: utf8(`${name}\0`) };
+    for (const read of [
+      (engine: LmdbEngine) => engine.get("index", range.start),
+      (engine: LmdbEngine) => recordsOf(engine, "index", range),
+      (engine: LmdbEngine) => recordsOf(engine, "index", { ...range, reverse: true }),
+    ]) {
+      restore(pristine);
+      const engine = openEngine(copy, () => {});
+      Array.from(engine.checkPages());
+      // After this, the next key that is far away is looked up by the `lmdb` package.
+      engine.get("index", utf8(key(recordCount - 1)));
+      const damaged = Buffer.from(pristine);
+      damage(damaged);
+      writeFileSync(dataFile(), damaged, { flag: "r+" });
+      assert.equal(fatalOf(() => read(engine)).reason, "STORE_DAMAGED", what);
+      await closed(engine);
+    }
+  }
+});
+
+test("a flush does not free the pages that a damaged header of a large value names", async () => {
+  const damaged = Buffer.from(pristine);
+  const first = damaged.readUInt32LE(nodeOf("index", "big").node + 8 + "big".length);
+  damaged.writeUInt32LE(damaged.readUInt32LE(first * pageBytes + 20) + 1, first * pageBytes + 20);
+  restore(damaged);
+  const environment = new Environment(`${copy}/store-1`);
+  assert.throws(
+    () => new StoreWriter(environment).write(packArena([remove("index", "big")])),
+    /begins 8 pages, expected 7/,
+  );
+  await new Promise<void>((done) => environment.close(done));
+  assert.ok(readFileSync(dataFile()).equals(damaged), "nothing was written");
+});
+
+test("a flush that fails on a free list that was damaged after the start reports damage", async () => {
+  restore(pristine);
+  const environment = new Environment(`${copy}/store-1`);
+  const writer = new StoreWriter(environment);
+  const root = readDataFile(nodeDisk, dataFile()).newest.freeListRoot ?? 0;
+  writeFileSync(dataFile(), Buffer.from(pristine).fill(0, root * pageBytes, (root + 1) * pageBytes), {
+    flag: "r+",
+  });
+  const arena = packArena([remove("key", key(1)), put("index", key(1), "v")]);
+  assert.throws(() => writer.write(arena), new RegExp(`page ${root} has the number 0`));
+  await new Promise<void>((done) => environment.close(done));
+});
+
+test("a store whose free list names a page that is in use is rejected before the first write", () => {
+  const { leaf, node } = nodeOf("index", "big");
+  for (const page of [leaf / pageBytes, pristine.readUInt32LE(node + 8 + "big".length) + 3]) {
+    const damaged = Buffer.from(pristine);
+    const root = readDataFile(nodeDisk, `${intact}/store-1/data.mdb`).newest.freeListRoot ?? 0;
+    const list = new Page(root, pristine, root * pageBytes);
+    damaged.writeUInt32LE(page, root * pageBytes + list.keyEnd(list.node(0)) + 8);
+    restore(damaged);
+    assert.match(
+      fatalOf(() => openEngine(copy)).message,
+      new RegExp(`page ${page} is in use, but also free`),
+    );
+  }
 });
 
 test("accepts a file that lacks only free pages at its end", async () => {

@@ -15,7 +15,8 @@ import { textOf, utf8 } from "../../lib/bytes.ts";
 import type { FatalError } from "../../lib/fatal.ts";
 import { flushed, put, recordsOf, testEngineContract } from "../testing/engine-contract.ts";
 import { LmdbEngine } from "./engine.ts";
-import { Environment, lastKeyOf } from "./environment.ts";
+import { BucketTree } from "./pages/bucket-tree.ts";
+import { withTreeFile } from "./pages/tree.ts";
 import { emptyStorePages } from "./size.ts";
 import { nodeStoreDisk } from "./store-dir.ts";
 import { closed, newMemberPath, openEngine, walkAndRemove } from "./testing/test-store.ts";
@@ -56,15 +57,15 @@ test("creates store files with owner-only permissions", async () => {
   await walkAndRemove(memberPath);
 });
 
-test("lastKeyOf finds a bucket's last key in a closed store", async () => {
+test("lastKey finds a bucket's last key in a closed store", async () => {
   const memberPath = newMemberPath();
   const engine = openEngine(memberPath);
   await flushed(engine, [put("key", "a", "1"), put("key", "b", "2"), put("meta", "c", "3")]);
   await closed(engine);
-  const environment = new Environment(`${memberPath}/store-1`, { readOnly: true });
-  assert.deepEqual(lastKeyOf(environment, "key"), utf8("b"));
-  assert.equal(lastKeyOf(environment, "lease"), undefined);
-  await new Promise<void>((done) => environment.close(done));
+  withTreeFile(nodeStoreDisk, `${memberPath}/store-1/data.mdb`, (file) => {
+    assert.deepEqual(new BucketTree(file, "key").lastKey(), utf8("b"));
+    assert.equal(new BucketTree(file, "lease").lastKey(), undefined);
+  });
   await walkAndRemove(memberPath);
 });
 

@@ -30,6 +30,7 @@ import { readDataFile } from "./pages/data-file.ts";
 import { OverflowWaste } from "./pages/overflow-waste.ts";
 import { pageBytes } from "./pages/page-size.ts";
 import { PageReadAhead } from "./pages/read-ahead.ts";
+import { withTreeFile } from "./pages/tree.ts";
 import { type PinnedView, StoreReader } from "./reader.ts";
 import { type FileUsage, reportedSize } from "./size.ts";
 import { StoreDir, type StoreDisk } from "./store-dir.ts";
@@ -197,6 +198,20 @@ export class LmdbEngine implements Engine {
     const { file, reader } = this.#store;
     const overhead = this.#overhead;
     return { path: file, pin: () => overhead.watch(reader.pin()), fail: (error) => this.#fail(error) };
+  }
+
+  /** False until `checkPages` has finished on the live store. */
+  get isChecked(): boolean {
+    return this.#store.reader.isChecked;
+  }
+
+  /** Checks the pages of the live store in steps. It starts over when another store becomes live. Damage is fatal. */
+  *checkPages(): Generator<void, void> {
+    for (let store: OpenStore | undefined; store !== this.#store; ) {
+      store = this.#store;
+      const steps = store.reader.check();
+      while (store === this.#store && steps.next().done !== true) yield;
+    }
   }
 
   /** Creates and returns an empty `store-N` directory. The caller fills it, then announces or discards it. */
@@ -412,6 +427,9 @@ function orFatal<T>(path: string, work: () => T): T {
 
 function usageOf(disk: StoreDisk, { file, environment }: OpenStore): FileUsage {
   const { fileBytes } = readDataFile(disk, file);
-  const paddingShare = new OverflowWaste(environment, fileBytes).share;
-  return { fileBytes, use: environment.readPageUsage(), paddingShare };
+  const use = environment.readPageUsage();
+  const waste = orFatal(file, () =>
+    withTreeFile(disk, file, (trees) => new OverflowWaste(trees, use, fileBytes)),
+  );
+  return { fileBytes, use, paddingShare: waste.share };
 }

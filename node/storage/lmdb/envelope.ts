@@ -56,9 +56,10 @@ export function checkRecord(
   const problem = checkTrailer(bytes, 0, length);
   if (problem !== undefined) return problem;
   const end = length - trailerBytes;
+  const crc = key.length <= tableCrcBytesMax ? checksumOf(key, 0, key.length, seed) : crc32(key, seed);
+  if (end <= tableCrcBytesMax) return checkChecksum(checksumOf(bytes, 0, end, crc), bytes, end);
   // `bytes.subarray` would fail here, because the `lmdb` package overrides `length` on its buffer.
-  const value = new Uint8Array(bytes.buffer, bytes.byteOffset, end);
-  return checkChecksum(updateCrc32(crc32(key, seed), value), bytes, end);
+  return checkChecksum(updateCrc32(crc, new Uint8Array(bytes.buffer, bytes.byteOffset, end)), bytes, end);
 }
 
 /** Like `checkRecord`, for a value that is stored inline in a leaf page. Hot path: runs for every record of a range. */

@@ -16,7 +16,6 @@
 import { open } from "lmdb";
 import { assert } from "../../lib/assert.ts";
 import { type Bucket, buckets } from "../../lib/backend.ts";
-import { emptyBytes } from "../../lib/bytes.ts";
 import { checkGrowth, isAddressSpaceLimited, mapBytesFor, prepareFiles } from "./mapping.ts";
 import { pageBytes } from "./pages/page-size.ts";
 
@@ -40,20 +39,6 @@ interface ReadOptions {
   readonly transaction: ReadTransaction;
 }
 
-export interface RangeOptions extends ReadOptions {
-  readonly start?: Uint8Array | undefined;
-  readonly end?: Uint8Array | undefined;
-  readonly reverse?: boolean;
-  readonly exclusiveStart?: boolean;
-  readonly inclusiveEnd?: boolean;
-}
-
-/** A value in a shared buffer that the next read overwrites. Only the first `length` bytes belong to the value. */
-export interface BorrowedBytes {
-  readonly bytes: Uint8Array;
-  readonly length: number;
-}
-
 interface PageCounts {
   readonly treeBranchPageCount: number;
   readonly treeLeafPageCount: number;
@@ -66,23 +51,11 @@ export interface Database {
   /** Returns the value in a shared buffer that the next read overwrites. `lastSize` is the length of the value. */
   getBinaryFast(key: Uint8Array, options: ReadOptions): Uint8Array | undefined;
   readonly lastSize: number;
-  /** Use `iterate` instead. */
-  getRange(options: RangeOptions): { [Symbol.iterator](): DatabaseIterator };
   /** Must be called in a write transaction. Returns false when LMDB rejects the key; throws for any other failure. */
   putSync(key: Uint8Array, value: Uint8Array, options?: { readonly append: boolean }): boolean;
   /** Deletes a key. Returns false when there was no such key. */
   removeSync(key: Uint8Array): boolean;
   readonly db: { stat(): PageCounts };
-}
-
-interface IteratorStep {
-  readonly done?: boolean;
-  readonly value: { readonly key: Uint8Array; readonly value: BorrowedBytes };
-}
-
-export interface DatabaseIterator {
-  next(): IteratorStep;
-  return(): IteratorStep;
 }
 
 interface RootDatabase {
@@ -123,10 +96,10 @@ const keyEncoder = {
   },
 };
 
-/** Values are stored unchanged. A range returns the `lmdb` package's shared buffer, which the next step overwrites. */
+/** Values are stored unchanged. Only tests decode them, when they compare the package's cursors with ours. */
 const encoder = {
   encode: (value: Uint8Array): Uint8Array => value,
-  decode: (bytes: Uint8Array, length: number): BorrowedBytes => ({ bytes, length }),
+  decode: (bytes: Uint8Array, length: number) => ({ bytes, length }),
 };
 
 /**
@@ -134,14 +107,14 @@ const encoder = {
  * an LMDB error number or an errno.
  */
 export class Environment {
-  readonly #file: string;
+  readonly file: string;
   readonly #root: RootDatabase;
   readonly #databases: ReadonlyMap<Bucket, Database>;
 
   constructor(dir: string, options: EnvironmentOptions = {}) {
     const readOnly = options.readOnly ?? false;
-    this.#file = `${dir}/${dataFileName}`;
-    prepareFiles({ dataFile: this.#file, lockFile: `${dir}/${lockFileName}` }, readOnly);
+    this.file = `${dir}/${dataFileName}`;
+    prepareFiles({ dataFile: this.file, lockFile: `${dir}/${lockFileName}` }, readOnly);
     const rootOptions = {
       path: dir,
       noSubdir: false,
@@ -149,7 +122,7 @@ export class Environment {
       maxDbs: databasesMax,
       maxReaders: readersMax,
       pageSize: pageBytes,
-      mapSize: mapBytesFor(this.#file),
+      mapSize: mapBytesFor(this.file),
       overlappingSync: false,
       noSync: options.syncs === false,
       compression: false,
@@ -174,7 +147,7 @@ export class Environment {
   write(work: () => void): void {
     if (isAddressSpaceLimited) {
       const { mapSize, lastPageNumber } = this.#root.env.info();
-      checkGrowth({ file: this.#file, storeBytes: (lastPageNumber + 1) * pageBytes }, mapSize);
+      checkGrowth({ file: this.file, storeBytes: (lastPageNumber + 1) * pageBytes }, mapSize);
     }
     this.#root.transactionSync(work);
   }
@@ -211,34 +184,4 @@ export class Environment {
   close(done: () => void): void {
     void this.#root.close().then(done);
   }
-}
-
-/** Iterates over a range. The `lmdb` package releases the transaction again each time that a finished iterator is used. */
-export function iterate(database: Database, range: RangeOptions): DatabaseIterator {
-  const records = database.getRange(range)[Symbol.iterator]();
-  let end: IteratorStep | undefined;
-  return {
-    next() {
-      const step = end ?? records.next();
-      if (step.done === true) end = step;
-      return step;
-    },
-    return() {
-      end ??= records.return();
-      return end;
-    },
-  };
-}
-
-/** Returns the last key of a bucket, or undefined when it is empty. */
-export function lastKeyOf(environment: Environment, bucket: Bucket): Uint8Array | undefined {
-  const transaction = environment.beginRead();
-  // Without an `end`, the `lmdb` package returns nothing for a reversed range.
-  const range = { transaction, reverse: true, end: emptyBytes, inclusiveEnd: true };
-  const records = iterate(environment.database(bucket), range);
-  const first = records.next();
-  const key = first.done === true ? undefined : first.value.key;
-  records.return();
-  transaction.done();
-  return key;
 }

@@ -3,7 +3,7 @@
 import { statfsSync } from "node:fs";
 import type { Bucket } from "../../lib/backend.ts";
 import { FatalError, type FatalReason, fatalOfSystemError } from "../../lib/fatal.ts";
-import type { PageError } from "./pages/page.ts";
+import { PageError } from "./pages/page.ts";
 import { pageBytes } from "./pages/page-size.ts";
 
 const enospc = 28; // ENOSPC
@@ -17,9 +17,10 @@ const damageCodes: ReadonlySet<number> = new Set([
   -30793, // not an LMDB file
 ]);
 
-/** Converts an LMDB or file system error to a FatalError. Any other error is a bug, and is rethrown. */
+/** Converts a PageError, or an LMDB or file system error, to a FatalError. Any other error is a bug, and is rethrown. */
 export function fatalOfStoreError(error: unknown, file: string): FatalError {
   if (error instanceof FatalError) return error;
+  if (error instanceof PageError) return fatalOfPage(error, file);
   if (error instanceof Error && "code" in error) {
     if (typeof error.code === "number") {
       return new FatalError(reasonOf(error.code), `${error.message} (${file})`, { file }, error);

@@ -1,11 +1,10 @@
 // Finds or creates the generation (`store-N` directory) that an engine opens. An LmdbGeneration is one not yet live.
 
 import type { StoreGeneration } from "../../lib/backend.ts";
-import { FatalError } from "../../lib/fatal.ts";
 import { dataFileName, Environment, lockFileName } from "./environment.ts";
-import { extendDataFile, readDataFile } from "./pages/data-file.ts";
-import { checkFreeList, convertFreeList } from "./pages/free-list.ts";
-import { probeStore } from "./probe.ts";
+import { extendDataFile } from "./pages/data-file.ts";
+import { checkOpenable } from "./pages/file-check.ts";
+import { prepareFreeList } from "./pages/free-list.ts";
 import type { StoreDir, StoreDisk } from "./store-dir.ts";
 
 export class LmdbGeneration implements StoreGeneration {
@@ -22,25 +21,14 @@ export class LmdbGeneration implements StoreGeneration {
 export function liveGeneration(storeDir: StoreDir, disk: StoreDisk, syncs: boolean): string {
   const live = storeDir.livePath ?? createGeneration(storeDir, syncs);
   prepareGeneration(live, disk);
-  convertFreeList(disk, `${live}/${dataFileName}`);
+  prepareFreeList(disk, `${live}/${dataFileName}`);
   return live;
 }
 
 /** Throws a FatalError unless the complete store in `dir` is safe to open. LMDB must not have it open yet. */
 export function prepareGeneration(dir: string, disk: StoreDisk): void {
   const file = `${dir}/${dataFileName}`;
-  if (disk.stat(file) === undefined) {
-    throw new FatalError("STORE_DAMAGED", `${file} is missing`, { file });
-  }
-  const dataFile = readDataFile(disk, file);
-  if (dataFile.endsEarly) {
-    const problem = checkFreeList(disk, file) ?? probeStore(dir);
-    if (problem !== undefined) {
-      const text = `${file} ends at byte ${dataFile.fileBytes}, before its last page: ${problem}`;
-      throw new FatalError("STORE_DAMAGED", text, { file, offset: dataFile.fileBytes });
-    }
-    extendDataFile(disk, file, dataFile);
-  }
+  extendDataFile(disk, file, checkOpenable(disk, file));
   // The lock file holds reader slots and lock states, including those of dead processes. LMDB detects dead processes by
   // PID, but in a container every run has the same PID. A stale slot would prevent free pages from being reused.
   const lockFile = `${dir}/${lockFileName}`;

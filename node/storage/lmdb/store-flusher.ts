@@ -7,6 +7,7 @@ import { compactionSteps } from "./compaction-steps.ts";
 import { dataFileName, type Environment } from "./environment.ts";
 import { extendDataFile, readDataFile } from "./pages/data-file.ts";
 import { OverflowWaste } from "./pages/overflow-waste.ts";
+import { withTreeFile } from "./pages/tree.ts";
 import type { FileUsage } from "./size.ts";
 import { FormatFile } from "./store-format.ts";
 import { StoreWriter } from "./writer.ts";
@@ -29,7 +30,12 @@ export class StoreFlusher {
   constructor(dir: string, environment: Environment) {
     this.#file = `${dir}/${dataFileName}`;
     this.#writer = new StoreWriter(environment);
-    this.#waste = new OverflowWaste(environment, readDataFile(nodeDisk, this.#file).fileBytes);
+    const { fileBytes } = readDataFile(nodeDisk, this.#file);
+    this.#waste = withTreeFile(
+      nodeDisk,
+      this.#file,
+      (file) => new OverflowWaste(file, environment.readPageUsage(), fileBytes),
+    );
     this.#format = new FormatFile(nodeDisk, dir);
   }
 

@@ -4,6 +4,7 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { must, never } from "../../lib/assert.ts";
 import type { FatalDetails, FatalReason } from "../../lib/fatal.ts";
+import { GarbageLimit } from "../../lib/memory/garbage.ts";
 import { nodeDisk, withoutSyncs } from "../disk.ts";
 import { asyncUnlinkDisk } from "./async-unlink-disk.ts";
 import { FlushRecorder } from "./defragment/recorded-flushes.ts";
@@ -11,7 +12,7 @@ import { dataFileName, Environment, lockFileName } from "./environment.ts";
 import { availableBytesAt, fatalOfFailedWrite, fatalOfStoreError } from "./errors.ts";
 import { ExitLock, type ExitLockMemory } from "./exit-lock.ts";
 import { createLockFile } from "./mapping.ts";
-import { convertFreeList } from "./pages/free-list.ts";
+import { prepareFreeList } from "./pages/free-list.ts";
 import { StoreDir } from "./store-dir.ts";
 import { type FlushStats, StoreFlusher } from "./store-flusher.ts";
 import { formatOf } from "./store-format.ts";
@@ -88,6 +89,7 @@ const port = must(parentPort ?? undefined, "this file must run as a worker threa
 const { memberPath, lockMemory, syncs } = workerData as StoreWorkerData;
 const lock = new ExitLock(lockMemory);
 const recorder = new FlushRecorder(nodeDisk);
+const garbage = new GarbageLimit();
 const stores = new Map<string, OpenStore>();
 let storeDir: StoreDir | undefined;
 
@@ -151,6 +153,8 @@ function openStore(dir: string): OpenStore {
 
 function write({ dir, arena, hasPostponed, flushLogPath }: WriteRequest): FlushResult {
   const flushed = openStore(dir).flusher.write(arena, hasPostponed);
+  // The pages that were read to check the flush are garbage now.
+  garbage.check();
   return { ...flushed, recorded: recorder.record(flushLogPath, arena), spare: arena.buffer };
 }
 
@@ -170,7 +174,7 @@ function generations(): StoreDir {
 
 function announce({ dir, index, hasPostponed }: Extract<StoreRequest, { kind: "announce" }>): string {
   // The pages may come from a member of an earlier version.
-  convertFreeList(nodeDisk, `${dir}/${dataFileName}`);
+  prepareFreeList(nodeDisk, `${dir}/${dataFileName}`);
   // Create the lock file here, so that the main thread does not have to write it when it opens the store.
   createLockFile(`${dir}/${lockFileName}`, false);
   generations().seal(dir, formatOf({ hasPostponed }));

@@ -5,9 +5,15 @@ import { buckets } from "../../lib/backend.ts";
 import { compareBytes } from "../../lib/bytes.ts";
 import { ArenaReader } from "../../lib/collections/arena.ts";
 import { failpoints } from "../../lib/failpoints.ts";
+import { nodeDisk } from "../disk.ts";
 import { seedOf, trailerBytes, writeTrailer } from "./envelope.ts";
-import { type Database, type Environment, keyBytesMax, lastKeyOf, type PageUsage } from "./environment.ts";
+import { type Database, type Environment, keyBytesMax, type PageUsage } from "./environment.ts";
+import { BucketTree } from "./pages/bucket-tree.ts";
+import { readFreeList } from "./pages/free-list.ts";
 import { type OverflowPages, overflowPagesOf } from "./pages/overflow-waste.ts";
+import { CheckedPages } from "./pages/page-check.ts";
+import { withTreeFile } from "./pages/tree.ts";
+import { checkWrittenPages } from "./pages/write-check.ts";
 
 /** Values up to this size never need overflow pages. */
 const overflowBytesMin = 4000;
@@ -16,6 +22,7 @@ const appendBucketNumber = buckets.indexOf("key");
 
 export class StoreWriter {
   readonly #environment: Environment;
+  readonly #checked = new CheckedPages();
   /**
    * An upper bound of the keys in the `key` bucket. Revision keys ascend, so greater keys can use LMDB's append mode,
    * which fills the pages completely and costs half as much.
@@ -29,20 +36,23 @@ export class StoreWriter {
 
   constructor(environment: Environment) {
     this.#environment = environment;
-    this.#lastRevisionKey = lastKeyOf(environment, "key") ?? new Uint8Array(0);
+    this.#lastRevisionKey =
+      withTreeFile(nodeDisk, environment.file, (file) => new BucketTree(file, "key").lastKey()) ??
+      new Uint8Array(0);
   }
 
   /**
-   * Applies all operations of the arena durably, or none of them. In the second case it throws the `lmdb` package's error, and
+   * Applies all operations of the arena durably, or none of them. In the second case it throws the `lmdb` package's error or a PageError, and
    * the writer must not be used again. Returns the pages that the buckets use afterwards.
    */
   write(arena: Uint8Array): PageUsage {
     let use: PageUsage = { pages: 0, bucketsWithPages: 0, overflowPages: 0 };
     this.#overflowCount = 0;
     this.#overflowWasteBytes = 0;
+    withTreeFile(nodeDisk, this.#environment.file, (file) => checkWrittenPages(file, arena), this.#checked);
     const points = failpoints.active;
     points?.reach("beforeStartDBTxn");
-    this.#environment.write(() => {
+    this.#transact(() => {
       points?.reach("afterStartDBTxn");
       const startedMs = performance.now();
       this.#apply(new ArenaReader(arena));
@@ -54,6 +64,17 @@ export class StoreWriter {
     });
     points?.reach("afterCommit");
     return use;
+  }
+
+  /** LMDB has no distinct error for a damaged free list, so the list is checked after any error of LMDB's own. */
+  #transact(work: () => void): void {
+    try {
+      this.#environment.write(work);
+    } catch (error) {
+      if (Number((error as { code?: unknown }).code) < 0)
+        withTreeFile(nodeDisk, this.#environment.file, readFreeList);
+      throw error;
+    }
   }
 
   /** The overflow pages that the last flush wrote. */

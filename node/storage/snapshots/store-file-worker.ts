@@ -15,13 +15,14 @@ import { defaultPageBytes } from "../bbolt/format.ts";
 import { PageCounter } from "../bbolt/page-counter.ts";
 import { BoltWriter, encodeMetaPages } from "../bbolt/writer.ts";
 import { type DiskFile, nodeDisk } from "../disk.ts";
-import { seedOf, trailerBytes } from "../lmdb/envelope.ts";
-import { fatalOfPage, fatalOfStoreError } from "../lmdb/errors.ts";
+import { trailerBytes } from "../lmdb/envelope.ts";
+import { fatalOfStoreError } from "../lmdb/errors.ts";
+import { BucketTree } from "../lmdb/pages/bucket-tree.ts";
 import type { Meta } from "../lmdb/pages/data-file.ts";
-import { valueOfNode } from "../lmdb/pages/node-value.ts";
-import { PageError } from "../lmdb/pages/page.ts";
+import { checkedValue } from "../lmdb/pages/node-value.ts";
 import { PageCopy } from "../lmdb/pages/page-copy.ts";
-import { BucketTree, TreeFile, type TreeWalk } from "../lmdb/pages/tree.ts";
+import { TreeFile } from "../lmdb/pages/tree.ts";
+import type { TreeWalk } from "../lmdb/pages/tree-walk.ts";
 
 export interface StoreFileWorkerData {
   /** The descriptor of the store's data file. The main thread closes it. */
@@ -83,7 +84,6 @@ class KeyBucketScan {
   readonly #file: TreeFile;
   readonly #tree: BucketTree;
   readonly #end: Uint8Array;
-  readonly #seed = seedOf("key");
   #start: Uint8Array = emptyBytes;
 
   constructor(file: TreeFile, end: Uint8Array) {
@@ -107,9 +107,7 @@ class KeyBucketScan {
   }
 
   valueOf({ page, node }: TreeWalk): Uint8Array {
-    const value = valueOfNode(this.#file, this.#seed, page, node);
-    if (typeof value !== "string") return value;
-    throw new PageError(page.number, `has a damaged record of the bucket key: ${value}`);
+    return checkedValue(this.#file, "key", page, node);
   }
 }
 
@@ -249,8 +247,7 @@ function nextResponse(meta: Meta): FromStoreFileWorker {
     work ??= content.format === "bbolt" ? boltFile(tree, content) : pages(tree, content);
     return must(work.next().value ?? undefined, "a piece was requested after the end of the file");
   } catch (error) {
-    const fatal = error instanceof PageError ? fatalOfPage(error, path) : fatalOfStoreError(error, path);
-    const { reason, message, details } = fatal;
+    const { reason, message, details } = fatalOfStoreError(error, path);
     return { kind: "failed", reason, message, details };
   }
 }

@@ -15,7 +15,7 @@ export const inspect: Command = {
   synopsis: "DIR [flags]",
   summary: "Prints a JSON report of the contents of a data directory and of any damage found.",
   details:
-    "DIR can be an etcdlike or an etcd data directory, and is not modified. Exits with 1 if anything is damaged.",
+    "DIR can be an etcdlike or an etcd data directory, and is not modified. In a store of etcdlike, it checks every page and record, the free list and the key index. Exits with 1 if anything is damaged.",
   wordCount: [1, 1],
   flags: {
     "wal-dir": walDirFlag,

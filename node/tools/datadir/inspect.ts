@@ -3,16 +3,16 @@
 
 import { checkDataDir, type DataPaths } from "../../datadir/check-data-dir.ts";
 import { etcdStorePath, withBolt } from "../../datadir/etcd-store.ts";
+import { checkStore, readStore } from "../../datadir/read-store.ts";
 import { staleStoreMessage } from "../../datadir/stale-store.ts";
-import { confStateFacts, factsOf, readStoreInChild, type StoreFacts } from "../../datadir/store-facts.ts";
-import { contentsOfBolt } from "../../datadir/store-summary.ts";
+import { confStateFacts, factsOf, type StoreFacts } from "../../datadir/store-facts.ts";
+import { contentsOfBackend, contentsOfBolt, summaryOf } from "../../datadir/store-summary.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { hexId } from "../../lib/ids.ts";
 import { dataDirPaths } from "../../storage/data-dir.ts";
 import { nodeDisk, readWhole } from "../../storage/disk.ts";
 import { dataFileName } from "../../storage/lmdb/environment.ts";
-import { readDataFile } from "../../storage/lmdb/pages/data-file.ts";
-import { checkFreeList } from "../../storage/lmdb/pages/free-list.ts";
+import { readFormat } from "../../storage/lmdb/store-format.ts";
 import { inspectWal, walExists } from "../../storage/wal/read.ts";
 import { readSnapFile, snapName } from "../../storage/wal/snap-file.ts";
 
@@ -61,6 +61,7 @@ export async function inspectDataDir(dataDir: string, walDir?: string): Promise<
   if (survey?.damage !== undefined) problems.push(problemOf("log", walDirectory, survey.damage));
   const snapshot = attempt("snapshot", snap, () => newestSnapshot(snap, survey));
   const own = attempt("store", `${member}/CURRENT`, () => etcdlikeFacts(member));
+  const warnings = (own && attempt("store", member, () => checkCurrentStore(member))) ?? [];
   const etcdPath = etcdStorePath(member);
   const etcd =
     nodeDisk.stat(etcdPath) === undefined ? null : attempt("etcd store", etcdPath, () => etcdFacts(etcdPath));
@@ -76,7 +77,7 @@ export async function inspectDataDir(dataDir: string, walDir?: string): Promise<
     store: usesEtcd ? etcd : (own ?? etcd),
     etcdStore: usesEtcd || own === null ? null : etcd,
     problems,
-    warnings: usesEtcd || own === null || etcd === null ? [] : [staleStoreMessage],
+    warnings: usesEtcd || own === null || etcd === null ? warnings : [...warnings, staleStoreMessage],
   };
 }
 
@@ -87,7 +88,9 @@ function etcdFacts(path: string): StoreFacts {
 /** Runs the consistency checks of a member's startup. `before` holds the etcdlike and etcd stores as just read. */
 async function conflictsIn(paths: DataPaths, before: readonly (StoreFacts | null)[]): Promise<Problem[]> {
   try {
-    await checkDataDir(paths, async (_memberDir, dir) => readStoreInChild(dir).summary);
+    await checkDataDir(paths, async (_memberDir, dir) =>
+      readStore(dir, (reader) => summaryOf(contentsOfBackend(reader))),
+    );
     return [];
   } catch (error) {
     // Data written by a newer release is not damaged.
@@ -131,6 +134,24 @@ function newestSnapshot(dir: string, survey: ReturnType<typeof inspectWal> | und
 
 /** Returns null if there is no etcdlike store. */
 function etcdlikeFacts(member: string): StoreFacts | null {
+  const dir = currentStore(member);
+  return dir === null ? null : readStore(dir, (reader) => factsOf(contentsOfBackend(reader)));
+}
+
+/** Returns the checker's warnings, and throws for damage. */
+function checkCurrentStore(member: string): readonly string[] | null {
+  const dir = currentStore(member);
+  if (dir === null) return null;
+  try {
+    readFormat(nodeDisk, dir);
+  } catch (error) {
+    if (error instanceof FatalError && error.reason === "UNKNOWN_ENTRY") return [error.message];
+    throw error;
+  }
+  return checkStore(dir);
+}
+
+function currentStore(member: string): string | null {
   const current = readWhole(nodeDisk, `${member}/CURRENT`);
   if (current === undefined) return null;
   const name = /^(store-[1-9][0-9]{0,14})\n$/.exec(Buffer.from(current).toString("latin1"))?.[1];
@@ -140,19 +161,7 @@ function etcdlikeFacts(member: string): StoreFacts | null {
   const file = `${dir}/${dataFileName}`;
   if (nodeDisk.stat(file) === undefined)
     throw new FatalError("STORE_DAMAGED", "the file is missing", { file });
-  const dataFile = readDataFile(nodeDisk, file);
-  const fault = dataFile.endsEarly ? checkFreeList(nodeDisk, file) : undefined;
-  if (fault !== undefined) {
-    throw new FatalError("STORE_DAMAGED", `the file ends before its last page: ${fault}`, {
-      file,
-      offset: dataFile.fileBytes,
-    });
-  }
-  try {
-    return readStoreInChild(dir).facts;
-  } catch (error) {
-    throw new FatalError("STORE_DAMAGED", (error as Error).message, { file }, error);
-  }
+  return dir;
 }
 
 function problemOf(part: Problem["part"], file: string, error: unknown): Problem {

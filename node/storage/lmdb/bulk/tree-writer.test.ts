@@ -7,14 +7,14 @@ import { isFull } from "../../../lib/testing/mode.ts";
 import { defragmented, flushed, put, recordsOf, remove } from "../../testing/engine-contract.ts";
 import type { LmdbEngine } from "../engine.ts";
 import { Environment, keyBytesMax } from "../environment.ts";
-import { StoreReader } from "../reader.ts";
+import { PackageReader } from "../testing/package-reader.ts";
 import { closed, newMemberPath, openEngine, walkAndRemove } from "../testing/test-store.ts";
 
 /** Reads the bucket through LMDB, by a cursor and key by key, and returns the number of its pages as LMDB counts them. */
 async function checkedPages(engine: LmdbEngine, model: ReadonlyMap<string, string>): Promise<number> {
   const file = engine.pages.path;
   const environment = new Environment(dirname(file));
-  const reader = new StoreReader({ environment, file, onFatal: assert.fail });
+  const reader = new PackageReader(environment);
   const range = { start: emptyBytes };
   assert.deepEqual(recordsOf(reader, "index", range), recordsOf(engine, "index", range));
   for (const [key, value] of model) {

@@ -12,13 +12,12 @@ import {
   nodeHeadBytes,
   overflowFlag,
   overflowNodeFlag,
+  overflowRefBytes,
 } from "../pages/page.ts";
 import { pageBytes } from "../pages/page-size.ts";
 
 /** The size of each node's offset in the array that follows the page header. */
 const offsetBytes = 2;
-/** The node of a large value holds its first overflow page, the transaction ID and the page count, 8 bytes each. */
-const overflowRefBytes = 24;
 /** The fewest children of a branch page; LMDB aborts the process on fewer. Three children always fit in a page. */
 const branchChildrenMin = 2;
 const bufferBytes = 32 * pageBytes;

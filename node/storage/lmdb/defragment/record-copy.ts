@@ -5,15 +5,17 @@
 // meanwhile is copied in any of its versions, or not at all. The caller fixes that by replaying all recorded flushes.
 
 import { type Bucket, buckets } from "../../../lib/backend.ts";
-import { compareBytes, emptyBytes, successor } from "../../../lib/bytes.ts";
+import { emptyBytes, successor } from "../../../lib/bytes.ts";
+import { FatalError } from "../../../lib/fatal.ts";
 import type { Disk } from "../../disk.ts";
 import { BulkFile } from "../bulk/bulk-file.ts";
 import type { TreeWriter } from "../bulk/tree-writer.ts";
 import { checkNode, checkRecord, seedOf } from "../envelope.ts";
 import { fatalOfPage, fatalOfRecord } from "../errors.ts";
+import { BucketTree } from "../pages/bucket-tree.ts";
 import { type Meta, readDataFile } from "../pages/data-file.ts";
 import { type Page, PageError } from "../pages/page.ts";
-import { BucketTree, TreeFile } from "../pages/tree.ts";
+import { TreeFile } from "../pages/tree.ts";
 
 export interface CopyOptions {
   readonly disk: Disk;
@@ -58,28 +60,21 @@ function* copyBuckets(old: TreeFile, file: BulkFile, { disk, source, batchBytes 
   for (const bucket of buckets) {
     const copy = { old, source, bucket, seed: seedOf(bucket), tree: file.tree(bucket) };
     let walk = new BucketTree(old, bucket).walk(emptyBytes, undefined);
-    let leaf: Page | undefined;
-    let lastKey: Uint8Array = emptyBytes;
     while (walk.next()) {
-      if (walk.page !== leaf) checkOrder(leaf, walk.page);
-      if (leaf === undefined && compareBytes(walk.page.key(walk.node), lastKey) <= 0)
-        throw new PageError(walk.page.number, "has a key that was already copied");
-      leaf = walk.page;
-      copyRecord(copy, leaf, walk.node);
+      copyRecord(copy, walk.page, walk.node);
       if (file.bytes - syncedBytes < batchBytes) continue;
       syncedBytes = file.bytes;
-      lastKey = Uint8Array.from(leaf.key(walk.node));
+      const next = successor(walk.page.key(walk.node));
       old.renew(yield { copiedBytes: syncedBytes, sync });
-      walk = new BucketTree(old, bucket).walk(successor(lastKey), undefined);
-      leaf = undefined;
+      walk = new BucketTree(old, bucket).walk(next, undefined);
     }
   }
   file.finish();
 }
 
 /**
- * Throws unless the finished copy has as many records in each bucket as the source. A damaged branch page could make a
- * batch skip records, which no checksum would reveal.
+ * Throws unless the finished copy has as many records in each bucket as the source. A page that has kept its earlier
+ * content can lack records, which no checksum would reveal.
  */
 export function checkRecordCounts({ disk, source, meta, target }: Omit<CopyOptions, "batchBytes">): void {
   const countsOf = (path: string, state: Meta): readonly number[] => {
@@ -93,7 +88,8 @@ export function checkRecordCounts({ disk, source, meta, target }: Omit<CopyOptio
   const [expected, got] = [countsOf(source, meta), countsOf(target, readDataFile(disk, target).newest)];
   for (const [i, bucket] of buckets.entries()) {
     if (got[i] === expected[i]) continue;
-    throw new Error(`the copy has ${got[i]} records in bucket ${bucket}, but ${source} has ${expected[i]}`);
+    const text = `the copy has ${got[i]} records in bucket ${bucket}, but ${source} has ${expected[i]}`;
+    throw new FatalError("STORE_DAMAGED", text, { file: source });
   }
 }
 
@@ -117,13 +113,4 @@ function copyRecord({ old, source, bucket, seed, tree }: BucketCopy, page: Page,
     if (problem === undefined) tree.addOverflow(page.key(node), value);
   }
   if (problem !== undefined) throw fatalOfRecord(source, bucket, page.key(node), problem);
-}
-
-/** Throws unless the leaf's keys ascend. A damaged branch page can reorder intact records, which no checksum reveals. */
-function checkOrder(before: Page | undefined, leaf: Page): void {
-  let last = before?.key(before.node(before.count - 1)) ?? emptyBytes;
-  for (let i = 0; i < leaf.count; i++) {
-    if (leaf.compare(i, last) <= 0) throw new PageError(leaf.number, `has key ${i} out of order`);
-    last = leaf.key(leaf.node(i));
-  }
 }

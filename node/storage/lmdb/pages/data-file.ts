@@ -17,6 +17,9 @@ import { pageBytes } from "./page-size.ts";
 const magic = 0xbeefc0de;
 const dataVersion = 2;
 const metaFlag = 0x08;
+const integerKeyFlag = 0x08;
+/** LMDB keeps some of the options with which it created the file among the flags of the free list. */
+const environmentFlags = 0xf000;
 const headerBytes = 24;
 const metaBytes = 136;
 const noPage = 0xffff_ffff_ffff_ffffn;
@@ -95,6 +98,8 @@ export function readMeta(disk: Disk, file: DiskFile, { path, fileBytes, page }: 
   expect(24, "magic", view.getUint32(24, true), magic);
   expect(28, "data version", view.getUint32(28, true), dataVersion);
   expect(48, "page size", view.getUint32(48, true), pageBytes);
+  expect(52, "free list flags", view.getUint16(52, true) & ~environmentFlags, integerKeyFlag);
+  expect(100, "main database flags", view.getUint16(100, true), 0);
   const lastPage = view.getBigUint64(lastPagePosition, true);
   const transactionId = view.getBigUint64(transactionPosition, true);
   if (lastPage < 1n || lastPage > BigInt(pagesMax)) {

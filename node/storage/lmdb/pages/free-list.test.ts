@@ -10,8 +10,10 @@ import { Crash, crashingDisk } from "../testing/crashing-disk.ts";
 import { assertPagesAccounted } from "../testing/page-accounts.ts";
 import { closed, newMemberPath, openEngine, walkAndRemove } from "../testing/test-store.ts";
 import { readDataFile } from "./data-file.ts";
-import { checkFreeList, convertFreeList } from "./free-list.ts";
+import { prepareFreeList, readFreeList } from "./free-list.ts";
+import { PageError } from "./page.ts";
 import { pageBytes } from "./page-size.ts";
+import { withTreeFile } from "./tree.ts";
 
 const value = (n: number, length: number): string => `${n}`.padEnd(length, "v");
 
@@ -30,6 +32,16 @@ async function fill(memberPath: string): Promise<void> {
   await closed(engine);
 }
 
+function hasFreeList(path: string): boolean {
+  try {
+    withTreeFile(nodeDisk, path, readFreeList);
+    return true;
+  } catch (error) {
+    assert.ok(error instanceof PageError);
+    return false;
+  }
+}
+
 test("a data file truncated at any page is either rejected as damaged, or opens and accepts writes", async () => {
   const intact = newMemberPath();
   const copy = `${newMemberPath()}/member`;
@@ -41,7 +53,7 @@ test("a data file truncated at any page is either rejected as damaged, or opens 
     cpSync(intact, copy, { recursive: true });
     writeFileSync(file, pristine);
     truncateSync(file, size);
-    const isListGone = checkFreeList(nodeDisk, file) !== undefined;
+    const isListGone = !hasFreeList(file);
     if (isListGone) outcomes.rejectedByFreeList++;
     let engine: ReturnType<typeof openEngine>;
     try {
@@ -108,15 +120,15 @@ test("a conversion appends a few pages and syncs them before it commits, so a cr
   const steps = ["pwrite", "fdatasync", "pwrite", "fdatasync"];
   for (let stepCount = 0; stepCount < steps.length; stepCount++) {
     writeFileSync(file, released);
-    assert.throws(() => convertFreeList(crashingDisk(stepCount), file), Crash);
+    assert.throws(() => prepareFreeList(crashingDisk(stepCount), file), Crash);
     assertPagesAccounted(file, { isPlain: stepCount > steps.lastIndexOf("pwrite") });
-    convertFreeList(crashingDisk(steps.length), file);
+    prepareFreeList(crashingDisk(steps.length), file);
     assertPagesAccounted(file);
     const converted = readFileSync(file);
     assert.ok(converted.length <= released.length + 4 * pageBytes);
     assert.ok(converted.subarray(2 * pageBytes, released.length).equals(released.subarray(2 * pageBytes)));
     // A converted file is not written again.
-    convertFreeList(crashingDisk(0), file);
+    prepareFreeList(crashingDisk(0), file);
   }
 });
 
@@ -126,7 +138,7 @@ test("a damaged free list is rejected, and the file is left unchanged", (t) => {
   writeFileSync(file, damaged);
   const offset = (readDataFile(nodeDisk, file).newest.freeListRoot ?? 0) * pageBytes;
   writeFileSync(file, damaged.fill(0, offset, offset + pageBytes));
-  assert.throws(() => convertFreeList(crashingDisk(0), file), {
+  assert.throws(() => prepareFreeList(crashingDisk(0), file), {
     reason: "STORE_DAMAGED",
     details: { file, offset },
   });

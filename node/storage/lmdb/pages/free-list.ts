@@ -1,21 +1,25 @@
-// Reads LMDB's free list, and converts one that version 3 of the `lmdb` package has written.
+// Reads and checks LMDB's free list, and converts one that version 3 of the `lmdb` package has written.
 //
 // The free list is a tree of its own. A key is the ID of the transaction after which its pages may be reused. A value is
 // a count and that many slots of 8 bytes. In LMDB's format, the slots are page numbers in descending order. Version 3,
 // which etcdlike used up to 0.3.0, reads that format too, but writes slots in ascending order, empty slots, and runs
 // (a negative length, then the first page). The pinned version would use those as page numbers.
 
+import { buckets } from "../../../lib/backend.ts";
 import type { Disk, DiskFile } from "../../disk.ts";
 import { PageAppender, TreeWriter } from "../bulk/tree-writer.ts";
 import { fatalOfPage } from "../errors.ts";
 import { commitFreeList, type Meta, readDataFile } from "./data-file.ts";
-import { headerBytes, PageError, pageBuffer } from "./page.ts";
+import { depthMax, headerBytes, PageError, pageBuffer } from "./page.ts";
 import { pageBytes } from "./page-size.ts";
 import { TreeFile } from "./tree.ts";
 
 const slotBytes = 8;
 /** The slots of a value that fills one overflow page. */
 const slotsPerPage = (pageBytes - headerBytes) / slotBytes - 1;
+
+/** Bounds the time of a start. The branch pages of a store of 2 GiB are fewer, unless its keys are very long. */
+const startReadsMax = 2048;
 
 export const pageRoles = { other: 0, free: 1, list: 2 } as const;
 
@@ -30,25 +34,38 @@ export interface FreeList {
 export function readFreeList(file: TreeFile): FreeList {
   const { freeListRoot, lastPage } = file.meta;
   const list = { roles: new Uint8Array(lastPage + 1), isPlain: true };
-  const unread = freeListRoot === undefined ? [] : [freeListRoot];
-  for (const number of unread) {
+  /** Twice the last key, plus 1 if it was that of a record. A record may repeat only the key of the branch above it. */
+  let position = -1;
+  const visit = (number: number, level: number): void => {
     const page = file.pageInto(number, pageBuffer(1));
-    if (page.kind === "big") throw new PageError(number, "does not belong to a tree");
+    if (page.count === 0 || level === depthMax) throw new PageError(number, "does not belong to a tree");
+    page.checkLayout();
     mark(list, { first: number, count: 1, role: pageRoles.list });
+    const isLeaf = page.kind === "leaf";
     for (let i = 0; i < page.count; i++) {
-      if (page.kind === "branch") {
-        unread.push(page.child(i));
-        continue;
-      }
       const node = page.node(i);
-      const first = page.overflowPageOf(node);
-      if (first === undefined) readSlots(list, number, page.view(page.keyEnd(node), page.valueEnd(node)));
+      if (isLeaf || i > 0) {
+        const key = Buffer.from(page.key(node));
+        const id = key.length === slotBytes ? Number(key.readBigUInt64LE()) : Infinity;
+        if (id > file.transactionId || 2 * id + Number(isLeaf) <= position)
+          throw new PageError(number, `has key ${i} of the free list out of order`);
+        position = 2 * id + Number(isLeaf);
+      }
+      const first = isLeaf ? page.overflowPageOf(node) : undefined;
+      if (!isLeaf) visit(page.child(i), level + 1);
+      else if (first === undefined)
+        readSlots(list, number, page.view(page.keyEnd(node), page.valueEnd(node)));
       else {
+        mark(list, {
+          first,
+          count: file.overflowHead(page, node, pageBuffer(1)).overflowCount,
+          role: pageRoles.list,
+        });
         readSlots(list, first, file.readOverflow(first, page.valueBytes(node)));
-        mark(list, { first, count: file.pageInto(first, pageBuffer(1)).overflowCount, role: pageRoles.list });
       }
     }
-  }
+  };
+  if (freeListRoot !== undefined) visit(freeListRoot, 0);
   return list;
 }
 
@@ -79,30 +96,58 @@ function mark(list: FreeList, { first, count, role }: Record<"first" | "count" |
   }
 }
 
-/** Returns what is corrupt in the free list, or undefined. LMDB itself would notice only in the middle of a flush. */
-export function checkFreeList(disk: Disk, path: string): string | undefined {
-  const file = TreeFile.open(disk, path);
-  try {
-    readFreeList(file);
-    return undefined;
-  } catch (error) {
-    if (error instanceof PageError) return `the list of free pages: ${error.message}`;
-    throw error;
-  } finally {
-    file.close();
+/** Throws unless these pages of a tree are missing from the free list. LMDB would overwrite them. */
+export function checkNotFree({ roles }: FreeList, first: number, count: number): void {
+  for (let page = first; page < first + count; page++)
+    if (roles[page] !== pageRoles.other)
+      throw new PageError(page, "is in use, but also free or in use elsewhere");
+}
+
+/**
+ * Checks that no page of a tree is free or has two parents. The branch pages name all others except overflow pages, so
+ * leaves are read last, and only in buckets with large values. The checker finds what is beyond `readsMax` reads.
+ */
+function checkPageUse(file: TreeFile, list: FreeList, readsMax: number): void {
+  const used = { ...list, roles: list.roles.slice() };
+  const use = (first: number, count: number): number => {
+    checkNotFree(used, first, count);
+    used.roles.fill(pageRoles.list, first, first + count);
+    return first;
+  };
+  use(file.meta.mainRoot ?? 0, 1);
+  const roots = buckets.flatMap((bucket) => file.root(bucket) ?? []);
+  const unread = roots.map((root) => ({ root, pages: [use(root.page, 1)] }));
+  const block = pageBuffer(1);
+  let readsLeft = readsMax;
+  for (let height = depthMax; height > 0; height--) {
+    for (const tree of unread) {
+      if (height > tree.root.depth || (height === 1 && tree.root.overflowPages === 0)) continue;
+      for (const number of tree.pages.splice(0)) {
+        if (readsLeft-- === 0) return;
+        const page = file.page(number, file.read(number, 1, block), 0, height > 1 ? "branch" : "leaf");
+        for (let i = 0; i < page.count; i++) {
+          const first = height > 1 ? undefined : page.overflowPageOf(page.node(i));
+          if (height > 1) tree.pages.push(use(page.child(i), 1));
+          else if (first !== undefined) use(first, page.overflowCountOf(page.node(i)));
+        }
+      }
+    }
   }
 }
 
 /**
- * Rewrites the free list in LMDB's format, unless it has that format. LMDB must not have the file open. The new list is
+ * Checks the free list, and rewrites it unless it has LMDB's format. LMDB must not have the file open. The new list is
  * appended, with 8 bytes for each free page, and committed like a transaction, so a crash leaves the old or the new one.
  * Throws STORE_DAMAGED for a damaged list, and propagates disk errors.
  */
-export function convertFreeList(disk: Disk, path: string): void {
+export function prepareFreeList(disk: Disk, path: string): void {
   const { newest } = readDataFile(disk, path);
   const file = disk.open(path, "readWrite");
   try {
-    const { roles, isPlain } = readFreeList(new TreeFile(disk, file, newest));
+    const trees = new TreeFile(disk, file, newest);
+    const list = readFreeList(trees);
+    checkPageUse(trees, list, startReadsMax);
+    const { roles, isPlain } = list;
     if (isPlain) return;
     const pages: number[] = [];
     for (let page = 0; page < roles.length; page++) if (roles[page] !== pageRoles.other) pages.push(page);

@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { scratchDir } from "../../../lib/testing/scratch.ts";
+import { nodeDisk } from "../../disk.ts";
+import { seedOf, trailerBytes, writeTrailer } from "../envelope.ts";
 import { Environment } from "../environment.ts";
 import { OverflowWaste, overflowPagesOf } from "./overflow-waste.ts";
 import { pageBytes } from "./page-size.ts";
+import { withTreeFile } from "./tree.ts";
 
 function revisionKey(revision: number): Uint8Array {
   const key = new Uint8Array(17);
@@ -23,7 +26,10 @@ test("predicts LMDB's overflow page count and the unused bytes in those pages fo
     const key = revisionKey(++revision);
     let overflowPages = 0;
     environment.write(() => {
-      database.putSync(key, new Uint8Array(length));
+      const record = new Uint8Array(key.length + length);
+      record.set(key);
+      writeTrailer(record, 0, record.length - trailerBytes, seedOf("key"));
+      database.putSync(key, record.subarray(key.length));
       ({ overflowPages } = environment.pageUsage());
     });
     const pages = overflowPagesOf(key.length, length);
@@ -32,11 +38,17 @@ test("predicts LMDB's overflow page count and the unused bytes in those pages fo
     assert.equal(overflowPages, count, `${length} bytes`);
   }
   const fileBytes = environment.readPageUsage().pages * pageBytes;
-  const counted = new OverflowWaste(environment, 0);
+  const wasteOf = (bytes: number) =>
+    withTreeFile(
+      nodeDisk,
+      environment.file,
+      (file) => new OverflowWaste(file, environment.readPageUsage(), bytes),
+    );
+  const counted = wasteOf(0);
   counted.wrote({ count, unusedBytes }, fileBytes);
   assert.equal(Math.round(counted.share * fileBytes), unusedBytes);
   // The estimate samples every one of these records.
-  const estimated = new OverflowWaste(environment, fileBytes);
+  const estimated = wasteOf(fileBytes);
   assert.ok(Math.abs(estimated.share / counted.share - 1) < 0.2, `${estimated.share} ${counted.share}`);
   await new Promise<void>((done) => environment.close(done));
 });

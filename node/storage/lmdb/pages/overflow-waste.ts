@@ -5,9 +5,12 @@
 // LMDB does not report the unused space. For new values it is computed. For older values it is estimated from a sample
 // of records across the store. Free pages are assumed to have had the same share of unused space.
 
-import { type Environment, iterate, lastKeyOf, type PageUsage } from "../environment.ts";
-import { headerBytes, nodeBytesMax, nodeHeadBytes } from "./page.ts";
+import type { PageUsage } from "../environment.ts";
+import { BucketTree } from "./bucket-tree.ts";
+import { headerBytes, nodeBytesMax, nodeHeadBytes, type Page } from "./page.ts";
 import { pageBytes } from "./page-size.ts";
+import type { TreeFile } from "./tree.ts";
+import { TreePath } from "./tree-walk.ts";
 
 const samplesMax = 64;
 
@@ -28,9 +31,9 @@ export class OverflowWaste {
   #bytes: number;
   #fileBytes: number;
 
-  constructor(environment: Environment, fileBytes: number) {
+  constructor(file: TreeFile, use: PageUsage, fileBytes: number) {
     this.#fileBytes = fileBytes;
-    this.#bytes = Math.min(fileBytes, estimate(environment, environment.readPageUsage()) * fileBytes);
+    this.#bytes = Math.min(fileBytes, estimate(file, use) * fileBytes);
   }
 
   /** The fraction of the file that is unused space in overflow pages. */
@@ -51,26 +54,22 @@ export class OverflowWaste {
 }
 
 /** Estimates the share of unused space in the used pages, from records at evenly spaced revisions. */
-function estimate(environment: Environment, { pages, overflowPages }: PageUsage): number {
-  const last = lastKeyOf(environment, "key");
-  if (last === undefined || overflowPages === 0) return 0;
+function estimate(file: TreeFile, { pages, overflowPages }: PageUsage): number {
+  const tree = new BucketTree(file, "key", { isTransient: true });
+  const last = overflowPages === 0 ? undefined : tree.lastKey();
+  if (last === undefined) return 0;
   const lastRevision = revisionOf(last);
-  const transaction = environment.beginRead();
   let count = 0;
   let unusedBytes = 0;
   for (let i = 0; i < samplesMax; i++) {
     const start = new Uint8Array(8);
     new DataView(start.buffer).setBigUint64(0, (lastRevision * BigInt(i)) / BigInt(samplesMax) + 1n);
-    const records = iterate(environment.database("key"), { transaction, start });
-    const found = records.next();
-    if (found.done !== true) {
-      const sample = overflowPagesOf(found.value.key.length, found.value.value.length);
-      count += sample.count;
-      unusedBytes += sample.unusedBytes;
-    }
-    records.return();
+    const page = TreePath.to(tree, start)?.leaf as Page;
+    const node = page.node(Math.min(page.lowerBound(start), page.count - 1));
+    const sample = overflowPagesOf(page.key(node).length, page.valueBytes(node));
+    count += sample.count;
+    unusedBytes += sample.unusedBytes;
   }
-  transaction.done();
   return count === 0 ? 0 : ((unusedBytes / count) * overflowPages) / (pages * pageBytes);
 }
 

@@ -6,14 +6,17 @@
 // only the pages that were written since the previous pass began, and skips older subtrees. The last pass uses one view.
 //
 // Every page of that view is then in the copy: it has been in place since it was written, so the first pass that began
-// afterwards found it by its keys. Free pages are not copied. Every record is checked, so that damage does not spread to
-// the copy. This file is tested by letting LMDB read and change copies that were made under random writes.
+// afterwards found it by its keys. Free pages are not copied. Every page and record is checked, so that damage does not
+// spread to the copy; the checker (file-check.ts) makes a pass for that alone. This file is tested by letting LMDB read
+// and change copies that were made under random writes.
 
 import { type Bucket, buckets } from "../../../lib/backend.ts";
 import { compareBytes, emptyBytes } from "../../../lib/bytes.ts";
 import { checkNode, checkRecord, seedOf } from "../envelope.ts";
 import { metaPagesOf } from "./data-file.ts";
+import { damagedRecord } from "./node-value.ts";
 import { depthMax, headerBytes, type Page, PageError, pageBuffer } from "./page.ts";
+import { type Bounds, boundsOfChild, checkBounds, checkNodes, rootBounds } from "./page-check.ts";
 import { pageBytes } from "./page-size.ts";
 import type { TreeFile } from "./tree.ts";
 
@@ -31,6 +34,7 @@ export class PageCopy {
   #sinceTxnId = -1;
   #untilTxnId = -1;
   #readBytes = 0;
+  #recordCount = 0;
 
   /**
    * `emit` receives whole pages and must copy them. A piece ends after `pieceBytes` were read, so it may be empty, or
@@ -57,7 +61,7 @@ export class PageCopy {
     const { meta } = this.#file;
     for (const root of [meta.mainRoot, meta.freeListRoot]) {
       if (root === undefined) continue;
-      for (const _ of this.#visit(undefined, root, 0, emptyBytes)) yield;
+      for (const _ of this.#visit(undefined, root, 0, emptyBytes, rootBounds)) yield;
     }
     this.#emit(metaPagesOf(meta));
   }
@@ -65,12 +69,14 @@ export class PageCopy {
   *#copyBucket(bucket: Bucket): Pass {
     const file = this.#file;
     let from: Uint8Array = emptyBytes;
+    const firstTxnId = file.transactionId;
+    this.#recordCount = 0;
     for (let isRenewed = true; isRenewed; ) {
       isRenewed = false;
       const { transactionId } = file;
       const root = file.root(bucket)?.page;
       if (root === undefined) return;
-      for (const key of this.#visit(bucket, root, 0, from)) {
+      for (const key of this.#visit(bucket, root, 0, from, rootBounds)) {
         if (compareBytes(key, from) <= 0)
           throw new PageError(root, "is the root of keys that are out of order");
         from = key.slice();
@@ -78,6 +84,12 @@ export class PageCopy {
         isRenewed = file.transactionId !== transactionId;
         if (isRenewed) break;
       }
+      const isWhole = this.#sinceTxnId < 0 && transactionId === firstTxnId && !isRenewed;
+      if (isWhole && this.#recordCount !== file.recordCount(bucket))
+        throw new PageError(
+          root,
+          `is the root of ${this.#recordCount} records of the bucket ${bucket}, expected ${file.recordCount(bucket)}`,
+        );
     }
   }
 
@@ -87,14 +99,23 @@ export class PageCopy {
     number: number,
     level: number,
     from: Uint8Array,
+    bounds: Bounds,
   ): Generator<Uint8Array> {
     if (level === depthMax) throw new PageError(number, `is more than ${depthMax} levels below the root`);
-    const page = this.#read(number, level);
+    const page = this.#file.pageInto(number, this.#block(level));
     if (page.kind === "big" || page.count === 0) throw new PageError(number, "does not belong to a tree");
     if (page.transactionId <= this.#sinceTxnId) return;
     const isCopied = page.transactionId <= this.#untilTxnId;
     const isBranch = page.kind === "branch";
-    if (isCopied && !isBranch && bucket !== undefined) checkRecords(bucket, page);
+    if (!isBranch) this.#recordCount += page.count;
+    if (bucket !== undefined) {
+      if (isBranch === (level + 1 === this.#file.root(bucket)?.depth))
+        throw new PageError(number, `is a ${page.kind} page at level ${level} of its tree`);
+      page.checkLayout();
+      checkNodes(page, this.#file.meta.lastPage);
+      checkBounds(page, bounds);
+      if (isCopied && !isBranch) checkRecords(bucket, page);
+    }
     if (isCopied) this.#emit(page.bytes);
     const first = from.length === 0 ? 0 : isBranch ? page.branchOf(from) : page.lowerBound(from);
     for (let i = first; i < page.count; i++) {
@@ -106,14 +127,20 @@ export class PageCopy {
         yield page.key(node);
       }
       if (overflow === undefined)
-        yield* this.#visit(bucket, page.child(i), level + 1, i === first ? from : emptyBytes);
-      else this.#copyOverflow(bucket, this.#read(overflow, level + 1), page, node);
+        yield* this.#visit(
+          bucket,
+          page.child(i),
+          level + 1,
+          i === first ? from : emptyBytes,
+          boundsOfChild(page, i, bounds),
+        );
+      else
+        this.#copyOverflow(bucket, this.#file.overflowHead(page, node, this.#block(level + 1)), page, node);
     }
   }
 
   #copyOverflow(bucket: Bucket | undefined, head: Page, leaf: Page, node: number): void {
     const { number, transactionId, overflowCount } = head;
-    if (head.kind !== "big") throw new PageError(number, `is a ${head.kind} page, expected a big page`);
     if (transactionId <= this.#sinceTxnId || transactionId > this.#untilTxnId) return;
     const valueBytes = leaf.valueBytes(node);
     const pages = overflowCount <= 1 ? head.bytes : this.#file.read(number, overflowCount);
@@ -127,10 +154,11 @@ export class PageCopy {
     this.#emit(pages);
   }
 
-  #read(number: number, level: number): Page {
+  /** Returns the buffer for the next read at a level, and counts that read. */
+  #block(level: number): Uint8Array {
     this.#blocks[level] ??= pageBuffer(1);
     this.#readBytes += pageBytes;
-    return this.#file.pageInto(number, this.#blocks[level]);
+    return this.#blocks[level];
   }
 }
 
@@ -143,8 +171,4 @@ function checkRecords(bucket: Bucket, page: Page): void {
     const problem = checkNode(page, node, seed);
     if (problem !== undefined) throw damagedRecord(page.number, bucket, problem);
   }
-}
-
-function damagedRecord(page: number, bucket: Bucket, problem: string): PageError {
-  return new PageError(page, `has a damaged record of the bucket ${bucket}: ${problem}`);
 }

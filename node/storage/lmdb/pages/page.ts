@@ -20,7 +20,9 @@ export const leafFlag = 0x02;
 export const overflowFlag = 0x04;
 const kindFlags = branchFlag | leafFlag | overflowFlag;
 export const overflowNodeFlag = 0x01;
-const namedDatabaseFlag = 0x02;
+export const namedDatabaseFlag = 0x02;
+/** The node of a large value holds its first overflow page, the transaction ID and the page count, 8 bytes each. */
+export const overflowRefBytes = 24;
 const twoPow16 = 0x1_0000;
 const twoPow32 = 0x1_0000_0000;
 /** The tree depth limit. A deeper tree would need more pages than a valid file can have. */
@@ -90,6 +92,44 @@ export class Page {
       throw new PageError(number, `claims ${this.count} nodes, more than fit`);
   }
 
+  /**
+   * Throws unless the nodes fill the end of the page without gap or overlap, as LMDB always leaves them. This finds a
+   * wrong count, offset or size, which would hide a record. `leafFlags` are the flags that a node of a leaf may have.
+   * It runs for every page that is read.
+   */
+  checkLayout(leafFlags = overflowNodeFlag): void {
+    const words = this.#words;
+    const isLeaf = this.kind === "leaf";
+    const first = headerBytes + this.#word(22);
+    // Each node ends where another begins, so the sums of the sizes, and of the differences of the squares, telescope.
+    let sizes = 0;
+    let squares = 0;
+    let flags = 0;
+    let offsets = 0;
+    for (let i = headerBytes / 2, end = i + this.count; i < end; i++) {
+      const at = headerBytes + (words[i] as number);
+      if (at < first || at + nodeHeadBytes > pageBytes)
+        throw new PageError(this.number, `has a node at offset ${at}`);
+      const word = at >>> 1;
+      let size = nodeHeadBytes + 1 + (words[word + 3] as number);
+      if (isLeaf) {
+        const own = words[word + 2] as number;
+        flags |= own;
+        if (own === overflowNodeFlag) size += overflowRefBytes;
+        else size += words[word + 1] === 0 ? (words[word] as number) : pageBytes;
+      }
+      size &= ~1;
+      offsets |= at;
+      sizes += size;
+      squares = (squares + Math.imul(size, 2 * at + size)) | 0;
+    }
+    const isFilled = sizes === pageBytes - first && squares === pageBytes * pageBytes - first * first;
+    if (!isFilled || (offsets & 1) !== 0 || this.#word(20) !== 2 * this.count || this.freeBytes < 0)
+      throw new PageError(this.number, `has ${this.count} nodes that do not fit together`);
+    if ((flags & ~leafFlags) !== 0 || (this.#word(18) & ~kindFlags) !== 0)
+      throw new PageError(this.number, "has unknown flags");
+  }
+
   /** Returns the offset of node `i`, after checking that its header and key are inside the page. */
   node(i: number): number {
     const at = headerBytes + (this.#words[headerBytes / 2 + i] as number);
@@ -138,12 +178,22 @@ export class Page {
   /** Returns a value's first overflow page, or undefined if the value is stored in this page. */
   overflowPageOf(node: number): number | undefined {
     if ((this.#word(node + 4) & overflowNodeFlag) === 0) return undefined;
-    const at = this.keyEnd(node);
+    return this.#overflowField(node, 0);
+  }
+
+  /** Returns the number of overflow pages that the node of a large value refers to. */
+  overflowCountOf(node: number): number {
+    return this.#overflowField(node, 16);
+  }
+
+  #overflowField(node: number, offset: number): number {
+    const at = this.keyEnd(node) + offset;
     if (at + 8 > pageBytes)
       throw new PageError(this.number, `has a page number at offset ${at}, after the page`);
     // The key may end at an odd offset, where `#words` cannot be used.
-    const view = new DataView(this.bytes.buffer, this.bytes.byteOffset + at, 8);
-    return view.getUint32(0, true) + view.getUint32(4, true) * twoPow32;
+    let number = 0;
+    for (let i = at + 7; i >= at; i--) number = number * 256 + (this.bytes[i] as number);
+    return number;
   }
 
   /** For the first overflow page of a value, the number of pages that the value occupies. */
@@ -173,6 +223,19 @@ export class Page {
       if (difference !== 0) return difference;
     }
     return length - key.length;
+  }
+
+  /** Says whether the key of the node at offset `node` is less than that of a node in this or another page. */
+  precedes(node: number, other: Page, otherNode: number): boolean {
+    const { bytes } = this;
+    const otherBytes = other.bytes;
+    const otherLength = other.#word(otherNode + 6);
+    const common = Math.min(this.#word(node + 6), otherLength);
+    for (let k = nodeHeadBytes; k < nodeHeadBytes + common; k++) {
+      const difference = (bytes[node + k] as number) - (otherBytes[otherNode + k] as number);
+      if (difference !== 0) return difference < 0;
+    }
+    return common < otherLength;
   }
 
   /** Returns the index of the first node at or after `from` whose key is >= `key`, or the node count if there is none. */

@@ -20,16 +20,18 @@ import { defragmented, flushed, put, recordsOf, remove } from "../../testing/eng
 import { checksumOf } from "../envelope.ts";
 import { dataFileName, Environment } from "../environment.ts";
 import { StoreReader } from "../reader.ts";
+import { PackageReader } from "../testing/package-reader.ts";
 import { closed, newMemberPath, openEngine, walkAndRemove } from "../testing/test-store.ts";
+import { BucketTree } from "./bucket-tree.ts";
 import { readDataFile } from "./data-file.ts";
 import { Page, PageError } from "./page.ts";
 import { pageBytes } from "./page-size.ts";
-import { BucketTree, TreeFile } from "./tree.ts";
+import { TreeFile } from "./tree.ts";
 
 /** Two readers of the same transaction: one reads pages directly, and the other uses the `lmdb` package. */
 class Pair {
   readonly pages: StoreReader;
-  readonly package: StoreReader;
+  readonly package: PackageReader;
   readonly #environment: Environment;
 
   constructor(memberPath: string) {
@@ -38,7 +40,7 @@ class Pair {
     const onFatal = (error: FatalError): void => assert.fail(error);
     this.#environment = new Environment(dir);
     this.pages = new StoreReader({ environment: this.#environment, file, onFatal, disk: nodeDisk });
-    this.package = new StoreReader({ environment: this.#environment, file, onFatal });
+    this.package = new PackageReader(this.#environment);
   }
 
   renew(): void {
@@ -115,6 +117,8 @@ function assertSameRanges(random: Random, shape: Shape, one: BackendReader, othe
     const bound = (): Uint8Array => utf8(keyOf(random.below(shape.count + 1), shape));
     const range = { start: bound(), end: bound() };
     assert.deepEqual(recordsOf(one, "key", range), recordsOf(other, "key", range));
+    const reversed = { ...range, reverse: true };
+    assert.deepEqual(recordsOf(one, "key", reversed), recordsOf(other, "key", reversed));
     assert.deepEqual(transientRecordsOf(one, range), recordsOf(other, "key", range));
     const key = utf8(keyOf(random.below(shape.count), shape));
     assert.deepEqual(text(one.get("key", key)), text(other.get("key", key)));
@@ -280,8 +284,11 @@ test("rejects a page whose transaction ID is newer than the store's, or whose pa
     const damaged = Buffer.from(pristine);
     damaged[number * pageBytes + at] = byte;
     writeFileSync(path, damaged);
+    assert.throws(() => openEngine(memberPath), { reason: "STORE_DAMAGED", message });
+    writeFileSync(path, pristine);
     const reports: FatalError[] = [];
     const engine = openEngine(memberPath, (error) => reports.push(error));
+    writeFileSync(path, damaged, { flag: "r+" });
     for (const read of [
       () => engine.get("key", utf8("k-5")),
       () => recordsOf(engine, "key", { start: emptyBytes }),

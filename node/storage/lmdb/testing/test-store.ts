@@ -7,8 +7,8 @@ import { join } from "node:path";
 import type { FatalError } from "../../../lib/fatal.ts";
 import { eventually } from "../../../lib/testing/eventually.ts";
 import { LmdbEngine } from "../engine.ts";
-import { walkStore } from "../walk.ts";
 import { assertPagesAccounted } from "./page-accounts.ts";
+import { walkStore } from "./walk.ts";
 
 export function newMemberPath(): string {
   return mkdtempSync(join(tmpdir(), "etcdlike-store-"));
@@ -34,10 +34,6 @@ export async function walkAndRemove(memberPath: string): Promise<void> {
     return stores.join() === live;
   });
   assertPagesAccounted(`${memberPath}/${live}/data.mdb`);
-  await new Promise<void>((resolve) => {
-    walkStore(`${memberPath}/${live}`, () => {
-      rmSync(memberPath, { recursive: true });
-      resolve();
-    });
-  });
+  await walkStore(`${memberPath}/${live}`);
+  rmSync(memberPath, { recursive: true });
 }
