@@ -13,6 +13,7 @@ import { configureCollector } from "./lib/memory/garbage.ts";
 import { memoryLimit } from "./lib/memory-limit.ts";
 import { humanBytes } from "./lib/text/human-bytes.ts";
 import { describeSystemError } from "./lib/text/system-errors.ts";
+import { causeOfBusError } from "./member/corruption/bus-error-cause.ts";
 import { openFailpoints } from "./member/failpoints/open-failpoints.ts";
 import { withNextStep } from "./member/next-step.ts";
 import { startMember } from "./member/start-member.ts";
@@ -60,7 +61,7 @@ function decisionOf(argv: readonly string[], environment: Environment): Decision
 /** Runs a member until it receives a stop signal or fails. */
 async function runMember({ config, log, fatalExit }: Started, environment: Environment): Promise<void> {
   const exit = (error: unknown): never => exitWith(withNextStep(error, config), fatalExit);
-  onBusError(config.dataDir, exit);
+  onBusError(config.dataDir, (error) => exit(causeOfBusError(error)));
   const parentTempDir = environment[parentVariable];
   if (parentTempDir !== undefined) exitWithParent(parentTempDir);
   const starting = openFailpoints(environment, log).then(() =>

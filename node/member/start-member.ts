@@ -31,6 +31,7 @@ import { BcryptPasswords } from "./auth/passwords.ts";
 import { openClientServers } from "./clients/client-servers.ts";
 import { ConnectionLimit } from "./clients/connection-limit.ts";
 import { HashMonitor } from "./corruption/hash-monitor.ts";
+import { StoreChecker } from "./corruption/store-checker.ts";
 import { createFailpointHooks } from "./failpoints/replica-hooks.ts";
 import { replicaSizes } from "./memory/memory-budget.ts";
 import { MemoryPolicy } from "./memory/memory-policy.ts";
@@ -152,6 +153,8 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
     network: peers.transport,
     leaderPriority: () => files.priority?.value ?? config.leaderPriority,
   });
+  const checker = new StoreChecker({ replica, engine, clock: realClock, log });
+  checker.start();
   replica.store.prefixes.configure(files.quotas?.value ?? []);
   files.quotas?.watch(log, (quotas) => replica.store.prefixes.configure(quotas));
   files.priority?.watch(log);
@@ -169,7 +172,7 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
     tokens: login.tokens,
     usesCertificates: config.clientTls.requiresClientCert,
   });
-  metrics.attachStatus(() => statusReading(replica, config));
+  metrics.attachStatus(() => statusReading(replica, config, checker));
   const passwords = new BcryptPasswords(config.bcryptCost, log);
   const walPath = config.walDir ?? dataDir.wal;
   const services = createServices({
@@ -214,6 +217,7 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
     async stop() {
       versions.stop();
       hashes.stop();
+      checker.stop();
       promoter.stop();
       const wasLeader = replica.isLeader;
       await handOffLeadership(api, log);
@@ -284,6 +288,7 @@ function createReplica(
 function statusReading(
   replica: Replica,
   config: MemberConfig,
+  checker: StoreChecker,
 ): Parameters<MemberMetrics["attachStatus"]>[0] extends () => infer R ? R : never {
   const { store, hub } = replica;
   const { sizeBytes, sizeInUseBytes } = replica.sizes;
@@ -309,6 +314,7 @@ function statusReading(
     dbSizeBytes: sizeBytes,
     dbSizeInUseBytes: sizeInUseBytes,
     openReadTransactions: store.pinCount,
+    storeCheck: checker.last,
     currentRevision: store.currentRevision,
     compactRevision: store.compactRevision,
     keyCount: store.keyCount,

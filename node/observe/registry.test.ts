@@ -34,6 +34,7 @@ const reading: StatusReading = {
   slowWatchers: 0,
   pendingEvents: 0,
   authRevision: 1,
+  storeCheck: { endedUnixMs: 0, tookMs: 0 },
 };
 
 test("a histogram has etcd's buckets, with cumulative counts", async () => {

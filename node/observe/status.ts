@@ -28,6 +28,8 @@ export interface StatusReading {
   readonly dbSizeBytes: number;
   readonly dbSizeInUseBytes: number;
   readonly openReadTransactions: number;
+  /** The last complete check of the store. Both are 0 until the first one has ended. */
+  readonly storeCheck: { readonly endedUnixMs: number; readonly tookMs: number };
 
   readonly currentRevision: number;
   readonly compactRevision: number;
@@ -59,6 +61,16 @@ export function statusFamilies(latest: () => StatusReading): readonly Family[] {
     ["etcd_mvcc_db_total_size_in_bytes", "Size of the store's file.", (s) => s.dbSizeBytes],
     ["etcd_mvcc_db_total_size_in_use_in_bytes", "Bytes of it that hold data.", (s) => s.dbSizeInUseBytes],
     ["etcd_mvcc_db_open_read_transactions", "Open read transactions.", (s) => s.openReadTransactions],
+    [
+      "etcdlike_store_check_completed_timestamp_seconds",
+      "When the last complete check of the store ended.",
+      (s) => s.storeCheck.endedUnixMs / 1000,
+    ],
+    [
+      "etcdlike_store_check_duration_seconds",
+      "How long that check took, with its pauses.",
+      (s) => s.storeCheck.tookMs / 1000,
+    ],
     ["etcd_debugging_mvcc_current_revision", "The store's current revision.", (s) => s.currentRevision],
     ["etcd_debugging_mvcc_compact_revision", "The last compacted revision.", (s) => s.compactRevision],
     ["etcd_debugging_mvcc_watch_stream_total", "Open watch streams.", (s) => s.watchStreams],

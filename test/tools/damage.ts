@@ -1,6 +1,6 @@
-// Corrupts values in a stopped member's store, but not in its WAL, as a bug or a bad disk would.
+// Corrupts a member's store, but not its WAL, as a bug or a bad disk would.
 
-import { readFileSync, writeFileSync } from "node:fs";
+import { closeSync, openSync, readFileSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import type { EngineOperation } from "../../node/lib/backend.ts";
 import { LmdbEngine } from "../../node/storage/lmdb/engine.ts";
@@ -59,5 +59,21 @@ function damageValues(bytes: Buffer, { original, damaged }: Damage): number {
     bytes.write(damaged, at);
     count++;
   }
+  return count;
+}
+
+/** Returns the bytes with which the key index stores a short key. */
+export function headPattern(key: string): string {
+  return `${key}\0\x01`;
+}
+
+/** Zeroes each 4 KiB block that contains `pattern`, in place, so the member may be running. Returns the number of matches. */
+export function zeroBlocksWith(path: string, pattern: string): number {
+  const bytes = readFileSync(path);
+  const file = openSync(path, "r+");
+  let count = 0;
+  for (let at = bytes.indexOf(pattern); at >= 0; at = bytes.indexOf(pattern, at + 1), count++)
+    writeSync(file, new Uint8Array(4096), 0, 4096, at - (at % 4096));
+  closeSync(file);
   return count;
 }
