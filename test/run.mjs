@@ -63,7 +63,7 @@ const scenarios = "operator/clusters/scenarios/";
 const wanted = process.argv.slice(2);
 const files = fs
   .globSync(
-    ["node/**/*.test.ts", "operator/**/*.test.ts", "test/*.test.ts", "test/{sim,chaos}/**/*.test.ts"],
+    ["node/**/*.test.ts", "operator/**/*.test.ts", "test/*.test.ts", "test/{sim,chaos,damage}/**/*.test.ts"],
     { cwd: root },
   )
   .filter((file) =>

@@ -1,10 +1,14 @@
 // Runs one scenario: traffic, the fault, more traffic after the fault, and then the checks.
 
+import assert from "node:assert/strict";
+import { dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { checkStore } from "../../node/datadir/read-store.ts";
 import { must } from "../../node/lib/assert.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
 import { readHistory } from "../e2e/kill/history.ts";
 import { expectAgreement } from "../e2e/support/clusters.ts";
+import { dataFileOf } from "../tools/data-file.ts";
 import { checkTraffic } from "./checks.ts";
 import type { Scenario } from "./faults.ts";
 import { Harness } from "./harness.ts";
@@ -36,6 +40,8 @@ export async function runScenario(
     await expectAgreement(cluster);
     const history = await readHistory(must(cluster.running[0], "a member runs").client, 1);
     checkTraffic(traffic, history);
+    for (const member of cluster.running)
+      assert.deepEqual(checkStore(dirname(dataFileOf(member))), [], "the checker warns");
     const watched = traffic.watched.reduce((sum, { events }) => sum + events.length, 0);
     return `${effect}; ${traffic.acknowledgedCount} operations (${rate.toFixed(0)}/s before), ${watched} events`;
   } finally {

@@ -2,13 +2,17 @@
 // continuously.
 import assert from "node:assert/strict";
 import { globSync } from "node:fs";
-import { open } from "node:fs/promises";
+import { open, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { before, type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { eventually } from "../../node/lib/testing/eventually.ts";
+import { TestClient } from "../conformance/client.ts";
+import { headPattern, zeroBlocksWith } from "../tools/damage.ts";
 import { list } from "./api.ts";
 import {
   applyObjects,
+  endpoints,
   firstCluster,
   get,
   hasRestarted,
@@ -129,6 +133,45 @@ test("replaces a member with a corrupt WAL, and quarantines its PVC", async (t) 
   assert.equal(
     await exitReasonOf(victim),
     "WAL_DAMAGED",
+    "the member's exit reason triggers the replacement",
+  );
+  assert.ok(await isQuarantined(victim));
+});
+
+test("replaces a member with a damaged key index, which gives no wrong response", async (t) => {
+  const keys = Array.from({ length: 500 }, (_, n) => `index/${String(n).padStart(4, "0")}`);
+  const clients = (await endpoints()).map((endpoint) => new TestClient(endpoint, 5_000));
+  let isDone = false;
+  t.after(() => {
+    isDone = true;
+    for (const client of clients) client.close();
+  });
+  for (let start = 0; start < keys.length; start += 100) {
+    const success = keys.slice(start, start + 100).map((key) => ({ request_put: { key, value: "v" } }));
+    assert.equal((await clients[0]?.call("Txn", { success }))?.ok, true);
+  }
+  const counts = new Set<number>();
+  const listing = clients.map(async (client) => {
+    while (!isDone) {
+      const outcome = await client.call("Range", { key: "index/", range_end: "index0", keys_only: true });
+      if (outcome.ok) counts.add((outcome.response["kvs"] as readonly unknown[]).length);
+      await sleep(100);
+    }
+  });
+  const victim = await assertReplaced(t, "a damaged key index", async (pod) => {
+    const directory = await hostPathOf(`data-${pod.metadata.name}`);
+    const [file = ""] = globSync("**/data.mdb", { cwd: directory });
+    await eventually("the store has all keys", async () =>
+      (await readFile(join(directory, file))).includes(headPattern("index/0499")),
+    );
+    assert.ok(zeroBlocksWith(join(directory, file), headPattern("index/0250")) > 0);
+  });
+  isDone = true;
+  await Promise.all(listing);
+  assert.deepEqual([...counts], [keys.length], "every list that succeeded has all keys");
+  assert.equal(
+    await exitReasonOf(victim),
+    "STORE_DAMAGED",
     "the member's exit reason triggers the replacement",
   );
   assert.ok(await isQuarantined(victim));

@@ -6,6 +6,7 @@ import { decide } from "../../node/config/command-line.ts";
 import { exitProcess } from "../../node/lib/exit-process.ts";
 import { silentLogger } from "../../node/lib/log.ts";
 import { startMember } from "../../node/member/start-member.ts";
+import { inspectDataDir } from "../../node/tools/datadir/inspect.ts";
 import { TestClient } from "../conformance/client.ts";
 import type { Message } from "../conformance/messages.ts";
 import { freePorts } from "../tools/ports.ts";
@@ -44,6 +45,8 @@ async function check({ dataDir, acknowledgedRevision }: CheckRequest): Promise<C
   const outcome = await client.call("Range", { key: "\0", range_end: "\0" });
   client.close();
   await member.stop();
+  const [alarm] = (await inspectDataDir(dataDir)).problems;
+  if (alarm !== undefined) return { problem: `inspect reports: ${alarm.message}`, revision: 0 };
   if (!outcome.ok) return { problem: `the range failed: ${outcome.text}`, revision: 0 };
   const { response } = outcome;
   const revision = Number((response["header"] as Message)["revision"]);

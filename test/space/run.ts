@@ -7,6 +7,9 @@ import { MemberClient, type MethodOf, RequestError } from "../../node/common/etc
 import { utf8 } from "../../node/lib/bytes.ts";
 import { leaseId, nodeId } from "../../node/lib/ids.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
+import { nodeDisk } from "../../node/storage/disk.ts";
+import { checkFile } from "../../node/storage/lmdb/pages/file-check.ts";
+import { withTreeFile } from "../../node/storage/lmdb/pages/tree.ts";
 import { assertPagesAccounted } from "../../node/storage/lmdb/testing/page-accounts.ts";
 import { codecs } from "../../node/wire/codecs.ts";
 import { AlarmAction, AlarmType } from "../../node/wire/rpc.ts";
@@ -270,6 +273,7 @@ class Run {
     for (const [, start = "", end = ""] of log.matchAll(own)) this.#defragmentations.push([start, end]);
     process.kill(pid, "SIGSTOP");
     assertPagesAccounted(dataFileOf(member));
+    withTreeFile(nodeDisk, dataFileOf(member), (file) => Array.from(checkFile(file)));
     process.kill(pid, "SIGCONT");
     this.#note("files with all pages accounted for");
   }

@@ -66,7 +66,8 @@ const gate: readonly Omit<Suite, "tier">[] = [
   },
   {
     name: "test",
-    checks: "Unit and property tests, a slice of each simulator, and the manual's links and commands.",
+    checks:
+      "Unit and property tests, slices of the simulators and the damage sweep, and the manual's links and commands.",
     command: "npm test",
     minutes: 4,
     covers: everything,
@@ -272,6 +273,14 @@ const light: readonly Omit<Suite, "tier">[] = [
     minutes: 2,
     covers: member,
     needs: ["Go", "Rust", "root"],
+  },
+  {
+    name: "damage",
+    checks:
+      "A member with damaged files responds correctly or exits, and `inspect` and a salvage agree. The full form damages every block and flips 5,000 bits, and the short form takes every 17th of those.",
+    command: "node test/damage/main.ts",
+    minutes: 1.3,
+    covers: [...member, "test/damage/"],
   },
   {
     name: "h2",

@@ -6,6 +6,7 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { test } from "node:test";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
+import { inspectDataDir } from "../../../node/tools/datadir/inspect.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
 
@@ -34,6 +35,8 @@ for (const { name, hash, revision, lease, user } of directories) {
     execFileSync("tar", ["-xJf", join(import.meta.dirname, `${name}.tar.xz`), "-C", dataDir]);
     const login = user === undefined ? [] : ["--user", user];
     for (const before of ["", "first\n"]) {
+      const { problems, warnings } = await inspectDataDir(dataDir);
+      assert.deepEqual([...problems, ...warnings], []);
       const member = await startMember(t, { kind: "etcdlike", dataDir });
       const run = (...args: readonly string[]) => etcdctl(member, ...login, ...args);
       assert.match(
