@@ -319,14 +319,6 @@ const release: readonly Omit<Suite, "tier">[] = [
     partOf: "archive-sim",
   },
   {
-    name: "operator-sim-slice",
-    checks: "The first 500 seeds of the operator's simulator, which also finds every injected bug.",
-    command: "node test/sim/choose.ts --operator --seeds 500 --mutants",
-    minutes: 6,
-    covers: ["operator/", "test/sim/"],
-    partOf: "operator-sim",
-  },
-  {
     name: "e2e",
     checks:
       "Real members, alone and with etcd members, with etcdctl, client libraries, a browser, S3 and Patroni.",
@@ -393,7 +385,7 @@ const nightly: readonly Omit<Suite, "tier">[] = [
     checks:
       "The operator heals, loses no data and reports the truth under overlapping changes and faults, for 5,000 seeds.",
     command: "node test/sim/choose.ts --operator",
-    minutes: 20,
+    minutes: 25,
     covers: ["operator/", "test/sim/"],
   },
   {

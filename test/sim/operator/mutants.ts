@@ -75,7 +75,7 @@ const clusterMutants: readonly Mutant[] = [
   },
   {
     name: "a failed member waits for the operation in progress",
-    breaks: "rule 2",
+    breaks: "rule 2: a failed member waits",
     ...edit("operations", "if (givesWay(view, operation))", "if (false)"),
   },
   {

@@ -86,10 +86,25 @@ async function settle(world: World): Promise<void> {
       throw new Error(`rule 4: the operator keeps writing: ${world.lastWrite.what}: ${status()}`);
     const missing = differenceFromSpec(world) ?? world.backups.unsettled();
     if (missing === undefined) return;
+    if (isHeldUp(world)) throw new Error(`rule 2: a failed member waits for another operation: ${status()}`);
     if (!(await applyRemedy(world)))
       throw new Error(`rule 2: ${missing}, and no remedy is named: ${status()}`);
   }
   throw new Error(`rule 2: the remedies do not work: ${status()}`);
+}
+
+/** Whether the operator is stuck in a scale-out or an update, although it could replace a member that has lost its data. */
+function isHeldUp({ run, sim, spec, cutOff }: World): boolean {
+  const { type = "" } = run.cluster().status?.operation ?? {};
+  const mayHeal = sim.hasQuorum && cutOff.size === 0 && !spec.paused && spec.replicas > 0;
+  const hasFailed = ({ name }: { name: string }) =>
+    /DAMAGED|DATA_LOST/.test(run.cluster().status?.members?.find((one) => one.name === name)?.reason ?? "");
+  return (
+    mayHeal &&
+    spec.healing.maxReplacementsPerHour > 0 &&
+    /Add|Update/.test(type) &&
+    sim.voters.some(hasFailed)
+  );
 }
 
 function differenceFromSpec({ run, sim, spec }: World): string | undefined {

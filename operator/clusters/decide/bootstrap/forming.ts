@@ -89,14 +89,14 @@ export function stepOfBootstrap(view: View, operation: Operation): Step {
     (found.ok && canonical(found.origin ?? {}) !== canonical(spec.restoreFrom ?? {})) ||
     spec.storage.storageClassName !== observation.cluster.spec.storage.storageClassName ||
     amountOf(spec.storage.size) !== amountOf(observation.cluster.spec.storage.size);
-  if (!isFormed && isOutdated && seed.probe === undefined) return stepToRollBackBootstrap(seed);
+  if (!isFormed && isOutdated && seed.probe === undefined) return stepToRollBackSeed(seed);
   const isAboutToRestore = !isFormed && spec.restoreFrom !== undefined && seed.pod === undefined;
   const password = isAboutToRestore ? stepToRootPassword(view) : undefined;
   return password ?? stepToFormCluster(view, seed, { isFormed, why }) ?? { kind: "Finish" };
 }
 
 /** Deletes a first member that was created from an outdated spec, with its PVC, so that it is created again. */
-function stepToRollBackBootstrap(seed: MemberView): Step {
+export function stepToRollBackSeed(seed: MemberView): Step {
   const why = "the spec was changed before the cluster was formed";
   return stepToDeletePodAndVolume(seed, why) ?? act({ kind: "DeleteMember", name: seed.name, why });
 }

@@ -5,6 +5,7 @@
 // are untouched, so deleting the EtcdLikeRestore brings the old members back.
 import type { Operation } from "../../../api/cluster-status.ts";
 import { isWithin } from "../../../lib/time.ts";
+import { withAdvice } from "../../../model/advice.ts";
 import { conditionOf } from "../../../model/conditions.ts";
 import { clusterTokenOf } from "../../../model/names.ts";
 import type { PodFact } from "../../../model/observation.ts";
@@ -18,7 +19,7 @@ import { lockoutOf, stepToRootPassword } from "../auth/auth.ts";
 import { act, begin, type Step, wait } from "../decision.ts";
 import { memberSpecOf, stepToCleanUpMember } from "../membership/joining.ts";
 import { byAge, compare, type MemberView, type View } from "../view.ts";
-import { stepToFormCluster } from "./forming.ts";
+import { stepToFormCluster, stepToRollBackSeed } from "./forming.ts";
 import { isDiscardedSeedPod, stepOnLostSeed } from "./lost-seed.ts";
 
 /**
@@ -171,6 +172,11 @@ export function stepOfRestore(view: View, operation: Operation): Step {
     });
   }
   if (!isFormed && restore !== undefined) {
+    if (
+      seed.volume?.bound === undefined &&
+      seed.member.spec.storage.storageClassName !== cluster.spec.storage.storageClassName
+    )
+      return stepToRollBackSeed(seed);
     // The old members keep serving until the new member has a PVC.
     if (seed.volume === undefined) return act({ kind: "CreateVolume", member: name, why });
     const old = pods.filter((pod) => pod.name !== name && !isDiscardedSeedPod(pod));
@@ -201,14 +207,20 @@ function stepBeforeStopping(view: View, restore: Restore, { member, volume }: Me
   const lockout = needsCurrentLogin(observation.cluster, restore) ? lockoutOf(observation) : undefined;
   if (lockout !== undefined) return wait(lockout, "LoginRefused");
   if (volume?.problem !== undefined)
-    return wait(`the new PVC ${volume.name} is not bound: ${volume.problem.message}`, "RestoreRefused");
+    return wait(
+      withAdvice(`the new PVC ${volume.name} is not bound: ${volume.problem.message}`, volume.problem.reason),
+      "RestoreRefused",
+    );
   // Without quorum the cluster is already unavailable, so stopping the old members needs no further checks.
   if (!view.hasQuorum) return undefined;
   for (const { name, pod } of view.members) {
     const isStuckPod = pod?.problem !== undefined && pod.problem.reason !== "OOMKilled";
     if (isStuckPod && pod.templateHash === view.templateHash(name))
       return wait(
-        `the new member could not start, just like ${name}: ${pod.problem.message}`,
+        withAdvice(
+          `the new member could not start, just like ${name}: ${pod.problem.message}`,
+          pod.problem.reason,
+        ),
         "RestoreRefused",
       );
   }
