@@ -77,6 +77,8 @@ export class Incarnation {
   readonly #clock: Clock;
   #isClientRequest = false;
   #indexCheck: Generator<void, unknown> | undefined;
+  /** False with a mutant, which the checks of the guarantees must find without the help of the store's checker. */
+  readonly #checksIndex: boolean;
   isReady = false;
   isStopping = false;
   /** Set after a fatal error. The member may keep running briefly, as a real process does. */
@@ -87,6 +89,7 @@ export class Incarnation {
     this.number = number;
     this.contents = opened.contents;
     const { settings, scheduler, disk, mutant, random } = ports;
+    this.#checksIndex = mutant === undefined;
     const clock = scheduler.clock(number, () => random.below(1000) / 1000);
     this.#engine = new MemoryEngine({
       ...(image === undefined ? {} : { image }),
@@ -165,8 +168,8 @@ export class Incarnation {
   /** Proposes an operation on behalf of a client, as a gRPC service does. */
   propose(operation: Operation, done: ProposalDone): void {
     // The checker must find nothing in any state, also in the middle of a compaction or of a long entry.
-    this.#indexCheck ??= this.replica.maintenance.checkIndex();
-    if (this.#indexCheck.next().done === true) this.#indexCheck = undefined;
+    if (this.#checksIndex) this.#indexCheck ??= this.replica.maintenance.checkIndex();
+    if (this.#indexCheck?.next().done === true) this.#indexCheck = undefined;
     this.#isClientRequest = true;
     this.replica.propose(operation, done);
     this.#isClientRequest = false;
