@@ -99,7 +99,8 @@ test("a restore from a surviving member bumps the revision to just above the hig
 
 test("the first member salvages a survivor with --accept-loss only if the restore sets acceptLoss", async () => {
   for (const consent of [{}, { acceptLoss: true }]) {
-    const { run } = await readyAt(900);
+    const run = new Run({ spec: { replicas: 1, version: "0.4.0" } });
+    await run.until(() => run.isReady());
     const before = run.sim.podNames();
     await run.restore("back", { survivor: { member: before[0] ?? "", ...consent } });
     await run.until(() => seedPodOf(run, before) !== undefined);

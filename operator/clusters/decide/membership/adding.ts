@@ -103,7 +103,8 @@ export function stepOfReplace(view: View, operation: Operation): Step {
   if (old?.entry === undefined) {
     const step = stepToBringIn(view, operation, { name, slot: old?.member?.spec.slot, isObsolete: false });
     // The successor gets the new member list and its vote first. If it has to wait, the cleanup may make room for it.
-    const isReady = step.kind === "Act" && rejectionOfStep(view, step) === undefined;
+    const isReady =
+      step.kind === "Act" && step.action.kind !== "AddLearner" && rejectionOfStep(view, step) === undefined;
     return isReady ? step : (stepToCleanUpMember(view, old, "Quarantine", why) ?? step);
   }
   // A member that crashes has no exit reason while it restarts, so only one that serves or is fenced has recovered.
