@@ -23,6 +23,8 @@ export function containerOf(
 export function problemOfPod({ status }: Pod, main: string, ownInit?: string): Problem | undefined {
   const container = containerOf(status?.containerStatuses, main);
   if (container?.state?.running !== undefined) return undefined;
+  // A native sidecar is stopped after the main container has exited, so its own exit is not the cause.
+  if (container?.state?.terminated !== undefined) return problemOfContainer(container);
   for (const init of status?.initContainerStatuses?.filter(({ ready }) => ready !== true) ?? []) {
     const problem = problemOfContainer(init);
     if (init.name === ownInit && problem !== undefined) return problem;

@@ -31,7 +31,7 @@ export const backupMutants: readonly Mutant[] = [
   },
   {
     name: "a snapshot that failed for a wrong endpoint cannot be deleted",
-    breaks: "liveness",
+    breaks: "rule 4: the operator keeps writing",
     file: snapshot,
     from: "if (observation.snapshot.status?.artifact === undefined)",
     to: "if (false)",

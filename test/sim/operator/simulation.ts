@@ -84,8 +84,12 @@ async function settle(world: World): Promise<void> {
     });
     if (!isStuck())
       throw new Error(`rule 4: the operator keeps writing: ${world.lastWrite.what}: ${status()}`);
-    const missing = differenceFromSpec(world) ?? world.backups.unsettled();
-    if (missing === undefined) return;
+    const missing = differenceFromSpec(world);
+    if (missing === undefined) {
+      const backup = world.backups.unsettled();
+      if (backup !== undefined) throw new Error(`liveness: ${backup}`);
+      return;
+    }
     if (isHeldUp(world)) throw new Error(`rule 2: a failed member waits for another operation: ${status()}`);
     if (!(await applyRemedy(world)))
       throw new Error(`rule 2: ${missing}, and no remedy is named: ${status()}`);

@@ -307,7 +307,9 @@ function isDownAsPlanned(view: View, one: MemberView): boolean {
   const isNew = view.hasQuorum
     ? !isVoter(one)
     : one.name === replacement || (isNamed && /Bootstrap|Add|Restore/.test(type ?? ""));
-  return isNew || (isStarting(view, one) && (isRestartPlanned(view) || (isNamed && type === "Update")));
+  // A restore may have taken the place of an update.
+  const isRestarted = isRestartPlanned(view) || type === "Restore" || (isNamed && type === "Update");
+  return isNew || (isStarting(view, one) && isRestarted);
 }
 
 function certificatesReadyOf({
