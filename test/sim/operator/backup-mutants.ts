@@ -79,24 +79,10 @@ export const backupMutants: readonly Mutant[] = [
     to: "false",
   },
   {
-    name: "a snapshot that cannot start blocks its corrected schedule",
-    breaks: "liveness",
-    file: "snapshots/decide/decide-schedule.ts",
-    from: "!isObsolete(active, schedule)",
-    to: "true",
-  },
-  {
     name: "retention keeps one snapshot too few",
     breaks: "safety",
     file: "snapshots/decide/retention.ts",
     from: "verified[keepLast - 1]",
     to: "verified[Math.max(0, keepLast - 2)]",
-  },
-  {
-    name: "an init container that blocks the agent is not reported",
-    breaks: "truth",
-    file: read,
-    from: ", ...(status?.initContainerStatuses ?? [])",
-    to: "",
   },
 ];

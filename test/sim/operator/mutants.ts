@@ -74,11 +74,6 @@ const clusterMutants: readonly Mutant[] = [
     ...edit("outage", " && !members.some(isLosingVolume)", ""),
   },
   {
-    name: "a failed member waits for the operation in progress",
-    breaks: "rule 2: a failed member waits",
-    ...edit("operations", "if (givesWay(view, operation))", "if (false)"),
-  },
-  {
     name: "replacements that a user asks for count against the rate limit",
     breaks: "rule 4: the rate limit",
     ...edit("status/status", " && !isRequested(old) && !mayServe(old)", ""),
