@@ -40,8 +40,8 @@ function clearFault(world: World, fault: ExitReason): void {
 function podsNeeded({ spec, sim, run }: World): number {
   const isReplacing = run.cluster().status?.operation?.type === "Replace";
   const running = sim.voters.filter(({ id }) => sim.runs(id)).length;
-  // Nor can a member leave first if the others would have no quorum.
-  const needsSpare = isReplacing && running - 1 <= (sim.voters.length - 1) / 2;
+  // Nor can a member leave first if it would leave a single voter, or the others would have no quorum.
+  const needsSpare = isReplacing && (sim.voters.length < 3 || running - 1 <= (sim.voters.length - 1) / 2);
   return Math.max(
     spec.replicas,
     needsSpare ? sim.voters.length + 1 : 0,
