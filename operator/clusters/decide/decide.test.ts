@@ -1,4 +1,4 @@
-// Table tests of single decisions. Runs over many reconciles are in ../scenarios/crash-safety.test.ts.
+// Table tests of single decisions. Runs over many reconciles are in test/sim/operator and ../scenarios.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { exitReasonOf, exitReasons } from "../../model/exits.ts";
