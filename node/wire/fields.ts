@@ -2,7 +2,7 @@
 // byte, so field numbers go up to 15.
 
 import { Slab } from "../lib/collections/slab.ts";
-import { numberSize, writeNumber } from "./int64.ts";
+import { numberSize, writeBigint, writeNumber } from "./int64.ts";
 
 /** The length of the prefix that gRPC puts in front of every message. */
 export const grpcPrefixBytes = 5;
@@ -91,4 +91,10 @@ export function writeNumberFieldUnlessZero(
   value: number,
 ): number {
   return value === 0 ? offset : writeNumberField(target, offset, field, value);
+}
+
+/** Writes a 64-bit ID, also if it is zero. */
+export function writeIdField(target: Uint8Array, offset: number, field: number, id: bigint): number {
+  target[offset] = varintTag(field);
+  return writeBigint(target, offset + 1, id);
 }

@@ -11,10 +11,9 @@ import { SeededRandom } from "../lib/random.ts";
 import { WireError } from "./error.ts";
 import { newMessage } from "./new-message.ts";
 import type { ConfState, Entry, SnapshotMetadata } from "./raft.ts";
-import { confChangeTypes, messageTypes } from "./raft.ts";
+import { confChangeTransitions, confChangeTypes, entryTypes, messageTypes } from "./raft.ts";
 import type { SizedCodec } from "./raft-codec.ts";
 import { entrySize, raftCodecs } from "./raft-codec.ts";
-import { confChangeTransitions, entryTypes } from "./raft-write.ts";
 import { drawMessage } from "./testing/random-message.ts";
 
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString("hex");

@@ -5,25 +5,10 @@ import { emptyBytes } from "../lib/bytes.ts";
 import type { NodeId } from "../lib/ids.ts";
 import { noNode } from "../lib/ids.ts";
 import { WireError } from "./error.ts";
-import type {
-  ConfChange,
-  ConfChangeSingle,
-  ConfChangeTransition,
-  ConfChangeType,
-  ConfChangeV2,
-  ConfState,
-  Entry,
-  EntryType,
-  HardState,
-  Message,
-  MessageType,
-  Snapshot,
-  SnapshotMetadata,
-} from "./raft.ts";
-import { confChangeTypes, messageTypes } from "./raft.ts";
-import { confChangeTransitions, entryTypes } from "./raft-write.ts";
-import type { Reader } from "./reader.ts";
-import { readNested, skipUnknown } from "./reader.ts";
+import type { Entry, EntryType, HardState, Message, MessageType, Snapshot } from "./raft.ts";
+import { entryTypes, messageTypes } from "./raft.ts";
+import * as rare from "./raft-rare.ts";
+import { type Reader, readEnum, readNested, skipUnknown } from "./reader.ts";
 
 /** The maximum nesting depth of Raft messages. In practice only storage messages nest, by one level (`responses`). */
 const messageLevelsMax = 4;
@@ -79,79 +64,6 @@ export function readHardState(reader: Reader): HardState {
   return { term, vote, commit };
 }
 
-export function readConfState(reader: Reader): ConfState {
-  const voters: NodeId[] = [];
-  const learners: NodeId[] = [];
-  const votersOutgoing: NodeId[] = [];
-  const learnersNext: NodeId[] = [];
-  const lists = [voters, learners, votersOutgoing, learnersNext];
-  let autoLeave = false;
-  while (reader.position < reader.end) {
-    const tag = reader.tag();
-    const list = lists[(tag >>> 3) - 1];
-    if (tag === 40) autoLeave = reader.bool();
-    else if (list === undefined) skipUnknown(reader, tag, 5);
-    else if ((tag & 7) === 0) list.push(reader.uint64Id() as NodeId);
-    else if ((tag & 7) === 2) {
-      // etcd never writes these ID lists as packed repeated fields, but protobuf decoders must accept that form.
-      readNested(reader, (nested) => {
-        while (nested.position < nested.end) list.push(nested.uint64Id() as NodeId);
-      });
-    } else skipUnknown(reader, tag, 5);
-  }
-  return { voters, learners, votersOutgoing, learnersNext, autoLeave };
-}
-
-const emptyConfState: ConfState = {
-  voters: [],
-  learners: [],
-  votersOutgoing: [],
-  learnersNext: [],
-  autoLeave: false,
-};
-
-export function readSnapshotMetadata(reader: Reader): SnapshotMetadata {
-  let confState = emptyConfState;
-  let index = 0;
-  let term = 0;
-  while (reader.position < reader.end) {
-    const tag = reader.tag();
-    switch (tag) {
-      case 10:
-        confState = readNested(reader, readConfState);
-        break;
-      case 16:
-        index = reader.counter("an index");
-        break;
-      case 24:
-        term = reader.counter("a term");
-        break;
-      default:
-        skipUnknown(reader, tag, 3);
-    }
-  }
-  return { confState, index, term };
-}
-
-export function readSnapshot(reader: Reader): Snapshot {
-  let data = emptyBytes;
-  let metadata: SnapshotMetadata = { confState: emptyConfState, index: 0, term: 0 };
-  while (reader.position < reader.end) {
-    const tag = reader.tag();
-    switch (tag) {
-      case 10:
-        data = reader.view();
-        break;
-      case 18:
-        metadata = readNested(reader, readSnapshotMetadata);
-        break;
-      default:
-        skipUnknown(reader, tag, 2);
-    }
-  }
-  return { data, metadata };
-}
-
 export function readMessage(reader: Reader, levels = messageLevelsMax): Message {
   let type: MessageType = "MsgHup";
   let to = noNode;
@@ -195,7 +107,7 @@ export function readMessage(reader: Reader, levels = messageLevelsMax): Message 
         commit = reader.counter("a commit index");
         break;
       case 74:
-        snapshot = readNested(reader, readSnapshot);
+        snapshot = readNested(reader, rare.snapshot.read);
         break;
       case 80:
         reject = reader.bool();
@@ -233,81 +145,4 @@ export function readMessage(reader: Reader, levels = messageLevelsMax): Message 
     context,
     responses,
   };
-}
-
-export function readConfChange(reader: Reader): ConfChange {
-  let id = 0n;
-  let type: ConfChangeType = "ConfChangeAddNode";
-  let nodeId = noNode;
-  let context = emptyBytes;
-  while (reader.position < reader.end) {
-    const tag = reader.tag();
-    switch (tag) {
-      case 8:
-        id = reader.uint64Id();
-        break;
-      case 16:
-        type = readEnum(reader, confChangeTypes, "configuration change type");
-        break;
-      case 24:
-        nodeId = reader.uint64Id() as NodeId;
-        break;
-      case 34:
-        context = reader.view();
-        break;
-      default:
-        skipUnknown(reader, tag, 4);
-    }
-  }
-  return { id, type, nodeId, context };
-}
-
-export function readConfChangeV2(reader: Reader): ConfChangeV2 {
-  let transition: ConfChangeTransition = "ConfChangeTransitionAuto";
-  const changes: ConfChangeSingle[] = [];
-  let context = emptyBytes;
-  while (reader.position < reader.end) {
-    const tag = reader.tag();
-    switch (tag) {
-      case 8:
-        transition = readEnum(reader, confChangeTransitions, "configuration change transition");
-        break;
-      case 18:
-        changes.push(readNested(reader, readConfChangeSingle));
-        break;
-      case 26:
-        context = reader.view();
-        break;
-      default:
-        skipUnknown(reader, tag, 3);
-    }
-  }
-  return { transition, changes, context };
-}
-
-function readConfChangeSingle(reader: Reader): ConfChangeSingle {
-  let type: ConfChangeType = "ConfChangeAddNode";
-  let nodeId = noNode;
-  while (reader.position < reader.end) {
-    const tag = reader.tag();
-    switch (tag) {
-      case 8:
-        type = readEnum(reader, confChangeTypes, "configuration change type");
-        break;
-      case 16:
-        nodeId = reader.uint64Id() as NodeId;
-        break;
-      default:
-        skipUnknown(reader, tag, 2);
-    }
-  }
-  return { type, nodeId };
-}
-
-function readEnum<T extends string>(reader: Reader, names: readonly T[], what: string): T {
-  const start = reader.position;
-  const number = reader.int32();
-  const name = names[number];
-  if (name === undefined) throw new WireError(start, `a known ${what} instead of ${number}`);
-  return name;
 }

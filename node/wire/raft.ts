@@ -3,7 +3,9 @@
 
 import type { NodeId } from "../lib/ids.ts";
 
-export type EntryType = "EntryNormal" | "EntryConfChange" | "EntryConfChangeV2";
+/** The wire number of a type is its position in this list, as in the other lists of this file. */
+export const entryTypes = ["EntryNormal", "EntryConfChange", "EntryConfChangeV2"] as const;
+export type EntryType = (typeof entryTypes)[number];
 
 export interface Entry {
   readonly type: EntryType;
@@ -110,10 +112,12 @@ export interface ConfChangeSingle {
   readonly nodeId: NodeId;
 }
 
-export type ConfChangeTransition =
-  | "ConfChangeTransitionAuto"
-  | "ConfChangeTransitionJointImplicit"
-  | "ConfChangeTransitionJointExplicit";
+export type ConfChangeTransition = (typeof confChangeTransitions)[number];
+export const confChangeTransitions = [
+  "ConfChangeTransitionAuto",
+  "ConfChangeTransitionJointImplicit",
+  "ConfChangeTransitionJointExplicit",
+] as const;
 
 export interface ConfChangeV2 {
   readonly transition: ConfChangeTransition;

@@ -211,3 +211,12 @@ export function skipUnknown(reader: Reader, tag: number, knownMax: number): void
   if (tag >>> 3 <= knownMax) throw new WireError(reader.position, `the wire type of field ${tag >>> 3}`);
   reader.skip(tag);
 }
+
+/** Reads an enum whose wire numbers are the positions in `names`. */
+export function readEnum<T extends string>(reader: Reader, names: readonly T[], what: string): T {
+  const start = reader.position;
+  const number = reader.int32();
+  const name = names[number];
+  if (name === undefined) throw new WireError(start, `a known ${what} instead of ${number}`);
+  return name;
+}
