@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { createServer as createProxy } from "node:http";
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
+import { observationOf } from "../clusters/decide/testing/situation.ts";
+import { endpointOf, sourceEndpointOf } from "../clusters/endpoint.ts";
 import { alarmsOf, GrpcMembers, reasonOf } from "./grpc-members.ts";
 import { MemberError } from "./port.ts";
 
@@ -67,4 +70,34 @@ test("distinguishes errors for a change that was already made from errors that n
   assert.equal(notInSync.isDoneAlready, false);
   assert.equal(notInSync.isNotInSync, true);
   assert.equal(errorOf("etcdserver: unhealthy cluster").isUnhealthyCluster, true);
+});
+
+test("connects to a member's Pod without the proxy, and to a migration's source through it", async (t) => {
+  const tunnels: string[] = [];
+  const proxy = createProxy().on("connect", ({ url = "" }, socket) => {
+    tunnels.push(url);
+    socket.end("HTTP/1.1 403 Forbidden\r\n\r\n");
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  const { port } = proxy.address() as AddressInfo;
+  process.env["https_proxy"] = `http://127.0.0.1:${port}`;
+  const members = new GrpcMembers();
+  t.after(() => {
+    delete process.env["https_proxy"];
+    members.close();
+    proxy.close();
+  });
+  const { cluster, pods } = observationOf({});
+  // Linux connects this address to the machine itself, but it does not count as loopback.
+  const context = {
+    cluster,
+    pods: pods.map((pod) => ({ ...pod, address: "0.0.0.0" })),
+    access: undefined,
+    logins: [],
+  };
+  const member = endpointOf(context, "c-0");
+  await members.probeMember({ ...member, address: `0.0.0.0:${port}` });
+  assert.deepEqual(tunnels, []);
+  await members.probeMember(sourceEndpointOf({ ...context, source: {} }, "http://etcd.invalid:2379"));
+  assert.equal(tunnels[0], "etcd.invalid:2379");
 });

@@ -290,11 +290,13 @@ export class GrpcMembers implements Members {
   }
 }
 
-function channelTo({ address, tls }: Endpoint): Channel {
+function channelTo({ address, tls, run }: Endpoint): Channel {
   const pair = tls?.certPem ? { cert: tls.certPem, key: tls.keyPem } : {};
   return new Channel(`${tls === undefined ? "http" : "https"}://${address}`, {
     tls: tls && { pem: { ...pair, ca: tls.caPem }, serverName: tls.serverName },
     options: {
+      // A Pod's address is never behind a proxy, but the source of a migration may be.
+      ...(run !== undefined && { "grpc.enable_http_proxy": 0 }),
       "grpc.enable_retries": 0,
       "grpc.max_receive_message_length": 4 << 20,
       // Requests fail fast between reconnect attempts, so a short backoff detects a restarted member sooner.

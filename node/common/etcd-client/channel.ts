@@ -41,6 +41,12 @@ export interface MethodOf<Request, Response> {
 
 export type Headers = Readonly<Record<string, string>>;
 
+/** Whether no proxy can reach the host: a loopback address, or from inside a Pod the name of a Service. */
+export function isDirect(host: string, environment: NodeJS.ProcessEnv): boolean {
+  const isInPod = environment["KUBERNETES_SERVICE_HOST"] !== undefined;
+  return /^(localhost|127(\.\d+){3}|\[::1\])$/i.test(host) || (isInPod && /\.svc(\.|$)/.test(host));
+}
+
 export class Channel {
   readonly #endpoint: string;
   readonly #client: Client;
@@ -71,6 +77,8 @@ export class Channel {
       "grpc.max_receive_message_length": -1,
       // Clients do not share connections, so that a new client can reach another member behind a Kubernetes Service.
       "grpc.use_local_subchannel_pool": 1,
+      // grpc-js sends every connection to the proxy in https_proxy, unless no_proxy lists the host.
+      ...(isDirect(host, process.env) && { "grpc.enable_http_proxy": 0 }),
       ...options,
     });
   }

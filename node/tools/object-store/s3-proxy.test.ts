@@ -1,11 +1,13 @@
 // The S3 store behind a forward proxy. The proxy and the server both listen on loopback.
 
 import assert from "node:assert/strict";
+import dns from "node:dns";
 import { readFileSync } from "node:fs";
 import { createServer, type RequestListener, type Server, request as send } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import { type AddressInfo, connect } from "node:net";
 import { pipeline } from "node:stream";
+import { buffer } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { setDefaultCACertificates } from "node:tls";
 import { scratchDir } from "../../lib/testing/scratch.ts";
@@ -25,7 +27,7 @@ async function listen(t: TestContext, server: Server): Promise<number> {
 }
 
 /** `writeWith` writes a file, and returns for each request to the server whether it came through the proxy. */
-async function serverBehindProxy(t: TestContext, scheme: "http" | "https") {
+async function serverBehindProxy(t: TestContext, scheme: "http" | "https", host = "127.0.0.1") {
   const proxyPorts = new Set<number | undefined>();
   const requests: string[] = [];
   const respond: RequestListener = (request, response) => {
@@ -51,7 +53,7 @@ async function serverBehindProxy(t: TestContext, scheme: "http" | "https") {
     });
   });
   const proxyUrl = `http://127.0.0.1:${await listen(t, proxy)}`;
-  const server = { endpoint: `${scheme}://127.0.0.1:${port}`, region: "us-east-1", isPathStyle: true };
+  const server = { endpoint: `${scheme}://${host}:${port}`, region: "us-east-1", isPathStyle: true };
   async function writeWith(variables: Readonly<Record<string, string>>): Promise<readonly string[]> {
     process.env = { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret", ...variables };
     const store = new S3Store(
@@ -90,4 +92,43 @@ test("the error for a malformed proxy URL does not show its password", async (t)
   await assert.rejects(writeWith({ HTTP_PROXY: "http://user:hunter2@127.0.0.1:port" }), {
     message: "HTTPS_PROXY or HTTP_PROXY is not a valid URL",
   });
+});
+
+test("an entry of NO_PROXY covers its subdomains", async (t) => {
+  const { lookup } = dns;
+  t.mock.method(dns, "lookup", (_host: string, ...rest: [object, () => void]) =>
+    lookup("127.0.0.1", ...rest),
+  );
+  const { proxyUrl, writeWith } = await serverBehindProxy(t, "http", "s3.example.invalid");
+  const routeWith = async (NO_PROXY: string) => (await writeWith({ HTTP_PROXY: proxyUrl, NO_PROXY }))[0];
+  for (const list of ["example.invalid", "other, example.invalid", ".example.invalid", "*"])
+    assert.equal(await routeWith(list), "HEAD direct", list);
+  assert.equal(await routeWith("ample.invalid"), "HEAD proxied");
+});
+
+test("HTTP_PROXY takes precedence over an http_proxy that the platform has added", async (t) => {
+  const { proxyUrl, writeWith } = await serverBehindProxy(t, "http");
+  const proxied = ["HEAD proxied", "PUT proxied"];
+  assert.deepEqual(await writeWith({ HTTP_PROXY: proxyUrl, http_proxy: "http://127.0.0.1:1" }), proxied);
+  assert.deepEqual(await writeWith({ http_proxy: proxyUrl }), proxied);
+});
+
+test("an upload that a gateway rejects with 417 is repeated without the Expect header", async (t) => {
+  let storedBytes = 0;
+  const gateway = createServer(async (request, response) => {
+    storedBytes += (await buffer(request)).length;
+    response.writeHead(request.method === "HEAD" ? 404 : 200).end();
+  }).on("checkContinue", (_request, response) => response.writeHead(417).end());
+  const server = {
+    endpoint: `http://127.0.0.1:${await listen(t, gateway)}`,
+    region: "us-east-1",
+    isPathStyle: true,
+  };
+  process.env = { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret" };
+  const store = new S3Store(
+    { scheme: "s3", bucket: "backups", key: "a", server },
+    new AbortController().signal,
+  );
+  assert.equal(await store.write([largeBody]), true);
+  assert.equal(storedBytes, largeBody.length);
 });

@@ -340,7 +340,9 @@ function clientOf({ endpoint, region, isPathStyle }: S3Server): S3Client {
       const tried = region;
       return next(request).catch((error: unknown) => {
         const actual = regionOf(error) ?? tried;
-        if (actual === tried) throw error;
+        // A gateway that does not support the Expect header responds with 417.
+        if (statusOf(error) === 417) client.config.expectContinueHeader = false;
+        else if (actual === tried) throw error;
         region = actual;
         return next(request);
       });
@@ -352,8 +354,13 @@ function clientOf({ endpoint, region, isPathStyle }: S3Server): S3Client {
 
 /** Creates the HTTP agents. Given only agent options, the SDK would ignore them for large bodies, and bypass the proxy. */
 function agents() {
+  // As in Go, the upper-case variables take precedence, and a domain in NO_PROXY covers its subdomains.
+  const [http_proxy, https_proxy, exceptions] = ["HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY"].map(
+    (name) => process.env[name] || process.env[name.toLowerCase()],
+  );
+  const proxyEnv = { http_proxy, https_proxy, no_proxy: exceptions?.replace(/[^\s,]+/g, "$&,.$&") };
   // NODE_EXTRA_CA_CERTS may hold an intermediate CA without its root.
-  const options = { keepAlive: true, maxSockets: 50, proxyEnv: process.env, allowPartialTrustChain: true };
+  const options = { keepAlive: true, maxSockets: 50, proxyEnv, allowPartialTrustChain: true };
   try {
     return {
       httpAgent: withExpectContinue(new Agent(options)),

@@ -104,8 +104,6 @@ export async function connectTo(
     ETCDCTL_ENDPOINTS: ports
       .map((port) => `${isTls(responding) ? "https" : "http"}://127.0.0.1:${port}`)
       .join(),
-    // grpc-js would send even connections to 127.0.0.1 through https_proxy.
-    no_grpc_proxy: "127.0.0.1",
     ETCDCTL_CACERT: fileOf("ca.crt"),
     ETCDCTL_CERT: fileOf("tls.crt"),
     ETCDCTL_KEY: fileOf("tls.key"),
