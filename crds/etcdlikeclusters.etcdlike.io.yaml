@@ -211,7 +211,7 @@ spec:
                             description: A resource quantity, such as 500m or 1Gi.
                     agentResources:
                       type: object
-                      description: CPU and memory requests and limits of the agent containers, which take, verify and restore snapshots. If unset, they request 100m CPU and 256Mi memory, with limits of 2 CPUs and 1Gi.
+                      description: CPU and memory requests and limits of the agent containers, which take, verify and restore snapshots. If unset, they request 100m CPU and 256Mi memory, with limits of 2 CPUs and 1Gi. Unless it sets ephemeral-storage, a Job that verifies a backup requests that by the size of the data.
                       properties:
                         requests:
                           type: object
@@ -860,7 +860,7 @@ spec:
                     maintenanceSeconds:
                       type: integer
                       format: int32
-                      description: Time that a member may be down before the operator replaces it if its Pod cannot be scheduled because a node is cordoned, in seconds. If replaceAfterSeconds is larger, that value applies. Defaults to 14400 (4 hours).
+                      description: Time that a member may be down before the operator replaces it if its Pod cannot be scheduled because its node was drained, in seconds. If replaceAfterSeconds is larger, that value applies. Defaults to 14400 (4 hours).
                       default: 14400
                       minimum: 10
                       maximum: 604800

@@ -189,7 +189,7 @@ const healing = object(
     maintenanceSeconds: integer({
       description:
         "Time that a member may be down before the operator replaces it if its Pod cannot be scheduled " +
-        "because a node is cordoned, in seconds. If replaceAfterSeconds is larger, that value applies. " +
+        "because its node was drained, in seconds. If replaceAfterSeconds is larger, that value applies. " +
         "Defaults to 14400 (4 hours).",
       minimum: 10,
       maximum: 604_800,

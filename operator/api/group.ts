@@ -96,6 +96,8 @@ export const annotations = {
   /** On the cluster's copy of a Secret: the name of the original Secret. */
   copyOf: `${group}/copy-of`,
   quarantineReason: `${group}/quarantine-reason`,
+  /** On the snapshot of a migration's source: the size of its data, in bytes. */
+  dbBytes: `${group}/db-bytes`,
   /** On snapshots, set by users: a new value requests another verification. */
   verify: `${group}/verify`,
   /** On clusters, set by users: a new value renews all certificates that the operator issues (`source: Auto`). */

@@ -35,7 +35,8 @@ export const templateSpec = object(
     agentResources: optional(
       containerResources(
         "CPU and memory requests and limits of the agent containers, which take, verify and restore " +
-          "snapshots. If unset, they request 100m CPU and 256Mi memory, with limits of 2 CPUs and 1Gi.",
+          "snapshots. If unset, they request 100m CPU and 256Mi memory, with limits of 2 CPUs and 1Gi. " +
+          "Unless it sets ephemeral-storage, a Job that verifies a backup requests that by the size of the data.",
       ),
     ),
     agentLabels: optional(

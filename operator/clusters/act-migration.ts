@@ -25,7 +25,7 @@ export async function actOnMigration(
       return create(client, kinds.pod, namespace, checkPodOf(observation).pod);
     case "CreateSnapshot": {
       const path = resourcePath(kinds.snapshot, { namespace });
-      const body = sourceSnapshotOf(observation.cluster, name);
+      const body = sourceSnapshotOf(observation, name);
       await client
         .request({ method: "POST", path, query: { fieldManager }, body })
         .catch((error: unknown) => {

@@ -80,7 +80,12 @@ test("the Job that takes a snapshot gets the etcd credentials, and the Job that 
     const metadata = { name: "s", namespace: "n", uid: "u" };
     const job = agentJobOf({
       ...{ name: "s-job", task, owner: { kind: "EtcdLikeSnapshot", metadata }, cluster, settings },
-      ...{ source: { pvc: { claimName: "p", path: "a.db" } }, known: {}, activeDeadlineSeconds: 60 },
+      ...{
+        source: { pvc: { claimName: "p", path: "a.db" } },
+        known: {},
+        dbBytes: 0,
+        activeDeadlineSeconds: 60,
+      },
       ...{ endpoints: ["http://c-0:2379"], tlsSecret: undefined },
     });
     return JSON.stringify(job);
@@ -103,7 +108,12 @@ test("the trial restore's Job checks the operator's credentials, unless the rest
         settings,
         checksLogin: needsLoginCheck(cluster),
       },
-      ...{ source: { pvc: { claimName: "p", path: "a.db" } }, known: {}, activeDeadlineSeconds: 60 },
+      ...{
+        source: { pvc: { claimName: "p", path: "a.db" } },
+        known: {},
+        dbBytes: 0,
+        activeDeadlineSeconds: 60,
+      },
       ...{ endpoints: [], tlsSecret: undefined },
     });
     return JSON.stringify(job);

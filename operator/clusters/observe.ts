@@ -16,6 +16,7 @@ import type { MemberList, Observation, PodFact, Probe, Settings, VolumeFact } fr
 import { isOwnedBy } from "../model/owner.ts";
 import type { BrokenReference } from "../model/references.ts";
 import { hasTls, operatorSecretNameOf } from "../model/tls-names.ts";
+import { trialAliasOf, trialHostOf } from "../render/aliases.ts";
 import { referencesOf } from "../render/artifact.ts";
 import { bindingsOf } from "./bindings.ts";
 import type { CrdRevision } from "./crds.ts";
@@ -168,9 +169,12 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
   };
   const hashes = await hashesOf(ports, observation);
   const brokenReference = await brokenReferenceOf(ports, observation);
+  // A lookup before the name is published would be cached as negative.
+  const isOnTrial = trialAliasOf(cluster) !== undefined && pods.some(({ role }) => role !== undefined);
+  const trialAddresses = isOnTrial ? await ports.members.resolve(trialHostOf(cluster)) : undefined;
   return {
     ...observation,
-    ...definedOf({ hashes, brokenReference }),
+    ...definedOf({ hashes, brokenReference, trialAddresses }),
     rejections: ports.memory.rejectionsOf(cluster),
     objects: { ...observation.objects, ...(await unlabelledObjects(ports.client, observation)) },
   };

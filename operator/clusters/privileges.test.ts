@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../lib/assert.ts";
+import type * as k8s from "../lib/manifests.ts";
+import { wasOpenBeforeAdoption } from "../model/client-access.ts";
 import type { Observation } from "../model/observation.ts";
 import { renderedObjects } from "../render/objects.ts";
 import { decide } from "./decide/decide.ts";
@@ -40,7 +42,7 @@ test("an image outside of the allowed repositories is not started", () => {
   assert.equal(stepFor("registry.example/team/etcdlike").kind, "Act");
 });
 
-function policyOf(observation: Observation): unknown {
+function policyOf(observation: Observation): k8s.NetworkPolicy["spec"] {
   const objects = renderedObjects(observation, 3).map(({ object }) => object);
   return must(
     objects.find((object) => object.kind === "NetworkPolicy"),
@@ -48,12 +50,15 @@ function policyOf(observation: Observation): unknown {
   ).spec;
 }
 
+function rulesFor(observation: Observation, wanted: number) {
+  const { ingress = [] } = policyOf(observation);
+  return ingress.filter(({ ports = [] }) => ports.some(({ port }) => port === wanted));
+}
+
 function access(situation: Situation): readonly [string | undefined, string] {
   const observation = observationOf(situation);
   const { status } = decide(observation);
-  const policy = policyOf(observation);
-  const { ingress } = policy as { ingress: { from?: object[]; ports: { port: string }[] }[] };
-  const rule = ingress.find(({ ports }) => ports.some(({ port }) => port === "client"));
+  const [rule] = rulesFor(observation, 2379);
   return [
     status.conditions?.find(({ type }) => type === "AccessLimited")?.reason,
     JSON.stringify(rule?.from),
@@ -73,7 +78,42 @@ test("new clusters accept clients only from their namespace, and older clusters 
 
 test("with access Unmanaged, the NetworkPolicy selects no Pod", () => {
   const observation = observationOf({ spec: { access: { from: "Unmanaged" } } });
-  const policy = policyOf(observation);
-  const { podSelector } = policy as { podSelector: { matchLabels: Record<string, string> } };
-  assert.equal(podSelector.matchLabels["etcdlike.io/role"], "none");
+  assert.equal(policyOf(observation).podSelector?.matchLabels?.["etcdlike.io/role"], "none");
+});
+
+test("the NetworkPolicy has no named port, which OpenShift's network plugin reads as all ports", () => {
+  const migrateFrom = { endpoints: ["http://old:2379"], goal: "Join", snapshotTo: {} };
+  for (const spec of [{}, { access: { from: "OwnNamespace" } }, { bootstrap: { migrateFrom } }]) {
+    const { ingress = [] } = policyOf(observationOf({ spec }));
+    const ports = ingress.flatMap(({ ports = [] }) => ports.map(({ port }) => port));
+    assert.deepEqual(new Set(ports.map((port) => typeof port)), new Set(["number"]));
+  }
+});
+
+test("an adopted cluster stays open, whether its policy names the client port or has its number", () => {
+  const observation = observationOf({});
+  const wasOpen = (port: string | number) => {
+    const content = { spec: { ingress: [{ ports: [{ port }] }] } };
+    const objects = {
+      "NetworkPolicy/c": { owner: "Ours", uid: "uid", hash: "", writtenAtMs: 0, content },
+    } as const;
+    return wasOpenBeforeAdoption({ ...observation, volumes: [], objects });
+  };
+  assert.deepEqual(["client", 2379, "metrics", 2381].map(wasOpen), [true, true, false, false]);
+});
+
+test("a mesh's tunnel admits the members and the operator, and other clients only if TLS protects the peer port", () => {
+  const peers = [{ namespaceSelector: { matchLabels: { team: "shop" } } }];
+  const sourcesOf = (port: number, mode: string, from: string) => {
+    const tls = { peer: { mode }, client: { mode: "None" } };
+    const rules = rulesFor(observationOf({ spec: { tls, access: { from, peers } } }), port);
+    const text = JSON.stringify(rules.map((rule) => rule.from ?? "anyone"));
+    return ["etcdlike.io/cluster", "operator", "shop", "anyone"].filter((one) => text.includes(one));
+  };
+  for (const port of [4143, 15_008]) {
+    assert.deepEqual(sourcesOf(port, "Mutual", "Listed"), ["etcdlike.io/cluster", "operator", "shop"]);
+    assert.ok(sourcesOf(port, "Mutual", "Anywhere").includes("anyone"));
+    for (const from of ["Listed", "Anywhere"])
+      assert.deepEqual(sourcesOf(port, "None", from), ["etcdlike.io/cluster", "operator"]);
+  }
 });

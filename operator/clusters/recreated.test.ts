@@ -71,8 +71,8 @@ test("a recreated cluster accepts clients from other namespaces only if the prev
     await run.reconcileUntilIdle();
     const isOpen = () =>
       api.all("networkpolicies").every((policy) => {
-        const { ingress } = policy["spec"] as { ingress: { from?: object[]; ports: { port: string }[] }[] };
-        return ingress.some(({ from, ports }) => from === undefined && ports[0]?.port === "client");
+        const { ingress } = policy["spec"] as { ingress: { from?: object[]; ports: { port: number }[] }[] };
+        return ingress.some(({ from, ports }) => from === undefined && ports[0]?.port === 2379);
       });
     assert.equal(isOpen(), isOlder);
     await run.recreateWithOrphans();

@@ -2,6 +2,7 @@
 // the least recently used are closed.
 
 import { createHash } from "node:crypto";
+import { lookup } from "node:dns/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { Channel, type Headers } from "../../node/common/etcd-client/channel.ts";
@@ -70,6 +71,10 @@ export class GrpcMembers implements Members {
 
   constructor(clock: Pick<Clock, "nowMs"> = realClock) {
     this.#clock = clock;
+  }
+
+  async resolve(host: string): Promise<readonly string[]> {
+    return (await lookup(host, { all: true }).catch(() => [])).map(({ address }) => address);
   }
 
   async probeMember(at: Endpoint): Promise<ProbeResult> {

@@ -18,7 +18,7 @@ export interface Endpoint {
   readonly metricsAddress?: string;
   /** Whether the member takes steps near its quota, which its metrics count. */
   readonly compactsNearQuota?: boolean;
-  /** An ID that changes when the container restarts, after which the same address may serve another release. */
+  /** Set only for a Pod. It changes when the container restarts, after which the same address may serve another release. */
   readonly run?: string;
   readonly tls?: MemberAccess & {
     /** The name that the member's certificate must contain. Pods are reached by IP addresses, which no certificate lists. */
@@ -38,6 +38,8 @@ export type Defragmentation =
 export interface Members {
   /** Requests one member's status. If the member does not respond, this still resolves, with the error in the probe. */
   probeMember(at: Endpoint): Promise<ProbeResult>;
+  /** Looks up the IP addresses of a host name. There are none if the lookup fails. */
+  resolve(host: string): Promise<readonly string[]>;
   addLearner(at: Endpoint, peerUrl: string): Promise<void>;
   promote(at: Endpoint, id: string): Promise<void>;
   remove(at: Endpoint, id: string): Promise<void>;

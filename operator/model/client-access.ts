@@ -2,6 +2,7 @@
 
 import type { ClientAccess } from "../api/cluster-spec.ts";
 import type * as k8s from "../lib/manifests.ts";
+import { clientPort } from "./names.ts";
 import type { Observation } from "./observation.ts";
 import { recordsOf } from "./volume-record.ts";
 
@@ -33,9 +34,10 @@ export function wasOpenBeforeAdoption({ members, objects, volumes }: Observed): 
   );
 }
 
-/** Whether a rule opens the client port to all sources. */
+/** Whether a rule opens the client port to all sources. Operators before 0.4.0 wrote the port's name. */
 function allowsAllClients(ingress: k8s.NetworkPolicy["spec"]["ingress"] = []): boolean {
   return ingress.some(
-    ({ from = [], ports = [] }) => from.length === 0 && ports.some(({ port }) => port === "client"),
+    ({ from = [], ports = [] }) =>
+      from.length === 0 && ports.some(({ port }) => port === clientPort || port === "client"),
   );
 }

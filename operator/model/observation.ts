@@ -69,6 +69,8 @@ export interface Observation {
   readonly bindings?: Bindings;
   /** The cluster that spec.bootstrap.migrateFrom names, until the migration is completed. */
   readonly source?: SourceFact;
+  /** The addresses that DNS returns for the host name of a migration's trial alias. */
+  readonly trialAddresses?: readonly string[];
   /** Why the key that spec.auth.jwt names cannot be used. */
   readonly jwtProblem?: string;
   readonly outdatedCopies?: readonly OutdatedCopy[];

@@ -21,6 +21,7 @@ import { loginEnvOf } from "./login.ts";
 import {
   agentResourcesOf,
   commonPodFieldsOf,
+  resourcesWithScratchOf,
   restrictedContainer,
   tmpMount,
   tmpVolume,
@@ -47,6 +48,8 @@ export interface AgentJob {
   readonly reuseBefore?: string | undefined;
   /** The revision and KV hash that were recorded when the snapshot was written. */
   readonly known: { readonly revision?: number; readonly hash?: number };
+  /** A lower bound for the size of the data in the file, in bytes. */
+  readonly dbBytes: number;
   readonly activeDeadlineSeconds: number;
   /** Whether the Job stays after it has failed, until someone deletes it. */
   readonly isKept?: boolean;
@@ -115,7 +118,7 @@ export function jobWithPodSpec(
   };
 }
 
-/** Returns the metadata of a Job or Deployment and of its Pods. The autoscaler waits for a Pod that is not safe to evict. */
+/** Returns the metadata of a Job or Deployment and of its Pods. Autoscalers wait for a Pod that is not safe to evict. */
 export function agentMetadataOf(job: Workload, { isSafeToEvict }: { readonly isSafeToEvict: boolean }) {
   const { owner } = job;
   const { name, namespace, uid } = owner.metadata;
@@ -130,7 +133,10 @@ export function agentMetadataOf(job: Workload, { isSafeToEvict }: { readonly isS
     ...job.labels,
   };
   const ownerReferences = [{ apiVersion, kind: owner.kind, name, uid, controller: true }];
-  const eviction = { "cluster-autoscaler.kubernetes.io/safe-to-evict": String(isSafeToEvict) };
+  const eviction = {
+    "cluster-autoscaler.kubernetes.io/safe-to-evict": String(isSafeToEvict),
+    ...(!isSafeToEvict && { "karpenter.sh/do-not-disrupt": "true" }),
+  };
   return {
     metadata: { name: job.name, namespace, labels: own, ownerReferences },
     podMetadata: { labels: own, annotations: { ...agentAnnotations, ...eviction } },
@@ -152,6 +158,7 @@ function podSpecOf(job: AgentJob): k8s.PodSpec {
     env,
     identitySecretRef,
     ...(task === "Take" && { members: job }),
+    ...(task !== "Delete" && { dbBytes: job.dbBytes }),
   });
 }
 
@@ -159,6 +166,8 @@ export interface AgentPod extends Pick<AgentJob, "cluster" | "settings" | "ident
   readonly access: Access;
   readonly args: readonly string[];
   readonly env?: readonly k8s.EnvVar[];
+  /** Set for an agent that restores data into its scratch directory. */
+  readonly dbBytes?: number;
   /** Only an agent that connects to the members gets a client certificate and credentials. */
   readonly members?: Pick<AgentJob, "endpoints" | "tlsSecret" | "isCaOnly">;
 }
@@ -171,6 +180,7 @@ export function agentPodOf({
   env = [],
   identitySecretRef,
   members,
+  dbBytes,
 }: AgentPod): k8s.PodSpec {
   const secretName = members?.tlsSecret;
   const items = tlsItems.filter(({ key }) => members?.isCaOnly !== true || key === "ca.crt");
@@ -180,6 +190,7 @@ export function agentPodOf({
     containers: [
       {
         ...containerBasicsOf(cluster, settings),
+        ...(dbBytes !== undefined && { resources: resourcesWithScratchOf(cluster, dbBytes) }),
         args: [
           ...args,
           ...(members === undefined

@@ -7,10 +7,34 @@ import type { Alias } from "../api/services-spec.ts";
 import type * as k8s from "../lib/manifests.ts";
 import { isInPhase, migrationOf } from "../model/migration.ts";
 import { clientPort, ordinalNamesOf } from "../model/names.ts";
+import type { Cluster } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
 
 export function sliceNameOf(service: string): string {
   return `${service}-etcdlike`;
+}
+
+/**
+ * Returns the headless alias with which a migration proves that such host names resolve, before it removes a member.
+ * They do not with a DNS server that ignores EndpointSlices, such as kube-dns.
+ */
+export function trialAliasOf(cluster: Cluster): Alias | undefined {
+  const { services = [] } = migrationOf(cluster)?.takeOver ?? {};
+  const isNeeded = cluster.spec.services.aliases?.some((one) => one.ordinals && services.includes(one.name));
+  if (isNeeded !== true || !isInPhase(cluster, "Joining", "Paused")) return undefined;
+  return {
+    name: `${cluster.metadata.name}-trial`,
+    port: clientPort,
+    ordinals: { prefix: "trial", count: 1 },
+  };
+}
+
+export function trialHostOf({ metadata }: Cluster): string {
+  return `trial-0.${metadata.name}-trial.${metadata.namespace}.svc`;
+}
+
+export function aliasesOf(cluster: Cluster): readonly Alias[] {
+  return (cluster.spec.services.aliases ?? []).concat(trialAliasOf(cluster) ?? []);
 }
 
 /** Whether the alias names a Service of the migration's source that the operator is yet to take over. */
@@ -66,7 +90,9 @@ export function sliceFieldsOf(
     .toSorted((a, b) => a.spec.slot - b.spec.slot)
     .flatMap(({ metadata, spec: { slot } }) => {
       const pod = pods.find(({ name }) => name === metadata.name);
-      const serves = pod?.role === "voter" && !pod.isTerminating;
+      // The trial name also leads to a learner, so that DNS has it by the time of the check.
+      const isEligible = pod?.role === "voter" || alias.name === trialAliasOf(cluster)?.name;
+      const serves = isEligible && pod?.isTerminating === false;
       return serves && pod.address !== undefined
         ? [{ slot, address: pod.address, isReady: pod.isReady }]
         : [];

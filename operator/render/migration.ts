@@ -117,7 +117,11 @@ export function checkPodOf({ cluster, settings, source }: Observation): {
 }
 
 /** Renders the pre-migration snapshot. It has no owner reference, so that it outlives the cluster. */
-export function sourceSnapshotOf({ metadata, spec }: Cluster, name: string) {
+export function sourceSnapshotOf({ cluster: { metadata, spec }, probes }: Observation, name: string) {
+  const dbBytes = Math.max(
+    0,
+    ...Object.values(probes).map((one) => (one.hasResponded ? one.dbSizeBytes : 0)),
+  );
   const { snapshotTo } = must(
     spec.bootstrap?.migrateFrom,
     "a snapshot of the source is taken for a migration",
@@ -125,7 +129,12 @@ export function sourceSnapshotOf({ metadata, spec }: Cluster, name: string) {
   return {
     apiVersion,
     kind: resources.snapshot.kind,
-    metadata: { name, namespace: metadata.namespace, labels: { ...spec.objectLabels } },
+    metadata: {
+      name,
+      namespace: metadata.namespace,
+      labels: { ...spec.objectLabels },
+      annotations: { [annotations.dbBytes]: String(dbBytes) },
+    },
     spec: { clusterRef: { name: metadata.name }, destination: snapshotTo },
   };
 }

@@ -5,14 +5,18 @@ import { annotations, clusterLabels, group, labels } from "../api/group.ts";
 import type { Alias } from "../api/services-spec.ts";
 import type * as k8s from "../lib/manifests.ts";
 import { clientAccessOf } from "../model/client-access.ts";
-import { migrationOf } from "../model/migration.ts";
-import { clientPort, clientServiceName, peerPort, peerServiceName } from "../model/names.ts";
+import { migrationOf, migrationPort } from "../model/migration.ts";
+import { clientPort, clientServiceName, metricsPort, peerPort, peerServiceName } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
 import { ownerOf } from "../model/owner.ts";
 import { quorumOf } from "../model/quorum.ts";
-import { aliasSpecOf, awaitsHandOver, sliceFieldsOf, sliceNameOf } from "./aliases.ts";
+import { hasTls } from "../model/tls-names.ts";
+import { aliasesOf, aliasSpecOf, awaitsHandOver, sliceFieldsOf, sliceNameOf } from "./aliases.ts";
 import { hashOf } from "./hash.ts";
+
+/** The ports on which Linkerd and Istio in ambient mode deliver all traffic to a Pod. */
+const meshTunnelPorts = [4143, 15_008];
 
 export interface RenderedObject {
   readonly object: k8s.AppliedObject;
@@ -30,9 +34,7 @@ function objectsOf(observation: Observation, voters: number): readonly k8s.Appli
     clientService(observation),
     disruptionBudget(observation, voters),
     networkPolicy(observation),
-    ...(observation.cluster.spec.services.aliases ?? []).flatMap((alias) =>
-      aliasObjectsOf(observation, alias),
-    ),
+    ...aliasesOf(observation.cluster).flatMap((alias) => aliasObjectsOf(observation, alias)),
   ];
 }
 
@@ -40,9 +42,7 @@ function objectsOf(observation: Observation, voters: number): readonly k8s.Appli
 export function objectRefsOf(
   observation: Observation,
 ): readonly { readonly kind: string; readonly name: string }[] {
-  const headless = (observation.cluster.spec.services.aliases ?? []).filter(
-    ({ ordinals }) => ordinals !== undefined,
-  );
+  const headless = aliasesOf(observation.cluster).filter(({ ordinals }) => ordinals !== undefined);
   const keys = [
     ...objectsOf(observation, 0).map(objectKey),
     ...headless.map(({ name }) => `EndpointSlice/${sliceNameOf(name)}`),
@@ -183,7 +183,7 @@ function newPolicyNameOf({ metadata }: Cluster): string {
 
 /** Returns the names of the cluster's objects of one kind. `found` lists the existing objects of that kind. */
 export function objectNamesOf(cluster: Cluster, kind: string, found: readonly string[]): readonly string[] {
-  const aliases = (cluster.spec.services.aliases ?? []).map(({ name }) => name);
+  const aliases = aliasesOf(cluster).map(({ name }) => name);
   if (kind === "Service") return [peerServiceName(cluster), clientServiceName(cluster), ...aliases];
   const name = newPolicyNameOf(cluster);
   return [found.includes(name) ? name : cluster.metadata.name];
@@ -226,32 +226,35 @@ function operatorPeer({ operator }: Observation["settings"]): k8s.NetworkPolicyP
   };
 }
 
+/** Ports are numbers, because OVN-Kubernetes, OpenShift's network plugin, reads a named port as all ports. */
+function ruleOf(from: readonly k8s.NetworkPolicyPeer[] | undefined, ...ports: readonly number[]) {
+  return { ...(from && { from }), ports: ports.map((port) => ({ port, protocol: "TCP" })) };
+}
+
 /** Only members may connect to the peer port, which protects peer traffic even without TLS. */
 function networkPolicy(observation: Observation): k8s.NetworkPolicy {
-  const members = { matchLabels: selectorOf(observation) };
+  const { cluster, settings } = observation;
+  const members = { podSelector: { matchLabels: selectorOf(observation) } };
   const access = clientAccessOf(observation);
-  const isOurs = access.from !== "Unmanaged";
   // NetworkPolicies are additive, so the policy is disabled by selecting no Pod.
-  const noPods = { matchLabels: { ...members.matchLabels, [labels.role]: "none" } };
-  const metrics = { port: "metrics", protocol: "TCP" };
-  const client = { port: "client", protocol: "TCP" };
-  // The migration port is open to all allowed clients, since the source cluster's members may be among them.
-  const sources =
-    access.from === "Anywhere" ? {} : { from: [{ podSelector: members }, ...clientsOf(observation, access)] };
-  const migration = { ...sources, ports: [{ port: "migration", protocol: "TCP" }] };
+  const noPods = { matchLabels: { ...selectorOf(observation), [labels.role]: "none" } };
+  const clients = access.from === "Anywhere" ? undefined : clientsOf(observation, access);
+  const everyone = clients && [members, ...clients];
   return {
     apiVersion: "networking.k8s.io/v1",
     kind: "NetworkPolicy",
     metadata: metadataOf(observation, policyNameOf(observation, "NetworkPolicy")),
     spec: {
-      podSelector: isOurs ? members : noPods,
+      podSelector: access.from === "Unmanaged" ? noPods : members.podSelector,
       policyTypes: ["Ingress"],
       ingress: [
-        ...(access.from === "Anywhere"
-          ? [{ ports: [client, metrics] }]
-          : [{ ports: [metrics] }, { from: clientsOf(observation, access), ports: [client] }]),
-        { from: [{ podSelector: members }], ports: [{ port: "peer", protocol: "TCP" }] },
-        ...(migrationOf(observation.cluster) === undefined ? [] : [migration]),
+        ruleOf(clients, clientPort),
+        ruleOf(undefined, metricsPort),
+        ruleOf([members], peerPort),
+        // A tunnel leads to every port, so clients may only use it if TLS keeps them from the peer port.
+        ruleOf(hasTls(cluster, "peer") ? everyone : [members, operatorPeer(settings)], ...meshTunnelPorts),
+        // The migration port is open to all allowed clients, since the source cluster's members may be among them.
+        ...(migrationOf(cluster) === undefined ? [] : [ruleOf(everyone, migrationPort)]),
       ],
     },
   };

@@ -3,6 +3,7 @@
 import type * as k8s from "../lib/manifests.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
+import { dbBytesBoundOf } from "../model/time-limits.ts";
 
 /** The user that the image runs as. */
 const userId = 65_532;
@@ -40,6 +41,20 @@ export function agentResourcesOf(cluster: Cluster | undefined): NonNullable<k8s.
     limits: { cpu: "2", memory: "1Gi" },
   };
   return { ...(requests && { requests }), ...(limits && { limits }) };
+}
+
+/**
+ * Adds ephemeral storage, unless the spec sets it: space for the file, its unpacked copy and the restored store. Above
+ * 1 GiB, the usual default limit, it also sets a limit that holds any backup within the quota.
+ */
+export function resourcesWithScratchOf(cluster: Cluster | undefined, dbBytes: number) {
+  const name = "ephemeral-storage";
+  const { requests = {}, limits = {} } = agentResourcesOf(cluster);
+  if (name in requests || name in limits) return { requests, limits };
+  const bytes = Math.max(dbBytes, ...(cluster?.status?.members ?? []).map((one) => one.dbInUseBytes ?? 0));
+  const mibFor = (dataBytes: number) => Math.ceil((3 * dataBytes) / 2 ** 20) + 256;
+  const limit = mibFor(bytes) > 1_024 && { [name]: `${mibFor(Math.max(bytes, dbBytesBoundOf(cluster)))}Mi` };
+  return { requests: { ...requests, [name]: `${mibFor(bytes)}Mi` }, limits: { ...limits, ...limit } };
 }
 
 /**

@@ -336,3 +336,29 @@ test("the archiver gets other changes while it keeps its image, except those tha
   await sim.run(15);
   assert.deepEqual([archiverImageOf(sim), deployment().includes("s3:")], ["etcdlike:0.3.0", true]);
 });
+
+test("the archiver runs without its anti-affinity only where a policy rejects that", async () => {
+  const affinityOn = async (rejection: string | undefined) => {
+    const sim = new ArchiveSimulation();
+    sim.onRequest = ({ body }) => {
+      if (rejection !== undefined && JSON.stringify(body).includes("podAntiAffinity"))
+        throw new ApiError({ status: 400, reason: "BadRequest", message: rejection });
+    };
+    await sim.run(15);
+    sim.set({ window: "1d" });
+    await sim.run(15);
+    const before = sim.changes;
+    await sim.run(60);
+    const deployment = JSON.stringify(sim.api.get("deployments", "c-archiver")) ?? "";
+    if (!deployment.includes("--window=1d")) return "not deployed";
+    assert.equal(sim.changes, before);
+    const isWarned = sim.events.some((event) => event.startsWith("c ArchiverAffinityRejected"));
+    return { hasAffinity: deployment.includes("podAntiAffinity"), isWarned };
+  };
+  assert.deepEqual(await affinityOn(undefined), { hasAffinity: true, isWarned: false });
+  assert.deepEqual(await affinityOn('admission webhook "warden" denied the request'), {
+    hasAffinity: false,
+    isWarned: true,
+  });
+  assert.equal(await affinityOn("exceeded quota: count/deployments.apps"), "not deployed");
+});

@@ -9,6 +9,7 @@ import { readSecret } from "../kube/references.ts";
 import { nameTaken, rejectionOf } from "../kube/rejection.ts";
 import { publicKeysOf } from "../lib/age.ts";
 import type * as k8s from "../lib/manifests.ts";
+import { strategicMerge } from "../lib/strategic-merge.ts";
 import { type ArchiverReport, archiverReportOf } from "../model/archiver-report.ts";
 import { hostPort, metricsPort } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";
@@ -166,7 +167,20 @@ async function act(
   } catch (error) {
     const rejection = rejectionOf(error);
     if (rejection === undefined) throw error;
-    return rejection.message;
+    const isDenied = /denied (the )?request/.test(rejection.message);
+    if (!isDenied || action.kind !== "PutDeployment" || !action.body.spec.template.spec?.affinity)
+      return rejection.message;
+    // GKE Autopilot rejects the anti-affinity. It only keeps two archivers from overlapping during an eviction.
+    const body = strategicMerge(action.body, { spec: { template: { spec: { affinity: null } } } });
+    const problem = await act(ports, cluster, { ...action, body: body as k8s.Deployment });
+    const message = `the archiver runs without its anti-affinity: ${rejection.message}`;
+    if (problem === undefined)
+      ports.recordEvent(kinds.cluster, cluster, {
+        type: "Warning",
+        reason: "ArchiverAffinityRejected",
+        message,
+      });
+    return problem;
   }
 }
 

@@ -1,7 +1,7 @@
 // Reconciles one snapshot, schedule or restore: read the caches, decide, write the status, act. Every created object has a
 // deterministic name, so repeating a reconcile after a crash has no further effect.
 
-import { labels, snapshotFinalizer } from "../api/group.ts";
+import { annotations, labels, snapshotFinalizer } from "../api/group.ts";
 import type { RestoreStatus } from "../api/restore.ts";
 import type { SnapshotStatus } from "../api/snapshot.ts";
 import { kinds, type Resource, resourcePath } from "../kube/objects.ts";
@@ -172,6 +172,7 @@ async function actOnSnapshot(
         packing: snapshot.spec,
         identitySecretRef: task === "Delete" ? undefined : snapshot.spec.encryption?.identitySecretRef,
         known: definedOf({ revision, hash }),
+        dbBytes: dbBytesOf(snapshot),
         activeDeadlineSeconds: scaledTimeoutOf(
           snapshot.spec.activeDeadlineSeconds,
           snapshot.status?.artifact?.sizeBytes ?? (maxDbBytesOf(cluster) || dbBytesBoundOf(cluster)),
@@ -244,6 +245,12 @@ async function actOnSchedule(
   }
 }
 
+/** Returns what the snapshot itself tells about the size of its data, or 0. */
+function dbBytesOf(snapshot: Snapshot | undefined): number {
+  const declared = Number(/^\d{1,15}$/.exec(snapshot?.metadata.annotations?.[annotations.dbBytes] ?? ""));
+  return Math.max(declared, snapshot?.status?.artifact?.sizeBytes ?? 0);
+}
+
 export async function reconcileRestore(
   ports: SnapshotPorts,
   namespace: string,
@@ -289,6 +296,9 @@ export async function reconcileRestore(
             identitySecretRef: action.identitySecretRef,
             checksLogin: needsLoginCheck(cluster),
             known: {},
+            dbBytes: dbBytesOf(
+              observation.snapshots.find(({ metadata }) => metadata.name === restore.spec.snapshotRef?.name),
+            ),
             activeDeadlineSeconds: scaledTimeoutOf(
               restore.spec.activeDeadlineSeconds,
               dbBytesBoundOf(cluster),

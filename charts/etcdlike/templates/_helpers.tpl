@@ -70,7 +70,7 @@ seccompProfile:
   type: RuntimeDefault
 {{- end }}
 
-{{/* The operator's RBAC rules in the namespaces that it manages. test/k8s/rbac.test.ts checks them against what it uses. */}}
+{{/* The operator's RBAC rules in the namespaces that it manages. test/k8s/chart.test.ts checks them against what it uses. */}}
 {{- define "etcdlike.rules" -}}
 - apiGroups: [etcdlike.io]
   resources: [etcdlikeclusters]
@@ -126,6 +126,10 @@ seccompProfile:
 - apiGroups: [discovery.k8s.io]
   resources: [endpointslices]
   verbs: [list, create, patch, delete]
+# OpenShift requires this for an EndpointSlice that has the addresses of Pods.
+- apiGroups: [discovery.k8s.io]
+  resources: [endpointslices/restricted]
+  verbs: [create]
 # The archiver of a continuous archive.
 - apiGroups: [apps]
   resources: [deployments]
@@ -137,12 +141,13 @@ seccompProfile:
 - apiGroups: [apps]
   resources: [statefulsets/scale]
   verbs: [patch]
+# With the admission plugin OwnerReferencesPermissionEnforcement, adopting an object requires `delete` on it.
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]
-  verbs: [list, watch, create, patch]
+  verbs: [list, watch, create, patch, delete]
 - apiGroups: [networking.k8s.io]
   resources: [networkpolicies]
-  verbs: [list, watch, create, patch]
+  verbs: [list, watch, create, patch, delete]
 - apiGroups: [""]
   resources: [events]
   verbs: [list, create, patch]

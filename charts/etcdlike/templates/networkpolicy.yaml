@@ -12,9 +12,13 @@ spec:
     matchLabels: {{- include "etcdlike.selectorLabels" . | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
+    # The ports are numbers, because OpenShift's network plugin reads a named port as all ports. 4143 and 15008 are the
+    # tunnels of Linkerd and of Istio in ambient mode.
     - ports:
-        - port: http
+        {{- range list 8080 4143 15008 }}
+        - port: {{ . }}
           protocol: TCP
+        {{- end }}
       from:
         {{- with $policy.from }}
         {{- toYaml . | nindent 8 }}

@@ -112,6 +112,18 @@ test("waits maintenanceSeconds for an unschedulable member while a node is cordo
   assert.equal(next({ ...impatient, unhealthySeconds: 900 }), "Begin Replace c-1");
 });
 
+test("does not wait maintenanceSeconds for a member of a lost node while another node is cordoned", () => {
+  const unschedulable = { "c-1": "0/3 nodes are available: 1 node(s) were unschedulable" };
+  const observation = observationOf({ unreachable: ["c-1"], unschedulable, unhealthySeconds: 900 });
+  const stepIfRecreatedAfter = (seconds: number) => {
+    const createdMs = observation.nowMs - (900 - seconds) * 1000;
+    return decide({ ...observation, pods: observation.pods.map((pod) => ({ ...pod, createdMs })) }).step;
+  };
+  // A drain evicts a running Pod. The Pod of a lost node is only deleted minutes after its member went down.
+  assert.equal(stepIfRecreatedAfter(35).kind, "Idle");
+  assert.equal(stepIfRecreatedAfter(340).kind, "Begin");
+});
+
 test("an unschedulable learner is reported as Blocked, and is abandoned at its join deadline", () => {
   const message = "0/3 nodes are available: 3 node(s) didn't match pod anti-affinity rules.";
   const adding = (startedAt: string): Situation => ({

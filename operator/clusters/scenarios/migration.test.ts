@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { generateKeyPairSync, sign } from "node:crypto";
 import { test } from "node:test";
 import { isFull } from "../../../node/lib/testing/mode.ts";
+import { ApiError } from "../../kube/client.ts";
 import { readJwt } from "../jwt.ts";
 import { aborted, completed } from "../testing/migration-scenarios.ts";
 import { Run } from "../testing/run.ts";
@@ -248,4 +249,52 @@ test("a JWT passes verification only with its own signing key, and a simple toke
     [true, false, false, false],
   );
   assert.equal(readJwt("sOmEtOkEn.17", own.publicKey), undefined);
+});
+
+const slicesAreForbidden = (run: Run) => {
+  const { admit } = run.sim.api;
+  run.sim.api.admit = (plural, object) => {
+    const message = "endpoint address 10.0.0.1 is not allowed";
+    if (plural === "endpointslices") throw new ApiError({ status: 403, reason: "Forbidden", message });
+    admit(plural, object);
+  };
+  return () => Object.assign(run.sim.api, { admit });
+};
+const dnsResponds = (addresses: readonly string[]) => (run: Run) => {
+  const { resolve } = run;
+  run.resolve = () => addresses;
+  return () => Object.assign(run, { resolve });
+};
+
+const unresolved = /trial-0\.c-trial\.default\.svc does not resolve/;
+
+for (const [problem, cause, message] of [
+  [
+    "the platform rejects its EndpointSlice",
+    slicesAreForbidden,
+    /c-trial-etcdlike is missing: .* not allowed/,
+  ],
+  ["DNS ignores EndpointSlices", dnsResponds([]), unresolved],
+  ["DNS has a wildcard record", dnsResponds(["192.0.2.1"]), unresolved],
+] as const) {
+  test(`no source member is removed while a headless alias would not resolve because ${problem}`, async () => {
+    const [run, old] = begin();
+    const repair = cause(run);
+    old.setGoal("Complete");
+    await run.until(() => run.sim.entries.filter(({ isLearner }) => !isLearner).length === 6);
+    await run.runFor(300);
+    assert.deepEqual([old.migration?.phase, old.names.length, old.replicas], ["Joining", 3, 3]);
+    assert.match(run.condition("Progressing")?.message ?? "", message);
+    repair();
+    await completed(run, old);
+    assert.equal(run.sim.api.get("services", "c-trial"), undefined);
+  });
+}
+
+test("a migration that takes over no headless Service does not depend on DNS", async () => {
+  const [run, old] = begin();
+  run.resolve = () => [];
+  run.set({ services: { aliases: [{ name: "old", port: 2379 }] } });
+  run.set(migrateFrom({ takeOver: { services: ["old"] }, goal: "Complete" }));
+  await old.reach("Completed");
 });

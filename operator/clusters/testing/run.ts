@@ -4,6 +4,7 @@ import { isFull } from "../../../node/lib/testing/mode.ts";
 import type { Condition } from "../../api/conditions.ts";
 import { labels } from "../../api/group.ts";
 import { kinds } from "../../kube/objects.ts";
+import type * as k8s from "../../lib/manifests.ts";
 import type { Endpoint } from "../../member/port.ts";
 import { bindingType } from "../../model/bindings.ts";
 import type { Cluster, Defrag, Member, Role, User } from "../../model/objects.ts";
@@ -83,6 +84,13 @@ export class Run {
   /** Why users and roles cannot be listed. */
   accountsObstacle: string | undefined;
   fetchPage: ReconcilePorts["fetchPage"] = async () => undefined;
+  /** The cluster's DNS, which knows the host names in the operator's EndpointSlices. */
+  resolve = (host: string): readonly string[] => {
+    const [hostname, service] = host.split(".");
+    const { endpoints = [] } = (this.sim.api.get("endpointslices", `${service}-etcdlike`) ??
+      {}) as Partial<k8s.EndpointSlice>;
+    return endpoints.flatMap((one) => (one.hostname === hostname ? one.addresses : []));
+  };
   /** The caches that have stopped following the API server, with their content. */
   frozen: Partial<ClusterState> = {};
   onEvent: ReconcilePorts["recordEvent"] = () => {};
@@ -341,6 +349,7 @@ export class Run {
       },
       members: {
         probeMember: (at) => sim.probeMember(at),
+        resolve: async (host) => this.resolve(host),
         addLearner: (at, peerUrl) => guard(() => sim.addLearner(at, peerUrl)),
         promote: (at, id) => guard(() => sim.promote(at, id)),
         remove: (at, id) => guard(() => sim.remove(at, id)),

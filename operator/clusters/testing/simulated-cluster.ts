@@ -28,7 +28,7 @@ import { Pods } from "./pods.ts";
 import { Violation } from "./violation.ts";
 
 export class SimulatedCluster
-  implements Omit<Members, "readAuth" | "changeAuth" | "fenceWrites" | "hashAll">
+  implements Omit<Members, "readAuth" | "changeAuth" | "fenceWrites" | "hashAll" | "resolve">
 {
   readonly api = new MemoryApi();
   readonly certificates = new Certificates(this.api);
@@ -340,7 +340,7 @@ export class SimulatedCluster
       isParticipating,
       raftIndex: hasCaughtUp ? 1_000 : 10,
       version: this.source?.version ?? "0.1.0",
-      dbSizeBytes: this.#diskOfId(entry.id)?.dbSizeBytes ?? 0,
+      dbSizeBytes: this.#diskOfId(entry.id)?.dbSizeBytes ?? dbInUseBytes,
       dbInUseBytes,
       dbQuotaBytes,
     };

@@ -249,9 +249,10 @@ function healingAdvice(
   const { replaceAfterSeconds, maintenanceSeconds } = spec.healing;
   const isCordoned =
     reason.includes("node(s) were unschedulable") && maintenanceSeconds > replaceAfterSeconds;
-  const dueMs = Date.parse(since) + (isCordoned ? maintenanceSeconds : replaceAfterSeconds) * 1000;
+  const due = (seconds: number) => timeText(secondTime(Date.parse(since) + seconds * 1000), nowMs);
+  const ifDrained = isCordoned ? `, or after ${due(maintenanceSeconds)} if its node was drained` : "";
   return [
-    `Unless it recovers, the operator replaces it after ${timeText(secondTime(dueMs), nowMs)}.`,
+    `Unless it recovers, the operator replaces it after ${due(replaceAfterSeconds)}${ifDrained}.`,
     `To replace it now, run "kubectl delete elm ${name} -n ${metadata.namespace} --wait=false".`,
   ];
 }

@@ -97,9 +97,11 @@ export function reasonToReplace(view: View, one: MemberView): string | undefined
   if (one.pod?.nodeName === undefined && isStarting(view, one)) return undefined;
   const unhealthySeconds = (nowMs - one.sinceMs) / 1000;
   const { replaceAfterSeconds, maintenanceSeconds } = cluster.spec.healing;
-  const timeoutSeconds = isInMaintenance(one)
-    ? Math.max(maintenanceSeconds, replaceAfterSeconds)
-    : replaceAfterSeconds;
+  // The scheduler does not say which node is cordoned. After a drain the Pod is recreated at once, unlike on a lost node.
+  const recreationSeconds = ((one.pod?.createdMs ?? 0) - one.sinceMs) / 1000;
+  const isDrained =
+    isInMaintenance(one) && recreationSeconds <= cluster.spec.template.terminationGracePeriodSeconds + 90;
+  const timeoutSeconds = Math.max(replaceAfterSeconds, isDrained ? maintenanceSeconds : 0);
   if (unhealthySeconds < timeoutSeconds) return undefined;
   return `it has not been healthy since ${secondTime(one.sinceMs)}: ${one.reason}`;
 }

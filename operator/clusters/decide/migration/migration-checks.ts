@@ -17,6 +17,7 @@ import type { HookFact, MemberListEntry, Observation, Probe } from "../../../mod
 import { quorumOf } from "../../../model/quorum.ts";
 import { versionError } from "../../../model/releases.ts";
 import { hasTls } from "../../../model/tls-names.ts";
+import { trialAliasOf, trialHostOf } from "../../../render/aliases.ts";
 import { imageError } from "../../../render/image.ts";
 import { checkPodOf } from "../../../render/migration.ts";
 import { problemOfSourceCertificate } from "../objects/certificates.ts";
@@ -67,7 +68,20 @@ export function finalChecksOf(observation: Observation, spec: MigrationSpec): re
   return [
     checkOf("FaultTolerance", toleranceCheckOf(observation, cluster.status?.migration?.faultTolerance ?? 0)),
     checkOf("HandOver", takeOverCheckOf(observation, spec, sourceEntriesOf(cluster, memberList))),
+    checkOf("HandOver", aliasCheckOf(observation)),
   ];
+}
+
+function aliasCheckOf({ cluster, pods, trialAddresses = [] }: Observation): Result {
+  if (
+    trialAliasOf(cluster) === undefined ||
+    pods.some(({ address = "" }) => trialAddresses.includes(address))
+  )
+    return passed("headless aliases resolve");
+  return failed(
+    `${trialHostOf(cluster)} does not resolve to a new member, so the host names of headless aliases would be lost: ` +
+      "check that the cluster's DNS reads EndpointSlices, which kube-dns does not",
+  );
 }
 
 export function checkOf(name: MigrationCheck["name"], result: Result): MigrationCheck {

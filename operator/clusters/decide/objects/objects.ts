@@ -8,7 +8,7 @@ import type { Json } from "../../../api/schema.ts";
 import { canonical } from "../../../lib/canonical.ts";
 import type * as k8s from "../../../lib/manifests.ts";
 import type { ObjectFact } from "../../../model/observation.ts";
-import { aliasStatusOf } from "../../../render/aliases.ts";
+import { aliasesOf, aliasStatusOf } from "../../../render/aliases.ts";
 import { objectKey, peerServiceKey, renderedObjects } from "../../../render/objects.ts";
 import { act, type Step, wait } from "../decision.ts";
 import { rejectionOfStep } from "../rejected-steps.ts";
@@ -85,7 +85,7 @@ function* stepsToDeleteAliases({ observation: { cluster, objects } }: View): Gen
     if (owner !== "Ours" || !key.startsWith("Service/")) continue;
     const { name = "", annotations: annotationSet, deletionTimestamp } = content.metadata ?? {};
     if (annotationSet?.[annotations.alias] === undefined || deletionTimestamp !== undefined) continue;
-    if (cluster.spec.services.aliases?.some((alias) => alias.name === name) === true) continue;
+    if (aliasesOf(cluster).some((alias) => alias.name === name)) continue;
     yield act({ kind: "DeleteAlias", name, uid, why: `spec.services.aliases does not list Service ${name}` });
   }
 }
