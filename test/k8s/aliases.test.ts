@@ -92,3 +92,15 @@ test("an alias whose cluster IP was taken by another Service is recreated with a
     message,
   );
 });
+
+test("a headless alias gets its EndpointSlice on a platform that restricts the addresses of Pods", async () => {
+  const spec = { replicas: 0, services: { aliases: [{ name: "hosts", ordinals: { prefix: "host" } }] } };
+  await apply(kubectl, {
+    apiVersion: "etcdlike.io/v1alpha1",
+    kind: "EtcdLikeCluster",
+    metadata: { name: "named" },
+    spec,
+  });
+  await kubectl("wait", "--for=condition=ObjectsReady", "elc/named", "--timeout=60s");
+  assert.equal(await read("endpointslice/hosts-etcdlike", "{.addressType}"), "IPv4");
+});

@@ -364,6 +364,9 @@ test("the chart's RBAC rules grant exactly the permissions that the operator use
   );
   const used = await usedByReconciles();
   for (const { request } of audited) used.add(request);
+  // Admission checks these, although no request has the verb. others.test.ts and aliases.test.ts fail without them.
+  used.add("create discovery.k8s.io/endpointslices/restricted");
+  used.add("delete policy/poddisruptionbudgets").add("delete networking.k8s.io/networkpolicies");
   assert.deepEqual([...used].sort(), granted(await rendered("--set", "scope.namespaces={apps}")));
 });
 
@@ -383,9 +386,9 @@ test("a cluster gets its Services, a PodDisruptionBudget and a NetworkPolicy tha
   const policy = JSON.parse(
     await kubectl("get", "networkpolicy", "first-etcdlike", "-n", "apps", "-o", "json"),
   ) as {
-    spec: { ingress: { ports: { port: string }[]; from?: unknown }[] };
+    spec: { ingress: { ports: { port: number }[]; from?: unknown }[] };
   };
-  const peer = policy.spec.ingress.find(({ ports }) => ports[0]?.port === "peer");
+  const peer = policy.spec.ingress.find(({ ports }) => ports[0]?.port === 2380);
   assert.ok(peer?.from, "the peer port is for members only");
 });
 

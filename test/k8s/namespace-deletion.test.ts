@@ -32,7 +32,7 @@ before(async () => {
     "--lease-namespace=etcdlike",
     "--lease-name=etcdlike-operator",
   ];
-  operator = await startOperator({ ...plane, adminKubeconfig }, flags);
+  operator = await startOperator({ ...plane, operatorKubeconfig: adminKubeconfig }, flags);
 });
 after(async () => {
   await operator?.stop();

@@ -174,6 +174,10 @@ test("a cluster that is deleted with --cascade=orphan adopts its members when it
   await kubectl("delete", "elc", "back", "--cascade=orphan");
   await apply(kubectl, declared);
   assert.equal(await ready(), before);
+  assert.equal(
+    await kubectl("get", "elc/back", "-o", `jsonpath={.status.conditions[?(@.type=="ObjectsReady")].status}`),
+    "True",
+  );
   const ofBack = ["-l", "etcdlike.io/cluster=back"];
   await kubectl("label", "pod,pvc,elm,secret", ...ofBack, "etcdlike.io/cluster-");
   await eventually("the operator restores the removed labels", async () => {

@@ -14,6 +14,7 @@ import { type ControlPlane, policyApiVersion, startControlPlane } from "./suppor
 import { apply, type Cli, kubectlFor } from "./support/kubectl.ts";
 import { startFirstMember } from "./support/kubelet.ts";
 import { type RunningOperator, startOperator } from "./support/operator.ts";
+import { restricted } from "./support/strictness.ts";
 
 const admission = "admissionregistration.k8s.io/v1";
 const podCreations = [{ apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"], resources: ["pods"] }];
@@ -85,11 +86,23 @@ async function waitForStatusText(cluster: string, text: string): Promise<void> {
 }
 
 /** New admission rules take effect with a delay. Waits until the response to a dry-run Pod contains `text`. */
-async function waitForAdmission(text: string, ...flags: string[]): Promise<void> {
-  const trial = ["run", "trial", "--image=trial", "--dry-run=server", "-o=json", ...flags];
-  await eventually(`a trial Pod meets ${text}`, async () =>
-    (await kubectl(...trial).catch(String)).includes(text),
-  );
+async function waitForAdmission(text: string, { labels = {}, securityContext = {} } = {}): Promise<void> {
+  const spec = {
+    securityContext,
+    containers: [{ name: "trial", image: "trial", securityContext: restricted }],
+  };
+  const pod = JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata: { name: "trial", labels }, spec });
+  await eventually(`a trial Pod meets ${text}`, async () => {
+    const { stdout, stderr } = await kubectl.withInput(
+      pod,
+      "create",
+      "--dry-run=server",
+      "-o=json",
+      "-f",
+      "-",
+    );
+    return (stdout + stderr).includes(text);
+  });
 }
 
 test("a new cluster whose version has no image reports the pull error, and correcting the version replaces the Pod", async () => {
@@ -115,10 +128,7 @@ test("Pods are admitted on a platform that rejects explicit user and group IDs",
   await create(policyApiVersion(), "ValidatingAdmissionPolicyBinding", "ids", {
     spec: { policyName: "ids", validationActions: ["Deny"] },
   });
-  await waitForAdmission(
-    "the platform gives the ids",
-    '--overrides={"spec":{"securityContext":{"runAsUser":65532}}}',
-  );
+  await waitForAdmission("the platform gives the ids", { securityContext: { runAsUser: 65_532 } });
   await declare("ids");
   assert.equal(await ofPod("ids", ".spec.securityContext.runAsNonRoot"), "true");
 });
@@ -128,7 +138,7 @@ test("spec.template.pod adds a ServiceAccount, an environment variable and a nat
   const pod = {
     serviceAccountName: "db",
     containers: [{ name: "etcdlike", env: [{ name: "ETCD_LOG_LEVEL", value: "warn" }] }],
-    initContainers: [{ name: "agent", image: "agent", restartPolicy: "Always" }],
+    initContainers: [{ name: "agent", image: "agent", securityContext: restricted, restartPolicy: "Always" }],
   };
   await declare("template", { template: { pod } });
   assert.equal(await ofPod("template", ".spec.serviceAccountName"), "db");
@@ -138,7 +148,13 @@ test("spec.template.pod adds a ServiceAccount, an environment variable and a nat
 
 test("a member's Pod is created and its termination reason is reported even if a slow webhook injects a sidecar", async (t) => {
   const key = readFileSync(join(plane.dir, "certs", "apiserver.key"));
-  const patch = [{ op: "add", path: "/spec/containers/0", value: { name: "injected", image: "proxy" } }];
+  const patch = [
+    {
+      op: "add",
+      path: "/spec/containers/0",
+      value: { name: "injected", image: "proxy", securityContext: restricted },
+    },
+  ];
   const webhook = createServer({ cert: plane.ca, key }, async (incoming, reply) => {
     const { request, ...review } = (await json(incoming)) as { request: { uid: string; name: string } };
     if (request.name !== "trial") await delay(6_000);
@@ -163,7 +179,7 @@ test("a member's Pod is created and its termination reason is reported even if a
       },
     ],
   });
-  await waitForAdmission('"injected"', "--labels=mesh=on");
+  await waitForAdmission('"injected"', { labels: { mesh: "on" } });
   await declare("mesh", { template: { labels: { mesh: "on" } } });
   assert.equal(await ofPod("mesh", ".spec.containers[*].name"), "injected etcdlike");
   const terminated = { exitCode: 137, reason: "OOMKilled" };

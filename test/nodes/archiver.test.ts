@@ -11,7 +11,7 @@ import { gatewayOf } from "./addresses.ts";
 import { archiverPod, archiverPods, watchArchivers } from "./archiver.ts";
 import { ClusterUnderTest } from "./cluster-under-test.ts";
 import { deleteCluster } from "./first-cluster.ts";
-import { installOperator } from "./install.ts";
+import { exemptFrom, installOperator } from "./install.ts";
 import { namespace } from "./namespaces.ts";
 import { assertFails, installPlugin, plugin } from "./plugin-user.ts";
 
@@ -24,6 +24,7 @@ let s3: object;
 
 before(async () => {
   await Promise.all([installOperator(), installPlugin()]);
+  await exemptFrom("anti-affinity");
   minio = await startMinio(gatewayOf("ipv4"));
   s3 = await first.useBucket(minio);
 });

@@ -8,6 +8,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freePort } from "../../node/lib/testing/scratch.ts";
 import { kubeconfigText } from "../k8s/support/control-plane.ts";
+import { kubectlFor } from "../k8s/support/kubectl.ts";
+import { enforcePlatformRules, strictAdmissionFlags } from "../k8s/support/strictness.ts";
 import { type Background, startInBackground } from "../tools/background.ts";
 import { debianTool } from "../tools/debian.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";
@@ -15,6 +17,7 @@ import { toolPath } from "../tools/toolchain.ts";
 import { type Addressing, type Family, families, inUrl } from "./addresses.ts";
 import { buildImages } from "./images.ts";
 import { cniConfig, containerdConfig, kubeletConfig } from "./node-config.ts";
+import { proxyInjection, proxyInjectionFlags } from "./proxy-injection.ts";
 import { attempt, run } from "./shell.ts";
 
 export const harnessDir = "/var/tmp/etcdlike-bed";
@@ -72,7 +75,8 @@ export async function startHarness(addressing: Addressing = "ipv4"): Promise<voi
 export async function prepareHarness(): Promise<readonly string[]> {
   for (const tool of ["containerd", "runc", "cni", "ip", "iptables", "conntrack"]) await debianTool(tool);
   for (const tool of ["kubectl", "helm"] as const) await kubernetesTool(tool);
-  for (const tool of ["etcd", "kube-apiserver", "kubelet", "coredns"]) await toolPath(tool);
+  for (const tool of ["etcd", "kube-apiserver", "kubelet", "coredns", "network-policies"])
+    await toolPath(tool);
   return buildImages();
 }
 
@@ -154,6 +158,7 @@ async function startControlPlane(ipFamilies: Families): Promise<void> {
     { name: "scheduler", user: "system:kube-scheduler", groups: "" },
     { name: "proxy", user: "system:kube-proxy", groups: "" },
     { name: "dns", user: "bed:dns", groups: "system:masters" },
+    { name: "policies", user: "bed:policies", groups: "system:masters" },
     ...nodes.map((node) => ({ name: node.name, user: `system:node:${node.name}`, groups: "system:nodes" })),
   ].map((user) => ({ ...user, token: randomBytes(16).toString("hex") }));
   const lines = users.map(({ token, user, groups }) => `${token},${user},${user},"${groups}"`);
@@ -170,6 +175,7 @@ async function startControlPlane(ipFamilies: Families): Promise<void> {
     ],
     ...[`--service-account-key-file=${join(harnessDir, "sa.pub")}`],
     ...[`--service-account-signing-key-file=${join(harnessDir, "sa.key")}`],
+    ...[...(await strictAdmissionFlags(harnessDir)), ...proxyInjectionFlags],
   ]);
   const certificate = join(harnessDir, "certs", "apiserver.crt");
   await until("the API server's certificate", apiServer, () => exists(certificate));
@@ -223,6 +229,8 @@ async function startControlPlane(ipFamilies: Families): Promise<void> {
     metadata: { name: "bed", annotations: { "storageclass.kubernetes.io/is-default-class": "true" } },
     provisioner: "kubernetes.io/host-path",
   });
+  for (const object of proxyInjection(ipFamilies.map((family) => family.gateway))) await kubectlApply(object);
+  await enforcePlatformRules(await kubectlFor(adminKubeconfig), "admissionregistration.k8s.io/v1");
 }
 
 async function startNode(node: KubeNode, archives: readonly string[], ipFamilies: Families): Promise<void> {
@@ -280,6 +288,27 @@ async function startNode(node: KubeNode, archives: readonly string[], ipFamilies
     `${node.name}-kube-proxy`,
     ...inNodeNetwork(node, await toolPath("kube-proxy"), [`--config=${join(node.directory, "proxy.json")}`]),
   );
+  await enforceNetworkPolicies(node, ipFamilies);
+}
+
+/**
+ * Lets kube-network-policies decide on every new TCP connection between Pods. The rule is ours, because the program's own
+ * needs a kernel with nftables' `queue`. The tests connect from the control plane's address, which is exempt.
+ */
+async function enforceNetworkPolicies(node: KubeNode, ipFamilies: Families): Promise<void> {
+  const inNode = (command: string, ...args: string[]) => inNodeNetwork(node, command, args);
+  await background(
+    `${node.name}-network-policies`,
+    ...inNode(await toolPath("network-policies"), join(harnessDir, "policies.kubeconfig"), node.name),
+  );
+  for (const { flag, pods } of ipFamilies) {
+    const program = flag === "-6" ? "ip6tables" : "iptables";
+    // The traffic between the Pods of one node passes only its bridge.
+    const setting = `echo 1 > /proc/sys/net/bridge/bridge-nf-call-${program}`;
+    await run("ip", "netns", "exec", node.name, "sh", "-c", setting);
+    const rule = `-t mangle -A FORWARD -s ${pods} -d ${pods} -p tcp --syn -j NFQUEUE --queue-num 100`;
+    await run("ip", "netns", "exec", node.name, program, ...rule.split(" "));
+  }
 }
 
 const zoneLabelOf = ({ index }: KubeNode) => `topology.kubernetes.io/zone=zone-${index}`;

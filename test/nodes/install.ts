@@ -6,6 +6,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { parseAllDocuments } from "yaml";
 import { helmFor } from "../k8s/support/kubectl.ts";
+import { exemptionFrom, type PlatformRule } from "../k8s/support/strictness.ts";
 import { exclusively } from "../tools/lock.ts";
 import { list } from "./api.ts";
 import { applyObjects, kubectl, type Pod } from "./first-cluster.ts";
@@ -17,13 +18,15 @@ export const chart = join(import.meta.dirname, "..", "..", "charts", "etcdlike")
 
 export const clusterChart = `${chart}-cluster`;
 
-/** Creates the test file's two namespaces, which admit only restricted Pods, and the namespaces in `others`. */
+/** Creates the test file's two namespaces, and the namespaces in `others`. */
 export function createNamespaces(others: readonly string[] = []): Promise<void> {
-  const restricted = { "pod-security.kubernetes.io/enforce": "restricted" };
-  return applyObjects(
-    ...[namespace, operatorNamespace].flatMap((name) => namespaceObjects(name, restricted)),
-    ...others.flatMap((name) => namespaceObjects(name)),
-  );
+  return applyObjects(...[namespace, operatorNamespace, ...others].flatMap((name) => namespaceObjects(name)));
+}
+
+/** Exempts the test file's two namespaces from rules of the platform. They must exist. */
+export async function exemptFrom(...rules: readonly PlatformRule[]): Promise<void> {
+  const labels = Object.entries(exemptionFrom(...rules)).map((label) => label.join("="));
+  await kubectl("label", "namespace", namespace, operatorNamespace, "--overwrite", ...labels);
 }
 
 /** Installs an operator for the test file's namespace and those in `others`. Takes Helm flags such as --set. */

@@ -45,6 +45,8 @@ before(async () => {
   await pushImage();
   for (const node of nodes) await registry.serve(node);
   await installOperator([hosting]);
+  // Kamaji's own Pods are not restricted.
+  await kubectl("label", "namespace", hosting, "pod-security.kubernetes.io/enforce=baseline");
 });
 after(async () => {
   // After a failure, Kamaji's finalizers would keep the namespace from being deleted.

@@ -29,7 +29,7 @@ export const stages: readonly Stage[] = [
     files: [
       ...["plugin", "migration", "archiver", "migration-guide", "snapshots", "manual", "restores", "archive"],
       ...["matrix-scoped", "disaster", "heal", "manual-application", "operator-kills", "changes", "day-two"],
-      ...["kube-apiserver", "cluster-chart", "examples", "live-settings", "release", "short"],
+      ...["kube-apiserver", "cluster-chart", "examples", "live-settings", "release", "short", "platforms"],
     ],
     concurrency: Math.min(4, availableParallelism()),
     parallelFile: "tls",
@@ -47,7 +47,7 @@ export const stages: readonly Stage[] = [
 const nightlyFiles = [
   ...["migration", "archiver", "restores", "archive", "disaster", "manual-application", "operator-kills"],
   ...["day-two", "kube-apiserver", "cluster-chart", "release", "short", "timing", "dual-stack"],
-  ...["kamaji", "matrix-scoped", "matrix-ipv4", "matrix-ipv6"],
+  ...["kamaji", "matrix-scoped", "matrix-ipv4", "matrix-ipv6", "platforms"],
 ];
 
 /** Whether the name filters from the command line select this file. */

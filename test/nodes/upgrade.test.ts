@@ -29,8 +29,8 @@ import {
 } from "./first-cluster.ts";
 import { importImage, nodes } from "./harness.ts";
 import { releasedImages } from "./images.ts";
-import { chart, helm, operatorPods } from "./install.ts";
-import { namespace, namespaceObjects, operatorNamespace } from "./namespaces.ts";
+import { chart, createNamespaces, exemptFrom, helm, operatorPods } from "./install.ts";
+import { namespace, operatorNamespace } from "./namespaces.ts";
 import { poll } from "./poll.ts";
 import { run } from "./shell.ts";
 
@@ -41,7 +41,11 @@ const values = [
   "image.repository=localhost/etcdlike-operator,memberImage.repository=localhost/etcdlike",
 ];
 
-before(() => applyObjects(...namespaceObjects(namespace), ...namespaceObjects(operatorNamespace)));
+before(async () => {
+  await createNamespaces();
+  // The released operators break these rules, and the test watches the effect of the archiver's anti-affinity.
+  await exemptFrom("numeric-ports", "anti-affinity", "scratch-space");
+});
 
 /**
  * Waits until the only operator Pod has this version, holds the Lease, and has written the cluster's status. `newCondition`

@@ -183,6 +183,15 @@ const families: Readonly<Record<string, Family>> = {
     isOnDemand: true,
     linkerFlags: "-s -w",
   },
+  // The enforcer of NetworkPolicies from kubernetes-sigs, which kind also uses.
+  "network-policies": {
+    source: "go/network-policies",
+    packages: ["."],
+    renames: {},
+    tools: ["network-policies"],
+    isOnDemand: true,
+    linkerFlags: "-s -w",
+  },
   kamaji: {
     source: "go/kamaji",
     packages: ["github.com/clastix/kamaji"],

@@ -13,6 +13,7 @@ import { type Background, startInBackground } from "../../tools/background.ts";
 import { type Member, start } from "../../tools/member.ts";
 import { kubernetesVersions, toolPath } from "../../tools/toolchain.ts";
 import { installCrds, kubectlFor } from "./kubectl.ts";
+import { enforcePlatformRules, strictAdmissionFlags } from "./strictness.ts";
 
 export interface ControlPlane {
   readonly dir: string;
@@ -82,6 +83,7 @@ export interface ControlPlaneOptions {
   readonly withCrds?: boolean;
   readonly withControllers?: boolean;
   readonly withAudit?: boolean;
+  /** With this, the control plane is only a client of the storage, and does not enforce the rules of strictness.ts. */
   readonly storage?: GivenStorage;
   /** Additional kube-apiserver flags. */
   readonly flags?: readonly string[];
@@ -116,6 +118,7 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
 
   const own: Member | undefined = options.storage === undefined ? await start({ kind: "etcd" }) : undefined;
   const storageFlags = options.storage?.flags ?? [`--etcd-servers=${own?.clientUrl}`];
+  const strictFlags = own === undefined ? [] : await strictAdmissionFlags(dir);
   const release = options.release ?? chosenRelease();
   const command = await apiServerCommand(release, dir, options.storage);
   const [program = "", ...before] = [...(options.storage?.prefix ?? []), ...command];
@@ -128,6 +131,7 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
       [
         ...before,
         ...storageFlags,
+        ...strictFlags,
         ...(options.flags ?? []),
         ...(release === "oldest" ? oldestFlags : []),
         "--bind-address=127.0.0.1",
@@ -177,6 +181,7 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
     await startApiServer();
     const adminKubeconfig = await kubeconfig("admin");
     if (options.withCrds === true) await installCrds(await kubectlFor(adminKubeconfig));
+    if (own !== undefined) await enforcePlatformRules(await kubectlFor(adminKubeconfig), policyApiVersion());
     if (options.withControllers === true) {
       controllers = startInBackground(
         await toolPath("kube-controller-manager"),

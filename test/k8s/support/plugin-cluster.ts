@@ -1,5 +1,6 @@
 // A cluster that the kubectl plugin can reach through a real API server: a real member, and a stand-in for the part of a
 // kubelet that forwards ports and serves logs. No operator runs.
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:https";
@@ -8,6 +9,7 @@ import { WebSocketServer } from "ws";
 import type { KeyPair } from "../../../operator/pki/port.ts";
 import { start } from "../../tools/member.ts";
 import { apply, type Cli, installCrds } from "./kubectl.ts";
+import { restricted } from "./strictness.ts";
 
 /** Creates the cluster `first` in the namespace default. Returns a function that stops its member and its kubelet. */
 export async function startPluginCluster(kubectl: Cli, serving: KeyPair): Promise<() => Promise<void>> {
@@ -34,7 +36,10 @@ export async function startPluginCluster(kubectl: Cli, serving: KeyPair): Promis
     { apiVersion: "v1", kind: "Node", metadata: { name: "node" } },
     {
       ...{ apiVersion: "v1", kind: "Pod", metadata: { name: "first-0", labels } },
-      spec: { nodeName: "node", containers: [{ name: "etcdlike", image: "etcdlike" }] },
+      spec: {
+        nodeName: "node",
+        containers: [{ name: "etcdlike", image: "etcdlike", securityContext: restricted }],
+      },
     },
     {
       ...{ apiVersion: "etcdlike.io/v1alpha1", kind: "EtcdLikeCluster", metadata: { name: "first" } },
