@@ -57,6 +57,7 @@ if (isAtLeast(process.versions.node, required)) {
         `a git URL, unless scripts are switched off (--ignore-scripts). Allow them, or install a packed file (npm pack).`,
     );
   }
+  disableHugePages();
   if (program.endsWith(".ts")) confineTypeStripping();
   if (process.env.ETCDLIKE_NODE_FOUND !== undefined && process.channel !== undefined) {
     process.on("disconnect", () => process.kill(process.pid, "SIGKILL"));
@@ -123,11 +124,24 @@ function confineTypeStripping() {
   const limits = "/proc/self/limits";
   if (process.execArgv.includes(options[0]) || !existsSync(limits)) return;
   if (!/^Max address space\s+\d/m.test(readFileSync(limits, "latin1"))) return;
-  process.execve(
-    process.execPath,
-    [process.execPath, ...options, ...process.execArgv, ...process.argv.slice(1)],
-    process.env,
-  );
+  restartNode(options);
+}
+
+/**
+ * One touched byte costs a whole transparent huge page: 2 MiB, or 32 MiB with 16 KiB pages. If Node's own startup has
+ * already taken that much, it is restarted. The setting survives the exec.
+ */
+function disableHugePages() {
+  const [setThpDisable, getThpDisable] = [41, 42];
+  if (prctl(getThpDisable, 0) !== 0 || prctl(setThpDisable, 1) !== 0) return;
+  const usage = "/proc/self/smaps_rollup";
+  const hugeKib = existsSync(usage) ? /^AnonHugePages: +(\d+)/m.exec(readFileSync(usage, "latin1"))?.[1] : 0;
+  if (Number(hugeKib) >= 32 * 1024) restartNode([]);
+}
+
+function restartNode(options) {
+  const argv = [process.execPath, ...options, ...process.execArgv, ...process.argv.slice(1)];
+  process.execve(process.execPath, argv, process.env);
 }
 
 /** Replaces this process with the other Node, so that the member keeps this PID. Falls back to a child process. */
@@ -145,22 +159,23 @@ function reExec(node) {
   member.on("exit", (code, signal) => process.exit(code ?? 128 + (constants.signals[signal] ?? 0)));
 }
 
-/** Returns the C library, or undefined if the optional FFI package is not installed. */
+/** Returns the C library, or undefined if the optional FFI package is missing or cannot be loaded. */
 function systemLibrary() {
-  const koffi = `@koromix/koffi-${process.platform}-${process.arch}`;
-  const require = module.createRequire(self);
   try {
-    require.resolve(koffi);
+    return module.createRequire(self)(`@koromix/koffi-${process.platform}-${process.arch}`).load(null);
   } catch {
     return undefined;
   }
-  return require(koffi).load(null);
+}
+
+function prctl(option, value) {
+  return systemLibrary()?.func("int prctl(int, long, long, long, long)")(option, value, 0, 0, 0);
 }
 
 /** npx starts the command through a shell, which exits on a signal without forwarding it, and would orphan the member. */
 function exitWithParent() {
   const setParentDeathSignal = 1;
-  systemLibrary()?.func("int prctl(int, unsigned long)")(setParentDeathSignal, constants.signals.SIGTERM);
+  prctl(setParentDeathSignal, constants.signals.SIGTERM);
 }
 
 /** A substitute for process.execve in an older Node. Returns only if the C library cannot be called. */

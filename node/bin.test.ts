@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { scratchDir } from "./lib/testing/scratch.ts";
 
 test("the command runs through a symlink, from any directory, with etcd's exit codes", () => {
   const dir = mkdtempSync(join(tmpdir(), "etcdlike-bin-"));
@@ -28,4 +29,56 @@ test("the command runs through a symlink, from any directory, with etcd's exit c
   } finally {
     rmSync(dir, { recursive: true });
   }
+});
+
+/**
+ * Runs a copy of the launcher with a program that prints whether it may use huge pages. Node prints "start" each time
+ * that it starts, and reports `hugeKib` of huge pages.
+ */
+function launch(
+  t: TestContext,
+  options: { ffi: "installed" | "missing" | "broken"; hugeKib: number },
+): string {
+  const dir = scratchDir(t);
+  const koffi = `node_modules/@koromix/koffi-linux-${process.arch}`;
+  mkdirSync(join(dir, "node_modules", "@koromix"), { recursive: true });
+  if (options.ffi === "installed") symlinkSync(join(import.meta.dirname, "..", koffi), join(dir, koffi));
+  if (options.ffi === "broken") writeFileSync(join(dir, `${koffi}.node`), "not a library");
+  copyFileSync(join(import.meta.dirname, "bin.mjs"), join(dir, "bin.mjs"));
+  writeFileSync(
+    join(dir, "main.js"),
+    `const status = require("node:fs").readFileSync("/proc/self/status", "latin1");
+     exports.main = (argv) => console.log(argv.join(), /THP_enabled:\\s(\\d)/.exec(status)[1]);`,
+  );
+  writeFileSync(
+    join(dir, "preload.cjs"),
+    `const fs = require("node:fs"), read = fs.readFileSync;
+     fs.readFileSync = (path, ...rest) =>
+       path === "/proc/self/smaps_rollup" ? "AnonHugePages:  ${options.hugeKib} kB" : read(path, ...rest);
+     fs.writeSync(1, "start\\n");`,
+  );
+  const { status, stdout, stderr } = spawnSync(
+    process.execPath,
+    ["-r", "./preload.cjs", "bin.mjs", "a", "b"],
+    {
+      cwd: dir,
+      encoding: "utf8",
+      timeout: 120_000,
+    },
+  );
+  assert.deepEqual([status, stderr], [0, ""]);
+  return stdout;
+}
+
+test("the launcher disables transparent huge pages before it loads the program", (t) => {
+  assert.equal(launch(t, { ffi: "installed", hugeKib: 4096 }), "start\na,b 0\n");
+});
+
+test("the launcher restarts Node once if its startup has taken 32 MiB of huge pages", (t) => {
+  assert.equal(launch(t, { ffi: "installed", hugeKib: 32_768 }), "start\nstart\na,b 0\n");
+});
+
+test("the launcher runs the program if the FFI package is missing or cannot be loaded", (t) => {
+  for (const ffi of ["missing", "broken"] as const)
+    assert.match(launch(t, { ffi, hugeKib: 32_768 }), /^start\na,b [01]\n$/, ffi);
 });
