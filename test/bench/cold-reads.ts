@@ -1,11 +1,12 @@
-// The rate of puts while a list or a compaction reads records that are not in the page cache. It needs root and cgroup v1.
+// The rate of puts while a list or a compaction reads records that are not in the page cache. It needs root.
 import { execFile, execFileSync } from "node:child_process";
-import { globSync, mkdtempSync, readFileSync, rmdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { globSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 import { TestClient } from "../conformance/client.ts";
+import { DiskGroup } from "../tools/disk-group.ts";
 import { type Member, start } from "../tools/member.ts";
 import { toolPath } from "../tools/toolchain.ts";
 import type { Contender } from "./contenders.ts";
@@ -22,11 +23,7 @@ const warmUpMs = 3_000;
 /** `readsPerSecond` limits the member's disk reads; 0 means no limit. */
 export async function measureColdReads(contender: Contender, readsPerSecond: number): Promise<Figure[]> {
   const dataDir = mkdtempSync(join(tmpdir(), "cold-test-"));
-  const own = /^\d+:blkio:(.*)$/m.exec(readFileSync("/proc/self/cgroup", "utf8"))?.[1] ?? "";
-  const group = mkdtempSync(join("/sys/fs/cgroup/blkio", own, "etcdlike-"));
-  const { dev } = statSync(dataDir);
-  const device = `${(dev >> 8) & 0xfff}:${(dev & 0xff) | ((dev >> 12) & 0xfff00)}`;
-  const limit = `${device} ${readsPerSecond}`;
+  const group = new DiskGroup();
   const disk = readsPerSecond === 0 ? "cold" : `${readsPerSecond} reads/s`;
   try {
     const revision = await fill(await start({ ...contender, dataDir }));
@@ -37,8 +34,8 @@ export async function measureColdReads(contender: Contender, readsPerSecond: num
     })) {
       const member = await start({ ...contender, dataDir });
       try {
-        writeFileSync(join(group, "blkio.throttle.read_iops_device"), limit);
-        writeFileSync(join(group, "cgroup.procs"), String(member.pid));
+        group.limitReads(dataDir, readsPerSecond);
+        group.add(member.pid);
         figures.push(...figuresOf(`${name} under puts, ${disk}`, await underPuts(member, work)));
       } finally {
         await member.stop();
@@ -46,7 +43,7 @@ export async function measureColdReads(contender: Contender, readsPerSecond: num
     }
     return figures;
   } finally {
-    rmdirSync(group);
+    group.remove();
     rmSync(dataDir, { recursive: true });
   }
 }

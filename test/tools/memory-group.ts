@@ -1,20 +1,19 @@
-// A cgroup that limits the memory of processes, as in a container. It needs root and the cgroup v1 memory controller.
-// It is a child of this process's cgroup, whose limits still apply.
-import { mkdtempSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
+// A cgroup that limits the memory of processes, as in a container. It needs root.
+import { existsSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { cgroupPrefix, createCgroup, isCgroupV2 } from "./cgroup.ts";
 
 export class MemoryGroup {
+  readonly directory = createCgroup("memory");
   /** A wrapper that runs the command appended to it in the cgroup. */
-  readonly prefix: readonly string[];
-  readonly directory: string;
+  readonly prefix = cgroupPrefix(this.directory);
+  readonly limitFile = join(this.directory, isCgroupV2 ? "memory.max" : "memory.limit_in_bytes");
 
   constructor(limitBytes: number) {
-    const own = /^\d+:memory:(.*)$/m.exec(readFileSync("/proc/self/cgroup", "utf8"))?.[1];
-    if (own === undefined)
-      throw new Error("a memory limit needs cgroup v1, which /proc/self/cgroup does not list");
-    this.directory = mkdtempSync(join("/sys/fs/cgroup/memory", own, "etcdlike-"));
-    writeFileSync(join(this.directory, "memory.limit_in_bytes"), String(limitBytes));
-    this.prefix = ["sh", "-c", 'echo $$ >"$0" && exec "$@"', join(this.directory, "cgroup.procs")];
+    writeFileSync(this.limitFile, String(limitBytes));
+    // On a machine with swap, a process that exceeds the limit would be swapped out instead of OOM-killed.
+    const swapLimitFile = join(this.directory, "memory.swap.max");
+    if (existsSync(swapLimitFile)) writeFileSync(swapLimitFile, "0");
   }
 
   /** Removes the cgroup. Its processes must have exited. */

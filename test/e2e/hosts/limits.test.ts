@@ -19,6 +19,7 @@ import { isFull } from "../../../node/lib/testing/mode.ts";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { Environment } from "../../../node/storage/lmdb/environment.ts";
 import { sourceProgram } from "../../tools/bundle.ts";
+import { cgroupPrefix } from "../../tools/cgroup.ts";
 import { type MemberOptions, start, startMember } from "../../tools/member.ts";
 import { MemoryGroup } from "../../tools/memory-group.ts";
 import { logLines, runCommand } from "../support/command.ts";
@@ -74,8 +75,7 @@ test("a member uses and logs the memory limit of a parent cgroup", async (t) => 
   const group = new MemoryGroup(600 * mebibyte);
   const inner = join(group.directory, "inner");
   mkdirSync(inner);
-  const prefix = ["sh", "-c", 'echo $$ >"$0" && exec "$@"', join(inner, "cgroup.procs")];
-  const { member } = await serve(t, { prefix });
+  const { member } = await serve(t, { prefix: cgroupPrefix(inner) });
   t.after(() => {
     rmdirSync(inner);
     group.remove();
@@ -83,10 +83,7 @@ test("a member uses and logs the memory limit of a parent cgroup", async (t) => 
   const line = logLines(readFileSync(member.logFile, "utf8")).find(
     ({ msg }) => msg === "detected memory limit",
   );
-  assert.deepEqual(
-    [line?.["limit-bytes"], line?.["source"]],
-    [600 * mebibyte, join(group.directory, "memory.limit_in_bytes")],
-  );
+  assert.deepEqual([line?.["limit-bytes"], line?.["source"]], [600 * mebibyte, group.limitFile]);
 });
 
 function smallDisk(t: TestContext, size: string): string {
