@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { scratchDir } from "../node/lib/testing/scratch.ts";
@@ -59,6 +59,39 @@ test("a suite covers the top-level directories that its tests read", () => {
       }
     }
   }
+});
+
+/** Returns the programs and test files that a suite runs, and everything that they import. */
+function codeRunBy({ name, command }: Suite): ReadonlySet<string> {
+  const [, program = "", ...args] = command.split(" ");
+  const parts = args.filter((word) => !word.startsWith("-"));
+  const isSelected = (file: string) =>
+    name === "test"
+      ? /^(node\/|operator\/|test\/(sim\/|chaos\/|damage\/|[^/]+$))/.test(file)
+      : program.endsWith("/main.ts") &&
+        file.startsWith(`${dirname(program)}/`) &&
+        (parts.length === 0 || parts.some((part) => file.includes(part)));
+  const tests = [...(inputs.get(name) ?? [])].filter((file) => file.endsWith(".test.ts") && isSelected(file));
+  return own.inputsOf({ command: [command, ...tests].join(" "), covers: [] });
+}
+
+test("the gate neither declares root nor changes owners, users, mounts or cgroups", () => {
+  const needsRoot = /"chown"|\bchown(Sync)?\(|--reuid|\("mount"|"netns"|cgroup\.procs/;
+  const usersOfRoot = (suite: Suite) =>
+    [...codeRunBy(suite)].filter(
+      (file) => file !== "test/tiers.test.ts" && needsRoot.test(readFileSync(join(checkout, file), "utf8")),
+    );
+  for (const suite of suitesOf("gate")) {
+    assert.ok(!suite.needs?.includes("root"), suite.name);
+    assert.deepEqual(usersOfRoot(suite), [], suite.name);
+  }
+  const withRoot = suites.filter(({ name }) => name === "e2e").flatMap(usersOfRoot);
+  assert.ok(withRoot.includes("test/e2e/hosts/global-install.test.ts"));
+});
+
+test("every workflow runs on GitHub's own runners", () => {
+  for (const file of globSync(join(checkout, ".github", "workflows", "*.yml")))
+    assert.doesNotMatch(readFileSync(file, "utf8"), /self-hosted/, file);
 });
 
 test("an edit affects exactly the suites that depend on the file", () => {

@@ -32,8 +32,7 @@ jobs:
       fail-fast: false
       matrix:
         suite: ${{ fromJSON(needs.list.outputs.suites) }}
-    # GitHub's own runners have only cgroup v2.
-    runs-on: ${{ contains(matrix.suite.needs, 'cgroup v1') && 'self-hosted' || 'ubuntu-24.04' }}
+    runs-on: ubuntu-24.04
     timeout-minutes: ${{ matrix.suite.limitMinutes }}
     steps:
       - uses: actions/checkout@v4

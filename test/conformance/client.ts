@@ -223,6 +223,11 @@ export class TestStream {
     return true;
   }
 
+  /** Tells the server that no more requests follow. */
+  end(): void {
+    this.#call.end();
+  }
+
   cancel(): void {
     this.#call.cancel();
   }

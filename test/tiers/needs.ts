@@ -1,6 +1,5 @@
 // Checks before a long run that this machine has the suites' prerequisites.
 import { spawnSync } from "node:child_process";
-import { existsSync } from "node:fs";
 import type { Need, Suite } from "./table.ts";
 
 const isRoot = (): boolean => process.getuid?.() === 0;
@@ -13,7 +12,6 @@ const isMet: Readonly<Record<Need, () => boolean>> = {
   root: isRoot,
   // As root, the suite installs Debian's package.
   Chromium: () => isRoot() || hasProgram("chromium"),
-  "cgroup v1": () => existsSync("/sys/fs/cgroup/memory/memory.limit_in_bytes"),
 };
 
 /** Returns one line for each missing prerequisite, with the suites that need it. */

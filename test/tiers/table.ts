@@ -6,7 +6,7 @@ export const tiers = ["gate", "release", "nightly"] as const;
 export type Tier = (typeof tiers)[number];
 
 /** A prerequisite that a suite cannot install or build by itself. Root is also needed for apt-get. */
-export type Need = "Go" | "Rust" | "root" | "cgroup v1" | "micromamba" | "Chromium";
+export type Need = "Go" | "Rust" | "root" | "micromamba" | "Chromium";
 
 export interface Suite {
   readonly name: string;
@@ -208,7 +208,7 @@ const light: readonly Omit<Suite, "tier">[] = [
     command: "node test/soak/members.ts",
     minutes: 5,
     covers: [...member, "test/soak/go/"],
-    needs: ["Go", "root", "cgroup v1"],
+    needs: ["Go", "root"],
   },
   {
     name: "requests",
@@ -325,7 +325,7 @@ const release: readonly Omit<Suite, "tier">[] = [
     command: "node test/e2e/main.ts",
     minutes: 28,
     covers: [...operator, "Dockerfile", "test/e2e/"],
-    needs: ["Go", "root", "cgroup v1", "Chromium"],
+    needs: ["Go", "root", "Chromium"],
   },
   // This suite does not share the CPU, because it needs a minimum request rate, and its failpoints have a fixed timeout
   // of 1 s.
@@ -351,7 +351,7 @@ const release: readonly Omit<Suite, "tier">[] = [
     command: "node test/bench/memory-limit.ts",
     minutes: 3,
     covers: member,
-    needs: ["Go", "root", "cgroup v1"],
+    needs: ["Go", "root"],
   },
   {
     name: "nodes",
@@ -359,7 +359,7 @@ const release: readonly Omit<Suite, "tier">[] = [
     command: "node test/nodes/main.ts test",
     minutes: 52,
     covers: [...operator, "Dockerfile", ".dockerignore", ".ci/release/", "docs/", "README.md", "test/nodes/"],
-    needs: ["Go", "root", "cgroup v1", "micromamba"],
+    needs: ["Go", "root", "micromamba"],
   },
 ];
 
@@ -443,7 +443,16 @@ const nightly: readonly Omit<Suite, "tier">[] = [
     command: "node test/bench/large-store.ts --gigabytes 2",
     minutes: 10,
     covers: member,
-    needs: ["Go", "root", "cgroup v1"],
+    needs: ["Go", "root"],
+  },
+  {
+    name: "arm64",
+    checks:
+      "A member with 128 MiB of memory in an emulated arm64 machine, with 4 and 16 KiB pages, huge pages and cgroup v2.",
+    command: "node test/arm64/main.ts",
+    minutes: 10,
+    covers: [...member, "test/arm64/"],
+    needs: ["Go", "root"],
   },
   {
     name: "scale",

@@ -22,6 +22,13 @@ const programs: Readonly<Record<string, Program>> = {
   debootstrap: { path: "/usr/sbin/debootstrap", debianPackage: "debootstrap" },
   registry: { path: "/usr/bin/docker-registry", debianPackage: "docker-registry" },
   busybox: { path: "/bin/busybox", debianPackage: "busybox-static" },
+  "debian-keyring": {
+    path: "/usr/share/keyrings/debian-archive-keyring.gpg",
+    debianPackage: "debian-archive-keyring",
+  },
+  "qemu-arm64": { path: "/usr/bin/qemu-system-aarch64", debianPackage: "qemu-system-arm" },
+  mke2fs: { path: "/sbin/mke2fs", debianPackage: "e2fsprogs" },
+  debugfs: { path: "/sbin/debugfs", debianPackage: "e2fsprogs" },
   containerd: { path: "/usr/bin/containerd", debianPackage: "containerd" },
   runc: { path: "/usr/sbin/runc", debianPackage: "runc" },
   cni: { path: "/usr/lib/cni/bridge", debianPackage: "containernetworking-plugins" },
