@@ -28,6 +28,7 @@ import { measureLargeValues, measurePods } from "./kubernetes.ts";
 import { measureLarge } from "./large.ts";
 import { timedDivisor, warmUpDivisor } from "./load.ts";
 import { measureLongRange } from "./long-range.ts";
+import { measureDeviceWrites, measureOrdinaryCluster } from "./ordinary-day.ts";
 import { writePages } from "./page.ts";
 import { isOnPage } from "./page-rows.ts";
 import { cpuSecondsOfExitedChildren, usageOf } from "./process.ts";
@@ -64,11 +65,18 @@ interface Scenario {
   readonly run: (contender: Contender) => Promise<readonly Figure[]>;
 }
 
+const ordinaryDay: readonly Scenario[] = [
+  { name: "ordinary, three members", run: (one) => measureOrdinaryCluster(one, divisor) },
+  { name: "ordinary, device", run: (one) => measureDeviceWrites(one, 4_096, divisor) },
+  { name: "ordinary, device", run: (one) => measureDeviceWrites(one, 500, divisor) },
+];
+
 /**
  * Every result on the page has a spread, so each of these is measured in every round, and some are scaled down for
  * that.
  */
 const pageScenarios: readonly Scenario[] = [
+  ...ordinaryDay,
   { name: "pods", hasSecondPeer: true, run: (one) => measurePods(one, 60) },
   { name: "real-pods", run: (one) => measurePodsBehindApiServer(one, 1) },
   { name: "large-values", run: (one) => measureLargeValues(one, 1) },
@@ -86,6 +94,7 @@ const pageScenarios: readonly Scenario[] = [
 ];
 
 const scenarios: readonly Scenario[] = [
+  ...ordinaryDay,
   { name: "pods", run: (one) => measurePods(one, 60 / divisor) },
   { name: "large-values", run: (one) => measureLargeValues(one, divisor) },
   { name: "cold-reads", run: (one) => measureColdReads(one, 0) },

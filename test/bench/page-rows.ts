@@ -11,11 +11,14 @@ export const measureLabels = {
   "calls/s": "requests/s",
   "mean ms": "mean latency, ms",
   "p50 ms": "time, ms",
+  "median ms": "median latency, ms",
   "p99 ms": "p99 latency, ms",
   "slowest ms": "slowest request, ms",
   "CPU us/call": "CPU per request, µs",
   "CPU us/call, all members": "CPU per request, µs",
   "CPU ms/s": "CPU, ms/s",
+  "device writes/call": "disk writes per request",
+  "device kB/call": "disk bytes per request, kB",
   "resident MiB": "RSS, MiB",
   "private MiB": "anonymous memory, MiB",
   "start ms": "start time, ms",
@@ -37,6 +40,9 @@ const row = (workload: string, label: string, ...measures: Measure[]): Row => ({
 const usual = ["calls/s", "CPU us/call"] as const;
 const ofCluster = ["calls/s", "CPU us/call, all members"] as const;
 
+const idleCluster = "ordinary day, 3 members, idle";
+const ordinaryPuts = "ordinary day, 3 members, 100 puts/s of 4 kB";
+const atDevice = ["device writes/call", "device kB/call"] as const;
 const steadyPods = "Kubernetes load, steady state";
 const realPods = "kube-apiserver, 3 members: create Pods of 15 kB";
 const productionPut = "3 members, mTLS, put of 2 kB, 4 x 4";
@@ -46,6 +52,18 @@ const recovery = "300,000 keys of 1 kB";
 const failover = "3 members, first write after kill -9 of the leader, 5 kills";
 
 export const sections: readonly { title: string; text: string; rows: readonly Row[] }[] = [
+  {
+    title: "An ordinary day",
+    text: `Most clusters are idle, or take about 100 writes a second. The store has 20,000 keys, and after a warm-up, puts update random ones at that rate for
+40 s. The three members have mTLS, a \`prev_kv\` watcher each, and no memory limit, which is the operator's default. The idle time is measured 30 s
+after the last put. The single member has no TLS, and its writes are counted at the block device, with the file system's journal.`,
+    rows: [
+      row(idleCluster, "Three members, idle", "CPU ms/s"),
+      row(ordinaryPuts, "Three members, puts of 4 kB", "CPU us/call", "median ms", "p99 ms", "private MiB"),
+      row("ordinary day, 1 member, 100 puts/s of 4096 bytes", "One member, puts of 4 kB", ...atDevice),
+      row("ordinary day, 1 member, 100 puts/s of 500 bytes", "One member, puts of 500 B", ...atDevice),
+    ],
+  },
   {
     title: "The load of Kubernetes",
     text: `A synthetic client sends kube-apiserver's requests to three new members with mTLS as fast as they respond, 32 writes at a time. Six of ten writes are
@@ -227,6 +245,8 @@ CPU time says more than the throughput.`,
 ];
 
 export const headline: readonly Row[] = [
+  row(idleCluster, "Idle, mTLS", "CPU ms/s"),
+  row(ordinaryPuts, "100 puts of 4 kB a second, mTLS, watchers", "CPU us/call", "median ms", "p99 ms"),
   row(steadyPods, "Pods of 15 kB, mTLS, from a synthetic client at saturation", ...usual, "p99 ms"),
   row(realPods, "Pods of 15 kB, mTLS, created by a real kube-apiserver", ...usual),
   row(productionPut, "Puts of 2 kB, mTLS, 16 in flight", "calls/s", "p99 ms", "resident MiB"),
