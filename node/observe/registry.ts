@@ -1,6 +1,6 @@
 // Creates all metrics of a member: those of etcd with their names, labels and buckets, and a few of our own.
 
-import { collectDefaultMetrics, Registry } from "prom-client";
+import { collectDefaultMetrics, type Gauge, Registry } from "prom-client";
 import type { NodeId } from "../lib/ids.ts";
 import type { Metrics } from "../lib/metrics.ts";
 import { buildVersion } from "../lib/version.ts";
@@ -82,7 +82,7 @@ export function createMetrics({ isExtensive, features }: RegistryOptions): Membe
   register(registry, families);
   const registryOf37 = new Registry();
   register(registryOf37, factoryOf37.families);
-  collectDefaultMetrics({ register: registry });
+  addNodeMetrics(registry);
 
   return {
     core,
@@ -118,4 +118,17 @@ export function createMetrics({ isExtensive, features }: RegistryOptions): Membe
 
 function register(registry: Registry, families: readonly Family[]): void {
   for (const family of families) registry.registerMetric(promMetric(family));
+}
+
+/**
+ * Adds prom-client's metrics. It reports the time between two ticks of a 10 ms timer as the event loop's lag, and that timer
+ * would be most of an idle member's CPU time. The timer therefore ticks every 100 ms, and the 90 ms are taken off.
+ */
+function addNodeMetrics(registry: Registry): void {
+  collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: 100 });
+  for (const name of ["min", "max", "mean", "p50", "p90", "p99"]) {
+    const gauge = registry.getSingleMetric(`nodejs_eventloop_lag_${name}_seconds`) as Gauge;
+    const set = gauge.set.bind(gauge);
+    gauge.set = (_labels: unknown, seconds?: unknown) => set(Math.max(0, Number(seconds) - 0.09) || 0);
+  }
 }

@@ -40,9 +40,17 @@ export class Dialer {
   constructor(options: { readonly connect?: Connect; readonly connectionsMax?: number } = {}) {
     this.#connect = options.connect;
     const maxSockets = options.connectionsMax ?? 8;
+    // Node closes an idle connection this long before the timeout that the peer announces. With its default of 1 s, every
+    // probe would come just too late, and need a new TLS handshake.
+    const pool = {
+      keepAlive: true,
+      maxSockets,
+      timeout: poolIdleTimeoutMs,
+      agentKeepAliveTimeoutBuffer: 500,
+    };
     this.#agents = {
       stream: new Agent({ keepAlive: false }),
-      request: new Agent({ keepAlive: true, maxSockets, timeout: poolIdleTimeoutMs }),
+      request: new Agent(pool),
     };
     const { connect } = options;
     if (connect === undefined) return;
