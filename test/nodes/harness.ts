@@ -3,7 +3,6 @@
 // state, including a PID file for each process, is in one directory, so that another process can tear the cluster down.
 import { generateKeyPairSync, randomBytes } from "node:crypto";
 import { access, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
-import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freePort } from "../../node/lib/testing/scratch.ts";
@@ -15,6 +14,7 @@ import { debianTool } from "../tools/debian.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";
 import { toolPath } from "../tools/toolchain.ts";
 import { type Addressing, type Family, families, inUrl } from "./addresses.ts";
+import { createNodeCgroups, removeNodeCgroups } from "./cgroups.ts";
 import { buildImages } from "./images.ts";
 import { cniConfig, containerdConfig, kubeletConfig } from "./node-config.ts";
 import { proxyInjection, proxyInjectionFlags } from "./proxy-injection.ts";
@@ -42,7 +42,6 @@ export const nodes: readonly KubeNode[] = [1, 2, 3].map((index) => ({
 
 /** The user that members run as. */
 const memberUser = 65_532;
-const cgroupRoot = "/sys/fs/cgroup";
 const readyTimeoutMs = 180_000;
 
 /** The first family is the primary one: the API server uses it, and it is the default for Services. */
@@ -251,18 +250,7 @@ async function startNode(node: KubeNode, archives: readonly string[], ipFamilies
   await until("containerd", containerd, async () => (await attempt("ctr", "-a", socket, "version")) !== "");
   for (const archive of archives) await importImage(node, archive);
 
-  // Each node gets its own root cgroup in every controller, because kubelets that share one delete each other's Pods.
-  for (const controller of await readdir(cgroupRoot)) {
-    const directory = join(cgroupRoot, controller, node.name);
-    await mkdir(directory, { recursive: true });
-    // This is the CPU weight that the Pods of a real node have relative to its other processes.
-    if (controller === "cpu")
-      await writeFile(join(directory, "cpu.shares"), String(1024 * availableParallelism()));
-    if (controller !== "cpuset") continue;
-    for (const file of ["cpuset.cpus", "cpuset.mems"]) {
-      await writeFile(join(directory, file), await readFile(join(cgroupRoot, controller, file)));
-    }
-  }
+  await createNodeCgroups(node.name);
   await writeFile(
     join(node.directory, "kubelet.json"),
     JSON.stringify(kubeletConfig(node, socket, ipFamilies[0])),
@@ -396,7 +384,7 @@ export async function stopHarness(): Promise<void> {
   }
   await attempt("ip", "link", "delete", bridge);
   await unmountBelow(harnessDir);
-  for (const node of nodes) await removeCgroups(node);
+  for (const node of nodes) await removeNodeCgroups(node.name);
   await rm(harnessDir, { recursive: true, force: true });
   await rm(volumesDir, { recursive: true, force: true });
 }
@@ -448,14 +436,6 @@ async function unmountBelow(directory: string): Promise<void> {
     .map((line) => line.split(" ")[1] ?? "")
     .filter((point) => point.startsWith(`${directory}/`));
   for (const point of points.reverse()) await attempt("umount", "--lazy", point);
-}
-
-async function removeCgroups(node: KubeNode): Promise<void> {
-  for (const controller of await readdir(cgroupRoot)) {
-    const directory = join(cgroupRoot, controller, node.name);
-    if (await exists(directory))
-      await attempt("find", directory, "-depth", "-type", "d", "-exec", "rmdir", "{}", ";");
-  }
 }
 
 // ---- Helpers ----
