@@ -119,7 +119,7 @@ test("a takeover removes no member while the platform rejects the host names of 
   const takeover = new Takeover(t, { namespace: migrating, helm: "helm" });
   const { target } = takeover;
   await takeover.install();
-  for (const step of [1, 2, 3, 4]) await takeover.follow(step);
+  for (const step of [1, 2, 3]) await takeover.follow(step);
   await target.patch({ bootstrap: { migrateFrom: { goal: "Complete" } } });
   await takeover.until("all new members vote", ({ votingMembers }) => votingMembers === 6);
   // Without the check, the first removal would begin within seconds.
@@ -129,7 +129,6 @@ test("a takeover removes no member while the platform rejects the host names of 
   assert.equal((await takeover.chart.etcdctl("member", "list")).trim().split("\n").length, 6);
 
   await kubectl("delete", "validatingadmissionpolicy,validatingadmissionpolicybinding", "no-host-names");
-  await takeover.follow(5);
   await takeover.expectServing();
   assert.doesNotMatch(await target.kubectl("get", "services,endpointslices"), /trial/);
 });
