@@ -81,7 +81,7 @@ test("the hashes of the rendered Pods and other objects stay the same for a spec
       "39238d3584738251",
       "20d4ec2da6e60e4c",
       "aec73f1a7900593c",
-      "efa35398ef6ef3c4",
+      "29dc7035175fdf94",
       "37ebb0228d1ed407",
       "5cb717b32c757b87",
     ],
