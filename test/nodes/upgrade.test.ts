@@ -100,14 +100,14 @@ for (const released of isFull ? releases : releases.slice(-1)) {
     await helm("install", "one", join(directory, "charts", "etcdlike"), ...values);
     await applyObjects(firstCluster({ storage: { size: "1Gi", reclaimPolicy: "Delete" } }));
     const hasArchive = supports(version, "archive");
-    const until = (wanted: string) =>
-      untilOperator(t, wanted, hasArchive ? "ArchiveReady" : "VersionsCompatible");
+    const hasArchiveJob = version === "0.2.0";
+    const until = (wanted: string) => untilOperator(t, wanted, "SpecPlausible");
     await until(version);
     if (hasArchive) {
       const minio = await startMinio(gatewayOf("ipv4"));
       t.after(() => minio.stop());
       await patchSpec({ backup: { continuous: { destination: { s3: await first.useBucket(minio) } } } });
-      await untilArchivedBy("first-archive-");
+      await untilArchivedBy(hasArchiveJob ? "first-archive-" : "first-archiver-");
     }
     const scheduledCount = hasArchive ? await watchArchivers(t) : undefined;
     const load = await startLoad(t);
@@ -118,7 +118,7 @@ for (const released of isFull ? releases : releases.slice(-1)) {
     if (hasArchive) await untilArchivedBy("first-archiver-");
     await helm("rollback", "one", "1");
     await until(version);
-    if (hasArchive) {
+    if (hasArchiveJob) {
       await first.until("the Job has a Pod too", async () => (await archiverPods()).length === 2);
       await first.kubectl("delete", "deployment", "first-archiver");
       await first.kubectl("delete", "pods", "-l", "etcdlike.io/snapshot=first.archive");
@@ -132,6 +132,15 @@ for (const released of isFull ? releases : releases.slice(-1)) {
       const records = await get("pvc", ".items[*].metadata.annotations.etcdlike\\.io/record");
       return records.split('"isOpen"').length - 1 === 3;
     });
+    await poll("the NetworkPolicy has port numbers", async () =>
+      /^2379( \d+)+$/.test(
+        await first.kubectl(
+          "get",
+          "networkpolicies",
+          "-o=jsonpath={.items[*].spec.ingress[*].ports[*].port}",
+        ),
+      ),
+    );
     assert.deepEqual(await containers(), running, "no member was restarted");
     assert.equal(await get("elc/first", ".spec.version"), version);
     const release = commit === "82b1ff0" ? firstRelease : version;
@@ -154,7 +163,8 @@ for (const released of isFull ? releases : releases.slice(-1)) {
       await first.waitFor("elc/first", "ArchiveReady");
       const { ranges = [], lastGapAt } = (await first.cluster()).status?.archive ?? {};
       assert.deepEqual([ranges.length, lastGapAt], [1, undefined], "the archive has no gap");
-      assert.equal(scheduledCount?.(), 5, "two Jobs, two Deployments, and the update of spec.version");
+      // The update of spec.version replaces the Deployment's Pod. 0.2.0 adds two Jobs and a second Deployment.
+      assert.equal(scheduledCount?.(), hasArchiveJob ? 5 : 2);
       assert.equal(await first.kubectl("get", "jobs", "-o", "name"), "");
     }
 
