@@ -10,28 +10,16 @@ import { emptyConfState } from "../raft/conf-state.ts";
 import { Flusher } from "./flusher.ts";
 
 const usual = {
-  defers: true,
-  intervals: 20,
-  lastPutInterval: Infinity,
-  valueBytes: 1000,
+  isBusy: true,
   putsPerInterval: 1,
   removalsPerInterval: 0,
   layerBytesMax: Infinity,
   snapshotCount: Infinity,
 };
 
-/** Applies puts in each interval, and returns the numbers of the intervals that had a flush. */
+/** Applies puts for 20 intervals, and returns the numbers of the intervals that had a flush. */
 function flushesOf(changes: Partial<typeof usual>): number[] {
-  const {
-    defers,
-    intervals,
-    lastPutInterval,
-    valueBytes,
-    putsPerInterval,
-    removalsPerInterval,
-    layerBytesMax,
-    snapshotCount,
-  } = {
+  const { isBusy, putsPerInterval, removalsPerInterval, layerBytesMax, snapshotCount } = {
     ...usual,
     ...changes,
   };
@@ -39,20 +27,20 @@ function flushesOf(changes: Partial<typeof usual>): number[] {
   const store = new Store(overlay);
   const flushes: number[] = [];
   let [index, interval, flushedIndex] = [0, 0, 0];
-  let timer = { dueInterval: 0, fn() {} };
+  let endInterval = () => {};
   const flusher = new Flusher(
     {
       overlay,
       clock: {
         nowMs: () => 0,
-        after(delayMs, fn) {
-          timer = { dueInterval: interval + delayMs / 100, fn };
+        after(_, fn) {
+          endInterval = fn;
           return { cancel() {} };
         },
         defer() {},
       },
       intervalMs: 100,
-      mayDefer: defers ? (at) => at - flushedIndex <= snapshotCount : undefined,
+      wasBusy: () => isBusy,
       layerBytesMax,
       appliedState: () => ({
         index,
@@ -63,6 +51,7 @@ function flushesOf(changes: Partial<typeof usual>): number[] {
       }),
       lastStartedIndex: () => index,
       whenSynced: (_, done) => done(),
+      isSnapshotDue: (at) => at - flushedIndex > snapshotCount,
       onFlushed(state) {
         flushedIndex = state.index;
         flushes.push(interval);
@@ -71,48 +60,36 @@ function flushesOf(changes: Partial<typeof usual>): number[] {
     0,
   );
   flusher.start();
-  for (interval = 1; interval <= intervals; interval++) {
-    for (let i = 0; i < putsPerInterval && interval <= lastPutInterval; i++) {
+  for (interval = 1; interval <= 20; interval++) {
+    for (let i = 0; i < putsPerInterval; i++) {
       const txn = store.beginWrite();
-      txn.put({ key: utf8(`key-${index++}`), value: new Uint8Array(valueBytes), lease: noLease });
+      txn.put({ key: utf8(`key-${index++}`), value: new Uint8Array(1000), lease: noLease });
       txn.end();
     }
     for (let i = 0; i < removalsPerInterval; i++) overlay.delete("key", recordKey(1, i, false));
     flusher.onApplied();
-    if (timer.dueInterval <= interval) timer.fn();
+    endInterval();
   }
   return flushes;
 }
 
-// A member without changes looks for some every fifth interval, so its first deferral is four intervals longer.
-
-test("an explicit interval ends with a flush every time", () => {
-  assert.equal(flushesOf({ defers: false }).length, 20);
+test("a member that is not busy flushes after every interval", () => {
+  assert.equal(flushesOf({ isBusy: false }).length, 20);
 });
 
-test("a steady trickle of writes is flushed every 5 s", () => {
-  assert.deepEqual(flushesOf({ intervals: 110 }), [54, 108]);
+test("a busy member with few changes flushes after every tenth interval", () => {
+  assert.deepEqual(flushesOf({}), [10, 20]);
 });
 
-test("the last write is flushed within a second", () => {
-  assert.deepEqual(flushesOf({ lastPutInterval: 1 }), [10]);
-  assert.deepEqual(flushesOf({ lastPutInterval: 12 }), [17]);
-});
-
-test("a flush follows 1,000 writes, or 5,000 records that a compaction has removed", () => {
+test("a busy member flushes after 1,000 writes, or when a compaction has removed 5,000 records", () => {
   assert.deepEqual(flushesOf({ putsPerInterval: 200 }), [5, 10, 15, 20]);
   assert.deepEqual(flushesOf({ removalsPerInterval: 800 }), [7, 14]);
 });
 
-test("a flush follows 2 MiB, but at most once a second", () => {
-  assert.deepEqual(flushesOf({ valueBytes: 100_000, intervals: 50 }), [21, 42]);
-  assert.deepEqual(flushesOf({ valueBytes: 1_000_000, intervals: 30 }), [14, 28]);
+test("a busy member does not defer the flush that a due Raft snapshot waits for", () => {
+  assert.deepEqual(flushesOf({ putsPerInterval: 30, snapshotCount: 100 }), [4, 8, 12, 16, 20]);
 });
 
-test("the flush that a due Raft snapshot waits for is not deferred", () => {
-  assert.deepEqual(flushesOf({ putsPerInterval: 15, snapshotCount: 100 }), [7, 14]);
-});
-
-test("a full write buffer is flushed at once", () => {
+test("a busy member flushes when its write buffer is full", () => {
   assert.ok(flushesOf({ putsPerInterval: 100, layerBytesMax: 200_000 }).length >= 10);
 });

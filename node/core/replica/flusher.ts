@@ -14,8 +14,10 @@ export interface FlusherOptions {
   readonly clock: Clock;
   /** etcd's `--backend-batch-interval`. */
   readonly intervalMs: number;
-  /** Says whether a flush at this index may wait for more changes. Without it, every interval ends with a flush. */
-  readonly mayDefer?: ((index: number) => boolean) | undefined;
+  /** Says, once per interval, whether the main thread has been busy lately. Without it, every interval ends with a flush. */
+  readonly wasBusy?: (() => boolean) | undefined;
+  /** Says whether a flush at this index would be followed by a Raft snapshot. Such a flush is not deferred. */
+  readonly isSnapshotDue: (index: number) => boolean;
   /** The write buffer size that triggers an early flush. Applying pauses if the buffer gets this large during a flush. */
   readonly layerBytesMax: number;
   /** Returns the state after the last fully applied entry. */
@@ -32,20 +34,11 @@ export interface FlusherOptions {
 }
 
 /**
- * The WAL already makes a change durable, and a flush of few changes rewrites two index pages for each of them. So a flush
- * waits until one of these limits is reached. They bound the replay after a crash, and how far the store's size lags.
+ * A flush of few changes rewrites two index pages for each of them, which costs a busy member a fifth of its CPU time. So
+ * that member waits for more, up to these limits. Other members do not, because a larger flush delays the WAL's syncs.
+ * The records include those that a compaction has removed.
  */
-const deferral = {
-  intervals: 50,
-  /** The intervals without a new entry. It is also how seldom a member without changes looks for any. */
-  quietIntervals: 5,
-  writes: 1000,
-  /** These include the records that a compaction has removed. */
-  records: 5000,
-  /** A larger flush would delay the WAL's syncs, but one a second is the least that a busy member can afford. */
-  bytes: 2 << 20,
-  intervalsForBytes: 10,
-} as const;
+const deferral = { intervalsMax: 10, writesMax: 1000, recordsMax: 5000 } as const;
 
 export class Flusher {
   readonly #options: FlusherOptions;
@@ -56,8 +49,6 @@ export class Flusher {
   #isSuspended = false;
   #timer: Timer | undefined;
   #intervalsSinceFlush = 0;
-  /** For how many intervals the last entry has been the same. */
-  #quiet = { index: 0, intervals: 0 };
   #idleCallbacks: (() => void)[] = [];
 
   constructor(options: FlusherOptions, durableIndex: number) {
@@ -67,31 +58,20 @@ export class Flusher {
 
   start(): void {
     if (this.#isStopped) return;
-    const { clock, intervalMs, mayDefer } = this.#options;
-    const intervals = mayDefer === undefined || this.#hasChanges ? 1 : deferral.quietIntervals;
-    this.#timer = clock.after(intervals * intervalMs, () => {
-      if (this.#hasChanges && !this.#defers()) this.flushIfIdle();
+    this.#timer = this.#options.clock.after(this.#options.intervalMs, () => {
+      if (!this.#mayDefer()) this.flushIfIdle();
       this.start();
     });
   }
 
-  get #hasChanges(): boolean {
-    const { overlay, lastStartedIndex } = this.#options;
-    return lastStartedIndex() > this.#durableIndex || overlay.activeBytes > 0 || overlay.hasPostponed;
-  }
-
-  #defers(): boolean {
-    const { overlay, mayDefer, lastStartedIndex } = this.#options;
-    const index = lastStartedIndex();
-    this.#quiet = { index, intervals: index === this.#quiet.index ? this.#quiet.intervals + 1 : 0 };
-    const intervalsMax =
-      overlay.activeBytes < deferral.bytes ? deferral.intervals : deferral.intervalsForBytes;
+  #mayDefer(): boolean {
+    const { overlay, wasBusy, isSnapshotDue, lastStartedIndex } = this.#options;
     return (
-      mayDefer?.(index) === true &&
-      ++this.#intervalsSinceFlush < intervalsMax &&
-      this.#quiet.intervals < deferral.quietIntervals &&
-      overlay.activeCount("index") < deferral.writes &&
-      overlay.activeCount("key") < deferral.records
+      wasBusy?.() === true &&
+      !isSnapshotDue(lastStartedIndex()) &&
+      ++this.#intervalsSinceFlush < deferral.intervalsMax &&
+      overlay.activeCount("index") < deferral.writesMax &&
+      overlay.activeCount("key") < deferral.recordsMax
     );
   }
 
