@@ -19,7 +19,7 @@ const block =
 export function writePages(table: Table, rounds: number): void {
   const before = blockOf(pagePath).split(/^(?=## )/m);
   const machine = `${cpus().length} cores (${cpus()[0]?.model}) with ${Math.round(totalmem() / 1024 ** 3)} GiB of memory`;
-  const origin = `Measured with etcdlike ${buildVersion} and etcd ${compatibleVersion}, in ${rounds} rounds on ${machine}.`;
+  const origin = `Measured with etcdlike ${buildVersion} and etcd ${compatibleVersion}, in ${rounds} ${rounds === 1 ? "round" : "rounds"} on ${machine}.`;
   const texts = sections.map(({ title, text, rows }) =>
     rows.some((row) => isMeasured(table, row))
       ? `## ${title}\n${text}\n\n${resultsOf(table, rows)}\n${origin}\n`
@@ -93,6 +93,7 @@ function cellsOf(table: Table, workload: string, measure: string, peer = "etcd")
 
 function withSpread(values: readonly number[]): string {
   const text = (value: number): string => value.toLocaleString("en", { maximumSignificantDigits: 3 });
+  if (values.length === 1) return text(median(values));
   return `${text(median(values))} (${text(Math.min(...values))}–${text(Math.max(...values))})`;
 }
 
