@@ -122,7 +122,7 @@ function register(registry: Registry, families: readonly Family[]): void {
 
 /**
  * Adds prom-client's metrics. It reports the time between two ticks of a 10 ms timer as the event loop's lag, and that timer
- * would be most of an idle member's CPU time. The timer therefore ticks every 100 ms, and the 90 ms are taken off.
+ * would cause most of an idle member's wake-ups. The timer therefore ticks every 100 ms, and the 90 ms are taken off.
  */
 function addNodeMetrics(registry: Registry): void {
   collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: 100 });

@@ -7,7 +7,8 @@ import { after, before, test } from "node:test";
 import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import { checkout, packageVersion, releases } from "../release/version.ts";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
-import { type Cli, helmFor, kubectlFor } from "./support/kubectl.ts";
+import { apply, type Cli, helmFor, kubectlFor } from "./support/kubectl.ts";
+import { exemptionFrom } from "./support/strictness.ts";
 
 const chart = join("charts", "etcdlike");
 const inNamespace = ["--namespace", "system"];
@@ -21,7 +22,9 @@ before(async () => {
   plane = await startControlPlane();
   kubectl = await kubectlFor(plane.adminKubeconfig);
   helm = await helmFor(plane.adminKubeconfig, plane.dir);
-  await kubectl("create", "namespace", "system");
+  // The NetworkPolicies of the released charts have a named port.
+  const metadata = { name: "system", labels: exemptionFrom("numeric-ports") };
+  await apply(kubectl, { apiVersion: "v1", kind: "Namespace", metadata });
 });
 after(() => plane.stop());
 
