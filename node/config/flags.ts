@@ -80,7 +80,7 @@ const memberFlags: readonly FlagSpec[] = [
     "backend-batch-interval",
     "duration",
     "0s",
-    "Interval at which applied changes are flushed to the store's file. 0 means 100ms, and up to 1s while the member's main thread is busy.",
+    "Interval at which applied changes are flushed to the store's file. 0 means 100ms, and up to 1s while writes keep arriving.",
   ),
   inert(
     "backend-batch-limit",

@@ -10,7 +10,8 @@ import { emptyConfState } from "../raft/conf-state.ts";
 import { Flusher } from "./flusher.ts";
 
 const usual = {
-  isBusy: true,
+  defers: true,
+  lastPutInterval: Infinity,
   putsPerInterval: 1,
   removalsPerInterval: 0,
   layerBytesMax: Infinity,
@@ -19,7 +20,7 @@ const usual = {
 
 /** Applies puts for 20 intervals, and returns the numbers of the intervals that had a flush. */
 function flushesOf(changes: Partial<typeof usual>): number[] {
-  const { isBusy, putsPerInterval, removalsPerInterval, layerBytesMax, snapshotCount } = {
+  const { defers, lastPutInterval, putsPerInterval, removalsPerInterval, layerBytesMax, snapshotCount } = {
     ...usual,
     ...changes,
   };
@@ -40,7 +41,7 @@ function flushesOf(changes: Partial<typeof usual>): number[] {
         defer() {},
       },
       intervalMs: 100,
-      wasBusy: () => isBusy,
+      mayDefer: defers ? (at) => at - flushedIndex <= snapshotCount : undefined,
       layerBytesMax,
       appliedState: () => ({
         index,
@@ -51,7 +52,6 @@ function flushesOf(changes: Partial<typeof usual>): number[] {
       }),
       lastStartedIndex: () => index,
       whenSynced: (_, done) => done(),
-      isSnapshotDue: (at) => at - flushedIndex > snapshotCount,
       onFlushed(state) {
         flushedIndex = state.index;
         flushes.push(interval);
@@ -61,7 +61,7 @@ function flushesOf(changes: Partial<typeof usual>): number[] {
   );
   flusher.start();
   for (interval = 1; interval <= 20; interval++) {
-    for (let i = 0; i < putsPerInterval; i++) {
+    for (let i = 0; i < putsPerInterval && interval <= lastPutInterval; i++) {
       const txn = store.beginWrite();
       txn.put({ key: utf8(`key-${index++}`), value: new Uint8Array(1000), lease: noLease });
       txn.end();
@@ -73,23 +73,28 @@ function flushesOf(changes: Partial<typeof usual>): number[] {
   return flushes;
 }
 
-test("a member that is not busy flushes after every interval", () => {
-  assert.equal(flushesOf({ isBusy: false }).length, 20);
+test("an explicit interval ends with a flush every time", () => {
+  assert.equal(flushesOf({ defers: false }).length, 20);
 });
 
-test("a busy member with few changes flushes after every tenth interval", () => {
+test("the first interval without an entry ends with a flush", () => {
+  assert.deepEqual(flushesOf({ lastPutInterval: 1 }), [2]);
+  assert.deepEqual(flushesOf({ lastPutInterval: 13 }), [10, 14]);
+});
+
+test("a steady trickle of writes is flushed after every tenth interval", () => {
   assert.deepEqual(flushesOf({}), [10, 20]);
 });
 
-test("a busy member flushes after 1,000 writes, or when a compaction has removed 5,000 records", () => {
+test("a member flushes after 1,000 writes, or when a compaction has removed 5,000 records", () => {
   assert.deepEqual(flushesOf({ putsPerInterval: 200 }), [5, 10, 15, 20]);
   assert.deepEqual(flushesOf({ removalsPerInterval: 800 }), [7, 14]);
 });
 
-test("a busy member does not defer the flush that a due Raft snapshot waits for", () => {
+test("a member does not defer the flush that a due Raft snapshot waits for", () => {
   assert.deepEqual(flushesOf({ putsPerInterval: 30, snapshotCount: 100 }), [4, 8, 12, 16, 20]);
 });
 
-test("a busy member flushes when its write buffer is full", () => {
+test("a member flushes when its write buffer is full", () => {
   assert.ok(flushesOf({ putsPerInterval: 100, layerBytesMax: 200_000 }).length >= 10);
 });

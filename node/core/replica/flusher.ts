@@ -14,10 +14,8 @@ export interface FlusherOptions {
   readonly clock: Clock;
   /** etcd's `--backend-batch-interval`. */
   readonly intervalMs: number;
-  /** Says, once per interval, whether the main thread has been busy lately. Without it, every interval ends with a flush. */
-  readonly wasBusy?: (() => boolean) | undefined;
-  /** Says whether a flush at this index would be followed by a Raft snapshot. Such a flush is not deferred. */
-  readonly isSnapshotDue: (index: number) => boolean;
+  /** Says whether a flush at this index may wait for more changes. Without it, every interval ends with a flush. */
+  readonly mayDefer?: ((index: number) => boolean) | undefined;
   /** The write buffer size that triggers an early flush. Applying pauses if the buffer gets this large during a flush. */
   readonly layerBytesMax: number;
   /** Returns the state after the last fully applied entry. */
@@ -34,9 +32,9 @@ export interface FlusherOptions {
 }
 
 /**
- * A flush of few changes rewrites two index pages for each of them, which costs a busy member a fifth of its CPU time. So
- * that member waits for more, up to these limits. Other members do not, because a larger flush delays the WAL's syncs.
- * The records include those that a compaction has removed.
+ * A flush of few changes rewrites two index pages for each of them, and the WAL has already made them durable. So while
+ * entries keep arriving, a flush waits up to these limits. A larger one would delay the WAL's syncs. The records include
+ * those that a compaction has removed.
  */
 const deferral = { intervalsMax: 10, writesMax: 1000, recordsMax: 5000 } as const;
 
@@ -49,6 +47,7 @@ export class Flusher {
   #isSuspended = false;
   #timer: Timer | undefined;
   #intervalsSinceFlush = 0;
+  #indexAtInterval = 0;
   #idleCallbacks: (() => void)[] = [];
 
   constructor(options: FlusherOptions, durableIndex: number) {
@@ -65,10 +64,12 @@ export class Flusher {
   }
 
   #mayDefer(): boolean {
-    const { overlay, wasBusy, isSnapshotDue, lastStartedIndex } = this.#options;
+    const { overlay, mayDefer, lastStartedIndex } = this.#options;
+    const indexBefore = this.#indexAtInterval;
+    this.#indexAtInterval = lastStartedIndex();
     return (
-      wasBusy?.() === true &&
-      !isSnapshotDue(lastStartedIndex()) &&
+      this.#indexAtInterval > indexBefore &&
+      mayDefer?.(this.#indexAtInterval) === true &&
       ++this.#intervalsSinceFlush < deferral.intervalsMax &&
       overlay.activeCount("index") < deferral.writesMax &&
       overlay.activeCount("key") < deferral.recordsMax

@@ -174,14 +174,23 @@ export class ReplicaComponents {
   }
 
   #createFlusher(durableIndex: number): Flusher {
-    const { clock, flushIntervalMs, wasBusy, flushBytesMax, metrics } = this.#options;
+    const {
+      clock,
+      flushIntervalMs,
+      defersFlushes,
+      flushBytesMax,
+      quotaBytes = Infinity,
+      metrics,
+    } = this.#options;
+    // A due Raft snapshot waits for the flush, and maintenance must see the size of a store whose quota is small.
+    const mayDefer = (index: number) =>
+      !this.snapshotter.isDue(index) && this.overlay.activeBytes < quotaBytes / 100;
     return new Flusher(
       {
         overlay: this.overlay,
         clock,
         intervalMs: flushIntervalMs,
-        wasBusy,
-        isSnapshotDue: (index) => this.snapshotter.isDue(index),
+        mayDefer: defersFlushes === true ? mayDefer : undefined,
         layerBytesMax: flushBytesMax,
         appliedState: () => this.appliedState(),
         lastStartedIndex: () => this.applyLoop.lastStartedIndex,
