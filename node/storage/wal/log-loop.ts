@@ -55,6 +55,11 @@ export type LogResponse =
 
 /** The size at which a batch is written without collecting more commands, so that its first entries are not delayed. */
 const batchBytesMax = 8 << 20;
+/**
+ * A sync is usually followed by a new commit index. That waits for the next entries, up to this long after the sync. The
+ * time must be short, because --force-new-cluster drops the entries above the commit index in the WAL.
+ */
+const commitWaitMs = 5;
 
 /** Runs the loop in a worker thread. It returns when the WAL is closed, or after it has reported a failure. */
 export function runLogLoop(data: LogWorkerData, disk: Disk): void {
@@ -82,6 +87,8 @@ class LogLoop {
   #request = 0;
   #snapTimes: SnapTimes | undefined;
   #isClosing = false;
+  #sleepMs = Infinity;
+  #unreportedBytes = 0;
 
   constructor(data: LogWorkerData, disk: Disk, port: MessagePort) {
     this.#queue = new QueueReceiver(data.memory);
@@ -102,7 +109,7 @@ class LogLoop {
         if (!this.#wal.prepare()) this.#sleep();
         continue;
       }
-      const bytes = this.#wal.pendingBytes;
+      const bytes = this.#unreportedBytes + this.#wal.pendingBytes;
       const points = failpoints.active;
       points?.reach("raftBeforeSave");
       const startedAt = performance.now();
@@ -113,10 +120,15 @@ class LogLoop {
       if (this.#request > 0) {
         points?.reach("walBeforeSync");
         this.#wal.sync();
+        this.#sleepMs = commitWaitMs;
         points?.reach("walAfterSync");
         syncSeconds = (performance.now() - writtenAt) / 1000;
       }
       points?.reach("raftAfterSave");
+      // Nothing waits for a commit index, so the main thread is not woken for it.
+      const isSilent = count === 1 && this.#queue.kind === commandKinds.hardState;
+      this.#unreportedBytes = isSilent ? bytes : 0;
+      if (isSilent) continue;
       const snapTimes = this.#snapTimes;
       const batch = { bytes, writeSeconds, syncSeconds };
       if (snapTimes === undefined && this.#stats.put(batch)) post(this.#request);
@@ -129,7 +141,8 @@ class LogLoop {
   /** Waits for commands. The main thread may write to the WAL meanwhile. */
   #sleep(): void {
     this.#wal.handOver(this.#end);
-    this.#queue.wait();
+    this.#queue.wait(this.#sleepMs);
+    this.#sleepMs = Infinity;
     this.#wal.takeOver(this.#end);
   }
 
@@ -159,6 +172,8 @@ class LogLoop {
         return true;
       case commandKinds.sync:
         this.#request = number;
+        return true;
+      case commandKinds.respond:
         return true;
       case commandKinds.snapshot:
         this.#saveSnapshot(body);

@@ -32,7 +32,7 @@ test("commands arrive intact and in order, however often the queue becomes empty
       if (offset < 0) continue;
       sender.bytes.set(body, offset);
       bodies.push(body);
-    } else if (choice === 2) sender.expose();
+    } else if (choice === 2) sender.publishSoon();
     else if (choice === 3) receiver.free();
     else if (receiver.next()) {
       assert.deepEqual([receiver.number, receiver.body.slice()], [taken, bodies[taken]]);

@@ -25,6 +25,8 @@ export const commandKinds = {
   large: 6,
   /** Installs a leader's snapshot. The body is a float64 length, a raftpb.HardState of that length, a raftpb.Snapshot. */
   install: 7,
+  /** Only makes the worker respond, which it does not do for a HardState alone. */
+  respond: 8,
 } as const;
 
 const unitBytes = 8;
@@ -34,7 +36,9 @@ const consumedSlot = 1;
 const lockSlot = 2;
 /** The control slot with the queue position that maps to offset 0 of the ring. It changes only on an empty queue. */
 const originSlot = 3;
-const controlBytes = 16;
+/** The control slot that is 1 if the worker's current or last sleep has a timeout. */
+const timedSlot = 4;
+const controlBytes = 20;
 
 /** The holder of the WAL write lock. Shared memory starts zeroed, so the worker holds the lock first. */
 const holders = { worker: 0, none: 1, main: 2 } as const;
@@ -103,14 +107,15 @@ export class QueueSender {
     return start * unitBytes + headerBytes;
   }
 
-  /** Makes all queued commands visible to the worker without waking it. A worker that is awake consumes them soon. */
-  expose(): void {
+  /** Like `publish`, but does not wake a worker whose sleep has a timeout. */
+  publishSoon(): void {
     Atomics.store(this.#control, publishedSlot, this.#position);
+    if (Atomics.load(this.#control, timedSlot) === 0) Atomics.notify(this.#control, publishedSlot);
   }
 
   /** Makes all commands visible to the worker, and wakes it. */
   publish(): void {
-    this.expose();
+    Atomics.store(this.#control, publishedSlot, this.#position);
     Atomics.notify(this.#control, publishedSlot);
   }
 
@@ -189,10 +194,11 @@ export class QueueReceiver {
     }
   }
 
-  /** Sleeps, without the WAL write lock, until a command is published. Call it only after `next` has returned false. */
-  wait(): void {
+  /** Sleeps without the WAL write lock, until it is woken or times out. Call it only after `next` has returned false. */
+  wait(timeoutMs = Infinity): void {
     Atomics.store(this.#control, lockSlot, holders.none);
-    Atomics.wait(this.#control, publishedSlot, this.#published);
+    Atomics.store(this.#control, timedSlot, Number(timeoutMs < Infinity));
+    Atomics.wait(this.#control, publishedSlot, this.#published, timeoutMs);
     // The main thread may have taken the lock meanwhile.
     while (Atomics.compareExchange(this.#control, lockSlot, holders.none, holders.worker) !== holders.none) {
       Atomics.wait(this.#control, lockSlot, holders.main);

@@ -1,13 +1,15 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import type { FatalError } from "../../lib/fatal.ts";
 import { eventually } from "../../lib/testing/eventually.ts";
+import { raftCodecs } from "../../wire/raft-codec.ts";
 import { type Disk, nodeDisk } from "../disk.ts";
 import { createLog, openLog } from "./open-log.ts";
+import { segmentName } from "./segments.ts";
 import { faultyDisk } from "./testing/faulty-disk.ts";
 import { entry, hardState, metadata, snapshotAt } from "./testing/log.ts";
 import { type WorkerLogOptions, WorkerLogStore } from "./worker-log-store.ts";
@@ -81,17 +83,20 @@ test("appends submitted during a sync share the next sync", async (t) => {
 for (const isAlone of [false, true]) {
   const who = isAlone ? "on a single member" : "on a member with peers";
   test(`an append without a completion callback is written promptly ${who}, and becomes durable with a later sync`, async (t) => {
-    let writes = 0;
-    const metrics = { onWrite: () => writes++ };
-    const { memberDir, store } = start(t, { metrics, isAlone: () => isAlone });
-    await synced(store, 1);
-    store.append({ hardState: hardState(1), entries: [] });
-    await eventually(() => writes >= 2);
-    assert.equal(writes, 2);
-    assert.equal(openLog({ disk: nodeDisk, memberDir }).contents.hardState.commit, 1);
-    store.append({ hardState: undefined, entries: [entry(2), entry(3)] });
-    await synced(store, 4);
-    assert.equal(openLog({ disk: nodeDisk, memberDir }).contents.entries.length, 4);
+    const { memberDir, store } = start(t, { isAlone: () => isAlone });
+    const segment = join(memberDir, "wal", segmentName({ sequence: 0, firstIndex: 0 }));
+    // The appends come before, at and after the end of the worker's timed sleep.
+    for (let index = 1; index <= 24; index++) {
+      await synced(store, index);
+      if (index % 8 > 0) await delay(index % 8);
+      const state = hardState(index);
+      store.append({ hardState: state, entries: [] });
+      await eventually(() => readFileSync(segment).includes(Buffer.from(raftCodecs.HardState.encode(state))));
+    }
+    assert.equal(openLog({ disk: nodeDisk, memberDir }).contents.hardState.commit, 24);
+    store.append({ hardState: undefined, entries: [entry(25), entry(26)] });
+    await synced(store, 27);
+    assert.equal(openLog({ disk: nodeDisk, memberDir }).contents.entries.length, 27);
     await closed(store);
   });
 }
@@ -105,6 +110,32 @@ test("appends without a completion callback do not get stuck when the ring buffe
   await synced(store, 201);
   assert.equal(openLog({ disk: nodeDisk, memberDir }).contents.entries.length, 201);
   await closed(store);
+});
+
+test("a commit index does not wake the main thread, and its bytes are reported with the next write", async (t) => {
+  const reported: number[] = [];
+  const { memberDir, store } = start(t, { metrics: { onWrite: ({ bytes }) => reported.push(bytes) } });
+  const endOfWal = () => openLog({ disk: nodeDisk, memberDir }).position.offset;
+  const before = endOfWal();
+  store.append({ hardState: hardState(0), entries: [] });
+  await eventually(() => store.queuedBytes === 0);
+  await synced(store, 1);
+  const writes = [...reported];
+  await closed(store);
+  assert.deepEqual(writes, [endOfWal() - before]);
+});
+
+test("an entry that is larger than the ring does not get stuck behind a commit index", async (t) => {
+  const { store } = start(t, { ringBytes: 4096 });
+  t.after(() => closed(store));
+  for (let index = 1; index <= 20; index++) {
+    let isDone = false;
+    store.append({ hardState: hardState(index - 1), entries: [] });
+    store.append({ hardState: undefined, entries: [entry(index, 5000)] }, () => {
+      isDone = true;
+    });
+    await eventually(() => isDone);
+  }
 });
 
 test("closing completes all submitted appends", async (t) => {

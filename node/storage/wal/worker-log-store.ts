@@ -69,9 +69,6 @@ const ringBytesDefault = 16 << 20;
 /** The queue limit is far above what Raft allows to be in flight, so only an unresponsive disk reaches it. */
 const queueBytesMaxDefault = 1 << 30;
 
-/** How long the write of a new commit index may be delayed, so that it can be batched with the next append. */
-const wakeDelayMs = 5;
-
 const workerModule = siblingModule(import.meta.url, "log-worker");
 
 export class WorkerLogStore implements LogStore {
@@ -82,7 +79,6 @@ export class WorkerLogStore implements LogStore {
   readonly #worker: Worker;
   readonly #smallAppends: SmallAppends;
   readonly #stats = new BatchStats();
-  #wakeTimer: NodeJS.Timeout | undefined;
   /** The commands that do not fit into the ring yet, in order. */
   #waiting: PendingCommand[] = [];
   #waitingBytes = 0;
@@ -134,7 +130,7 @@ export class WorkerLogStore implements LogStore {
       this.#putEncoded(commandKinds.hardState, 0, raftCodecs.HardState, append.hardState);
     }
     if (done !== undefined) this.#putRequest(commandKinds.sync, noBytes, done);
-    if (done === undefined && !this.isFull && !this.#isAlone) this.#publishSoon();
+    if (done === undefined && !this.isFull && !this.#isAlone) this.#queue.publishSoon();
     else this.#queue.publish();
     this.#checkQueueLimit();
   }
@@ -237,7 +233,10 @@ export class WorkerLogStore implements LogStore {
   #tryPut({ kind, number, body }: PendingCommand): boolean {
     if (body.length > this.#queue.bodyBytesMax) {
       // A large command waits for an empty queue: its body is outside the ring, so the ring's size does not bound it.
-      if (this.#queue.queuedBytes > 0) return false;
+      if (this.#queue.queuedBytes > 0) {
+        this.#queue.put(commandKinds.respond, 0, 0);
+        return false;
+      }
       assert(this.#queue.put(commandKinds.large, kind, 0) >= 0, "a command fits into the empty ring");
       // The command is not published yet, so its message arrives before the worker looks for it.
       this.#worker.postMessage({ number, body } satisfies LargeCommand);
@@ -259,19 +258,6 @@ export class WorkerLogStore implements LogStore {
     }
     this.#waiting = this.#waiting.slice(count);
     this.#queue.publish();
-  }
-
-  /**
-   * Queues the commands, and wakes the worker after `wakeDelayMs` unless it has consumed them by then. Under load, a
-   * member with peers thus writes its commit index with the next entries, which halves the wakeups. The delay must be
-   * short, because --force-new-cluster drops the entries above the commit index in the WAL.
-   */
-  #publishSoon(): void {
-    this.#queue.expose();
-    this.#wakeTimer ??= setTimeout(() => {
-      this.#wakeTimer = undefined;
-      if (!this.#hasFailed && this.#queue.queuedBytes > 0) this.#queue.publish();
-    }, wakeDelayMs);
   }
 
   #startWorker(workerData: LogWorkerData): Worker {
