@@ -10,12 +10,12 @@ export const noMessages: readonly Message[] = [];
 export type MessageFields = Partial<Message> & { readonly type: MessageType; readonly to: NodeId };
 
 /** Creates a Raft message with all fields in a fixed order, so that V8 sees a single object shape. */
-export function newMessage(fields: MessageFields): Message {
+export function newMessage(fields: MessageFields, defaultFrom = noNode, term = fields.term ?? 0): Message {
   return {
     type: fields.type,
     to: fields.to,
-    from: fields.from ?? noNode,
-    term: fields.term ?? 0,
+    from: fields.from ?? defaultFrom,
+    term,
     logTerm: fields.logTerm ?? 0,
     index: fields.index ?? 0,
     entries: fields.entries ?? noEntries,

@@ -166,7 +166,7 @@ export class Raft {
    * forwarded proposals and reads carry none, because they are valid in any term. All others carry the current term.
    */
   send(fields: MessageFields): void {
-    const message = newMessage({ ...fields, from: fields.from ?? this.id, term: this.#termOf(fields) });
+    const message = newMessage(fields, this.id, this.#termOf(fields));
     if (waitsForDisk(message.type)) {
       this.messagesAfterAppend.push(message);
       return;

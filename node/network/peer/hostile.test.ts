@@ -3,6 +3,7 @@
 // transport.test.ts.
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { test } from "node:test";
 import { concatBytes, utf8 } from "../../lib/bytes.ts";
@@ -70,6 +71,25 @@ async function flood(member: TestMember, start: string | Uint8Array): Promise<st
   socket.write(start, more);
   return closed;
 }
+
+test(
+  "a stream request that is pipelined behind another stream does not break the sender",
+  liveness,
+  async (t) => {
+    const member = await startMember(t, 1);
+    member.transport.addPeer(two, ["http://127.0.0.1:1"]);
+    const { socket, closed } = open(member);
+    const requests = ["msgapp", "message"].map((kind) =>
+      head("GET", `/raft/stream/${kind}/2`, { "X-Raft-To": "1" }),
+    );
+    socket.write(requests.join(""));
+    await once(socket, "data");
+    member.transport.send([{ ...heartbeat, from: one, to: two }]);
+    socket.end();
+    assert.match(await closed, /^HTTP\/1\.1 200 /);
+    assert.equal((await fetch(`http://127.0.0.1:${member.port}/raft/probing`)).status, 200);
+  },
+);
 
 test("every route aborts an endless body, even a route that ignores it", liveness, async (t) => {
   const disk = new SmallDisk();

@@ -96,7 +96,9 @@ export function serveStream(
   }
   // Disable the idle timeout: the peer sends nothing more here, and the stream writer detects if it stops reading.
   request.setTimeout(0);
-  response.writeHead(200);
+  // The body has no chunks and ends with the connection, so both sides can bypass Node's HTTP layer for each message.
+  response.removeHeader("Transfer-Encoding");
+  response.writeHead(200, { Connection: "close" });
   response.flushHeaders();
   transport.attach(from, kind, response);
 }

@@ -132,7 +132,7 @@ export class StreamReader {
       settings.metrics.receivedBytes(from, bytes);
       this.#options.deliver(message);
     });
-    response.on("data", (chunk: Uint8Array) => {
+    readStream(response, (chunk) => {
       if (request.destroyed) return;
       try {
         decoder.push(chunk);
@@ -195,6 +195,13 @@ export class StreamReader {
     const { settings, peerId } = this.#options;
     return { "local-member-id": hexId(settings.local.nodeId), "remote-peer-id": hexId(peerId) };
   }
+}
+
+/** A body that ends with the connection is read from the socket, once the bytes that came with the headers are delivered. */
+function readStream(response: IncomingMessage, onData: (chunk: Uint8Array) => void): void {
+  const { headers, socket } = response.on("data", onData);
+  if (headers["transfer-encoding"] !== undefined || headers["content-length"] !== undefined) return;
+  setImmediate(() => socket.removeAllListeners("data").on("data", onData));
 }
 
 function isRefused(error: unknown): boolean {

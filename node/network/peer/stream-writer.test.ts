@@ -51,6 +51,7 @@ function quickConnection(): { readonly response: ServerResponse; readonly turns:
   };
   const response = new ServerResponse(new IncomingMessage(socket));
   response.assignSocket(socket);
+  response.removeHeader("Transfer-Encoding");
   response.flushHeaders();
   return { response, turns };
 }

@@ -42,6 +42,7 @@ interface Connection {
 
 export class StreamWriter {
   readonly #options: StreamWriterOptions;
+  readonly #peerLabel: string;
   #connection: Connection | undefined;
   #queue: Message[] = [];
   /** The encoded size of each message in the queue. */
@@ -51,6 +52,7 @@ export class StreamWriter {
 
   constructor(options: StreamWriterOptions) {
     this.#options = options;
+    this.#peerLabel = hexId(options.peerId);
   }
 
   get isConnected(): boolean {
@@ -58,8 +60,8 @@ export class StreamWriter {
   }
 
   /**
-   * Starts to stream messages on an HTTP response whose headers were sent. The previous stream is closed, because the
-   * peer no longer reads it.
+   * Starts to stream messages on an HTTP response whose headers were sent, and whose body is not chunked. The previous
+   * stream is closed, because the peer no longer reads it.
    */
   attach(response: ServerResponse): void {
     const { settings, kind, status } = this.#options;
@@ -97,7 +99,7 @@ export class StreamWriter {
     this.#queue.push(message);
     this.#sizes.push(bytes);
     this.#queueBytes += bytes;
-    this.#scheduleFlush(queueMicrotask);
+    this.#scheduleFlush(process.nextTick);
     return true;
   }
 
@@ -122,7 +124,7 @@ export class StreamWriter {
   #flush(): void {
     const connection = this.#connection;
     if (connection === undefined) return;
-    while (this.#queue.length > 0 && connection.response.writableLength < writeBytesMax) {
+    if (this.#queue.length > 0 && connection.response.writableLength < writeBytesMax) {
       this.#write(connection, this.#nextBatch(connection));
     }
   }
@@ -147,7 +149,8 @@ export class StreamWriter {
   #write(connection: Connection, bytes: Uint8Array): void {
     const { clock, metrics } = this.#options.settings;
     connection.pendingWrites++;
-    connection.response.write(bytes, () => {
+    // The response to a pipelined request has no socket until its turn.
+    (connection.response.socket ?? connection.response).write(bytes, () => {
       connection.pendingWrites--;
       if (bytes.length >= reusedBytesMin) connection.spareBuffer = bytes;
       if (connection !== this.#connection || this.#queue.length === 0) return;
@@ -155,7 +158,7 @@ export class StreamWriter {
       // batch after batch would block the loop until the peer has caught up.
       this.#scheduleFlush((flush) => clock.defer(flush));
     });
-    metrics.sentBytes(hexId(this.#options.peerId), bytes.length);
+    metrics.sentBytes(this.#peerLabel, bytes.length);
   }
 
   #scheduleHeartbeat(connection: Connection): void {
@@ -207,7 +210,7 @@ export class StreamWriter {
 }
 
 function takeBuffer(connection: Connection, bytes: number): Uint8Array {
-  if (bytes < reusedBytesMin) return new Uint8Array(bytes);
+  if (bytes < reusedBytesMin) return Buffer.allocUnsafe(bytes);
   const { spareBuffer } = connection;
   if (spareBuffer === undefined || spareBuffer.buffer.byteLength < bytes) {
     const roundedBytes = Math.ceil(bytes / roundingBytes) * roundingBytes;

@@ -57,6 +57,28 @@ test("messages arrive in order and intact on both the msgapp stream and the mess
   assert.deepEqual(one.unreachable, []);
 });
 
+for (const isChunked of [true, false]) {
+  test(`a stream ${isChunked ? "with" : "without"} chunks may begin in the packet of its headers, and is reopened when it ends`, async (t) => {
+    const one = await startMember(t, 1);
+    const sent = Array.from({ length: 20_000 }, (_, commit) =>
+      message("MsgHeartbeat", { from: other, to: one.id, term: 1, commit }),
+    );
+    const halves = [sent.slice(0, 10_000), sent.slice(10_000)];
+    const url = await fakePeer(t, (request, response) => {
+      const half = request.url?.includes("/message/") ? halves.shift() : undefined;
+      if (half === undefined) return;
+      const bytes = Buffer.concat(half.map(messageFrame));
+      if (!isChunked) response.removeHeader("Transfer-Encoding");
+      response.writeHead(200, { "X-Server-Version": compatibleVersion, Connection: "close" });
+      response.write(bytes.subarray(0, 200_001));
+      setTimeout(() => response.end(bytes.subarray(200_001)), 20);
+    });
+    one.transport.addPeer(other, [url]);
+    await eventually(() => one.received.length >= sent.length);
+    assert.deepEqual(one.received, sent);
+  });
+}
+
 test("a message larger than the write batch size arrives intact", async (t) => {
   const [one, two] = await startPair(t);
   const data = "x".repeat(5 * 1024 * 1024);
