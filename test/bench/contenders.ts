@@ -16,7 +16,8 @@ export interface Contender {
 
 /**
  * Parses comma-separated names: `etcd`, `etcd-3.7`, `etcdlike` (the sources of this checkout), `built` (the bundle in
- * the package and the images), or the directory of another checkout. Throws for any other name.
+ * the package and the images), `control` (floor-member.ts, only for "ordinary, three members"), or the directory of
+ * another checkout. Throws for any other name.
  */
 export function contendersOf(names: string): readonly Contender[] {
   return names.split(",").map((name) => {
@@ -24,9 +25,13 @@ export function contendersOf(names: string): readonly Contender[] {
     if (name === "etcd-3.7") return { name, kind: "etcd", tool: name };
     if (name === "etcdlike") return { name, kind: name, program: sourceProgram };
     if (name === "built") return { name, kind: "etcdlike", program: bundledProgram() };
+    if (name === "control")
+      return { name, kind: "etcdlike", program: resolve(import.meta.dirname, "floor-member.ts") };
     const program = resolve(name, "node", "bin.mjs");
     if (!existsSync(program)) {
-      throw new Error(`"${name}" is not etcd, etcd-3.7, etcdlike, built or the directory of a checkout`);
+      throw new Error(
+        `"${name}" is not etcd, etcd-3.7, etcdlike, built, control or the directory of a checkout`,
+      );
     }
     return { name, kind: "etcdlike", program };
   });

@@ -67,13 +67,12 @@ interface Scenario {
 
 const ordinaryDay: readonly Scenario[] = [
   { name: "ordinary, three members", run: (one) => measureOrdinaryCluster(one, divisor) },
-  { name: "ordinary, device", run: (one) => measureDeviceWrites(one, 4_096, divisor) },
-  { name: "ordinary, device", run: (one) => measureDeviceWrites(one, 500, divisor) },
+  { name: "ordinary, device", isOnce: true, run: (one) => measureDeviceWrites(one, 4_096, divisor) },
+  { name: "ordinary, device", isOnce: true, run: (one) => measureDeviceWrites(one, 500, divisor) },
 ];
 
 /**
- * Every result on the page has a spread, so each of these is measured in every round, and some are scaled down for
- * that.
+ * Every time on the page has a spread, so these are measured in every round, and some are scaled down for that.
  */
 const pageScenarios: readonly Scenario[] = [
   ...ordinaryDay,

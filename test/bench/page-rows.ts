@@ -56,7 +56,7 @@ export const sections: readonly { title: string; text: string; rows: readonly Ro
     title: "An ordinary day",
     text: `Most clusters are idle, or take about 100 writes a second. The store has 20,000 keys, and after a warm-up, puts update random ones at that rate for
 40 s. The three members have mTLS, a \`prev_kv\` watcher each, and no memory limit, which is the operator's default. The idle time is measured 30 s
-after the last put. The single member has no TLS, and its writes are counted at the block device, with the file system's journal.`,
+after the last put. The single member has no TLS, and its writes are counted at the block device in one round, with the file system's journal.`,
     rows: [
       row(idleCluster, "Three members, idle", "CPU ms/s"),
       row(ordinaryPuts, "Three members, puts of 4 kB", "CPU us/call", "median ms", "p99 ms", "private MiB"),
