@@ -80,7 +80,7 @@ const memberFlags: readonly FlagSpec[] = [
     "backend-batch-interval",
     "duration",
     "0s",
-    "Interval at which applied changes are flushed to the store's file. 0 means 100ms, and up to 1s while writes keep arriving.",
+    "Interval at which applied changes are flushed to the store's file. 0 means 100ms, up to 500ms under a light, steady load, and up to 1s while the member's main thread is busy.",
   ),
   inert(
     "backend-batch-limit",

@@ -267,7 +267,7 @@ function createReplica(
     snapshotCount: config.snapshotCount,
     snapshotCatchupEntries: config.snapshotCatchupEntries,
     flushIntervalMs: config.backendBatchIntervalMs ?? 100,
-    defersFlushes: config.backendBatchIntervalMs === undefined,
+    wasBusy: config.backendBatchIntervalMs === undefined ? busyCheck() : undefined,
     ...replicaSizes(),
     requestBytesMax: config.maxRequestBytes,
     compactionBatchRecords: config.compactionBatchLimit,
@@ -333,4 +333,16 @@ function logIdentity(config: MemberConfig, replica: Replica, log: Logger): void 
     "cluster-id": hexId(replica.clusterId),
     ...configLogFields(config),
   });
+}
+
+/** Returns a function that says whether the main thread was busy for half of the time over its last few calls. */
+function busyCheck(): () => boolean {
+  let last = performance.eventLoopUtilization();
+  let average = 0;
+  return () => {
+    const before = last;
+    last = performance.eventLoopUtilization();
+    average += ((performance.eventLoopUtilization(last, before).utilization || 0) - average) / 4;
+    return average >= 0.5;
+  };
 }

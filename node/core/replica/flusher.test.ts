@@ -10,8 +10,10 @@ import { emptyConfState } from "../raft/conf-state.ts";
 import { Flusher } from "./flusher.ts";
 
 const usual = {
-  defers: true,
+  hasExplicitInterval: false,
+  isBusy: true,
   lastPutInterval: Infinity,
+  valueBytes: 1000,
   putsPerInterval: 1,
   removalsPerInterval: 0,
   layerBytesMax: Infinity,
@@ -20,7 +22,16 @@ const usual = {
 
 /** Applies puts for 20 intervals, and returns the numbers of the intervals that had a flush. */
 function flushesOf(changes: Partial<typeof usual>): number[] {
-  const { defers, lastPutInterval, putsPerInterval, removalsPerInterval, layerBytesMax, snapshotCount } = {
+  const {
+    hasExplicitInterval,
+    isBusy,
+    lastPutInterval,
+    valueBytes,
+    putsPerInterval,
+    removalsPerInterval,
+    layerBytesMax,
+    snapshotCount,
+  } = {
     ...usual,
     ...changes,
   };
@@ -41,7 +52,7 @@ function flushesOf(changes: Partial<typeof usual>): number[] {
         defer() {},
       },
       intervalMs: 100,
-      mayDefer: defers ? (at) => at - flushedIndex <= snapshotCount : undefined,
+      wasBusy: hasExplicitInterval ? undefined : () => isBusy,
       layerBytesMax,
       appliedState: () => ({
         index,
@@ -52,6 +63,7 @@ function flushesOf(changes: Partial<typeof usual>): number[] {
       }),
       lastStartedIndex: () => index,
       whenSynced: (_, done) => done(),
+      isSnapshotDue: (at) => at - flushedIndex > snapshotCount,
       onFlushed(state) {
         flushedIndex = state.index;
         flushes.push(interval);
@@ -63,7 +75,7 @@ function flushesOf(changes: Partial<typeof usual>): number[] {
   for (interval = 1; interval <= 20; interval++) {
     for (let i = 0; i < putsPerInterval && interval <= lastPutInterval; i++) {
       const txn = store.beginWrite();
-      txn.put({ key: utf8(`key-${index++}`), value: new Uint8Array(1000), lease: noLease });
+      txn.put({ key: utf8(`key-${index++}`), value: new Uint8Array(valueBytes), lease: noLease });
       txn.end();
     }
     for (let i = 0; i < removalsPerInterval; i++) overlay.delete("key", recordKey(1, i, false));
@@ -74,27 +86,36 @@ function flushesOf(changes: Partial<typeof usual>): number[] {
 }
 
 test("an explicit interval ends with a flush every time", () => {
-  assert.equal(flushesOf({ defers: false }).length, 20);
+  assert.equal(flushesOf({ hasExplicitInterval: true }).length, 20);
 });
 
-test("the first interval without an entry ends with a flush", () => {
-  assert.deepEqual(flushesOf({ lastPutInterval: 1 }), [2]);
-  assert.deepEqual(flushesOf({ lastPutInterval: 13 }), [10, 14]);
+test("a light load is flushed after every fifth interval", () => {
+  assert.deepEqual(flushesOf({ isBusy: false }), [5, 10, 15, 20]);
 });
 
-test("a steady trickle of writes is flushed after every tenth interval", () => {
+test("a light load is flushed after the first interval without an entry", () => {
+  assert.deepEqual(flushesOf({ isBusy: false, lastPutInterval: 1 }), [2]);
+  assert.deepEqual(flushesOf({ isBusy: false, lastPutInterval: 7 }), [5, 8]);
+});
+
+test("a member that is not busy keeps its flushes small", () => {
+  for (const load of [{ putsPerInterval: 64 }, { valueBytes: 300_000 }, { removalsPerInterval: 64 }])
+    assert.equal(flushesOf({ isBusy: false, ...load }).length, 20, JSON.stringify(load));
+});
+
+test("a busy member with few changes flushes after every tenth interval", () => {
   assert.deepEqual(flushesOf({}), [10, 20]);
 });
 
-test("a member flushes after 1,000 writes, or when a compaction has removed 5,000 records", () => {
+test("a busy member flushes after 1,000 writes, or when a compaction has removed 5,000 records", () => {
   assert.deepEqual(flushesOf({ putsPerInterval: 200 }), [5, 10, 15, 20]);
   assert.deepEqual(flushesOf({ removalsPerInterval: 800 }), [7, 14]);
 });
 
-test("a member does not defer the flush that a due Raft snapshot waits for", () => {
+test("a busy member does not defer the flush that a due Raft snapshot waits for", () => {
   assert.deepEqual(flushesOf({ putsPerInterval: 30, snapshotCount: 100 }), [4, 8, 12, 16, 20]);
 });
 
-test("a member flushes when its write buffer is full", () => {
+test("a busy member flushes when its write buffer is full", () => {
   assert.ok(flushesOf({ putsPerInterval: 100, layerBytesMax: 200_000 }).length >= 10);
 });

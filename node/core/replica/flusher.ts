@@ -14,8 +14,10 @@ export interface FlusherOptions {
   readonly clock: Clock;
   /** etcd's `--backend-batch-interval`. */
   readonly intervalMs: number;
-  /** Says whether a flush at this index may wait for more changes. Without it, every interval ends with a flush. */
-  readonly mayDefer?: ((index: number) => boolean) | undefined;
+  /** Says, once per interval, whether the main thread has been busy lately. Without it, every interval ends with a flush. */
+  readonly wasBusy?: (() => boolean) | undefined;
+  /** Says whether a flush at this index would be followed by a Raft snapshot. Such a flush is not deferred. */
+  readonly isSnapshotDue: (index: number) => boolean;
   /** The write buffer size that triggers an early flush. Applying pauses if the buffer gets this large during a flush. */
   readonly layerBytesMax: number;
   /** Returns the state after the last fully applied entry. */
@@ -32,11 +34,14 @@ export interface FlusherOptions {
 }
 
 /**
- * A flush of few changes rewrites two index pages for each of them, and the WAL has already made them durable. So while
- * entries keep arriving, a flush waits up to these limits. A larger one would delay the WAL's syncs. The records include
- * those that a compaction has removed.
+ * A flush of few changes rewrites two index pages for each of them, and the WAL has already made them durable. So a flush
+ * waits for more, up to these limits. A larger flush delays the WAL's syncs, which is worth it only on a busy member, where
+ * it saves a fifth of the CPU time. The records include those that a compaction has removed.
  */
-const deferral = { intervalsMax: 10, writesMax: 1000, recordsMax: 5000 } as const;
+const deferrals = {
+  light: { intervals: 5, writes: 64, records: 64, bytes: 256 * 1024 },
+  busy: { intervals: 10, writes: 1000, records: 5000, bytes: Infinity },
+} as const;
 
 export class Flusher {
   readonly #options: FlusherOptions;
@@ -47,7 +52,7 @@ export class Flusher {
   #isSuspended = false;
   #timer: Timer | undefined;
   #intervalsSinceFlush = 0;
-  #indexAtInterval = 0;
+  #indexAtLastInterval = 0;
   #idleCallbacks: (() => void)[] = [];
 
   constructor(options: FlusherOptions, durableIndex: number) {
@@ -64,15 +69,20 @@ export class Flusher {
   }
 
   #mayDefer(): boolean {
-    const { overlay, mayDefer, lastStartedIndex } = this.#options;
-    const indexBefore = this.#indexAtInterval;
-    this.#indexAtInterval = lastStartedIndex();
+    const { overlay, wasBusy, isSnapshotDue, lastStartedIndex } = this.#options;
+    if (wasBusy === undefined) return false;
+    const [isBusy, index] = [wasBusy(), lastStartedIndex()];
+    // When writes end, the store's size and the commit index must reach the disk soon.
+    const hasNewEntries = index > this.#indexAtLastInterval;
+    this.#indexAtLastInterval = index;
+    const limits = isBusy ? deferrals.busy : deferrals.light;
     return (
-      this.#indexAtInterval > indexBefore &&
-      mayDefer?.(this.#indexAtInterval) === true &&
-      ++this.#intervalsSinceFlush < deferral.intervalsMax &&
-      overlay.activeCount("index") < deferral.writesMax &&
-      overlay.activeCount("key") < deferral.recordsMax
+      (isBusy || hasNewEntries) &&
+      !isSnapshotDue(index) &&
+      ++this.#intervalsSinceFlush < limits.intervals &&
+      overlay.activeCount("index") < limits.writes &&
+      overlay.activeCount("key") < limits.records &&
+      overlay.activeBytes < limits.bytes
     );
   }
 

@@ -71,8 +71,8 @@ export interface ReplicaOptions {
   readonly catchupBytesMax?: number;
   readonly pinnedBytesMax?: number;
   readonly flushIntervalMs: number;
-  /** Whether a flush may wait for more changes. Otherwise every interval ends with one. */
-  readonly defersFlushes?: boolean;
+  /** See FlusherOptions. */
+  readonly wasBusy?: (() => boolean) | undefined;
   /** The write buffer is flushed when it reaches this size, even before the flush interval has passed. */
   readonly flushBytesMax: number;
   /** Lets flushes store scattered key index updates as sequential batches, to be merged later. Disabled by default. */

@@ -174,23 +174,14 @@ export class ReplicaComponents {
   }
 
   #createFlusher(durableIndex: number): Flusher {
-    const {
-      clock,
-      flushIntervalMs,
-      defersFlushes,
-      flushBytesMax,
-      quotaBytes = Infinity,
-      metrics,
-    } = this.#options;
-    // A due Raft snapshot waits for the flush, and maintenance must see the size of a store whose quota is small.
-    const mayDefer = (index: number) =>
-      !this.snapshotter.isDue(index) && this.overlay.activeBytes < quotaBytes / 100;
+    const { clock, flushIntervalMs, wasBusy, flushBytesMax, metrics } = this.#options;
     return new Flusher(
       {
         overlay: this.overlay,
         clock,
         intervalMs: flushIntervalMs,
-        mayDefer: defersFlushes === true ? mayDefer : undefined,
+        wasBusy,
+        isSnapshotDue: (index) => this.snapshotter.isDue(index),
         layerBytesMax: flushBytesMax,
         appliedState: () => this.appliedState(),
         lastStartedIndex: () => this.applyLoop.lastStartedIndex,
