@@ -139,9 +139,6 @@ export function configureCollector(): void {
   setFlagsFromString("--no-allocation-site-pretenuring");
   // At V8's default of 3,000 calls, the top-tier compiler takes 7% of the CPU time in a busy member's first minute.
   setFlagsFromString("--invocation-count-for-turbofan=15000");
-  // Until then, the middle tier runs the code. Inlining frequent calls more deeply saves 6% of the CPU time of a put.
-  setFlagsFromString("--max-maglev-inline-depth=4 --min-maglev-inlining-frequency=0.3");
-  setFlagsFromString("--max-maglev-inlined-bytecode-size-cumulative=2000");
 }
 
 function collect(options: GcOptions): void {
