@@ -54,8 +54,12 @@ export function createTransport(access: ApiAccess, options: TransportOptions): T
       );
     const url = new URL(cluster.server.replace(/\/$/, "") + request.path);
     for (const [name, value] of Object.entries(request.query ?? {})) url.searchParams.set(name, value);
-    const given: RequestOptions & Record<string, unknown> = { headers: {} };
+    const given: RequestOptions & Record<string, unknown> & { headers: { Authorization?: string } } = {
+      headers: {},
+    };
     await access.applyToHTTPSOptions(given);
+    // Unlike client-go, client-node keeps the newline at the end of a token file.
+    given.headers.Authorization &&= given.headers.Authorization.trimEnd();
     const tls = Object.fromEntries(
       ["ca", "cert", "key", "pfx", "passphrase", "rejectUnauthorized", "servername"]
         .filter((name) => given[name] !== undefined)

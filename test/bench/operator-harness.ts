@@ -66,7 +66,7 @@ export async function startOperatorHarness(nodeFlags: readonly string[] = []): P
   };
 }
 
-/** Runs the image's bundle with a service account at its in-cluster path. A kubeconfig would load a large package. */
+/** Runs the image's bundle with a service account at its in-cluster path. */
 function commandOfPod(plane: ControlPlane, nodeFlags: readonly string[]): [string, ...string[]] {
   const dir = "/var/run/secrets/kubernetes.io/serviceaccount";
   const script = `mount -t tmpfs tmpfs /var/run && mkdir -p ${dir} && cd ${dir} &&
