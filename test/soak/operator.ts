@@ -12,6 +12,7 @@ import { patchTypes } from "../../operator/kube/client.ts";
 import { type KubeObject, kinds, resourcePath } from "../../operator/kube/objects.ts";
 import { namespace, type OperatorHarness, startOperatorHarness } from "../bench/operator-harness.ts";
 import { liveMemory } from "../e2e/support/live-memory.ts";
+import { kubernetesTool } from "../tools/kubectl-helm.ts";
 import { metricsOf, resourcesOf } from "./process.ts";
 import { runSoak, type Soak } from "./run.ts";
 import { type Panel, processPanels, type Recording } from "./series.ts";
@@ -204,4 +205,6 @@ async function record(
   recording.addLiveMemory(name, await liveMemory(inspectorPort));
 }
 
+// Nothing can be downloaded inside the run's network namespace.
+await kubernetesTool("kubectl");
 await runSoak(soak);
