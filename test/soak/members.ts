@@ -43,6 +43,13 @@ const loadKinds = "read write put event round lease renewal revocation connectio
 );
 const archiverUrl = "http://127.0.0.1:9090";
 const heapSamples = 40;
+/** The maintenance settings that operator/render/member-env.ts gives a new cluster. */
+const operatorDefaults = [
+  "--compact-near-quota",
+  "--quota-counts-padding",
+  "--corrupt-check-time=6h",
+  "--feature-gates=CompactHashCheck=true",
+];
 
 const soak: Soak = {
   heading: `Three members with mTLS, authentication and ${memoryLimitMib} MiB each. m1 is not restarted in the first half.`,
@@ -54,8 +61,13 @@ const soak: Soak = {
     const isShort = options.minutes < 30;
     const cluster = await SoakCluster.start({
       directory: options.directory,
-      // A replacement needs a snapshot only after the leader has compacted its Raft log.
-      flags: isShort ? ["--snapshot-count=1000", "--snapshot-catchup-entries=500"] : [],
+      flags: [
+        ...operatorDefaults,
+        // The load's own compactions keep more history than fits into this quota.
+        `--quota-backend-bytes=${(isShort ? 16 : 40) * 2 ** 20}`,
+        // A replacement needs a snapshot only after the leader has compacted its Raft log.
+        ...(isShort ? ["--snapshot-count=1000", "--snapshot-catchup-entries=500"] : []),
+      ],
       onFailure: options.fail,
     });
     options.onEnd(() => cluster.stop());
@@ -254,11 +266,18 @@ class MemberSoak {
     );
     assert.deepEqual([hashes.length, new Set(hashes.map(({ HashKV }) => HashKV.hash)).size], [3, 1]);
     assert.equal(await runEtcdctl("alarm", "list"), "");
+    let compactionCount = 0;
     for (const member of members) {
       await this.#cluster.kill(member);
       const log = readFileSync(join(this.#options.directory, `${member.name}.log`), "utf8");
       assert.deepEqual(log.match(/^.*(?:"level":"(?:error|fatal|panic)"|\(node:\d+\) ).*$/gm) ?? [], []);
+      assert.deepEqual(log.match(/^.*NOSPACE.*$/gm) ?? [], []);
+      compactionCount += log.match(/because the store is near its quota/g)?.length ?? 0;
     }
+    assert.ok(compactionCount > 0, "the store never came near its quota");
+    console.log(
+      `ok   the members compacted ${compactionCount} times near the quota, and never raised NOSPACE`,
+    );
     console.log("ok   the members have equal hashes, no alarm, and no error in their logs");
   }
 
