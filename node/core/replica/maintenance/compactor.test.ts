@@ -127,6 +127,19 @@ test("a compaction removes no more records in a batch than were loaded for it, a
   assert.deepEqual(firstRevisions, [2, 9, 16, 23, 30, 37, 44]);
 });
 
+test("a compaction reads the index in shorter slices while reads miss the page cache", (t) => {
+  const firstSlices = [false, true].map((isNeeded) => {
+    const load: ReadAhead["load"] = ({ keys }, done) => done(keys.length);
+    const engine = Object.assign(new MemoryEngine(), { readAhead: { isNeeded, load } });
+    const { store, run } = setUp({ engine, compactionBatchRecords: 1000 });
+    const step = t.mock.method(store.compaction, "step");
+    run();
+    assert.equal(store.compaction.removed, 49);
+    return step.mock.calls[0]?.arguments[0].recordsMax;
+  });
+  assert.deepEqual(firstSlices, [1000, 256]);
+});
+
 test("jobs share one budget", () => {
   const { budget, time, write } = setUp();
   write();

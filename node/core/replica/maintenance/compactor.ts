@@ -25,6 +25,8 @@ export interface CompactorParts {
 }
 
 const batchBytesMax = 4 * 1024 * 1024;
+/** Nothing loads the index ahead, so a slice may wait for the disk once for every few dozen entries. */
+const coldEntriesMax = 256;
 const flushPollMs = 2;
 const readerPollMs = 10;
 
@@ -109,14 +111,15 @@ export class Compactor {
 
   #slice(loadedCount: number): void {
     if (this.#isStopped) return;
-    const { clock, metrics, compactionBatchRecords, compactionPauseMs, failpoints } = this.#options;
+    const { clock, engine, metrics, compactionBatchRecords, compactionPauseMs, failpoints } = this.#options;
     const { compaction } = this.#parts.store;
-    const limits = { recordsMax: Math.min(compactionBatchRecords, loadedCount), bytesMax: batchBytesMax };
+    const coldMax = engine.readAhead?.isNeeded === true ? coldEntriesMax : Infinity;
+    const recordsMax = Math.min(compactionBatchRecords, loadedCount, coldMax);
     const { removed, finishedRevision } = compaction;
     const startedMs = clock.nowMs();
     failpoints?.beforeCompactionSlice();
     this.#pages.refresh();
-    const progress = compaction.step(limits, this.#pages);
+    const progress = compaction.step({ recordsMax, bytesMax: batchBytesMax }, this.#pages);
     this.#isRunning = progress !== "idle";
     if (progress === "idle") return;
     if (progress === "waiting for readers") {

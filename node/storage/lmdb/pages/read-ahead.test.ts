@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import fs from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { type TestContext, test } from "node:test";
 import { Overlay } from "../../../core/mvcc/overlay/overlay.ts";
 import { mainOf } from "../../../core/mvcc/revision.ts";
@@ -9,6 +11,7 @@ import { utf8 } from "../../../lib/bytes.ts";
 import { noLease } from "../../../lib/ids.ts";
 import { codecs } from "../../../wire/codecs.ts";
 import { closed, newMemberPath, openEngine, walkAndRemove } from "../testing/test-store.ts";
+import { pageBytes } from "./page-size.ts";
 import { PageReadAhead } from "./read-ahead.ts";
 
 const keyCount = 300;
@@ -73,6 +76,22 @@ test("a compaction announces the records that it removes next, unless it waits f
   assert.equal(await load(compaction), 100);
   store.holdRemovals();
   assert.equal(compaction.upcoming(3), undefined);
+});
+
+test("a compaction loads the whole first page of each large value, which its flush checks", async (t) => {
+  const { store, load } = await open(t, 15_000);
+  store.compact(store.currentRevision);
+  store.compaction.step({ recordsMax: 10_000, bytesMax: 1 });
+  const read = t.mock.method(fs, "read");
+  syncBuiltinESMExports();
+  t.after(() => {
+    read.mock.restore();
+    syncBuiltinESMExports();
+  });
+  assert.equal(await load(store.compaction), 100);
+  const sizes = read.mock.calls.map((call) => (call.arguments as unknown[])[3]);
+  assert.ok(sizes.length > 100);
+  assert.deepEqual([...new Set(sizes)], [pageBytes]);
 });
 
 test("adjacent large values share reads, so that a range gets more than 32 at a time", async (t) => {

@@ -70,7 +70,7 @@ export class PageReadAhead implements ReadAhead {
     try {
       const numbers = [...new Set(records.map(({ leaf }) => leaf))];
       const blocks = new Map(await Promise.all(numbers.map((number) => readInto(pageBuffer(1), number))));
-      const runs: { readonly first: number; bytes: number }[] = [];
+      const runs: { readonly first: number; pages: number }[] = [];
       let count = 0;
       for (const { key, leaf } of records) {
         const page = new Page(leaf, blocks.get(leaf) as Uint8Array, 0);
@@ -78,20 +78,22 @@ export class PageReadAhead implements ReadAhead {
         const node = page.node(Math.min(page.lowerBound(key), page.count - 1));
         const first = page.overflowPageOf(node);
         if (first !== undefined) {
-          const bytes = headerBytes + Math.min(page.valueBytes(node), valueBytesMax);
+          // The checks read whole pages, and the kernel may cache half of one.
+          const pages = Math.ceil((headerBytes + Math.min(page.valueBytes(node), valueBytesMax)) / pageBytes);
           const last = runs.at(-1);
-          const pages = Math.ceil((last?.bytes ?? 0) / pageBytes);
-          if (last?.first === first - pages && pages * pageBytes + bytes <= readPagesMax * pageBytes)
-            last.bytes = pages * pageBytes + bytes;
+          if (last !== undefined && last.first + last.pages === first && last.pages + pages <= readPagesMax)
+            last.pages += pages;
           else if (runs.length < (valueBytesMax === 0 ? headerReadsMax : readsMax))
-            runs.push({ first, bytes });
+            runs.push({ first, pages });
           else break;
         }
         count++;
       }
       this.#discarded ??= pageBuffer(readPagesMax);
       const discarded = this.#discarded;
-      await Promise.all(runs.map(({ first, bytes }) => readInto(discarded.subarray(0, bytes), first)));
+      await Promise.all(
+        runs.map(({ first, pages }) => readInto(discarded.subarray(0, pages * pageBytes), first)),
+      );
       return count;
     } finally {
       closeSync(file);
