@@ -25,6 +25,8 @@ const panels = {
 } satisfies Record<string, Panel>;
 
 const inspectorPort = 9229;
+/** A small buffer would keep a whole block of the pool alive, and the varying number of such blocks would hide a leak. */
+const withoutBufferPool = "--import=data:text/javascript,Buffer.poolSize=0";
 const changeIntervalMs = 3_000;
 const sampleIntervalMs = 20_000;
 const convergenceTimeoutMs = 600_000;
@@ -64,7 +66,7 @@ const soak: Soak = {
   tools: ["etcd", "kube-apiserver"],
   async run({ minutes, directory, startRecording, fail, onEnd }) {
     execFileSync("ip", ["link", "set", "lo", "up"]);
-    const harness = await startOperatorHarness([`--inspect=127.0.0.1:${inspectorPort}`]);
+    const harness = await startOperatorHarness([`--inspect=127.0.0.1:${inspectorPort}`, withoutBufferPool]);
     onEnd(() => harness.stop());
     onEnd(() => copyFileSync(harness.logFile, join(directory, "operator.log")));
     const slots = Array.from(
