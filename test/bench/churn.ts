@@ -1,16 +1,16 @@
 // One member with 2 GiB of memory, 15 GB of Pods and up to 15 GB of their history. As with kube-apiserver, a compaction
-// every five minutes removes the history that is older than five minutes. It needs root, 40 GB of disk and 25 minutes.
+// every five minutes removes the history that is older than five minutes. It needs root, 40 GB of disk and 30 minutes.
 
 import type { Message } from "../conformance/messages.ts";
 import { start } from "../tools/member.ts";
 import { MemoryGroup } from "../tools/memory-group.ts";
 import type { Contender } from "./contenders.ts";
-import { startLoad } from "./kubernetes.ts";
+import { compactionTimesOf, startLoad } from "./kubernetes.ts";
 import { storedObjects } from "./kubernetes-objects.ts";
 import { mustCall } from "./maintenance.ts";
 import { type Figure, figuresOf } from "./table.ts";
 
-const periodCount = 4;
+const periodCount = 5;
 
 /** `divisor` scales the data, the time and the memory, but not the rate of updates. */
 export async function measureChurn(contender: Contender, divisor: number): Promise<Figure[]> {
@@ -36,12 +36,14 @@ export async function measureChurn(contender: Contender, divisor: number): Promi
     );
     const figures: Figure[] = [];
     for (let period = 1; period <= periodCount; period++) {
-      const { plain, compacting, p99Ms } = await load.next();
+      const { requests, seconds, p99Ms } = await load.next();
       const status: Message = await mustCall(member, "Status", {});
+      const compactionTimes = compactionTimesOf(member);
       const measured = {
-        "calls/s": (plain.requests + compacting.requests) / (plain.seconds + compacting.seconds),
+        "calls/s": requests / seconds,
         "p99 ms": p99Ms,
-        "compacting ms": compacting.seconds * 1000,
+        "finished compactions": compactionTimes.length,
+        "last compaction ms": compactionTimes.at(-1) ?? 0,
         "database MB": Number(status["dbSize"]) / 1e6,
         "in use MB": Number(status["dbSizeInUse"]) / 1e6,
       };

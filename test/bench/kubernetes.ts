@@ -1,7 +1,9 @@
 // The load of a Kubernetes cluster, whose Pods have 15 kB. The client in go/ sends it.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
+import { parseDurationMs } from "../../node/common/cli/times.ts";
 import { must } from "../../node/lib/assert.ts";
 import { Cluster } from "../tools/cluster.ts";
 import type { Member } from "../tools/member.ts";
@@ -14,17 +16,10 @@ import { withSecureCluster } from "./secure-cluster.ts";
 import { type Figure, figuresOf } from "./table.ts";
 import { largeQuotaFlags } from "./workloads.ts";
 
-interface Totals {
+/** The writes of one period. */
+export interface LoadReport {
   readonly requests: number;
   readonly seconds: number;
-}
-
-/** The writes of one period, without and with a running compaction. */
-export interface LoadReport {
-  readonly plain: Totals;
-  readonly compacting: Totals;
-  /** While a list runs, with or without a compaction. */
-  readonly listing: Totals;
   readonly p99Ms: number;
 }
 
@@ -66,16 +61,14 @@ export async function measurePods(contender: Contender, periodSeconds: number): 
     const figures: Figure[] = [];
     for (const period of ["first minute", "steady state"]) {
       const before = await cpuSecondsOfAll(members);
-      const { plain, compacting, listing, p99Ms } = await load.next();
+      const { requests, seconds, p99Ms } = await load.next();
       const cpuSeconds = (await cpuSecondsOfAll(members)) - before;
-      const requests = plain.requests + compacting.requests + listing.requests;
       figures.push(
         ...figuresOf(`Kubernetes load, ${period}`, {
-          "calls/s": requests / (plain.seconds + compacting.seconds + listing.seconds),
+          "calls/s": requests / seconds,
           "CPU us/call": (cpuSeconds * 1e6) / requests,
           "p99 ms": p99Ms,
-          "rate during compaction": rateOf(compacting) / rateOf(plain),
-          "compacting ms": compacting.seconds * 1000,
+          "compacting ms": Math.max(0, ...members.flatMap(compactionTimesOf)),
           "private MiB": (await largestMemoryOf(members)).anonymousMib,
         }),
       );
@@ -85,8 +78,10 @@ export async function measurePods(contender: Contender, periodSeconds: number): 
   });
 }
 
-function rateOf({ requests, seconds }: Totals): number {
-  return requests / seconds;
+/** Returns the duration of each compaction that the member has finished, in milliseconds. */
+export function compactionTimesOf({ logFile }: Member): number[] {
+  const lines = readFileSync(logFile, "utf8").matchAll(/finished scheduled compaction.*"took":"([^"]+)"/g);
+  return [...lines].map(([, took = ""]) => must(parseDurationMs(took), "the log has a duration"));
 }
 
 const putCount = 30_000;

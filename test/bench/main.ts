@@ -85,7 +85,6 @@ const pageScenarios: readonly Scenario[] = [
   { name: "cluster", run: (one) => measureCluster(one, 1, isOnPage) },
   { name: "failover", run: (one) => measureFailover(one, 5) },
   { name: "recovery", run: (one) => measureRecovery(one, 300_000) },
-  { name: "apiserver", run: (one) => measureBehindApiServer(one, 1) },
   { name: "idle", run: measureIdle },
   { name: "large", isOnce: true, run: (one) => measureLarge(one, 1_000_000, rounds) },
   { name: "long", run: (one) => measureLongRange(one, 200 * 1024 ** 2) },

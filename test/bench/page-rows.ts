@@ -29,8 +29,7 @@ export const measureLabels = {
   "puts during / before": "put throughput, share of the rate before",
   "put p99 ms": "p99 latency of puts, ms",
   "no put answered, ms": "longest pause in puts, ms",
-  "rate during compaction": "throughput during compactions, share of the rate between them",
-  "compacting ms": "time in three compactions, ms",
+  "compacting ms": "longest compaction, ms",
   "memory / answer": "memory used / response size",
 } as const;
 
@@ -69,18 +68,10 @@ after the last put. The single member has no TLS, and its writes are counted at 
     text: `A synthetic client sends kube-apiserver's requests to three new members with mTLS as fast as they respond, 32 writes at a time. Six of ten writes are
 compare-and-swap transactions on 10,000 Pods of 15 kB, as a real kube-apiserver encodes them. Three update Leases, and one creates
 an Event with a lease. Each member has a \`prev_kv\` watcher. Every 20 s, the client compacts, and lists all Pods in pages. Only writes count
-as requests. There is no warm-up. The steady state is the second minute. The share of throughput during compactions leaves out the time of the lists.`,
+as requests. There is no warm-up. The steady state is the second minute.`,
     rows: [
       row("Kubernetes load, first minute", "First minute", ...usual, "p99 ms"),
-      row(
-        steadyPods,
-        "Steady state",
-        ...usual,
-        "p99 ms",
-        "rate during compaction",
-        "compacting ms",
-        "private MiB",
-      ),
+      row(steadyPods, "Steady state", ...usual, "p99 ms", "compacting ms", "private MiB"),
     ],
   },
   {
@@ -110,8 +101,8 @@ the members, so they get far fewer requests than from the synthetic client.`,
     title: "Three members with mTLS",
     text: `This is how most clusters run: mTLS for clients and peers, and 16 requests in flight, spread over all members. The members are
 new and not warmed up. Memory is that of the largest member after 40,000 puts. For the slow disk, a seccomp filter delays every
-sync of either program by 2 ms, and there are 20,000 puts. kube-apiserver has [40 requests in flight](#one-member-behind-kube-apiserver),
-and its members have no TLS.`,
+sync of either program by 2 ms, and there are 20,000 puts. kube-apiserver has 40 requests in flight and a watch on every resource type,
+and its members have no TLS. It uses most of the CPU, so the members' CPU time says more than the throughput.`,
     rows: [
       row(productionPut, "Put of 2 kB", ...usual, "p99 ms", "slowest ms", "resident MiB", "private MiB"),
       row(productionRange, "Linearizable get", ...usual, "p99 ms"),
@@ -190,28 +181,6 @@ the store has, first alone and then under puts.`,
         ...usual,
       ),
       row("lease keep-alive, benchmark, 10 x 10", "Lease keep-alive, 100 in flight", ...usual),
-    ],
-  },
-  {
-    title: "One member behind kube-apiserver",
-    text: `kube-apiserver has 40 requests in flight, and a client watches every resource type. The watch cache is off for ConfigMaps, so
-that lists reach the member. The steps run in this order on a new member. kube-apiserver uses most of the CPU, so the member's
-CPU time says more than the throughput.`,
-    rows: [
-      row(
-        "kube-apiserver: create ConfigMaps of 3 kB, from the start",
-        "Create 8,000 ConfigMaps of 3 kB",
-        ...usual,
-        "resident MiB",
-      ),
-      row("kube-apiserver: update them", "Update them", ...usual),
-      row("kube-apiserver: create four times as many more", "Create 32,000 more", ...usual, "resident MiB"),
-      row("kube-apiserver: list a quarter as many in pages of 500", "List 2,000 in pages of 500", ...usual),
-      row(
-        "kube-apiserver: renew the Leases of 5000 nodes within 10 s",
-        "Renew 5,000 node Leases in 10 s",
-        "CPU us/call",
-      ),
     ],
   },
   {

@@ -129,7 +129,7 @@ func compareAndSwap(member *grpc.ClientConn, put *pb.PutRequest, revision int64)
 	return response.Header.Revision
 }
 
-// Compacts up to the revision of the previous interval. Unlike kube-apiserver, it waits until the records are removed.
+// Compacts up to the revision of the previous interval. Like kube-apiserver, it does not wait until the records are removed.
 func (l *load) compact() {
 	previous := int64(0)
 	if *rate > 0 {
@@ -138,9 +138,7 @@ func (l *load) compact() {
 	for range time.Tick(*compactEvery) {
 		current := currentRevision(l.members[0])
 		if previous > 0 {
-			l.results.setPhase(compacting)
-			must(pb.NewKVClient(l.members[0]).Compact(ctx, &pb.CompactionRequest{Revision: previous, Physical: true}))
-			l.results.setPhase(plain)
+			must(pb.NewKVClient(l.members[0]).Compact(ctx, &pb.CompactionRequest{Revision: previous}))
 		}
 		previous = current
 	}
@@ -151,9 +149,7 @@ func (l *load) list() {
 	time.Sleep(*compactEvery * 3 / 4)
 	for i := 0; ; i++ {
 		next := time.After(*listEvery)
-		l.results.setListing(true)
 		listPods(l.members[i%len(l.members)])
-		l.results.setListing(false)
 		<-next
 	}
 }
