@@ -38,7 +38,7 @@ export const threadShares = {
  * checked before the member serves or applies anything.
  */
 export const storeCheck = { intervalMs: 3_600_000, atStartBytesMax: 2 * 1024 * 1024 } as const;
-/** A compaction is behind after this time, or when the next one is queued, or near the quota. */
+/** A compaction is behind when the next one is queued, near the quota, or after this time if reads hit the page cache. */
 export const compactionBehindMs = 30_000;
 
 /**

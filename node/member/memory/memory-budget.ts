@@ -71,7 +71,7 @@ export function replicaSizes(): Pick<
     // page with a million keys, and several with 10 million. A longer round saves page writes, but shutdown must write
     // all buffered updates in time: 80 MB of pages with a million keys, 400 MB with 10 million.
     postponing: { changesMin: 1000, roundBytes: fitToMemory(16 * mebibyte) },
-    // A compaction keeps the revisions of these records in 16 MiB.
-    passRecordsMax: fitToMemory(480_000),
+    // A compaction keeps the revisions of these records in 32 MiB.
+    passRecordsMax: fitToMemory(960_000),
   };
 }

@@ -4,6 +4,7 @@ import type { ReadAhead } from "../../../lib/backend.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { noLease } from "../../../lib/ids.ts";
 import { silentLogger } from "../../../lib/log.ts";
+import { compactionBehindMs } from "../../../lib/maintenance-limits.ts";
 import { silentMetrics } from "../../../lib/silent-metrics.ts";
 import { MemoryEngine } from "../../../storage/testing/memory-engine.ts";
 import { mainOf } from "../../mvcc/revision.ts";
@@ -127,11 +128,27 @@ test("a compaction removes no more records in a batch than were loaded for it, a
   assert.deepEqual(firstRevisions, [2, 9, 16, 23, 30, 37, 44]);
 });
 
+function engineWithReadAhead(isNeeded: boolean) {
+  const load: ReadAhead["load"] = ({ keys }, done) => done(keys.length);
+  return Object.assign(new MemoryEngine(), { readAhead: { isNeeded, load } });
+}
+
+test("a long compaction takes half of the time, unless reads miss the page cache and no other one is queued", () => {
+  const pausesOf = ({ isCold = false, isQueued = false }): number[] => {
+    const { store, time, write, run } = setUp({ engine: engineWithReadAhead(isCold) });
+    time.nowMs += compactionBehindMs;
+    write();
+    if (isQueued) store.compact(store.currentRevision);
+    return run({ ms: 50, hasWrites: true });
+  };
+  assert.deepEqual(pausesOf({}), [sliceMs]);
+  assert.deepEqual(pausesOf({ isCold: true }), [3 * sliceMs]);
+  assert.deepEqual(pausesOf({ isCold: true, isQueued: true }), [sliceMs]);
+});
+
 test("a compaction reads the index in shorter slices while reads miss the page cache", (t) => {
   const firstSlices = [false, true].map((isNeeded) => {
-    const load: ReadAhead["load"] = ({ keys }, done) => done(keys.length);
-    const engine = Object.assign(new MemoryEngine(), { readAhead: { isNeeded, load } });
-    const { store, run } = setUp({ engine, compactionBatchRecords: 1000 });
+    const { store, run } = setUp({ engine: engineWithReadAhead(isNeeded), compactionBatchRecords: 1000 });
     const step = t.mock.method(store.compaction, "step");
     run();
     assert.equal(store.compaction.removed, 49);

@@ -93,7 +93,9 @@ export class Compactor {
   get #pace(): Pace {
     const { store, space } = this.#parts;
     if (this.#callers.length > 0 || space.isNearlyFull) return "awaited";
-    const isLate = this.#options.clock.nowMs() - this.#start.atMs > compactionBehindMs;
+    const { clock, engine } = this.#options;
+    // Faster reads from the disk would push the key index, which every write needs, out of the page cache.
+    const isLate = clock.nowMs() - this.#start.atMs > compactionBehindMs && !engine.readAhead?.isNeeded;
     return isLate || store.compactRevision > this.#start.revision || space.hasInUse("compactAt")
       ? "behind"
       : "usual";
