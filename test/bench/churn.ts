@@ -1,5 +1,5 @@
 // One member with 2 GiB of memory, 15 GB of Pods and up to 15 GB of their history. As with kube-apiserver, a compaction
-// every five minutes removes the history that is older than five minutes. It needs root, 40 GB of disk and 30 minutes.
+// after each period removes the history that is older than one period. It needs root, 40 GB of disk and 40 minutes.
 
 import type { Message } from "../conformance/messages.ts";
 import { start } from "../tools/member.ts";
@@ -12,9 +12,13 @@ import { type Figure, figuresOf } from "./table.ts";
 
 const periodCount = 5;
 
-/** `divisor` scales the data, the time and the memory, but not the rate of updates. */
-export async function measureChurn(contender: Contender, divisor: number): Promise<Figure[]> {
-  const [podCount, periodSeconds] = [1_000_000 / divisor, 300 / divisor];
+/**
+ * A period has half as many updates as there are Pods, at `rate` updates per second. `divisor` scales the data, the time
+ * and the memory, but not the rate.
+ */
+export async function measureChurn(contender: Contender, rate: number, divisor: number): Promise<Figure[]> {
+  const podCount = 1_000_000 / divisor;
+  const periodSeconds = Math.round(podCount / 2 / rate);
   const objects = await storedObjects();
   const group = new MemoryGroup(Math.max(256 * 1024 ** 2, (2 * 1024 ** 3) / divisor));
   const member = await start({
@@ -26,11 +30,7 @@ export async function measureChurn(contender: Contender, divisor: number): Promi
     const load = await startLoad(
       [member],
       [
-        ...[
-          `--objects=${objects}`,
-          `--pods=${podCount}`,
-          `--rate=${Math.round(podCount / 2 / periodSeconds)}`,
-        ],
+        ...[`--objects=${objects}`, `--pods=${podCount}`, `--rate=${rate}`],
         ...[`--period=${periodSeconds}s`, `--compact-every=${periodSeconds}s`, `--periods=${periodCount}`],
       ],
     );
@@ -48,7 +48,7 @@ export async function measureChurn(contender: Contender, divisor: number): Promi
         "in use MB": Number(status["dbSizeInUse"]) / 1e6,
       };
       console.log(`period ${period}: ${JSON.stringify(measured)}`);
-      figures.push(...figuresOf(`churn, period ${period}`, measured));
+      figures.push(...figuresOf(`churn-${rate}, period ${period}`, measured));
     }
     await load.end();
     return figures;
