@@ -111,6 +111,7 @@ async function writeAndReadAtService(
         const endpoint = `--endpoints=${scheme}://${inUrl(address)}:2379`;
         const [command, all] = inNodeNetwork(node, etcdctl, [
           endpoint,
+          "--dial-timeout=30s",
           "--command-timeout=30s",
           ...flags,
           ...args,

@@ -156,7 +156,7 @@ export async function etcdctl(
     ({ metadata }) => metadata.labels?.["etcdlike.io/role"] === "voter",
   );
   const urls = endpointsOf(voters).map((endpoint) => `${isMutual ? "https" : "http"}://${endpoint}`);
-  const flags = [`--endpoints=${urls.join()}`, "--command-timeout=30s"];
+  const flags = [`--endpoints=${urls.join()}`, "--dial-timeout=30s", "--command-timeout=30s"];
   if (isMutual) {
     const { ca, cert, key } = await clientTlsFiles(cluster);
     // The endpoints are Pod IPs, which are not in any certificate.
