@@ -18,7 +18,10 @@ export interface SweepOptions {
   readonly seed: number;
   /** Selects damages by their number in the sweep. */
   readonly isChosen: (i: number, damage: Damage) => boolean;
-  /** Every so many chosen damages also go to a member process, alternately before its start and while it runs. */
+  /**
+   * Every so many chosen damages also go to a member process, alternately before its start and while it runs. A single
+   * chosen damage is tried both ways, so that it reproduces either failure.
+   */
   readonly processEvery?: number;
   readonly onOutcome: (outcome: string) => void;
   readonly onFailure: (text: string, error: unknown) => void;
@@ -47,8 +50,9 @@ export async function sweep({
       try {
         for (const outcome of await inThread(damage, i)) onOutcome(outcome);
         const turn = count / (processEvery ?? 1);
-        if (inProcess !== undefined && Number.isInteger(turn) && !isLostWrite(damage))
-          onOutcome(await inProcess(damage, turn % 2 === 1 && damage.path === storeFile));
+        if (inProcess === undefined || !Number.isInteger(turn) || isLostWrite(damage)) continue;
+        for (const isLater of chosen.length === 1 ? [false, true] : [turn % 2 === 1])
+          onOutcome(await inProcess(damage, isLater && damage.path === storeFile));
       } catch (error) {
         onFailure(
           `--format ${format} --only ${i}: ${damage.kind} at ${damage.offset} of ${damage.path}`,
