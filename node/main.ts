@@ -61,7 +61,7 @@ function decisionOf(argv: readonly string[], environment: Environment): Decision
 /** Runs a member until it receives a stop signal or fails. */
 async function runMember({ config, log, fatalExit }: Started, environment: Environment): Promise<void> {
   const exit = (error: unknown): never => exitWith(withNextStep(error, config), fatalExit);
-  onBusError(config.dataDir, (error) => exit(causeOfBusError(error)));
+  onBusError(config.dataDir, (error) => exit(causeOfBusError(error, config.dataDir)));
   const parentTempDir = environment[parentVariable];
   if (parentTempDir !== undefined) exitWithParent(parentTempDir);
   const starting = openFailpoints(environment, log).then(() =>

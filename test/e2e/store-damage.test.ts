@@ -4,10 +4,15 @@ import assert from "node:assert/strict";
 import { closeSync, openSync, readFileSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { must } from "../../node/lib/assert.ts";
 import { exitCodes } from "../../node/lib/fatal.ts";
 import { storeCheck } from "../../node/lib/maintenance-limits.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { scratchDir } from "../../node/lib/testing/scratch.ts";
+import { nodeDisk } from "../../node/storage/disk.ts";
+import { pageBuffer } from "../../node/storage/lmdb/pages/page.ts";
+import { pageBytes } from "../../node/storage/lmdb/pages/page-size.ts";
+import { withTreeFile } from "../../node/storage/lmdb/pages/tree.ts";
 import { metricOf } from "../bench/process.ts";
 import { headPattern, zeroBlocksWith } from "../tools/damage.ts";
 import { dataFileOf } from "../tools/data-file.ts";
@@ -124,4 +129,32 @@ test("a get ends a running member with STORE_DAMAGED when the length of a record
   closeSync(file);
   assert.equal((await client.call("Range", { key: middleKey })).ok, false);
   assert.equal(await member.exited, exitCodes.STORE_DAMAGED);
+});
+
+/** Adds 256^`byte` to each count in the free list of a running member, and writes until it exits. Returns its exit code. */
+async function exitAfterWrongCounts(t: TestContext, dataDir: string, byte: number): Promise<number | null> {
+  const member = await startChecked(t, dataDir);
+  const client = clientOf(t, member);
+  // A physical compaction returns after its flush, so the free list does not change while it is damaged.
+  await succeed(client, "Compact", { revision: 2, physical: true });
+  withTreeFile(nodeDisk, dataFileOf(member), (trees) => {
+    const leaf = trees.pageInto(must(trees.meta.freeListRoot, "no page is free"), pageBuffer(1));
+    const file = openSync(dataFileOf(member), "r+");
+    // Each value begins with its count.
+    for (let i = 0; i < leaf.count; i++)
+      writeSync(file, Uint8Array.of(1), 0, 1, leaf.number * pageBytes + leaf.keyEnd(leaf.node(i)) + byte);
+    closeSync(file);
+  });
+  await eventually("a put fails", async () => !(await client.call("Put", { key: middleKey })).ok);
+  return member.exited;
+}
+
+test("a flush ends a running member with STORE_DAMAGED when a count in the free list points past the end of the file", async (t) => {
+  assert.equal(await exitAfterWrongCounts(t, await filled(t), 3), exitCodes.STORE_DAMAGED);
+});
+
+test("the next start reports a count in the free list that has crashed LMDB", async (t) => {
+  const dataDir = await filled(t);
+  await exitAfterWrongCounts(t, dataDir, 5);
+  await assertFoundWithoutRequests(t, dataDir, /ends before slot/);
 });
