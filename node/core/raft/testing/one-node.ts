@@ -35,16 +35,7 @@ export function start(voters: readonly NodeId[], options: Partial<RaftConfig> = 
     data: utf8(""),
     metadata: { confState: { ...emptyConfState, voters }, index: 1, term: 1 },
   });
-  const config: RaftConfig = {
-    id: one,
-    electionTicks: 10,
-    heartbeatTicks: 1,
-    storage,
-    random: new SeededRandom(1),
-    messageBytesMax: noLimit,
-    inflightMessagesMax: 256,
-    ...options,
-  };
+  const config = { ...configOf({ storage }), ...options };
   return { node: new RawNode(config), storage, applied: [], sent: [], readies: [] };
 }
 
@@ -102,12 +93,12 @@ export function texts(entries: readonly Entry[]): string[] {
   return entries.map((entry) => textOf(entry.data)).filter((text) => text !== "");
 }
 
-export function configOf(member: TestNode): RaftConfig {
+export function configOf({ storage }: Pick<TestNode, "storage">): RaftConfig {
   return {
     id: one,
     electionTicks: 10,
     heartbeatTicks: 1,
-    storage: member.storage,
+    storage,
     random: new SeededRandom(1),
     messageBytesMax: noLimit,
     inflightMessagesMax: 256,
