@@ -89,13 +89,29 @@ function withoutEmptyRangeEnd(fields: Fields): Fields {
   );
 }
 
+/** Returns the values of all fields with this name, at any depth. */
+function valuesOf(name: string, within: Value): readonly Value[] {
+  if (typeof within !== "object") return [];
+  return Object.entries(within).flatMap(([key, value]) => (key === name ? [value] : valuesOf(name, value)));
+}
+
+export const skippedBesideEtcd =
+  "a transaction with both a deletion up to the last key and ignore_value or ignore_lease: etcd may exit";
+
+/**
+ * Neither server gets such a request beside etcd, because the store's state decides whether it fails or changes keys.
+ * test/e2e/mixed/equal-outcomes.test.ts has the case that fails.
+ */
+export function mayCrashEtcd({ fields }: Request): boolean {
+  return (
+    valuesOf("range_end", valuesOf("request_delete_range", fields)).includes("\0") &&
+    ["ignore_value", "ignore_lease"].some((name) => valuesOf(name, fields).includes(true))
+  );
+}
+
 /** etcd 3.5 exits on an unknown sort target, and on an unknown type of alarm. */
 export function crashesEtcd35({ fields }: Request): boolean {
-  let isUnknown = false;
-  JSON.stringify(fields, (name, value) => {
-    isUnknown ||= name === "sort_target" && (value < 0n || value > 4n);
-    isUnknown ||= name === "alarm" && (value < 0n || value > 2n);
-    return typeof value === "bigint" ? null : value;
-  });
-  return isUnknown;
+  const isUnknown = (name: string, last: bigint) =>
+    (valuesOf(name, fields) as readonly bigint[]).some((value) => value < 0n || value > last);
+  return isUnknown("sort_target", 4n) || isUnknown("alarm", 2n);
 }

@@ -14,7 +14,13 @@ import { exitProcess } from "../../node/lib/exit-process.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
 import { Cluster, type ClusterMember, type ClusterOptions } from "../tools/cluster.ts";
-import { crashesEtcd35, deviations, rewrittenForEtcd, toleratedReplies } from "./deviations.ts";
+import {
+  crashesEtcd35,
+  deviations,
+  rewrittenForEtcd,
+  skippedBesideEtcd,
+  toleratedReplies,
+} from "./deviations.ts";
 import { type RunOptions, sendRequests, serverFlags } from "./run.ts";
 import { Subject } from "./subject.ts";
 
@@ -111,6 +117,7 @@ function sendThrough(tool: string): Promise<number> {
 for (const { what } of deviations) console.log(`not sent to etcd: ${what}`);
 for (const { what } of toleratedReplies) console.log(`not compared: ${what}`);
 console.log(`left out of the request to etcd: ${rewrittenForEtcd}`);
+console.log(`not sent: ${skippedBesideEtcd}`);
 const parts = positionals.length > 0 ? positionals : ["compare", "etcd-3.5", "etcd", "etcd-3.7"];
 let failedCount = 0;
 for (const part of parts) {

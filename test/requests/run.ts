@@ -4,7 +4,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { SeededRandom } from "../../node/lib/random.ts";
 import { type Method, methods, services } from "../../node/wire/services.ts";
 import { type InputMessage, show } from "../conformance/messages.ts";
-import { deviations, equivalentForEtcd, toleratedReplies } from "./deviations.ts";
+import { deviations, equivalentForEtcd, mayCrashEtcd, toleratedReplies } from "./deviations.ts";
 import { type Fields, recipesOf, type Value } from "./generate.ts";
 import { gatewayPaths, isExtensionMethod, type Reply, type Request, type Transport } from "./send.ts";
 import { type Caller, callers, type Subject } from "./subject.ts";
@@ -59,7 +59,7 @@ export async function sendRequests(options: RunOptions): Promise<number> {
         }
         const fields = harmless(method, transport, recipe({ random, revision, port }), requestCount);
         const request = { method, fields, transport };
-        if (isSkipped?.(request) === true) continue;
+        if (isSkipped?.(request) === true || (etcd !== undefined && mayCrashEtcd(request))) continue;
         const problem = await problemOf(request, caller, {
           ours,
           etcd: isExtensionMethod(method) ? undefined : etcd,
