@@ -11,6 +11,7 @@ import {
   type IncomingHttpHeaders,
 } from "node:http2";
 import { utf8 } from "../../node/lib/bytes.ts";
+import { slowReader } from "../../node/lib/maintenance-limits.ts";
 import { codecs } from "../../node/wire/codecs.ts";
 
 export const everything = { key: utf8("/"), rangeEnd: utf8("0") };
@@ -27,6 +28,7 @@ export class SlowReader {
   readonly #stream: ClientHttp2Stream;
   readonly #keyCount: number;
   readonly #headers: IncomingHttpHeaders = {};
+  readonly #startedMs = performance.now();
   /** Resolves when the member has chosen the revision. */
   readonly started: Promise<unknown>;
 
@@ -54,11 +56,15 @@ export class SlowReader {
   /** Reads the rest, checks that it is complete or ends as documented, and resolves to a description of the outcome. */
   async finish(): Promise<string> {
     if (this.#method === "Watch/Watch") return "stalled watchers";
+    const isOverdue = performance.now() - this.#startedMs >= slowReader.stallMs;
     const body = Buffer.concat(await this.#stream.toArray());
     const messages: Uint8Array[] = [];
     for (let at = 0; at < body.length; at += 5 + body.readUInt32BE(at + 1))
       messages.push(body.subarray(at + 5, at + 5 + body.readUInt32BE(at + 1)));
     const status = `${this.#headers["grpc-status"]} ${this.#headers["grpc-message"] ?? ""}`;
+    // On a busy machine, a seed can outlast the member's deadline for a client that reads nothing.
+    if (isOverdue && status.startsWith("10 etcdserver: the client took "))
+      return "readers past their deadline";
     if (this.#method === "Maintenance/Snapshot") {
       assert.equal(status, "0 ", `the snapshot ended with ${status}`);
       const blobs = messages.map((message) => codecs.SnapshotResponse.decode(message).blob);
