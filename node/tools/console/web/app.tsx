@@ -101,7 +101,8 @@ function Layout() {
   useEffect(() => {
     document.title = `${current?.title ?? "Not found"} · etcdlike console`;
   }, [current]);
-  useEffect(() => {
+  // An ordinary effect runs after the page is painted, and would miss a key that is pressed in between.
+  useLayoutEffect(() => {
     const onKey = (event: KeyboardEvent) => {
       const isInField = (event.target as Element).closest("input, textarea, select, dialog") !== null;
       if (isInField || event.ctrlKey || event.metaKey || event.altKey) return;
