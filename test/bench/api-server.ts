@@ -20,6 +20,7 @@ const objectCount = 8_000;
 const podCount = 2_000;
 const listCount = 10;
 const streamedLists = 5;
+const listRounds = ["first", "again"];
 const pageObjects = 500;
 const nodeCount = 5_000;
 /** A kubelet renews its Lease this often. */
@@ -114,24 +115,30 @@ export async function measureRangeStream(
     const objects = new Collection(client, configMaps);
     await run({ count, inFlight }, (i) => objects.write(i, { data: { text: text.slice(0, 1_000) } }));
     const before = await streamCountsOf(members, client);
-    const measured = measure(
-      members,
-      `list ${count.toLocaleString("en")} ConfigMaps of 1 kB`,
-      { count: streamedLists, inFlight: 1 },
-      async () => {
-        const found = occurrencesOf('"name":"object-', await client.call("GET", configMaps));
-        if (found !== count) throw new Error(`the list has ${found} objects, not ${count}`);
-      },
-    );
-    const peakMib = await peakDuring(cluster, measured);
+    const figures: Figure[] = [];
+    // The objects take minutes to create, so the first lists may find that the kernel has evicted their pages.
+    for (const round of listRounds) {
+      const measured = measure(
+        members,
+        `list ${count.toLocaleString("en")} ConfigMaps of 1 kB, ${round}`,
+        { count: streamedLists, inFlight: 1 },
+        async () => {
+          const found = occurrencesOf('"name":"object-', await client.call("GET", configMaps));
+          if (found !== count) throw new Error(`the list has ${found} objects, not ${count}`);
+        },
+      );
+      const peakMib = await peakDuring(cluster, measured);
+      const own = await measured;
+      figures.push(...own, ...figuresOf(own[0]?.workload ?? "", { "peak private MiB": peakMib }));
+    }
+    const lists = listRounds.length * streamedLists;
     const streams = (await streamCountsOf(members, client)).map((after, i) => after - (before[i] ?? 0));
-    if (!streams.every((one) => one >= streamedLists)) {
+    if (!streams.every((one) => one >= lists)) {
       throw new Error(
-        `of ${streamedLists} lists, the members and kube-apiserver count ${streams.join(" and ")} as streamed`,
+        `of ${lists} lists, the members and kube-apiserver count ${streams.join(" and ")} as streamed`,
       );
     }
-    const figures = await measured;
-    return [...figures, ...figuresOf(figures[0]?.workload ?? "", { "peak private MiB": peakMib })];
+    return figures;
   } finally {
     client.close();
     await plane.stop();
