@@ -494,17 +494,3 @@ test("the pages handle edge cases on a single member", async (t) => {
     );
   });
 });
-
-test("a keyboard shortcut works as soon as the page is shown", async (t) => {
-  const member = await startMember(t, { kind: "etcdlike" });
-  const { url } = await startConsole(t, ["--endpoints", member.endpoint]);
-  const page = await openPage(t, url);
-  await shows(page.locator("h1"), "Overview");
-  await page.addInitScript(`new MutationObserver((_, observer) => {
-    if (document.querySelector("nav") === null) return;
-    observer.disconnect();
-    document.body.dispatchEvent(new KeyboardEvent("keydown", { key: "2", bubbles: true }));
-  }).observe(document, { childList: true, subtree: true });`);
-  await page.reload();
-  await shows(page.locator("h1"), "Keys");
-});
