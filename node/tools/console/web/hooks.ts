@@ -1,7 +1,7 @@
 // Hooks that load data, keep it fresh, and run the user's actions.
 
 import { createContext } from "preact";
-import { useContext, useEffect, useRef, useState } from "preact/hooks";
+import { useContext, useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { About, CallName, RequestOf, ResultOf } from "../calls.ts";
 import { type CallOptions, call } from "./api.ts";
 
@@ -88,7 +88,7 @@ export function useTimes(revisions: readonly number[]): ResultOf<"times"> {
 
 function useIsVisible(): boolean {
   const [isVisible, setIsVisible] = useState(!document.hidden);
-  useEffect(() => {
+  useLayoutEffect(() => {
     const onChange = () => setIsVisible(!document.hidden);
     document.addEventListener("visibilitychange", onChange);
     return () => document.removeEventListener("visibilitychange", onChange);
