@@ -142,10 +142,6 @@ test("a learner is added, promoted, made leader and removed while the cluster se
     text: "etcdserver: rpc not supported for learner",
   });
   await cluster.promote(learner, first);
-  await eventually("the new voter reports that it is no longer a learner", async () => {
-    const status = await succeed(learner.client, "Status", {});
-    return status["isLearner"] !== true;
-  });
   assert.equal(await keyValue(learner.client, "key 99"), "value");
   await cluster.moveLeader(learner);
   assert.equal(await cluster.leader(), learner);

@@ -200,7 +200,7 @@ export class TestCluster {
     member.forget();
   }
 
-  /** Promotes a learner as soon as it is in sync. */
+  /** Promotes a learner as soon as it is in sync, and waits until it has applied its promotion. */
   async promote(learner: TestMember, via: TestMember): Promise<void> {
     const id = await this.hexIdOf(learner, via);
     await eventually(
@@ -214,6 +214,10 @@ export class TestCluster {
         return (await membersOf(via.client)).some((member) => member.hexId === id && !member.isLearner);
       },
       healthyTimeoutMs,
+    );
+    await eventually(
+      `${learner.name} reports that it is no longer a learner`,
+      async () => (await succeed(learner.client, "Status", {}))["isLearner"] !== true,
     );
   }
 
