@@ -58,9 +58,14 @@ export async function startHarness(addressing: Addressing = "ipv4"): Promise<voi
     await startControlPlane(ipFamilies);
     // Only one test needs the next version's image, and it imports it.
     const common = archives.filter((archive) => !isNextMember(archive));
-    const started = await Promise.allSettled(nodes.map((node) => startNode(node, common, ipFamilies)));
+    const started = await Promise.allSettled(nodes.map((node) => prepareNode(node, common, ipFamilies)));
     for (const one of started) if (one.status === "rejected") throw one.reason;
-    await untilNodesReady();
+    // Every kubelet deletes and binds the same socket for device plugins, and exits if another one gets in between.
+    for (const node of nodes) {
+      await startKubelet(node);
+      await startProxy(node, ipFamilies);
+      await enforceNetworkPolicies(node, ipFamilies);
+    }
   } catch (error) {
     await stopHarness();
     throw error;
@@ -232,7 +237,7 @@ async function startControlPlane(ipFamilies: Families): Promise<void> {
   await enforcePlatformRules(await kubectlFor(adminKubeconfig), "admissionregistration.k8s.io/v1");
 }
 
-async function startNode(node: KubeNode, archives: readonly string[], ipFamilies: Families): Promise<void> {
+async function prepareNode(node: KubeNode, archives: readonly string[], ipFamilies: Families): Promise<void> {
   for (const name of ["cni", "manifests"]) await mkdir(join(node.directory, name), { recursive: true });
   const socket = join(node.directory, "containerd.sock");
   await writeFile(join(node.directory, "containerd.toml"), containerdConfig(node, socket));
@@ -257,7 +262,9 @@ async function startNode(node: KubeNode, archives: readonly string[], ipFamilies
   );
   const addresses = ipFamilies.map((family) => family.nodeAddress(node.index));
   await writeFile(join(node.directory, "addresses"), addresses.join());
-  await startKubelet(node);
+}
+
+async function startProxy(node: KubeNode, ipFamilies: Families): Promise<void> {
   await writeFile(
     join(node.directory, "proxy.json"),
     JSON.stringify({
@@ -276,7 +283,6 @@ async function startNode(node: KubeNode, archives: readonly string[], ipFamilies
     `${node.name}-kube-proxy`,
     ...inNodeNetwork(node, await toolPath("kube-proxy"), [`--config=${join(node.directory, "proxy.json")}`]),
   );
-  await enforceNetworkPolicies(node, ipFamilies);
 }
 
 /**
@@ -301,8 +307,9 @@ async function enforceNetworkPolicies(node: KubeNode, ipFamilies: Families): Pro
 
 const zoneLabelOf = ({ index }: KubeNode) => `topology.kubernetes.io/zone=zone-${index}`;
 
+/** Resolves when the node is Ready. */
 async function startKubelet(node: KubeNode): Promise<void> {
-  await background(
+  const kubelet = await background(
     `${node.name}-kubelet`,
     ...inNodeNetwork(node, await toolPath("kubelet"), [
       `--config=${join(node.directory, "kubelet.json")}`,
@@ -316,13 +323,9 @@ async function startKubelet(node: KubeNode): Promise<void> {
       "--housekeeping-interval=5m",
     ]),
   );
-}
-
-async function untilNodesReady(): Promise<void> {
-  await until("three Ready nodes", undefined, async () => {
-    const text = await kubectl("get", "nodes", "--no-headers").catch(() => "");
-    return text.split("\n").filter((line) => / Ready /.test(line)).length === nodes.length;
-  });
+  await until(`${node.name} is Ready`, kubelet, async () =>
+    / Ready[ ,]/.test(await kubectl("get", `node/${node.name}`, "--no-headers").catch(() => "")),
+  );
 }
 
 /** Sends SIGKILL to a container's process. The kubelet restarts the container. */
@@ -354,7 +357,6 @@ export async function restoreNode(node: KubeNode): Promise<void> {
   if (!(await exists(join(harnessDir, `${node.name}-kubelet.pid`)))) {
     await run("ip", "link", "set", `${node.name}h`, "up");
     await startKubelet(node);
-    await kubectl("wait", "--for=condition=Ready", `node/${node.name}`, `--timeout=${readyTimeoutMs}ms`);
   }
   await kubectl("uncordon", node.name);
   await kubectl("label", "node", node.name, "--overwrite", zoneLabelOf(node));
