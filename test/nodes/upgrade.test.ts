@@ -91,8 +91,11 @@ async function untilArchivedBy(controller: "first-archive-" | "first-archiver-")
 for (const released of isFull ? releases : releases.slice(-1)) {
   const { commit, version } = released;
   test(`the release ${commit} is upgraded and rolled back under write load`, async (t) => {
-    for (const archive of await releasedImages(released)) {
-      for (const node of nodes) await importImage(node, archive);
+    const later = releases.slice(releases.findLastIndex((one) => one.version === version) + 1);
+    for (const each of [released, ...later]) {
+      for (const archive of await releasedImages(each)) {
+        for (const node of nodes) await importImage(node, archive);
+      }
     }
     const directory = scratchDir(t);
     await run("git", "-C", checkout, "archive", "--output", join(directory, "chart.tar"), commit, "charts");
@@ -154,17 +157,20 @@ for (const released of isFull ? releases : releases.slice(-1)) {
       );
       await patchSpec({ auth: null });
     }
-    await patchSpec({ version: packageVersion() });
-    await untilReady(t, "members updated", performance.now(), async () => {
-      return (await status("currentRelease")) === packageVersion();
-    });
+    // The API server rejects a version that skips a minor release.
+    for (const next of [...later.map((one) => one.version), packageVersion()]) {
+      await patchSpec({ version: next });
+      await untilReady(t, `members updated to ${next}`, performance.now(), async () => {
+        return (await status("currentRelease")) === next && (await status("settledVersion")) === next;
+      });
+    }
     assert.equal(await verifyLoad(t, load), 0);
     if (hasArchive) {
       await first.waitFor("elc/first", "ArchiveReady");
       const { ranges = [], lastGapAt } = (await first.cluster()).status?.archive ?? {};
       assert.deepEqual([ranges.length, lastGapAt], [1, undefined], "the archive has no gap");
-      // The update of spec.version replaces the Deployment's Pod. 0.2.0 adds two Jobs and a second Deployment.
-      assert.equal(scheduledCount?.(), hasArchiveJob ? 5 : 2);
+      // Each update of spec.version replaces the Deployment's Pod. 0.2.0 adds two Jobs and a second Deployment.
+      assert.equal(scheduledCount?.(), (hasArchiveJob ? 5 : 2) + later.length);
       assert.equal(await first.kubectl("get", "jobs", "-o", "name"), "");
     }
 
