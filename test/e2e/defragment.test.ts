@@ -18,7 +18,6 @@ import { latencyText, putsDuring } from "./support/latency.ts";
 
 const kind = "etcdlike";
 const noSpaceCode = 8;
-const compactionTimeoutMs = 300_000;
 /** The number of kills, spread over the duration of a defragmentation. */
 const rounds = isFull ? 40 : 3;
 
@@ -27,7 +26,7 @@ test("after 90 % of the keys are deleted, Defragment reclaims the space during p
   const client = clientOf(t, member);
   const keys = isFull ? 1_000_000 : 20_000;
   await fill(client, keys, 1000);
-  const revision = await deleteMostKeys(clientOf(t, member, compactionTimeoutMs), keys);
+  const revision = await deleteMostKeys(client, keys);
   const hash = await hashKv(client, revision);
   const before = await sizesOf(client);
   const latencies = await putsDuring(client, succeed(client, "Defragment", {}));
@@ -163,12 +162,8 @@ test("a member defragments at startup if that frees at least --bootstrap-defrag-
 
 /** Deletes 90 % of the keys and compacts. Returns the next revision, whose hash is not one that a compaction cached. */
 async function deleteMostKeys(client: TestClient, keys: number): Promise<number> {
-  let revision = 0;
-  // One deletion of 900,000 keys can outlast a member's request timeout, in etcd as well.
-  for (let tenth = 0; tenth < 9; tenth++) {
-    const range = { key: bulkKey((keys * tenth) / 10), range_end: bulkKey((keys * (tenth + 1)) / 10) };
-    revision = revisionOf(await succeed(client, "DeleteRange", range));
-  }
+  const range = { key: bulkKey(0), range_end: bulkKey(Math.floor(keys * 0.9)) };
+  const revision = revisionOf(await succeed(client, "DeleteRange", range));
   await succeed(client, "Compact", { revision, physical: true });
   return await put(client, "behind", "x");
 }
