@@ -452,17 +452,12 @@ async function kubectlApply(object: object): Promise<void> {
   await kubectl("apply", "-f", file);
 }
 
-async function until(
-  what: string,
-  running: Background | undefined,
-  check: () => Promise<boolean>,
-): Promise<void> {
+async function until(what: string, running: Background, check: () => Promise<boolean>): Promise<void> {
   const deadline = performance.now() + readyTimeoutMs;
   while (!(await check())) {
-    if (running !== undefined && !running.isRunning())
-      throw new Error(`${what}: the process exited:\n${running.tail()}`);
+    if (!running.isRunning()) throw new Error(`${what}: the process exited:\n${running.tail()}`);
     if (performance.now() > deadline) {
-      throw new Error(`not within ${readyTimeoutMs / 1000} s: ${what}\n${running?.tail() ?? ""}`);
+      throw new Error(`not within ${readyTimeoutMs / 1000} s: ${what}\n${running.tail()}`);
     }
     await sleep(200);
   }
