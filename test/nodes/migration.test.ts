@@ -143,6 +143,8 @@ class Migration {
     assert.ok(acknowledged > 100);
     for (const i of [0, 1, 2]) await this.target.read(`pvc/data-${name}-${i}`);
     this.#t.diagnostic(`${name}: ${acknowledged} writes, none lost; the longest took ${longestWaitMs} ms`);
+    const failedAttempts = await this.target.kubectl("logs", `${name}-application`, "--tail=40");
+    for (const line of failedAttempts.split("\n").filter(Boolean)) this.#t.diagnostic(line);
   }
 
   /** Deletes the operator's Pod when the first old member has left. */
