@@ -7,6 +7,7 @@ import { bindingType } from "../model/bindings.ts";
 import type { Member } from "../model/objects.ts";
 import { type ObjectList, objectsOf } from "../model/stored.ts";
 import { accountKinds, accountsObstacleOf, isForbiddenOrMissing } from "./crds.ts";
+import { compare } from "./decide/view.ts";
 import type { ClusterState } from "./state.ts";
 
 /** The watched kinds that a cluster owns. Their objects carry the cluster's label, unless someone has removed it. */
@@ -121,13 +122,16 @@ async function readList(
   return { resource, all: () => items };
 }
 
+/** Sorts by name, or a decision from the caches and one from the API server could undo each other forever. */
 function stateOf(lists: readonly ObjectList[], namespace: string, name: string): ClusterState {
   const of = <R extends Resource>(resource: R) =>
-    objectsOf(lists, resource).filter((object) =>
-      snapshotKinds.includes(resource)
-        ? object.metadata.namespace === namespace
-        : clusterKeyOf(resource, object) === `${namespace}/${name}`,
-    );
+    objectsOf(lists, resource)
+      .filter((object) =>
+        snapshotKinds.includes(resource)
+          ? object.metadata.namespace === namespace
+          : clusterKeyOf(resource, object) === `${namespace}/${name}`,
+      )
+      .toSorted((a, b) => compare(a.metadata.name, b.metadata.name));
   // Objects in lists do not carry their kind.
   const withKind = (resource: Resource) => of(resource).map((object) => ({ ...object, kind: resource.kind }));
   const [cluster] = of(kinds.cluster);
