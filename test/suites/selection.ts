@@ -29,9 +29,12 @@ export function skippedSubtests(test: string): string {
   return [1, 2, 3, 4].map((depth) => `${"./".repeat(depth)}${clusters}`).join("|");
 }
 
-/** These tests have to finish a step before a timer of the members fires, so they run after the others, one at a time. */
+/**
+ * These tests run after the others, one at a time. TestWatchDelay has to finish a step before a timer of the members
+ * fires. TestReproduce20340 promotes a learner as soon as it serves, without waiting for the leader to see its progress.
+ */
 export function needsIdleMachine(test: string): boolean {
-  return /^TestWatchDelay/.test(test);
+  return /^Test(WatchDelay|Reproduce20340$)/.test(test);
 }
 
 /**
