@@ -23,4 +23,6 @@ if (values.full) process.env[modeVariable] = "full";
 process.env[subjectVariable] = values.subject;
 // A test that forgets its credentials must not make the AWS SDK ask the metadata service of the host.
 process.env["AWS_EC2_METADATA_DISABLED"] = "true";
-await runSuite(import.meta.dirname, positionals, values.except, Number(values.concurrency));
+// Deleting 900,000 keys takes most of the request timeout, and exceeds it when another file takes the CPU.
+const alone = process.env[modeVariable] === "full" ? ["defragment.test.ts"] : [];
+await runSuite(import.meta.dirname, positionals, values.except, Number(values.concurrency), alone);

@@ -6,13 +6,14 @@ import { exitProcess } from "../../node/lib/exit-process.ts";
 
 /**
  * Runs every *.test.ts below `directory` whose path contains one of `parts` (any path if it is empty) and none of
- * `except`, `concurrency` files at a time. Then it exits the process.
+ * `except`, `concurrency` files at a time. The files named in `alone` run last, one at a time. Then it exits the process.
  */
 export async function runSuite(
   directory: string,
   parts: readonly string[],
   except: readonly string[] = [],
   concurrency = 1,
+  alone: readonly string[] = [],
 ): Promise<never> {
   const files = globSync("**/*.test.ts", { cwd: directory })
     .filter((file) => parts.length === 0 || parts.some((part) => file.includes(part)))
@@ -27,8 +28,8 @@ export async function runSuite(
   const failures: string[] = [];
   const laneCount = Math.min(concurrency, files.length);
   let countedCpuMs = childrenCpuMs();
-  const runRemaining = async (): Promise<void> => {
-    for (let file = files.shift(); file !== undefined; file = files.shift()) {
+  const runRemaining = async (queue: string[]): Promise<void> => {
+    for (let file = queue.shift(); file !== undefined; file = queue.shift()) {
       const startedMs = performance.now();
       // The output of concurrent files is buffered until each finishes, so that their lines do not interleave.
       const held: string[] = [];
@@ -43,7 +44,9 @@ export async function runSuite(
       );
     }
   };
-  await Promise.all(Array.from({ length: laneCount }, runRemaining));
+  const shared = files.filter((file) => !alone.includes(file));
+  await Promise.all(Array.from({ length: laneCount }, () => runRemaining(shared)));
+  await runRemaining(files.filter((file) => alone.includes(file)));
   if (failures.length > 0) console.log(["failed:", ...failures].join("\n"));
   console.log(`${passed} passed, ${failures.length} failed`);
   exitProcess(failures.length === 0 && passed > 0 ? 0 : 1);
