@@ -117,9 +117,6 @@ function runCase(name: string, directory: string): CaseOutcome {
 function runSuiteOnce(name: string, directory: string): string {
   const pattern = ["TestRobustnessExploratory", ...name.split("/")].map((part) => `^${part}$`).join("/");
   const failpoint = values.failpoint ?? (isFull ? "" : (failpoints[name] ?? ""));
-  // These failpoints cut a follower off for just enough entries to need a snapshot. A member takes its snapshot after the
-  // next flush, and the entries of a usual flush interval would use up that margin.
-  const flushes = failpoint.includes("Snap") ? { ETCD_BACKEND_BATCH_INTERVAL: "10ms" } : {};
   const { stdout, stderr, error } = spawnSync(
     suite,
     ["-test.v", "-test.run", pattern, "-test.timeout", "10m", "-bin-dir", bin],
@@ -130,7 +127,6 @@ function runSuiteOnce(name: string, directory: string): string {
       env: {
         ...process.env,
         ...longPeerReadTimeout,
-        ...flushes,
         RESULTS_DIR: directory,
         ROBUSTNESS_FAILPOINT: failpoint,
         ROBUSTNESS_MINIMAL_QPS: values["minimal-qps"],

@@ -55,6 +55,13 @@ const additions = [
 }(ep.proxy)
 `,
   },
+  // The suite cuts a follower off for just enough entries to need a snapshot, if the leader compacts its log at once.
+  // etcdlike compacts it after a flush and a snapshot, while more entries arrive. This patch lengthens the partition.
+  {
+    file: "robustness/failpoint/network.go",
+    after: "minEntriesToGuarantee := entriesToGuaranteeSnapshot(*clus.Cfg)\n",
+    added: "minEntriesToGuarantee *= 3\n",
+  },
 ] as const;
 
 /**
