@@ -24,6 +24,9 @@ for (const commit of ["1b8264f", "57e4b25"]) {
     const random = new SeededRandom(1);
     const [first, last] = [cluster.member(0), cluster.member(2)];
     for (const [round, program] of [undefined, released, undefined].entries()) {
+      // A member that sent a snapshot in the previous round retains its log for 30 s, and would send entries instead.
+      await first.stop();
+      await first.start();
       // The last member misses this, and gets the fragmented pages from the other version.
       await cluster.moveLeader(first);
       await last.kill();
