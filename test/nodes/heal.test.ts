@@ -70,6 +70,9 @@ test("a killed process restarts as the same member", async (t) => {
 });
 
 test("the other members stay in the client Service's endpoints when the leader's process is killed", async (t) => {
+  // The cluster is Ready when its members respond, which can be before the kubelet has probed a restarted one.
+  await kubectl("wait", "--for=condition=Ready", "-n", namespace, "pods", ...podNames(await pods()));
+  await eventually("all members are endpoints", async () => (await readyServiceEndpoints()).length === 3);
   const leader = await status("leader");
   const [victim] = (await pods()).filter(({ metadata }) => metadata.name === leader);
   assert.ok(victim);
