@@ -32,19 +32,21 @@ export function skippedSubtests(test: string): string {
 /**
  * These tests run after the others, one at a time. TestWatchDelay has to finish a step before a timer of the members
  * fires. TestReproduce20340 promotes a learner as soon as it serves, without waiting for the leader to see its progress.
+ * TestVerifyHashKV compares all members' hashes as soon as one member has finished a compaction.
  */
 export function needsIdleMachine(test: string): boolean {
-  return /^Test(WatchDelay|Reproduce20340$)/.test(test);
+  return /^Test(WatchDelay|VerifyHashKV|Reproduce20340$)/.test(test);
 }
 
 /**
  * These tests give a client 50 to 200 ms for a request, in one case with a login, or a member 1.5 s to stop.
  * TestCtlV3ConsistentMemberList needs a request to succeed in the 100 ms between two restarts. They need little CPU,
- * so they get a higher priority than whatever runs beside them.
+ * so they get a higher priority than whatever runs beside them. So does TestVerifyHashKV, because another suite may be
+ * running, and a member that is preempted during a compaction pauses for longer before it continues.
  */
 export function needsPriority(test: string): boolean {
   return (
-    /^Test(HTTP(Health|LivezReadyz)Handler|Failover|GracefulShutdown)/.test(test) ||
+    /^Test(HTTP(Health|LivezReadyz)Handler|Failover|GracefulShutdown|VerifyHashKV)/.test(test) ||
     /^TestCtlV3(Lock|Elect|ConsistentMemberList)$/.test(test)
   );
 }
