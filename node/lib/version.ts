@@ -17,4 +17,4 @@ export const highestDataVersion: DataVersion = "3.7.0";
 export const compatibleVersion = compatibleVersions[defaultDataVersion];
 
 /** The version of this program. `npm version` copies it here from package.json. */
-export const buildVersion = "0.4.0";
+export const buildVersion = "0.5.0";
