@@ -7,7 +7,7 @@
 # test/dockerfile.test.ts keeps these two versions equal to those that the tests run with.
 FROM gcr.io/etcd-development/etcd:v3.6.17 AS etcd
 
-FROM docker.io/library/node:24.21.0-bookworm-slim AS build
+FROM docker.io/library/node:24.24.0-bookworm-slim AS build
 WORKDIR /opt/etcdlike
 COPY package.json package-lock.json .npmrc ./
 # Native addons come prebuilt for this platform, so no install script has to run.

@@ -8,15 +8,7 @@ import { type IntegerRange, int64, numberWithin, uint32, uint64 } from "./values
 import type { YamlValue } from "./yaml/document.ts";
 
 type GoType =
-  | "string"
-  | "[]string"
-  | "bool"
-  | "uint"
-  | "uint32"
-  | "uint64"
-  | "int"
-  | "int64"
-  | "time.Duration";
+  "string" | "[]string" | "bool" | "uint" | "uint32" | "uint64" | "int" | "int64" | "time.Duration";
 
 /** The list flags whose value in the configuration file is one comma-separated string instead of a YAML list. */
 const commaListFlags = new Set(["cors", "host-whitelist"]);

@@ -10,8 +10,7 @@ const booleanTexts = new Map<string, boolean>([
 ]);
 
 export type Parsed<T> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly error: string };
+  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: string };
 
 export function parseBoolean(text: string): Parsed<boolean> {
   const value = booleanTexts.get(text);

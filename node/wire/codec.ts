@@ -83,16 +83,7 @@ type PlainRecord = { [name: string]: Value | Value[] | OneofValue };
 type OneofValue = { readonly case: string; readonly value: Value };
 
 type Kind =
-  | "int64"
-  | "uint64"
-  | "int64Id"
-  | "uint64Id"
-  | "int32"
-  | "uint32"
-  | "bool"
-  | "string"
-  | "bytes"
-  | "message";
+  "int64" | "uint64" | "int64Id" | "uint64Id" | "int32" | "uint32" | "bool" | "string" | "bytes" | "message";
 
 interface FieldPlan {
   readonly name: string;

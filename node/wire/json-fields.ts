@@ -4,15 +4,7 @@ import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf
 import { assert, must } from "../lib/assert.ts";
 
 export type JsonKind =
-  | "int32"
-  | "int64"
-  | "uint32"
-  | "uint64"
-  | "bool"
-  | "string"
-  | "bytes"
-  | "enum"
-  | "message";
+  "int32" | "int64" | "uint32" | "uint64" | "bool" | "string" | "bytes" | "enum" | "message";
 
 export interface JsonField {
   /** The name in the .proto file, which responses use. */

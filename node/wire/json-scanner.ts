@@ -25,14 +25,7 @@ const depthMax = 10_000;
 
 /** The scanner's states inside a number, each named after the part that was read last. */
 type NumberState =
-  | "minus"
-  | "zero"
-  | "digits"
-  | "point"
-  | "fraction"
-  | "exponent"
-  | "exponentSign"
-  | "exponentDigits";
+  "minus" | "zero" | "digits" | "point" | "fraction" | "exponent" | "exponentSign" | "exponentDigits";
 
 /** The scanner's state: the token that it is reading or expects next. */
 type State =

@@ -11,8 +11,7 @@ export interface CronSchedule {
 
 /** The result has an error message if the schedule or the time zone is invalid. */
 export type ParsedCron =
-  | { readonly ok: true; readonly schedule: CronSchedule }
-  | { readonly ok: false; readonly message: string };
+  { readonly ok: true; readonly schedule: CronSchedule } | { readonly ok: false; readonly message: string };
 
 export function parseCron(text: string, timeZone: string): ParsedCron {
   try {

@@ -9,14 +9,7 @@ export interface Message {
 }
 /** A field value in a request. Numbers are accepted for integer fields, and strings for bytes fields. */
 export type Input =
-  | undefined
-  | number
-  | bigint
-  | boolean
-  | string
-  | Uint8Array
-  | InputMessage
-  | readonly Input[];
+  undefined | number | bigint | boolean | string | Uint8Array | InputMessage | readonly Input[];
 export interface InputMessage {
   readonly [field: string]: Input;
 }

@@ -54,9 +54,7 @@ export function unknownEntry(index: number, what: string): FatalError {
 }
 
 type DecodedRequest =
-  | { readonly request: InternalRaftRequest }
-  | { readonly v2: Request }
-  | { readonly unknownField: number };
+  { readonly request: InternalRaftRequest } | { readonly v2: Request } | { readonly unknownField: number };
 
 /** Returns undefined when the bytes are neither an InternalRaftRequest nor a v2 Request. */
 function readRequest(data: Uint8Array): DecodedRequest | undefined {

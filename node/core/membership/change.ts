@@ -18,11 +18,7 @@ export type MembershipChange =
 
 /** Why a change is rejected. Each value is the name of the error that the client gets. */
 export type ChangeRejection =
-  | "memberExists"
-  | "memberNotFound"
-  | "memberNotLearner"
-  | "peerUrlExists"
-  | "tooManyLearners";
+  "memberExists" | "memberNotFound" | "memberNotLearner" | "peerUrlExists" | "tooManyLearners";
 
 export function idOf(change: MembershipChange): NodeId {
   return change.kind === "add" ? change.member.id : change.id;

@@ -18,8 +18,7 @@ export interface FailpointWorkerData {
 }
 
 export type FromFailpointWorker =
-  | { readonly kind: "ready" }
-  | { readonly kind: "failed"; readonly text: string };
+  { readonly kind: "ready" } | { readonly kind: "failed"; readonly text: string };
 
 /** The limit of a request body. gofail terms are short. */
 const bodyBytesMax = 64 * 1024;

@@ -117,8 +117,7 @@ export type TimeToLiveResult =
   | { readonly ok: false; readonly reason: LeaseErrorReason };
 
 export type DowngradeResult =
-  | { readonly ok: true; readonly isEnabled: boolean }
-  | { readonly ok: false; readonly text: string };
+  { readonly ok: true; readonly isEnabled: boolean } | { readonly ok: false; readonly text: string };
 
 /** Handles the peer requests that are not Raft messages. */
 export interface MemberPort {

@@ -25,8 +25,7 @@ export type Side = "server" | "client";
  * are unknown.
  */
 export type RevokedSerials =
-  | { readonly ok: true; readonly serials: ReadonlySet<string> }
-  | { readonly ok: false };
+  { readonly ok: true; readonly serials: ReadonlySet<string> } | { readonly ok: false };
 
 export interface LoadedCredentials {
   readonly context: SecureContext;

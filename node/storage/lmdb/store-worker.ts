@@ -60,8 +60,7 @@ export interface FlushResult extends FlushStats {
 
 /** The outcome of creating or announcing a new store directory. A failure leaves the live store usable. */
 export type PrepareResult =
-  | { readonly ok: true; readonly dir: string }
-  | { readonly ok: false; readonly text: string };
+  { readonly ok: true; readonly dir: string } | { readonly ok: false; readonly text: string };
 
 export type ResultOf<R extends StoreRequest> = R extends WriteRequest
   ? FlushResult

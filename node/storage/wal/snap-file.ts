@@ -24,8 +24,7 @@ export function snapName({ term, index }: SnapId): string {
 }
 
 export type SnapReadResult =
-  | { readonly ok: true; readonly snapshot: LogSnapshot }
-  | { readonly ok: false; readonly what: string };
+  { readonly ok: true; readonly snapshot: LogSnapshot } | { readonly ok: false; readonly what: string };
 
 /** How long it took to write a `.snap` file, for the metrics. */
 export interface SnapTimes {
