@@ -16,6 +16,7 @@
 import { open } from "lmdb";
 import { assert } from "../../lib/assert.ts";
 import { type Bucket, buckets } from "../../lib/backend.ts";
+import { type Disk, type DiskFile, nodeDisk, withoutSyncs } from "../disk.ts";
 import { checkGrowth, isAddressSpaceLimited, mapBytesFor, prepareFiles } from "./mapping.ts";
 import { pageBytes } from "./pages/page-size.ts";
 
@@ -27,6 +28,8 @@ export const lockFileName = "lock.mdb";
 /** By default the `lmdb` package allows only 12 named databases. */
 const databasesMax = 64;
 const readersMax = 126;
+/** The offset in the lock file of the newest transaction's ID, from which LMDB begins each transaction. */
+const lockedTransactionOffset = 8;
 
 /** A read transaction. Pages that are freed after it began are not used again until `done` is called. */
 export interface ReadTransaction {
@@ -63,6 +66,10 @@ interface RootDatabase {
   transactionSync(work: () => void): void;
   useReadTransaction(): ReadTransaction;
   resetReadTxn(): void;
+  /** Clears the reader slots of processes that have exited. */
+  readerCheck(): number;
+  /** Returns a line for each reader slot, which ends with the ID of the transaction that it reads, or with "-". */
+  readerList(): string;
   close(): Promise<void>;
   readonly env: { info(): { readonly mapSize: number; readonly lastPageNumber: number } };
 }
@@ -110,11 +117,17 @@ export class Environment {
   readonly file: string;
   readonly #root: RootDatabase;
   readonly #databases: ReadonlyMap<Bucket, Database>;
+  readonly #disk: Disk;
+  readonly #lockPath: string;
+  /** It stays open, because closing any descriptor of the lock file releases LMDB's locks on it. */
+  #lockFile: DiskFile | undefined;
 
   constructor(dir: string, options: EnvironmentOptions = {}) {
     const readOnly = options.readOnly ?? false;
     this.file = `${dir}/${dataFileName}`;
-    prepareFiles({ dataFile: this.file, lockFile: `${dir}/${lockFileName}` }, readOnly);
+    this.#lockPath = `${dir}/${lockFileName}`;
+    this.#disk = options.syncs === false ? withoutSyncs(nodeDisk) : nodeDisk;
+    prepareFiles({ dataFile: this.file, lockFile: this.#lockPath }, readOnly);
     const rootOptions = {
       path: dir,
       noSubdir: false,
@@ -149,7 +162,21 @@ export class Environment {
       const { mapSize, lastPageNumber } = this.#root.env.info();
       checkGrowth({ file: this.file, storeBytes: (lastPageNumber + 1) * pageBytes }, mapSize);
     }
+    // The slot of a killed `inspect` would keep LMDB from ever reusing a page.
+    this.#root.readerCheck();
     this.#root.transactionSync(work);
+  }
+
+  /**
+   * Lets `commit` write the next transaction to the file by itself, and then shows it to LMDB. Nobody else may write
+   * meanwhile. `commit` gets the oldest transaction that anyone is reading, or Infinity, and returns its own.
+   */
+  writeDirectly(commit: (disk: Disk, oldestRead: number) => number): void {
+    this.#lockFile ??= this.#disk.open(this.#lockPath, "readWrite");
+    const read = this.#root.readerList().match(/ \d+$/gm) ?? [];
+    const id = BigInt(commit(this.#disk, Math.min(...read.map(Number))));
+    // A reader that sees only the lower bytes changed chooses the right meta page, and protects more pages than it needs.
+    this.#disk.pwrite(this.#lockFile, new Uint8Array(BigUint64Array.of(id).buffer), lockedTransactionOffset);
   }
 
   /** Begins a read transaction that sees the newest write transaction. */
@@ -182,6 +209,9 @@ export class Environment {
   }
 
   close(done: () => void): void {
-    void this.#root.close().then(done);
+    void this.#root.close().then(() => {
+      if (this.#lockFile !== undefined) this.#disk.close(this.#lockFile);
+      done();
+    });
   }
 }

@@ -1,11 +1,14 @@
 // Writes flushes into an environment, each in one durable transaction. The store and defragmentation workers use it.
+// LMDB writes the transaction, unless it fails to split a page (docs/contributing/lmdb.md).
 
 import { assert } from "../../lib/assert.ts";
-import { buckets } from "../../lib/backend.ts";
+import { type Bucket, buckets } from "../../lib/backend.ts";
 import { compareBytes } from "../../lib/bytes.ts";
 import { ArenaReader } from "../../lib/collections/arena.ts";
 import { failpoints } from "../../lib/failpoints.ts";
 import { nodeDisk } from "../disk.ts";
+import { commitDirectly } from "./bulk/direct-commit.ts";
+import type { Change } from "./bulk/tree-update.ts";
 import { seedOf, trailerBytes, writeTrailer } from "./envelope.ts";
 import { type Database, type Environment, keyBytesMax, type PageUsage } from "./environment.ts";
 import { BucketTree } from "./pages/bucket-tree.ts";
@@ -19,6 +22,9 @@ import { checkWrittenPages } from "./pages/write-check.ts";
 const overflowBytesMin = 4000;
 const append = { append: true };
 const appendBucketNumber = buckets.indexOf("key");
+const pageFull = -30786; // MDB_PAGE_FULL
+
+type Target = Pick<Database, "putSync" | "removeSync">;
 
 export class StoreWriter {
   readonly #environment: Environment;
@@ -46,35 +52,49 @@ export class StoreWriter {
    * the writer must not be used again. Returns the pages that the buckets use afterwards.
    */
   write(arena: Uint8Array): PageUsage {
+    const environment = this.#environment;
     let use: PageUsage = { pages: 0, bucketsWithPages: 0, overflowPages: 0 };
-    this.#overflowCount = 0;
-    this.#overflowWasteBytes = 0;
-    withTreeFile(nodeDisk, this.#environment.file, (file) => checkWrittenPages(file, arena), this.#checked);
+    withTreeFile(nodeDisk, environment.file, (file) => checkWrittenPages(file, arena), this.#checked);
     const points = failpoints.active;
     points?.reach("beforeStartDBTxn");
-    this.#transact(() => {
-      points?.reach("afterStartDBTxn");
-      const startedMs = performance.now();
-      this.#apply(new ArenaReader(arena));
-      this.fillMs = performance.now() - startedMs;
-      points?.reach("commitBeforePreCommitHook");
-      use = this.#environment.pageUsage();
-      points?.reach("commitAfterPreCommitHook");
-      points?.reach("beforeCommit");
-    });
+    try {
+      environment.write(() => {
+        points?.reach("afterStartDBTxn");
+        this.#apply(arena, (bucket) => environment.database(bucket));
+        points?.reach("commitBeforePreCommitHook");
+        use = environment.pageUsage();
+        points?.reach("commitAfterPreCommitHook");
+        points?.reach("beforeCommit");
+      });
+    } catch (error) {
+      const code = Number((error as { code?: unknown }).code);
+      if (code !== pageFull) {
+        // LMDB has no distinct error for a damaged free list, so the list is checked after any error of LMDB's own.
+        if (code < 0) withTreeFile(nodeDisk, environment.file, readFreeList);
+        throw error;
+      }
+      this.#writeDirectly(arena);
+      // A read transaction would stay open until this turn of the event loop ends.
+      environment.write(() => {
+        use = environment.pageUsage();
+      });
+    }
     points?.reach("afterCommit");
     return use;
   }
 
-  /** LMDB has no distinct error for a damaged free list, so the list is checked after any error of LMDB's own. */
-  #transact(work: () => void): void {
-    try {
-      this.#environment.write(work);
-    } catch (error) {
-      if (Number((error as { code?: unknown }).code) < 0)
-        withTreeFile(nodeDisk, this.#environment.file, readFreeList);
-      throw error;
-    }
+  #writeDirectly(arena: Uint8Array): void {
+    const changes = new Map<Bucket, Change[]>();
+    this.#apply(arena, (bucket) => {
+      const ofBucket = changes.get(bucket) ?? [];
+      changes.set(bucket, ofBucket);
+      const add = (key: Uint8Array, value?: Uint8Array): boolean => ofBucket.push({ key, value }) > 0;
+      return { putSync: add, removeSync: add };
+    });
+    const path = this.#environment.file;
+    this.#environment.writeDirectly((disk, oldestRead) =>
+      commitDirectly(disk, { path, oldestRead, changes }),
+    );
   }
 
   /** The overflow pages that the last flush wrote. */
@@ -82,17 +102,21 @@ export class StoreWriter {
     return { count: this.#overflowCount, unusedBytes: this.#overflowWasteBytes };
   }
 
-  #apply(reader: ArenaReader): void {
+  #apply(arena: Uint8Array, targetOf: (bucket: Bucket) => Target): void {
+    const startedMs = performance.now();
+    this.#overflowCount = 0;
+    this.#overflowWasteBytes = 0;
+    const reader = new ArenaReader(arena);
     const { buffer, byteOffset } = reader.bytes;
     let bucketNumber = -1;
     let seed = 0;
-    let database: Database | undefined;
+    let database: Target | undefined;
     while (reader.next()) {
       if (reader.bucketNumber !== bucketNumber) {
         bucketNumber = reader.bucketNumber;
         const bucket = buckets[bucketNumber];
         assert(bucket !== undefined, "unknown bucket number", { bucketNumber });
-        database = this.#environment.database(bucket);
+        database = targetOf(bucket);
         seed = seedOf(bucket);
       }
       assert(database !== undefined, "a record came before its bucket");
@@ -121,6 +145,7 @@ export class StoreWriter {
     }
     // Copy the key, so that the writer does not retain the whole arena.
     this.#lastRevisionKey = this.#lastRevisionKey.slice();
+    this.fillMs = performance.now() - startedMs;
   }
 
   #mayAppend(bucketNumber: number, key: Uint8Array): boolean {

@@ -2,29 +2,29 @@
 // describes. The `lmdb` package takes several microseconds per append; here an append is one buffer copy. One open page
 // per level is in memory. It is tested by letting LMDB read and change the result.
 
+import { emptyBytes } from "../../../lib/bytes.ts";
 import type { Disk, DiskFile } from "../../disk.ts";
 import { trailerBytes, writeTrailer } from "../envelope.ts";
-import {
-  branchFlag,
-  headerBytes,
-  leafFlag,
-  nodeBytesMax,
-  nodeHeadBytes,
-  overflowFlag,
-  overflowNodeFlag,
-  overflowRefBytes,
-} from "../pages/page.ts";
+import { overflowPagesOf } from "../pages/overflow-waste.ts";
+import { branchFlag, headerBytes, leafFlag, nodeBytesMax, nodeHeadBytes } from "../pages/page.ts";
 import { pageBytes } from "../pages/page-size.ts";
+import {
+  branchNode,
+  leafNode,
+  OpenPage,
+  type PageSink,
+  paddedBytes,
+  writeHeader,
+  writeKey,
+  writeUint64s,
+} from "./new-pages.ts";
 
-/** The size of each node's offset in the array that follows the page header. */
-const offsetBytes = 2;
 /** The fewest children of a branch page; LMDB aborts the process on fewer. Three children always fit in a page. */
 const branchChildrenMin = 2;
 const bufferBytes = 32 * pageBytes;
 
 /** Appends pages to a file through a buffer. */
-export class PageAppender {
-  /** The transaction ID that is written into the page headers. */
+export class PageAppender implements PageSink {
   readonly transactionId: number;
   readonly #write: (bytes: Uint8Array, page: number) => void;
   readonly #buffer = Buffer.alloc(bufferBytes);
@@ -45,12 +45,10 @@ export class PageAppender {
     return this.#lastPage;
   }
 
-  /** Appends one or more whole pages, fills in the header of the first, and returns its page number. */
-  append(pages: Buffer, flags: number): number {
+  write(pages: Buffer, flags: number): number {
     if (this.#used + pages.length > bufferBytes) this.flush();
     const number = this.#lastPage + 1;
-    writeUint64s(pages, 0, [number, this.transactionId]);
-    pages.writeUInt16LE(flags, 18);
+    writeHeader(pages, { number, transactionId: this.transactionId, flags });
     if (pages.length > bufferBytes) this.#write(pages, number);
     else {
       this.#buffer.set(pages, this.#used);
@@ -80,13 +78,13 @@ interface Level {
 }
 
 export class TreeWriter {
-  readonly #pages: PageAppender;
+  readonly #pages: PageSink;
   readonly #leaf = new OpenPage();
   readonly #branch = new OpenPage();
   readonly #levels: Level[] = [];
   readonly #counts = { branches: 0, leaves: 0, overflows: 0, records: 0 };
 
-  constructor(pages: PageAppender) {
+  constructor(pages: PageSink) {
     this.#pages = pages;
   }
 
@@ -103,7 +101,7 @@ export class TreeWriter {
       record.set(key);
       record.set(value, key.length);
       writeTrailer(record, 0, key.length + value.length, seed);
-      this.addOverflow(key, record.subarray(key.length));
+      this.addStored(key, record.subarray(key.length));
       return;
     }
     const at = this.#reserve(nodeHeadBytes + key.length + storedBytes);
@@ -114,19 +112,10 @@ export class TreeWriter {
     writeTrailer(bytes, at + nodeHeadBytes, valueStart + value.length, seed);
   }
 
-  /** Adds a record whose value goes into overflow pages. The value already has its trailer. */
-  addOverflow(key: Uint8Array, value: Uint8Array): void {
-    const count = Math.ceil((headerBytes + value.length) / pageBytes);
-    const pages = Buffer.alloc(count * pageBytes);
-    pages.writeUInt32LE(count, 20);
-    pages.set(value, headerBytes);
-    const first = this.#pages.append(pages, overflowFlag);
-    this.#counts.overflows += count;
-    const at = this.#reserve(nodeHeadBytes + key.length + overflowRefBytes);
-    const { bytes } = this.#leaf;
-    bytes.writeUInt32LE(value.length, at);
-    bytes.writeUInt16LE(overflowNodeFlag, at + 4);
-    writeUint64s(bytes, writeKey(bytes, at, key), [first, this.#pages.transactionId, count]);
+  /** Adds a record whose value already has its trailer, or needs none. */
+  addStored(key: Uint8Array, value: Uint8Array): void {
+    this.#counts.overflows += overflowPagesOf(key.length, value.length).count;
+    this.addNode(leafNode(this.#pages, key, value));
   }
 
   /** Writes the open pages, and stores the tree's root and counts in the 48-byte database record (data-file.ts). */
@@ -153,7 +142,7 @@ export class TreeWriter {
   #closeLeaf(): void {
     const firstKey = this.#leaf.copyFirstKey();
     this.#counts.leaves++;
-    this.#addChild(0, { firstKey, page: this.#leaf.appendTo(this.#pages, leafFlag) });
+    this.#addChild(0, { firstKey, page: this.#leaf.writeTo(this.#pages, leafFlag) });
   }
 
   #addChild(height: number, child: Child): void {
@@ -174,66 +163,10 @@ export class TreeWriter {
 
   #closeBranch(height: number, children: readonly Child[]): void {
     const branch = this.#branch;
-    for (const [i, { firstKey, page }] of children.entries()) {
-      const key = i === 0 ? firstKey.subarray(0, 0) : firstKey;
-      const at = branch.reserve(nodeHeadBytes + key.length);
-      branch.bytes.writeUIntLE(page, at, 6);
-      writeKey(branch.bytes, at, key);
-    }
+    for (const [i, { firstKey, page }] of children.entries())
+      branch.add(branchNode(i === 0 ? emptyBytes : firstKey, page));
     this.#counts.branches++;
     const { firstKey } = children[0] as Child;
-    this.#addChild(height + 1, { firstKey, page: branch.appendTo(this.#pages, branchFlag) });
+    this.#addChild(height + 1, { firstKey, page: branch.writeTo(this.#pages, branchFlag) });
   }
-}
-
-/** A page that is being filled: the offset array grows up from the header, and nodes grow down from the page's end. */
-class OpenPage {
-  readonly bytes = Buffer.alloc(pageBytes);
-  #offsetsEnd = headerBytes;
-  #nodesStart = pageBytes;
-
-  hasSpaceFor(nodeBytes: number): boolean {
-    return this.#offsetsEnd + paddedBytes(nodeBytes) <= this.#nodesStart;
-  }
-
-  /** Reserves space for another node and returns its offset. */
-  reserve(nodeBytes: number): number {
-    this.#nodesStart -= paddedBytes(nodeBytes) - offsetBytes;
-    this.#offsetsEnd = this.bytes.writeUInt16LE(this.#nodesStart - headerBytes, this.#offsetsEnd);
-    return this.#nodesStart;
-  }
-
-  copyFirstKey(): Uint8Array {
-    const start = headerBytes + this.bytes.readUInt16LE(headerBytes) + nodeHeadBytes;
-    return new Uint8Array(this.bytes.subarray(start, start + this.bytes.readUInt16LE(start - 2)));
-  }
-
-  /** Appends the page, resets this buffer, and returns the page number. */
-  appendTo(pages: PageAppender, flags: number): number {
-    this.bytes.writeUInt16LE(this.#offsetsEnd - headerBytes, 20);
-    this.bytes.writeUInt16LE(this.#nodesStart - headerBytes, 22);
-    const number = pages.append(this.bytes, flags);
-    this.bytes.fill(0);
-    this.#offsetsEnd = headerBytes;
-    this.#nodesStart = pageBytes;
-    return number;
-  }
-}
-
-/** Returns the space that a node needs in a page, including its offset and the padding to an even size. */
-function paddedBytes(nodeBytes: number): number {
-  return offsetBytes + nodeBytes + (nodeBytes & 1);
-}
-
-/** Writes the key of the node at `at`, and returns the offset after the key. */
-function writeKey(page: Buffer, at: number, key: Uint8Array): number {
-  page.writeUInt16LE(key.length, at + 6);
-  page.set(key, at + nodeHeadBytes);
-  return at + nodeHeadBytes + key.length;
-}
-
-/** Writes integers below 2^48 as 8 bytes each. */
-function writeUint64s(target: Buffer, at: number, numbers: readonly number[]): void {
-  let offset = at;
-  for (const number of numbers) offset = target.writeUInt16LE(0, target.writeUIntLE(number, offset, 6));
 }

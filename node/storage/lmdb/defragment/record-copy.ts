@@ -110,7 +110,7 @@ function copyRecord({ old, source, bucket, seed, tree }: BucketCopy, page: Page,
   } else {
     const value = old.readOverflow(first, page.valueBytes(node));
     problem = checkRecord(page.key(node), value, value.length, seed);
-    if (problem === undefined) tree.addOverflow(page.key(node), value);
+    if (problem === undefined) tree.addStored(page.key(node), value);
   }
   if (problem !== undefined) throw fatalOfRecord(source, bucket, page.key(node), problem);
 }

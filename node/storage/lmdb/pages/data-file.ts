@@ -159,19 +159,21 @@ export function writeLastPage(disk: Disk, file: DiskFile, { page }: Meta, lastPa
 }
 
 /**
- * Commits the transaction after `meta` in a closed store. It changes only the free list: `write` appends the new tree,
- * fills in its database record, and returns the last page.
+ * Durably commits the transaction after `meta`, without LMDB. `write` writes the new pages, fills in the database record
+ * of the free list, and returns the last page, and the root of the main database if that has changed.
  */
-export function commitFreeList(
+export function commitTransaction(
   disk: Disk,
   file: DiskFile,
   meta: Meta,
-  write: (database: Buffer) => number,
+  write: (freeList: Buffer) => { readonly lastPage: number; readonly mainRoot?: number },
 ): void {
   const bytes = Buffer.from(meta.bytes);
   const page = 1 - meta.page;
+  const { lastPage, mainRoot } = write(bytes.subarray(freeListPosition));
   bytes.writeBigUInt64LE(BigInt(page));
-  bytes.writeBigUInt64LE(BigInt(write(bytes.subarray(freeListPosition))), lastPagePosition);
+  if (mainRoot !== undefined) bytes.writeBigUInt64LE(BigInt(mainRoot), rootPositions[1]);
+  bytes.writeBigUInt64LE(BigInt(lastPage), lastPagePosition);
   bytes.writeBigUInt64LE(BigInt(meta.transactionId + 1), transactionPosition);
   disk.fdatasync(file);
   disk.pwrite(file, bytes, page * pageBytes);

@@ -7,10 +7,11 @@
 
 import { buckets } from "../../../lib/backend.ts";
 import type { Disk, DiskFile } from "../../disk.ts";
+import { writeUint64s } from "../bulk/new-pages.ts";
 import { PageAppender, TreeWriter } from "../bulk/tree-writer.ts";
 import { fatalOfPage } from "../errors.ts";
-import { commitFreeList, type Meta, readDataFile } from "./data-file.ts";
-import { depthMax, headerBytes, PageError, pageBuffer } from "./page.ts";
+import { commitTransaction, type Meta, readDataFile } from "./data-file.ts";
+import { depthMax, headerBytes, type Page, PageError, pageBuffer } from "./page.ts";
 import { pageBytes } from "./page-size.ts";
 import { TreeFile } from "./tree.ts";
 
@@ -30,8 +31,11 @@ export interface FreeList {
   isPlain: boolean;
 }
 
-/** Reads the free list of a file that nobody is writing. Throws a PageError if it is damaged or cut off. */
-export function readFreeList(file: TreeFile): FreeList {
+/**
+ * Reads the free list of a file that nobody is writing, and passes each record to `onRecord`. Throws a PageError if the
+ * list is damaged or cut off.
+ */
+export function readFreeList(file: TreeFile, onRecord?: (id: number, value: Uint8Array) => void): FreeList {
   const { freeListRoot, lastPage } = file.meta;
   const list = { roles: new Uint8Array(lastPage + 1), isPlain: true };
   /** Twice the last key, plus 1 if it was that of a record. A record may repeat only the key of the branch above it. */
@@ -51,19 +55,22 @@ export function readFreeList(file: TreeFile): FreeList {
           throw new PageError(number, `has key ${i} of the free list out of order`);
         position = 2 * id + Number(isLeaf);
       }
-      const first = isLeaf ? page.overflowPageOf(node) : undefined;
-      if (!isLeaf) visit(page.child(i), level + 1);
-      else if (first === undefined)
-        readSlots(list, number, page.view(page.keyEnd(node), page.valueEnd(node)));
-      else {
-        mark(list, {
-          first,
-          count: file.overflowHead(page, node, pageBuffer(1)).overflowCount,
-          role: pageRoles.list,
-        });
-        readSlots(list, first, file.readOverflow(first, page.valueBytes(node)));
-      }
+      if (isLeaf) readRecord(page, node, (position - 1) / 2);
+      else visit(page.child(i), level + 1);
     }
+  };
+  const readRecord = (page: Page, node: number, id: number): void => {
+    const first = page.overflowPageOf(node);
+    if (first !== undefined) {
+      const count = file.overflowHead(page, node, pageBuffer(1)).overflowCount;
+      mark(list, { first, count, role: pageRoles.list });
+    }
+    const value =
+      first === undefined
+        ? page.view(page.keyEnd(node), page.valueEnd(node))
+        : file.readOverflow(first, page.valueBytes(node));
+    readSlots(list, first ?? page.number, value);
+    onRecord?.(id, value);
   };
   if (freeListRoot !== undefined) visit(freeListRoot, 0);
   return list;
@@ -165,14 +172,34 @@ function writeFreeList(disk: Disk, file: DiskFile, meta: Meta, ascendingPages: r
   // Each record needs the ID of a past transaction. LMDB splits what it has read among the lower IDs, so use the highest.
   const slotsMax = slotsPerPage * Math.ceil(ascendingPages.length / slotsPerPage / meta.transactionId);
   const recordCount = Math.ceil(ascendingPages.length / slotsMax);
-  const encode = (numbers: number[]) => new Uint8Array(BigUint64Array.from(numbers, BigInt).buffer);
   for (let i = 0; i < recordCount; i++) {
-    const slots = ascendingPages.slice(i * slotsMax, (i + 1) * slotsMax).reverse();
-    tree.addOverflow(encode([meta.transactionId - recordCount + 1 + i]), encode([slots.length, ...slots]));
+    const pages = ascendingPages.slice(i * slotsMax, (i + 1) * slotsMax).reverse();
+    addFreePages(tree, { id: meta.transactionId - recordCount + 1 + i, pages });
   }
-  commitFreeList(disk, file, meta, (database) => {
+  commitTransaction(disk, file, meta, (database) => {
     tree.finish(database);
     appender.flush();
-    return appender.lastPage;
+    return { lastPage: appender.lastPage };
   });
+}
+
+/** A record of the free list: the pages that transaction `id` has freed, in descending order. */
+export interface FreePages {
+  readonly id: number;
+  readonly pages: readonly number[];
+}
+
+/** Decodes the value of a record that has LMDB's format, and that `readFreeList` has checked. */
+export function freePagesOf(id: number, value: Uint8Array): FreePages {
+  const slots = Buffer.from(value.buffer, value.byteOffset, value.length);
+  const pageAt = (_: unknown, i: number) => slots.readUIntLE((i + 1) * slotBytes, 6);
+  return { id, pages: Array.from({ length: slots.readUIntLE(0, 6) }, pageAt) };
+}
+
+/** Adds a record to a new free list. Like LMDB's own, it may have more slots than it uses. */
+export function addFreePages(tree: TreeWriter, { id, pages }: FreePages, slotCount = pages.length): void {
+  const [key, value] = [Buffer.alloc(slotBytes), Buffer.alloc((1 + slotCount) * slotBytes)];
+  writeUint64s(key, 0, [id]);
+  writeUint64s(value, 0, [pages.length].concat(pages));
+  tree.addStored(key, value);
 }

@@ -31,8 +31,8 @@ const cachedBranchesMax = 256;
 
 /** The byte offsets of the fields in LMDB's record of a named database. data-file.ts describes it. */
 const flagsOffset = 4;
-const depthOffset = 6;
-const pageCountsOffset = 8;
+export const depthOffset = 6;
+export const pageCountsOffset = 8;
 const recordCountOffset = 32;
 const rootPageOffset = 40;
 export const databaseBytes = 48;
