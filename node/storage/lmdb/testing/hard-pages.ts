@@ -66,7 +66,7 @@ export function hardTree(random: Random, bucket: Bucket, height: number): HardTr
   };
 
   const isTinyFirst = random.below(2) === 0;
-  const tinyCount = 19 + random.below(2);
+  const tinyCount = 21 + random.below(2);
   const [tinyNode, largeNode] = [overheadAt(height) + tinyBytes + 1, overheadAt(height) + largeBytes];
   const unstoredBytes = height === 1 ? 0 : isTinyFirst ? tinyBytes + 1 : largeBytes;
   const spaceBytes = capacityBytes + unstoredBytes - (tinyCount + 1) * tinyNode;
