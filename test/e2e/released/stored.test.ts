@@ -27,6 +27,13 @@ const directories = [
     lease: "60be58c71eed2a6a",
     user: "root:root-password",
   },
+  {
+    name: "0d34d0be-killed",
+    hash: 3125991036,
+    revision: 265,
+    lease: "3311640c332cdbf5",
+    user: "root:root-password",
+  },
 ];
 
 for (const { name, hash, revision, lease, user } of directories) {
@@ -35,7 +42,7 @@ for (const { name, hash, revision, lease, user } of directories) {
     execFileSync("tar", ["-xJf", join(import.meta.dirname, `${name}.tar.xz`), "-C", dataDir]);
     const login = user === undefined ? [] : ["--user", user];
     for (const before of ["", "first\n"]) {
-      const { problems, warnings } = await inspectDataDir(dataDir);
+      const { problems, warnings } = inspectDataDir(dataDir);
       assert.deepEqual([...problems, ...warnings], []);
       const member = await startMember(t, { kind: "etcdlike", dataDir });
       const run = (...args: readonly string[]) => etcdctl(member, ...login, ...args);
