@@ -17,13 +17,18 @@ const damageCodes: ReadonlySet<number> = new Set([
   -30793, // not an LMDB file
 ]);
 
+const engineFailureHint =
+  ". The storage engine failed, not the disk. If this recurs, keep the data directory, and report it as a bug";
+
 /** Converts a PageError, or an LMDB or file system error, to a FatalError. Any other error is a bug, and is rethrown. */
 export function fatalOfStoreError(error: unknown, file: string): FatalError {
   if (error instanceof FatalError) return error;
   if (error instanceof PageError) return fatalOfPage(error, file);
   if (error instanceof Error && "code" in error) {
     if (typeof error.code === "number") {
-      return new FatalError(reasonOf(error.code), `${error.message} (${file})`, { file }, error);
+      const reason = reasonOf(error.code);
+      const hint = error.code < 0 && reason === "IO_ERROR" ? engineFailureHint : "";
+      return new FatalError(reason, `${error.message} (${file})${hint}`, { file }, error);
     }
     if ("syscall" in error) return fatalOfSystemError(error as NodeJS.ErrnoException, file);
   }
