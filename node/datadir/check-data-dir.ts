@@ -15,9 +15,9 @@ import { readWal, walExists } from "../storage/wal/read.ts";
 import { hex16 } from "../storage/wal/segments.ts";
 import { readSnapFile, snapName } from "../storage/wal/snap-file.ts";
 import { checkTakeover, type EtcdStore, etcdStoreError, etcdStorePath, readEtcdStore } from "./etcd-store.ts";
+import { summaryOfStore } from "./read-store.ts";
 import { findMismatch, hasWholeHistory, idsOf, type LoadedWal } from "./store-match.ts";
 import { isEmptyStore, type StoreSummary } from "./store-summary.ts";
-import { summaryOfGeneration } from "./stored-state.ts";
 
 export type DataPaths = Pick<LogOptions, "memberDir" | "walDir">;
 
@@ -30,35 +30,24 @@ export interface CheckedDataDir extends LoadedWal {
   readonly takeover: EtcdStore | undefined;
 }
 
-/** Summarizes one `store-N` directory. The default reads it in this process, which must hold the data directory lock. */
-export type ReadGeneration = (memberDir: string, dir: string) => Promise<StoreSummary>;
-
 export type StoreAtPath = StoreSummary & { readonly path: string };
 
 const mismatchAdvice = "Put back the files that belong together, if you have them";
 
 /**
- * Returns undefined for the directory of a member that has never started. Rejects with a FatalError: DATA_LOST for data
+ * Returns undefined for the directory of a member that has never started. Throws a FatalError: DATA_LOST for data
  * without a WAL, UNKNOWN_ENTRY for data of a newer version, and WAL_DAMAGED or STORE_DAMAGED for the other conflicts.
  */
-export async function checkDataDir(
-  paths: DataPaths,
-  readGeneration: ReadGeneration = summaryOfGeneration,
-): Promise<CheckedDataDir | undefined> {
+export function checkDataDir(paths: DataPaths): CheckedDataDir | undefined {
   const { memberDir } = paths;
   const etcdStore = etcdStoreAt(etcdStorePath(memberDir));
-  const readLmdbStore = async (snapshotIndex: number): Promise<StoreAtPath | undefined> => {
-    const path = withAdvice(() => findLiveStore(memberDir, snapshotIndex));
-    if (path === undefined) return undefined;
-    return { ...(await readGeneration(memberDir, path).catch(throwWithAdvice)), path };
-  };
   if (!walExists(nodeDisk, walDirectory(paths))) {
-    await checkNoData(paths, etcdStore, readLmdbStore);
+    checkNoData(paths, etcdStore);
     return undefined;
   }
   if (isReadable(etcdStore)) checkTakeover(etcdStore);
   const log = withAdvice(() => readLog(paths));
-  const own = await readLmdbStore(log.snapshot.index);
+  const own = withAdvice(() => liveStoreIn(memberDir, log.snapshot.index));
   const ownIndex = own?.index ?? 0;
   const etcd = withAdvice(() => receivedStore(memberDir, log, [own, etcdStore])) ?? etcdStore;
   if (etcd instanceof FatalError && ownIndex === 0) throwWithAdvice(etcd);
@@ -68,6 +57,11 @@ export async function checkDataDir(
   if (selected === undefined || isEmptyStore(selected)) checkReplayable(paths, log);
   else checkMatch(paths, log, selected, usesEtcd ? own : isReadable(etcd) ? etcd : undefined);
   return { ...log, own, etcdStore, takeover };
+}
+
+function liveStoreIn(memberDir: string, snapshotIndex: number): StoreAtPath | undefined {
+  const path = findLiveStore(memberDir, snapshotIndex);
+  return path === undefined ? undefined : { ...summaryOfStore(path), path };
 }
 
 function isReadable<T>(store: T | FatalError | undefined): store is T {
@@ -85,18 +79,16 @@ function etcdStoreAt(path: string): EtcdStore | FatalError | undefined {
 }
 
 /** Without a WAL the member would start as a new, empty member. That is safe only if the other files hold no data. */
-async function checkNoData(
-  paths: DataPaths,
-  etcdStore: EtcdStore | FatalError | undefined,
-  readLmdbStore: (snapshotIndex: number) => Promise<StoreAtPath | undefined>,
-): Promise<void> {
+function checkNoData(paths: DataPaths, etcdStore: EtcdStore | FatalError | undefined): void {
   const { memberDir } = paths;
   const snapDir = snapDirectory(memberDir);
   const ownFiles = pathsIn(memberDir, /^(CURRENT|store-\d+)$/);
-  const own = await readLmdbStore(0).catch((error: unknown) => {
-    if (error instanceof FatalError) return undefined;
-    throw error;
-  });
+  let own: StoreAtPath | undefined;
+  try {
+    own = liveStoreIn(memberDir, 0);
+  } catch (error) {
+    if (!(error instanceof FatalError)) throw error;
+  }
   const hasOwn = ownFiles.length > 0 && (own === undefined || !isEmptyStore(own));
   const hasEtcd = etcdStore !== undefined && !(isReadable(etcdStore) && isEmptyStore(etcdStore));
   const files = [

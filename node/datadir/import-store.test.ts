@@ -98,9 +98,9 @@ function writeLog(memberDir: string, { count, term, last = [], snapshot }: Log):
   wal.close();
 }
 
-function checked({ memberPath }: ReturnType<typeof etcdDirWith>, log: Log): Promise<CheckedDataDir> {
+async function checked({ memberPath }: ReturnType<typeof etcdDirWith>, log: Log): Promise<CheckedDataDir> {
   writeLog(memberPath, log);
-  return checkDataDir({ memberDir: memberPath }).then((found) => must(found, "the directory has data"));
+  return must(checkDataDir({ memberDir: memberPath }), "the directory has data");
 }
 
 async function takenOver(at: ReturnType<typeof etcdDirWith>, log: Log): Promise<void> {
@@ -281,16 +281,13 @@ test("v2 requests in the WAL after the last snapshot are rejected, unless they c
   }
 });
 
-test("rejects a store with data but no WAL instead of creating an empty WAL", async (t) => {
+test("rejects a store with data but no WAL instead of creating an empty WAL", (t) => {
   const { memberPath } = etcdDirWith(t, { meta: metaAt(7, 3), members: memberRecord(first), key: {} });
-  await assert.rejects(checkDataDir({ memberDir: memberPath }), {
+  assert.throws(() => checkDataDir({ memberDir: memberPath }), {
     reason: "DATA_LOST",
     message: /no write-ahead log in \S+\/wal, but the data directory has \S+\/snap\/db/,
   });
-  assert.equal(
-    await checkDataDir({ memberDir: etcdDirWith(t, { meta: {}, key: {} }).memberPath }),
-    undefined,
-  );
+  assert.equal(checkDataDir({ memberDir: etcdDirWith(t, { meta: {}, key: {} }).memberPath }), undefined);
 });
 
 test("a store whose index and term match the WAL is still rejected if the WAL's entries cannot have produced the store's last change", async (t) => {

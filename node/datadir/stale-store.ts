@@ -9,8 +9,7 @@ import type { Logger } from "../lib/log.ts";
 import { nodeDisk, readWhole, writeAtomically } from "../storage/disk.ts";
 import { findLiveStore } from "../storage/lmdb/store-dir.ts";
 import { etcdStorePath } from "./etcd-store.ts";
-import { readStore } from "./read-store.ts";
-import { contentsOfBackend, summaryOf } from "./store-summary.ts";
+import { summaryOfStore } from "./read-store.ts";
 
 export const staleNoteName = "db.STALE.txt";
 export const staleStoreMessage =
@@ -91,9 +90,7 @@ export function stalenessOf(path: string, index: number): "stale" | "current" | 
 function lmdbAppliedIndex(memberDir: string): number {
   try {
     const dir = findLiveStore(memberDir, 0);
-    return dir === undefined
-      ? Number.POSITIVE_INFINITY
-      : readStore(dir, (reader) => summaryOf(contentsOfBackend(reader))).index;
+    return dir === undefined ? Number.POSITIVE_INFINITY : summaryOfStore(dir).index;
   } catch (error) {
     if (!(error instanceof Error)) throw error;
     return Number.POSITIVE_INFINITY;

@@ -61,7 +61,7 @@ export async function openData(
   const location = locationOf(config, dataDir);
   const walPath = walDirectory(location);
   if (nodeDisk.stat(etcdStorePath(dataDir.member)) !== undefined) rejectIfEtcdRuns(nodeDisk, walPath);
-  const checked = await checkDataDir(location);
+  const checked = checkDataDir(location);
   if (checked === undefined) {
     const found = await findCluster(config, log);
     const { nodeId, clusterId, existing } = await bootstrap(found, connect, log);

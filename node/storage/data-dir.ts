@@ -55,13 +55,17 @@ export function openDataDir(dataDir: string, log: Logger): DataDir {
   } catch (error) {
     throw fatalOfSystemError(error as NodeJS.ErrnoException, dataDir);
   }
-  const lock = takeLock(lockFile);
-  heldLocks.add(lock);
-  const unlock = (): void => {
-    heldLocks.delete(lock);
-    lock.close();
-  };
-  return { ...paths, unlock };
+  return { ...paths, unlock: takeLock(lockFile, { readOnly: false }) };
+}
+
+/**
+ * Keeps a member from starting on the directory until the returned function is called, without write access. Throws
+ * FatalError LOCKED while a member runs.
+ */
+export function lockForReading(dataDir: string): () => void {
+  const lockFile = `${dataDirPaths(dataDir).member}/lock`;
+  rejectPartialRestore(dataDir);
+  return existsSync(lockFile) ? takeLock(lockFile, { readOnly: true }) : () => {};
 }
 
 /** Rejects a directory with an incomplete restore, in which a member would start new and empty. */
@@ -81,12 +85,14 @@ function warnIfPermissive(dataDir: string, log: Logger): void {
   });
 }
 
-function takeLock(path: string): DatabaseSync {
+function takeLock(path: string, { readOnly }: { readonly readOnly: boolean }): () => void {
   const { DatabaseSync: Database } = sqlite();
-  const database = new Database(path, { timeout: 0 });
+  const database = new Database(path, { readOnly, timeout: 0 });
   try {
     // Nothing is ever written to this file. With the journal in memory, no journal file appears beside it.
-    database.exec("PRAGMA journal_mode = MEMORY; BEGIN EXCLUSIVE");
+    database.exec(
+      readOnly ? "BEGIN; PRAGMA schema_version" : "PRAGMA journal_mode = MEMORY; BEGIN EXCLUSIVE",
+    );
   } catch (error) {
     database.close();
     if (isBusy(error)) {
@@ -99,5 +105,9 @@ function takeLock(path: string): DatabaseSync {
       error,
     );
   }
-  return database;
+  heldLocks.add(database);
+  return () => {
+    heldLocks.delete(database);
+    database.close();
+  };
 }

@@ -64,7 +64,7 @@ export async function withLocalMember(
   use: (member: LocalMember) => void | Promise<void>,
 ): Promise<void> {
   const memberDir = `${dataDir}/member`;
-  const checked = await checkDataDir({ memberDir });
+  const checked = checkDataDir({ memberDir });
   assert.ok(checked !== undefined, "the directory is taken for that of a new member");
   const contents = contentsOf(nodeDisk, memberDir, checked.reading);
   const dir = liveGeneration(new StoreDir(memberDir), nodeStoreDisk, false);

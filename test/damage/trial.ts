@@ -48,7 +48,7 @@ const operations = writes.map(operationOf);
 
 /** Rejects if the member fails with anything but a FatalError. */
 export async function runTrial(dataDir: string): Promise<Trial> {
-  const problems = (await inspectDataDir(dataDir)).problems.map(({ message }) => message);
+  const problems = inspectDataDir(dataDir).problems.map(({ message }) => message);
   const responses = new Map<string, string>();
   const exits = new Map<string, FatalError>();
   // A real member exits at the first error. Any read could come first, so here the other reads still run.

@@ -45,7 +45,7 @@ async function check({ dataDir, acknowledgedRevision }: CheckRequest): Promise<C
   const outcome = await client.call("Range", { key: "\0", range_end: "\0" });
   client.close();
   await member.stop();
-  const [alarm] = (await inspectDataDir(dataDir)).problems;
+  const [alarm] = inspectDataDir(dataDir).problems;
   if (alarm !== undefined) return { problem: `inspect reports: ${alarm.message}`, revision: 0 };
   if (!outcome.ok) return { problem: `the range failed: ${outcome.text}`, revision: 0 };
   const { response } = outcome;

@@ -75,7 +75,6 @@ interface RootDatabase {
 }
 
 export interface EnvironmentOptions {
-  readonly readOnly?: boolean;
   /** False disables fsync. The first environment opened on a directory sets this for all later ones. */
   readonly syncs?: boolean;
 }
@@ -123,15 +122,13 @@ export class Environment {
   #lockFile: DiskFile | undefined;
 
   constructor(dir: string, options: EnvironmentOptions = {}) {
-    const readOnly = options.readOnly ?? false;
     this.file = `${dir}/${dataFileName}`;
     this.#lockPath = `${dir}/${lockFileName}`;
     this.#disk = options.syncs === false ? withoutSyncs(nodeDisk) : nodeDisk;
-    prepareFiles({ dataFile: this.file, lockFile: this.#lockPath }, readOnly);
+    prepareFiles({ dataFile: this.file, lockFile: this.#lockPath });
     const rootOptions = {
       path: dir,
       noSubdir: false,
-      readOnly,
       maxDbs: databasesMax,
       maxReaders: readersMax,
       pageSize: pageBytes,
@@ -162,9 +159,21 @@ export class Environment {
       const { mapSize, lastPageNumber } = this.#root.env.info();
       checkGrowth({ file: this.file, storeBytes: (lastPageNumber + 1) * pageBytes }, mapSize);
     }
-    // The slot of a killed `inspect` would keep LMDB from ever reusing a page.
+    // The slot of another process that was killed would keep LMDB from ever reusing a page.
     this.#root.readerCheck();
     this.#root.transactionSync(work);
+  }
+
+  /** Returns the ID of the transaction that LMDB takes for the newest. */
+  lastTransactionId(): number {
+    const id = Buffer.alloc(8);
+    this.#disk.pread(this.#openLockFile(), id, lockedTransactionOffset);
+    return id.readUIntLE(0, 6);
+  }
+
+  #openLockFile(): DiskFile {
+    this.#lockFile ??= this.#disk.open(this.#lockPath, "readWrite");
+    return this.#lockFile;
   }
 
   /**
@@ -172,11 +181,14 @@ export class Environment {
    * meanwhile. `commit` gets the oldest transaction that anyone is reading, or Infinity, and returns its own.
    */
   writeDirectly(commit: (disk: Disk, oldestRead: number) => number): void {
-    this.#lockFile ??= this.#disk.open(this.#lockPath, "readWrite");
     const read = this.#root.readerList().match(/ \d+$/gm) ?? [];
     const id = BigInt(commit(this.#disk, Math.min(...read.map(Number))));
     // A reader that sees only the lower bytes changed chooses the right meta page, and protects more pages than it needs.
-    this.#disk.pwrite(this.#lockFile, new Uint8Array(BigUint64Array.of(id).buffer), lockedTransactionOffset);
+    this.#disk.pwrite(
+      this.#openLockFile(),
+      new Uint8Array(BigUint64Array.of(id).buffer),
+      lockedTransactionOffset,
+    );
   }
 
   /** Begins a read transaction that sees the newest write transaction. */
@@ -191,6 +203,8 @@ export class Environment {
     const transaction = this.beginRead();
     const use = this.pageUsage();
     transaction.done();
+    // The package would keep the transaction until this turn of the event loop ends.
+    this.#root.resetReadTxn();
     return use;
   }
 

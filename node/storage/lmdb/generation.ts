@@ -20,19 +20,14 @@ export class LmdbGeneration implements StoreGeneration {
 /** Returns the live store's directory after making it safe to open and write. LMDB must not have it open yet. */
 export function liveGeneration(storeDir: StoreDir, disk: StoreDisk, syncs: boolean): string {
   const live = storeDir.livePath ?? createGeneration(storeDir, syncs);
-  prepareGeneration(live, disk);
-  prepareFreeList(disk, `${live}/${dataFileName}`);
-  return live;
-}
-
-/** Throws a FatalError unless the complete store in `dir` is safe to open. LMDB must not have it open yet. */
-export function prepareGeneration(dir: string, disk: StoreDisk): void {
-  const file = `${dir}/${dataFileName}`;
+  const file = `${live}/${dataFileName}`;
   extendDataFile(disk, file, checkOpenable(disk, file));
   // The lock file holds reader slots and lock states, including those of dead processes. LMDB detects dead processes by
   // PID, but in a container every run has the same PID. A stale slot would prevent free pages from being reused.
-  const lockFile = `${dir}/${lockFileName}`;
+  const lockFile = `${live}/${lockFileName}`;
   if (disk.stat(lockFile) !== undefined) disk.unlink(lockFile);
+  prepareFreeList(disk, file);
+  return live;
 }
 
 /** Creates a store with all buckets and without records. */

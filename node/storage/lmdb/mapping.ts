@@ -94,11 +94,10 @@ export interface StoreFiles {
 }
 
 /** Opens or creates the files before LMDB does, so that a failure throws a system error instead of crashing LMDB. */
-export function prepareFiles({ dataFile, lockFile }: StoreFiles, isReadOnly: boolean): void {
-  const { O_CREAT, O_RDONLY, O_RDWR } = constants;
-  closeSync(openSync(dataFile, isReadOnly ? O_RDONLY : O_RDWR | O_CREAT, 0o600));
-  createLockFile(lockFile, isReadOnly);
-  if (isReadOnly || statSync(dataFile).size > 0) return;
+export function prepareFiles({ dataFile, lockFile }: StoreFiles): void {
+  closeSync(openSync(dataFile, constants.O_RDWR | constants.O_CREAT, 0o600));
+  createLockFile(lockFile);
+  if (statSync(dataFile).size > 0) return;
   try {
     // LMDB writes two meta pages into an empty file. This checks that the disk has space for them.
     writeFileSync(dataFile, new Uint8Array(2 * pageBytes));
@@ -108,14 +107,13 @@ export function prepareFiles({ dataFile, lockFile }: StoreFiles, isReadOnly: boo
 }
 
 /** Creates the lock file unless it exists. Throws the system's error. */
-export function createLockFile(lockFile: string, isReadOnly: boolean): void {
+export function createLockFile(lockFile: string): void {
   try {
     // LMDB would create a sparse file. An existing one is not opened, since closing it would release LMDB's locks.
     writeFileSync(lockFile, new Uint8Array(lockFileBytes), { flag: "wx", mode: 0o600 });
   } catch (error) {
     const { code, syscall } = error as NodeJS.ErrnoException;
-    // LMDB can read without a lock file if it is not permitted to create one.
-    if (code === "EEXIST" || (isReadOnly && (code === "EROFS" || code === "EACCES"))) return;
+    if (code === "EEXIST") return;
     if (syscall === "write") rmSync(lockFile);
     throw error;
   }

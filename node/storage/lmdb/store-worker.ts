@@ -175,7 +175,7 @@ function announce({ dir, index, hasPostponed }: Extract<StoreRequest, { kind: "a
   // The pages may come from a member of an earlier version.
   prepareFreeList(nodeDisk, `${dir}/${dataFileName}`);
   // Create the lock file here, so that the main thread does not have to write it when it opens the store.
-  createLockFile(`${dir}/${lockFileName}`, false);
+  createLockFile(`${dir}/${lockFileName}`);
   generations().seal(dir, formatOf({ hasPostponed }));
   generations().announce(dir, index);
   return dir;

@@ -15,7 +15,7 @@ import { BucketTree } from "./pages/bucket-tree.ts";
 import { readFreeList } from "./pages/free-list.ts";
 import { type OverflowPages, overflowPagesOf } from "./pages/overflow-waste.ts";
 import { CheckedPages } from "./pages/page-check.ts";
-import { withTreeFile } from "./pages/tree.ts";
+import { type TreeFile, withTreeFile } from "./pages/tree.ts";
 import { checkWrittenPages } from "./pages/write-check.ts";
 
 /** Values up to this size never need overflow pages. */
@@ -53,12 +53,26 @@ export class StoreWriter {
    */
   write(arena: Uint8Array): PageUsage {
     const environment = this.#environment;
-    let use: PageUsage = { pages: 0, bucketsWithPages: 0, overflowPages: 0 };
-    withTreeFile(nodeDisk, environment.file, (file) => checkWrittenPages(file, arena), this.#checked);
+    const check = (file: TreeFile): number => {
+      checkWrittenPages(file, arena);
+      return file.transactionId;
+    };
+    const lastId = withTreeFile(nodeDisk, environment.file, check, this.#checked);
+    failpoints.active?.reach("beforeStartDBTxn");
+    const use = this.#writeWithLmdb(arena, lastId) ?? this.#writeDirectly(arena);
+    failpoints.active?.reach("afterCommit");
+    return use;
+  }
+
+  /** Returns undefined, and changes nothing, if LMDB cannot write this transaction. */
+  #writeWithLmdb(arena: Uint8Array, lastId: number): PageUsage | undefined {
+    const environment = this.#environment;
     const points = failpoints.active;
-    points?.reach("beforeStartDBTxn");
+    let use: PageUsage | undefined;
     try {
       environment.write(() => {
+        // Another process that opens the store can set LMDB back, which would then overwrite the last transaction.
+        if (environment.lastTransactionId() !== lastId) return;
         points?.reach("afterStartDBTxn");
         this.#apply(arena, (bucket) => environment.database(bucket));
         points?.reach("commitBeforePreCommitHook");
@@ -66,24 +80,17 @@ export class StoreWriter {
         points?.reach("commitAfterPreCommitHook");
         points?.reach("beforeCommit");
       });
+      return use;
     } catch (error) {
       const code = Number((error as { code?: unknown }).code);
-      if (code !== pageFull) {
-        // LMDB has no distinct error for a damaged free list, so the list is checked after any error of LMDB's own.
-        if (code < 0) withTreeFile(nodeDisk, environment.file, readFreeList);
-        throw error;
-      }
-      this.#writeDirectly(arena);
-      // A read transaction would stay open until this turn of the event loop ends.
-      environment.write(() => {
-        use = environment.pageUsage();
-      });
+      if (code === pageFull) return undefined;
+      // LMDB has no distinct error for a damaged free list, so the list is checked after any error of LMDB's own.
+      if (code < 0) withTreeFile(nodeDisk, environment.file, readFreeList);
+      throw error;
     }
-    points?.reach("afterCommit");
-    return use;
   }
 
-  #writeDirectly(arena: Uint8Array): void {
+  #writeDirectly(arena: Uint8Array): PageUsage {
     const changes = new Map<Bucket, Change[]>();
     this.#apply(arena, (bucket) => {
       const ofBucket = changes.get(bucket) ?? [];
@@ -95,6 +102,7 @@ export class StoreWriter {
     this.#environment.writeDirectly((disk, oldestRead) =>
       commitDirectly(disk, { path, oldestRead, changes }),
     );
+    return this.#environment.readPageUsage();
   }
 
   /** The overflow pages that the last flush wrote. */

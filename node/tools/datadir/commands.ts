@@ -26,7 +26,7 @@ export const inspect: Command = {
     const [resultFile, walDir] = [given.value("result-file"), given.value("wal-dir")];
     if (resultFile !== undefined)
       writeFileSync(resultFile, `${plainText(JSON.stringify(endOfLog(dataDir, walDir)))}\n`);
-    const inspection = await inspectDataDir(dataDir, walDir);
+    const inspection = inspectDataDir(dataDir, walDir);
     const stdout = `${JSON.stringify(inspection, null, 2)}\n`;
     return { exitCode: inspection.problems.length > 0 ? 1 : 0, stdout, stderr: "" };
   },
@@ -45,7 +45,7 @@ export const exportCommand: Command = {
   exitCodes: etcdutlExitCodes,
   async run({ given, log }) {
     const [dataDir, out] = [given.required("data-dir"), given.required("out")];
-    await exportDataDir({ dataDir, out, walDir: given.value("wal-dir"), log });
+    exportDataDir({ dataDir, out, walDir: given.value("wal-dir"), log });
     return printed();
   },
 };

@@ -6,14 +6,14 @@ import { rmSync } from "node:fs";
 import { dataVersionOf } from "../../core/membership/cluster-version.ts";
 import { completeRecords } from "../../core/mvcc/unfinished.ts";
 import { checkDataDir } from "../../datadir/check-data-dir.ts";
+import { readStore } from "../../datadir/read-store.ts";
 import { findMismatch } from "../../datadir/store-match.ts";
-import { withStore } from "../../datadir/stored-state.ts";
 import { type BackendReader, type Bucket, etcdBucketsByName } from "../../lib/backend.ts";
 import { compareBytes, emptyBytes, textOf, utf8 } from "../../lib/bytes.ts";
 import type { Logger } from "../../lib/log.ts";
 import { etcdRecordsOf } from "../../lib/named-records.ts";
 import { BoltWriter, metaPagesBytes } from "../../storage/bbolt/writer.ts";
-import { dataDirPaths, openDataDir } from "../../storage/data-dir.ts";
+import { dataDirPaths, lockForReading } from "../../storage/data-dir.ts";
 import { type Disk, type DiskFile, ensureDir, nodeDisk } from "../../storage/disk.ts";
 import { rejectIfEtcdRuns } from "../../storage/etcd-lock.ts";
 import type { ParsedWal } from "../../storage/wal/read.ts";
@@ -32,8 +32,8 @@ export interface ExportOptions {
 /** Files are copied in blocks of this size, a tradeoff between system calls and memory. */
 const blockBytes = 4 << 20;
 
-/** On failure, leaves no files and rejects with an Error or FatalError (LOCKED if a member is using the directory). */
-export async function exportDataDir({ dataDir, walDir, out, log }: ExportOptions): Promise<void> {
+/** On failure, leaves no files and throws an Error or FatalError (LOCKED if a member is using the directory). */
+export function exportDataDir({ dataDir, walDir, out, log }: ExportOptions): void {
   const { member, wal, snap } = dataDirPaths(dataDir);
   if (nodeDisk.stat(`${member}/CURRENT`) === undefined) {
     throw new Error(`${dataDir} holds no store of etcdlike: there is no ${member}/CURRENT`);
@@ -42,15 +42,15 @@ export async function exportDataDir({ dataDir, walDir, out, log }: ExportOptions
   if (target !== undefined && (!target.isDirectory || nodeDisk.readdir(out).length > 0)) {
     throw new Error(`"${out}" is not an empty directory`);
   }
-  const lock = openDataDir(dataDir, log);
+  const unlock = lockForReading(dataDir);
   const tempDir = `${out}/member.exporting`;
   try {
     const walDirectory = walDir ?? wal;
-    const { reading, generation } = await checkSource(member, walDirectory);
+    const { reading, generation } = checkSource(member, walDirectory);
     for (const dir of ["wal", "snap"]) ensureDir(nodeDisk, `${tempDir}/${dir}`);
     copyWal(reading, walDirectory, `${tempDir}/wal`);
     copySnapFiles(reading, snap, `${tempDir}/snap`);
-    await withStore({ memberPath: member, generation }, (reader) =>
+    readStore(generation, (reader) =>
       writeNewFile(nodeDisk, `${tempDir}/snap/db`, (file) => writeBuckets(reader, file)),
     );
     for (const dir of ["wal", "snap"]) nodeDisk.fsyncDir(`${tempDir}/${dir}`);
@@ -60,18 +60,15 @@ export async function exportDataDir({ dataDir, walDir, out, log }: ExportOptions
     rmSync(tempDir, { recursive: true, force: true });
     throw error;
   } finally {
-    lock.unlock();
+    unlock();
   }
   log.info("exported data directory", { "data-dir": dataDir, out });
 }
 
-/** Returns the WAL contents and the current store's directory. Rejects if a member could not start on the directory. */
-async function checkSource(
-  memberDir: string,
-  walDir: string,
-): Promise<{ reading: ParsedWal; generation: string }> {
+/** Returns the WAL contents and the current store's directory. Throws if a member could not start on the directory. */
+function checkSource(memberDir: string, walDir: string): { reading: ParsedWal; generation: string } {
   rejectIfEtcdRuns(nodeDisk, walDir);
-  const checked = await checkDataDir({ memberDir, walDir });
+  const checked = checkDataDir({ memberDir, walDir });
   if (checked?.own === undefined) throw new Error(`there is no write-ahead log in ${walDir}`);
   const { own, takeover, reading } = checked;
   if (takeover !== undefined && (own.index === 0 || findMismatch(own, checked) !== undefined)) {

@@ -6,7 +6,7 @@ import { etcdStorePath, withBolt } from "../../datadir/etcd-store.ts";
 import { checkStore, readStore } from "../../datadir/read-store.ts";
 import { staleStoreMessage } from "../../datadir/stale-store.ts";
 import { confStateFacts, factsOf, type StoreFacts } from "../../datadir/store-facts.ts";
-import { contentsOfBackend, contentsOfBolt, summaryOf } from "../../datadir/store-summary.ts";
+import { contentsOfBackend, contentsOfBolt } from "../../datadir/store-summary.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { hexId } from "../../lib/ids.ts";
 import { dataDirPaths } from "../../storage/data-dir.ts";
@@ -43,7 +43,7 @@ export interface Problem {
  * Reads all parts of a data directory. `walDir` is the WAL directory, if it is not inside the data directory. Throws an
  * Error if `dataDir` is not a data directory.
  */
-export async function inspectDataDir(dataDir: string, walDir?: string): Promise<Inspection> {
+export function inspectDataDir(dataDir: string, walDir?: string): Inspection {
   const { member, wal, snap } = dataDirPaths(dataDir);
   if (nodeDisk.stat(member)?.isDirectory !== true)
     throw new Error(`${dataDir} is not a data directory: it has no folder ${member}`);
@@ -65,8 +65,7 @@ export async function inspectDataDir(dataDir: string, walDir?: string): Promise<
   const etcdPath = etcdStorePath(member);
   const etcd =
     nodeDisk.stat(etcdPath) === undefined ? null : attempt("etcd store", etcdPath, () => etcdFacts(etcdPath));
-  if (problems.length === 0)
-    problems.push(...(await conflictsIn({ memberDir: member, walDir }, [own, etcd])));
+  if (problems.length === 0) problems.push(...conflictsIn({ memberDir: member, walDir }, [own, etcd]));
   const usesEtcd = etcd !== null && (etcd.appliedIndex ?? 0) > (own?.appliedIndex ?? 0);
   const hasOwn = nodeDisk.stat(`${member}/CURRENT`) !== undefined;
   return {
@@ -86,11 +85,9 @@ function etcdFacts(path: string): StoreFacts {
 }
 
 /** Runs the consistency checks of a member's startup. `before` holds the etcdlike and etcd stores as just read. */
-async function conflictsIn(paths: DataPaths, before: readonly (StoreFacts | null)[]): Promise<Problem[]> {
+function conflictsIn(paths: DataPaths, before: readonly (StoreFacts | null)[]): Problem[] {
   try {
-    await checkDataDir(paths, async (_memberDir, dir) =>
-      readStore(dir, (reader) => summaryOf(contentsOfBackend(reader))),
-    );
+    checkDataDir(paths);
     return [];
   } catch (error) {
     // Data written by a newer release is not damaged.

@@ -5,17 +5,16 @@ import { randomUUID } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
 import { constants, inflateRawSync } from "node:zlib";
 import { etcdStorePath, readEtcdStore } from "../../datadir/etcd-store.ts";
+import { readStore, summaryOfStore } from "../../datadir/read-store.ts";
 import { staleNoteName, stalenessOf } from "../../datadir/stale-store.ts";
 import { contentsOfBolt, summaryOf } from "../../datadir/store-summary.ts";
-import { summaryOfGeneration, withStore } from "../../datadir/stored-state.ts";
 import { decrypted, KeyError } from "../../lib/age.ts";
 import { fileKindOf, sniffBytes, wrongFormatText } from "../../lib/file-kind.ts";
-import { silentLogger } from "../../lib/log.ts";
 import { describeSystemError } from "../../lib/text/system-errors.ts";
 import { BoltError } from "../../storage/bbolt/format.ts";
 import { BoltReader, hasBoltMagic, notBoltReason } from "../../storage/bbolt/reader.ts";
 import { type FileRange, openRange, StoredSnapshot } from "../../storage/bbolt/snapshot-file.ts";
-import { dataDirPaths, openDataDir } from "../../storage/data-dir.ts";
+import { dataDirPaths, lockForReading } from "../../storage/data-dir.ts";
 import { type DiskFile, nodeDisk } from "../../storage/disk.ts";
 import { findLiveStore } from "../../storage/lmdb/store-dir.ts";
 import {
@@ -58,7 +57,7 @@ export async function withSnapshot<T>(
   const files = new OpenFiles(scratchDir, identities);
   try {
     if (existsSync(dataDirPaths(path).member)) {
-      const file = new StoredSnapshot(await storeOfDataDir(path, files));
+      const file = new StoredSnapshot(storeOfDataDir(path, files));
       return await use({ file, isStale: false, warning: undefined });
     }
     const stat = statSync(path, { throwIfNoEntry: false });
@@ -198,21 +197,21 @@ function pickSnapshot(all: readonly (ArchivedFile & FileTraits)[], what: string)
 }
 
 /** Converts a stopped member's store to bbolt. Like a copy of etcd's member/snap/db, this last resort ignores the WAL. */
-async function storeOfDataDir(dataDir: string, files: OpenFiles): Promise<FileRange> {
+function storeOfDataDir(dataDir: string, files: OpenFiles): FileRange {
   const { member } = dataDirPaths(dataDir);
   const etcdPath = etcdStorePath(member);
   const etcdError = new Error(`read ${dataDir}: is a directory; the store of etcd in it is ${etcdPath}`);
   if (findLiveStore(member, 0) === undefined) throw etcdError;
-  const lock = openDataDir(dataDir, silentLogger);
+  const unlock = lockForReading(dataDir);
   try {
     const generation = findLiveStore(member, 0) as string;
-    const { index } = await summaryOfGeneration(member, generation);
+    const { index } = summaryOfStore(generation);
     if (existsSync(etcdPath) && indexOfEtcd(etcdPath) > index) throw etcdError;
     const file = files.create();
-    const bytes = await withStore({ memberPath: member, generation }, (reader) => writeBuckets(reader, file));
+    const bytes = readStore(generation, (reader) => writeBuckets(reader, file));
     return { file, start: 0, bytes };
   } finally {
-    lock.unlock();
+    unlock();
   }
 }
 

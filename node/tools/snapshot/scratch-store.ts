@@ -10,7 +10,7 @@ const sliceLimits = { recordsMax: 1_000, bytesMax: 4 << 20 };
 
 /** Hashes a store that no running member has open. Rejects with a FatalError if the store is damaged. */
 export function hashOfStore(memberPath: string): Promise<HashKv & { readonly keyCount: number }> {
-  return withStore({ memberPath }, (engine) => {
+  return withStore(memberPath, (engine) => {
     const store = new Store(new Overlay(engine));
     const { currentRevision: revision, compactRevision } = store;
     const span = { revision, compactRevision, isForCompaction: false };

@@ -96,7 +96,7 @@ async function verifyIn(work: string, options: VerifyOptions): Promise<Verdict> 
   const memberPath = dataDirPaths(dataDir).member;
   const loginProblem =
     loginCheck &&
-    (await withStore({ memberPath }, (engine) => loginProblemOf(new Overlay(engine), loginCheck.login)));
+    (await withStore(memberPath, (engine) => loginProblemOf(new Overlay(engine), loginCheck.login)));
   return (
     contentFault(restored, expected, await options.hashOfCluster(restored.revision)) ?? {
       isSound: true,

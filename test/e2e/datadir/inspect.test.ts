@@ -10,7 +10,7 @@ import { etcdctl, tool } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
 import { etcdlike } from "../support/command.ts";
 import { putEach } from "../support/kv.ts";
-import { checksums, without } from "./support.ts";
+import { checksums } from "./support.ts";
 
 async function inspect(
   dataDir: string,
@@ -64,9 +64,7 @@ test("inspect describes the WAL and the store without modifying them, and also w
     store.members.map(({ id, name }) => ({ id, name })),
     [{ id: log.memberId, name: "default" }],
   );
-  // LMDB's reader table, which changes even with read-only access.
-  const lock = "member/store-1/lock.mdb";
-  assert.deepEqual(without([lock], await checksums(dataDir)), without([lock], before));
+  assert.deepEqual(await checksums(dataDir), before);
 
   const member = await startMember(t, { kind: "etcdlike", dataDir });
   await etcdctl(member, "put", "while", "it runs");

@@ -10,7 +10,7 @@ import { PackageReader } from "./package-reader.ts";
 
 /** Throws for the first damaged page or record. */
 export async function walkStore(dir: string): Promise<void> {
-  const environment = new Environment(dir, { readOnly: true });
+  const environment = new Environment(dir);
   const reader = new PackageReader(environment);
   try {
     withTreeFile(nodeDisk, environment.file, (file) => Array.from(checkFile(file)));
