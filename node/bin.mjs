@@ -1,9 +1,9 @@
 #!/usr/bin/env node
 // The `etcdlike` launcher. It is plain JavaScript, so that any Node can parse it; the program itself needs a recent
-// Node. An older Node re-executes it with the Node that is installed as a dependency.
+// Node. A Node that is older than the one installed as a dependency re-executes it with that one.
 
 import { spawn } from "node:child_process";
-import { existsSync, readFileSync, realpathSync } from "node:fs";
+import { accessSync, existsSync, constants as fileModes, readFileSync, realpathSync } from "node:fs";
 // Imported as a whole, because a named import that an older Node lacks would fail before the re-exec.
 import module from "node:module";
 import { constants } from "node:os";
@@ -30,12 +30,18 @@ function isAtLeast(version, least) {
   return true;
 }
 
-/** Finds the platform package's Node binary, in the nearest node_modules directory that has one. */
-function findNode(dir) {
+/** Returns the binary and the version of the platform package's Node, from the nearest node_modules that has it. */
+function findPinnedNode(dir) {
   for (let at = dir; ; at = dirname(at)) {
-    const candidate = join(at, "node_modules", ".bin", "node");
-    if (existsSync(candidate)) return candidate;
-    if (at === dirname(at)) return undefined;
+    const packageDir = join(at, "node_modules", `node-linux-${process.arch}`);
+    try {
+      const { version } = JSON.parse(readFileSync(join(packageDir, "package.json"), "utf8"));
+      const path = join(packageDir, "bin", "node");
+      accessSync(path, fileModes.X_OK);
+      return { path, version: version.split(".").map(Number) };
+    } catch {
+      if (at === dirname(at)) return undefined;
+    }
   }
 }
 
@@ -49,7 +55,13 @@ const self = realpathSync(fileURLToPath(import.meta.url));
 // The program also ignores these signals, but takes a while to load. On SIGUSR1 Node would open its inspector.
 for (const signal of ["SIGUSR1", "SIGUSR2"]) process.on(signal, () => {});
 
+const pinned =
+  process.env.ETCDLIKE_NODE_FOUND === undefined ? findPinnedNode(dirname(dirname(self))) : undefined;
+
 if (isAtLeast(process.versions.node, required)) {
+  // The pinned Node has the security fixes that this one may lack. An exec would close a parent's IPC channel.
+  if (pinned && !isAtLeast(process.versions.node, pinned.version) && !process.channel && runsPinnedNode())
+    restartNode([], pinned.path, { ...process.env, ETCDLIKE_NODE_FOUND: "1" });
   const program = programs.map((path) => join(dirname(self), path)).find(existsSync);
   if (program === undefined) {
     exitWith(
@@ -71,19 +83,18 @@ if (isAtLeast(process.versions.node, required)) {
   const { main } = await import(pathToFileURL(program).href).catch(explainNativeFailure);
   await main(process.argv.slice(2), process.env);
 } else {
-  const node = process.env.ETCDLIKE_NODE_FOUND === undefined ? findNode(dirname(dirname(self))) : undefined;
   if (!runsPinnedNode()) {
     exitWith(
       `etcdlike supports ${supported}; on ${platformName()} it needs at least Node ${required.join(".")}, and this is ${process.versions.node}.`,
     );
   }
-  if (node === undefined) {
+  if (pinned === undefined) {
     exitWith(
       `etcdlike needs Node ${required.join(".")} or newer; this is ${process.versions.node}. Install Node 24, or run ` +
         `npm install without --omit=optional so that its platform package brings one.`,
     );
   }
-  reExec(node);
+  reExec(pinned.path);
 }
 
 /** Undefined if the C library is not glibc. */
@@ -139,9 +150,8 @@ function disableHugePages() {
   if (Number(hugeKib) >= 32 * 1024) restartNode([]);
 }
 
-function restartNode(options) {
-  const argv = [process.execPath, ...options, ...process.execArgv, ...process.argv.slice(1)];
-  process.execve(process.execPath, argv, process.env);
+function restartNode(options, node = process.execPath, environment = process.env) {
+  process.execve(node, [node, ...options, ...process.execArgv, ...process.argv.slice(1)], environment);
 }
 
 /** Replaces this process with the other Node, so that the member keeps this PID. Falls back to a child process. */

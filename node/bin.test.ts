@@ -82,3 +82,40 @@ test("the launcher runs the program if the FFI package is missing or cannot be l
   for (const ffi of ["missing", "broken"] as const)
     assert.match(launch(t, { ffi, hugeKib: 32_768 }), /^start\na,b [01]\n$/, ffi);
 });
+
+/** Runs a copy of the launcher beside a pinned Node of this version, which prints "pinned" when it starts. */
+function launchBeside(t: TestContext, pinned: { version: string; mode?: number }): string {
+  const dir = scratchDir(t);
+  const packageDir = join(dir, "node_modules", `node-linux-${process.arch}`);
+  mkdirSync(join(packageDir, "bin"), { recursive: true });
+  writeFileSync(join(packageDir, "package.json"), JSON.stringify({ version: pinned.version }));
+  const script = `#!/bin/sh\necho pinned\nexec "${process.execPath}" "$@"\n`;
+  writeFileSync(join(packageDir, "bin", "node"), script, { mode: pinned.mode ?? 0o755 });
+  mkdirSync(join(dir, "node"));
+  copyFileSync(join(import.meta.dirname, "bin.mjs"), join(dir, "node", "bin.mjs"));
+  writeFileSync(
+    join(dir, "node", "main.js"),
+    "exports.main = (argv) => console.log(...process.execArgv, ...argv);",
+  );
+  const { status, stdout, stderr } = spawnSync(process.execPath, ["--no-deprecation", "node/bin.mjs", "a"], {
+    cwd: dir,
+    encoding: "utf8",
+    env: { ...process.env, ETCDLIKE_NODE_FOUND: undefined },
+    timeout: 120_000,
+  });
+  assert.deepEqual([status, stderr], [0, ""]);
+  return stdout;
+}
+
+test("the launcher switches once to a pinned Node that is newer, and keeps Node's options", (t) => {
+  assert.equal(launchBeside(t, { version: "99.0.0" }), "pinned\n--no-deprecation a\n");
+});
+
+test("the launcher keeps a Node that is as new as the pinned one, or if the pinned one is not executable", (t) => {
+  for (const pinned of [
+    { version: process.versions.node },
+    { version: "24.1.0" },
+    { version: "99.0.0", mode: 0o644 },
+  ])
+    assert.equal(launchBeside(t, pinned), "--no-deprecation a\n", pinned.version);
+});
