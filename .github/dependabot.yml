@@ -1,0 +1,43 @@
+# Node's version is in both package.json and the Dockerfile, and the gate fails until they agree. Combine those two pull
+# requests. ARCHITECTURE.md has the reason for each package that is held back.
+version: 2
+updates:
+  - package-ecosystem: npm
+    directory: /
+    schedule:
+      interval: weekly
+    versioning-strategy: increase
+    groups:
+      node:
+        patterns: ["node-linux-*"]
+      packages:
+        patterns: ["*"]
+        exclude-patterns: ["node-linux-*"]
+        update-types: [minor, patch]
+    ignore:
+      - dependency-name: lmdb
+      - dependency-name: "@bufbuild/protoc-gen-es"
+      - dependency-name: light-my-request
+        update-types: ["version-update:semver-major", "version-update:semver-minor"]
+      - dependency-name: "node-linux-*"
+        update-types: ["version-update:semver-major"]
+      - dependency-name: "@types/node"
+        update-types: ["version-update:semver-major"]
+
+  - package-ecosystem: docker
+    directory: /
+    schedule:
+      interval: weekly
+    ignore:
+      - dependency-name: library/node
+        update-types: ["version-update:semver-major"]
+      - dependency-name: etcd-development/etcd
+        update-types: ["version-update:semver-major", "version-update:semver-minor"]
+
+  - package-ecosystem: github-actions
+    directory: /
+    schedule:
+      interval: weekly
+    groups:
+      actions:
+        patterns: ["*"]
