@@ -51,8 +51,8 @@ export function der(tag: number, ...parts: readonly Bytes[]): Buffer {
     parts.map((part) => (typeof part === "string" ? Buffer.from(part, "hex") : part)),
   );
   const { length } = content;
-  const head =
-    length < 0x80 ? [length] : length < 0x100 ? [0x81, length] : [0x82, length >> 8, length & 0xff];
+  const digits = [24, 16, 8, 0].filter((shift) => length >> shift > 0).map((shift) => length >> shift);
+  const head = length < 0x80 ? [length] : [0x80 + digits.length, ...digits];
   return Buffer.concat([Uint8Array.of(tag, ...head), content]);
 }
 

@@ -1,10 +1,11 @@
 // A CA for tests. It writes key pairs and revocation lists into a directory.
 
 import "reflect-metadata";
-import { webcrypto } from "node:crypto";
+import { KeyObject, sign, webcrypto } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { isIP } from "node:net";
 import * as x509 from "@peculiar/x509";
+import { der, objectId, sequence, text } from "./drafts.ts";
 
 const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 const anyUsage = "2.5.29.37.0";
@@ -151,18 +152,34 @@ export class TestCa {
     return { certFile, keyFile, serial };
   }
 
-  /** Writes a revocation list with these serial numbers. The default is PEM; real etcd members need DER. */
+  /** Writes a CRL with these serial numbers. The default is PEM; real etcd members need DER. */
   async revoke(file: string, serials: readonly string[], form: "pem" | "der" = "pem"): Promise<void> {
-    const crl = await x509.X509CrlGenerator.create({
-      issuer: this.#certificate.subject,
-      thisUpdate: new Date(),
-      nextUpdate: new Date(Date.now() + dayMs),
-      signingAlgorithm: algorithm,
-      signingKey: this.#keys.privateKey,
-      entries: serials.map((serialNumber) => ({ serialNumber, revocationDate: new Date() })),
-    });
-    writeFileSync(file, form === "pem" ? crl.toString("pem") : Buffer.from(crl.rawData));
+    const crl = this.crl(serials);
+    writeFileSync(file, form === "pem" ? pemOf("X509 CRL", crl) : crl);
   }
+
+  /** Returns a CRL in DER. Each serial number is the content of an INTEGER in hex, so "80" is negative. */
+  crl(serials: readonly string[]): Buffer {
+    const ecdsaWithSha256 = sequence(objectId("2a8648ce3d040302"));
+    const time = text(0x17, "260101000000Z");
+    const superseded = sequence(sequence(objectId("551d15"), der(0x04, "0a0104")));
+    const entries = serials.map((serial) => sequence(der(0x02, serial), time, superseded));
+    const issuer = Buffer.from(this.#certificate.subjectName.toArrayBuffer());
+    const list = entries.length === 0 ? "" : sequence(Buffer.concat(entries));
+    const body = sequence("020101", ecdsaWithSha256, issuer, time, text(0x17, "491231000000Z"), list);
+    const signature = sign("sha256", body, KeyObject.from(this.#keys.privateKey));
+    return sequence(body, ecdsaWithSha256, der(0x03, "00", signature));
+  }
+}
+
+/** Returns serial numbers of 20 bytes that no test CA issues, to fill a long CRL. */
+export function unusedSerials(count: number): string[] {
+  return Array.from({ length: count }, (_, i) => `7f${i.toString(16).padStart(38, "0")}`);
+}
+
+export function pemOf(label: string, bytes: Buffer): string {
+  const lines = bytes.toString("base64").replace(/.{1,64}/g, "$&\n");
+  return `-----BEGIN ${label}-----\n${lines}-----END ${label}-----\n`;
 }
 
 function nameOf(value: string): { type: "dns" | "ip"; value: string } {
