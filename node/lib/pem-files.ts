@@ -27,11 +27,13 @@ export interface PemSource {
   readonly other?: string;
 }
 
-/** Returns the chain and its key in plain PEM. Throws an Error that names the flag, the file and what is wrong with it. */
-export function readKeyPair({ certificate, key }: KeyPairFiles): {
+export interface KeyPair {
   readonly cert: Buffer;
   readonly key: Buffer;
-} {
+}
+
+/** Returns the chain and its key in plain PEM. Throws an Error that names the flag, the file and what is wrong with it. */
+export function readKeyPair({ certificate, key }: KeyPairFiles): KeyPair {
   const [certSource, keySource] = [readPemFile(certificate), readPemFile(key)];
   const chainBlocks = pemBlocks(
     { ...certSource, other: `--${key.flag}` },
@@ -57,13 +59,14 @@ export function readKeyPair({ certificate, key }: KeyPairFiles): {
   return { cert: pemOf(chain), key: Buffer.from(privateKey.export({ type: "pkcs8", format: "pem" })) };
 }
 
-/** Creates a TLS context that presents the pair, if there is one. Throws as `readKeyPair` does. */
+/** Creates a TLS context that presents the pair, if there is one. Reads its files unless it gets their `content`. */
 export function secureContextOf(
   pair: KeyPairFiles | undefined,
   options: SecureContextOptions,
+  content?: KeyPair,
 ): SecureContext {
   if (pair === undefined) return createSecureContext(options);
-  const files = readKeyPair(pair);
+  const files = content ?? readKeyPair(pair);
   try {
     return createSecureContext({ ...options, ...files });
   } catch (cause) {
@@ -78,12 +81,13 @@ export function secureContextOf(
 
 /** Returns the certificates of a CA file in plain PEM. Throws as `readKeyPair` does. */
 export function readCertificates(file: FlagFile): Buffer {
+  return pemOf(readCaFile(file));
+}
+
+export function readCaFile(file: FlagFile): readonly X509Certificate[] {
   const source = readPemFile(file);
   // A TRUSTED CERTIFICATE block may mark its certificate as distrusted, so such blocks are not accepted here.
-  const blocks = pemBlocks(source, "certificate", /^CERTIFICATE$/);
-  // As in etcd, a certificate without an END line is skipped.
-  const whole = blocks.filter(({ isTruncated }) => !isTruncated);
-  return pemOf(certificatesOf(source, whole.length > 0 ? whole : blocks));
+  return certificatesOf(source, pemBlocks(source, "certificate", /^(X509 )?CERTIFICATE$/));
 }
 
 export function readPemFile({ flag, path }: FlagFile): PemSource {
@@ -109,8 +113,10 @@ const readErrorTexts = new Map([
 
 function certificatesOf(source: PemSource, blocks: readonly PemBlock[]): readonly X509Certificate[] {
   return blocks.map((block, at) => {
-    const certificate = orUndefined(() => new X509Certificate(block.pem));
-    if (certificate !== undefined) return certificate;
+    const certificate = orUndefined(() => new X509Certificate(block.pem()));
+    // OpenSSL ignores the bytes after a certificate, which could be another one.
+    const isWhole = block.label.startsWith("TRUSTED") || certificate?.raw.length === block.der.length;
+    if (certificate !== undefined && isWhole) return certificate;
     throw blockError(source, block, `a certificate${at === 0 ? "" : ` in position ${at + 1}`}`);
   });
 }
@@ -132,19 +138,24 @@ export function publicKeyOf(source: PemSource): KeyObject {
   return keyOf(source, block, createPublicKey);
 }
 
-/** Returns a revocation list in DER. The file may have it in PEM or in DER. */
-export function revocationListOf(source: PemSource): Uint8Array {
-  if (source.bytes[0] === 0x30) return source.bytes;
-  return pemBlocks(source, "certificate revocation list", /^(X509 )?CRL$/)[0].der;
+/** Returns the blocks of a CRL file. A file in DER is one block, which may have several lists. */
+export function revocationListsOf(source: PemSource): readonly EncodedBlock[] {
+  const { bytes } = source;
+  // The tag of a SEQUENCE is also the digit 0, with which a text may start.
+  const isDer = bytes[0] === 0x30 && bytes.subarray(0, 32).includes(0x06);
+  return isDer ? [{ label: "", der: bytes, isTruncated: false }] : pemBlocks(source, "CRL", /^(X509 )?CRL$/);
 }
 
-interface PemBlock {
+interface EncodedBlock {
   readonly label: string;
-  readonly der: Buffer;
-  /** The block in canonical PEM, as OpenSSL would write it. */
-  readonly pem: string;
-  readonly isEncrypted: boolean;
+  readonly der: Uint8Array;
   readonly isTruncated: boolean;
+}
+
+interface PemBlock extends EncodedBlock {
+  /** Returns the block in canonical PEM, as OpenSSL would write it, optionally with another label. */
+  pem(label?: string): string;
+  readonly isEncrypted: boolean;
 }
 
 function keyOf(source: PemSource, block: PemBlock, create: (pem: string) => KeyObject): KeyObject {
@@ -157,51 +168,73 @@ function keyOf(source: PemSource, block: PemBlock, create: (pem: string) => KeyO
   const kind = /(PRIVATE|PUBLIC) KEY$/.exec(block.label)?.[0];
   const labels = kind === undefined ? [block.label] : [block.label, kind, `RSA ${kind}`, `EC ${kind}`];
   for (const label of labels) {
-    const key = orUndefined(() => create(block.pem.replaceAll(`${block.label}-----`, `${label}-----`)));
+    const key = orUndefined(() => create(block.pem(label)));
     if (key !== undefined) return key;
   }
   throw blockError(source, block, `a ${kind?.toLowerCase() ?? "certificate"}`);
 }
 
-function blockError({ name }: PemSource, { label, isTruncated }: PemBlock, what: string): Error {
+export function blockError({ name }: PemSource, { label, isTruncated }: EncodedBlock, what: string): Error {
   if (isTruncated)
     return new Error(`${name} holds ${what} that is truncated: the line "-----END ${label}-----" is missing`);
   return new Error(`${name} holds ${what} that cannot be read`);
 }
 
+const blockPattern = /-----BEGIN ([A-Z0-9 #]+)-----([^-]*(?:-(?!----)[^-]*)*)(-----END \1-----)?/g;
+
 /** Returns the blocks with a wanted label. Throws an Error that says what the file holds when there is none. */
 function pemBlocks(source: PemSource, kind: string, wanted: RegExp): readonly [PemBlock, ...PemBlock[]] {
   const text = decodeText(source.bytes);
   // Line breaks may be LF, CRLF, spaces (after `echo $KEY`), or escaped as in JSON. Lines may be indented.
-  const found = text
-    .replace(/^[ \t]*#.*/gm, "")
-    .replace(/\\[rn]/g, "\n")
-    .matchAll(/-----BEGIN ([A-Z0-9 #]+)-----((?:(?!-----)[\s\S])*)(-----END \1-----)?/g);
-  const all = [...found].map(([, label = "", body = "", end]): PemBlock => {
-    const der = Buffer.from(body.replace(/^\s*[\w-]+:.*$/gm, ""), "base64");
-    const lines = der.toString("base64").replace(/.{1,64}/g, "$&\n");
+  const plain = text.replace(/^[ \t]*#.*/gm, "").replace(/\\[rn]/g, "\n");
+  const all = [...plain.matchAll(blockPattern)].map(([, label = "", body = "", end]): PemBlock => {
+    const base64 = body.includes(":") ? body.replace(/^\s*[\w-]+:.*$/gm, "") : body;
+    // The decoder would ignore everything after the padding.
+    const der = Buffer.from(/=\s*\w/.test(base64) ? "" : base64, "base64");
+    const lines = (): string => der.toString("base64").replace(/.{1,64}/g, "$&\n");
     return {
       label,
       der,
-      pem: end === undefined ? "" : `-----BEGIN ${label}-----\n${lines}-----END ${label}-----\n`,
+      pem: (as = label) =>
+        end === undefined ? "" : `-----BEGIN ${as}-----\n${lines()}-----END ${as}-----\n`,
       isEncrypted: label.startsWith("ENCRYPTED") || /Proc-Type: *4,ENCRYPTED/.test(body),
       isTruncated: end === undefined,
     };
   });
   const [first, ...more] = all.filter(({ label }) => wanted.test(label));
-  if (first !== undefined) return [first, ...more];
-  const label = (all.find((block) => !block.label.endsWith("PARAMETERS")) ?? all[0])?.label;
-  throw new Error(
-    `${source.name} ${label === undefined ? notPemText(source, text, kind) : wrongBlockText(source, label, kind)}`,
-  );
+  if (first === undefined) {
+    const label = (all.find((block) => !block.label.endsWith("PARAMETERS")) ?? all[0])?.label;
+    throw new Error(
+      `${source.name} ${label === undefined ? notPemText(source, text, kind) : wrongBlockText(source, label, kind)}`,
+    );
+  }
+  // Only one key is used, but no certificate or CRL may be skipped.
+  if (!kind.endsWith("key")) {
+    const related = new RegExp(`^(PKCS ?#?7|CMS)|${kind}$`, "i");
+    const skipped = all.find(({ label }) => related.test(label) && !wanted.test(label));
+    const problem = skipped ? wrongBlockText(source, skipped.label, kind) : strayText(plain);
+    if (problem !== undefined) throw new Error(`${source.name} ${problem}`);
+  }
+  return [first, ...more];
 }
 
-/** Windows PowerShell writes UTF-16 when output is redirected. The decoder drops a byte order mark. */
+/** Describes the remains of a block, or DER, in the text between the blocks. Other text is allowed there. */
+function strayText(text: string): string | undefined {
+  const between = text.replace(blockPattern, "\n");
+  const line = /--(BEGIN|END)[\w -]{0,40}|(BEGIN|END) [A-Z0-9 ]{1,40}--|-----[BEGI]+$/.exec(between)?.[0];
+  if (line !== undefined) return `holds a block whose BEGIN or END line is damaged or missing, at "${line}"`;
+  return /0[\x81-\x84].{1,4}0/s.test(between)
+    ? "holds both PEM and DER: convert all of it to PEM"
+    : undefined;
+}
+
+/**
+ * Windows PowerShell writes UTF-16 when output is redirected. PEM is ASCII, so dropping zeros and byte order marks also
+ * decodes a file that was joined from parts in different encodings.
+ */
 function decodeText(bytes: Uint8Array): string {
-  const [a, b] = bytes;
-  if ((a === 0xff && b === 0xfe) || (a !== 0 && b === 0)) return new TextDecoder("utf-16le").decode(bytes);
-  if ((a === 0xfe && b === 0xff) || (a === 0 && b !== 0)) return new TextDecoder("utf-16be").decode(bytes);
-  return new TextDecoder().decode(bytes);
+  const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
+  return text.replaceAll("\0", "").replace(/\xef\xbb\xbf|\xff\xfe|\xfe\xff/g, "");
 }
 
 function wrongBlockText({ other }: PemSource, label: string, kind: string): string {

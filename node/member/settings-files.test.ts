@@ -29,7 +29,7 @@ function watched(t: TestContext, kind: "quotas" | "priority", text: string) {
     await eventually(() => isReloaded || warnings.length > 0);
     return warnings.join("\n");
   };
-  return { file, warnings, write };
+  return { file, path, warnings, write };
 }
 
 const [a, b] = ["- {prefix: /a/, keys: 1}\n", "- prefix: /b/*/\n  bytes: 200MiB\n  keys: 5\n"];
@@ -71,6 +71,15 @@ describe("settings files", { concurrency: true }, () => {
   test("a file causes at most 20 warnings, and one that counts the rest", (t) => {
     const { warnings } = watched(t, "quotas", a + "---\nx\n".repeat(50));
     assert.deepEqual(warnings.slice(20), ["30 more problems are not shown"]);
+  });
+
+  test("a file that could not be read is applied when it can be, even with the same content", async (t) => {
+    const { file, path, warnings, write } = watched(t, "priority", "7");
+    rmSync(path);
+    await eventually(() => warnings.length > 0);
+    assert.deepEqual([file.value, file.isValid], [7, false]);
+    assert.equal(await write("7"), "");
+    assert.ok(file.isValid);
   });
 
   test("an emptied priority file is reported, and the flag applies", async (t) => {

@@ -1,4 +1,4 @@
-// Creates certificates and parses revocation lists with an X.509 library, which is loaded only on first use.
+// Creates certificates with an X.509 library, which is loaded only on first use.
 
 import { webcrypto } from "node:crypto";
 import { isIP } from "node:net";
@@ -45,15 +45,4 @@ export async function createSelfSigned(
     certPem: `${certificate.toString("pem")}\n`,
     keyPem: `-----BEGIN PRIVATE KEY-----\n${keyBase64}\n-----END PRIVATE KEY-----\n`,
   };
-}
-
-/**
- * Parses a DER-encoded CRL, and returns its serial numbers in lower-case hex without leading zeros. Rejects when the
- * bytes are not a CRL.
- */
-export async function readRevoked(bytes: Uint8Array): Promise<ReadonlySet<string>> {
-  await import("reflect-metadata");
-  const { X509Crl } = await import("@peculiar/x509");
-  const crl = new X509Crl(new Uint8Array(bytes));
-  return new Set(crl.entries.map(({ serialNumber }) => serialNumber.toLowerCase().replace(/^0+(?=.)/, "")));
 }

@@ -4,9 +4,11 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { silentLogger } from "../../lib/log.ts";
-import { type KeyPairFiles, readKeyPair } from "../../lib/pem-files.ts";
+import { type KeyPairFiles, readCertificates, readKeyPair } from "../../lib/pem-files.ts";
 import { Credentials } from "./credentials.ts";
-import { createHarness } from "./testing/harness.ts";
+import { commonName, copyOf, type Draft, draftChain, signed, text } from "./testing/drafts.ts";
+import { ask, createHarness, serve } from "./testing/harness.ts";
+import { pemOf } from "./testing/test-ca.ts";
 
 test("the error for an unusable certificate or key file names the flag and explains the problem", async (t) => {
   const { dir, server, ca } = await createHarness(t);
@@ -134,4 +136,51 @@ test("rejects a CA file whose only certificate is commented out or in OpenSSL's 
     const opening = Credentials.open({ ...settings, trustedCaFile }, "server", silentLogger);
     await assert.rejects(opening, /--trusted-ca-file: \S+ holds (no certificate|a PEM block of type)/);
   }
+});
+
+test("a CA file or a chain with a certificate that cannot be read is rejected, wherever that certificate is", async (t) => {
+  const { dir, ca, server, settings } = await createHarness(t);
+  const [leaf = "", good = ""] = [server.certFile, ca.caFile].map((path) => `${readFileSync(path)}\n`);
+  const { raw } = new X509Certificate(good);
+  const damaged: [string | Buffer, RegExp][] = [
+    [good.slice(0, 200), /in position 2 that is truncated/],
+    [good.replace(/\n.{64}/, ""), /in position 2 that cannot be read/],
+    [pemOf("CERTIFICATE", Buffer.concat([raw, raw])), /in position 2 that cannot be read/],
+    [
+      pemOf("CERTIFICATE", raw).replace("\n-----END", "=\nMIIB\n-----END"),
+      /in position 2 that cannot be read/,
+    ],
+    [good.slice(1), /BEGIN or END line/],
+    [good.slice(40), /BEGIN or END line/],
+    [good.replaceAll("CERTIFICATE", "PKCS7"), /PKCS #7 bundle/],
+    [raw, /both PEM and DER/],
+  ];
+  const path = `${dir}/bundle`;
+  for (const [part, expected] of damaged) {
+    for (const last of ["", `\n${good}`]) {
+      writeFileSync(path, Buffer.concat([leaf, part, last].map((one) => Buffer.from(one))));
+      for (const file of ["trustedCaFile", "certFile"])
+        await assert.rejects(
+          Credentials.open({ ...settings, [file]: path }, "server", silentLogger),
+          expected,
+        );
+      assert.throws(() => readCertificates({ flag: "cacert", path }), expected);
+    }
+  }
+  writeFileSync(path, good + good.replaceAll("CERTIFICATE", "TRUSTED CERTIFICATE"));
+  assert.throws(() => readCertificates({ flag: "cacert", path }), /block of type "TRUSTED CERTIFICATE"/);
+});
+
+test("a client is accepted when the names of the trusted CAs do not fit into a handshake", async (t) => {
+  const harness = await createHarness(t);
+  const [draft] = draftChain(1) as [Draft];
+  const subject = commonName(text(0x0c, "x".repeat(2_000)));
+  const others = Array.from({ length: 40 }, (_, i) => {
+    const name = Buffer.from(subject).fill(String(i), subject.length - 2);
+    return pemOf("CERTIFICATE", signed(copyOf(draft, { subject: name, issuer: name })));
+  });
+  const trustedCaFile = `${harness.dir}/bundle`;
+  writeFileSync(trustedCaFile, others.join("") + readFileSync(harness.ca.caFile));
+  const port = await serve(t, harness, { trustedCaFile });
+  assert.equal(await ask(harness, port, await harness.ca.issue({ name: "client" })), "hello h2");
 });

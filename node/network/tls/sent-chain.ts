@@ -62,11 +62,17 @@ function chainOf(leaf: DetailedPeerCertificate): Buffer[] {
   return chain;
 }
 
+/** The results of `hasCycle`, which takes too long for each handshake if there are many CAs. */
+const cycles = new WeakMap<readonly Certificate[], boolean>();
+
 /** Detects trusted CAs that have cross-signed each other, which Node would follow in an endless loop. */
 function hasCycle(trusted: readonly Certificate[]): boolean {
+  const known = cycles.get(trusted);
+  if (known !== undefined) return known;
   let rest = trusted.map(({ x509 }) => x509).filter((one) => !one.checkIssued(one));
   for (let rounds = rest.length; rounds > 0; rounds--) {
     rest = rest.filter((one, _, all) => all.some((issuer) => one.checkIssued(issuer)));
   }
+  cycles.set(trusted, rest.length > 0);
   return rest.length > 0;
 }

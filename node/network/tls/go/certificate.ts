@@ -26,8 +26,8 @@ export interface Certificate extends Extensions {
 }
 
 /** Parses a certificate in PEM or DER. Throws when any part of it is malformed. */
-export function readCertificate(source: Uint8Array | string): Certificate {
-  const x509 = new X509Certificate(source);
+export function readCertificate(source: Uint8Array | string | X509Certificate): Certificate {
+  const x509 = source instanceof X509Certificate ? source : new X509Certificate(source);
   const [body, outerAlgorithm] = childrenOf(elementIn(x509.raw));
   const fields = [...childrenOf(body)];
   const version = fields[0]?.tag === 0xa0 ? intOf(childrenOf(fields.shift(), 0xa0)[0]) + 1 : 1;

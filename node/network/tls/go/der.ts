@@ -1,4 +1,4 @@
-// Parses the subset of DER that certificates need: one-byte tags and definite lengths. OpenSSL also accepts the looser
+// Parses the subset of DER that certificates and CRLs need: one-byte tags and definite lengths. OpenSSL also accepts the looser
 // BER and Go does not, so every function here throws on anything but DER.
 
 export interface Element {
@@ -23,25 +23,31 @@ export const tags = {
 function elementsIn(bytes: Uint8Array): readonly Element[] {
   const elements: Element[] = [];
   for (let at = 0; at < bytes.length; ) {
-    const tag = byteAt(bytes, at);
-    if ((tag & 0x1f) === 0x1f) throw new Error(`DER: a tag of several bytes at ${at}`);
-    let start = at + 2;
-    let length = byteAt(bytes, at + 1);
-    if (length >= 0x80) {
-      const lengthBytes = length & 0x7f;
-      if (lengthBytes === 0 || lengthBytes > 4)
-        throw new Error(`DER: a length of ${lengthBytes} bytes at ${at}`);
-      length = 0;
-      for (let i = 0; i < lengthBytes; i++) length = length * 256 + byteAt(bytes, start + i);
-      if (length < 0x80 || bytes[start] === 0) throw new Error(`DER: a padded length at ${at}`);
-      start += lengthBytes;
-    }
-    const end = start + length;
-    if (end > bytes.length) throw new Error(`DER: an element ends at ${end} of ${bytes.length} bytes`);
-    elements.push({ tag, content: bytes.subarray(start, end), whole: bytes.subarray(at, end) });
-    at = end;
+    const element = elementAt(bytes, at);
+    elements.push(element);
+    at += element.whole.length;
   }
   return elements;
+}
+
+/** Returns the element that starts at this offset. */
+export function elementAt(bytes: Uint8Array, at: number): Element {
+  const tag = byteAt(bytes, at);
+  if ((tag & 0x1f) === 0x1f) throw new Error(`DER: a tag of several bytes at ${at}`);
+  let start = at + 2;
+  let length = byteAt(bytes, at + 1);
+  if (length >= 0x80) {
+    const lengthBytes = length & 0x7f;
+    if (lengthBytes === 0 || lengthBytes > 4)
+      throw new Error(`DER: a length of ${lengthBytes} bytes at ${at}`);
+    length = 0;
+    for (let i = 0; i < lengthBytes; i++) length = length * 256 + byteAt(bytes, start + i);
+    if (length < 0x80 || bytes[start] === 0) throw new Error(`DER: a padded length at ${at}`);
+    start += lengthBytes;
+  }
+  const end = start + length;
+  if (end > bytes.length) throw new Error(`DER: an element ends at ${end} of ${bytes.length} bytes`);
+  return { tag, content: bytes.subarray(start, end), whole: bytes.subarray(at, end) };
 }
 
 /** Returns the single element in these bytes. */
