@@ -20,6 +20,7 @@ import type {
   StatefulSetFact,
 } from "../model/observation.ts";
 import { containerOf, type Pod, problemOfPod, unschedulableText } from "../model/pod-problems.ts";
+import { caProblemOf } from "../pki/read.ts";
 import { agentContainer } from "../render/agent-job.ts";
 import { sourceEndpointOf } from "./endpoint.ts";
 import { readJwt } from "./jwt.ts";
@@ -173,9 +174,9 @@ async function accessOf(
     textOf(secret, key),
   );
   const problem =
-    ownerProblemOf(secret, cluster) ?? (mode === "Mutual" ? secretFactOf(secret).problem : undefined);
-  if (problem !== undefined || caPem === undefined)
-    return `Secret ${secretName}: ${problem ?? "ca.crt is missing"}`;
+    ownerProblemOf(secret, cluster) ??
+    (mode === "Mutual" ? secretFactOf(secret).problem : caProblemOf(caPem));
+  if (problem !== undefined || caPem === undefined) return `Secret ${secretName}: ${problem}`;
   return mode === "Mutual" ? { caPem, certPem, keyPem } : { caPem, certPem: "", keyPem: "" };
 }
 

@@ -98,6 +98,8 @@ test("parses a Secret's PEM files, and reports each way in which they can be inv
     { ...files, keyPem: "spoilt" },
     { ...files, keyPem: client.keyPem },
     { ...files, caPem: other.certPem },
+    { ...files, caPem: issuingCa.certPem + other.certPem.slice(0, 100) },
+    { ...files, caPem: other.certPem.slice(40) + issuingCa.certPem },
   ].map((given) => {
     const read = readPem(given);
     return read.isValid ? "sound" : read.problem;
@@ -110,5 +112,7 @@ test("parses a Secret's PEM files, and reports each way in which they can be inv
     "tls.key contains no valid private key",
     "tls.key does not match tls.crt",
     "tls.crt is not signed by any certificate in ca.crt",
+    "ca.crt contains a certificate without its BEGIN or END line",
+    "ca.crt contains a certificate without its BEGIN or END line",
   ]);
 });

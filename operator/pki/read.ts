@@ -46,10 +46,20 @@ export function readPem({ certPem, keyPem, caPem }: PemFiles): PemContent {
   };
 }
 
+/** Returns the reason why a ca.crt cannot be used, or undefined. */
+export function caProblemOf(caPem: string | undefined): string | undefined {
+  const trusted = parseChain("ca.crt", caPem);
+  return typeof trusted === "string" ? trusted : undefined;
+}
+
 function parseChain(file: string, pem: string | undefined): readonly X509Certificate[] | string {
   if (pem === undefined) return `${file} is missing`;
   const texts = pem.match(/-----BEGIN CERTIFICATE-----[\s\S]*?-----END CERTIFICATE-----/g);
   if (texts === null) return `${file} contains no PEM certificate`;
+  // A member rejects such a file, and OpenSSL would skip the certificates after the damage.
+  const lines = pem.match(/(BEGIN|END) CERTIFICATE--|--(BEGIN|END) CERTIFICATE(?! )/g) ?? [];
+  if (lines.length !== 2 * texts.length)
+    return `${file} contains a certificate without its BEGIN or END line`;
   try {
     return texts.map((text) => new X509Certificate(text));
   } catch {
