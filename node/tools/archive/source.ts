@@ -72,7 +72,7 @@ export class MismatchError extends Error {
 
 export interface SourceOptions {
   readonly endpoints: readonly string[];
-  /** Returns a new client, which may reach another member behind the same endpoint. */
+  /** Returns a new client, which may reach another member behind the same endpoint. Throws for unusable TLS files. */
   readonly connect: (endpoint: string) => Connection;
   readonly time: Time;
   /** Returns the offset of the storage server's clock from the local monotonic clock. */
@@ -150,8 +150,9 @@ export class EntrySource {
     const progress = { ...from, lastMs: from.completeMs, skips: 0 };
     this.#endpointIndex = endpoints.indexOf(from.endpoint);
     for (let failures = 0, rejections = 0; rejections < Math.max(3, endpoints.length); failures++) {
-      const client = connect(this.#endpointAt(this.#endpointIndex));
+      let client: Connection | undefined;
       try {
+        client = connect(this.#endpointAt(this.#endpointIndex));
         for await (const batch of this.#batches(client, progress, failures, stop)) {
           [failures, rejections] = [0, 0];
           onFailure(undefined);
@@ -163,7 +164,7 @@ export class EntrySource {
         onFailure(error as Error);
         if (error instanceof MismatchError || isRejectedLogin(error)) rejections++;
       } finally {
-        client.close();
+        client?.close();
       }
       this.#endpointIndex++;
       await sleep(time, Math.min(backoffMs.first * 1.5 ** failures, backoffMs.max), stop);
