@@ -84,7 +84,8 @@ export async function openListeners(
       const port = await bind(url, all, {
         ...traffic,
         isPortReused: config.socketReusePort,
-        prepareListener: (server) => connections?.watch(server, "client"),
+        prepareListener: (server) =>
+          connections?.watch(server, traffic === metricsOnly ? "metrics" : "client"),
         onAcceptError: (error) => log.warn("cannot accept a connection", { error }),
         ...(isSecure && tls !== undefined ? withTls(tls, traffic === metricsOnly && !isUnix(url), log) : {}),
         allowsPlaintext: !urls.every(hasTls),

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { silentLogger } from "../../lib/log.ts";
+import { eventually } from "../../lib/testing/eventually.ts";
 import { Credentials } from "../../network/tls/credentials.ts";
 import { createTlsServer } from "../../network/tls/server.ts";
 import { ask, createHarness } from "../../network/tls/testing/harness.ts";
@@ -42,21 +43,21 @@ test("limits client connections to the descriptors not reserved for the member a
   const log = { ...silentLogger, warn: (_message: string, fields?: object) => warnings.push(fields) };
   const limit = new ConnectionLimit({ descriptorLimit, log });
   const client = await listen(t, limit, "client");
-  const metrics = await listen(t, limit, "client");
+  const http = await listen(t, limit, "client");
   const peer = await listen(t, limit, "member");
   const accepted: boolean[] = [];
-  for (const listener of [peer, client, metrics, client, metrics, peer, peer, client]) {
+  for (const listener of [peer, client, http, client, http, peer, peer, client]) {
     accepted.push(await isAccepted(t, listener));
   }
   assert.deepEqual(accepted, [true, true, true, false, false, true, false, false]);
   assert.deepEqual(warnings, [{ limit: descriptorLimit, connections: 3 }]);
 
-  for (const socket of [...peer.sockets, ...metrics.sockets]) {
+  for (const socket of [...peer.sockets, ...http.sockets]) {
     socket.destroy();
     await once(socket, "close");
   }
   assert.ok(await isAccepted(t, client), "a freed slot is reused");
-  assert.ok(!(await isAccepted(t, metrics)));
+  assert.ok(!(await isAccepted(t, http)));
   assert.equal(warnings.length, 2, "reaching the limit again logs again");
 });
 
@@ -92,4 +93,51 @@ test("a closed TLS connection no longer counts towards the limit", async (t) => 
     assert.equal(await ask(harness, port, pair), "hello");
     await Promise.all(ended);
   }
+});
+
+const openCount = ({ sockets }: Listener): number => sockets.filter(({ destroyed }) => !destroyed).length;
+
+for (const order of [
+  ["client", "member", "metrics"],
+  ["member", "metrics", "client"],
+  ["metrics", "client", "member"],
+] as const) {
+  test(`a probe is accepted when the listeners fill up in the order ${order.join(", ")}`, async (t) => {
+    // Of 24 connections, clients may use 12, and 4 are reserved for metrics.
+    const limit = new ConnectionLimit({ descriptorLimit: 48, log: silentLogger });
+    const listeners = {
+      client: await listen(t, limit, "client"),
+      member: await listen(t, limit, "member"),
+      metrics: await listen(t, limit, "metrics"),
+    };
+    for (const caller of order) {
+      for (let i = 0; i < 25; i++) await isAccepted(t, listeners[caller]);
+      assert.ok(await isAccepted(t, listeners.metrics));
+      assert.ok(Object.values(listeners).reduce((sum, one) => sum + openCount(one), 0) <= 24);
+    }
+    assert.deepEqual(
+      Object.values(listeners).map(openCount),
+      order[0] === "member" ? [0, 20, 4] : [12, 8, 4],
+    );
+  });
+}
+
+test("a metrics listener closes its oldest connection at its limit, but not one that waits for a response", async (t) => {
+  const sockets: Socket[] = [];
+  const server = createServer((socket) => sockets.push(socket));
+  new ConnectionLimit({ descriptorLimit: 0, log: silentLogger }).watch(server, "metrics");
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close());
+  for (let i = 0; i < 502; i++) {
+    const socket = connect((server.address() as AddressInfo).port, "127.0.0.1");
+    t.after(() => socket.destroy());
+    await once(server, "connection");
+    if (i > 0) continue;
+    socket.write("GET /readyz");
+    await eventually(() => sockets[0]?.bytesRead !== 0);
+  }
+  assert.deepEqual(
+    sockets.flatMap(({ destroyed }, at) => (destroyed ? [at] : [])),
+    [1, 2],
+  );
 });

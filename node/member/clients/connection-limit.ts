@@ -1,12 +1,15 @@
 // Keeps connections from taking the file descriptors that the member needs for its own files. A member that cannot open
 // its store has to exit. The connections of all listeners are counted together, and Node closes any excess.
 // etcd leaves them waiting in the kernel's accept queue; Node's servers cannot stop accepting while they listen.
+//
+// A metrics listener accepts every connection, because a rejected probe gets a working member restarted. It closes an
+// older connection instead. Metrics connections have a reserve, and beyond it borrow the slots that clients leave free.
 
 import type { Server, Socket } from "node:net";
 import type { Logger } from "../../lib/log.ts";
 
 /** The kind of a listener's connections. Peer connections are still accepted after the client limit is reached. */
-export type Caller = "client" | "member";
+export type Caller = "client" | "member" | "metrics";
 
 /** The file descriptors that clients cannot use, as in etcd. Clients still get at least a quarter of the limit. */
 const reservedFromClients = 150;
@@ -16,12 +19,16 @@ const reservedFromClients = 150;
  * for outgoing peer connections.
  */
 const reservedFromAll = 100;
+/** The connections that are left for probes and scrapes when clients and peers have taken all others. */
+const reservedForMetrics = 10;
+/** The limit on metrics connections. It is below a listener's limit on TLS handshakes, which would reject a probe. */
+const metricsMax = 500;
 /** The fraction of the limit below which the connection count must fall before rejections are logged again. */
 const lowWaterMark = 0.9;
 
 interface Listener {
   readonly server: Server;
-  readonly caller: Caller;
+  readonly caller: Exclude<Caller, "metrics">;
   connectionCount: number;
 }
 
@@ -35,23 +42,36 @@ export class ConnectionLimit {
   readonly #options: ConnectionLimitOptions;
   readonly #clientsMax: number;
   readonly #connectionsMax: number;
+  readonly #metricsReserve: number;
+  /** The metrics connections, oldest first. The other counts leave them out. */
+  readonly #metrics = new Set<Socket>();
   readonly #listeners: Listener[] = [];
-  readonly #counts: Record<Caller, number> = { client: 0, member: 0 };
+  readonly #counts: Record<Listener["caller"], number> = { client: 0, member: 0 };
   #isRejecting = false;
 
   constructor(options: ConnectionLimitOptions) {
     this.#options = options;
     const limit = options.descriptorLimit === 0 ? Number.POSITIVE_INFINITY : options.descriptorLimit;
     this.#clientsMax = Math.max(limit - reservedFromClients, Math.floor(limit / 4));
-    this.#connectionsMax = Math.max(limit - reservedFromAll, Math.floor(limit / 2));
+    const allMax = Math.max(limit - reservedFromAll, Math.floor(limit / 2));
+    this.#metricsReserve = Math.min(reservedForMetrics, Math.floor(allMax / 6));
+    this.#connectionsMax = allMax - this.#metricsReserve;
   }
 
   /** Counts the connections that the server accepts, and limits them. Call it before the server listens. */
   watch(server: Server, caller: Caller): void {
+    if (caller === "metrics") {
+      server.on("connection", (socket: Socket) => {
+        this.#trimMetrics(1);
+        this.#metrics.add(socket.once("close", () => this.#metrics.delete(socket)));
+      });
+      return;
+    }
     const listener: Listener = { server, caller, connectionCount: 0 };
     this.#listeners.push(listener);
     server.on("connection", (socket: Socket) => {
       this.#count(listener, 1);
+      this.#trimMetrics(0);
       socket.once("close", () => this.#count(listener, -1));
     });
     server.on("drop", () => this.#onRejected());
@@ -60,6 +80,22 @@ export class ConnectionLimit {
 
   get #connectionCount(): number {
     return this.#counts.client + this.#counts.member;
+  }
+
+  /** The number of further connections that clients may open. */
+  get #clientSlots(): number {
+    return Math.min(this.#connectionsMax - this.#connectionCount, this.#clientsMax - this.#counts.client);
+  }
+
+  /** Closes an old metrics connection if there is no slot for the others and `added` more. */
+  #trimMetrics(added: 0 | 1): void {
+    if (this.#metrics.size + added <= Math.min(metricsMax, this.#metricsReserve + this.#clientSlots)) return;
+    const all = [...this.#metrics];
+    // Spare a probe: it has sent its request or TLS handshake, and in plaintext it has not received anything yet.
+    const silent = all.filter(({ bytesRead }) => bytesRead === 0);
+    const candidates = silent.length > all.length / 2 ? silent : all;
+    const closed = candidates.find((one) => one.bytesRead === 0 || one.bytesWritten > 0) ?? all[0];
+    if (closed !== undefined) this.#metrics.delete(closed.destroy());
   }
 
   #count(listener: Listener, change: 1 | -1): void {
@@ -76,8 +112,7 @@ export class ConnectionLimit {
   #updateLimits(): void {
     for (const { server, caller, connectionCount } of this.#listeners) {
       const freeSlots = this.#connectionsMax - this.#connectionCount;
-      const clientSlots = this.#clientsMax - this.#counts.client;
-      const ownSlots = caller === "client" ? Math.min(freeSlots, clientSlots) : freeSlots;
+      const ownSlots = caller === "client" ? this.#clientSlots : freeSlots;
       server.maxConnections = connectionCount + Math.max(0, ownSlots);
     }
   }
