@@ -29,6 +29,18 @@ test("0.0.0.0 binds only IPv4 if another URL uses an IPv6 address with the same 
   ]);
 });
 
+test("[::] binds only IPv6 if another URL uses an IPv4 address with the same port", () => {
+  for (const host of ["0.0.0.0", "127.0.0.1", "localhost"]) {
+    const [ipv4, ipv6] = [
+      { host: host.replace("localhost", "127.0.0.1"), port: 2379 },
+      { host: "::", port: 2379, ipv6Only: true },
+    ];
+    assert.deepEqual(new Set(bound(`http://${host}:2379,http://[::]:2379`)), new Set([ipv4, ipv6]));
+  }
+  assert.deepEqual(bound("http://127.0.0.1:2380,http://[::]:2379").at(-1), { port: 2379 });
+  assert.deepEqual(bound("http://127.0.0.1:0,http://[::]:0").at(-1), { port: 0 });
+});
+
 test("an error names an IPv6 address in brackets", () => {
   const [url] = urlsOf("http://[::1]:2379");
   assert.ok(url);

@@ -177,7 +177,7 @@ async function bind(
   options: ClientPortOptions,
 ): Promise<ClientPort> {
   try {
-    return await ClientPort.open(bindAddress(url, all), options);
+    return await ClientPort.open(bindAddress(url, all, options.isPortReused), options);
   } catch (error) {
     throw listenError(url, error);
   }
