@@ -32,6 +32,8 @@ export interface Metrics extends Etcd37Metrics {
     readonly fill: Histogram;
     readonly write: Histogram;
   };
+  /** The flushes that LMDB could not write. */
+  readonly directCommits: Counter;
   readonly backendSnapshotSeconds: Histogram;
   readonly backendDefragSeconds: Histogram;
   readonly snapFsyncSeconds: Histogram;

@@ -11,6 +11,7 @@ export const silentMetrics: Metrics = {
   walWriteBytes: silentCounter,
   backendCommitSeconds: silentHistogram,
   backendCommitPhases: { order: silentHistogram, fill: silentHistogram, write: silentHistogram },
+  directCommits: silentCounter,
   backendSnapshotSeconds: silentHistogram,
   backendDefragSeconds: silentHistogram,
   snapFsyncSeconds: silentHistogram,

@@ -111,11 +111,12 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
     syncs: config.syncs,
     countsPadding: config.quotaCountsPadding,
     onFatal: options.onFatal,
-    onPhases({ orderMs, fillMs, writeMs }) {
+    onPhases({ orderMs, fillMs, writeMs, isDirect }) {
       const { order, fill, write } = metrics.core.backendCommitPhases;
       order.observe(orderMs / 1000);
       fill.observe(fillMs / 1000);
       write.observe(writeMs / 1000);
+      if (isDirect) metrics.core.directCommits.increment();
     },
   });
   // Threads start early, because starting one under load delays requests, by seconds on a busy host.

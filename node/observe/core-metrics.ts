@@ -52,6 +52,7 @@ export function coreMetrics(factory: MetricFactory): Omit<Metrics, keyof Etcd37M
       fill: phase("spill", "Time to put the changes of a flush into pages."),
       write: phase("write", "Time to write and sync the pages of a flush."),
     },
+    directCommits: counter("etcdlike_store_direct_commits_total", "Flushes that were written without LMDB."),
     backendSnapshotSeconds: histogram(
       "etcd_disk_backend_snapshot_duration_seconds",
       "Time to make the file of a snapshot.",

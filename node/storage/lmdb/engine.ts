@@ -34,6 +34,7 @@ import { withTreeFile } from "./pages/tree.ts";
 import { type PinnedView, StoreReader } from "./reader.ts";
 import { type FileUsage, reportedSize } from "./size.ts";
 import { StoreDir, type StoreDisk } from "./store-dir.ts";
+import type { FlushStats } from "./store-flusher.ts";
 import { StoreThread } from "./store-thread.ts";
 import type { FlushResult, PrepareResult } from "./store-worker.ts";
 
@@ -57,13 +58,9 @@ export interface LmdbEngineOptions {
   readonly generation?: string;
 }
 
-export interface FlushPhases {
+export interface FlushPhases extends Omit<FlushStats, "usage"> {
   /** The time to serialize the operations for the worker. */
   readonly orderMs: number;
-  /** The time to insert the operations into pages. */
-  readonly fillMs: number;
-  /** The time to write and sync the pages. */
-  readonly writeMs: number;
 }
 
 export interface StorePages {
@@ -161,7 +158,7 @@ export class LmdbEngine implements Engine {
     );
   }
 
-  #onWritten(store: OpenStore, { usage, spare, fillMs, writeMs, recorded }: FlushResult): void {
+  #onWritten(store: OpenStore, { usage, spare, recorded, ...phases }: FlushResult): void {
     const done = this.#onFlushed;
     assert(
       done !== undefined && store === this.#store,
@@ -171,7 +168,7 @@ export class LmdbEngine implements Engine {
     const size = reportedSize(usage, this.#countsPadding);
     this.#overhead.onFlushed(size, { isDefragmenting: this.#defragmentation !== undefined });
     this.#spareBuffer = spare.byteLength <= reusedBufferBytesMax ? spare : undefined;
-    this.#onPhases?.({ orderMs: this.#serializeMs, fillMs, writeMs });
+    this.#onPhases?.({ orderMs: this.#serializeMs, ...phases });
     store.reader.renew();
     this.#defragmentation?.onFlushEnds(recorded);
     this.#maybeBeginDefragmentation();

@@ -72,6 +72,7 @@ for (const height of [1, 2, 3, 4]) {
 }
 
 test("flushes succeed when they create the pages with tiny and large nodes themselves", async (t) => {
+  let directCount = 0;
   for (let seed = 1; seed <= seedCount; seed++) {
     const random = new SeededRandom(seed);
     const environment = await newEnvironment(t);
@@ -96,7 +97,9 @@ test("flushes succeed when they create the pages with tiny and large nodes thems
       const sorted = [...operations.values()].sort((a, b) => Buffer.compare(a.key, b.key));
       writer.write(packArena(sorted));
       applyTo(records, sorted);
+      if (writer.isDirect) directCount++;
     }
     assertIntact(environment, records, `seed ${seed}`);
   }
+  assert.ok(directCount > 0, "LMDB wrote every flush");
 });

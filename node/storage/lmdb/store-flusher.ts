@@ -18,6 +18,8 @@ export interface FlushStats {
   readonly fillMs: number;
   /** The time to write and sync the pages. */
   readonly writeMs: number;
+  /** True if LMDB could not write this flush. */
+  readonly isDirect: boolean;
 }
 
 export class StoreFlusher {
@@ -47,7 +49,7 @@ export class StoreFlusher {
     this.#format.beforeFlush(hasPostponed);
     const startedMs = performance.now();
     const pageUsage = this.#writer.write(arena);
-    const { fillMs } = this.#writer;
+    const { fillMs, isDirect } = this.#writer;
     const writeMs = performance.now() - startedMs - fillMs;
     this.#format.afterFlush(hasPostponed);
     for (const step of steps) points?.reach(`compactAfter${step}`);
@@ -55,6 +57,6 @@ export class StoreFlusher {
     this.#waste.wrote(this.#writer.overflow, dataFile.fileBytes);
     const usage = { fileBytes: dataFile.fileBytes, use: pageUsage, paddingShare: this.#waste.share };
     extendDataFile(nodeDisk, this.#file, dataFile);
-    return { usage, fillMs, writeMs };
+    return { usage, fillMs, writeMs, isDirect };
   }
 }

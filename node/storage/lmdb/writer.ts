@@ -39,6 +39,8 @@ export class StoreWriter {
   #overflowWasteBytes = 0;
   /** The time that the last flush took to put its operations into pages. */
   fillMs = 0;
+  /** True if LMDB could not write the last flush. */
+  isDirect = false;
 
   constructor(environment: Environment) {
     this.#environment = environment;
@@ -59,7 +61,9 @@ export class StoreWriter {
     };
     const lastId = withTreeFile(nodeDisk, environment.file, check, this.#checked);
     failpoints.active?.reach("beforeStartDBTxn");
-    const use = this.#writeWithLmdb(arena, lastId) ?? this.#writeDirectly(arena);
+    let use = this.#writeWithLmdb(arena, lastId);
+    this.isDirect = use === undefined;
+    use ??= this.#writeDirectly(arena);
     failpoints.active?.reach("afterCommit");
     return use;
   }
