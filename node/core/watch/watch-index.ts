@@ -11,6 +11,9 @@ export interface WatchRange {
   readonly isSingleKey: boolean;
 }
 
+/** V8 hashes a longer string by its length alone, so a Map would compare all keys of the same length. */
+const hashedKeyBytesMax = 16_383;
+
 const zeroKey: Uint8Array = new Uint8Array(1);
 
 /** Normalizes the key of a create request: an empty key means the smallest key. Permissions are checked for the result. */
@@ -21,7 +24,10 @@ export function watchKey(key: Uint8Array): Uint8Array {
 /** Returns the range of a create request by etcd's rules, or undefined if it can hold no key. */
 export function watchRange(key: Uint8Array, rangeEnd: Uint8Array): WatchRange | undefined {
   const start = sortKeyOf(watchKey(key));
-  if (rangeEnd.length === 0) return { start, end: undefined, isSingleKey: true };
+  if (rangeEnd.length === 0) {
+    const isHashed = start.length <= hashedKeyBytesMax;
+    return { start, end: isHashed ? undefined : `${start}\0`, isSingleKey: isHashed };
+  }
   if (rangeEnd.length === 1 && rangeEnd[0] === 0) return { start, end: undefined, isSingleKey: false };
   const end = sortKeyOf(rangeEnd);
   return start < end ? { start, end, isSingleKey: false } : undefined;
