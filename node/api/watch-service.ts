@@ -28,10 +28,13 @@ interface Session {
 export class WatchService {
   readonly #api: MemberApi;
   readonly #traffic: TrafficMeter;
+  readonly #watcherBytesMax: number;
 
-  constructor(api: MemberApi, traffic: TrafficMeter) {
+  /** `watcherBytesMax` is the memory budget that all watchers share. */
+  constructor(api: MemberApi, traffic: TrafficMeter, watcherBytesMax: number) {
     this.#api = api;
     this.#traffic = traffic;
+    this.#watcherBytesMax = watcherBytesMax;
   }
 
   async *watch(
@@ -130,7 +133,8 @@ export class WatchService {
       switch (requestUnion?.case) {
         case "createRequest": {
           const reason = this.#denialReason(requestUnion.value, call);
-          if (reason !== undefined) stream.reject(reason);
+          const hasSpace = this.#api.replica.hub.hasSpaceForWatcher(stream, this.#watcherBytesMax);
+          if (reason !== undefined || !hasSpace) stream.reject(reason ?? cancelReasons.tooManyWatches);
           else {
             stream.client = this.#traffic.clientOfStream(call);
             stream.create(requestUnion.value);

@@ -62,7 +62,7 @@ before(async () => {
   const passwords = { hash: async () => "hash", matches: async () => true };
   const all = {
     kv: parts.kv,
-    watch: new WatchService(api, new TrafficMeter(api.replica.usage, api.callers)),
+    watch: new WatchService(api, new TrafficMeter(api.replica.usage, api.callers), Infinity),
     lease: parts.lease,
     lock: new LockService(parts),
     election: new ElectionService(parts),

@@ -1,6 +1,7 @@
 // Creates the services of a member. They are independent of the transport: the gRPC server and the gateway call them.
 
 import { randomBytes } from "node:crypto";
+import { getHeapStatistics } from "node:v8";
 import { ArchiveService } from "../api/archive-service.ts";
 import { AuthService } from "../api/auth/auth-service.ts";
 import type { Passwords } from "../api/auth/tokens.ts";
@@ -22,6 +23,7 @@ import { WatchService } from "../api/watch-service.ts";
 import type { MemberConfig } from "../config/member-config.ts";
 import type { Logger } from "../lib/log.ts";
 import { minorGc } from "../lib/memory/garbage.ts";
+import { mebibyte, memoryLimitBytes } from "../lib/memory-limit.ts";
 import type { MemberServices } from "../network/grpc/member-routes.ts";
 import type { PeerCalls } from "../network/peer/peer-calls.ts";
 import { realClock } from "../observe/real-clock.ts";
@@ -61,7 +63,7 @@ export function createServices({
     admission,
     traffic,
     kv,
-    watch: new WatchService(api, traffic),
+    watch: new WatchService(api, traffic, watcherBytesMax()),
     lease,
     lock: new LockService({ api, kv, lease }),
     election: new ElectionService({ api, kv, lease }),
@@ -87,6 +89,17 @@ export function createServices({
       nowSeconds: () => Date.now() / 1000,
     }),
   };
+}
+
+/** The memory that a member needs apart from its watchers. */
+const otherMemoryBytes = 88 * mebibyte;
+
+/** Returns the memory budget of all watchers. The upper bound keeps their number below the 2^24 entries of a Map. */
+function watcherBytesMax(): number {
+  const [memory, heap] = [memoryLimitBytes(), getHeapStatistics().heap_size_limit];
+  // The heap limit includes the young generation, which V8 sizes by the memory, and which holds no watchers.
+  const oldGeneration = Math.max(heap / 4, heap - Math.min(192 * mebibyte, memory / 20));
+  return 0.75 * Math.min(Math.max(memory / 4, memory - otherMemoryBytes), oldGeneration, 8192 * mebibyte);
 }
 
 /** Returns a random nonzero 63-bit ID. */

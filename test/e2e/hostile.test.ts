@@ -44,7 +44,7 @@ const idleConnections = 10_000;
 const silentBytesMax = 16 * 1024;
 const prefaceOnlyBytesMax = 32 * 1024;
 const slowConnections = 500;
-/** Twice the limit of one stream. */
+/** More than twice the limit of one stream on a heap of 128 MiB. */
 const watches = 200_000;
 const leases = isFull ? 100_000 : 10_000;
 /** The memory that may remain after a flood, because V8 and the allocator keep freed space. */
@@ -381,9 +381,12 @@ test("Raft messages whose values would crash the member or be unreadable after a
 test(
   "a flood of watches on one stream gets responses, and its memory is freed when the stream closes",
   liveness,
-  async () => {
-    const before = await memoryOf(member.pid);
-    const raw = await RawClient.open(member.ports.client);
+  async (t) => {
+    const env = { NODE_OPTIONS: "--max-old-space-size=128" };
+    const small = await startMember(t, { kind: "etcdlike", env });
+    const other = clientOf(t, small);
+    const before = await memoryOf(small.pid);
+    const raw = await RawClient.open(small.ports.client);
     raw.frame(8, 0, 0, uint32(0x7000_0000));
     raw.headers(1, "/etcdserverpb.Watch/Watch");
     const create = message(field(1, field(1, Buffer.from("storm"))));
@@ -414,10 +417,14 @@ test(
       return raw.isClosed || responses.includes("too many watches on one stream");
     });
     assert.equal(raw.isClosed, false);
-    await put(client, "storm", "1");
+    const stream = other.watch();
+    stream.send({ create_request: { key: "storm" } });
+    assert.ok(await stream.until((received) => received.length > 0, 30_000));
+    assert.notEqual(stream.received[0]?.["canceled"], true, "another stream can still watch");
+    await put(other, "storm", "1");
     raw.close();
-    await put(client, "storm", "2");
-    const left = (await memoryOf(member.pid)).anonymous - before.anonymous;
+    await put(other, "storm", "2");
+    const left = (await memoryOf(small.pid)).anonymous - before.anonymous;
     assert.ok(left < 4 * retainedBytesMax, `${inMebibytes(left)} are left`);
   },
 );

@@ -12,7 +12,6 @@ export interface WatchHubOptions {
    * overhead.
    */
   readonly fragmentBytesMax: number;
-  readonly watchersPerStreamMax: number;
   /** The maximum number of unsynced watchers that one catch-up round serves. */
   readonly roundWatchersMax: number;
   /** The maximum number of revisions that one catch-up round reads, and so that one response can hold. */
@@ -40,7 +39,6 @@ export const defaultWatchHubOptions: WatchHubOptions = {
   streamBudgetBytes: 4 * 1024 * 1024,
   queuedBytesMax: 256 * 1024 * 1024,
   fragmentBytesMax: 2 * 1024 * 1024,
-  watchersPerStreamMax: 100_000,
   roundWatchersMax: 512,
   roundRevisionsMax: 1_000,
   roundBytesMax: 4 * 1024 * 1024,

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { textOf } from "../../lib/bytes.ts";
 import { codecs } from "../../wire/codecs.ts";
+import { watcherOverheadBytes } from "./new-watcher.ts";
 import {
   createRequest,
   drain,
@@ -472,15 +473,25 @@ test("10,000 range watchers each get only their own keys", () => {
   );
 });
 
-test("a stream at its watch limit rejects further watches", () => {
-  const harness = watchHarness({ watchersPerStreamMax: 1 });
-  const stream = open(harness);
-  stream.create(createRequest("a"));
-  stream.create(createRequest("a"));
-  assert.deepEqual(drain(stream), [
-    "0@1 created",
-    '-1@1 created canceled "etcdlike: too many watches on one stream"',
-  ]);
+test("a stream may use as much of the watchers' memory budget as remains free", () => {
+  const harness = harnessWithHistory();
+  const fill = (stream: WatchStream, request = createRequest("a")): number => {
+    let count = 0;
+    for (; harness.hub.hasSpaceForWatcher(stream, 16 * (watcherOverheadBytes + 1)); count++)
+      stream.create(request);
+    return count;
+  };
+  const [first, second] = [open(harness), open(harness)];
+  assert.deepEqual([fill(first), fill(second)], [8, 4]);
+  first.close();
+  assert.equal(fill(second), 4);
+  second.cancel(0n);
+  assert.equal(fill(second), 1);
+  second.close();
+  // The IDs of compacted watches count, and so do long keys.
+  harness.compact(4);
+  assert.equal(fill(open(harness), { ...createRequest("a"), startRevision: 2 }), 17);
+  assert.equal(fill(open(harness), createRequest("a".repeat(8 * watcherOverheadBytes))), 1);
 });
 
 test("onReadable fires only once until the consumer has drained the queue", () => {

@@ -16,7 +16,7 @@ import { assert, must } from "../../lib/assert.ts";
 import type { Random } from "../../lib/random.ts";
 import { CatchUp } from "./catch-up.ts";
 import type { EventChain } from "./event-chain.ts";
-import { newWatcher } from "./new-watcher.ts";
+import { newWatcher, watcherCost, watcherOverheadBytes } from "./new-watcher.ts";
 import { UnbufferedRevision } from "./unbuffered-revision.ts";
 import { type RevisionEvents, SharedEvent, type WatchEvent, type WatchHistory } from "./watch-event.ts";
 import { defaultWatchHubOptions, type WatchHubOptions } from "./watch-hub-options.ts";
@@ -60,6 +60,7 @@ export class WatchHub {
   /** The last revision that the store reported. Outside a write, it equals the store's current revision. */
   #revision: number;
   #watcherCount = 0;
+  #watcherBytes = 0;
   #eventCount = 0;
   /** Streams whose consumers are notified at the end of the current call. */
   #streamsToNotify: WatchStream[] = [];
@@ -220,6 +221,15 @@ export class WatchHub {
     return this.#watcherCount;
   }
 
+  /**
+   * Returns whether a stream may add a watcher if all watchers share `bytesMax`. A stream may use only as much as
+   * remains free, so a client that leaks watches leaves space for the others.
+   */
+  hasSpaceForWatcher(stream: WatchStream, bytesMax: number): boolean {
+    const streamBytes = stream.watcherBytes + stream.compactedIds.size * watcherOverheadBytes;
+    return streamBytes < bytesMax - this.#watcherBytes;
+  }
+
   get laggingCount(): number {
     return this.#catchUp.laggingCount;
   }
@@ -237,15 +247,14 @@ export class WatchHub {
   }
 
   #create(stream: WatchStream, request: WatchCreateRequest): CreateOutcome {
-    const limits = { currentRevision: this.#revision, watchersMax: this.#options.watchersPerStreamMax };
-    const outcome = newWatcher(stream, request, limits);
+    const outcome = newWatcher(stream, request, this.#revision);
     if (!outcome.ok) {
       this.#reject(stream, outcome.reason);
       return outcome;
     }
     const { watcher } = outcome;
     stream.watchers.set(watcher.id, watcher);
-    this.#watcherCount++;
+    this.#count(watcher, 1);
     this.#index.add(watcher);
     this.#unbuffered?.join(watcher);
     stream.push(createdResponse(this.#revision, watcher.id));
@@ -284,7 +293,14 @@ export class WatchHub {
     this.#catchUp.markSynced(watcher, watcher.nextRevision);
     this.#index.delete(watcher);
     watcher.stream.watchers.delete(watcher.id);
-    this.#watcherCount--;
+    this.#count(watcher, -1);
+  }
+
+  #count(watcher: Watcher, change: 1 | -1): void {
+    const bytes = change * watcherCost(watcher);
+    this.#watcherCount += change;
+    this.#watcherBytes += bytes;
+    watcher.stream.watcherBytes += bytes;
   }
 
   /**

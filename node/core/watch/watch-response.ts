@@ -31,8 +31,8 @@ export const cancelReasons = {
   compacted: "etcdserver: mvcc: required revision has been compacted",
   emptyRange: "mvcc: watcher range is empty",
   duplicateId: "mvcc: duplicate watch ID provided on the WatchStream",
-  /** This text is specific to etcdlike, because etcd does not limit the watches per stream. */
-  tooManyWatches: "etcdlike: too many watches on one stream",
+  /** This text is specific to etcdlike, because etcd does not limit watches. */
+  tooManyWatches: "etcdlike: too many watches on one stream or on this member",
   /** This text is specific to etcdlike. etcd has no cancel reason for an oversized message, and fails to send it. */
   revisionTooLarge:
     "etcdlike: the events of one revision exceed the 2 GiB limit of a message; watch with fragment",

@@ -141,6 +141,8 @@ export class WatchStream {
    * stream reports no progress, until the client cancels the watch.
    */
   readonly compactedIds = new Set<bigint>();
+  /** For the hub: the total `watcherCost` of `watchers`. */
+  watcherBytes = 0;
   /** For the hub: the number of watchers that are not synced. */
   laggingCount = 0;
   /** For the hub: the time of the next periodic progress response. */
