@@ -4,6 +4,8 @@ import { TokenBucket } from "./token-bucket.ts";
 
 /** The rate limit for stream resets that the client sends or provokes. It stops the "rapid reset" attack. */
 const resetRateLimit = { burst: 2000, perSecond: 200 } as const;
+/** Resetting a stream that has been open for this long is an ordinary timeout or cancellation, and is not limited. */
+export const rapidResetMs = 50;
 /** The rate limit for no-op frames: repeated SETTINGS, empty DATA, PRIORITY, unknown types and tiny CONTINUATIONs. */
 const noopFrameRateLimit = { burst: 1000, perSecond: 100 } as const;
 

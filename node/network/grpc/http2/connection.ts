@@ -106,7 +106,7 @@ export class Connection implements Flushable {
       windows: this.windows,
       streams: this.#streams,
       streamsMax,
-      nowMs: options.nowMs,
+      nowMs: () => this.receivedMs,
       onFullRequest: (id, head, bytes, start, end) => host.onFullRequest(this, id, head, bytes, start, end),
       onRequest: (id, head, isRemoteOpen) => host.onRequest(this, id, head, isRemoteOpen),
       onStreamAborted: () => {
@@ -184,6 +184,7 @@ export class Connection implements Flushable {
       sendWindow: this.sender.initialWindow,
       bodyBytes: isRemoteOpen ? bodyBytes : undefined,
     });
+    stream.openedMs = this.receivedMs;
     this.#streams.add(stream);
     return stream;
   }

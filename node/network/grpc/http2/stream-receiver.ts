@@ -2,7 +2,7 @@
 // connection's host, and bodies to the owner of their stream. A stream error resets the stream; a connection error, or
 // too many no-op frames, throws ConnectionError.
 
-import { AbuseLimiter } from "./abuse.ts";
+import { AbuseLimiter, rapidResetMs } from "./abuse.ts";
 import { singleFrameBodyEnd } from "./frame-shape.ts";
 import { HeadCache } from "./head-cache.ts";
 import { HpackDecoder } from "./hpack-decoder.ts";
@@ -31,6 +31,7 @@ export interface StreamReceiverOptions {
   /** The open streams of the connection. */
   readonly streams: StreamTable;
   readonly streamsMax: number;
+  /** Returns the time at which the current frame arrived. */
   readonly nowMs: () => number;
   /** Handles a request and its whole body; see `ConnectionHost.onFullRequest`. */
   readonly onFullRequest: (
@@ -169,8 +170,8 @@ export class StreamReceiver {
       if (this.#lateResets > this.#ids.count) this.countNoopFrame();
       return;
     }
-    // A reset after the response has started does not count as abuse.
-    if (!stream.hasResponse) this.#countReset();
+    // A reset does not count as abuse if the response has started, or if the client has waited for it.
+    if (!stream.hasResponse && this.#options.nowMs() - stream.openedMs < rapidResetMs) this.#countReset();
     this.forget(stream);
     stream.owner.onReset();
     this.#options.onStreamAborted();

@@ -38,6 +38,8 @@ export class Stream {
   isLocalOpen = true;
   /** True once the response headers were sent. */
   hasResponse = false;
+  /** The time at which the request's headers arrived. */
+  openedMs = 0;
   /** Body bytes announced by content-length and not received yet; undefined when none were announced. */
   bodyBytesLeft: number | undefined;
 
