@@ -191,6 +191,20 @@ test("/metrics returns the text of the metrics registry", () =>
     assert.equal(headers["content-type"], "text/plain; version=0.0.4; charset=utf-8");
   }));
 
+test("headers may have 64 KiB, and larger ones get status 431", () =>
+  withServer({}, async (send) => {
+    const statusOf = async (bytes: number) =>
+      (await send("/version", { headers: { cookie: "c".repeat(bytes) } })).status;
+    assert.deepEqual([await statusOf(65_000), await statusOf(66_000)], [200, 431]);
+  }));
+
+test("a header that follows thousands of others is not dropped", () =>
+  withServer({ corsOrigins: ["http://good.example"] }, async (send) => {
+    const others = Object.fromEntries(Array.from({ length: 3000 }, (_, i) => [`x${i}`, "y"]));
+    const { headers } = await send("/version", { headers: { ...others, origin: "http://good.example" } });
+    assert.equal(headers["access-control-allow-origin"], "http://good.example");
+  }));
+
 test("a metrics listener serves /health and /metrics, but does not serve /version or send CORS headers", () =>
   withServer({ kind: "metrics" }, async (send) => {
     assert.equal((await send("/health")).status, 200);

@@ -21,6 +21,8 @@ import { goError, textResponse } from "./text-responses.ts";
 
 /** The headers of a request must arrive within this time. */
 const headersTimeoutMs = 10_000;
+/** The size limit for the URL and headers of a request, as over HTTP/2. */
+const headerBytesMax = 64 * 1024;
 /** An idle connection is closed after this time. etcd keeps it open until the client closes it. */
 const idleTimeoutMs = 72_000;
 /**
@@ -76,6 +78,7 @@ export class MemberHttpServer {
     this.#server = createServer(
       {
         headersTimeout: headersTimeoutMs,
+        maxHeaderSize: headerBytesMax,
         requestTimeout: 0,
         keepAliveTimeout: idleTimeoutMs,
         connectionsCheckingInterval: headersTimeoutMs / 10,
@@ -89,6 +92,8 @@ export class MemberHttpServer {
         });
       },
     );
+    // By default, Node silently drops all headers after the first 1,000.
+    this.#server.maxHeadersCount = 0;
     this.#server.on("clientError", (error: NodeJS.ErrnoException, socket) => {
       // An error response in the middle of another response would be read as part of it.
       if (this.#responding.has(socket)) socket.destroy();
@@ -211,8 +216,10 @@ function guardResponse(reply: TextResponse): HttpResponse {
  * and would not understand a response, so its connection is just closed.
  */
 function sendBadRequest(error: NodeJS.ErrnoException, socket: Duplex): void {
+  const status =
+    error.code === "HPE_HEADER_OVERFLOW" ? "431 Request Header Fields Too Large" : "400 Bad Request";
   if (error.code === "HPE_INVALID_METHOD" || !socket.writable) socket.destroy();
-  else socket.end("HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n");
+  else socket.end(`HTTP/1.1 ${status}\r\nConnection: close\r\n\r\n`);
 }
 
 /**
