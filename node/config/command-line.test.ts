@@ -400,3 +400,11 @@ test('--version prints the "etcd Version" line first, and --help lists the flags
   const help = decideOn(["--help"]);
   assert.ok(help.kind === "print" && help.text.includes("--listen-client-urls 'http://localhost:2379'"));
 });
+
+test("a duration that Node's timers cannot represent is lowered to 24 days", () => {
+  const daysOf = ({ corruptCheckTimeMs }: MemberConfig): number => corruptCheckTimeMs / 86_400_000;
+  assert.equal(daysOf(configOf(["--corrupt-check-time=552h"])), 23);
+  assert.equal(daysOf(configOf(["--corrupt-check-time=720h"])), 24);
+  assert.equal(daysOf(configOf([], { env: { ETCD_EXPERIMENTAL_CORRUPT_CHECK_TIME: "720h" } })), 24);
+  assert.equal(daysOf(configOf(["--config-file=f"], { file: "corrupt-check-time: 2592000000000000" })), 24);
+});

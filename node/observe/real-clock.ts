@@ -1,11 +1,11 @@
 // Implements the clock port with the machine's clock.
 
-import type { Clock } from "../lib/clock.ts";
+import { type Clock, timerMsMax } from "../lib/clock.ts";
 
 export const realClock: Clock = {
   nowMs: () => performance.now(),
   after(delayMs, fn) {
-    const timer = setTimeout(fn, delayMs);
+    const timer = setTimeout(fn, Math.min(delayMs, timerMsMax));
     return { cancel: () => clearTimeout(timer) };
   },
   defer(fn) {
