@@ -173,3 +173,15 @@ test("a password matches its own hash and a hash created by Go's bcrypt", async 
   assert.equal(await passwords.matches("a", undefined, client), false);
   await assert.rejects(passwords.hash("x".repeat(73)), /password length exceeds 72 bytes/);
 });
+
+test("an unknown user can be checked again after a full queue has rejected the first check", async () => {
+  const passwords = new BcryptPasswords(4, silentLogger);
+  const waiting = new FakeCall();
+  const logins = Promise.allSettled(
+    Array.from({ length: 1010 }, () => passwords.matches("a", new Uint8Array(), waiting)),
+  );
+  await assert.rejects(passwords.matches("a", undefined, client), /too many requests/);
+  waiting.cancel();
+  await logins;
+  assert.equal(await passwords.matches("a", undefined, client), false);
+});

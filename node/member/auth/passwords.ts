@@ -14,7 +14,7 @@ const passwordBytesMax = 72;
 const costDefault = 10;
 const costMin = 4;
 const costMax = 31;
-/** The limit on concurrent hashes. One of libuv's 4 pool threads stays free for file reads and DNS lookups. */
+/** The limit on concurrent hashes. One of libuv's 4 pool threads stays free for file reads. */
 const runningMax = Math.max(1, Math.min(3, availableParallelism() - 1));
 /**
  * The limit of queued requests; further requests are rejected. At the default bcrypt cost, a full queue is about a
@@ -56,7 +56,10 @@ export class BcryptPasswords implements Passwords {
     const bytes = bytesOfString(password);
     if (storedHash !== undefined) return this.#run(({ verify }) => verify(bytes, storedHash), client);
     // Checking an unknown user takes as long as checking a known user, so timing does not reveal which names exist.
-    this.#dummyHash ??= this.hash("");
+    this.#dummyHash ??= this.hash("").catch((error: unknown) => {
+      this.#dummyHash = undefined;
+      throw error;
+    });
     const dummyHash = await this.#dummyHash;
     await this.#run(({ verify }) => verify(bytes, dummyHash), client);
     return false;
