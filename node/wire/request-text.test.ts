@@ -58,6 +58,16 @@ test("truncates very long keys and operation lists", () => {
   );
 });
 
+test("truncates a list of operations with long keys", () => {
+  const value = PutRequest.create({ key: new Uint8Array(16_000).fill(97) });
+  const success = Array.from({ length: 90 }, () => ({ request: { case: "requestPut" as const, value } }));
+  const text = requestText(
+    rpc.TxnRequestSchema,
+    codecs.TxnRequest.encode(codecs.TxnRequest.create({ success })),
+  );
+  assert.match(text.slice(-100), / and 81 more> failure:<>$/);
+});
+
 test("never prints passwords", () => {
   const authUserAdd = codecs.AuthUserAddRequest.create({
     name: "u",

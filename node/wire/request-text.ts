@@ -16,6 +16,8 @@ interface DecodedField {
 
 /** The maximum number of list items to print. */
 const itemsMax = 1000;
+/** The length of a list's text at which no further item is printed. */
+const listCharactersMax = 128 * 1024;
 /** The maximum number of bytes to print for one key. */
 const bytesMax = 16 * 1024;
 
@@ -34,8 +36,15 @@ export function entryText(data: Uint8Array): string {
 
 /** Prints the items of a list, and says how many were left out. */
 export function listText<Item>(items: readonly Item[], print: (item: Item) => string): string {
-  const texts = items.slice(0, itemsMax).map(print);
-  if (items.length > itemsMax) texts.push(`and ${items.length - itemsMax} more`);
+  const texts: string[] = [];
+  let characters = 0;
+  for (const item of items.slice(0, itemsMax)) {
+    const text = print(item);
+    texts.push(text);
+    characters += text.length;
+    if (characters >= listCharactersMax) break;
+  }
+  if (items.length > texts.length) texts.push(`and ${items.length - texts.length} more`);
   return texts.join(" ");
 }
 
@@ -182,12 +191,15 @@ const escapes: Readonly<Record<number, string>> = {
   92: "\\\\",
 };
 
+function byteText(byte: number): string {
+  const isPrintable = byte >= 32 && byte < 127;
+  return (
+    escapes[byte] ?? (isPrintable ? String.fromCharCode(byte) : `\\${byte.toString(8).padStart(3, "0")}`)
+  );
+}
+
 function quoted(bytes: Uint8Array): string {
-  let text = '"';
-  for (const byte of bytes.subarray(0, bytesMax)) {
-    const isPrintable = byte >= 32 && byte < 127;
-    text +=
-      escapes[byte] ?? (isPrintable ? String.fromCharCode(byte) : `\\${byte.toString(8).padStart(3, "0")}`);
-  }
-  return bytes.length > bytesMax ? `${text}" and ${bytes.length - bytesMax} more bytes` : `${text}"`;
+  // Appending the characters one by one would keep a string object for each of them on the heap.
+  const text = `"${Array.from(bytes.subarray(0, bytesMax), byteText).join("")}"`;
+  return bytes.length > bytesMax ? `${text} and ${bytes.length - bytesMax} more bytes` : text;
 }
