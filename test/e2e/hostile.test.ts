@@ -44,7 +44,7 @@ const idleConnections = 10_000;
 const silentBytesMax = 16 * 1024;
 const prefaceOnlyBytesMax = 32 * 1024;
 const slowConnections = 500;
-/** More than twice the limit of one stream on a heap of 128 MiB. */
+/** More than the limit of one stream on a heap of 128 MiB. */
 const watches = 200_000;
 const leases = isFull ? 100_000 : 10_000;
 /** The memory that may remain after a flood, because V8 and the allocator keep freed space. */

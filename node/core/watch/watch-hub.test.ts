@@ -473,25 +473,25 @@ test("10,000 range watchers each get only their own keys", () => {
   );
 });
 
-test("a stream may use as much of the watchers' memory budget as remains free", () => {
+test("a stream may use four fifths of what the others leave of the watchers' memory budget", () => {
   const harness = harnessWithHistory();
   const fill = (stream: WatchStream, request = createRequest("a")): number => {
     let count = 0;
-    for (; harness.hub.hasSpaceForWatcher(stream, 16 * (watcherOverheadBytes + 1)); count++)
+    for (; harness.hub.hasSpaceForWatcher(stream, 25 * (watcherOverheadBytes + 1)); count++)
       stream.create(request);
     return count;
   };
   const [first, second] = [open(harness), open(harness)];
-  assert.deepEqual([fill(first), fill(second)], [8, 4]);
+  assert.deepEqual([fill(first), fill(second)], [20, 4]);
   first.close();
-  assert.equal(fill(second), 4);
+  assert.equal(fill(second), 16);
   second.cancel(0n);
   assert.equal(fill(second), 1);
   second.close();
   // The IDs of compacted watches count, and so do long keys.
   harness.compact(4);
-  assert.equal(fill(open(harness), { ...createRequest("a"), startRevision: 2 }), 17);
-  assert.equal(fill(open(harness), createRequest("a".repeat(8 * watcherOverheadBytes))), 1);
+  assert.equal(fill(open(harness), { ...createRequest("a"), startRevision: 2 }), 101);
+  assert.equal(fill(open(harness), createRequest("a".repeat(8 * watcherOverheadBytes))), 3);
 });
 
 test("onReadable fires only once until the consumer has drained the queue", () => {

@@ -222,12 +222,12 @@ export class WatchHub {
   }
 
   /**
-   * Returns whether a stream may add a watcher if all watchers share `bytesMax`. A stream may use only as much as
-   * remains free, so a client that leaks watches leaves space for the others.
+   * Returns whether a stream may add a watcher if all watchers share `bytesMax`. A stream may use only four fifths
+   * of what the others leave, so a client that leaks watches leaves space for the others.
    */
   hasSpaceForWatcher(stream: WatchStream, bytesMax: number): boolean {
     const streamBytes = stream.watcherBytes + stream.compactedIds.size * watcherOverheadBytes;
-    return streamBytes < bytesMax - this.#watcherBytes;
+    return streamBytes < 4 * (bytesMax - this.#watcherBytes);
   }
 
   get laggingCount(): number {
