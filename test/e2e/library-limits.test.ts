@@ -132,6 +132,23 @@ for (const [input, send, ...expected] of trials) {
   });
 }
 
+test("the kernel queues 800 new connections for a member that is paused, as it does for etcd", async () => {
+  for (const { pid, ports, kind } of members) {
+    process.kill(pid, "SIGSTOP");
+    const sockets = Array.from({ length: 800 }, () => connect(ports.client, loopback).on("error", () => {}));
+    try {
+      await eventually(
+        `all connections to ${kind}`,
+        () => sockets.every(({ connecting }) => !connecting),
+        20_000,
+      );
+    } finally {
+      for (const socket of sockets) socket.destroy();
+      process.kill(pid, "SIGCONT");
+    }
+  }
+});
+
 test("writes, watches, leases, probes and elections work while a blocked libuv pool delays password hashes", async (t) => {
   const fifo = join(scratchDir(t), "fifo");
   execFileSync("mkfifo", [fifo]);

@@ -15,6 +15,9 @@ const tlsHandshakeRecordType = 22;
 /** A connection is closed if the client has not sent enough bytes to detect the protocol within this time. */
 const firstBytesTimeoutMs = 10_000;
 
+/** The kernel lowers this to net.core.somaxconn, which Go asks for. Node's default is 511. */
+const backlog = 65_535;
+
 /** Takes over a connection. The bytes read for protocol detection were pushed back, so they can be read again. */
 export type ServeSocket = (socket: Socket) => void;
 
@@ -65,7 +68,7 @@ export class ClientPort {
     options.prepareListener?.(port.#server);
     const listen: ListenOptions =
       "path" in address ? address : { ...address, reusePort: options.isPortReused };
-    await once(port.#server.listen(listen), "listening");
+    await once(port.#server.listen({ ...listen, backlog }), "listening");
     port.#server.on("error", options.onAcceptError);
     return port;
   }
