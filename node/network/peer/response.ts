@@ -7,7 +7,8 @@ import type { PeerResponse } from "./call.ts";
 export function errorOfPost({ status, body }: PeerResponse, onRemoved: () => void): Error | undefined {
   const text = textOf(body).trimEnd();
   if (status === 204) return undefined;
-  if (status === 403) {
+  // etcd also responds with 403 to a message for another ID, as when a peer's old address now belongs to that member.
+  if (status === 403 && !text.includes("mismatch member")) {
     onRemoved();
     return new Error("the member has been permanently removed from the cluster");
   }
