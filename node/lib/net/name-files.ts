@@ -1,0 +1,71 @@
+// Reads the files that configure name resolution: hosts, resolv.conf and nsswitch.conf. A missing file counts as empty.
+
+import { readFileSync, statSync } from "node:fs";
+import { isIP, isIPv6, SocketAddress } from "node:net";
+import { hostname } from "node:os";
+
+export function nameFilesIn(dir: string) {
+  return {
+    hosts: parsedOnChange(`${dir}/hosts`, hostsOf),
+    resolvConf: parsedOnChange(`${dir}/resolv.conf`, resolvConfOf),
+    /** The sources of host names, in order and without actions such as [NOTFOUND=return]. */
+    sources: parsedOnChange(`${dir}/nsswitch.conf`, (text) => {
+      const line = /^\s*hosts\s*:(.*)/m.exec(text)?.[1] ?? "files dns";
+      return wordsOf(line.replace(/\[.*?\]/g, " "));
+    }),
+  };
+}
+
+/** Returns the addresses of each name, in lower case and without a trailing dot. */
+function hostsOf(text: string): ReadonlyMap<string, readonly string[]> {
+  const hosts = new Map<string, readonly string[]>();
+  for (const line of text.split("\n")) {
+    const [written = "", ...names] = wordsOf(line);
+    if (isIP(written) === 0) continue;
+    // An IPv6 address has several spellings, and callers compare it with the one that a socket reports.
+    const isRespelled = isIPv6(written) && !written.includes("%");
+    const address = isRespelled ? new SocketAddress({ address: written, family: "ipv6" }).address : written;
+    for (const name of names.map((one) => one.toLowerCase().replace(/\.$/, "")))
+      hosts.set(name, [...(hosts.get(name) ?? []), address]);
+  }
+  return hosts;
+}
+
+/** The defaults, limits and variables are those of resolv.conf(5). c-ares reads the name servers itself. */
+function resolvConfOf(text: string) {
+  const valuesOf = (keyword: string) =>
+    [...text.matchAll(new RegExp(`^${keyword}[ \\t]([^;\\n]*)`, "gm"))].map(([, value]) => value);
+  const { LOCALDOMAIN, RES_OPTIONS } = process.env;
+  const search = LOCALDOMAIN ?? valuesOf("(?:search|domain)").at(-1) ?? hostname().replace(/^[^.]*\.?/, "");
+  const options = wordsOf([...valuesOf("options"), RES_OPTIONS].join(" "));
+  const option = (name: string, fallback: number, min: number, max: number): number => {
+    const given = options.findLast((word) => word.startsWith(`${name}:`))?.slice(name.length + 1);
+    return Math.max(min, Math.min(max, given === undefined ? fallback : Number.parseInt(given, 10) || 0));
+  };
+  return {
+    domains: wordsOf(search).filter((domain) => domain !== "."),
+    ndots: option("ndots", 1, 0, 15),
+    timeoutMs: option("timeout", 5, 1, 30) * 1000,
+    attempts: option("attempts", 2, 1, 5),
+  };
+}
+
+/** Returns a function that gives the file's current content, which is parsed without its comments. */
+function parsedOnChange<T>(path: string, parse: (text: string) => T): () => T {
+  let last: { readonly version: string; readonly value: T } | undefined;
+  return () => {
+    try {
+      const { ino, size, ctimeMs } = statSync(path);
+      const version = `${ino} ${size} ${ctimeMs}`;
+      if (last?.version !== version)
+        last = { version, value: parse(readFileSync(path, "latin1").replace(/#.*/g, "")) };
+      return last.value;
+    } catch {
+      return parse("");
+    }
+  };
+}
+
+function wordsOf(text: string): readonly string[] {
+  return text.match(/\S+/g) ?? [];
+}
