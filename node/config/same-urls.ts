@@ -3,9 +3,9 @@
 // lookups are retried until a deadline, because a name may resolve only once other members have started. All
 // comparisons of one instance share this deadline.
 
-import { lookup } from "node:dns/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "../lib/log.ts";
+import { resolver } from "../lib/net/resolver.ts";
 
 export interface SameUrlsOptions {
   /** Returns the first address of a host. Rejects when the host cannot be resolved. */
@@ -16,7 +16,7 @@ export interface SameUrlsOptions {
 
 /** etcd waits 30 s in total, and 1 s between attempts. */
 const optionsDefault: SameUrlsOptions = {
-  addressOf: async (host) => (await lookup(host)).address,
+  addressOf: async (host) => (await resolver.addressesOf(host))[0] as string,
   deadlineMs: 30_000,
   retryMs: 1_000,
 };
@@ -27,6 +27,7 @@ export class SameUrls {
   readonly #addresses = new Map<string, Promise<string>>();
   /** The deadline for all DNS lookups. It starts with the first lookup. */
   #deadline: AbortSignal | undefined;
+  readonly #closed = new AbortController();
 
   constructor(log: Pick<Logger, "warn">, options: SameUrlsOptions = optionsDefault) {
     this.#log = log;
@@ -44,6 +45,11 @@ export class SameUrls {
     } catch (error) {
       return error instanceof Error ? error.message : String(error);
     }
+  }
+
+  /** Stops retrying the lookups of comparisons that nobody waits for. */
+  close(): void {
+    this.#closed.abort();
   }
 
   async #resolveAll(urls: readonly string[]): Promise<string[]> {
@@ -64,7 +70,7 @@ export class SameUrls {
   async #find(host: string, url: string): Promise<string> {
     const { addressOf, deadlineMs, retryMs } = this.#options;
     this.#deadline ??= AbortSignal.timeout(deadlineMs);
-    const deadline = this.#deadline;
+    const deadline = AbortSignal.any([this.#deadline, this.#closed.signal]);
     const timeout = new Error(`DNS lookup timed out after ${deadlineMs} ms`);
     const timedOut = new Promise<never>((_, reject) => {
       deadline.addEventListener("abort", () => reject(timeout));
@@ -74,6 +80,7 @@ export class SameUrls {
       try {
         return await Promise.race([addressOf(host), timedOut]);
       } catch (error) {
+        if (this.#closed.signal.aborted) break;
         if (error !== timeout) cause = error;
         this.#log.warn("failed to resolve URL Host", { url, host, error });
         await sleep(retryMs, undefined, { signal: deadline }).catch(() => {});

@@ -2,10 +2,10 @@
 // the least recently used are closed.
 
 import { createHash } from "node:crypto";
-import { lookup } from "node:dns/promises";
+import dns from "node:dns/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
-import { Channel, type Headers } from "../../node/common/etcd-client/channel.ts";
+import { Channel, type Headers, replaceNodeLookup } from "../../node/common/etcd-client/channel.ts";
 import { RequestError } from "../../node/common/etcd-client/request-error.ts";
 import { authFailed, type Login, needsToken, Session } from "../../node/common/etcd-client/session.ts";
 import { defragmentInTurn } from "../../node/common/maintenance.ts";
@@ -71,10 +71,12 @@ export class GrpcMembers implements Members {
 
   constructor(clock: Pick<Clock, "nowMs"> = realClock) {
     this.#clock = clock;
+    // This also covers the requests to the API server.
+    replaceNodeLookup();
   }
 
   async resolve(host: string): Promise<readonly string[]> {
-    return (await lookup(host, { all: true }).catch(() => [])).map(({ address }) => address);
+    return (await dns.lookup(host, { all: true }).catch(() => [])).map(({ address }) => address);
   }
 
   async probeMember(at: Endpoint): Promise<ProbeResult> {

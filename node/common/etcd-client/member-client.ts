@@ -1,6 +1,7 @@
 // The client that the tools and discovery use for one member. It combines a channel, a session and the protobuf codecs.
 
 import { hexId } from "../../lib/ids.ts";
+import { resolvableFirst } from "../../lib/net/lookup.ts";
 import { services } from "../../wire/services.ts";
 import { Channel, type ChannelSettings, type Headers, type MethodOf } from "./channel.ts";
 import { RequestError } from "./request-error.ts";
@@ -143,7 +144,7 @@ export async function firstResponding<T>(
   probe: (client: MemberClient) => Promise<T>,
 ): Promise<{ readonly client: MemberClient; readonly result: T }> {
   const reasons: string[] = [];
-  for (const endpoint of endpoints) {
+  for (const endpoint of await resolvableFirst(endpoints)) {
     const client = new MemberClient(endpoint, access);
     try {
       return { client, result: await probe(client) };

@@ -41,6 +41,7 @@ export async function bootstrap(config: MemberConfig, connect: Connect, log: Log
     return isNew ? await newCluster(config, calls, log) : await joinCluster(config, calls, sameUrls, log);
   } finally {
     dialer.close();
+    sameUrls.close();
   }
 }
 
@@ -164,21 +165,23 @@ async function nameByUrls(
   sameUrls: SameUrls,
 ): Promise<string | undefined> {
   for (const [name, urls] of byName) if (isSameList(urls, peerUrls)) return name;
-  for (const [name, urls] of byName) {
-    if ((await sameUrls.difference(urls, peerUrls)) === undefined) return name;
-  }
-  return undefined;
+  // One dead name must not use up the deadline that all lookups share.
+  const matches = [...byName].map(async ([name, urls]) =>
+    (await sameUrls.difference(urls, peerUrls)) === undefined ? name : Promise.reject(),
+  );
+  return Promise.any(matches).catch(() => undefined);
 }
 
 async function checkVersions(urls: readonly string[], calls: PeerCalls, log: Logger): Promise<void> {
-  for (const url of urls) {
-    let cluster: string | undefined;
+  const versionAt = async (url: string) => {
     try {
-      ({ cluster } = await calls.versions(new URL(url)));
+      return (await calls.versions(new URL(url))).cluster;
     } catch (error) {
       log.warn("failed to get version from remote peer", { address: url, error });
-      continue;
+      return undefined;
     }
+  };
+  for (const cluster of await Promise.all(urls.map(versionAt))) {
     if (!isVersionTooNew(cluster)) continue;
     throw new Error(
       `incompatible with current running cluster: its version is ${cluster}, the highest of this member ${highestDataVersion}`,

@@ -41,18 +41,20 @@ export function anonymousCalls(dialer: Dialer, logger: Logger, timeoutMs = fetch
   });
 }
 
-/** Returns the cluster as reported by the first member that responds, or undefined if none responds. */
+/**
+ * Returns the cluster as reported by the first of the sorted URLs that responds, or undefined if none responds. All are
+ * asked at once, so that the timeouts of unreachable members do not add up.
+ */
 export async function fetchClusterFrom(
   urls: readonly string[],
   calls: PeerCalls,
   log: Logger,
 ): Promise<RunningCluster | undefined> {
-  for (const url of [...urls].sort()) {
-    try {
-      return await fetchCluster(url, calls);
-    } catch (error) {
-      log.warn("failed to get cluster response", { address: `${url}/members`, error });
-    }
+  const ask = (url: string) => ({ url, result: Promise.allSettled([fetchCluster(url, calls)]) });
+  for (const { url, result } of urls.toSorted().map(ask)) {
+    const [settled] = await result;
+    if (settled.status === "fulfilled") return settled.value;
+    log.warn("failed to get cluster response", { address: `${url}/members`, error: settled.reason });
   }
   return undefined;
 }

@@ -10,6 +10,7 @@ import {
 } from "../../common/etcd-client/member-client.ts";
 import type { ServiceDiscovery } from "../../config/discovery-config.ts";
 import { emptyBytes, prefixEnd, textOf, utf8 } from "../../lib/bytes.ts";
+import { resolvableFirst } from "../../lib/net/lookup.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { services } from "../../wire/services.ts";
 import { DiscoveryError, type Registry, type RegistryEntry } from "./service-members.ts";
@@ -19,7 +20,9 @@ const keepaliveMsMin = 10_000;
 
 export class RegistryClient implements Registry {
   readonly #config: ServiceDiscovery;
-  readonly #clients: readonly MemberClient[];
+  readonly #clients = new Map<string, MemberClient>();
+  /** The URLs of the clients, in the order in which they are tried. */
+  #order: readonly string[] | undefined;
   /** The index of the endpoint that responded most recently. Each request tries it first. */
   #endpointIndex = 0;
 
@@ -30,15 +33,16 @@ export class RegistryClient implements Registry {
       timeMs: Math.max(config.keepaliveTimeMs, keepaliveMsMin),
       timeoutMs: config.keepaliveTimeoutMs,
     };
-    this.#clients = config.endpoints.map((endpoint) => {
+    for (const endpoint of config.endpoints) {
       const [, scheme = config.usesTls ? "https" : "http", address] =
         /^(?:(https?):\/\/)?([^/]+)/.exec(endpoint) ?? [];
       if (address === undefined) throw new Error(`--discovery-endpoints: "${endpoint}" is no endpoint`);
       // The default port of gRPC is 443 for both schemes.
       const url = `${scheme}://${address}${/:\d+$/.test(address) ? "" : ":443"}`;
       const tls = scheme === "https" ? tlsOptionsOf(config) : undefined;
-      return new MemberClient(url, { tls, keepalive, login: config.login, timeoutMs: config.dialTimeoutMs });
-    });
+      const access = { tls, keepalive, login: config.login, timeoutMs: config.dialTimeoutMs };
+      this.#clients.set(url, new MemberClient(url, access));
+    }
   }
 
   async get(key: string): Promise<string | undefined> {
@@ -56,7 +60,7 @@ export class RegistryClient implements Registry {
   }
 
   close(): void {
-    for (const client of this.#clients) client.close();
+    for (const client of this.#clients.values()) client.close();
   }
 
   async #range(key: string, rangeEnd = emptyBytes): Promise<readonly RegistryEntry[]> {
@@ -71,20 +75,18 @@ export class RegistryClient implements Registry {
 
   /** Tries the endpoints in order until one responds. */
   async #call<Request, Response>(method: MethodOf<Request, Response>, request: Request): Promise<Response> {
+    this.#order ??= await resolvableFirst([...this.#clients.keys()]);
     for (let attempt = 1; ; attempt++) {
       try {
-        return await (this.#clients[this.#endpointIndex] as MemberClient).call(
-          method,
-          request,
-          this.#config.requestTimeoutMs,
-        );
+        const client = this.#clients.get(this.#order[this.#endpointIndex] as string) as MemberClient;
+        return await client.call(method, request, this.#config.requestTimeoutMs);
       } catch (error) {
         if (!(error instanceof RequestError)) throw error;
         if (error.method === services.auth.authenticate.path && error.status === "INVALID_ARGUMENT")
           throw new DiscoveryError(`user "${this.#config.login?.name}": ${error.details}`);
         if (!["UNAVAILABLE", "DEADLINE_EXCEEDED", "UNAUTHENTICATED"].includes(error.status)) throw error;
-        this.#endpointIndex = (this.#endpointIndex + 1) % this.#clients.length;
-        if (attempt === this.#clients.length) throw error;
+        this.#endpointIndex = (this.#endpointIndex + 1) % this.#clients.size;
+        if (attempt === this.#clients.size) throw error;
       }
     }
   }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { Resolver } from "node:dns/promises";
 import { test } from "node:test";
 import { silentLogger } from "../../lib/log.ts";
-import { findSrvMembers, type SrvResolver, searchCandidates } from "./srv-members.ts";
+import { NameResolver } from "../../lib/net/resolver.ts";
+import { findSrvMembers } from "./srv-members.ts";
 import { type Records, startNameServer } from "./testing/name-server.ts";
 
 const three = [
@@ -23,14 +23,9 @@ async function find(
   { own = localMember, discovery = domain as Parameters<typeof findSrvMembers>[0] } = {},
 ): Promise<string> {
   const server = await startNameServer({ services, addresses });
-  const resolver = new Resolver({ tries: 1 });
-  resolver.setServers([`127.0.0.1:${server.port}`]);
-  const port: SrvResolver = {
-    hostsOf: (service) => resolver.resolveSrv(service),
-    addressOf: async (host) => (await resolver.resolve4(host))[0] as string,
-  };
+  const resolver = new NameResolver({ etcDir: "/nonexistent", servers: [`127.0.0.1:${server.port}`] });
   try {
-    return await findSrvMembers(discovery, own, silentLogger, port);
+    return await findSrvMembers(discovery, own, silentLogger, resolver);
   } finally {
     server.close();
   }
@@ -73,19 +68,4 @@ test("discovery fails when no SRV record matches the local member", async () => 
     find({ "_etcd-server._tcp.example.test": three }, { own }),
     /member "b" in SRV records/,
   );
-});
-
-test("applies search domains and ndots as the system resolver does", () => {
-  const inKubernetes =
-    "nameserver 10.96.0.10\nsearch db.svc.cluster.local svc.cluster.local\noptions ndots:5\n";
-  assert.deepEqual(searchCandidates("_a._tcp.etcd", inKubernetes), [
-    "_a._tcp.etcd.db.svc.cluster.local",
-    "_a._tcp.etcd.svc.cluster.local",
-    "_a._tcp.etcd",
-  ]);
-  assert.deepEqual(searchCandidates("_a._tcp.example.test", "search b.test"), [
-    "_a._tcp.example.test",
-    "_a._tcp.example.test.b.test",
-  ]);
-  assert.deepEqual(searchCandidates("_a._tcp.example.test.", inKubernetes), ["_a._tcp.example.test."]);
 });

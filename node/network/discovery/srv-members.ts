@@ -1,25 +1,15 @@
 // Finds the members of a new cluster in DNS SRV records. One record must resolve to this member's own peer URL, which
 // identifies the local member. The other members are named "0", "1" and so on until they publish their real names.
 
-import { lookup, Resolver } from "node:dns/promises";
-import { readFileSync } from "node:fs";
+import type { SrvRecord } from "node:dns";
+import { isIPv4 } from "node:net";
 import type { SrvDiscovery } from "../../config/discovery-config.ts";
 import type { Logger } from "../../lib/log.ts";
+import { type NameResolver, resolver as systemResolver } from "../../lib/net/resolver.ts";
 
 export interface LocalMember {
   readonly name: string;
   readonly peerUrls: readonly string[];
-}
-
-export interface SrvRecord {
-  readonly name: string;
-  readonly port: number;
-}
-
-/** Looks up SRV records and IP addresses. Both methods reject when the name does not resolve. */
-export interface SrvResolver {
-  hostsOf(service: string): Promise<readonly SrvRecord[]>;
-  addressOf(host: string): Promise<string>;
 }
 
 /**
@@ -30,7 +20,7 @@ export async function findSrvMembers(
   { domain, serviceName }: SrvDiscovery,
   own: LocalMember,
   log: Logger,
-  resolver: SrvResolver = systemResolver(),
+  resolver: NameResolver = systemResolver,
 ): Promise<string> {
   const found: string[] = [];
   const errors: string[] = [];
@@ -79,29 +69,32 @@ interface SrvQuery {
 async function lookupMembers(
   { scheme, service, domain }: SrvQuery,
   own: LocalMember,
-  resolver: SrvResolver,
+  resolver: NameResolver,
 ): Promise<readonly string[]> {
   const ownSchemes = new Map<string, string>();
   for (const url of own.peerUrls) {
     const { protocol, hostname, port } = new URL(url);
-    const address = await resolver.addressOf(hostname.replace(/^\[|\]$/g, ""));
+    const address = await addressOf(hostname.replace(/^\[|\]$/g, ""), resolver);
     ownSchemes.set(`${address} ${port || (protocol === "https:" ? 443 : 80)}`, protocol.slice(0, -1));
   }
   let hosts: readonly SrvRecord[];
   try {
-    hosts = await resolver.hostsOf(`_${service}._tcp.${domain}`);
+    hosts = await resolver.servicesOf(`_${service}._tcp.${domain}`);
   } catch (error) {
     throw new Error(`error querying DNS SRV records for _${service} ${errorText(error)}`, { cause: error });
   }
   const members: string[] = [];
   let lastError: unknown;
   let peerCount = 0;
-  for (const { name, port } of hosts) {
-    let address: string;
-    try {
-      address = await resolver.addressOf(name);
-    } catch (error) {
-      lastError = error;
+  const found = await Promise.all(
+    hosts.map(async (host) => ({
+      ...host,
+      address: await addressOf(host.name, resolver).catch((error: Error) => error),
+    })),
+  );
+  for (const { name, port, address } of found.sort((a, b) => a.priority - b.priority)) {
+    if (address instanceof Error) {
+      lastError = address;
       continue;
     }
     const ownScheme = ownSchemes.get(`${address} ${port}`);
@@ -115,45 +108,13 @@ async function lookupMembers(
   return members;
 }
 
-function systemResolver(): SrvResolver {
-  const resolver = new Resolver();
-  return {
-    async hostsOf(service) {
-      let lastError: unknown;
-      for (const name of searchCandidates(service, readFileSync("/etc/resolv.conf", "utf8"))) {
-        try {
-          const records = await resolver.resolveSrv(name);
-          return records
-            .sort((a, b) => a.priority - b.priority)
-            .map((record) => ({ name: record.name, port: record.port }));
-        } catch (error) {
-          lastError = error;
-        }
-      }
-      throw lastError;
-    },
-    async addressOf(host) {
-      return (await lookup(host, { order: "ipv4first" })).address;
-    },
-  };
-}
-
-/**
- * Returns the fully qualified candidates for a name, in the order in which the system resolver tries them. Node does
- * not apply search domains to SRV lookups, but short names inside Kubernetes need them.
- */
-export function searchCandidates(name: string, resolvConf: string): readonly string[] {
-  if (name.endsWith(".")) return [name];
-  const lastMatch = (pattern: RegExp): string | undefined => [...resolvConf.matchAll(pattern)].at(-1)?.[1];
-  const domains = (lastMatch(/^(?:search|domain)[ \t]+(.*)$/gm) ?? "")
-    .split(/\s+/)
-    .filter((word) => word !== "");
-  const dotsMin = Number(lastMatch(/^options[ \t].*\bndots:(\d+)/gm) ?? 1);
-  const qualified = domains.map((domain) => `${name}.${domain}`);
-  return name.split(".").length - 1 >= dotsMin ? [name, ...qualified] : [...qualified, name];
+/** As in Go, a host's IPv4 address is preferred. */
+async function addressOf(host: string, resolver: NameResolver): Promise<string> {
+  const addresses = await resolver.addressesOf(host);
+  return addresses.find(isIPv4) ?? (addresses[0] as string);
 }
 
 function errorText(error: unknown): string {
   const { code, hostname, message } = error as NodeJS.ErrnoException & { readonly hostname?: string };
-  return code === "ENOTFOUND" || code === "ENODATA" ? `lookup ${hostname}: no such host` : message;
+  return code === "ENOTFOUND" ? `lookup ${hostname}: no such host` : message;
 }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import dns from "node:dns";
 import { once } from "node:events";
 import { type TestContext, test } from "node:test";
 import { silentLogger } from "../../lib/log.ts";
+import { resolver } from "../../lib/net/resolver.ts";
 import { eventually } from "../../lib/testing/eventually.ts";
 import { freePort } from "../../lib/testing/scratch.ts";
 import { connectWith } from "./connect.ts";
@@ -11,10 +11,7 @@ import { createHarness, serve } from "./testing/harness.ts";
 
 /** Servers listen at the second address only. */
 function resolveToTwoAddresses(t: TestContext): void {
-  const found = ["127.0.0.2", "127.0.0.1"].map((address) => ({ address, family: 4 }));
-  t.mock.method(dns, "lookup", (_host: string, _options: object, done: (...result: unknown[]) => void) => {
-    setImmediate(done, null, found);
-  });
+  t.mock.method(resolver, "addressesOf", async () => ["127.0.0.2", "127.0.0.1"]);
 }
 
 test("a peer is reached at its second address after ECONNREFUSED at the first", async (t) => {

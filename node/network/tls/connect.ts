@@ -3,6 +3,7 @@
 import { writeSync } from "node:fs";
 import { connect as connectPlain, isIP, type Socket, type TcpNetConnectOpts } from "node:net";
 import { connect as connectTls, type TLSSocket } from "node:tls";
+import { peerLookup } from "../../lib/net/lookup.ts";
 import { AlertRecords, explainTlsError } from "./alert.ts";
 import type { Credentials } from "./credentials.ts";
 import { serverCertificateError } from "./peer-check.ts";
@@ -33,7 +34,8 @@ export function connectWith(
       : {
           host,
           port: Number(url.port) || (isSecure ? 443 : 80),
-          ...(localAddress === undefined ? {} : { localAddress }),
+          lookup: peerLookup,
+          ...(localAddress === undefined ? {} : { localAddress, family: isIP(localAddress) }),
         };
     if (!isSecure) return connectPlain({ ...target, noDelay: true }).on("error", fillAggregateMessage);
     if (credentials === undefined) throw new Error(`cannot reach ${url.href}: TLS is not set up for peers`);

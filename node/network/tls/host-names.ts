@@ -1,12 +1,11 @@
 // Checks in DNS whether an IP address belongs to one of a certificate's names. Callers never wait longer than the
-// deadline. Concurrent lookups of the same name are shared, so an unreachable resolver ties up at most one lookup per
-// name.
+// deadline. While DNS fails or is slow, the last good answers count, so that a known peer can reconnect.
 
-import { lookup, Resolver } from "node:dns/promises";
+import { resolver as systemResolver } from "../../lib/net/resolver.ts";
 
 /** Does forward and reverse DNS lookups. Both methods reject when the name or address does not resolve. */
-export interface NameResolver {
-  addressesOf(host: string): Promise<readonly string[]>;
+export interface NameLookups {
+  addressesOf(host: string, options: { readonly allowsStale: boolean }): Promise<readonly string[]>;
   namesOf(address: string): Promise<readonly string[]>;
 }
 
@@ -14,11 +13,11 @@ export interface NameResolver {
 const deadlineMsDefault = 10_000;
 
 export class HostNames {
-  readonly #resolver: NameResolver;
+  readonly #resolver: NameLookups;
   readonly #deadlineMs: number;
   readonly #inFlight = new Map<string, Promise<readonly string[]>>();
 
-  constructor(resolver: NameResolver = systemResolver(), deadlineMs = deadlineMsDefault) {
+  constructor(resolver: NameLookups = systemResolver, deadlineMs = deadlineMsDefault) {
     this.#resolver = resolver;
     this.#deadlineMs = deadlineMs;
   }
@@ -45,7 +44,9 @@ export class HostNames {
     const wildcards = hosts.filter((host) => host.startsWith("*.")).map((host) => host.slice(1));
     const names = hosts.filter((host) => !host.startsWith("*."));
     const forward = names.map(async (name) => {
-      const addresses = await this.#sharedLookup(`name ${name}`, () => this.#resolver.addressesOf(name));
+      const addresses = await this.#sharedLookup(`name ${name}`, () =>
+        this.#resolver.addressesOf(name, { allowsStale: true }),
+      );
       return addresses.includes(address);
     });
     const reverse = this.#sharedLookup(`address ${address}`, () => this.#resolver.namesOf(address)).then(
@@ -73,15 +74,4 @@ async function anyOf(results: readonly Promise<boolean>[]): Promise<"yes" | "no"
     return "yes" as const;
   });
   return Promise.any(found).catch(() => "no" as const);
-}
-
-const reverseTimeoutMs = 2_000;
-const reverseTries = 2;
-
-function systemResolver(): NameResolver {
-  const resolver = new Resolver({ timeout: reverseTimeoutMs, tries: reverseTries });
-  return {
-    addressesOf: async (host) => (await lookup(host, { all: true })).map(({ address }) => address),
-    namesOf: (address) => resolver.reverse(address),
-  };
 }

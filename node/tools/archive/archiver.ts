@@ -9,7 +9,7 @@ import { encodeRecord, names, type RangeRecord } from "./format.ts";
 import { damageOf, type Overview, overviewOf, type Row, rowsOf } from "./overview.ts";
 import { writeSettleMs } from "./range-writer.ts";
 import { type ArchiveSettings, type Component, runSession, type Session } from "./session.ts";
-import { type Connection, EntrySource, isRejectedLogin, membersOf } from "./source.ts";
+import { EntrySource, isRejectedLogin, membersOf, type SourceOptions } from "./source.ts";
 import type { ListScope } from "./spans.ts";
 import { type ClockOffset, clockToleranceMs, offsetOf, sleep } from "./time.ts";
 
@@ -20,9 +20,9 @@ const takeoverDelayMs = 30_000;
 const activeWindowMs = 10_000;
 const warningIntervalMs = 60_000;
 
-export interface ArchiverOptions extends ArchiveSettings {
-  readonly endpoints: readonly string[];
-  readonly connect: (endpoint: string) => Connection;
+export interface ArchiverOptions
+  extends ArchiveSettings,
+    Pick<SourceOptions, "endpoints" | "ranked" | "connect"> {
   /** The cluster ID from --adopt-cluster. That cluster is archived even if the location belongs to another cluster. */
   readonly adoptedCluster: string | undefined;
   /** Returns 32 random hexadecimal digits. */
@@ -197,8 +197,9 @@ export class Archiver {
     return kind === "restored" && isRecent && range?.record.id !== this.#session?.record.id;
   }
 
-  #survey(stop: AbortSignal) {
-    const { endpoints, adoptedCluster: adopted } = this.#options;
+  async #survey(stop: AbortSignal) {
+    const { adoptedCluster: adopted } = this.#options;
+    const endpoints = await this.#source.endpointsFrom(0);
     const { record, writer } = this.#session ?? {};
     // A missing segment may reappear, as when a volume is remounted, so its sequence number is never reused.
     const ranges = this.#overview.ranges.map((range) =>

@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { MemberClient } from "../../common/etcd-client/member-client.ts";
 import { hexId } from "../../lib/ids.ts";
+import { resolvableFirst } from "../../lib/net/lookup.ts";
 import { realClock } from "../../observe/real-clock.ts";
 import { listenAddressOf, printed } from "../command.ts";
 import { connectionFlags, connectionOf, warnOfSeparateClusters } from "../connection.ts";
@@ -51,6 +52,7 @@ export const run = withArchive({
     const archiver = new Archiver({
       archive,
       endpoints,
+      ranked: resolvableFirst,
       connect: (endpoint) => new MemberClient(endpoint, access),
       adoptedCluster: given.parsed("adopt-cluster", "a cluster ID in hexadecimal", (text) =>
         /^[0-9a-f]{1,16}$/i.test(text) ? hexId(BigInt(`0x${text}`)) : undefined,

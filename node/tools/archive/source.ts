@@ -72,6 +72,8 @@ export class MismatchError extends Error {
 
 export interface SourceOptions {
   readonly endpoints: readonly string[];
+  /** Moves the endpoints that are worth trying first to the front. By default the order is kept. */
+  readonly ranked?: (endpoints: readonly string[]) => Promise<readonly string[]>;
   /** Returns a new client, which may reach another member behind the same endpoint. Throws for unusable TLS files. */
   readonly connect: (endpoint: string) => Connection;
   readonly time: Time;
@@ -124,15 +126,15 @@ export class EntrySource {
     stop: AbortSignal,
     endpoint?: string,
   ): Promise<{ readonly client: Connection; readonly member: MemberInfo }> {
-    const attemptsMax = endpoint === undefined ? this.#options.endpoints.length : 1;
+    const endpoints = endpoint === undefined ? await this.endpointsFrom(this.#endpointIndex) : [endpoint];
     for (let attempt = 0; ; attempt++) {
-      const client = this.#options.connect(endpoint ?? this.#endpointAt(this.#endpointIndex + attempt));
+      const client = this.#options.connect(endpoints[attempt] as string);
       try {
         for await (const { member } of this.#verified(client, from, probeBackoff, stop))
           return { client, member };
       } catch (error) {
         client.close();
-        if (attempt + 1 >= attemptsMax) throw error;
+        if (attempt + 1 >= endpoints.length) throw error;
       }
     }
   }
@@ -152,7 +154,7 @@ export class EntrySource {
     for (let failures = 0, rejections = 0; rejections < Math.max(3, endpoints.length); failures++) {
       let client: Connection | undefined;
       try {
-        client = connect(this.#endpointAt(this.#endpointIndex));
+        client = connect(endpoints[this.#endpointIndex] as string);
         for await (const batch of this.#batches(client, progress, failures, stop)) {
           [failures, rejections] = [0, 0];
           onFailure(undefined);
@@ -166,14 +168,18 @@ export class EntrySource {
       } finally {
         client?.close();
       }
-      this.#endpointIndex++;
+      const [next = ""] = await this.endpointsFrom(this.#endpointIndex + 1);
+      this.#endpointIndex =
+        [...endpoints, ...endpoints].indexOf(next, this.#endpointIndex + 1) % endpoints.length;
       await sleep(time, Math.min(backoffMs.first * 1.5 ** failures, backoffMs.max), stop);
     }
   }
 
-  #endpointAt(turn: number): string {
-    const { endpoints } = this.#options;
-    return endpoints[turn % endpoints.length] as string;
+  /** Returns all endpoints in the order in which to try them, when it is the turn of the one at `index`. */
+  async endpointsFrom(index: number): Promise<readonly string[]> {
+    const { endpoints, ranked } = this.#options;
+    const rotated = [...endpoints.slice(index), ...endpoints.slice(0, index)];
+    return ranked?.(rotated) ?? rotated;
   }
 
   /** Yields the batches of one stream, and advances `progress`. Returns if the member's clock jumps or it is skipped. */

@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { MemberClient, RequestError } from "../../common/etcd-client/member-client.ts";
+import { resolvableFirst } from "../../lib/net/lookup.ts";
 import type { WatchCreateRequest, WatchRequest, WatchResponse } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
 import { type Connection, shortTimeoutMs } from "../connection.ts";
@@ -24,7 +25,7 @@ export async function* resumingWatch(
   let state: "new" | "watching" | "lost" = "new";
   for (;;) {
     const reasons: string[] = [];
-    for (const endpoint of connection.endpoints) {
+    for (const endpoint of await resolvableFirst(connection.endpoints)) {
       const client = new MemberClient(endpoint, connection.access);
       const stop = new AbortController();
       const timer = setTimeout(

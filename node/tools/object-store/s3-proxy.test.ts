@@ -1,7 +1,6 @@
 // The S3 store behind a forward proxy. The proxy and the server both listen on loopback.
 
 import assert from "node:assert/strict";
-import dns from "node:dns";
 import { readFileSync } from "node:fs";
 import { createServer, type RequestListener, type Server, request as send } from "node:http";
 import { createServer as createTlsServer } from "node:https";
@@ -10,6 +9,7 @@ import { pipeline } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { setDefaultCACertificates } from "node:tls";
+import { resolver } from "../../lib/net/resolver.ts";
 import { scratchDir } from "../../lib/testing/scratch.ts";
 import { TestCa } from "../../network/tls/testing/test-ca.ts";
 import { S3Store } from "./s3-store.ts";
@@ -95,10 +95,7 @@ test("the error for a malformed proxy URL does not show its password", async (t)
 });
 
 test("an entry of NO_PROXY covers its subdomains", async (t) => {
-  const { lookup } = dns;
-  t.mock.method(dns, "lookup", (_host: string, ...rest: [object, () => void]) =>
-    lookup("127.0.0.1", ...rest),
-  );
+  t.mock.method(resolver, "addressesOf", async () => ["127.0.0.1"]);
   const { proxyUrl, writeWith } = await serverBehindProxy(t, "http", "s3.example.invalid");
   const routeWith = async (NO_PROXY: string) => (await writeWith({ HTTP_PROXY: proxyUrl, NO_PROXY }))[0];
   for (const list of ["example.invalid", "other, example.invalid", ".example.invalid", "*"])

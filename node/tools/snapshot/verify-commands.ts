@@ -3,6 +3,7 @@
 import type { Flags } from "../../common/cli/flags.ts";
 import { type ClusterAccess, type KvHash, MemberClient } from "../../common/etcd-client/member-client.ts";
 import { newIdentity } from "../../lib/age.ts";
+import { resolvableFirst } from "../../lib/net/lookup.ts";
 import type { Command, Context } from "../command.ts";
 import {
   connectionFlags,
@@ -181,7 +182,7 @@ async function hashOfCluster(
   { endpoints, access }: ClusterAccess,
   revision: number,
 ): Promise<KvHash | undefined> {
-  for (const endpoint of endpoints) {
+  for (const endpoint of await resolvableFirst(endpoints)) {
     const client = new MemberClient(endpoint, access);
     try {
       return await client.hashKv(revision);
