@@ -36,7 +36,7 @@ test("finds the API server from KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_P
   }
 });
 
-test("picks up a rotated token and CA within a minute, also from a token file that ends with a newline", async (t) => {
+test("picks up a rotated token and CA within a minute, also with a newline after the token and a damaged CA first", async (t) => {
   const root = scratchDir(t);
   const dir = join(root, "var/run/secrets/kubernetes.io/serviceaccount");
   mkdirSync(dir, { recursive: true });
@@ -45,14 +45,14 @@ test("picks up a rotated token and CA within a minute, also from a token file th
   );
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => server.close());
-  const rotate = async (token: string, ending = "") => {
+  const rotate = async (token: string, { ending = "", damagedCa = "" } = {}) => {
     const pki = createPki();
     const validity = { notBeforeMs: Date.now() - 3_600_000, notAfterMs: Date.now() + 3_600_000 };
     const ca = await pki.createCa(token, validity);
     const leaf = await pki.issue(ca, { ...validity, commonName: "api", hosts: ["127.0.0.1"] });
     server.setSecureContext({ cert: leaf.certPem, key: leaf.keyPem });
     writeFileSync(join(dir, "token"), token + ending);
-    writeFileSync(join(dir, "ca.crt"), ca.certPem);
+    writeFileSync(join(dir, "ca.crt"), damagedCa + ca.certPem);
   };
   const port = String((server.address() as AddressInfo).port);
   setEnvironment(t, { KUBERNETES_SERVICE_HOST: "127.0.0.1", KUBERNETES_SERVICE_PORT: port });
@@ -61,7 +61,10 @@ test("picks up a rotated token and CA within a minute, also from a token file th
   config.loadFromCluster(root);
   const client = createTransport(config, { userAgent: "test" });
   assert.equal(await client.request({ method: "GET", path: "/" }), "Bearer first");
-  await rotate("second", "\n");
+  await rotate("second", {
+    ending: "\n",
+    damagedCa: "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
+  });
   t.mock.timers.enable({ apis: ["Date"], now: Date.now() + 61_000 });
   assert.equal(await client.request({ method: "GET", path: "/" }), "Bearer second");
 });

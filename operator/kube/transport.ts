@@ -39,6 +39,11 @@ const watchResponseTimeoutMs = 30_000;
 // The size limit of one watch event. Objects take at most 1.5 MiB in etcd, but more as JSON with managed fields.
 const lineBytesMax = 16 * 1024 * 1024;
 
+/** Node ignores the rest of a bundle after a damaged certificate. Go skips only that one, as Node does in a list. */
+export function separateCas(bundle: unknown): string[] | undefined {
+  return bundle ? [bundle].flat().flatMap((part) => String(part).split(/(?=-----BEGIN )/)) : undefined;
+}
+
 export function createTransport(access: ApiAccess, options: TransportOptions): Transport {
   let agent: { readonly key: string; readonly agent: HttpAgent | HttpsAgent } | undefined;
 
@@ -70,7 +75,7 @@ export function createTransport(access: ApiAccess, options: TransportOptions): T
       // Requests in flight keep the old agent until they finish.
       const Agent = url.protocol === "https:" ? HttpsAgent : HttpAgent;
       // As in Go, every certificate in the CA bundle is a trust anchor, even an intermediate without its root.
-      const trust = { ...tls, allowPartialTrustChain: true };
+      const trust = { ...tls, ca: separateCas(given["ca"]), allowPartialTrustChain: true };
       agent = { key, agent: new Agent({ keepAlive: true, maxFreeSockets: 16, ...trust }) };
     }
     return {

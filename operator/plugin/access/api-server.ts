@@ -7,7 +7,7 @@ import { isIP } from "node:net";
 import * as tls from "node:tls";
 import { type Arguments, UsageError } from "../../../node/common/cli/flags.ts";
 import { isStatus } from "../../kube/client.ts";
-import { createTransport, type Transport } from "../../kube/transport.ts";
+import { createTransport, separateCas, type Transport } from "../../kube/transport.ts";
 import { type Fields, isTrue, readKubeconfigs, resolveContext } from "./kubeconfig.ts";
 import { type Credential, execCredential, isExpired, oidcCredential } from "./login.ts";
 import { hostOf, proxyOf } from "./proxy.ts";
@@ -67,6 +67,7 @@ export async function apiServerOf(given: Arguments, environment: NodeJS.ProcessE
     const [agent, name] = [options.agent as Agent, cluster["tls-server-name"] ?? hostOf(server)];
     Object.assign(agent.options, {
       ...{ cert: clientCertificateData || options.cert, key: clientKeyData || options.key },
+      ca: separateCas(options.ca),
       ...{ servername: isIP(name) === 0 ? name : "", allowPartialTrustChain: true },
       // client-node's HTTP proxy agent needs the brackets around an IPv6 address.
       ...(proxy?.startsWith("http") && { host: server.hostname }),
