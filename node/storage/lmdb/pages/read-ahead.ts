@@ -28,7 +28,7 @@ export class PageReadAhead implements ReadAhead {
   #checkedMs = performance.now();
   #coldUntilMs = 0;
   #discarded: Uint8Array | undefined;
-  /** Loads run one at a time, because password checks and DNS lookups need the same threads. */
+  /** Loads run one at a time, because password checks need the same threads. */
   #queue: Promise<unknown> = Promise.resolve();
 
   constructor(store: Store) {
