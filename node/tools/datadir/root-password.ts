@@ -17,7 +17,7 @@ export async function hashRootPassword(password: string): Promise<Uint8Array> {
     throw new Error(`the new root password has ${bytes.length} bytes, expected 1 to ${passwordBytesMax}`);
   }
   const { hash } = await import("@node-rs/bcrypt");
-  return utf8((await hash(bytes, { cost })).replace(/^\$2[by]\$/, "$2a$"));
+  return utf8((await hash(bytes, cost)).replace(/^\$2[by]\$/, "$2a$"));
 }
 
 /** Returns false, and changes nothing, if the store has no root user. */
