@@ -74,17 +74,32 @@ test("a read is served only when its index is applied", () => {
   assert.deepEqual(outcomes, [{ ok: true }]);
 });
 
-test("a retried ReadIndex request has a new context, and a response to the first attempt is ignored", () => {
-  const { barrier, rounds, outcomes, add, advance, round } = setup();
+for (const attempt of [0, 1, 2]) {
+  test(`every retry of a ReadIndex request has a new context, and the response to attempt ${attempt} ends the round`, () => {
+    const { barrier, rounds, outcomes, add, advance, round } = setup();
+    add();
+    barrier.begin();
+    advance(500);
+    advance(500);
+    assert.equal(new Set(rounds.map(String)).size, 3);
+    barrier.onReadState(round(attempt), 10);
+    assert.deepEqual(outcomes, [{ ok: true }]);
+  });
+}
+
+test("a response to any attempt of an earlier round confirms no later read", () => {
+  const { barrier, outcomes, add, advance, round } = setup();
   add();
   barrier.begin();
   advance(500);
-  assert.equal(rounds.length, 2);
-  assert.notDeepEqual(round(0), round(1));
-  barrier.onReadState(round(0), 10);
-  assert.deepEqual(outcomes, []);
+  advance(500);
+  add();
   barrier.onReadState(round(1), 10);
-  assert.deepEqual(outcomes, [{ ok: true }]);
+  barrier.begin();
+  for (const attempt of [0, 1, 2]) barrier.onReadState(round(attempt), 10);
+  assert.equal(outcomes.length, 1);
+  barrier.onReadState(round(3), 10);
+  assert.equal(outcomes.length, 2);
 });
 
 test("a leader change fails only the reads of the round in progress", () => {
@@ -127,10 +142,10 @@ test("a slow or failed ReadIndex round is reported once, however many reads wait
   barrier.begin();
   advance(500);
   assert.deepEqual(reported.splice(0), ["retry of 1"]);
-  barrier.onReadState(round(0), 10);
-  assert.deepEqual(reported.splice(0), ["late response to 1"]);
   barrier.onReadState(round(1), 10);
   assert.deepEqual(reported, []);
+  barrier.onReadState(round(0), 10);
+  assert.deepEqual(reported.splice(0), ["late response to 1"]);
   add();
   barrier.begin();
   advance(7000);

@@ -1,10 +1,10 @@
 // Linearizable reads. A read may be served once the member has applied everything that was committed when the read
 // arrived; that index comes from a ReadIndex round of Raft (thesis section 6.4). Reads that arrive while a round is in
 // progress wait for the next round. Every round, including a retry, has a unique context, because the response to an
-// earlier round must not confirm a later round.
+// earlier round must not confirm a later round. A response to any attempt of the current round confirms it, since all
+// its reads arrived before the first attempt. Otherwise no read would finish while responses are slower than retries.
 
 import { assert } from "../../lib/assert.ts";
-import { equalBytes } from "../../lib/bytes.ts";
 import type { ReadReports } from "./read-reports.ts";
 
 export type ReadOutcome =
@@ -38,7 +38,8 @@ export class ReadBarrier {
   #appliedIndex: number;
   #waiting: Read[] = [];
   #roundReads: Read[] = [];
-  #roundContext: Uint8Array | undefined;
+  /** The IDs of the current round's attempts, of which there is one every `retryMs` until its reads time out. */
+  #attemptIds: bigint[] = [];
   #roundStartedMs = 0;
   /** Confirmed rounds whose read index is not applied yet, in index order. */
   #confirmed: { readonly index: number; readonly reads: Read[] }[] = [];
@@ -55,7 +56,7 @@ export class ReadBarrier {
 
   /** True when reads wait for a round to start. The driver then calls `begin` soon, so that more reads can join. */
   get wantsRound(): boolean {
-    return this.#waiting.length > 0 && this.#roundContext === undefined;
+    return this.#waiting.length > 0 && this.#attemptIds.length === 0;
   }
 
   add(done: ReadDone): void {
@@ -75,11 +76,11 @@ export class ReadBarrier {
   }
 
   onReadState(context: Uint8Array, index: number): void {
-    if (this.#roundContext === undefined || !equalBytes(context, this.#roundContext)) {
+    if (!this.#attemptIds.includes(idOf(context))) {
       this.#options.reports.onLateResponse(idOf(context));
       return;
     }
-    this.#roundContext = undefined;
+    this.#attemptIds = [];
     const reads = this.#roundReads;
     this.#roundReads = [];
     if (index <= this.#appliedIndex) this.#finish(reads, okOutcome);
@@ -103,7 +104,7 @@ export class ReadBarrier {
   /** Fails the reads of the current round, because a former leader's response cannot be trusted. Clients may retry. */
   onLeaderChanged(): void {
     if (this.#roundReads.length > 0) this.#options.reports.onLeaderChanged();
-    this.#roundContext = undefined;
+    this.#attemptIds = [];
     const reads = this.#roundReads;
     this.#roundReads = [];
     this.#finish(reads, { ok: false, reason: "leaderChanged" });
@@ -118,12 +119,13 @@ export class ReadBarrier {
     this.#confirmed = this.#confirmed
       .map(({ index, reads }) => ({ index, reads: this.#expire(reads, nowMs, timeout) }))
       .filter(({ reads }) => reads.length > 0);
-    if (this.#roundContext === undefined) return;
+    const lastId = this.#attemptIds.at(-1);
+    if (lastId === undefined) return;
     if (this.#roundReads.length === 0) {
-      this.#roundContext = undefined;
+      this.#attemptIds = [];
       this.#options.reports.onTimeout();
     } else if (nowMs - this.#roundStartedMs >= this.#options.retryMs) {
-      this.#options.reports.onRetry(idOf(this.#roundContext));
+      this.#options.reports.onRetry(lastId);
       this.#startRound();
     }
   }
@@ -133,14 +135,15 @@ export class ReadBarrier {
     this.#confirmed = [];
     this.#roundReads = [];
     this.#waiting = [];
-    this.#roundContext = undefined;
+    this.#attemptIds = [];
     this.#finish(reads, outcome);
   }
 
   #startRound(): void {
     const context = new Uint8Array(8);
-    new DataView(context.buffer).setBigUint64(0, this.#options.nextId());
-    this.#roundContext = context;
+    const id = this.#options.nextId();
+    new DataView(context.buffer).setBigUint64(0, id);
+    this.#attemptIds.push(id);
     this.#roundStartedMs = this.#options.nowMs();
     this.#options.startRound(context);
   }

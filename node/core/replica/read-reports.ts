@@ -11,7 +11,7 @@ export interface ReadReports {
   onTimeout(): void;
   /** Called when reads fail because the leader changed. */
   onLeaderChanged(): void;
-  /** Called when a response arrives for a ReadIndex request that was abandoned or retried. */
+  /** Called when a response arrives for a ReadIndex request whose round has ended. */
   onLateResponse(id: bigint): void;
 }
 
