@@ -2,6 +2,7 @@
 
 import { anonymous, type Requester } from "../core/auth/requester.ts";
 import type { ReadOutcome } from "../core/replica/read-barrier.ts";
+import { mapAhead } from "../lib/collections/map-ahead.ts";
 import { sortKeyOf } from "../lib/collections/sort-key.ts";
 import { type Failpoints, failpoints } from "../lib/failpoints.ts";
 import { type LeaseId, leaseId } from "../lib/ids.ts";
@@ -26,6 +27,11 @@ import type { MemberApi } from "./member-api.ts";
 /** How long a keepalive for an expired lease waits for the lease's revocation. This is etcd's request timeout. */
 const revokeTimeoutMs = 7000;
 const revokePollMs = 50;
+/**
+ * A client renews all its leases on one stream, and each renewal takes a round trip to a quorum. One after the other, a
+ * slow cluster would not finish them within their TTL. A follower has 8 connections for requests to the leader.
+ */
+const renewalsPerStreamMax = { leader: 64, follower: 8 } as const;
 
 /** The batch sizes for checking lease permissions and for listing a lease's keys. Other work runs between batches. */
 const leasesPerSlice = 200;
@@ -72,16 +78,17 @@ export class LeaseService {
     return { header: this.#api.header(revision) };
   }
 
-  async *leaseKeepAlive(
+  leaseKeepAlive(
     requests: AsyncIterable<LeaseKeepAliveRequest>,
     call: Call,
   ): AsyncGenerator<LeaseKeepAliveResponse> {
-    for await (const { ID } of requests) {
-      if (call.isCancelled) return;
+    const countMax = () => renewalsPerStreamMax[this.#api.replica.isLeader ? "leader" : "follower"];
+    return mapAhead(requests, countMax, async ({ ID }) => {
+      if (call.isCancelled) throw apiError("canceled");
       // As in etcd, the header is built before the renewal, so it never reports a revision from after the renewal.
       const header = this.#api.header(this.#api.currentRevision);
-      yield { header, ID, TTL: await this.#renew(leaseId(ID), call) };
-    }
+      return { header, ID, TTL: await this.#renew(leaseId(ID), call) };
+    });
   }
 
   async leaseTimeToLive({ ID, keys }: LeaseTimeToLiveRequest, call: Call): Promise<LeaseTimeToLiveResponse> {

@@ -80,6 +80,19 @@ test("a leader that cannot apply entries expires no lease while a renewal is wai
   assert.equal(again.isRenewed, true);
 });
 
+test("reads and renewals finish when every response to the leader takes longer than the retry interval of a read", () => {
+  let delayMs = 0;
+  const { cluster, leader, follower } = withLease({
+    voters: 3,
+    delayMs: ({ type }) => (type === "MsgHeartbeatResp" ? delayMs : 0),
+  });
+  delayMs = 700;
+  const renewal = renew(cluster, leader);
+  const reads = [leader, follower].map(({ nodeId }) => cluster.read(nodeId, "k"));
+  cluster.runFor(1_600);
+  assert.deepEqual([renewal.isRenewed, ...reads.map(({ outcome }) => outcome?.ok)], [true, true, true]);
+});
+
 test("a lease in a single-member cluster survives a process pause that is longer than its TTL", () => {
   const { cluster, leader } = withLease({ voters: 1 });
   cluster.pause(leader.nodeId, 9_000);
