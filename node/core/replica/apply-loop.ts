@@ -22,6 +22,8 @@ export interface ApplyLoopOptions {
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly slowApplyMs: number;
+  /** A slice also ends after this time. Its records take a few milliseconds of CPU, but a CPU limit can stretch that to a second. */
+  readonly sliceMsMax: number;
   /** True while the write buffer is full. `run` is called again when a flush finishes. */
   readonly isStoreFull: () => boolean;
   readonly failpoints: FailpointHooks | undefined;
@@ -137,12 +139,14 @@ export class ApplyLoop {
   }
 
   #runSlice(): void {
-    const { budget } = this.#options.applier;
+    const { applier, clock, sliceMsMax } = this.#options;
+    const { budget } = applier;
+    const endMs = clock.nowMs() + sliceMsMax;
     budget.begin();
     while (!this.#isSuspended) {
       if (this.#longEntry !== undefined) {
         if (this.#options.isStoreFull()) return;
-        if (budget.isSpent) {
+        if (budget.isSpent || clock.nowMs() > endMs) {
           this.#runLater();
           return;
         }
@@ -159,7 +163,7 @@ export class ApplyLoop {
         continue;
       }
       if (this.#options.isStoreFull()) return;
-      if (budget.isSpent) {
+      if (budget.isSpent || clock.nowMs() > endMs) {
         this.#runLater();
         return;
       }

@@ -107,11 +107,12 @@ export class ReplicaComponents {
   }
 
   #createApplyLoop(state: DurableState): ApplyLoop {
-    const { clock, logger, metrics, slowApplyMs, wallMs } = this.#options;
+    const { clock, logger, metrics, slowApplyMs, wallMs, heartbeatIntervalMs } = this.#options;
     const confChanges = this.#createConfChanges();
     return new ApplyLoop(
       {
         ...{ applier: this.machines.applier, clock, logger, metrics, slowApplyMs },
+        sliceMsMax: heartbeatIntervalMs,
         isStoreFull: () => this.flusher.isFull,
         failpoints: this.#options.failpoints,
         isAwaited: (idLow, idHigh) => this.proposer.isAwaited(idLow, idHigh),
