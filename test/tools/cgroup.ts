@@ -8,7 +8,7 @@ export const cgroupRoot = "/sys/fs/cgroup";
 /** A hybrid system counts as v1, because its controllers are in the v1 hierarchies. */
 export const isCgroupV2 = existsSync(join(cgroupRoot, "cgroup.controllers"));
 
-const v1Names = { memory: "memory", io: "blkio" } as const;
+const v1Names = { memory: "memory", io: "blkio", cpu: "cpu" } as const;
 
 /**
  * Creates an empty cgroup that has the controller, and returns its directory. In v1 it is a child of this process's
@@ -21,7 +21,9 @@ export function createCgroup(controller: keyof typeof v1Names): string {
     return mkdtempSync(join(cgroupRoot, "etcdlike-"));
   }
   const name = v1Names[controller];
-  const own = new RegExp(`^\\d+:${name}:(.*)$`, "m").exec(readFileSync("/proc/self/cgroup", "utf8"))?.[1];
+  const own = new RegExp(`^\\d+:(?:\\w+,)*${name}(?:,\\w+)*:(.*)$`, "m").exec(
+    readFileSync("/proc/self/cgroup", "utf8"),
+  )?.[1];
   return mkdtempSync(join(cgroupRoot, name, must(own, "the controller is mounted", { name }), "etcdlike-"));
 }
 

@@ -1,5 +1,6 @@
 // Command clientv3-checks uses a member the way programs written in Go do: through clientv3 and its lock and
 // election recipes. It prints one JSON line a check and exits non-zero when one failed.
+// "clientv3-checks hold" only keeps leases alive; see hold.go.
 package main
 
 import (
@@ -32,6 +33,10 @@ type outcome struct {
 }
 
 func main() {
+	if len(os.Args) > 1 && os.Args[1] == "hold" {
+		hold(os.Args[2:])
+		return
+	}
 	if len(os.Args) != 2 && len(os.Args) != 5 {
 		fmt.Fprintln(os.Stderr, "usage: clientv3-checks ENDPOINT [CA CERT KEY]")
 		os.Exit(2)
