@@ -2,8 +2,9 @@
 
 import { anonymous, type Requester } from "../core/auth/requester.ts";
 import type { ReadOutcome } from "../core/replica/read-barrier.ts";
+import { compareBytes, equalBytes } from "../lib/bytes.ts";
 import { mapAhead } from "../lib/collections/map-ahead.ts";
-import { sortKeyOf } from "../lib/collections/sort-key.ts";
+import { hashedKeyBytesMax, sortKeyOf } from "../lib/collections/sort-key.ts";
 import { type Failpoints, failpoints } from "../lib/failpoints.ts";
 import { type LeaseId, leaseId } from "../lib/ids.ts";
 import type {
@@ -171,6 +172,8 @@ export class LeaseService {
       return batch.isLast;
     }, call);
     if (all.length < keysPerSlice) return all;
+    if (all.some(({ length }) => length > hashedKeyBytesMax))
+      return all.sort(compareBytes).filter((key, i) => i === 0 || !equalBytes(key, all[i - 1] as Uint8Array));
     const unique = new Map(all.map((key) => [sortKeyOf(key), key]));
     return [...unique.values()];
   }

@@ -71,6 +71,22 @@ async function longTxn({ endpoint }: Member): Promise<string> {
   return outcome.ok ? "ok" : outcome.text;
 }
 
+/** Lists a lease with many keys that differ only at their end, and are too long for V8 to hash. */
+async function longLeaseKeys({ endpoint }: Member): Promise<string> {
+  const client = new TestClient(endpoint, waitMs);
+  try {
+    const lease = (await succeed(client, "LeaseGrant", { TTL: 600 }))["ID"] as bigint;
+    for (let first = 0; first < 5_050; first += 50) {
+      const keys = Array.from({ length: 50 }, (_, i) => String(first + i).padStart(16_400, "x"));
+      await succeed(client, "Txn", { success: keys.map((key) => ({ request_put: { key, lease } })) });
+    }
+    const outcome = await client.call("LeaseTimeToLive", { ID: lease, keys: true });
+    return outcome.ok ? String((outcome.response["keys"] as readonly unknown[]).length) : outcome.text;
+  } finally {
+    client.close();
+  }
+}
+
 /** Creates watches on one stream, and returns "ok" or the first cancel reason. */
 async function watches({ clientUrl }: Member, count: number): Promise<string> {
   const session = connectHttp2(clientUrl);
@@ -123,6 +139,7 @@ const trials: readonly Trial[] = [
   ["a WebSocket message of 16,384 fragments", (member) => fragmented(member, 16_384), "ok", "ok"],
   ["a WebSocket message of 16,385 fragments", (member) => fragmented(member, 16_385), "closed", "ok"],
   ["a transaction of 150,000 operations", longTxn, "ok", "ok"],
+  ["a lease with 5,050 keys of 16,400 bytes", longLeaseKeys, "5050", "5050"],
   ["a stream with 100,010 watches", (member) => watches(member, 100_010), "ok", "ok"],
 ];
 

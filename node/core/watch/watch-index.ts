@@ -1,7 +1,7 @@
 // Finds the watchers of a key. Watchers of a single key are in a hash map, those of ranges in an interval map. Watchers
 // of equal ranges share one node, so a thousand of them on one prefix cost one search.
 
-import { type SortKey, sortKeyOf } from "../../lib/collections/sort-key.ts";
+import { hashedKeyBytesMax, type SortKey, sortKeyOf } from "../../lib/collections/sort-key.ts";
 import { IntervalMap } from "./interval-map.ts";
 
 export interface WatchRange {
@@ -10,9 +10,6 @@ export interface WatchRange {
   readonly end: SortKey | undefined;
   readonly isSingleKey: boolean;
 }
-
-/** V8 hashes a longer string by its length alone, so a Map would compare all keys of the same length. */
-const hashedKeyBytesMax = 16_383;
 
 const zeroKey: Uint8Array = new Uint8Array(1);
 
