@@ -15,9 +15,11 @@ type LeaseFailure = {
 
 /** Each method sends one request to a peer URL, and rejects if it gets no response. */
 export interface LeaderCalls {
+  /** Renewals with the same `stream` may share a request. */
   renewLease(
     url: URL,
     id: LeaseId,
+    stream: object,
   ): Promise<{ readonly ok: true; readonly ttlSeconds: number } | LeaseFailure>;
   leaseTimeToLive(
     url: URL,

@@ -52,10 +52,8 @@ test("the renewals of one stream wait concurrently, and their responses keep the
   assert.deepEqual(received, [1, 2, 3]);
 });
 
-for (const [role, countMax] of [
-  ["leader", 64],
-  ["follower", 8],
-] as const) {
+for (const role of ["leader", "follower"]) {
+  const countMax = 64;
   test(`a stream to a ${role} has at most ${countMax} renewals in progress`, async () => {
     const { barriers, send, confirm } = openStream(role === "leader");
     await send(100);

@@ -30,9 +30,9 @@ const revokeTimeoutMs = 7000;
 const revokePollMs = 50;
 /**
  * A client renews all its leases on one stream, and each renewal takes a round trip to a quorum. One after the other, a
- * slow cluster would not finish them within their TTL. A follower has 8 connections for requests to the leader.
+ * slow cluster would not finish them within their TTL.
  */
-const renewalsPerStreamMax = { leader: 64, follower: 8 } as const;
+const renewalsPerStreamMax = 64;
 
 /** The batch sizes for checking lease permissions and for listing a lease's keys. Other work runs between batches. */
 const leasesPerSlice = 200;
@@ -83,8 +83,7 @@ export class LeaseService {
     requests: AsyncIterable<LeaseKeepAliveRequest>,
     call: Call,
   ): AsyncGenerator<LeaseKeepAliveResponse> {
-    const countMax = () => renewalsPerStreamMax[this.#api.replica.isLeader ? "leader" : "follower"];
-    return mapAhead(requests, countMax, async ({ ID }) => {
+    return mapAhead(requests, renewalsPerStreamMax, async ({ ID }) => {
       if (call.isCancelled) throw apiError("canceled");
       // As in etcd, the header is built before the renewal, so it never reports a revision from after the renewal.
       const header = this.#api.header(this.#api.currentRevision);
@@ -186,7 +185,7 @@ export class LeaseService {
     if (renewed !== undefined) return renewed;
     await check();
     const response = await this.#leader.send(async (url) => {
-      const result = await this.#calls.renewLease(url, id);
+      const result = await this.#calls.renewLease(url, id, call);
       return result.ok || result.reason === "notFound" ? result : undefined;
     });
     return response.ok ? response.ttlSeconds : 0;

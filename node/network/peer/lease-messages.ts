@@ -5,6 +5,10 @@ import type { Codec } from "../../wire/codec.ts";
 import { sizedFieldSize, writeBytesField } from "../../wire/fields.ts";
 import { Reader, skipUnknown } from "../../wire/reader.ts";
 
+/** etcdlike's own route for several renewals. The request has 8 bytes for each ID, and the JSON response their `results`. */
+export const batchPath = "/leases/batch";
+export const batchLeasesMax = 64;
+
 const wrappedTag = 10;
 
 export function wrap(bytes: Uint8Array): Uint8Array {

@@ -15,7 +15,7 @@ import {
   sendTooLarge,
   type TextResponse,
 } from "./http-helpers.ts";
-import { unwrap, wrap } from "./lease-messages.ts";
+import { batchLeasesMax, batchPath, unwrap, wrap } from "./lease-messages.ts";
 import type { LeaseErrorReason, MemberPort } from "./port.ts";
 import type { PeerSettings } from "./settings.ts";
 
@@ -49,6 +49,7 @@ export const memberRoutes: Readonly<Record<string, MemberRoute>> = {
   "/members": serveMembers,
   "/members/hashkv": serveHashKv,
   "/leases": serveRenew,
+  [batchPath]: serveRenewals,
   "/leases/internal": serveTimeToLive,
   "/downgrade/enabled": serveDowngrade,
   "/version": serveVersion,
@@ -136,6 +137,21 @@ async function serveRenew(
   }
   const renewed = codecs.LeaseKeepAliveResponse.create({ ID: query.ID, TTL: result.ttlSeconds });
   sendBytes(response, "application/protobuf", codecs.LeaseKeepAliveResponse.encode(renewed));
+}
+
+async function serveRenewals(
+  { settings, member }: MemberRoutesOptions,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  const ids = await readLeaseRequest(settings, request, response, (body) =>
+    body.length % 8 === 0 && body.length <= 8 * batchLeasesMax
+      ? new BigInt64Array(Uint8Array.from(body).buffer)
+      : undefined,
+  );
+  if (ids === undefined) return;
+  const results = await Promise.all(Array.from(ids, (id) => member.renewLease(leaseId(id))));
+  sendBytes(response, "application/json", JSON.stringify({ results }));
 }
 
 async function serveTimeToLive(

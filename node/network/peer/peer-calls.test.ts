@@ -7,7 +7,7 @@ import { utf8 } from "../../lib/bytes.ts";
 import { leaseId, nodeId } from "../../lib/ids.ts";
 import { PeerCalls } from "./peer-calls.ts";
 import type { HashKvResult, MemberPort, PromoteResult, RenewResult, TimeToLiveResult } from "./port.ts";
-import { clusterId, startMember } from "./testing/members.ts";
+import { clusterId, quietMember, startMember } from "./testing/members.ts";
 
 test("every result of a peer request reaches the caller unchanged", async (t) => {
   let hash: HashKvResult = { ok: false, reason: "compacted" };
@@ -105,4 +105,30 @@ test("a HashKV request with the isLongRunning option waits longer than the norma
   responds = true;
   const result = await calls.hashKv(url, 0, { isLongRunning: true });
   assert.equal(result.ok && result.hash, 7);
+});
+
+test("a stream's renewals reach the leader at the same time, although a member has only 8 connections to it", async (t) => {
+  const ids = Array.from({ length: 64 }, (_, i) => leaseId(i - 2));
+  const resultOf = (id: bigint): RenewResult =>
+    id > 0n
+      ? { ok: true, ttlSeconds: Number(id) }
+      : { ok: false, reason: id === 0n ? "notFound" : "notPrimary" };
+  const { promise: allArrived, resolve } = Promise.withResolvers<void>();
+  let count = 0;
+  const renewLease: MemberPort["renewLease"] = async (id) => {
+    if (id === 99n) return resultOf(id);
+    if (++count === ids.length) resolve();
+    await allArrived;
+    await otherStream;
+    return resultOf(id);
+  };
+  const leader = await startMember(t, 1, { member: { ...quietMember, renewLease } });
+  const calls = new PeerCalls((await startMember(t, 2)).transport.settings);
+  const [url, stream] = [new URL(leader.url), {}];
+  const results = Promise.all(ids.map((id) => calls.renewLease(url, id, stream)));
+  // Another stream does not wait for this one's renewals.
+  const otherStream = calls.renewLease(url, leaseId(99), {});
+  assert.deepEqual(await results, ids.map(resultOf));
+  const tooMany = await fetch(`${leader.url}/leases/batch`, { method: "POST", body: new Uint8Array(8 * 65) });
+  assert.equal(tooMany.status, 400);
 });

@@ -1,12 +1,13 @@
 // The client for peer requests that are not Raft messages. member-routes.ts is the server side.
 
+import { setImmediate as nextIteration } from "node:timers/promises";
 import { textOf, utf8 } from "../../lib/bytes.ts";
 import type { LeaseId, NodeId } from "../../lib/ids.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { call, type PeerResponse } from "./call.ts";
 import { clusterMismatchText, headerOf, identityHeaders, parseHexId } from "./compatibility.ts";
 import { errorTexts } from "./error-texts.ts";
-import { unwrap, wrap } from "./lease-messages.ts";
+import { batchLeasesMax, batchPath, unwrap, wrap } from "./lease-messages.ts";
 import type { HashKvResult, LeaseErrorReason, PromoteResult, RenewResult, TimeToLiveResult } from "./port.ts";
 import type { PeerSettings } from "./settings.ts";
 
@@ -30,9 +31,17 @@ export interface RemoteVersions {
   readonly cluster: string | undefined;
 }
 
+interface RenewalBatch {
+  readonly href: string;
+  readonly ids: LeaseId[];
+  readonly results: Promise<readonly RenewResult[] | undefined>;
+}
+
 /** Sends non-Raft requests to peers. Each method rejects on a missing or unexpected response, and tries only one URL. */
 export class PeerCalls {
   readonly #settings: PeerSettings;
+  /** The renewals of each stream that are not sent yet. */
+  readonly #batches = new Map<object, RenewalBatch>();
 
   constructor(settings: PeerSettings) {
     this.#settings = settings;
@@ -108,8 +117,32 @@ export class PeerCalls {
     return { ok: false, reason: "other", text };
   }
 
-  /** Asks the leader to renew a lease. */
-  async renewLease(url: URL, id: LeaseId): Promise<RenewResult> {
+  /**
+   * Asks the leader to renew a lease. The renewals that one `stream` of a client makes in this iteration of the event loop
+   * share a request, and so a round trip from the leader to its quorum.
+   */
+  async renewLease(url: URL, id: LeaseId, stream: object = {}): Promise<RenewResult> {
+    let batch = this.#batches.get(stream);
+    if (batch?.href !== url.href || batch.ids.length === batchLeasesMax) {
+      const ids: LeaseId[] = [];
+      const results = nextIteration().then(() => {
+        this.#batches.delete(stream);
+        return ids.length > 1 ? this.#renewAll(url, ids) : undefined;
+      });
+      batch = { href: url.href, ids, results };
+      this.#batches.set(stream, batch);
+    }
+    const position = batch.ids.push(id) - 1;
+    return (await batch.results)?.[position] ?? this.#renewOne(url, id);
+  }
+
+  /** Returns undefined if the leader is etcd, or a release before 0.5.0. */
+  async #renewAll(url: URL, ids: readonly LeaseId[]): Promise<readonly RenewResult[] | undefined> {
+    const reply = await this.#callLease(url, batchPath, new Uint8Array(BigInt64Array.from(ids).buffer));
+    return typeof reply === "string" ? undefined : (jsonOf(url, reply)["results"] as RenewResult[]);
+  }
+
+  async #renewOne(url: URL, id: LeaseId): Promise<RenewResult> {
     const request = codecs.LeaseKeepAliveRequest.create({ ID: id });
     const body = codecs.LeaseKeepAliveRequest.encode(request);
     const reply = await this.#callLease(url, "/leases", body);

@@ -193,6 +193,12 @@ test("a real etcd responds to our non-Raft peer requests", { timeout: 90_000 }, 
   assert.ok(found.ok && found.grantedTtlSeconds === 60 && found.ttlSeconds >= 58);
   assert.deepEqual(found.keys, [utf8("leased")]);
   assert.deepEqual(await calls.renewLease(url, leaseId(8)), { ok: false, reason: "notFound" });
+  // etcd has no route for a batch.
+  const stream = {};
+  assert.deepEqual(await Promise.all([7, 8].map((id) => calls.renewLease(url, leaseId(id), stream))), [
+    { ok: true, ttlSeconds: 60 },
+    { ok: false, reason: "notFound" },
+  ]);
   assert.deepEqual(await calls.leaseTimeToLive(url, leaseId(8), false), { ok: false, reason: "notFound" });
 });
 
