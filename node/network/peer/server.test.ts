@@ -99,8 +99,8 @@ test("an endless body is aborted at the size limit", async (t) => {
       response.resume();
     });
   });
-  const flood = (): void => {
-    if (request.destroyed || written > 64 * 1024 * 1024) return;
+  const flood = (error?: Error | null): void => {
+    if (error || request.destroyed || written > 64 * 1024 * 1024) return;
     written += 16 * 1024;
     request.write(new Uint8Array(16 * 1024), flood);
   };
