@@ -23,7 +23,7 @@ if (difference < 0) {
 
 /** These files take longest. They start first, so that none of them is still running alone at the end. */
 const slow =
-  /^(operator\/clusters\/(scenarios\/)?[^/]*|test\/sim\/.*|node\/tools\/archive\/commands.*|node\/storage\/lmdb\/(engine|build-generation).*)$/;
+  /^(operator\/clusters\/(?!.*decide\/).*|test\/sim\/.*|node\/tools\/archive\/commands.*|node\/storage\/lmdb\/(engine|build-generation).*)$/;
 /** A file that measures or modifies its process runs in a separate process. */
 const needsOwnProcess = /process\.(memoryUsage|env)|setFlagsFromString/;
 

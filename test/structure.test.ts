@@ -210,6 +210,8 @@ interface SourceFile {
 }
 
 function dirOf(path: string): string {
+  // Each subject keeps its pure decisions in a folder of this name. Together they form one layer.
+  if (/^operator\/clusters\/\w+\/decide\//.test(path)) return "operator/clusters/decide";
   for (let dir = dirname(path); dir !== "."; dir = dirname(dir)) {
     if (dir in mayImport || dir === "proto") return dir;
   }

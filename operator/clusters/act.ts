@@ -20,19 +20,19 @@ import type { Observation } from "../model/observation.ts";
 import { memberLabelsOf, ownerOf } from "../model/owner.ts";
 import { copyNameOf } from "../model/secret-copies.ts";
 import { pvcOf, volumeOwnersOf } from "../render/volume.ts";
-import { actOnCertificates, type CertificatePorts } from "./act-certificates.ts";
-import { defragment, defragObject, writeDefrag } from "./act-defragment.ts";
-import { actOnMigration } from "./act-migration.ts";
-import { applyObject, createObject, deleteAlias } from "./act-objects.ts";
-import { createPod, dryRunPod } from "./act-pods.ts";
-import { deleteBinding, writeBinding } from "./bindings.ts";
+import { deleteBinding, writeBinding } from "./accounts/bindings.ts";
+import { createPasswordSecret } from "./accounts/passwords.ts";
 import { type Action, isCertificateAction } from "./decide/action.ts";
 import { endpointOf } from "./endpoint.ts";
 import { updateFinalizers } from "./finalizers.ts";
-import { type LastWritePorts, stopMembers } from "./last-writes.ts";
-import { createPasswordSecret } from "./passwords.ts";
+import { createPod, dryRunPod } from "./members/pods.ts";
+import { actOnMigration } from "./migration/act.ts";
+import { writeCopy } from "./migration/secret-copies.ts";
+import { applyObject, createObject, deleteAlias } from "./objects/act.ts";
 import { create, done, ignoreGone, type Outcome, patch, remove, resize } from "./requests.ts";
-import { writeCopy } from "./secret-copies.ts";
+import { type LastWritePorts, stopMembers } from "./restore/last-writes.ts";
+import { defragment, defragObject, writeDefrag } from "./storage/defragment.ts";
+import { actOnCertificates, type CertificatePorts } from "./tls/act.ts";
 
 export interface ActPorts extends CertificatePorts, LastWritePorts {
   /** Returns a random password. */

@@ -5,8 +5,8 @@ import { kinds, resourcePath } from "../kube/objects.ts";
 import { blocksDeletion, migrationOf } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
 import { supports } from "../model/releases.ts";
-import type { LastWritePorts } from "./last-writes.ts";
 import { ignoreGone, patch } from "./requests.ts";
+import type { LastWritePorts } from "./restore/last-writes.ts";
 
 const ownFinalizers: readonly string[] = [archiveFinalizer, migrationFinalizer];
 

@@ -18,26 +18,26 @@ import type { BrokenReference } from "../model/references.ts";
 import { hasTls, operatorSecretNameOf } from "../model/tls-names.ts";
 import { trialAliasOf, trialHostOf } from "../render/aliases.ts";
 import { referencesOf } from "../render/artifact.ts";
-import { bindingsOf } from "./bindings.ts";
+import { bindingsOf } from "./accounts/bindings.ts";
+import { readJwtKey } from "./accounts/jwt.ts";
+import { loginSecretType, readPasswords } from "./accounts/passwords.ts";
 import type { CrdRevision } from "./crds.ts";
 import { type EndpointContext, endpointOf } from "./endpoint.ts";
-import { readJwtKey } from "./jwt.ts";
+import { readZones } from "./members/zones.ts";
 import type { ReconcileMemory } from "./memory.ts";
-import { type ObservedSource, observeSource } from "./observe-source.ts";
-import { orphansOf } from "./orphans.ts";
-import { loginSecretType, readPasswords } from "./passwords.ts";
-import { observeCopies, originalNameOf } from "./secret-copies.ts";
-import type { SecretReader } from "./secret-reader.ts";
-import { accessOf, type Secret, secretFactOf, userSecretFactOf, userSecretNamesOf } from "./secrets.ts";
-import { type ClusterState, objectFactOf, podFactOf, volumeFactOf } from "./state.ts";
+import { type ObservedSource, observeSource } from "./migration/observe.ts";
+import { observeCopies, originalNameOf } from "./migration/secret-copies.ts";
+import { orphansOf } from "./objects/orphans.ts";
 import {
   hasLostLabel,
   unlabelledCas,
   unlabelledObjects,
   unlabelledPods,
   unlabelledVolumes,
-} from "./unlabelled.ts";
-import { readZones } from "./zones.ts";
+} from "./objects/unlabelled.ts";
+import type { SecretReader } from "./secret-reader.ts";
+import { type ClusterState, objectFactOf, podFactOf, volumeFactOf } from "./state.ts";
+import { accessOf, type Secret, secretFactOf, userSecretFactOf, userSecretNamesOf } from "./tls/secrets.ts";
 
 export interface ObservePorts {
   readonly client: KubeClient;

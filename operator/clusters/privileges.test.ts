@@ -8,7 +8,7 @@ import type { Observation } from "../model/observation.ts";
 import { renderedObjects } from "../render/objects.ts";
 import { decide } from "./decide/decide.ts";
 import { observationOf, type Situation } from "./decide/testing/situation.ts";
-import { userSecretFactOf } from "./secrets.ts";
+import { userSecretFactOf } from "./tls/secrets.ts";
 
 test("members get no Secret that belongs to another cluster or holds a CA's key", () => {
   const { cluster } = observationOf({});

@@ -25,20 +25,20 @@ import { blocksDeletion } from "../model/migration.ts";
 import type { Cluster, Defrag, Member } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
 import { isOwnedBy } from "../model/owner.ts";
-import { reportsWithoutCluster, writeAccountStatuses } from "./account-status.ts";
+import { deleteBinding } from "./accounts/bindings.ts";
+import { reportsWithoutCluster, writeAccountStatuses } from "./accounts/status.ts";
 import { type ActPorts, perform } from "./act.ts";
-import { deleteBinding } from "./bindings.ts";
 import { type Action, actionKeyOf, isCertificateAction, isDestructive, memberOf } from "./decide/action.ts";
 import { decide } from "./decide/decide.ts";
 import type { Decision, Step } from "./decide/decision.ts";
-import { statusWithoutCluster } from "./decide/storage/defragment.ts";
 import { hasOwnFinalizer, updateFinalizers } from "./finalizers.ts";
-import { stopMembers, warnUnarchived } from "./last-writes.ts";
-import { memberStatusesOf } from "./member-status.ts";
 import { compareMembers, type ObservePorts, observe } from "./observe.ts";
 import type { RemainingObjects } from "./readers.ts";
 import { patchStatus } from "./requests.ts";
+import { stopMembers, warnUnarchived } from "./restore/last-writes.ts";
 import type { ClusterState } from "./state.ts";
+import { memberStatusesOf } from "./status/decide/member-status.ts";
+import { statusWithoutCluster } from "./storage/decide/defragment.ts";
 
 export interface ReconcilePorts extends ObservePorts, ActPorts {
   /** The Kubernetes client. It rejects writes while this operator is not the leader. */

@@ -3,7 +3,7 @@ import type { KubeClient } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
 import { readSecret } from "../kube/references.ts";
 import type { Clock } from "../lib/clock.ts";
-import type { Secret } from "./secrets.ts";
+import type { Secret } from "./tls/secrets.ts";
 
 const cacheTtlMs = 30_000;
 const entriesMax = 1_000;

@@ -21,7 +21,7 @@ import { jwtVolume } from "../render/jwt.ts";
 import { liveAnnotations, settingsVolume } from "../render/live-settings.ts";
 import { learnersVariable } from "../render/member-env.ts";
 import { memberContainer, restoreContainer } from "../render/pod.ts";
-import type { Secret } from "./secrets.ts";
+import type { Secret } from "./tls/secrets.ts";
 
 export interface ClusterState {
   readonly cluster: Cluster | undefined;

@@ -9,38 +9,43 @@ import type { Observation } from "../../model/observation.ts";
 import { withLastRestoreTime } from "../../model/restore-order.ts";
 import { liveAnnotations, liveSettingsOf } from "../../render/live-settings.ts";
 import { originOf } from "../../render/restore-source.ts";
-import { stepsToAccounts } from "./auth/auth.ts";
-import { stepToClusterBinding, stepToWriteBinding } from "./auth/bindings.ts";
-import { stepBeforeAdopting } from "./bootstrap/adopt.ts";
-import { stepsToRecord, withRestoreHistory } from "./bootstrap/record.ts";
-import { stepToRecoverClusterId, stepToRestore } from "./bootstrap/restore.ts";
-import { act, begin, type Decision, type Step, wait } from "./decision.ts";
-import { stepOnCorruptAlarm, stepToDisarm } from "./membership/corruption.ts";
-import { stepOnIgnoredFence, stepToFence } from "./membership/fence.ts";
-import { stepToHeal } from "./membership/healing.ts";
-import { newName } from "./membership/joining.ts";
-import { withPodPreconditions } from "./membership/pod-preconditions.ts";
-import { withNewAttempt } from "./membership/retries.ts";
+import { stepsToAccounts } from "../accounts/decide/auth.ts";
+import { stepToClusterBinding, stepToWriteBinding } from "../accounts/decide/bindings.ts";
+import { stepBeforeAdopting } from "../bootstrap/decide/adopt.ts";
+import { stepsToRecord, withRestoreHistory } from "../bootstrap/decide/record.ts";
+import { stepOnCorruptAlarm, stepToDisarm } from "../members/decide/corruption.ts";
+import { stepOnIgnoredFence, stepToFence } from "../members/decide/fence.ts";
+import { stepToHeal } from "../members/decide/healing.ts";
+import { newName } from "../members/decide/joining.ts";
+import { withPodPreconditions } from "../members/decide/pod-preconditions.ts";
+import { withNewAttempt } from "../members/decide/retries.ts";
 import {
   stepToChangeStorageClass,
   stepToCleanUp,
   stepToRemoveLeftover,
   stepToScale,
-} from "./membership/scaling.ts";
-import { stepsToRecreatePods, stepsToReplaceBrokenPods, stepToUpdate } from "./membership/updating.ts";
-import { blocksRestore, stepOfDeletion, stepOfMigration, stepToChangePhase } from "./migration/migration.ts";
-import { stepBeforeJoining } from "./migration/migration-start.ts";
-import { stepsToCertificates } from "./objects/certificates.ts";
-import { selectsPreviousCluster, stepsToObjects, waitIfPeerServiceTaken } from "./objects/objects.ts";
-import { stepsToOwnership } from "./objects/orphans.ts";
-import { stepsToCopy } from "./objects/secret-copies.ts";
+} from "../members/decide/scaling.ts";
+import { stepsToRecreatePods, stepsToReplaceBrokenPods, stepToUpdate } from "../members/decide/updating.ts";
+import {
+  blocksRestore,
+  stepOfDeletion,
+  stepOfMigration,
+  stepToChangePhase,
+} from "../migration/decide/migration.ts";
+import { stepBeforeJoining } from "../migration/decide/migration-start.ts";
+import { stepsToCopy } from "../migration/decide/secret-copies.ts";
+import { selectsPreviousCluster, stepsToObjects, waitIfPeerServiceTaken } from "../objects/decide/objects.ts";
+import { stepsToOwnership } from "../objects/decide/orphans.ts";
+import { stepToRecoverClusterId, stepToRestore } from "../restore/decide/restore.ts";
+import { statusOf } from "../status/decide/status.ts";
+import { stepToDefragment } from "../storage/decide/defragment.ts";
+import { checkQuotaFits } from "../storage/decide/quota.ts";
+import { stepToExpandVolume } from "../storage/decide/storage.ts";
+import { stepsToCertificates } from "../tls/decide/certificates.ts";
+import { act, begin, type Decision, type Step, wait } from "./decision.ts";
 import { stepOfOperation } from "./operations.ts";
 import { isStopping, waitForQuorum, withoutInterruption } from "./outage.ts";
 import { rejectionOfStep, StepRetryQueue } from "./rejected-steps.ts";
-import { statusOf } from "./status/status.ts";
-import { stepToDefragment } from "./storage/defragment.ts";
-import { checkQuotaFits } from "./storage/quota.ts";
-import { stepToExpandVolume } from "./storage/storage.ts";
 import { type View, viewOf } from "./view.ts";
 
 export function decide(observed: Observation): Decision {

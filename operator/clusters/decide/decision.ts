@@ -5,8 +5,8 @@ import type { Migration } from "../../api/migration-status.ts";
 import { plainLine } from "../../lib/plain-text.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { Observation } from "../../model/observation.ts";
+import type { AccountReport } from "../accounts/decide/accounts.ts";
 import type { Action } from "./action.ts";
-import type { AccountReport } from "./auth/accounts.ts";
 
 /** The new status of the cluster, and the one step that is taken next. */
 export interface Decision {

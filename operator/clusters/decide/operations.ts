@@ -4,16 +4,16 @@
 import type { Operation } from "../../api/cluster-status.ts";
 import { never } from "../../lib/assert.ts";
 import { migrationOf } from "../../model/migration.ts";
-import { stepOfAdopt } from "./bootstrap/adopt.ts";
-import { stepOfBootstrap } from "./bootstrap/forming.ts";
-import { stepOfRestore } from "./bootstrap/restore.ts";
+import { stepOfAdopt } from "../bootstrap/decide/adopt.ts";
+import { stepOfBootstrap } from "../bootstrap/decide/forming.ts";
+import { stepOfAdd, stepOfReplace } from "../members/decide/adding.ts";
+import { stepOfFence } from "../members/decide/fence.ts";
+import { stepToHeal, urgencies, urgencyOf } from "../members/decide/healing.ts";
+import { stepOfRemove } from "../members/decide/leaving.ts";
+import { stepOfUpdate } from "../members/decide/updating.ts";
+import { stepOfRestore } from "../restore/decide/restore.ts";
+import { stepOfDefragment } from "../storage/decide/defragment.ts";
 import type { Step } from "./decision.ts";
-import { stepOfAdd, stepOfReplace } from "./membership/adding.ts";
-import { stepOfFence } from "./membership/fence.ts";
-import { stepToHeal, urgencies, urgencyOf } from "./membership/healing.ts";
-import { stepOfRemove } from "./membership/leaving.ts";
-import { stepOfUpdate } from "./membership/updating.ts";
-import { stepOfDefragment } from "./storage/defragment.ts";
 import { findMember, hasLeft, type View } from "./view.ts";
 
 export function stepOfOperation(view: View, operation: Operation): Step {

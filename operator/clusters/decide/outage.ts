@@ -11,7 +11,7 @@ import type { Observation } from "../../model/observation.ts";
 import { quorumOf } from "../../model/quorum.ts";
 import { isOverdue } from "../../model/time-limits.ts";
 import { isUsable } from "../../model/volumes.ts";
-import { lockoutOf } from "./auth/auth.ts";
+import { lockoutOf } from "../accounts/decide/auth.ts";
 import { type Step, wait } from "./decision.ts";
 import { findMember, isLosingVolume, type MemberView, nameWithNode, type View } from "./view.ts";
 

@@ -5,9 +5,9 @@ import { test } from "node:test";
 import { isFull } from "../../../node/lib/testing/mode.ts";
 import type { Observation } from "../../model/observation.ts";
 import { createPki } from "../../pki/issuer.ts";
-import { actOnCertificates } from "../act-certificates.ts";
-import { type Secret, textOf } from "../secrets.ts";
 import { Run } from "../testing/run.ts";
+import { actOnCertificates } from "../tls/act.ts";
+import { type Secret, textOf } from "../tls/secrets.ts";
 
 const mutual = {
   peer: { mode: "Mutual", source: "Auto" },

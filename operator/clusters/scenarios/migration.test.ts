@@ -5,7 +5,7 @@ import { generateKeyPairSync, sign } from "node:crypto";
 import { test } from "node:test";
 import { isFull } from "../../../node/lib/testing/mode.ts";
 import { ApiError } from "../../kube/client.ts";
-import { readJwt } from "../jwt.ts";
+import { readJwt } from "../accounts/jwt.ts";
 import { aborted, completed } from "../testing/migration-scenarios.ts";
 import { Run } from "../testing/run.ts";
 import { addressOfOld, OldCluster, peerUrlOfOld } from "../testing/source.ts";

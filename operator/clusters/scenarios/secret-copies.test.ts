@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
 import { test } from "node:test";
-import { textOf } from "../secrets.ts";
 import { completed } from "../testing/migration-scenarios.ts";
 import { Run } from "../testing/run.ts";
 import { OldCluster } from "../testing/source.ts";
+import { textOf } from "../tls/secrets.ts";
 
 const jwt = { secretName: "key", key: "jwt.pem", signMethod: "EdDSA", ttlSeconds: 600 };
 

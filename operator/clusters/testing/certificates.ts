@@ -3,7 +3,7 @@
 import { must } from "../../lib/assert.ts";
 import type { Endpoint } from "../../member/port.ts";
 import type { SecretFact } from "../../model/certificates.ts";
-import { type Secret, secretFactOf } from "../secrets.ts";
+import { type Secret, secretFactOf } from "../tls/secrets.ts";
 import type { MemoryApi, StoredObject } from "./memory-api.ts";
 import { Violation } from "./violation.ts";
 

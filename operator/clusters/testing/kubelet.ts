@@ -2,7 +2,7 @@
 import { annotations, labels } from "../../api/group.ts";
 import { must } from "../../lib/assert.ts";
 import { amountOf } from "../../lib/quantity.ts";
-import { textOf } from "../secrets.ts";
+import { textOf } from "../tls/secrets.ts";
 import type { MemoryApi, StoredObject } from "./memory-api.ts";
 
 /** Whether the Pod is a member's, and not that of a Job or an application. */

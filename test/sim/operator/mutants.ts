@@ -5,18 +5,18 @@ import { backupMutants, backupSeedStep } from "./backup-mutants.ts";
 export const sourceDir = "operator";
 
 const edit = (file: string, from: string, to: string): Edit => ({
-  file: `clusters/decide/${file}.ts`,
+  file: `clusters/${file}.ts`,
   from,
   to,
 });
 
 const removesFirst = edit(
-  "membership/adding",
+  "members/decide/adding",
   "isPromotion(step) && !mayServe(old) ?",
   "isPromotion(step) ?",
 );
 const handsOverToNoLeaver = edit(
-  "membership/leaving",
+  "members/decide/leaving",
   ".filter((one) => hasGoodData(view, one))",
   ".filter((one) => !mustLeave(one))",
 );
@@ -25,18 +25,18 @@ const clusterMutants: readonly Mutant[] = [
   {
     name: "a failed member keeps the place that its successor needs",
     breaks: "rule 2",
-    ...edit("membership/adding", "return isBlocking ||", "return"),
+    ...edit("members/decide/adding", "return isBlocking ||", "return"),
   },
   {
     name: "a replacement after a deletion of all PVCs deadlocks, and deletes the learner's PVC",
     breaks: "rule 1: volume",
-    ...edit("membership/joining", "hasLastingCopy(view, left) ?", "true ?"),
+    ...edit("members/decide/joining", "hasLastingCopy(view, left) ?", "true ?"),
     more: [removesFirst, handsOverToNoLeaver],
   },
   {
     name: "a member whose PVC is being deleted counts as AllHealthy",
     breaks: "rule 3",
-    ...edit("status/conditions", "if (losing.length > 0)", "if (false)"),
+    ...edit("status/decide/conditions", "if (losing.length > 0)", "if (false)"),
   },
   {
     name: "a leader hands over to no member that was deleted too",
@@ -47,13 +47,13 @@ const clusterMutants: readonly Mutant[] = [
   {
     name: "members that the operator cannot reach have lost their quorum",
     breaks: "rule 3",
-    ...edit("outage", "if (cutOff.length > 0)", "if (false)"),
+    ...edit("decide/outage", "if (cutOff.length > 0)", "if (false)"),
   },
   {
     name: "a corrected spec does not reach a running Pod without a quorum",
     breaks: "rule 2",
     ...edit(
-      "membership/updating",
+      "members/decide/updating",
       "if (pod?.isIdle === true) return true;",
       "if (pod?.isIdle || !hasQuorum) return pod.isIdle;",
     ),
@@ -62,7 +62,7 @@ const clusterMutants: readonly Mutant[] = [
     name: "a hibernation counts towards the replacement of a member that is late",
     breaks: "rule 4: c-",
     ...edit(
-      "outage",
+      "decide/outage",
       "const outageMs =",
       'if (conditionOf(cluster, "Available")?.reason === "Restarting") return cluster; const outageMs =',
     ),
@@ -71,22 +71,22 @@ const clusterMutants: readonly Mutant[] = [
   {
     name: "a Pod is deleted although it keeps the last copy of the data",
     breaks: "rule 1",
-    ...edit("outage", " && !members.some(isLosingVolume)", ""),
+    ...edit("decide/outage", " && !members.some(isLosingVolume)", ""),
   },
   {
     name: "replacements that a user asks for count against the rate limit",
     breaks: "rule 4: the rate limit",
-    ...edit("status/status", " && !isRequested(old) && !mayServe(old)", ""),
+    ...edit("status/decide/status", " && !isRequested(old) && !mayServe(old)", ""),
   },
   {
     name: "a rolling update causes Warnings",
     breaks: "rule 4: Warning",
-    ...edit("status/conditions", '(isNamed && type === "Update")', "false"),
+    ...edit("status/decide/conditions", '(isNamed && type === "Update")', "false"),
   },
   {
     name: "a member is added again and again",
     breaks: "rule 4: the operator keeps writing",
-    ...edit("membership/adding", " || failedJoins >= failuresMax.late", ""),
+    ...edit("members/decide/adding", " || failedJoins >= failuresMax.late", ""),
   },
 ];
 

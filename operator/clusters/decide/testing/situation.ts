@@ -9,7 +9,7 @@ import type { MemberListEntry, ObjectFact, Observation, Probe } from "../../../m
 import type { Restore, Snapshot } from "../../../model/snapshot-objects.ts";
 import { objectKey, renderedObjects } from "../../../render/objects.ts";
 import { templateHashOf } from "../../../render/pod.ts";
-import { volumeRecordOf } from "../bootstrap/record.ts";
+import { volumeRecordOf } from "../../bootstrap/decide/record.ts";
 
 export interface Situation {
   /** The current and the desired number of members. */

@@ -1,0 +1,85 @@
+// Reads and writes binding Secrets.
+
+import { annotations, labels } from "../../api/group.ts";
+import type { KubeClient } from "../../kube/client.ts";
+import { kinds, resourcePath } from "../../kube/objects.ts";
+import { must } from "../../lib/assert.ts";
+import type * as k8s from "../../lib/manifests.ts";
+import {
+  type BindingRef,
+  type Bindings,
+  bindingKeys,
+  bindingType,
+  type Entries,
+} from "../../model/bindings.ts";
+import type { Observation } from "../../model/observation.ts";
+import { ownerOf, ownerRefTo, secretLabelsOf } from "../../model/owner.ts";
+import { desiredBindingsOf } from "../../render/binding.ts";
+import { create, ignoreGone, type Outcome, patch, remove } from "../requests.ts";
+import { encodeData, type Secret, textOf } from "../tls/secrets.ts";
+
+// The decoded entries of each Secret object. Informer objects are immutable, and a cluster may have 1,000 bindings.
+const entriesCache = new WeakMap<Secret, Entries>();
+
+function entriesOf(secret: Secret): Entries {
+  const pairs = () =>
+    bindingKeys.map((key) => [key, textOf(secret, key)]).filter(([, text]) => text !== undefined);
+  const entries = entriesCache.get(secret) ?? (Object.fromEntries(pairs()) as Entries);
+  entriesCache.set(secret, entries);
+  return entries;
+}
+
+/** Decodes the existing binding Secrets and `certificates`, the TLS Secrets that passed validation. */
+export function bindingsOf(existing: readonly Secret[], certificates: readonly Secret[]): Bindings {
+  return {
+    existing: existing.map((secret) => {
+      const { namespace = "", name, uid = "" } = secret.metadata;
+      return { namespace, name, uid, entries: entriesOf(secret) };
+    }),
+    certificates: new Map(certificates.map((secret) => [secret.metadata.name, entriesOf(secret)])),
+  };
+}
+
+/** Creates or updates a binding Secret. Throws a NameTaken error if another owner's Secret has the name. */
+export function writeBinding(
+  client: KubeClient,
+  observation: Observation,
+  ref: BindingRef,
+): Promise<Outcome> {
+  const { cluster, bindings } = observation;
+  const matchesRef = ({ namespace, name }: BindingRef) => namespace === ref.namespace && name === ref.name;
+  const { user, isCopy, entries } = must(
+    desiredBindingsOf(observation).find(matchesRef),
+    "a binding that is written is wanted",
+  );
+  const data = encodeData(must(entries, "a binding is written once its entries are known"));
+  const uid = bindings?.existing.find(matchesRef)?.uid;
+  if (uid !== undefined) {
+    const removed = Object.fromEntries(bindingKeys.map((key) => [key, null]));
+    const body = { metadata: { uid }, data: { ...removed, ...data } };
+    return ignoreGone(patch(client, resourcePath(kinds.secret, ref), body));
+  }
+  const { namespace, name, uid: clusterUid } = cluster.metadata;
+  // A copy in another namespace has no owner, so it must not have the instance label, or Argo CD would prune it.
+  const ownership = isCopy
+    ? {
+        labels: { ...cluster.spec.objectLabels, [labels.cluster]: name },
+        annotations: { [annotations.deliveredFrom]: namespace, [annotations.clusterUid]: clusterUid },
+      }
+    : {
+        labels: secretLabelsOf(cluster),
+        ownerReferences: [user === undefined ? ownerOf(cluster) : ownerRefTo("user", user)],
+      };
+  const secret: k8s.Secret = {
+    apiVersion: "v1",
+    kind: "Secret",
+    type: bindingType,
+    metadata: { ...ref, ...ownership },
+    data,
+  };
+  return create(client, kinds.secret, ref.namespace, secret);
+}
+
+export function deleteBinding(client: KubeClient, ref: BindingRef, uid: string): Promise<Outcome> {
+  return ignoreGone(remove(client, resourcePath(kinds.secret, ref), uid));
+}

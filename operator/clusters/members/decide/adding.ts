@@ -1,0 +1,252 @@
+// The operations that add a member: Add, and Replace, which also removes one. Each step first checks that the operation is still
+// wanted and can still succeed, so that nothing waits for the deadline of an obsolete operation.
+import type { Operation } from "../../../api/cluster-status.ts";
+import { must } from "../../../lib/assert.ts";
+import { isWithin } from "../../../lib/time.ts";
+import { isOverdue } from "../../../model/time-limits.ts";
+import { type Step, wait } from "../../decide/decision.ts";
+import { isStarting, waitForQuorum } from "../../decide/outage.ts";
+import { rejectionOfStep } from "../../decide/rejected-steps.ts";
+import {
+  findMember,
+  hasLeft,
+  hasLostVolume,
+  isInMaintenance,
+  isLosingVolume,
+  isVoter,
+  type MemberView,
+  mayRemove,
+  mayServe,
+  needsReplacement,
+  type View,
+} from "../../decide/view.ts";
+import { needsClassChange } from "../../storage/decide/storage.ts";
+import { hasSpareVoter, reasonToReplace } from "./healing.ts";
+import {
+  blocksPromotion,
+  freeSlot,
+  isStuck,
+  learnersOf,
+  needsTwoLearners,
+  stepToAddLearner,
+  stepToCleanUpMember,
+  stepToPromote,
+  stepToRollBackJoin,
+} from "./joining.ts";
+import { mustLeave, stepToRemove, stepToReplaceCorruptLeader } from "./leaving.ts";
+import { failJoin, failuresMax } from "./retries.ts";
+import { holdsRoomOf, isTiedToNode, lacksRoom } from "./room.ts";
+import { stepToUpdate } from "./updating.ts";
+
+/** How long a new member waits for room, which an autoscaler may provide, before a member that works has to give way. */
+const roomWaitMs = 120_000;
+
+export function stepOfAdd(view: View, operation: Operation): Step {
+  if (!view.hasQuorum) return waitForQuorum(view);
+  const { member: name, reason: why } = operation;
+  const joiner = findMember(view, name);
+  if (!isVoter(joiner)) {
+    const isObsolete = view.members.filter(isVoter).length >= view.observation.cluster.spec.replicas;
+    const end = stepToEndJoin(view, operation, name, isObsolete);
+    if (end !== undefined) return end;
+    // This operation was started to add a second learner, which is no longer needed.
+    if (joiner?.entry === undefined && view.learners.length > 0 && !needsTwoLearners(view)) {
+      return { kind: "Finish", isUndone: true };
+    }
+    const joining =
+      stepToReplaceCorruptLeader(view, why) ?? stepToStart(view, name, why) ?? stepToAwaitBothLearners(view);
+    if (joining !== undefined) return joining;
+    if (joiner !== undefined && blocksPromotion(view)) {
+      return hasCaughtUp(view, joiner) ? { kind: "Finish" } : wait(`waiting for ${name} to catch up`);
+    }
+  }
+  // The second learner is promoted immediately after the first.
+  const second =
+    isVoter(joiner) && view.voters.length === 2
+      ? learnersOf(view).find((one) => hasCaughtUp(view, one))
+      : undefined;
+  return stepToPromote(second ?? must(joiner, "a member that joins is known"), why) ?? { kind: "Finish" };
+}
+
+/**
+ * Returns the next step until the learner responds. With two learners, both are added before either gets a Pod, because a
+ * starting member must know the complete member list. They then start together.
+ */
+function stepToStart(view: View, name: string, why: string): Step | undefined {
+  const joiner = findMember(view, name);
+  const own = stepToAddLearner(view, name, joiner?.member?.spec.slot ?? freeSlot(view), why);
+  if (!needsTwoLearners(view) || joiner?.entry === undefined) return own;
+  const other = learnersOf(view).find((one) => one.name !== name);
+  if (other === undefined) return joiner.pod === undefined ? { kind: "Finish" } : own;
+  if (own?.kind === "Act" || other.member === undefined || mustLeave(other)) return own;
+  const step = stepToAddLearner(view, other.name, other.member.spec.slot, why);
+  return step?.kind === "Act" ? step : own;
+}
+
+/** Delays a promotion until two learners have caught up. The second learner is added by a separate Add operation. */
+function stepToAwaitBothLearners(view: View): Step | undefined {
+  if (!needsTwoLearners(view)) return undefined;
+  const learners = learnersOf(view).filter(({ probe }) => probe !== undefined);
+  if (learners.length < 2) return { kind: "Finish" };
+  const behind = learners.find((one) => !hasCaughtUp(view, one));
+  return behind === undefined
+    ? undefined
+    : wait(`waiting for ${behind.name} to catch up; both learners are promoted together`);
+}
+
+export function stepOfReplace(view: View, operation: Operation): Step {
+  if (!view.hasQuorum) return waitForQuorum(view);
+  const { reason: why } = operation;
+  const name = must(operation.replacement, "a replacement has a name");
+  const [old, joiner] = [findMember(view, operation.member), findMember(view, name)];
+  if (joiner !== undefined && isVoter(joiner)) return stepAfterPromotion(view, joiner, old, why);
+  if (old?.entry === undefined) {
+    const step = stepToBringIn(view, operation, { name, slot: old?.member?.spec.slot, isObsolete: false });
+    // The successor gets the new member list and its vote first. If it has to wait, the cleanup may make room for it.
+    const isReady =
+      step.kind === "Act" && step.action.kind !== "AddLearner" && rejectionOfStep(view, step) === undefined;
+    return isReady ? step : (stepToCleanUpMember(view, old, "Quarantine", why) ?? step);
+  }
+  // A member that crashes has no exit reason while it restarts, so only one that serves or is fenced has recovered.
+  const hasRecovered =
+    (mayServe(old) || old.isFenced) &&
+    !needsClassChange(view, old) &&
+    reasonToReplace(view, old) === undefined;
+  const isObsolete = hasRecovered || (hasSpareVoter(view) && mayRemove(view, old));
+  const step =
+    (isObsolete ? undefined : stepToRemoveFirst(view, operation, old, joiner)) ??
+    stepToBringIn(view, operation, { name, slot: old.member?.spec.slot, isObsolete });
+  // A member that is down leaves first, so that the quorum never grows while a vote is missing.
+  return isPromotion(step) && !mayServe(old) ? stepToRemove(view, old, why) : step;
+}
+
+/** Returns the next step for a successor that does not vote yet, up to its promotion. */
+function stepToBringIn(
+  view: View,
+  operation: Operation,
+  {
+    name,
+    slot = freeSlot(view),
+    isObsolete,
+  }: { readonly name: string; readonly slot: number | undefined; readonly isObsolete: boolean },
+): Step {
+  const { reason: why } = operation;
+  const joiner = findMember(view, name);
+  return (
+    stepToEndJoin(view, operation, name, isObsolete) ??
+    stepToReplaceCorruptLeader(view, why) ??
+    stepToAddLearner(view, name, slot, why) ??
+    (joiner !== undefined && hasCaughtUp(view, joiner) ? stepToPromote(joiner, why) : undefined) ??
+    wait(`waiting for ${name} to catch up`)
+  );
+}
+
+function isPromotion(step: Step): boolean {
+  return step.kind === "Act" && step.action.kind === "PromoteMember";
+}
+
+/** Adds the successor to the client Service, removes the old member, deletes its Pod and object, and quarantines its PVC. */
+function stepAfterPromotion(view: View, joiner: MemberView, old: MemberView | undefined, why: string): Step {
+  const labeling = stepToPromote(joiner, why);
+  if (labeling !== undefined) return labeling;
+  if (old?.entry === undefined)
+    return stepToCleanUpMember(view, old, "Quarantine", why) ?? { kind: "Finish" };
+  // If another voter has failed in the meantime, the next operation is decided for the members as they are.
+  return mayRemove(view, old) ? stepToRemove(view, old, why) : { kind: "Finish", isUndone: true };
+}
+
+/** Removes the old member before its successor has started, if the successor cannot start otherwise. */
+function stepToRemoveFirst(
+  view: View,
+  operation: Operation,
+  old: MemberView,
+  joiner: MemberView | undefined,
+): Step | undefined {
+  if (operation.isAbandoned === true || !mayRemove(view, old)) return undefined;
+  const isInTheWay = joiner !== undefined && holdsRoomOf(view, old, joiner);
+  if (!mayServe(old)) {
+    const isBeyondRepair = needsReplacement(old) || hasLostVolume(old);
+    // A successor would have the same image and resources, so a member that fails for those keeps its place and its data.
+    // So does one whose new Pod may be about to serve.
+    const mayRecover = isStarting(view, old) || (old.problem !== undefined && !isTiedToNode(old));
+    const isBlocking = isBeyondRepair
+      ? joiner !== undefined && lacksRoom(view, joiner)
+      : isInTheWay && !mayRecover;
+    return isBlocking || operation.order === "RemoveFirst"
+      ? stepToRemove(view, old, operation.reason)
+      : undefined;
+  }
+  const { cluster, nowMs } = view.observation;
+  // With a cordoned node, room may return by itself, and the old member's own node may not take the successor.
+  if (!isInTheWay || isInMaintenance(joiner) || view.voters.length < Math.max(3, cluster.spec.replicas))
+    return undefined;
+  if (isWithin(roomWaitMs, operation.startedAt, nowMs) && !isOverdue(view.observation, operation))
+    return undefined;
+  const step = stepToRemove(view, old, operation.reason);
+  const message = `${old.name} is removed before its successor votes, because there is no room for the Pod of ${joiner.name}`;
+  const isRemoval = step.kind === "Act" && step.action.kind === "RemoveMember";
+  return isRemoval ? { ...step, warning: { reason: "RemovingHealthyMember", message } } : step;
+}
+
+/** Returns the next step to give up on the new member with this name, or undefined while it should still join. */
+function stepToEndJoin(
+  view: View,
+  operation: Operation,
+  name: string,
+  isObsolete: boolean,
+): Step | undefined {
+  const { cluster } = view.observation;
+  const joiner = findMember(view, name);
+  if (operation.isAbandoned === true)
+    return stepToRollBackJoin(view, name, "its operation was abandoned") ?? { kind: "Finish" };
+  // The member was removed externally. Its data belongs to the removed ID, so it cannot be added again.
+  if (joiner !== undefined && hasLeft(joiner)) return { kind: "Finish", isUndone: true };
+  const { metadata, spec } = joiner?.member ?? {};
+  const hasOtherClass =
+    spec !== undefined && spec.storage.storageClassName !== cluster.spec.storage.storageClassName;
+  if (
+    isObsolete ||
+    metadata?.deletionTimestamp !== undefined ||
+    (hasOtherClass && joiner?.volume?.bound === undefined)
+  )
+    return { kind: "UpdateOperation", operation: { ...operation, isAbandoned: true } };
+  const { failedJoins = 0 } = cluster.status ?? {};
+  const defect = joiner && defectOf(view, joiner);
+  if (defect !== undefined) {
+    const message = `${name} cannot join: ${defect}`;
+    if (failedJoins < failuresMax.broken) return failJoin(view, operation, message);
+    return wait(
+      `${message}. After ${failedJoins} failed attempts, delete its EtcdLikeMember to try again`,
+      "JoinFailed",
+    );
+  }
+  // Updated Pods may need less room. The pause before the next attempt lets the update begin.
+  const old = operation.type === "Replace" ? findMember(view, operation.member) : undefined;
+  const isWaiting =
+    joiner !== undefined && lacksRoom(view, joiner) && !(old && holdsRoomOf(view, old, joiner));
+  if (isWaiting && stepToUpdate({ ...view, members: view.members.filter(isVoter) })?.kind === "Begin")
+    return failJoin(view, operation, `${name} has no room, so the other members are updated first`);
+  if (!isOverdue(view.observation, operation) || failedJoins >= failuresMax.late) return undefined;
+  return failJoin(
+    view,
+    operation,
+    `${name} did not join in time${joiner?.reason ? `: ${joiner.reason}` : ""}`,
+  );
+}
+
+/** Returns why a new member will never catch up, where another one could. */
+function defectOf(view: View, joiner: MemberView): string | undefined {
+  const { pod, exitReason } = joiner;
+  if (needsReplacement(joiner)) return `it exited with ${exitReason}`;
+  if (hasLostVolume(joiner) || isLosingVolume(joiner)) return "its volume is lost";
+  if (isStuck(view, joiner)) return "its Pod does not terminate";
+  return isTiedToNode(joiner) && view.observation.nowMs - (pod?.createdMs ?? 0) > roomWaitMs
+    ? joiner.reason
+    : undefined;
+}
+
+/** Whether the learner has reached 90% of the leader's commit index, as promotion requires. Removals wait for this. */
+function hasCaughtUp(view: View, learner: MemberView): boolean {
+  const leaderIndex = view.leader?.probe?.raftIndex;
+  return leaderIndex !== undefined && (learner.probe?.raftIndex ?? 0) >= leaderIndex * 0.9;
+}

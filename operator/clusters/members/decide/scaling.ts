@@ -1,0 +1,111 @@
+// Decides which member to add or remove next, on a cluster that has quorum and no member that needs replacing.
+import { begin, type Step, wait } from "../../decide/decision.ts";
+import {
+  compare,
+  hasLeft,
+  isHealthyVoter,
+  isVoter,
+  type MemberView,
+  mayRemove,
+  type View,
+} from "../../decide/view.ts";
+import { needsClassChange } from "../../storage/decide/storage.ts";
+import { beginReplace, freeSlot, learnersOf, needsTwoLearners, newName } from "./joining.ts";
+import { stepToWaitForRetry } from "./retries.ts";
+
+/** Removes what is left of a member that has left, and a learner that is no longer wanted. Both may be in a new member's way. */
+export function stepToRemoveLeftover(view: View): Step | undefined {
+  for (const one of view.members) {
+    const { name, member } = one;
+    const remove = (reason: string) => begin(view.observation, { type: "Remove", member: name, reason });
+    if (hasLeft(one)) return withRemovalWarning(remove("it is no longer in the member list"), [name]);
+    const isUnwanted = member === undefined || member.metadata.deletionTimestamp !== undefined;
+    if (isUnwanted && !isVoter(one))
+      return remove("it does not vote yet, and its EtcdLikeMember was deleted");
+  }
+  return undefined;
+}
+
+/** Finishes a half-done join or removal, as after a lost status.operation, and adds a second learner if one is needed. */
+export function stepToCleanUp(view: View): Step | undefined {
+  const learners = learnersOf(view);
+  const unlisted = view.members.find(({ entry }) => entry === undefined);
+  const unreachable = learners.find(({ probe }) => probe === undefined);
+  const isWaitingForSecond =
+    learners.length === 1 && unreachable?.pod === undefined && needsTwoLearners(view);
+  if (isWaitingForSecond && unlisted === undefined) return stepToAdd(view);
+  const pending = isWaitingForSecond ? unlisted : (unreachable ?? learners[0] ?? unlisted);
+  if (pending === undefined) return undefined;
+  return (
+    stepToRemoveLeftover(view) ??
+    begin(view.observation, { type: "Add", member: pending.name, reason: "it was about to join" })
+  );
+}
+
+export function withRemovalWarning(step: Step, names: readonly string[]): Step {
+  const message =
+    `${names.join(", ")} left the member list without a request of the operator: look for an etcdctl member remove, ` +
+    "for example in the pre-upgrade hook of a Helm chart";
+  return { ...step, warning: { reason: "MemberRemovedExternally", message } };
+}
+
+export function stepToScale(view: View): Step | undefined {
+  const { replicas } = view.observation.cluster.spec;
+  const count = view.members.length;
+  if (count < replicas) {
+    const unhealthy = view.members.find((one) => !isHealthyVoter(one));
+    if (unhealthy !== undefined)
+      return wait(`not adding a member while ${unhealthy.name} is not healthy: ${unhealthy.reason}`);
+    return stepToAdd(view);
+  }
+  if (count === replicas || replicas === 0) return undefined;
+  const leaving = view.members.toSorted(removalOrder(view))[0];
+  if (leaving === undefined) return undefined;
+  if (!mayRemove(view, leaving)) {
+    return wait(`removing ${leaving.name} would lose quorum`, "NotSafe");
+  }
+  return begin(view.observation, {
+    type: "Remove",
+    member: leaving.name,
+    reason: `spec.replicas is ${replicas} and the member count is ${count}`,
+  });
+}
+
+export function stepToAdd(view: View): Step {
+  const reason =
+    `spec.replicas is ${view.observation.cluster.spec.replicas} and the member count is ` +
+    `${view.members.length}`;
+  return (
+    stepToWaitForRetry(view) ??
+    begin(view.observation, { type: "Add", member: newName(view, freeSlot(view)), reason })
+  );
+}
+
+/** Replaces one member whose PVC has another StorageClass than the spec, the leader last. */
+export function stepToChangeStorageClass(view: View): Step | undefined {
+  const { storage, updateStrategy } = view.observation.cluster.spec;
+  const [next] = view.members
+    .filter((one) => needsClassChange(view, one))
+    .toSorted((a, b) => Number(a.isLeader) - Number(b.isLeader));
+  if (next === undefined || updateStrategy.type === "OnDelete") return undefined;
+  const unhealthy = view.members.find((one) => !isHealthyVoter(one));
+  if (unhealthy !== undefined)
+    return wait(
+      `not moving ${next.name} to the new StorageClass while ${unhealthy.name} is not healthy: ${unhealthy.reason}`,
+    );
+  return beginReplace(view, next, `spec.storage.storageClassName is ${storage.storageClassName}`);
+}
+
+/** Orders members for removal: unhealthy ones first, then followers, then those that share a node, then the highest slot. */
+function removalOrder(view: View): (a: MemberView, b: MemberView) => number {
+  const colocatedCount = (one: MemberView) =>
+    view.members.filter(
+      (other) => other.pod?.nodeName !== undefined && other.pod.nodeName === one.pod?.nodeName,
+    ).length;
+  return (a, b) =>
+    Number(a.health === "Healthy") - Number(b.health === "Healthy") ||
+    Number(a.isLeader) - Number(b.isLeader) ||
+    colocatedCount(b) - colocatedCount(a) ||
+    (b.member?.spec.slot ?? 0) - (a.member?.spec.slot ?? 0) ||
+    compare(a.name, b.name);
+}

@@ -1,0 +1,151 @@
+// Keeps each member's Pod in place and up to date: the rolling update, and the Pods that are missing or do not work.
+import type { Operation } from "../../../api/cluster-status.ts";
+import { jwtKeyRefOf } from "../../../model/secret-copies.ts";
+import { isUsable } from "../../../model/volumes.ts";
+import { act, begin, type Step, wait } from "../../decide/decision.ts";
+import { isStarting, waitForQuorum } from "../../decide/outage.ts";
+import { rejectionOfStep } from "../../decide/rejected-steps.ts";
+import {
+  findMember,
+  isLosingVolume,
+  isVoter,
+  type MemberView,
+  mayRestart,
+  mustTransferLeadership,
+  type View,
+} from "../../decide/view.ts";
+import { checkNewQuotaFits } from "../../storage/decide/quota.ts";
+import { reasonToReplace } from "./healing.ts";
+import { stepToMoveLeader } from "./leaving.ts";
+import { podBlockerOf } from "./pod-preconditions.ts";
+import { holdsRoomOf, lacksRoom } from "./room.ts";
+
+/** Members that all respond, but have had no leader for this long, are not in an ordinary election. */
+const electionMsMax = 30_000;
+
+/** Immediately replaces outdated Pods whose members do not serve, because the new spec may fix them. It needs no quorum. */
+export function* stepsToReplaceBrokenPods(view: View): Generator<Step> {
+  const { observation, members, templateHash } = view;
+  const { spec, status } = observation.cluster;
+  if (spec.updateStrategy.type === "OnDelete" && status?.clusterId !== undefined) return;
+  for (const one of members) {
+    const { name, member, pod } = one;
+    if (member === undefined || pod === undefined || pod.isTerminating) continue;
+    if (isLosingVolume(one) || !isOutOfService(view, one)) continue;
+    // A Pod that mounts the original JWT Secret instead of the cluster's copy cannot restart once the original is gone.
+    const isCurrent =
+      pod.templateHash === templateHash(name) &&
+      (pod.isIdle !== true || pod.jwtSecret === jwtKeyRefOf(observation.cluster)?.secretName);
+    if (isCurrent || podBlockerOf(observation, name) !== undefined) continue;
+    const why = "its Pod does not serve and does not match the spec";
+    yield act({ kind: "DeletePod", name, uid: pod.uid, isReplaced: true, why });
+  }
+}
+
+/** Whether it is certain that the member's Pod neither serves nor restores a backup, so that stopping it costs nothing. */
+function isOutOfService({ members, hasQuorum, observation }: View, one: MemberView): boolean {
+  const { pod, probe, health, sinceMs } = one;
+  if (pod?.isIdle === true) return true;
+  if (pod?.isRestoring === true || pod?.isReady === true || health === "LoginRefused") return false;
+  const given = observation.probes[one.name];
+  if (probe === undefined) return given?.hasResponded !== false || given.needsVoter !== true;
+  const isLeaderless = !hasQuorum && members.every((each) => each.probe?.isParticipating === false);
+  return isLeaderless && observation.nowMs - sinceMs > electionMsMax;
+}
+
+/** Recreates missing or terminated Pods on the same volumes, which is enough to recover from most failures. */
+export function* stepsToRecreatePods(view: View, operation: Operation | undefined): Generator<Step> {
+  const { members, hasQuorum } = view;
+  const joiner = operation?.type === "Add" ? operation.member : operation?.replacement;
+  const isNew = ({ name, probe, pod }: MemberView) =>
+    probe?.isLearner ?? (name === joiner && pod?.role !== "voter");
+  // Without quorum a learner is of no use, so it gives its room to a voter, and gets a Pod again only after the voters.
+  const waiting = hasQuorum
+    ? undefined
+    : members.find((one) => !isNew(one) && isUsable(one.volume) && lacksRoom(view, one));
+  for (const one of members.toSorted((a, b) => Number(isNew(a)) - Number(isNew(b)))) {
+    const { name, member, pod, volume } = one;
+    // A member that is being removed also gets its Pod back, because it is a voter until it leaves the member list.
+    if (member === undefined || one.isFenced || !isUsable(volume)) continue;
+    // Without quorum the member list is unknown, so every member gets a Pod, which may restore the quorum.
+    const isManaged = hasQuorum && (name === joiner || one.entry === undefined);
+    if (waiting !== undefined && isNew(one)) {
+      const why = `${waiting.name} needs the room to restore quorum`;
+      if (pod !== undefined && holdsRoomOf(view, one, waiting))
+        yield act({ kind: "DeletePod", name, uid: pod.uid, why });
+    } else if (pod?.isTerminating === false && (pod.phase === "Failed" || pod.phase === "Succeeded")) {
+      yield act({ kind: "DeletePod", name, uid: pod.uid, why: `its Pod terminated with phase ${pod.phase}` });
+    } else if (pod === undefined && !isManaged && member.spec.initialCluster !== undefined) {
+      yield act({
+        kind: "CreatePod",
+        member: name,
+        initialClusterState: "existing",
+        why: "the member has no Pod",
+      });
+    }
+  }
+}
+
+export function stepToUpdate(view: View): Step | undefined {
+  const { spec } = view.observation.cluster;
+  const outdated = view.members
+    .filter((one) => one.pod?.isTerminating === false && one.pod.templateHash !== view.templateHash(one.name))
+    .filter((one) => !isBeyondUpdate(view, one))
+    .toSorted(
+      (a, b) =>
+        Number(a.health === "Healthy") - Number(b.health === "Healthy") ||
+        Number(a.isLeader) - Number(b.isLeader),
+    )[0];
+  if (outdated?.pod === undefined || spec.updateStrategy.type === "OnDelete") return undefined;
+  const incompatible = view.members.find((one) => one.exitReason === "UNKNOWN_ENTRY");
+  if (incompatible !== undefined && incompatible.name !== outdated.name) {
+    return wait(`rolling update is stopped: ${incompatible.name} exited with UNKNOWN_ENTRY`, "NotSafe");
+  }
+  const unhealthy = view.members.find((one) => isVoter(one) && one.health !== "Healthy" && one !== outdated);
+  if (unhealthy !== undefined)
+    return wait(`not updating ${outdated.name} while ${unhealthy.name} is not healthy: ${unhealthy.reason}`);
+  if (view.members.some(isLosingVolume)) return undefined;
+  const obstacle = podBlockerOf(view.observation, outdated.name);
+  if (obstacle !== undefined) {
+    return wait(`not updating ${outdated.name}: ${obstacle.message}`, obstacle.reason);
+  }
+  const tooLarge = checkNewQuotaFits(view.observation, outdated);
+  if (tooLarge !== undefined) return tooLarge;
+  if (!mayRestart(view, outdated)) return wait(`restarting ${outdated.name} would lose quorum`, "NotSafe");
+  const { name, pod } = outdated;
+  const reason = "its Pod does not match the spec";
+  const replaced = act({ kind: "DeletePod", name, uid: pod.uid, isReplaced: true, why: reason });
+  // A rejected Pod replacement is retried without an Update operation, unless leadership must be transferred first.
+  const skipsOperation =
+    rejectionOfStep(view, replaced) !== undefined && !mustTransferLeadership(view, outdated);
+  return skipsOperation ? replaced : begin(view.observation, { type: "Update", member: name, reason });
+}
+
+export function stepOfUpdate(view: View, { member: name, reason: why }: Operation): Step {
+  const updated = findMember(view, name);
+  if (updated?.member === undefined) return { kind: "Finish" };
+  // The problem of the new Pod says more than the outage that it has caused.
+  if (!view.hasQuorum && updated.problem === undefined) return waitForQuorum(view);
+  const { pod } = updated;
+  if (view.hasQuorum && isBeyondUpdate(view, updated)) return { kind: "Finish" };
+  if (pod === undefined || pod.isTerminating) return wait(`the Pod of ${name} is being recreated`);
+  if (pod.templateHash !== view.templateHash(name)) {
+    const replaced = act({ kind: "DeletePod", name, uid: pod.uid, isReplaced: true, why });
+    const undone = { kind: "Finish", isUndone: true } as const;
+    if (!mayRestart(view, updated) || podBlockerOf(view.observation, name) !== undefined) return undone;
+    const transfer = stepToMoveLeader(view, updated, why);
+    return transfer ?? (rejectionOfStep(view, replaced) === undefined ? replaced : undone);
+  }
+  if (updated.health === "Healthy") return { kind: "Finish" };
+  return wait(`${name} is not healthy yet: ${updated.reason}`);
+}
+
+/** Whether the member is down and a new Pod is not the remedy, for example because its old Pod is stuck terminating. */
+function isBeyondUpdate(view: View, one: MemberView): boolean {
+  if (one.health === "Healthy") return false;
+  return (
+    one.isFenced ||
+    one.entry === undefined ||
+    (reasonToReplace(view, one) !== undefined && !isStarting(view, one))
+  );
+}

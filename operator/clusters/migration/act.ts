@@ -1,0 +1,96 @@
+// Performs the actions that only a migration needs.
+import { annotations as annotationNames } from "../../api/group.ts";
+import { fieldManager, isGoneOrReplaced, isStatus, type KubeClient } from "../../kube/client.ts";
+import { kinds, resourcePath } from "../../kube/objects.ts";
+import { must, never } from "../../lib/assert.ts";
+import { secondTime } from "../../lib/time.ts";
+import type { Observation } from "../../model/observation.ts";
+import { ownerOf } from "../../model/owner.ts";
+import { checkPodOf, sourceSnapshotOf } from "../../render/migration.ts";
+import { aliasServiceOf } from "../../render/objects.ts";
+import type { Action } from "../decide/action.ts";
+import { create, done, type Outcome, patch } from "../requests.ts";
+
+export async function actOnMigration(
+  client: KubeClient,
+  observation: Observation,
+  action: Action & {
+    readonly kind: "TakeOverService" | "ScaleStatefulSet" | "CreateCheckPod" | "CreateSnapshot";
+  },
+): Promise<Outcome> {
+  const { namespace } = observation.cluster.metadata;
+  const { name } = action;
+  switch (action.kind) {
+    case "CreateCheckPod":
+      return create(client, kinds.pod, namespace, checkPodOf(observation).pod);
+    case "CreateSnapshot": {
+      const path = resourcePath(kinds.snapshot, { namespace });
+      const body = sourceSnapshotOf(observation, name);
+      await client
+        .request({ method: "POST", path, query: { fieldManager }, body })
+        .catch((error: unknown) => {
+          if (!isStatus(error, 409)) throw error;
+        });
+      return done;
+    }
+    case "ScaleStatefulSet": {
+      const path = resourcePath(kinds.statefulSet, { namespace, name, subresource: "scale" });
+      return retryIfReplaced(
+        patch(client, path, { metadata: { uid: action.uid }, spec: { replicas: action.replicas } }),
+      );
+    }
+    case "TakeOverService":
+      return retryIfReplaced(
+        patch(client, resourcePath(kinds.service, { namespace, name }), takeOverPatchOf(observation, action)),
+      );
+    default:
+      return never(action);
+  }
+}
+
+/** Returns the merge patch that takes over a Service. It keeps the cluster IP, type, node port and other metadata. */
+function takeOverPatchOf(
+  observation: Observation,
+  { name, uid }: { readonly name: string; readonly uid: string },
+) {
+  const { cluster, objects } = observation;
+  const alias = cluster.spec.services.aliases?.find((one) => one.name === name);
+  const wanted = aliasServiceOf(
+    observation,
+    must(alias, "a Service that is taken over is an alias", { name }),
+  );
+  const { selector, ports } = wanted.spec;
+  const found = must(objects[`Service/${name}`], "a Service that is taken over was observed", {
+    name,
+  }).content;
+  const before = Object.keys(found.spec?.selector ?? {});
+  const { labels, annotations } = wanted.metadata;
+  return {
+    metadata: {
+      uid,
+      labels,
+      // Helm and Argo CD would otherwise delete the Service together with the source's chart.
+      annotations: {
+        ...annotations,
+        [annotationNames.writtenAt]: secondTime(observation.nowMs),
+        "helm.sh/resource-policy": "keep",
+        "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
+      },
+      ownerReferences: [ownerOf(cluster)],
+    },
+    spec: {
+      selector: { ...Object.fromEntries(before.map((key) => [key, null])), ...selector },
+      ports,
+    },
+  };
+}
+
+/** The patch carries the UID, so the API server rejects it if the observed object has been replaced. */
+async function retryIfReplaced(attempt: Promise<Outcome>): Promise<Outcome> {
+  try {
+    return await attempt;
+  } catch (error) {
+    if (!isGoneOrReplaced(error)) throw error;
+    return { kind: "NotYet", message: "the object was deleted or replaced" };
+  }
+}

@@ -1,0 +1,354 @@
+// Computes the conditions of a cluster. Ready summarizes them, and is only True when the cluster matches its spec.
+
+import type { ClusterStatus } from "../../../api/cluster-status.ts";
+import type { Condition } from "../../../api/conditions.ts";
+import type { ClusterCondition, ClusterConditionOf } from "../../../api/reasons.ts";
+import { withAdvice } from "../../../model/advice.ts";
+import { nextCondition } from "../../../model/conditions.ts";
+import { migrationOf } from "../../../model/migration.ts";
+import { quorumOf } from "../../../model/quorum.ts";
+import { isOverdue } from "../../../model/time-limits.ts";
+import { authConditionOf } from "../../accounts/decide/auth.ts";
+import { bindingsConditionOf } from "../../accounts/decide/bindings.ts";
+import { isBackgroundAction } from "../../decide/action.ts";
+import type { Step } from "../../decide/decision.ts";
+import { adviceOn, isRestartPlanned, isStarting, isStopping, outageOf } from "../../decide/outage.ts";
+import { rejectionOfStep } from "../../decide/rejected-steps.ts";
+import {
+  findMember,
+  hasLeft,
+  isHealthyVoter,
+  isLosingVolume,
+  isVoter,
+  type MemberView,
+  type View,
+} from "../../decide/view.ts";
+import { missingSecretOf } from "../../migration/decide/secret-copies.ts";
+import { objectsConditionOf } from "../../objects/decide/objects.ts";
+import { historyConditionOf } from "../../storage/decide/history.ts";
+import { quotaConditionOf } from "../../storage/decide/quota.ts";
+import { storageConditionOf } from "../../storage/decide/storage.ts";
+import type { CertificatesReport } from "../../tls/decide/certificates.ts";
+import { archiveConditionOf } from "./backups.ts";
+import { accessConditionOf } from "./client-access.ts";
+import { plausibilityConditionOf } from "./plausibility.ts";
+import { versionsConditionOf } from "./versions.ts";
+
+/** Returns status.conditions. `step` is the step that the conditions describe. */
+export function conditionsOf(
+  view: View,
+  step: Step,
+  status: ClusterStatus,
+  report: CertificatesReport,
+): readonly Condition[] {
+  const { cluster, nowMs } = view.observation;
+  const available = availableOf(view, step, status);
+  const progressing = progressingOf(view, step, status);
+  const degraded = degradedOf(view, report);
+  const isComplete =
+    status.clusterId !== undefined &&
+    migrationOf(cluster) === undefined &&
+    view.members.length === cluster.spec.replicas &&
+    view.members.every(isHealthyVoter);
+  const updated = updatedOf(view, status);
+  // With OnDelete, and while paused, the user decides when members are updated.
+  const isOutdated =
+    !updated.isTrue &&
+    view.members.length > 0 &&
+    cluster.spec.updateStrategy.type !== "OnDelete" &&
+    !cluster.spec.paused;
+  const objects = objectsConditionOf(view);
+  const auth = authConditionOf(view);
+  // Users who wait for Ready rely on authentication being enforced.
+  const isAuthMissing = cluster.spec.auth?.enabled !== undefined && auth.some(({ isTrue }) => !isTrue);
+  const versions = versionsConditionOf(view);
+  const isReady =
+    available.isTrue === true &&
+    versions.isTrue &&
+    !progressing.isTrue &&
+    !degraded.isTrue &&
+    (objects.isTrue || objects.reason === "Changed") &&
+    !isAuthMissing &&
+    !isOutdated &&
+    (isComplete || (cluster.spec.paused && view.healthyVoters === view.voters.length));
+  const firstProblem = [
+    !versions.isTrue && versions,
+    migrationOf(cluster) !== undefined && (status.clusterId === undefined || available.isTrue) && progressing,
+    !available.isTrue && available,
+    progressing.isTrue && progressing,
+    degraded.isTrue && degraded,
+    !objects.isTrue && objects,
+    isAuthMissing && auth[0],
+    isOutdated && { ...updated, message: [updated.message, progressing.message].filter(Boolean).join(": ") },
+  ].find((update) => update !== false);
+  const updates: readonly ClusterCondition[] = [
+    available,
+    progressing,
+    degraded,
+    {
+      type: "Ready",
+      isTrue: isReady,
+      reason: firstProblem?.reason ?? (isReady ? "Ready" : "Incomplete"),
+      message: firstProblem?.message ?? (isReady ? "all members are healthy" : "members are missing"),
+    },
+    updated,
+    versions,
+    ...auth,
+    ...certificatesReadyOf(report),
+    storageConditionOf(view),
+    quotaConditionOf(view),
+    accessConditionOf(view),
+    survivesDrainOf(view),
+    objects,
+    bindingsConditionOf(view),
+    ...historyConditionOf(view),
+    ...plausibilityConditionOf(view.observation),
+    ...archiveConditionOf(view.observation, status),
+    {
+      type: "Paused",
+      isTrue: cluster.spec.paused,
+      reason: cluster.spec.paused ? "Paused" : "Active",
+      message: cluster.spec.paused ? "spec.paused is set: the operator only updates the status" : "",
+    },
+  ];
+  return updates.map(({ type, isTrue, reason, message }) => {
+    const value = isTrue === undefined ? "Unknown" : isTrue ? "True" : "False";
+    return nextCondition(cluster, { type, status: value, reason, message }, nowMs);
+  });
+}
+
+function availableOf(view: View, step: Step, status: ClusterStatus): ClusterConditionOf<"Available"> {
+  const type = "Available";
+  const { cluster } = view.observation;
+  // No member list is trusted before the cluster ID has been written.
+  if (status.clusterId === undefined || cluster.status?.clusterId === undefined) {
+    const problem = problemOf(view, step);
+    const why = problem === undefined ? "" : `: ${problem.message}`;
+    return { type, isTrue: false, reason: "Bootstrapping", message: `the cluster is not formed yet${why}` };
+  }
+  if (isStopping(view) && !(cluster.spec.paused && view.hasQuorum)) {
+    return {
+      type,
+      isTrue: false,
+      reason: "Hibernated",
+      message: "spec.replicas is 0: the cluster is hibernated",
+    };
+  }
+  for (const raised of view.observation.memberList?.alarms ?? []) {
+    const reason = writeBlockingAlarms.get(raised.alarm);
+    const message = `the cluster rejects writes: ${alarmSourceOf(raised)} raised the ${raised.alarm} alarm`;
+    if (reason !== undefined) return { type, isTrue: false, reason, message };
+  }
+  if (!view.hasQuorum) {
+    const outage = outageOf(view);
+    const isUnknown = outage.reason === "LoginRefused" || view.members.some(({ isCutOff }) => isCutOff);
+    return { type, isTrue: isUnknown ? undefined : false, ...outage };
+  }
+  // During a migration, the members of the source vote too.
+  const wanted = migrationOf(cluster) === undefined ? cluster.spec.replicas : 0;
+  const count = Math.max(view.voters.length, wanted);
+  const message = `${view.healthyVoters} of ${count} voters are healthy, and a quorum is ${quorumOf(view.voters.length)}`;
+  const late = view.members.filter((one) => isVoter(one) && one.health !== "Healthy");
+  if (isRestartPlanned(view) && late.some((one) => isStarting(view, one)))
+    return { type, isTrue: true, reason: "Restarting", message };
+  return {
+    type,
+    isTrue: true,
+    reason: view.healthyVoters < count ? "QuorumDegraded" : "QuorumHealthy",
+    message,
+  };
+}
+
+const operationReasons = {
+  Bootstrap: "Bootstrapping",
+  Add: "ScalingOut",
+  Replace: "ReplacingMember",
+  Remove: "ScalingIn",
+  Update: "Updating",
+  Defragment: "Defragmenting",
+  Adopt: "Adopting",
+  Restore: "Restoring",
+  Fence: "Fencing",
+} as const;
+
+function progressingOf(view: View, step: Step, status: ClusterStatus): ClusterConditionOf<"Progressing"> {
+  const type = "Progressing";
+  const { operation } = status;
+  const problem = problemOf(view, step);
+  if (problem !== undefined) return { type, isTrue: false, ...problem };
+  if (operation !== undefined && !(step.kind === "Idle" && isStopping(view))) {
+    const message = `${operation.type} ${operation.member}: ${operation.message ?? operation.reason}`;
+    // A defragmentation has its own timeout per member.
+    if (isOverdue(view.observation, operation) && operation.type !== "Defragment")
+      return { type, isTrue: false, reason: "DeadlineExceeded", message };
+    return { type, isTrue: true, reason: operationReasons[operation.type], message };
+  }
+  if (step.kind === "Migrate") {
+    return {
+      type,
+      isTrue: true,
+      reason: "Migrating",
+      message: `the migration is in phase ${step.migration.phase}`,
+    };
+  }
+  if (step.kind === "Wait" && step.reason === "Waiting") {
+    const reason = migrationOf(view.observation.cluster) === undefined ? "Waiting" : "Migrating";
+    return { type, isTrue: true, reason, message: step.message };
+  }
+  // The next reconcile follows immediately, and may begin the next operation.
+  if (step.kind === "Finish")
+    return { type, isTrue: true, reason: "Acting", message: "an operation has finished" };
+  if (step.kind === "Act" && isBackgroundAction(step.action)) {
+    return { type, isTrue: false, reason: "Idle", message: step.action.why };
+  }
+  if (step.kind === "Act") return { type, isTrue: true, reason: "Acting", message: step.action.why };
+  return { type, isTrue: false, reason: "Idle", message: "" };
+}
+
+/** Returns the problem that needs a user's attention, if any. */
+function problemOf(
+  view: View,
+  step: Step,
+): Pick<ClusterConditionOf<"Progressing">, "reason" | "message"> | undefined {
+  const rejected = rejectionOfStep(view, step);
+  if (step.kind === "Act" && rejected !== undefined) {
+    return {
+      reason: rejected.reason,
+      message: withAdvice(`${step.action.why}: ${rejected.message}`, rejected.reason),
+    };
+  }
+  if (step.kind !== "Wait" || step.reason === "Paused") return undefined;
+  if (step.reason === "MigrationPaused") return { reason: step.reason, message: step.message };
+  if (step.reason !== "Waiting") return { reason: "Blocked", message: step.message };
+  const stuck = view.members.find(({ problem }) => problem !== undefined);
+  if (stuck?.problem === undefined) return undefined;
+  return {
+    reason: stuck.problem.reason,
+    message: withAdvice(`${stuck.name}: ${stuck.problem.message}`, stuck.problem.reason),
+  };
+}
+
+/** Maps each alarm that makes members reject writes to its condition reason. */
+const writeBlockingAlarms = new Map([
+  ["NOSPACE", "AlarmNoSpace"],
+  ["CORRUPT", "AlarmCorrupt"],
+] as const) as ReadonlyMap<string, "AlarmNoSpace" | "AlarmCorrupt">;
+
+/** Names the member that raised an alarm, for messages. Member ID 0 means no particular member. */
+function alarmSourceOf({ memberId }: { readonly memberId: string }): string {
+  return memberId === "0" ? "members" : `member ${memberId}`;
+}
+
+function degradedOf(view: View, { problems }: CertificatesReport): ClusterConditionOf<"Degraded"> {
+  const type = "Degraded";
+  const alarm = view.observation.memberList?.alarms[0];
+  if (alarm !== undefined) {
+    const reason = writeBlockingAlarms.get(alarm.alarm) ?? "Alarm";
+    return { type, isTrue: true, reason, message: `${alarmSourceOf(alarm)} raised ${alarm.alarm}` };
+  }
+  const missing = missingSecretOf(view.observation);
+  if (missing !== undefined) return { type, isTrue: true, reason: "SecretMissing", message: missing };
+  const { members, observation } = view;
+  const losing = members.filter(isLosingVolume).map(({ name }) => name);
+  if (losing.length > 0) {
+    const message = `the PVCs of ${losing.join(", ")} are being deleted: do not delete these Pods before the operator has replaced them`;
+    return {
+      type,
+      isTrue: true,
+      reason: "VolumeDeleted",
+      message: [message, ...unhealthyOf(view)].join(". "),
+    };
+  }
+  const unhealthy = unhealthyOf(view);
+  if (unhealthy.length > 0)
+    return { type, isTrue: true, reason: "MemberUnhealthy", message: unhealthy.join(", ") };
+  const { member, replacement } = observation.cluster.status?.operation ?? {};
+  const isVacant =
+    replacement !== undefined && ![member, replacement].some((name) => isVoter(findMember(view, name)));
+  if (isVacant && view.hasQuorum)
+    return {
+      type,
+      isTrue: true,
+      reason: "MemberMissing",
+      message: `${member} has left, and ${replacement} does not vote yet`,
+    };
+  if (problems.length > 0)
+    return { type, isTrue: true, reason: "CertificateProblem", message: problems.join("; ") };
+  return { type, isTrue: false, reason: "AllHealthy", message: "" };
+}
+
+/** Describes each member that is not healthy although it should be, with what a user can do about it. */
+function unhealthyOf(view: View): readonly string[] {
+  if (isStopping(view)) return [];
+  return view.members
+    .filter((one) => one.health !== "Healthy" && !isDownAsPlanned(view, one))
+    .map((one) => {
+      const { name, health, reason, pod } = one;
+      const isKept =
+        view.observation.cluster.spec.updateStrategy.type === "OnDelete" &&
+        pod !== undefined &&
+        pod.templateHash !== view.templateHash(name);
+      const text = adviceOn(view, one, reason);
+      return `${name} is ${health} (${text}${isKept ? "; its Pod is outdated, and with OnDelete you have to delete it" : ""})`;
+    });
+}
+
+/** Whether the member is joining, leaving or restarting because the operator wants that, and has no problem. */
+function isDownAsPlanned(view: View, one: MemberView): boolean {
+  const { type, member, replacement, isPreparing } = view.observation.cluster.status?.operation ?? {};
+  const isNamed = one.name === member || one.name === replacement;
+  const isGone = view.hasQuorum
+    ? hasLeft(one)
+    : one.exitReason === "REMOVED" || one.volume?.isQuarantined === true;
+  if ((isNamed && isGone) || (type === "Restore" && !isNamed && isPreparing !== true)) return true;
+  if (one.problem !== undefined || one.exitReason !== undefined) return false;
+  if (one.health === "Lagging" && !view.hasQuorum && outageOf(view).reason === "Restarting") return true;
+  // A new member has no time limit here, because it may have much data to copy.
+  const isNew = view.hasQuorum
+    ? !isVoter(one)
+    : one.name === replacement || (isNamed && /Bootstrap|Add|Restore/.test(type ?? ""));
+  // A restore may have taken the place of an update.
+  const isRestarted = isRestartPlanned(view) || type === "Restore" || (isNamed && type === "Update");
+  return isNew || (isStarting(view, one) && isRestarted);
+}
+
+function certificatesReadyOf({
+  certificates,
+  problems,
+  isComplete,
+}: CertificatesReport): readonly ClusterConditionOf<"CertificatesReady">[] {
+  const type = "CertificatesReady";
+  if (certificates === undefined) return [];
+  if (problems.length > 0) return [{ type, isTrue: false, reason: "Problem", message: problems.join("; ") }];
+  if (!isComplete)
+    return [{ type, isTrue: false, reason: "Issuing", message: "certificates are being issued" }];
+  return [{ type, isTrue: true, reason: "Valid", message: "all certificates exist and are valid" }];
+}
+
+/** Reports whether a node drain causes downtime. The PDB lets a sole member be evicted, so that drains never hang. */
+function survivesDrainOf({ observation, voters }: View): ClusterConditionOf<"SurvivesDrain"> {
+  const type = "SurvivesDrain";
+  const count = Math.max(voters.length, observation.cluster.spec.replicas);
+  if (count !== 1)
+    return {
+      type,
+      isTrue: true,
+      reason: "SeveralMembers",
+      message: "node drains evict one member at a time",
+    };
+  const message =
+    "draining the node of the only member makes the cluster unavailable until the member runs on " +
+    "another node; a cluster of three members stays available";
+  return { type, isTrue: false, reason: "OneMember", message };
+}
+
+function updatedOf(view: View, status: ClusterStatus): ClusterConditionOf<"AllMembersUpdated"> {
+  const type = "AllMembersUpdated";
+  const isUpdated = status.updatedReplicas === view.members.length && view.members.length > 0;
+  return {
+    type,
+    isTrue: isUpdated,
+    reason: isUpdated ? "Updated" : "Outdated",
+    message: `${status.updatedReplicas} of ${view.members.length} members are up to date`,
+  };
+}

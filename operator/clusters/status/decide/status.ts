@@ -1,0 +1,303 @@
+// Computes the cluster's status for a decision. The status is written before the action runs, so the operation in
+// progress is always recorded. The status also stays accurate while members are down.
+
+import type { ClusterStatus, MemberStatus } from "../../../api/cluster-status.ts";
+import { labels } from "../../../api/group.ts";
+import { plainLine } from "../../../lib/plain-text.ts";
+import { isWithin, secondTime } from "../../../lib/time.ts";
+import { isJoined, joinedPhases } from "../../../model/migration.ts";
+import { clusterTokenOf } from "../../../model/names.ts";
+import { creationTimeOf } from "../../../model/restore-order.ts";
+import { revisionCeilingOf } from "../../../model/revisions.ts";
+import { hasTls } from "../../../model/tls-names.ts";
+import { accountsPlanOf } from "../../accounts/decide/accounts.ts";
+import { bindingStatusOf } from "../../accounts/decide/bindings.ts";
+import { creationRecordOf } from "../../bootstrap/decide/record.ts";
+import type { Decision, Step } from "../../decide/decision.ts";
+import { interruptionRecordOf } from "../../decide/outage.ts";
+import {
+  displayNameOf,
+  findMember,
+  isHealthyVoter,
+  type MemberView,
+  mayServe,
+  quorumText,
+  type View,
+} from "../../decide/view.ts";
+import { isRequested } from "../../members/decide/healing.ts";
+import { retryRecordOf } from "../../members/decide/retries.ts";
+import { migrationRecordOf } from "../../migration/decide/migration-start.ts";
+import { aliasRecordOf } from "../../objects/decide/objects.ts";
+import { compactionRecordOf } from "../../storage/decide/history.ts";
+import { quotaRecordOf } from "../../storage/decide/quota.ts";
+import { needsClassChange, storageRecordOf } from "../../storage/decide/storage.ts";
+import { certificatesReportOf } from "../../tls/decide/certificates.ts";
+import { backupStatusOf } from "./backups.ts";
+import { accessRecordOf } from "./client-access.ts";
+import { conditionsOf } from "./conditions.ts";
+import { lowestVersionsOf, releaseOf } from "./versions.ts";
+
+const waitMs = 2_000;
+/** Faster polling early in operations that start a member, because no watch event signals that the member is serving. */
+const fastPoll = { waitMs: 400, windowMs: 60_000, types: ["Bootstrap", "Add", "Replace"] };
+const idleRequeueMs = 10_000;
+const hourMs = 3_600_000;
+// The minimum interval between status writes that only change lastProbeTime.
+const heartbeatIntervalMs = 60_000;
+
+export function statusOf(
+  view: View,
+  step: Step,
+  { reported, templateHash }: { readonly reported: Step; readonly templateHash: (member: string) => string },
+): Decision {
+  const { cluster, nowMs } = view.observation;
+  const before = cluster.status ?? {};
+  const recorded = recordOf(view, step);
+  const report = certificatesReportOf(view.observation);
+  const accounts = accountsPlanOf(view.observation);
+  const members = view.members.slice(0, 20).map((one) => memberStatusOf(view, one));
+  const updated = view.members.filter(
+    (one) => one.pod?.templateHash === templateHash(one.name) && !needsClassChange(view, one),
+  ).length;
+  const withoutConditions: ClusterStatus = {
+    observedGeneration: cluster.metadata.generation ?? 0,
+    replicas: view.members.length,
+    readyReplicas: view.members.filter((one) => one.health === "Healthy").length,
+    updatedReplicas: updated,
+    ...(view.hasQuorum
+      ? { votingMembers: view.voters.length, learners: view.learners.length, quorum: quorumText(view) }
+      : recorded.clusterId === undefined
+        ? {}
+        : lastKnownQuorum(before, view)),
+    selector: `${labels.cluster}=${cluster.metadata.name}`,
+    operator: view.observation.settings.operator,
+    clusterToken:
+      (step.kind === "RecordClusterId" ? step.clusterToken : undefined) ??
+      before.clusterToken ??
+      clusterTokenOf(cluster),
+    ...storageRecordOf(view),
+    ...quotaRecordOf(view, step),
+    ...accessRecordOf(view, step),
+    ...creationRecordOf(view.observation, step),
+    ...aliasRecordOf(view),
+    ...(view.leader === undefined ? {} : { leader: displayNameOf(view.leader).slice(0, 253) }),
+    ...lowestVersionsOf(members, before),
+    ...settledVersionOf(view, updated),
+    ...probeTimeOf(before, nowMs),
+    members,
+    ...(report.certificates === undefined ? {} : { certificates: report.certificates }),
+    ...recorded,
+    ...migrationRecordOf(view, step),
+    ...(before.secretCopies === undefined ? {} : { secretCopies: before.secretCopies }),
+    ...backupStatusOf(view.observation),
+    ...bindingStatusOf(view.observation),
+    ...compactionRecordOf(view),
+    ...plaintextMembersOf(view),
+    ...(accounts.record === undefined ? {} : { accounts: accounts.record }),
+  };
+  const conditions = conditionsOf(view, reported, withoutConditions, report);
+  return {
+    status: { ...withoutConditions, conditions },
+    action: step.kind === "Act" ? step.action : undefined,
+    step,
+    accounts: accounts.reports,
+    requeueAfterMs: step.kind === "Idle" ? idleRequeueMs : step.kind === "Wait" ? waitMsOf(view, step) : 0,
+  };
+}
+
+/** Returns the part of the status that must not be lost, such as the cluster ID, the operation and the replacement history. */
+function recordOf(view: View, step: Step): Partial<ClusterStatus> {
+  const { cluster, nowMs } = view.observation;
+  const before = cluster.status ?? {};
+  const clusterId = clusterIdOf(before, step);
+  const operation =
+    step.kind === "Begin" || step.kind === "UpdateOperation"
+      ? step.operation
+      : step.kind === "Finish" || (step.kind === "RejectRestore" && step.uid === before.operation?.runUid)
+        ? undefined
+        : before.operation && withMessage(before.operation, step);
+  const begun = step.kind === "Begin" ? step.operation.type : undefined;
+  const assignsName = begun === "Bootstrap" || begun === "Add" || begun === "Replace" || begun === "Restore";
+  const defragmentedAt = begun === "Defragment" ? secondTime(nowMs) : before.defragmentedAt;
+  const replacedAt = [...new Set([...(before.replacedAt ?? []), ...healingTimeOf(view, step)])]
+    .filter((at) => isWithin(hourMs, at, nowMs))
+    .slice(-20);
+  const lastRestore = lastRestoreOf(view, step);
+  const revisionCeiling = revisionCeilingOf(view.observation);
+  return {
+    ...(clusterId === undefined ? {} : { clusterId }),
+    ...(operation === undefined ? {} : { operation }),
+    incarnations: (before.incarnations ?? 0) + (assignsName ? 1 : 0),
+    ...(replacedAt.length === 0 ? {} : { replacedAt }),
+    ...(defragmentedAt === undefined ? {} : { defragmentedAt }),
+    ...(lastRestore === undefined ? {} : { lastRestore }),
+    ...(before.restored === undefined ? {} : { restored: before.restored }),
+    ...(revisionCeiling === undefined ? {} : { revisionCeiling }),
+    ...retryRecordOf(view, step),
+    ...interruptionRecordOf(view.observation),
+  };
+}
+
+/** Returns status.clusterId after the step. A migration sets the source's ID when it joins, and clears it on abort. */
+function clusterIdOf({ clusterId }: ClusterStatus, step: Step): string | undefined {
+  if (step.kind === "RecordClusterId") return step.clusterId;
+  if (step.kind !== "Migrate" || step.migration.phase === "Completed") return clusterId;
+  return joinedPhases.includes(step.migration.phase) ? step.migration.clusterId : undefined;
+}
+
+/** Returns the start time of an automatic replacement once its step removes the old member. Attempts that fail do not count. */
+function healingTimeOf(view: View, step: Step): readonly string[] {
+  const { cluster } = view.observation;
+  const { operation } = cluster.status ?? {};
+  const isRemoval =
+    step.kind === "Act" && step.action.kind === "RemoveMember" && step.action.member === operation?.member;
+  const old = isRemoval ? findMember(view, operation?.member) : undefined;
+  if (operation === undefined || old === undefined) return [];
+  // A migration replaces a failed member by removing it first.
+  if (operation.type === "Remove" && isJoined(cluster)) return [operation.startedAt];
+  return operation.type === "Replace" && !isRequested(old) && !mayServe(old) ? [operation.startedAt] : [];
+}
+
+function plaintextMembersOf({ observation, members }: View): Pick<ClusterStatus, "plaintextMembers"> {
+  const plaintext = members.filter(({ pod }) => pod?.isPlaintext === true).map(({ name }) => name);
+  return hasTls(observation.cluster, "client") && plaintext.length > 0
+    ? { plaintextMembers: plaintext.slice(0, 20) }
+    : {};
+}
+
+function lastRestoreOf({ observation }: View, step: Step): ClusterStatus["lastRestore"] {
+  const { cluster, nowMs, restores } = observation;
+  const { operation, lastRestore: before } = cluster.status ?? {};
+  const completedAt = secondTime(nowMs);
+  if (step.kind === "RejectRestore") {
+    const { name, uid, message: refusal } = step;
+    return { name, uid, completedAt, refusal, ...(before?.createdAt && { createdAt: before.createdAt }) };
+  }
+  if (step.kind === "Finish" && operation?.runUid !== undefined && operation.isAbandoned !== true) {
+    const { run: name = "", runUid: uid, runCreatedAt, startedAt } = operation;
+    // Older operators did not record runCreatedAt. If the EtcdLikeRestore is gone too, the start time is used.
+    const createdAt = runCreatedAt ?? creationTimeOf(restores, uid) ?? startedAt;
+    return { name, uid, completedAt, createdAt };
+  }
+  return before;
+}
+
+function withMessage(operation: NonNullable<ClusterStatus["operation"]>, step: Step) {
+  const { message: _, isPreparing, ...rest } = operation;
+  return {
+    ...rest,
+    ...(isPreparing === true && !endsPreparation(operation, step) ? { isPreparing } : {}),
+    ...(step.kind === "Wait" ? { message: plainLine(step.message).slice(0, 1_024) } : {}),
+  };
+}
+
+/** Whether this restore step stops the old members or starts the new member, after which the old members stay down. */
+function endsPreparation({ member }: NonNullable<ClusterStatus["operation"]>, step: Step): boolean {
+  if (step.kind !== "Act") return false;
+  const { action } = step;
+  return action.kind === "DeletePods" || (action.kind === "CreatePod" && action.member === member);
+}
+
+function memberStatusOf(view: View, one: MemberView): MemberStatus {
+  const { probe, entry, pod } = one;
+  const before = view.observation.cluster.status?.members?.find((each) => each.name === one.name);
+  const id = probe?.memberId ?? entry?.id ?? before?.id;
+  const role =
+    entry === undefined ? undefined : entry.isLearner ? "Learner" : one.isLeader ? "Leader" : "Follower";
+  const alarms = (view.observation.memberList?.alarms ?? [])
+    .filter((each) => each.memberId === id)
+    .map((each) => each.alarm)
+    .toSorted();
+  const release = releaseOf(view, one);
+  // The last known revision is kept while the member is down, in case a restore uses its volume.
+  const revision =
+    probe?.revision === undefined ? before?.revision : debounced(before?.revision, probe.revision);
+  return {
+    name: one.name,
+    ...(id === undefined ? {} : { id }),
+    ...(pod?.nodeName === undefined ? {} : { nodeName: pod.nodeName }),
+    ...(role === undefined ? {} : { role }),
+    health: one.health,
+    ...(one.reason === "" ? {} : { reason: plainLine(one.reason).slice(0, 256) }),
+    since: secondTime(one.sinceMs),
+    ...(release === undefined ? {} : { release }),
+    ...(revision === undefined ? {} : { revision }),
+    ...(probe === undefined
+      ? {}
+      : {
+          version: probe.version,
+          // Sizes and indexes change constantly, so the status shows approximate values.
+          ...memberStatsOf(view, before, probe),
+        }),
+    ...(alarms.length === 0 ? {} : { alarms }),
+  };
+}
+
+/**
+ * Returns a member's sizes and indexes. Small changes are ignored, so that a busy cluster does not cause constant
+ * status writes. Without quorum the index is exact, because a user may need it to choose the member to restore from.
+ */
+function memberStatsOf(
+  { hasQuorum, observation }: View,
+  before: MemberStatus | undefined,
+  probe: NonNullable<MemberView["probe"]>,
+): Pick<
+  MemberStatus,
+  "dbSizeBytes" | "dbInUseBytes" | "raftIndex" | "lastLogTerm" | "lastLogIndex" | "seenAt"
+> {
+  const seen = {
+    dbSizeBytes: debounced(before?.dbSizeBytes, probe.dbSizeBytes),
+    dbInUseBytes: debounced(before?.dbInUseBytes, probe.dbInUseBytes),
+    raftIndex: hasQuorum ? debounced(before?.raftIndex, probe.raftIndex) : probe.raftIndex,
+    ...(probe.lastLog === undefined || hasQuorum
+      ? {}
+      : { lastLogTerm: probe.lastLog.term, lastLogIndex: probe.lastLog.index }),
+  };
+  const isSame =
+    before?.seenAt !== undefined &&
+    before.dbSizeBytes === seen.dbSizeBytes &&
+    before.dbInUseBytes === seen.dbInUseBytes &&
+    before.raftIndex === seen.raftIndex &&
+    before.lastLogTerm === seen.lastLogTerm &&
+    before.lastLogIndex === seen.lastLogIndex;
+  return { ...seen, seenAt: isSame ? before.seenAt : secondTime(observation.nowMs) };
+}
+
+function debounced(old: number | undefined, now: number): number {
+  return old !== undefined && Math.abs(now - old) <= Math.max(1_000, old * 0.1) ? old : now;
+}
+
+function lastKnownQuorum(before: ClusterStatus, view: View): Partial<ClusterStatus> {
+  if (before.votingMembers === undefined) return {};
+  const needed = Math.floor(before.votingMembers / 2) + 1;
+  const responding = view.members.filter((one) => one.probe !== undefined && !one.probe.isLearner).length;
+  return {
+    votingMembers: before.votingMembers,
+    ...(before.learners === undefined ? {} : { learners: before.learners }),
+    quorum: `${Math.min(responding, needed - 1)}/${needed} (+0)`,
+  };
+}
+
+function settledVersionOf({ observation, members }: View, updated: number): Partial<ClusterStatus> {
+  const { spec, status } = observation.cluster;
+  const isSettled = updated > 0 && updated === members.length && members.every(isHealthyVoter);
+  const settledVersion = isSettled ? spec.version : status?.settledVersion;
+  return settledVersion === undefined ? {} : { settledVersion };
+}
+
+function probeTimeOf(before: ClusterStatus, nowMs: number): Partial<ClusterStatus> {
+  const last = before.lastProbeTime;
+  if (last !== undefined && isWithin(heartbeatIntervalMs, last, nowMs)) return { lastProbeTime: last };
+  return { lastProbeTime: secondTime(nowMs) };
+}
+
+function waitMsOf(
+  { observation: { cluster, nowMs } }: View,
+  { reason }: Step & { readonly kind: "Wait" },
+): number {
+  if (reason === "MigrationPaused") return idleRequeueMs;
+  const { type = "", startedAt = "" } = cluster.status?.operation ?? {};
+  return fastPoll.types.includes(type) && isWithin(fastPoll.windowMs, startedAt, nowMs)
+    ? fastPoll.waitMs
+    : waitMs;
+}
