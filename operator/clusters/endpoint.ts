@@ -43,3 +43,17 @@ export function sourceEndpointOf(
     ...(logins.length === 0 ? {} : { logins }),
   };
 }
+
+/** Returns the endpoint of a member that has quorum, preferably the leader. It skips the member named `except`. */
+export function quorumEndpoint(observation: Observation, except?: string): Endpoint {
+  const participating = Object.entries(observation.probes)
+    .map(([name, probe]) => ({ name, probe }))
+    .filter(({ name, probe }) => probe.hasResponded && probe.isParticipating && name !== except)
+    .toSorted((a, b) => leaderRank(b.probe) - leaderRank(a.probe));
+  const best = must(participating[0], "a change of members is decided with a quorum in reach");
+  return endpointOf(observation, best.name);
+}
+
+function leaderRank(probe: Observation["probes"][string] | undefined): number {
+  return probe?.hasResponded === true && probe.leaderId === probe.memberId ? 1 : 0;
+}

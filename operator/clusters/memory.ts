@@ -14,6 +14,8 @@ const heartbeatAgeMaxMs = 15 * 60_000;
 interface ClusterMemory {
   /** The rejected actions, oldest first. */
   readonly rejections?: readonly RejectedAction[];
+  /** The wall-clock time at which the members rejected the last action, because a voter is down. */
+  readonly unhealthyAtMs?: number;
   /** The other operator's name and lastProbeTime, and the monotonic time at which this operator first saw them. */
   readonly heartbeat?: { readonly text: string; readonly sinceMs: number };
 }
@@ -27,6 +29,14 @@ export class ReconcileMemory {
     const rejections =
       rejection === undefined ? others : [...others, { action, ...rejection }].slice(-rejectionsMax);
     this.#remember(metadata.uid, rejections.length === 0 ? {} : { rejections });
+  }
+
+  recordUnhealthy({ metadata: { uid } }: Cluster, unhealthyAtMs: number): void {
+    this.#remember(uid, { ...this.#clusters.get(uid), unhealthyAtMs });
+  }
+
+  unhealthyAtMsOf({ metadata }: Cluster): number | undefined {
+    return this.#clusters.get(metadata.uid)?.unhealthyAtMs;
   }
 
   rejectionsOf({ metadata }: Pick<Cluster, "metadata">): readonly RejectedAction[] {

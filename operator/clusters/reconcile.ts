@@ -14,30 +14,30 @@ import type { ClusterStatus } from "../api/cluster-status.ts";
 import { archiveFinalizer, memberFinalizer } from "../api/group.ts";
 import { isGoneOrReplaced, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
-import { type Rejection, rejectionOf } from "../kube/rejection.ts";
 import { must } from "../lib/assert.ts";
 import { canonical } from "../lib/canonical.ts";
 import { describeError } from "../lib/log.ts";
 import { isWithin } from "../lib/time.ts";
-import { MemberError } from "../member/port.ts";
-import { conditionOf } from "../model/conditions.ts";
+import { definedOf } from "../model/defined.ts";
 import { blocksDeletion } from "../model/migration.ts";
 import type { Cluster, Defrag, Member } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
 import { isOwnedBy } from "../model/owner.ts";
 import { deleteBinding } from "./accounts/bindings.ts";
 import { reportsWithoutCluster, writeAccountStatuses } from "./accounts/status.ts";
-import { type ActPorts, perform } from "./act.ts";
-import { type Action, actionKeyOf, isCertificateAction, isDestructive, memberOf } from "./decide/action.ts";
+import { type ActPorts, attempt } from "./act.ts";
+import type { Action } from "./decide/action.ts";
+import { isDestructive } from "./decide/action-table.ts";
 import { decide } from "./decide/decide.ts";
-import type { Decision, Step } from "./decide/decision.ts";
+import type { ClusterEvent, Decision } from "./decide/decision.ts";
 import { hasOwnFinalizer, updateFinalizers } from "./finalizers.ts";
-import { compareMembers, type ObservePorts, observe } from "./observe.ts";
+import { compareMembers } from "./migration/observe.ts";
+import { type ObservePorts, observe } from "./observe.ts";
 import type { RemainingObjects } from "./readers.ts";
 import { patchStatus } from "./requests.ts";
 import { stopMembers, warnUnarchived } from "./restore/last-writes.ts";
 import type { ClusterState } from "./state.ts";
-import { memberStatusesOf } from "./status/decide/member-status.ts";
+import { nearQuotaEventsOf } from "./status/decide/events.ts";
 import { statusWithoutCluster } from "./storage/decide/defragment.ts";
 
 export interface ReconcilePorts extends ObservePorts, ActPorts {
@@ -47,14 +47,9 @@ export interface ReconcilePorts extends ObservePorts, ActPorts {
   readonly readFresh: (namespace: string, name: string) => Promise<ClusterState>;
   /** Reads the remaining objects of a cluster that is gone according to the caches. */
   readonly readRemainingObjects: (namespace: string, name: string) => Promise<RemainingObjects>;
-  readonly onAction: (cluster: Cluster, action: ActionSummary, result: "success" | "error") => void;
 }
 
-type ActionSummary = Pick<Action, "kind" | "why"> & { readonly member: string | undefined };
-
 const notYetRetryMs = 1_000;
-/** Members count a peer as connected only after 5 s, and may reject a membership change until then. */
-const connectionsSettleMs = 10_000;
 const rejectedRetryMs = 10_000;
 const otherOperatorRetryMs = 30_000;
 /** How long failed requests are retried during a cluster's deletion, before its finalizers are removed anyway. */
@@ -87,15 +82,18 @@ export async function reconcile(
   if (other !== undefined) return otherOperatorRetryMs;
   if (cached.cluster !== undefined && (await updateFinalizers(ports, cached.cluster))) return 0;
   await releaseMembers(ports, membersOfPreviousCluster(cached));
+  // Status changes are computed against the stored object, because `observe` has already updated its copy's status.
+  let stored = must(cached.cluster, "a cluster that is not gone exists");
+  const record = (events: Iterable<ClusterEvent>) => {
+    for (const event of events) ports.recordEvent(stored, event);
+  };
   let observation = await observe(ports, cached);
-  reportNearQuotaSteps(ports, observation);
+  record(nearQuotaEventsOf(observation));
   let decision = decide(observation);
   if (decision.step.kind === "Wait" && decision.step.needsComparison === true) {
     observation = { ...observation, comparison: await compareMembers(ports, observation) };
     decision = decide(observation);
   }
-  // Status changes are computed against the stored object, because `observe` has already updated its copy's status.
-  let stored = must(cached.cluster, "a cluster that is not gone exists");
   if (needsUncachedRead(decision)) {
     const fresh = await ports.readFresh(namespace, name);
     if (isGone(fresh)) return 0;
@@ -104,17 +102,17 @@ export async function reconcile(
       ...(await observe(ports, { ...fresh, deliveries: cached.deliveries ?? [] })),
       comparison: isSame ? observation.comparison : undefined,
     };
-    reportNearQuotaSteps(ports, observation);
+    record(nearQuotaEventsOf(observation));
     decision = decide(observation);
     stored = fresh.cluster ?? stored;
   }
   const cluster = await writeStatus(ports, stored, decision.status);
   if (cluster === undefined) return 0;
-  for (const { member, status } of memberStatusesOf(observation, decision.status)) {
+  for (const { member, status } of decision.members) {
     await patchStatus(ports.client, kinds.member, member, status);
   }
   await writeAccountStatuses(ports, decision.accounts);
-  emitEvents(ports, stored, decision);
+  record(decision.events);
   if (decision.action === undefined) return decision.requeueAfterMs;
   // A binding is rendered from the original observation, because the new status may no longer record its password.
   const isBinding = decision.action.kind === "WriteBinding";
@@ -146,81 +144,13 @@ async function finalize(ports: ReconcilePorts, cluster: Cluster): Promise<number
 }
 
 async function act(ports: ReconcilePorts, observation: Observation, action: Action): Promise<number> {
-  const summary = { kind: action.kind, why: action.why, member: memberOf(action) };
-  try {
-    const outcome = await perform(ports, observation, action);
-    ports.onAction(observation.cluster, summary, "success");
-    ports.memory.recordRejection(observation.cluster, actionKeyOf(action), undefined);
-    if (action.kind === "ChangeAccounts") {
-      const { accounts: _, ...status } = observation.cluster.status ?? {};
-      const accounts = action.record === undefined ? {} : { accounts: action.record };
-      await writeStatus(ports, observation.cluster, { ...status, ...accounts });
-    }
-    if (outcome.kind === "Done") {
-      if (outcome.warning !== undefined)
-        ports.recordEvent(observation.cluster, { type: "Warning", ...outcome.warning });
-      return 0;
-    }
-    const operation = observation.cluster.status?.operation;
-    const old = observation.cluster.status?.members?.find(({ name }) => name === operation?.member);
-    const isReplacing = operation?.order === "LearnerFirst" && old?.health !== "Healthy";
-    if (
-      outcome.kind === "Unhealthy" &&
-      isReplacing &&
-      haveConnectionsSettled(observation, operation.startedAt)
-    ) {
-      // Strict reconfiguration checks reject a learner while a voter is down, so that voter is removed first.
-      const status = {
-        ...observation.cluster.status,
-        operation: { ...operation, order: "RemoveFirst" as const },
-      };
-      await writeStatus(ports, observation.cluster, status);
-    }
-    return notYetRetryMs;
-  } catch (error) {
-    ports.onAction(observation.cluster, summary, "error");
-    const rejection = reportRejection(ports, observation, action, error);
-    if (isCertificateAction(action) && rejection !== "Known") {
-      const message = `${action.why}: ${describeError(error)}`;
-      ports.recordEvent(observation.cluster, { type: "Warning", reason: "CertificateFailed", message });
-    }
-    // A rejection is retried at a fixed interval, because exponential backoff would delay the repair of members.
-    if (rejection !== "None") return rejectedRetryMs;
-    throw error;
-  }
-}
-
-/** Whether enough time has passed since the operation started, and since a member became healthy, for a rejection to be final. */
-function haveConnectionsSettled({ cluster, nowMs }: Observation, startedAt: string): boolean {
-  const healthy = cluster.status?.members?.filter(({ health }) => health === "Healthy") ?? [];
-  const times = [startedAt, ...healthy.map(({ since }) => since)];
-  return !times.some((time) => isWithin(connectionsSettleMs, time, nowMs));
-}
-
-/**
- * Records a rejection, which the status reports from the next reconcile until the action succeeds. Returns `None` for an error
- * that may be transient, and `Known` if the same rejection occurred before.
- */
-function reportRejection(
-  ports: ReconcilePorts,
-  { cluster, rejections = [] }: Observation,
-  action: Action,
-  error: unknown,
-): "None" | "Known" | "New" {
-  const rejection = rejectionOf(error) ?? rejectionOfAuthChange(action, error);
-  const actionKey = actionKeyOf(action);
-  ports.memory.recordRejection(cluster, actionKey, rejection);
-  if (rejection === undefined) return "None";
-  if (rejections.some((one) => one.action === actionKey && one.reason === rejection.reason)) return "Known";
-  const message = `${action.why}: ${rejection.message}`;
-  ports.recordEvent(cluster, { type: "Warning", reason: rejection.reason, message });
-  return "New";
-}
-
-/** Treats a failed auth change as a rejection, as it would fail again. Other failed member RPCs count as transient. */
-function rejectionOfAuthChange(action: Action, error: unknown): Rejection | undefined {
-  if (action.kind !== "ChangeAccounts" || !(error instanceof MemberError)) return undefined;
-  return { reason: "Refused", message: error.message };
+  const outcome = await attempt(ports, observation, action);
+  // A rejection is retried at a fixed interval, because exponential backoff would delay the repair of members.
+  if (outcome.kind !== "Done") return outcome.kind === "Rejected" ? rejectedRetryMs : notYetRetryMs;
+  const { cluster } = observation;
+  if (outcome.statusChange !== undefined)
+    await writeStatus(ports, cluster, definedOf({ ...cluster.status, ...outcome.statusChange }));
+  return 0;
 }
 
 /** Returns another operator that manages the cluster. Two operators would undo each other's work forever. */
@@ -300,84 +230,5 @@ async function writeStatus(
   } catch (error) {
     if (isStatus(error, 404, 409)) return undefined;
     throw error;
-  }
-}
-
-/** Whether the Wait step describes a problem that the Progressing condition does not report yet. */
-function isUnreported(cluster: Cluster, { reason, message }: Step & { readonly kind: "Wait" }): boolean {
-  if (reason === "Waiting" || reason === "Paused" || reason === "MigrationPaused") return false;
-  // The Available condition has its own Event, which is not repeated whenever another member responds or stops.
-  if (reason === "QuorumLost" || reason === "MembersUnreachable") return false;
-  return conditionOf(cluster, "Progressing")?.message !== message;
-}
-
-const nearQuotaEvents = {
-  compaction: ["CompactedNearQuota", "compacted the oldest history"],
-  defragmentation: ["DefragmentedNearQuota", "defragmented its database"],
-  disarm: ["DisarmedNoSpace", "disarmed a NOSPACE alarm"],
-} as const;
-
-function reportNearQuotaSteps(ports: ReconcilePorts, { cluster, probes }: Observation): void {
-  for (const [name, probe] of Object.entries(probes)) {
-    for (const { step, count } of (probe.hasResponded && probe.nearQuotaSteps) || []) {
-      const [reason, what] = nearQuotaEvents[step];
-      ports.recordEvent(cluster, {
-        type: "Normal",
-        reason,
-        message: `${name} ${what} (${count} in total since it started)`,
-      });
-    }
-  }
-}
-
-/** Emits Events for changes, such as an operation that started or ended, or a condition that changed its status. */
-function emitEvents(ports: ReconcilePorts, cluster: Cluster, { status, step }: Decision): void {
-  if (step.warning !== undefined) ports.recordEvent(cluster, { type: "Warning", ...step.warning });
-  if (step.kind === "Begin") {
-    const { type, member, reason } = step.operation;
-    ports.recordEvent(cluster, { type: "Normal", reason: `${type}Started`, message: `${member}: ${reason}` });
-  } else if (step.kind === "Finish" && cluster.status?.operation !== undefined) {
-    const { type, member, isAbandoned } = cluster.status.operation;
-    const reason = `${type}${isAbandoned === true || step.isUndone === true ? "Abandoned" : "Finished"}`;
-    ports.recordEvent(cluster, { type: "Normal", reason, message: member });
-  } else if (step.kind === "Migrate" && step.migration.phase !== cluster.status?.migration?.phase) {
-    const { phase } = step.migration;
-    ports.recordEvent(cluster, {
-      type: "Normal",
-      reason: `Migration${phase}`,
-      message: `the migration is in phase ${phase}`,
-    });
-  } else if (step.kind === "Wait" && isUnreported(cluster, step)) {
-    ports.recordEvent(cluster, { type: "Warning", reason: step.reason, message: step.message });
-  }
-  if (step.kind === "Act" && step.action.kind === "RotateAuthority") {
-    ports.recordEvent(cluster, { type: "Normal", reason: "RotatingAuthority", message: step.action.why });
-  } else if (step.kind === "Act" && step.action.kind === "IssueCertificate") {
-    ports.recordEvent(cluster, { type: "Normal", reason: "IssuingCertificate", message: step.action.why });
-  }
-  for (const { name, missingOriginal } of status.secretCopies ?? []) {
-    const before = cluster.status?.secretCopies?.find((one) => one.name === name);
-    if (missingOriginal === undefined || missingOriginal === before?.missingOriginal) continue;
-    const message = `Secret ${missingOriginal} was deleted. The cluster is not affected, because it uses the copy ${name}`;
-    ports.recordEvent(cluster, { type: "Warning", reason: "OriginalSecretDeleted", message });
-  }
-  for (const { type, status: now, reason, message } of status.conditions ?? []) {
-    if (type === "SpecPlausible" && now === "False" && message !== conditionOf(cluster, type)?.message)
-      ports.recordEvent(cluster, { type: "Warning", reason, message });
-    const before = conditionOf(cluster, type);
-    const hasWorsened = type === "Available" && now !== "True" && reason !== before?.reason;
-    if (before === undefined || (before.status === now && !hasWorsened)) continue;
-    // Available only returns to Bootstrapping after an aborted migration, which has a separate Event.
-    if (type === "Available" && reason !== "Bootstrapping") {
-      const isFine = now === "True" || reason === "Hibernated" || reason === "Restarting";
-      ports.recordEvent(cluster, { type: isFine ? "Normal" : "Warning", reason, message });
-    } else if (type === "AuthReady") {
-      // Without a quorum the users cannot be listed, which the Available condition reports.
-      const isFine =
-        now === "True" || reason === "Changing" || (reason === "Unknown" && status.leader === undefined);
-      ports.recordEvent(cluster, { type: isFine ? "Normal" : "Warning", reason: `Auth${reason}`, message });
-    } else if ((type === "Degraded" && now === "True") || (type === "HistoryCompacted" && now === "False")) {
-      ports.recordEvent(cluster, { type: "Warning", reason, message });
-    }
   }
 }

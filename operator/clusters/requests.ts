@@ -1,4 +1,6 @@
 // Idempotent writes to Kubernetes objects: repeating one, or sending it late, has no further effect.
+
+import type { ClusterStatus } from "../api/cluster-status.ts";
 import { annotations, labels } from "../api/group.ts";
 import { fieldManager, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
 import {
@@ -10,6 +12,8 @@ import {
 } from "../kube/objects.ts";
 import { nameTaken, rejectionOf } from "../kube/rejection.ts";
 import { amountOf } from "../lib/quantity.ts";
+import type { Members } from "../member/port.ts";
+import type { Cluster } from "../model/objects.ts";
 import { isOwnedBy } from "../model/owner.ts";
 import type { Pvc } from "./state.ts";
 
@@ -18,10 +22,30 @@ import type { Pvc } from "./state.ts";
  * `Unhealthy` that the cluster accepts no new member while a voter is down.
  */
 export type Outcome =
-  | { readonly kind: "Done"; readonly warning?: { readonly reason: string; readonly message: string } }
+  | {
+      readonly kind: "Done";
+      readonly warning?: { readonly reason: string; readonly message: string };
+      readonly statusChange?: StatusChange;
+    }
   | { readonly kind: "NotYet" | "Unhealthy"; readonly message: string };
 
+/** The fields of the cluster's status to set. Undefined removes a field. */
+type StatusChange = { readonly [Field in keyof ClusterStatus]?: ClusterStatus[Field] | undefined };
+
 export const done: Outcome = { kind: "Done" };
+
+export interface MemberPorts {
+  readonly client: KubeClient;
+  readonly members: Members;
+}
+
+/** Returns functions that address objects in the cluster's namespace by name. */
+export function inNamespaceOf(client: KubeClient, { metadata: { namespace } }: Cluster) {
+  const at = (resource: Resource, name: string) => resourcePath(resource, { namespace, name });
+  const patchIfPresent = (resource: Resource, name: string, body: object) =>
+    ignoreGone(patch(client, at(resource, name), body));
+  return { namespace, at, patchIfPresent };
+}
 
 /** Creates the object. Throws a NameTaken error if another owner's object has the name. */
 export async function create(

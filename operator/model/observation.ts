@@ -16,40 +16,58 @@ import type { OutdatedCopy } from "./secret-copies.ts";
 import type { Restore, Snapshot } from "./snapshot-objects.ts";
 import type { VolumeRecord } from "./volume-record.ts";
 
-export interface Observation {
+export interface Observation extends MemberFacts, TlsFacts, AccountFacts, MigrationFacts, RestoreFacts {
   /** The wall-clock time. */
   readonly nowMs: number;
   /** The identity of this operator instance. */
   readonly holder: string;
   readonly cluster: Cluster;
-  /** The members that this cluster object owns, matched by its UID. */
-  readonly members: readonly Member[];
-  /** The names of deleted members whose objects are only kept by other controllers' finalizers. */
-  readonly finalizedMemberNames: readonly string[];
-  /** The members of a previous cluster with the same name. */
-  readonly foreignMembers: readonly string[];
+  /** The cluster as it is stored, if `cluster` has a newer status. */
+  readonly storedCluster?: Cluster;
   /** The objects of a previous cluster with this name that have lost their owner, and that this cluster adopts. */
   readonly orphans?: readonly Orphan[];
   /** The names of this cluster's Secrets whose labels were removed. */
   readonly unlabelledSecrets?: readonly string[];
   /** The EtcdLikeDefrags whose clusterRef names this cluster. */
   readonly defrags: readonly Defrag[];
-  /** All snapshots in the namespace. */
-  readonly snapshots: readonly Snapshot[];
-  /** The EtcdLikeRestores whose clusterRef names this cluster. */
-  readonly restores: readonly Restore[];
-  readonly pods: readonly PodFact[];
   readonly volumes: readonly VolumeFact[];
+  /** The Services, PodDisruptionBudgets and NetworkPolicies under the names that this cluster uses, keyed by KIND/NAME. */
+  readonly objects: Readonly<Record<string, ObjectFact>>;
+  readonly settings: Settings;
+  /** The schema revision of the installed CRDs; undefined when it could not be read. */
+  readonly crdRevision?: number | undefined;
+  /** The actions that were rejected and have not succeeded since, oldest first. */
+  readonly rejections?: readonly RejectedAction[];
+  /** When the members rejected the last action, because a voter is down. */
+  readonly unhealthyAtMs?: number;
+}
+
+interface MemberFacts {
+  /** The members that this cluster object owns, matched by its UID. */
+  readonly members: readonly Member[];
+  /** The names of deleted members whose objects are only kept by other controllers' finalizers. */
+  readonly finalizedMemberNames: readonly string[];
+  /** The members of a previous cluster with the same name. */
+  readonly foreignMembers: readonly string[];
+  readonly pods: readonly PodFact[];
   /** The probe results, keyed by member name. Members whose Pod has no IP address are omitted. */
   readonly probes: Readonly<Record<string, Probe>>;
   /** The member list from a member with quorum; undefined without quorum. */
   readonly memberList: MemberList | undefined;
-  /** The Services, PodDisruptionBudgets and NetworkPolicies under the names that this cluster uses, keyed by KIND/NAME. */
-  readonly objects: Readonly<Record<string, ObjectFact>>;
+  /** The KV hash of each member, by name. It is only read while a CORRUPT alarm is active. */
+  readonly hashes?: ReadonlyMap<string, string>;
+  /** The zones of the Pods by name, if spec.leadership needs them; undefined when they could not be read. */
+  readonly zones?: Readonly<Record<string, string>> | undefined;
+}
+
+interface TlsFacts {
   /** The TLS Secrets that the operator created for this cluster, and those that its spec names. */
   readonly secrets: readonly SecretFact[];
   /** The operator's TLS credentials, including a private key. Undefined without client TLS, or while it has no certificate. */
   readonly access: MemberAccess | undefined;
+}
+
+interface AccountFacts {
   /** The users that the operator can authenticate as. It uses the first that the members accept. */
   readonly logins: readonly Login[];
   /** The EtcdLikeUsers and EtcdLikeRoles whose clusterRef names this cluster. */
@@ -61,30 +79,31 @@ export interface Observation {
   readonly auth: AuthState | undefined;
   /** Why the users and roles cannot be read. */
   readonly authError?: string;
-  /** The KV hash of each member, by name. It is only read while a CORRUPT alarm is active. */
-  readonly hashes?: ReadonlyMap<string, string>;
-  /** All members' KV hashes at the same revision, by member name. Only read for a Wait step with `needsComparison`. */
-  readonly comparison?: ReadonlyMap<string, HashResult> | undefined;
   /** The binding Secrets that exist, and the certificates that go into them. */
   readonly bindings?: Bindings;
-  /** The cluster that spec.bootstrap.migrateFrom names, until the migration is completed. */
-  readonly source?: SourceFact;
-  /** The addresses that DNS returns for the host name of a migration's trial alias. */
-  readonly trialAddresses?: readonly string[];
   /** Why the key that spec.auth.jwt names cannot be used. */
   readonly jwtProblem?: string;
+}
+
+interface MigrationFacts {
+  /** The cluster that spec.bootstrap.migrateFrom names, until the migration is completed. */
+  readonly source?: SourceFact;
+  /** All members' KV hashes at the same revision, by member name. Only read for a Wait step with `needsComparison`. */
+  readonly comparison?: ReadonlyMap<string, HashResult> | undefined;
+  /** The addresses that DNS returns for the host name of a migration's trial alias. */
+  readonly trialAddresses?: readonly string[];
   readonly outdatedCopies?: readonly OutdatedCopy[];
-  /** The zones of the Pods by name, if spec.leadership needs them; undefined when they could not be read. */
-  readonly zones?: Readonly<Record<string, string>> | undefined;
-  readonly settings: Settings;
-  /** The schema revision of the installed CRDs; undefined when it could not be read. */
-  readonly crdRevision?: number | undefined;
+}
+
+interface RestoreFacts {
+  /** All snapshots in the namespace. */
+  readonly snapshots: readonly Snapshot[];
+  /** The EtcdLikeRestores whose clusterRef names this cluster. */
+  readonly restores: readonly Restore[];
   /** The archive's status, as its controller last computed it; undefined before its first reconcile. */
   readonly archive?: ArchiveStatus | undefined;
   /** The missing Secret or PVC that keeps the first member from restoring its snapshot. */
   readonly brokenReference?: BrokenReference;
-  /** The actions that were rejected and have not succeeded since, oldest first. */
-  readonly rejections?: readonly RejectedAction[];
 }
 
 export type HashResult = { readonly hash: string } | { readonly hash?: undefined; readonly error: string };

@@ -7,10 +7,9 @@ import type * as k8s from "../../lib/manifests.ts";
 import type { AuthChange, PasswordRef } from "../../model/accounts.ts";
 import type { BindingRef } from "../../model/bindings.ts";
 import type { CaPhase } from "../../model/certificates.ts";
-import { type Plane, volumeNameOf } from "../../model/names.ts";
+import type { Plane } from "../../model/names.ts";
 import type { Orphan } from "../../model/observation.ts";
 import type { VolumeRecord } from "../../model/volume-record.ts";
-import { objectKey } from "../../render/objects.ts";
 
 export type Action = { readonly why: string } & (
   | CertificateAction
@@ -142,126 +141,3 @@ export type CertificateAction =
       readonly name: string;
       readonly resourceVersion: string;
     };
-
-export function isCertificateAction(action: Action): action is Action & CertificateAction {
-  switch (action.kind) {
-    case "CreateAuthority":
-    case "RotateAuthority":
-    case "IssueCertificate":
-    case "UpdateTrust":
-      return true;
-    default:
-      return false;
-  }
-}
-
-/** Whether the action is background work that does not count as progress in the cluster's conditions. */
-export function isBackgroundAction(action: Action): boolean {
-  const kinds: readonly Action["kind"][] = [
-    "MakePassword",
-    "CopySecret",
-    "ChangeAccounts",
-    "RecordOnVolume",
-    "WriteBinding",
-    "DeleteBinding",
-  ];
-  return isCertificateAction(action) || kinds.includes(action.kind);
-}
-
-/** Returns a key that is equal for the same kind of action on the same object. */
-export function actionKeyOf(action: Action): string {
-  switch (action.kind) {
-    case "CreateObject":
-    case "ApplyObject":
-      return `${action.kind} ${objectKey(action.object)}`;
-    case "OwnObject":
-    case "LabelObject":
-      return `${action.kind} ${action.object.kind}/${action.object.name}`;
-    case "CreateAuthority":
-    case "RotateAuthority":
-      return `${action.kind} ${action.plane}`;
-    case "CreateVolume":
-    case "CreatePod":
-    case "AddLearner":
-    case "PromoteMember":
-    case "RemoveMember":
-    case "UpdatePeerUrl":
-    case "Defragment":
-      return `${action.kind} ${action.member}`;
-    case "MoveLeader":
-      return `${action.kind} ${action.from}`;
-    case "MakePassword":
-      return `${action.kind} ${action.ref.secret}`;
-    case "WriteBinding":
-    case "DeleteBinding":
-      return `${action.kind} ${action.ref.namespace}/${action.ref.name}`;
-    case "DisarmCorrupt":
-      return `${action.kind} ${action.id}`;
-    case "DeletePods":
-    case "ChangeAccounts":
-      return action.kind;
-    case "DeletePod":
-      return `${action.isReplaced === true ? "ReplacePod" : action.kind} ${action.name}`;
-    default:
-      return `${action.kind} ${action.name}`;
-  }
-}
-
-/** Returns the member that the action concerns, if there is one. */
-export function memberOf(action: Action): string | undefined {
-  switch (action.kind) {
-    case "CreateMember":
-    case "UpdateMember":
-    case "DeleteMember":
-    case "UpdatePod":
-    case "DeletePod":
-      return action.name;
-    case "ResizeVolume":
-    case "UnlabelVolume":
-    case "ClaimVolume":
-    case "LatchVolume":
-    case "RecordOnVolume":
-    case "QuarantineVolume":
-    case "DeleteVolume":
-      return action.name.slice(volumeNameOf("").length);
-    case "MoveLeader":
-      return action.from;
-    default:
-      return "member" in action ? action.member : undefined;
-  }
-}
-
-/** Whether the action deletes something, changes membership or overwrites state, and so needs an uncached read first. */
-export function isDestructive(action: Action): boolean {
-  switch (action.kind) {
-    case "OwnObject":
-    case "ReleaseCluster":
-    case "DeleteAlias":
-    case "TakeOverService":
-    case "ScaleStatefulSet":
-    case "UpdatePeerUrl":
-    case "DeleteMember":
-    case "QuarantineVolume":
-    case "DeleteVolume":
-    case "ClaimVolume":
-    case "DeletePod":
-    case "DeletePods":
-    case "AddLearner":
-    case "PromoteMember":
-    case "RemoveMember":
-    case "MoveLeader":
-    case "CreateDefrag":
-    case "WriteDefrag":
-    case "DeleteDefrag":
-    case "Defragment":
-    case "ChangeAccounts":
-    case "DisarmCorrupt":
-      return true;
-    case "CreatePod":
-      return action.initialClusterState === "new";
-    case "CreateMember":
-      return action.spec.role === "Seed" || action.spec.initialCluster !== undefined;
-    default:
-      return false;
-  }
-}

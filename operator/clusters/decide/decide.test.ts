@@ -212,7 +212,7 @@ test("transfers leadership before the leader's Pod is deleted", () => {
 
 test("after a Pod update was rejected, moves leadership off the member and retries the update without a new operation", () => {
   const rejections = [
-    { action: "ReplacePod c-0", reason: "QuotaExceeded", message: "exceeded quota" },
+    { action: "DeletePod c-0 replaced", reason: "QuotaExceeded", message: "exceeded quota" },
   ] as const;
   const record = {
     type: "Update",

@@ -62,7 +62,7 @@ export function decide(observed: Observation): Decision {
     allowsOtherWork && accounts === undefined
       ? stepToWriteBinding(view, { isClusterIdle: tried.kind === "Idle" })
       : undefined;
-  return statusOf(view, binding ?? tried, { reported, templateHash: view.templateHash });
+  return statusOf(view, binding ?? tried, { reported, stored: observed.storedCluster ?? observed.cluster });
 }
 
 function nextStep(view: View, postponed: StepRetryQueue): Step {

@@ -1,9 +1,11 @@
 // Declares decisions and steps, with helpers to construct them.
 
 import { type ClusterStatus, type Operation, operationReasonMax } from "../../api/cluster-status.ts";
+import type { MemberObjectStatus } from "../../api/member.ts";
 import type { Migration } from "../../api/migration-status.ts";
 import { plainLine } from "../../lib/plain-text.ts";
 import { secondTime } from "../../lib/time.ts";
+import type { Member } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
 import type { AccountReport } from "../accounts/decide/accounts.ts";
 import type { Action } from "./action.ts";
@@ -16,8 +18,18 @@ export interface Decision {
   readonly step: Step;
   /** The statuses for the EtcdLikeUser and EtcdLikeRole objects. */
   readonly accounts: readonly AccountReport[];
+  /** The EtcdLikeMembers whose status is out of date. */
+  readonly members: readonly { readonly member: Member; readonly status: MemberObjectStatus }[];
+  /** The Events to record once the status is written. */
+  readonly events: readonly ClusterEvent[];
   /** The delay until the next reconcile if nothing changes; 0 requeues immediately. */
   readonly requeueAfterMs: number;
+}
+
+export interface ClusterEvent {
+  readonly type: "Normal" | "Warning";
+  readonly reason: string;
+  readonly message: string;
 }
 
 /** The next step towards the desired state. Only one step is taken at a time. `warning` becomes an Event. */

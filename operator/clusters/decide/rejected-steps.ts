@@ -1,6 +1,6 @@
 // Handles actions that the API server or the members rejected before, and that are still pending.
 import type { RejectedAction } from "../../model/observation.ts";
-import { actionKeyOf } from "./action.ts";
+import { actionKeyOf } from "./action-table.ts";
 import type { Step } from "./decision.ts";
 import type { View } from "./view.ts";
 

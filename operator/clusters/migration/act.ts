@@ -1,4 +1,5 @@
 // Performs the actions that only a migration needs.
+
 import { annotations as annotationNames } from "../../api/group.ts";
 import { fieldManager, isGoneOrReplaced, isStatus, type KubeClient } from "../../kube/client.ts";
 import { kinds, resourcePath } from "../../kube/objects.ts";
@@ -6,21 +7,26 @@ import { must, never } from "../../lib/assert.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { Observation } from "../../model/observation.ts";
 import { ownerOf } from "../../model/owner.ts";
+import { copyNameOf } from "../../model/secret-copies.ts";
 import { checkPodOf, sourceSnapshotOf } from "../../render/migration.ts";
 import { aliasServiceOf } from "../../render/objects.ts";
-import type { Action } from "../decide/action.ts";
+import type { ActionOn } from "../decide/action-table.ts";
 import { create, done, type Outcome, patch } from "../requests.ts";
+import { writeCopy } from "./secret-copies.ts";
 
 export async function actOnMigration(
   client: KubeClient,
   observation: Observation,
-  action: Action & {
-    readonly kind: "TakeOverService" | "ScaleStatefulSet" | "CreateCheckPod" | "CreateSnapshot";
-  },
+  action: ActionOn<"migration">,
 ): Promise<Outcome> {
   const { namespace } = observation.cluster.metadata;
   const { name } = action;
   switch (action.kind) {
+    case "CopySecret": {
+      const { cluster, outdatedCopies = [] } = observation;
+      const copy = outdatedCopies.find(({ purpose }) => copyNameOf(cluster, purpose) === action.name);
+      return writeCopy(client, cluster, must(copy, "a Secret that is copied was read"));
+    }
     case "CreateCheckPod":
       return create(client, kinds.pod, namespace, checkPodOf(observation).pod);
     case "CreateSnapshot": {

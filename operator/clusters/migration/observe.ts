@@ -6,15 +6,17 @@ import type { MigrationSpec } from "../../api/migration-spec.ts";
 import { sourceMembersMax } from "../../api/migration-status.ts";
 import { isStatus, type KubeClient } from "../../kube/client.ts";
 import { kinds, resourcePath } from "../../kube/objects.ts";
+import { must } from "../../lib/assert.ts";
 import type * as k8s from "../../lib/manifests.ts";
 import { MemberError, type Members, type ProbeResult } from "../../member/port.ts";
-import { checkPodNameOf, isEndpointUrl, sourceEntriesOf } from "../../model/migration.ts";
+import { checkPodNameOf, isEndpointUrl, migrationOf, sourceEntriesOf } from "../../model/migration.ts";
 import { externalMemberNameOf } from "../../model/names.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type {
   CheckPodFact,
   Login,
   MemberList,
+  Observation,
   SourceAuth,
   SourceFact,
   StatefulSetFact,
@@ -22,15 +24,15 @@ import type {
 import { containerOf, type Pod, problemOfPod, unschedulableText } from "../../model/pod-problems.ts";
 import { caProblemOf } from "../../pki/read.ts";
 import { agentContainer } from "../../render/agent-job.ts";
+import { trialAliasOf, trialHostOf } from "../../render/aliases.ts";
 import { readJwt } from "../accounts/jwt.ts";
-import { sourceEndpointOf } from "../endpoint.ts";
+import { endpointOf, sourceEndpointOf } from "../endpoint.ts";
+import type { MemberPorts } from "../requests.ts";
 import type { SecretReader } from "../secret-reader.ts";
 import { ownerProblemOf, secretFactOf, textOf } from "../tls/secrets.ts";
 import { upgradeHookOf } from "./upgrade-hook.ts";
 
-interface Ports {
-  readonly client: KubeClient;
-  readonly members: Members;
+interface Ports extends MemberPorts {
   readonly secrets: SecretReader;
 }
 
@@ -238,4 +240,31 @@ function checkPodFactOf(pod: Pod): CheckPodFact {
       ? error
       : (unschedulableText(status?.conditions) ?? problemOfPod(pod, agentContainer)?.message),
   };
+}
+
+/** Returns the KV hashes of all responding members. They are cached until the members, goal or phase change. */
+export function compareMembers(
+  { members }: MemberPorts,
+  observation: Observation,
+): Promise<Observation["comparison"]> {
+  const { cluster, probes } = observation;
+  const names = Object.keys(probes).filter((name) => probes[name]?.hasResponded === true);
+  const voter = names.find((name) => probes[name]?.hasResponded === true && probes[name].isParticipating);
+  const loginAt = endpointOf(observation, must(voter, "members are compared with a quorum in reach"));
+  const key = [
+    cluster.metadata.uid,
+    cluster.status?.migration?.since,
+    migrationOf(cluster)?.goal,
+    ...names,
+  ].join();
+  return members.hashAll(
+    key,
+    new Map(names.map((name) => [name, { ...endpointOf(observation, name), loginAt }])),
+  );
+}
+
+/** Resolves the trial alias. A lookup before its name is published would be cached as negative. */
+export async function trialAddressesOf({ members }: MemberPorts, { cluster, pods }: Observation) {
+  const isOnTrial = trialAliasOf(cluster) !== undefined && pods.some(({ role }) => role !== undefined);
+  return isOnTrial ? members.resolve(trialHostOf(cluster)) : undefined;
 }

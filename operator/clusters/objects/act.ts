@@ -2,19 +2,72 @@
 
 import { annotations, labels } from "../../api/group.ts";
 import { fieldManager, isGoneOrReplaced, isStatus, type KubeClient, patchTypes } from "../../kube/client.ts";
-import { appliedResourceOf, type KubeObject, kinds, listByName, resourcePath } from "../../kube/objects.ts";
+import type { Resource } from "../../kube/objects.ts";
+import {
+  appliedKinds,
+  appliedResourceOf,
+  type KubeObject,
+  kinds,
+  listByName,
+  resourcePath,
+} from "../../kube/objects.ts";
 import { rejectionOf } from "../../kube/rejection.ts";
+import { must, never } from "../../lib/assert.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type * as k8s from "../../lib/manifests.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { Observation } from "../../model/observation.ts";
+import { ownerOf } from "../../model/owner.ts";
 import { sliceNameOf } from "../../render/aliases.ts";
 import { minimalObjectOf } from "../../render/objects.ts";
-import { done, ignoreGone, type Outcome, remove } from "../requests.ts";
+import type { ActionOn } from "../decide/action-table.ts";
+import { updateFinalizers } from "../finalizers.ts";
+import { done, ignoreGone, inNamespaceOf, type Outcome, remove } from "../requests.ts";
+import type { LastWritePorts } from "../restore/last-writes.ts";
 import { recreateAlias, recreationTextOf } from "./deleted-alias.ts";
 
+export async function actOnObjects(
+  ports: LastWritePorts,
+  observation: Observation,
+  action: ActionOn<"objects">,
+): Promise<Outcome> {
+  const { client } = ports;
+  const { patchIfPresent } = inNamespaceOf(client, observation.cluster);
+  switch (action.kind) {
+    case "CreateObject":
+      return createObject(ports, observation, action.object);
+    case "ApplyObject":
+      return applyObject(client, observation, action.object, action.uid);
+    case "DeleteAlias":
+      return deleteAlias(client, observation, action);
+    case "ReleaseCluster":
+      await updateFinalizers(ports, observation.cluster, []);
+      return done;
+    case "OwnObject": {
+      const { name, uid, owner = ownerOf(observation.cluster) } = action.object;
+      // The patch carries the UID, so it fails if the object has been replaced.
+      return patchIfPresent(resourceOf(action.object), name, { metadata: { uid, ownerReferences: [owner] } });
+    }
+    case "LabelObject": {
+      const { object, labels: labelSet } = action;
+      return patchIfPresent(resourceOf(object), object.name, { metadata: { labels: labelSet } });
+    }
+    default:
+      return never(action);
+  }
+}
+
+function resourceOf({ kind }: { readonly kind: string }): Resource {
+  const created = [kinds.member, kinds.pod, kinds.pvc, kinds.secret, ...appliedKinds];
+  return must(
+    created.find((one) => one.kind === kind),
+    "objects of this kind are made for clusters",
+    { kind },
+  );
+}
+
 /** Creates a minimal object, which fails if the name is taken, and then applies the remaining fields to it. */
-export async function createObject(
+async function createObject(
   { client, clock }: { readonly client: KubeClient; readonly clock: Clock },
   observation: Observation,
   object: k8s.AppliedObject,
@@ -53,7 +106,7 @@ export async function createObject(
 }
 
 /** Server-side applies the object. The body carries the UID, so the request fails if the object has been replaced. */
-export async function applyObject(
+async function applyObject(
   client: KubeClient,
   { nowMs }: Observation,
   object: k8s.AppliedObject,
@@ -78,7 +131,7 @@ export async function applyObject(
 }
 
 /** Deletes the EndpointSlice first, because the operator only looks for a slice while its Service exists. */
-export async function deleteAlias(
+async function deleteAlias(
   client: KubeClient,
   { cluster }: Observation,
   { name, uid }: { readonly name: string; readonly uid: string },

@@ -1,12 +1,11 @@
 // Gets the last acknowledged write into the continuous archive before all members stop, for a restore or a deletion. The
 // operator fences client writes on every member, and waits until the archiver reports that it has stored everything up to
 // the fence. Nothing is recorded: the fence expires by itself, and an operator that restarts sets it again.
+
 import { labels } from "../../api/group.ts";
-import type { KubeClient } from "../../kube/client.ts";
 import { kinds, resourcePath } from "../../kube/objects.ts";
 import { type Clock, pause } from "../../lib/clock.ts";
 import { describeError } from "../../lib/log.ts";
-import type { Members } from "../../member/port.ts";
 import { archiverReportOf } from "../../model/archiver-report.ts";
 import { hostPort, metricsPort } from "../../model/names.ts";
 import type { Cluster } from "../../model/objects.ts";
@@ -14,19 +13,16 @@ import type { Observation } from "../../model/observation.ts";
 import type { Pod } from "../../model/pod-problems.ts";
 import { versionError } from "../../model/releases.ts";
 import { archiveLabelOf } from "../../render/archive.ts";
+import type { ClusterEvent } from "../decide/decision.ts";
 import { endpointOf } from "../endpoint.ts";
+import type { MemberPorts } from "../requests.ts";
 import { ignoreGone, remove } from "../requests.ts";
 
-export interface LastWritePorts {
-  readonly client: KubeClient;
-  readonly members: Members;
+export interface LastWritePorts extends MemberPorts {
   readonly clock: Clock;
   /** Sends an HTTP GET for the path to ADDRESS:PORT. Resolves to the body, or to undefined on failure. */
   readonly fetchPage: (address: string, path: string) => Promise<string | undefined>;
-  readonly recordEvent: (
-    cluster: Cluster,
-    event: { type: "Normal" | "Warning"; reason: string; message: string },
-  ) => void;
+  readonly recordEvent: (cluster: Cluster, event: ClusterEvent) => void;
 }
 
 /** The timeout for the archiver to catch up, which normally takes about 4 s. It is short as it blocks the reconcile. */

@@ -5,11 +5,11 @@ import { apiVersion, labels, resources } from "../../api/group.ts";
 import type { KubeClient } from "../../kube/client.ts";
 import { type KubeObject, kinds, resourcePath } from "../../kube/objects.ts";
 import { must } from "../../lib/assert.ts";
-import type { Members } from "../../member/port.ts";
 import type { Defrag } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
 import type { Action } from "../decide/action.ts";
 import { endpointOf } from "../endpoint.ts";
+import type { MemberPorts } from "../requests.ts";
 import { ignoreGone, type Outcome, patch } from "../requests.ts";
 import { withOutcome } from "./decide/defragment.ts";
 
@@ -32,7 +32,7 @@ export function defragObject(
 }
 
 export async function defragment(
-  { client, members }: { readonly client: KubeClient; readonly members: Members },
+  { client, members }: MemberPorts,
   observation: Observation,
   { run: name, member }: Action & { kind: "Defragment" },
 ): Promise<Outcome> {

@@ -40,6 +40,8 @@ import { stepToUpdate } from "./updating.ts";
 
 /** How long a new member waits for room, which an autoscaler may provide, before a member that works has to give way. */
 const roomWaitMs = 120_000;
+/** Members count a peer as connected only after 5 s, and may reject a membership change until then. */
+const connectionsSettleMs = 10_000;
 
 export function stepOfAdd(view: View, operation: Operation): Step {
   if (!view.hasQuorum) return waitForQuorum(view);
@@ -112,12 +114,26 @@ export function stepOfReplace(view: View, operation: Operation): Step {
     (mayServe(old) || old.isFenced) &&
     !needsClassChange(view, old) &&
     reasonToReplace(view, old) === undefined;
+  if (rejectsLearner(view, operation, old))
+    return { kind: "UpdateOperation", operation: { ...operation, order: "RemoveFirst" } };
   const isObsolete = hasRecovered || (hasSpareVoter(view) && mayRemove(view, old));
   const step =
     (isObsolete ? undefined : stepToRemoveFirst(view, operation, old, joiner)) ??
     stepToBringIn(view, operation, { name, slot: old.member?.spec.slot, isObsolete });
   // A member that is down leaves first, so that the quorum never grows while a vote is missing.
   return isPromotion(step) && !mayServe(old) ? stepToRemove(view, old, why) : step;
+}
+
+/** Whether strict reconfiguration checks have rejected the learner for good, as they do while a voter is down. */
+function rejectsLearner(
+  { observation, members }: View,
+  { order, startedAt }: Operation,
+  old: MemberView,
+): boolean {
+  const { unhealthyAtMs } = observation;
+  if (unhealthyAtMs === undefined || order !== "LearnerFirst" || old.health === "Healthy") return false;
+  const changedAtMs = members.filter(({ health }) => health === "Healthy").map(({ sinceMs }) => sinceMs);
+  return unhealthyAtMs - Math.max(Date.parse(startedAt), ...changedAtMs) >= connectionsSettleMs;
 }
 
 /** Returns the next step for a successor that does not vote yet, up to its promotion. */

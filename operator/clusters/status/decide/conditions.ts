@@ -10,7 +10,7 @@ import { quorumOf } from "../../../model/quorum.ts";
 import { isOverdue } from "../../../model/time-limits.ts";
 import { authConditionOf } from "../../accounts/decide/auth.ts";
 import { bindingsConditionOf } from "../../accounts/decide/bindings.ts";
-import { isBackgroundAction } from "../../decide/action.ts";
+import { isBackgroundAction } from "../../decide/action-table.ts";
 import type { Step } from "../../decide/decision.ts";
 import { adviceOn, isRestartPlanned, isStarting, isStopping, outageOf } from "../../decide/outage.ts";
 import { rejectionOfStep } from "../../decide/rejected-steps.ts";

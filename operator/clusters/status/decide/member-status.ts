@@ -1,15 +1,17 @@
 // Derives the status of every EtcdLikeMember from the status of its cluster.
+
 import type { ClusterStatus, MemberStatus } from "../../../api/cluster-status.ts";
 import type { MemberObjectStatus } from "../../../api/member.ts";
 import { definedOf } from "../../../model/defined.ts";
 import type { Member } from "../../../model/objects.ts";
 import type { Observation } from "../../../model/observation.ts";
+import type { Decision } from "../../decide/decision.ts";
 
 /** Returns the members whose status is out of date, each with its new status. */
 export function memberStatusesOf(
   { members }: Observation,
   { members: statuses = [] }: ClusterStatus,
-): readonly { readonly member: Member; readonly status: MemberObjectStatus }[] {
+): Decision["members"] {
   return members.flatMap((member) => {
     const reported = statuses.find((one) => one.name === member.metadata.name);
     if (reported === undefined) return [];

@@ -7,6 +7,7 @@ import { plainLine } from "../../../lib/plain-text.ts";
 import { isWithin, secondTime } from "../../../lib/time.ts";
 import { isJoined, joinedPhases } from "../../../model/migration.ts";
 import { clusterTokenOf } from "../../../model/names.ts";
+import type { Cluster } from "../../../model/objects.ts";
 import { creationTimeOf } from "../../../model/restore-order.ts";
 import { revisionCeilingOf } from "../../../model/revisions.ts";
 import { hasTls } from "../../../model/tls-names.ts";
@@ -35,6 +36,8 @@ import { certificatesReportOf } from "../../tls/decide/certificates.ts";
 import { backupStatusOf } from "./backups.ts";
 import { accessRecordOf } from "./client-access.ts";
 import { conditionsOf } from "./conditions.ts";
+import { eventsOf } from "./events.ts";
+import { memberStatusesOf } from "./member-status.ts";
 import { lowestVersionsOf, releaseOf } from "./versions.ts";
 
 const waitMs = 2_000;
@@ -48,7 +51,7 @@ const heartbeatIntervalMs = 60_000;
 export function statusOf(
   view: View,
   step: Step,
-  { reported, templateHash }: { readonly reported: Step; readonly templateHash: (member: string) => string },
+  { reported, stored }: { readonly reported: Step; readonly stored: Cluster },
 ): Decision {
   const { cluster, nowMs } = view.observation;
   const before = cluster.status ?? {};
@@ -57,7 +60,7 @@ export function statusOf(
   const accounts = accountsPlanOf(view.observation);
   const members = view.members.slice(0, 20).map((one) => memberStatusOf(view, one));
   const updated = view.members.filter(
-    (one) => one.pod?.templateHash === templateHash(one.name) && !needsClassChange(view, one),
+    (one) => one.pod?.templateHash === view.templateHash(one.name) && !needsClassChange(view, one),
   ).length;
   const withoutConditions: ClusterStatus = {
     observedGeneration: cluster.metadata.generation ?? 0,
@@ -95,9 +98,14 @@ export function statusOf(
     ...plaintextMembersOf(view),
     ...(accounts.record === undefined ? {} : { accounts: accounts.record }),
   };
-  const conditions = conditionsOf(view, reported, withoutConditions, report);
+  const status = {
+    ...withoutConditions,
+    conditions: conditionsOf(view, reported, withoutConditions, report),
+  };
   return {
-    status: { ...withoutConditions, conditions },
+    status,
+    members: memberStatusesOf(view.observation, status),
+    events: [...eventsOf(stored, status, step)],
     action: step.kind === "Act" ? step.action : undefined,
     step,
     accounts: accounts.reports,

@@ -1,0 +1,20 @@
+// Stops the old members for a restore, unless the Pod of the restored member would be rejected.
+
+import { must } from "../../lib/assert.ts";
+import type { Observation } from "../../model/observation.ts";
+import type { ActionOn } from "../decide/action-table.ts";
+import { dryRunPod } from "../members/pods.ts";
+import { done, type Outcome } from "../requests.ts";
+import { type LastWritePorts, stopMembers } from "./last-writes.ts";
+
+export async function actOnRestore(
+  ports: LastWritePorts,
+  observation: Observation,
+  { pods }: ActionOn<"restore">,
+): Promise<Outcome> {
+  const { member } = must(observation.cluster.status?.operation, "only a restore stops all members");
+  const leaving = pods.map(({ name }) => name);
+  await dryRunPod(ports.client, observation, member, leaving, "new");
+  await stopMembers(ports, observation, pods);
+  return done;
+}
