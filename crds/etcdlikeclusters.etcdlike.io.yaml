@@ -6,7 +6,7 @@ metadata:
   labels:
     servicebinding.io/provisioned-service: "true"
   annotations:
-    etcdlike.io/schema-revision: "22"
+    etcdlike.io/schema-revision: "23"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -1959,7 +1959,7 @@ spec:
                         pattern: ^[0-9a-f]*$
                       nodeName:
                         type: string
-                        description: Name of the node that the member's Pod is scheduled on.
+                        description: Name of the node that the member's Pod is scheduled on, or was scheduled on last.
                         maxLength: 253
                       role:
                         type: string
@@ -2182,7 +2182,7 @@ spec:
                       description: Creation time of the EtcdLikeRestore that the operation belongs to.
                     isPreparing:
                       type: boolean
-                      description: True while the restore has not stopped any member yet. The existing members keep serving.
+                      description: True until a restore stops the existing members, or a bootstrap creates its first Pod.
                     clusterId:
                       type: string
                       description: ID of the deleted cluster whose PVCs are being adopted.
@@ -2192,6 +2192,9 @@ spec:
                       type: string
                       description: Name of the surviving member whose data is being restored.
                       maxLength: 253
+                    isLossless:
+                      type: boolean
+                      description: True if the survivor served with a quorum when it was chosen. The restore then keeps every acknowledged write, or is rejected.
                     startedAt:
                       type: string
                       format: date-time
@@ -2206,6 +2209,9 @@ spec:
                         - LearnerFirst
                         - RemoveFirst
                       description: "Order of a replacement. LearnerFirst: the new member joins before the old one is removed, if it has room. RemoveFirst: the members reject a learner until the failed member is removed."
+                    makesRoom:
+                      type: boolean
+                      description: True while the old member's Pod is stopped, so that its successor's Pod fits.
                     isAbandoned:
                       type: boolean
                       description: True if the operation was abandoned and the joining member is being removed again.
@@ -2376,6 +2382,10 @@ spec:
                       type: string
                       description: Why the restore was rejected, if it was.
                       maxLength: 4096
+                    warning:
+                      type: string
+                      description: Which writes a restore from a survivor may have lost.
+                      maxLength: 1024
                   required:
                     - name
                     - uid

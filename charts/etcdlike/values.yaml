@@ -55,6 +55,9 @@ crds:
 rbac:
   # -- Create the operator's RBAC roles and role bindings.
   create: true
+  # -- Let the operator read the members' Nodes. Without that, it waits for a deleted node as long as for a cordoned one, and
+  # never stops a healthy member to make room for its successor.
+  readNodes: true
 
 serviceAccount:
   # -- Create the operator's service account.

@@ -25,7 +25,9 @@ const memberStatus = object(
   {
     name: name("Name of the member, which is also the name of its EtcdLikeMember and its Pod."),
     id: optional(id("Member ID, in hexadecimal.")),
-    nodeName: optional(name("Name of the node that the member's Pod is scheduled on.")),
+    nodeName: optional(
+      name("Name of the node that the member's Pod is scheduled on, or was scheduled on last."),
+    ),
     role: optional(oneOf(["Leader", "Follower", "Learner"], { description: "Raft role of the member." })),
     health: oneOf(
       ["Healthy", "Starting", "Unreachable", "Lagging", "Failed", "Stopped", "Fenced", "LoginRefused"],
@@ -87,12 +89,17 @@ const operation = object(
     runCreatedAt: optional(dateTime("Creation time of the EtcdLikeRestore that the operation belongs to.")),
     isPreparing: optional(
       boolean({
-        description:
-          "True while the restore has not stopped any member yet. The existing members keep serving.",
+        description: "True until a restore stops the existing members, or a bootstrap creates its first Pod.",
       }),
     ),
     clusterId: optional(id("ID of the deleted cluster whose PVCs are being adopted.")),
     survivor: optional(name("Name of the surviving member whose data is being restored.")),
+    isLossless: optional(
+      boolean({
+        description:
+          "True if the survivor served with a quorum when it was chosen. The restore then keeps every acknowledged write, or is rejected.",
+      }),
+    ),
     startedAt: dateTime(
       "Time when the operation was recorded, before its first step. It moves forward by the length of a " +
         "hibernation, an outage or a pause that interrupts a change of members.",
@@ -103,6 +110,11 @@ const operation = object(
         description:
           "Order of a replacement. LearnerFirst: the new member joins before the old one is removed, if it " +
           "has room. RemoveFirst: the members reject a learner until the failed member is removed.",
+      }),
+    ),
+    makesRoom: optional(
+      boolean({
+        description: "True while the old member's Pod is stopped, so that its successor's Pod fits.",
       }),
     ),
     isAbandoned: optional(
@@ -294,6 +306,9 @@ export const clusterStatus = object(
           ),
           refusal: optional(
             string({ description: "Why the restore was rejected, if it was.", maxLength: 4096 }),
+          ),
+          warning: optional(
+            string({ description: "Which writes a restore from a survivor may have lost.", maxLength: 1024 }),
           ),
         },
         { description: "The last in-place restore, whether it completed or was rejected." },

@@ -5,7 +5,7 @@ export const version = "v1alpha1";
 export const apiVersion = `${group}/${version}`;
 
 /** The revision of the CRD schemas. Increment it with every schema change. */
-export const schemaRevision = 22;
+export const schemaRevision = 23;
 /**
  * The oldest supported CRD schema revision, that of the first release. The operator does not act on older CRDs, which
  * would prune required fields such as status.operation. Fields added by later revisions are optional.
@@ -23,6 +23,8 @@ export const takeoverRevision = 19;
 export const createdByRevision = 22;
 /** The first CRD schema revision with status.interruptedAt. */
 export const interruptionRevision = 22;
+/** The first CRD schema revision with status.operation.makesRoom. It is also required for bootstrapping in one wave. */
+export const makesRoomRevision = 23;
 export const schemaRevisionAnnotation = `${group}/schema-revision`;
 
 /** Kind, plural and short name of every custom resource. */

@@ -1,7 +1,9 @@
 // Holds per-cluster state in memory between reconciles. Correctness does not depend on it: lost state is rediscovered.
+
 import type { Rejection } from "../kube/rejection.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { RejectedAction } from "../model/observation.ts";
+import { NodeReader } from "./members/capacity.ts";
 
 const clustersMax = 10_000;
 /** The maximum number of rejections kept per cluster. It includes those of actions that are never retried. */
@@ -21,6 +23,7 @@ interface ClusterMemory {
 }
 
 export class ReconcileMemory {
+  readonly nodes = new NodeReader();
   readonly #clusters = new Map<string, ClusterMemory>();
 
   /** Records the rejection of an action. Pass undefined once the action has succeeded. */

@@ -1,8 +1,10 @@
 // Reads everything that a decision about one cluster needs into an Observation.
 
 import { takeoverRevision } from "../api/group.ts";
+import { kinds } from "../kube/objects.ts";
 import { must } from "../lib/assert.ts";
 import type { Clock } from "../lib/clock.ts";
+import type * as k8s from "../lib/manifests.ts";
 import { definedOf } from "../model/defined.ts";
 import { migrationOf } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
@@ -11,6 +13,7 @@ import { readJwtKey } from "./accounts/jwt.ts";
 import { observeAuth, observePasswords } from "./accounts/observe.ts";
 import type { CrdRevision } from "./crds.ts";
 import { endpointOf } from "./endpoint.ts";
+import { listIfAllowed } from "./members/capacity.ts";
 import { hashesOf, memberListOf, observeMembers, probeAll } from "./members/observe.ts";
 import { readZones } from "./members/zones.ts";
 import type { ReconcileMemory } from "./memory.ts";
@@ -101,6 +104,10 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
       hashes: await hashesOf(ports, observation),
       brokenReference: await brokenReferenceOf(ports.client, observation),
       trialAddresses: await trialAddressesOf(ports, observation),
+      nodes: await ports.memory.nodes.read(ports.client, observation),
+      quotas: observation.rejections?.some(({ reason }) => reason === "QuotaExceeded")
+        ? await listIfAllowed<k8s.StoredQuota>(ports.client, kinds.quota, cluster)
+        : undefined,
       unhealthyAtMs: ports.memory.unhealthyAtMsOf(cluster),
     }),
     objects: { ...observation.objects, ...(await unlabelledObjects(ports.client, observation)) },

@@ -30,6 +30,7 @@ import type { Action } from "./decide/action.ts";
 import { isDestructive } from "./decide/action-table.ts";
 import { decide } from "./decide/decide.ts";
 import type { ClusterEvent, Decision } from "./decide/decision.ts";
+import { actionsOf } from "./decide/decision.ts";
 import { hasOwnFinalizer, updateFinalizers } from "./finalizers.ts";
 import { compareMembers } from "./migration/observe.ts";
 import { type ObservePorts, observe } from "./observe.ts";
@@ -108,15 +109,20 @@ export async function reconcile(
   }
   const cluster = await writeStatus(ports, stored, decision.status);
   if (cluster === undefined) return 0;
-  for (const { member, status } of decision.members) {
-    await patchStatus(ports.client, kinds.member, member, status);
-  }
+  await Promise.all(
+    decision.members.map(({ member, status }) => patchStatus(ports.client, kinds.member, member, status)),
+  );
   await writeAccountStatuses(ports, decision.accounts);
   record(decision.events);
   if (decision.action === undefined) return decision.requeueAfterMs;
   // A binding is rendered from the original observation, because the new status may no longer record its password.
   const isBinding = decision.action.kind === "WriteBinding";
-  return act(ports, isBinding ? observation : { ...observation, cluster }, decision.action);
+  const acting = actionsOf(decision.step).map((one) =>
+    act(ports, isBinding ? observation : { ...observation, cluster }, one),
+  );
+  // No action may outlive its reconcile, even if another one fails.
+  await Promise.allSettled(acting);
+  return Math.min(...(await Promise.all(acting)));
 }
 
 /** Stops the members of a cluster that is being deleted while its archiver still runs, and then removes the finalizers. */
@@ -170,7 +176,7 @@ function needsUncachedRead({ step, status }: Decision): boolean {
   if (step.kind === "Act") {
     // Members that a restore has stopped must not start again.
     const isRestoring = status.operation?.type === "Restore";
-    return isDestructive(step.action) || (isRestoring && step.action.kind === "CreatePod");
+    return actionsOf(step).some(isDestructive) || (isRestoring && step.action.kind === "CreatePod");
   }
   return step.kind !== "Wait" && step.kind !== "Idle";
 }

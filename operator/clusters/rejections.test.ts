@@ -29,7 +29,7 @@ test("reports a ResourceQuota that rejects all Pods, and forms the cluster once 
   await run.until(() => conditionOf("Progressing")?.reason === "QuotaExceeded", 60);
   assert.match(conditionOf("Progressing")?.message ?? "", /exceeded quota: q/);
   assert.match(conditionOf("Available")?.message ?? "", /exceeded quota: q/);
-  assert.equal(run.events.filter((event) => event.startsWith("QuotaExceeded")).length, 1);
+  assert.equal(run.events.filter((event) => event.startsWith("QuotaExceeded")).length, 3, "one for each Pod");
   allowPods();
   await run.until(() => run.isReady());
 });

@@ -56,7 +56,10 @@ const storage = { size: "1Gi", reclaimPolicy: "Retain" };
 /** Forms a cluster, and replaces what this operator has recorded with what the released one did. */
 async function clusterOf({ status, record }: Released, version: string, hashes: readonly string[]) {
   const run = new Run({ spec: { version, storage } });
+  // With the CRDs of 0.4.0, members join one by one, and get the names that they had in those releases.
+  run.crdRevision = 22;
   await run.until(() => run.isReady());
+  run.crdRevision = undefined;
   const { api } = run.sim;
   const unset = {
     quotaBackendBytes: null,

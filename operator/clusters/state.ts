@@ -73,10 +73,9 @@ export function podFactOf(pod: Pod): PodFact {
     isReady:
       ready?.status === "True" ||
       (container?.ready === true && /^(Containers|ReadinessGates)NotReady$/.test(ready?.reason ?? "")),
-    ...(metadata.creationTimestamp === undefined
-      ? {}
-      : { createdMs: Date.parse(metadata.creationTimestamp) }),
-    ...pick("resources", pod.spec),
+    ...pick("createdMs", Date.parse(metadata.creationTimestamp ?? "") || undefined),
+    ...pick("startedMs", Date.parse(status?.startTime ?? "") || undefined),
+    ...pick("spec", pod.spec),
     ...(restore?.state?.running !== undefined && { isRestoring: true }),
     ...(pod.spec?.nodeName === undefined ? {} : { nodeName: pod.spec.nodeName }),
     ...pick("unschedulable", unschedulable),
@@ -118,9 +117,11 @@ function exitOf(container: ContainerStatus | undefined): PodExit | undefined {
 export function volumeFactOf({ metadata, spec, status }: Pvc): VolumeFact {
   const { labels: labelSet = {}, annotations: annotationSet = {} } = metadata;
   const slot = labelSet[labels.slot];
-  const isFileSystemPending =
-    status?.conditions?.some((one) => one.type === "FileSystemResizePending" && one.status === "True") ===
-    true;
+  const conditions = status?.conditions?.filter((one) => one.status === "True") ?? [];
+  const isFileSystemPending = conditions.some(({ type }) => type === "FileSystemResizePending");
+  const failed = conditions.find(
+    ({ type }) => type === "ControllerResizeError" || type === "NodeResizeError",
+  );
   const requestedBytes = amountOf(spec?.resources?.requests?.["storage"] ?? 0);
   const bound =
     status?.phase === "Bound"
@@ -128,6 +129,7 @@ export function volumeFactOf({ metadata, spec, status }: Pvc): VolumeFact {
           requestedBytes,
           capacityBytes: amountOf(status.capacity?.["storage"] ?? 0),
           isFileSystemPending,
+          ...(failed && { resizeError: failed.message ?? failed.type }),
         }
       : undefined;
   return {

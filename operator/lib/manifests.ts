@@ -69,6 +69,8 @@ type Stored<T> = Sparse<Wire<Omit<T, "metadata">>> & { readonly metadata: Object
 
 export type StoredPod = Stored<models.V1Pod>;
 export type StoredPvc = Stored<models.V1PersistentVolumeClaim>;
+export type StoredNode = Stored<models.V1Node>;
+export type StoredQuota = Stored<models.V1ResourceQuota>;
 export type StoredSecret = Stored<models.V1Secret>;
 export type StoredEvent = Stored<models.CoreV1Event>;
 export type StoredStatefulSet = Stored<models.V1StatefulSet>;

@@ -29,6 +29,7 @@ import { KvHashes } from "./kv-hashes.ts";
 import { readLastLog } from "./last-log.ts";
 import { LongCalls } from "./long-calls.ts";
 import { methodOf } from "./method.ts";
+import { fetchPage } from "./metrics-page.ts";
 import {
   codes,
   type Defragmentation,
@@ -122,7 +123,15 @@ export class GrpcMembers implements Members {
       const isLoginRejected =
         error instanceof MemberError && (error.text === authFailed || needsToken(error.text));
       const needsVoter = error instanceof MemberError && error.isRejectedByLearner;
-      const hints = { ...(isLoginRejected && { isLoginRejected }), ...(needsVoter && { needsVoter }) };
+      const isCurrent =
+        isLoginRejected &&
+        at.metricsAddress !== undefined &&
+        (await fetchPage(at.metricsAddress, "/readyz")) !== undefined;
+      const hints = {
+        ...(isLoginRejected && { isLoginRejected }),
+        ...(needsVoter && { needsVoter }),
+        ...(isCurrent && { isCurrent }),
+      };
       return { probe: { hasResponded: false, error: reasonOf(error), ...hints } };
     }
   }

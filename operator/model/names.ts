@@ -1,8 +1,9 @@
 // Derives the names of a cluster's objects and URLs. A member, its EtcdLikeMember and its Pod share one name. A name is
 // never reused, so a lost member's objects cannot be mistaken for those of its replacement.
+
 import type { Alias } from "../api/services-spec.ts";
 import { fnv1a } from "../lib/fnv1a.ts";
-import type { Cluster } from "./objects.ts";
+import type { Cluster, Member } from "./objects.ts";
 import type { MemberListEntry } from "./observation.ts";
 
 export const clientPort = 2379;
@@ -86,6 +87,11 @@ export function memberNameOf(cluster: Cluster, slot: number, incarnation: number
     hash = Math.floor(hash / alphabet.length);
   }
   return `${cluster.metadata.name}-${slot}-${text}`;
+}
+
+/** Returns the names of the members that form a cluster together with this first member, including its own. */
+export function foundersOf(member: Member | undefined): readonly string[] {
+  return member?.spec.initialCluster?.split(",").map((pair) => pair.replace(/=.*/, "")) ?? [];
 }
 
 /** Whether the name has the form of this cluster's member names. */

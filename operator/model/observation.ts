@@ -10,7 +10,6 @@ import type { Bindings } from "./bindings.ts";
 import type { SecretFact } from "./certificates.ts";
 import type { ExitReason } from "./exits.ts";
 import type { Cluster, Defrag, Member, Role, User } from "./objects.ts";
-import type { PodResources } from "./quota-headroom.ts";
 import type { BrokenReference } from "./references.ts";
 import type { OutdatedCopy } from "./secret-copies.ts";
 import type { Restore, Snapshot } from "./snapshot-objects.ts";
@@ -58,6 +57,10 @@ interface MemberFacts {
   readonly hashes?: ReadonlyMap<string, string>;
   /** The zones of the Pods by name, if spec.leadership needs them; undefined when they could not be read. */
   readonly zones?: Readonly<Record<string, string>> | undefined;
+  /** The members' current or last Nodes by name. One that the operator cannot read is omitted. */
+  readonly nodes?: ReadonlyMap<string, NodeFact | "Gone">;
+  /** The namespace's ResourceQuotas. They are read while one rejects a request, if the operator may list them. */
+  readonly quotas?: readonly k8s.StoredQuota[];
 }
 
 interface TlsFacts {
@@ -182,8 +185,10 @@ export interface PodFact {
   readonly isReady: boolean;
   /** The wall-clock time of the Pod's creation. */
   readonly createdMs?: number;
-  /** What the Pod counts against a ResourceQuota. */
-  readonly resources?: PodResources;
+  /** The wall-clock time at which a kubelet accepted the Pod. */
+  readonly startedMs?: number;
+  /** The Pod's spec after admission, which is what ResourceQuotas count. */
+  readonly spec?: k8s.StoredPod["spec"];
   readonly nodeName?: string;
   /** Whether none of the Pod's containers is running. */
   readonly isIdle?: boolean;
@@ -213,6 +218,13 @@ export interface PodFact {
   readonly allowsTwoLearners?: true;
   /** The Secret from which the Pod mounts the JWT key. */
   readonly jwtSecret?: string;
+}
+
+export interface NodeFact {
+  readonly isCordoned: boolean;
+  readonly labels: Readonly<Record<string, string>>;
+  /** The taints that keep new Pods away. A node that is not ready has one too. */
+  readonly taints: readonly { readonly key?: string; readonly value?: string; readonly effect?: string }[];
 }
 
 /** A problem that Kubernetes reports about a Pod or a PVC. */
@@ -259,6 +271,8 @@ export interface VolumeFact {
     readonly requestedBytes: number;
     readonly capacityBytes: number;
     readonly isFileSystemPending: boolean;
+    /** The storage driver's error, while an expansion fails. */
+    readonly resizeError?: string;
   };
   /** The last expansion that the API server rejected, with its wall-clock time. */
   readonly resizeRejection?: ResizeRejection;
@@ -305,6 +319,8 @@ export type Probe =
       readonly error: string;
       /** Whether the member requires authentication and rejects all of the operator's logins. */
       readonly isLoginRejected?: boolean;
+      /** Set if such a member passes its readiness check now, which includes a linearizable read. */
+      readonly isCurrent?: true;
       /** Set for a learner, which requires a token but issues none. Probe it again with `Endpoint.loginAt`. */
       readonly needsVoter?: true;
     };

@@ -20,7 +20,9 @@ export function containerOf(
 }
 
 /** Returns why the main container does not run. The caller reports the exit of `ownInit`, the operator's init container. */
-export function problemOfPod({ status }: Pod, main: string, ownInit?: string): Problem | undefined {
+export function problemOfPod({ spec, status }: Pod, main: string, ownInit?: string): Problem | undefined {
+  const gates = spec?.schedulingGates?.map(({ name }) => name).join(", ");
+  if (gates) return { reason: "SchedulingGated", message: `its Pod waits for the scheduling gates ${gates}` };
   const container = containerOf(status?.containerStatuses, main);
   if (container?.state?.running !== undefined) return undefined;
   // A native sidecar is stopped after the main container has exited, so its own exit is not the cause.

@@ -1,46 +1,91 @@
-// A ResourceQuota rejects the dry run of a replacement Pod while the old Pods still count against it. The figures in the error
-// message show whether the Pod fits once they are gone.
+// A ResourceQuota rejects a replacement Pod while the old Pods still count against it. A rejection names only one of the exceeded
+// quotas, so whether the Pod fits once the old ones are gone is computed from all quotas of the namespace.
+import type * as k8s from "../lib/manifests.ts";
 import { milliValueOf } from "../lib/quantity.ts";
 
-type Amounts = Readonly<Record<string, string | number>>;
+type PodSpec = NonNullable<k8s.StoredPod["spec"]>;
+type Container = NonNullable<PodSpec["containers"]>[number];
 
-interface Resources {
-  readonly requests?: Amounts;
-  readonly limits?: Amounts;
+/**
+ * Whether every quota admits `wanted` once the `leaving` Pods are gone. False if `rejection` is not from one of these quotas, for
+ * example from an OpenShift ClusterResourceQuota.
+ */
+export function fitsQuotas(
+  quotas: readonly k8s.StoredQuota[],
+  {
+    wanted,
+    leaving,
+    rejection,
+  }: { readonly wanted: PodSpec; readonly leaving: readonly PodSpec[]; readonly rejection: string },
+): boolean {
+  if (!quotas.some(({ metadata }) => rejection.includes(`exceeded quota: ${metadata.name},`))) return false;
+  const pod = asAdmitted(wanted, leaving[0] ?? {});
+  return quotas
+    .filter((quota) => isInScope(pod, quota))
+    .every((quota) => {
+      const { hard = {}, used = {} } = quota.status ?? {};
+      const counted = leaving.filter((one) => isInScope(one, quota));
+      return Object.entries(hard).every(([name, limit]) => {
+        const needed = usageOf(pod, name);
+        const freed = counted.reduce((sum, one) => sum + usageOf(one, name), 0);
+        return needed === 0 || milliValueOf(used[name] ?? 0) - freed + needed <= milliValueOf(limit);
+      });
+    });
 }
 
-/** The parts of a Pod's spec that quotas count. */
-export interface PodResources {
-  readonly resources?: Resources;
-  readonly overhead?: Amounts;
-  readonly containers?: readonly { readonly resources?: Resources }[];
-  readonly initContainers?: readonly { readonly resources?: Resources; readonly restartPolicy?: string }[];
+/** Adds what admission has added to the `old` Pod: default resources, sidecars and a priority class. */
+function asAdmitted(wanted: PodSpec, old: PodSpec): PodSpec {
+  const merged = (own: readonly Container[] = [], before: readonly Container[] = []) => [
+    ...own.map((container) => {
+      const { requests, limits } = container.resources ?? {};
+      const defaults = before.find(({ name }) => name === container.name)?.resources;
+      // A limit without a request is also the request.
+      const resources = {
+        requests: { ...defaults?.requests, ...limits, ...requests },
+        limits: { ...defaults?.limits, ...limits },
+      };
+      return { ...container, resources };
+    }),
+    ...before.filter(({ name }) => !own.some((one) => one.name === name)),
+  ];
+  const containers = merged(wanted.containers, old.containers);
+  return { ...old, ...wanted, containers, initContainers: merged(wanted.initContainers, old.initContainers) };
 }
 
-/** Whether the Pod fits once the `leaving` Pods are gone. False if the rejection message contains no amounts. */
-export function fitsQuotaWithout(leaving: readonly PodResources[], rejection: string): boolean {
-  const [, requested, used, limited] =
-    /exceeded quota: .*, requested: (\S+), used: (\S+), limited: (\S+)/.exec(rejection) ?? [];
-  if (requested === undefined || used === undefined || limited === undefined) return false;
-  const [before, limits] = [parseAmounts(used), parseAmounts(limited)];
-  return [...parseAmounts(requested)].every(([name, amount]) => {
-    const freed = leaving.reduce((sum, pod) => sum + quotaUsageOf(pod, name), 0);
-    return (before.get(name) ?? 0) - freed + amount <= (limits.get(name) ?? 0);
-  });
+function isInScope(pod: PodSpec, { spec }: k8s.StoredQuota): boolean {
+  const isBestEffort = ["cpu", "memory"].every((name) => usageOf(pod, name) === 0);
+  const terms = [
+    ...(spec?.scopes ?? []).map((scopeName) => ({ scopeName })),
+    ...(spec?.scopeSelector?.matchExpressions ?? []),
+  ];
+  return terms.every(
+    ({
+      scopeName,
+      operator = "Exists",
+      values,
+    }: {
+      scopeName?: string;
+      operator?: string;
+      values?: readonly string[];
+    }) => {
+      if (scopeName === "BestEffort" || scopeName === "NotBestEffort")
+        return isBestEffort === (scopeName === "BestEffort");
+      if (scopeName !== "PriorityClass") return scopeName === "NotTerminating";
+      const { priorityClassName = "" } = pod;
+      return (
+        (values?.includes(priorityClassName) ?? priorityClassName !== "") ===
+        (operator === "In" || operator === "Exists")
+      );
+    },
+  );
 }
 
-/** Parses a list of NAME=QUANTITY pairs into a map from resource name to milli-units. */
-function parseAmounts(list: string): ReadonlyMap<string, number> {
-  const pairs = [...list.matchAll(/([^,=]+)=([^,=]+)/g)];
-  return new Map(pairs.map(([, name = "", amount = ""]) => [name, milliValueOf(amount)]));
-}
-
-/** Returns a Pod's quota usage of one resource: the sum over its containers, or an init container's if larger. */
-function quotaUsageOf(pod: PodResources, name: string): number {
+/** Returns a Pod's quota usage of one resource in milli-units: the sum over its containers, or an init container's if larger. */
+function usageOf(pod: PodSpec, name: string): number {
   if (name === "pods" || name === "count/pods") return milliValueOf(1);
   const [, kind = "requests", resource = ""] = /^(?:(requests|limits)\.)?(.+)$/.exec(name) ?? [];
-  const of = ({ resources = {} }: { readonly resources?: Resources }) =>
-    milliValueOf(resources[kind as keyof Resources]?.[resource] ?? 0);
+  const of = ({ resources = {} }: Pick<Container, "resources">) =>
+    milliValueOf(resources[kind as "requests" | "limits"]?.[resource] ?? 0);
   let sidecars = 0;
   let peak = 0;
   for (const container of pod.initContainers ?? []) {

@@ -37,6 +37,8 @@ export const firstReleaseWith = {
   writeFence: "0.3.0",
   /** A restore from a survivor whose volume is damaged. */
   acceptLoss: "0.4.0",
+  /** It depends on the release that created the cluster, not on the image. */
+  defaultRequests: "0.5.0",
 } as const;
 
 export type Feature = keyof typeof firstReleaseWith;

@@ -96,6 +96,6 @@ function positionOf({ lastLog, raftIndex, isCurrent }: Candidate): string {
   if (raftIndex === undefined) return "no response";
   if (lastLog?.index === 0) return "an empty disk";
   if (lastLog !== undefined) return `log up to term ${lastLog.term}, index ${lastLog.index}`;
-  if (isCurrent) return `index ${raftIndex}, with a quorum`;
+  if (isCurrent) return raftIndex === 0 ? "with a quorum" : `index ${raftIndex}, with a quorum`;
   return `committed up to index ${raftIndex}, end of its log unknown`;
 }

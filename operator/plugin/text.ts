@@ -40,3 +40,7 @@ export function fieldsOf(line: string): Readonly<Record<string, unknown>> | unde
     return undefined;
   }
 }
+
+export function sentenceOf(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}

@@ -114,6 +114,10 @@ seccompProfile:
 - apiGroups: [""]
   resources: [pods, persistentvolumeclaims]
   verbs: [list, watch, create, patch, delete]
+# A member is only stopped for a Pod that fits the quotas, and a LimitRange takes precedence over the default requests.
+- apiGroups: [""]
+  resources: [resourcequotas, limitranges]
+  verbs: [list]
 # Certificates and passwords that the operator creates, and Secrets that clusters and users reference. It deletes only its
 # copies of binding Secrets.
 - apiGroups: [""]

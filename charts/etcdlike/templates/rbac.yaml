@@ -67,6 +67,13 @@ rules:
       - etcdlikeusers.etcdlike.io
       - etcdlikeroles.etcdlike.io
     verbs: [get]
+  {{- /* `helm upgrade --reuse-values` from an earlier release leaves the value unset. */}}
+  {{- if ne (toString .Values.rbac.readNodes) "false" }}
+  # The members' Nodes show whether a node is cordoned or gone, and which zone it is in.
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [get]
+  {{- end }}
   {{- with .Values.scope.namespaces }}
   # When one of these namespaces is deleted, the operator removes its finalizers before it loses its Role there.
   - apiGroups: [""]

@@ -76,8 +76,12 @@ export type Action = { readonly why: string } & (
       readonly uid: string;
       readonly isReplaced?: true;
     }
-  /** Deletes all Pods in one step. Otherwise each reconcile would wait for probes of stopped members to time out. */
-  | { readonly kind: "DeletePods"; readonly pods: readonly { readonly name: string; readonly uid: string }[] }
+  /** Stops old members for a restore. Unless it `keepsQuorum`, their last writes are archived first. */
+  | {
+      readonly kind: "DeletePods";
+      readonly pods: readonly { readonly name: string; readonly uid: string }[];
+      readonly keepsQuorum?: true;
+    }
   | { readonly kind: "AddLearner"; readonly member: string; readonly peerUrl: string }
   | { readonly kind: "PromoteMember"; readonly member: string; readonly id: string }
   | { readonly kind: "RemoveMember"; readonly member: string; readonly id: string }

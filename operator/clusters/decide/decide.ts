@@ -12,6 +12,7 @@ import { originOf } from "../../render/restore-source.ts";
 import { stepsToAccounts } from "../accounts/decide/auth.ts";
 import { stepToClusterBinding, stepToWriteBinding } from "../accounts/decide/bindings.ts";
 import { stepBeforeAdopting } from "../bootstrap/decide/adopt.ts";
+import { stepToLatch } from "../bootstrap/decide/forming.ts";
 import { stepsToRecord, withRestoreHistory } from "../bootstrap/decide/record.ts";
 import { stepOnCorruptAlarm, stepToDisarm } from "../members/decide/corruption.ts";
 import { stepOnIgnoredFence, stepToFence } from "../members/decide/fence.ts";
@@ -42,7 +43,8 @@ import { stepToDefragment } from "../storage/decide/defragment.ts";
 import { checkQuotaFits } from "../storage/decide/quota.ts";
 import { stepToExpandVolume } from "../storage/decide/storage.ts";
 import { stepsToCertificates } from "../tls/decide/certificates.ts";
-import { act, begin, type Decision, type Step, wait } from "./decision.ts";
+import type { Action } from "./action.ts";
+import { act, actTogether, begin, type Decision, type Step, wait } from "./decision.ts";
 import { stepOfOperation } from "./operations.ts";
 import { isStopping, waitForQuorum, withoutInterruption } from "./outage.ts";
 import { rejectionOfStep, StepRetryQueue } from "./rejected-steps.ts";
@@ -80,7 +82,27 @@ function nextStep(view: View, postponed: StepRetryQueue): Step {
   }
   const mismatch = schemeMismatch(view);
   if (mismatch !== undefined) return wait(mismatch, "NotSafe");
-  return postponed.firstOf(stepsToDependencies(view)) ?? mainStep(view, postponed);
+  const isNew = cluster.status?.clusterId === undefined || cluster.status.operation?.type === "Bootstrap";
+  const together = isNew ? stepToCreateTogether(view) : undefined;
+  return together ?? postponed.firstOf(stepsToDependencies(view)) ?? mainStep(view, postponed);
+}
+
+/** Joins the next steps, as far as each writes an object of its own. One that was rejected is retried alone. */
+function stepToCreateTogether(view: View): Step | undefined {
+  const kinds: readonly Action["kind"][] = [
+    "CreateObject",
+    "CreateAuthority",
+    "IssueCertificate",
+    "RecordOnVolume",
+  ];
+  const actions: Action[] = [];
+  for (const step of stepsToDependencies(view)) {
+    if (step === undefined) continue;
+    if (step.kind !== "Act" || !kinds.includes(step.action.kind) || rejectionOfStep(view, step) !== undefined)
+      break;
+    actions.push(step.action);
+  }
+  return actTogether(actions);
 }
 
 /** Yields the steps for the objects that members depend on, and for those that route clients to them. */
@@ -90,6 +112,7 @@ function* stepsToDependencies(view: View): Generator<Step | undefined> {
   yield stepToLabel(view);
   yield* stepsToObjects(view);
   yield* stepsToCertificates(view.observation);
+  yield stepToLatch(view);
   yield* stepsToRecord(view);
   yield stepToClusterBinding(view);
   yield* stepsToLiveSettings(view);
@@ -189,7 +212,8 @@ function stepBeforeBootstrap(view: View): Step {
   return begin(observation, {
     type: "Bootstrap",
     member: seed?.metadata.name ?? newName(view, 0),
-    reason: "bootstrapping the cluster with its first member",
+    ...(seed === undefined && { isPreparing: true }),
+    reason: "starting the first members",
   });
 }
 

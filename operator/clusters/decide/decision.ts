@@ -36,8 +36,8 @@ export interface ClusterEvent {
 export type Step = { readonly warning?: { readonly reason: string; readonly message: string } } & StepKind;
 
 type StepKind =
-  /** Performs the action. */
-  | { readonly kind: "Act"; readonly action: Action }
+  /** Performs the action, and concurrently the `others`, which are independent of it. */
+  | { readonly kind: "Act"; readonly action: Action; readonly others?: readonly Action[] }
   /** Records the operation in the status, before its first step is decided. */
   | { readonly kind: "Begin"; readonly operation: Operation }
   /** Clears status.operation. `isUndone` means that the operation was canceled, so that other work can run. */
@@ -71,6 +71,7 @@ export type WaitReason =
   | "VolumesExist"
   | "NameTaken"
   | "NotSafe"
+  | "QuorumAtRisk"
   | "QuotaTooLarge"
   | "RateLimited"
   | "NoEligibleNode"
@@ -86,6 +87,15 @@ export type WaitReason =
 
 export function act(action: Action): Step {
   return { kind: "Act", action };
+}
+
+/** Returns one step for independent actions, or undefined if there are none. */
+export function actTogether([action, ...others]: readonly Action[]): Step | undefined {
+  return action && { kind: "Act", action, ...(others.length > 0 && { others }) };
+}
+
+export function actionsOf(step: Step): readonly Action[] {
+  return step.kind === "Act" ? [step.action, ...(step.others ?? [])] : [];
 }
 
 export function wait(message: string, reason: WaitReason = "Waiting"): Step {

@@ -17,6 +17,8 @@ import { findMember, isLosingVolume, type MemberView, nameWithNode, type View } 
 
 /** A member that the operator has restarted counts as failed if it does not serve after this long. */
 const plannedStartMs = 120_000;
+/** A Pod may stay Ready for this long after its member or its node has failed. */
+const readinessLagMs = 60_000;
 
 export interface Outage {
   readonly reason: "LoginRefused" | "MembersUnreachable" | "Restarting" | "QuorumLost";
@@ -32,7 +34,8 @@ export function outageOf(view: View): Outage {
   const cutOff = members.filter(({ isCutOff }) => isCutOff).map(({ name }) => name);
   if (cutOff.length > 0) {
     const message = `the operator cannot reach ${cutOff.join(", ")}, but the cluster may be serving, because their Pods are Ready`;
-    return { reason: "MembersUnreachable", message: `${message}: ${cutOffAdvice}` };
+    const advice = members.some((one) => isCutOffForLong(view, one)) ? `: ${cutOffAdvice}` : "";
+    return { reason: "MembersUnreachable", message: message + advice };
   }
   const silent = members.filter(({ probe }) => probe === undefined).map(nameWithNode);
   const message =
@@ -86,9 +89,13 @@ export function isStarting({ observation }: View, { pod, volume, problem, isFenc
   return nowMs - (sinceMs ?? 0) < plannedStartMs;
 }
 
+function isCutOffForLong({ observation }: View, { isCutOff, sinceMs }: MemberView): boolean {
+  return isCutOff && observation.nowMs - sinceMs >= readinessLagMs;
+}
+
 /** Appends to a message what a user can do about this member, which is not healthy. */
 export function adviceOn(view: View, one: MemberView, message: string): string {
-  if (one.isCutOff) return `${message}; ${cutOffAdvice}`;
+  if (one.isCutOff) return isCutOffForLong(view, one) ? `${message}; ${cutOffAdvice}` : message;
   const isSilent = one.pod?.address !== undefined && one.probe === undefined && !one.pod.isTerminating;
   const isLate = isSilent && one.health !== "LoginRefused" && !isStarting(view, one);
   return withAdvice(message, one.exitReason ?? one.problem?.reason ?? (isLate ? "NotResponding" : undefined));

@@ -10,6 +10,7 @@ import { externalMemberNameOf, memberOfPeerUrl, peerUrlOf } from "../../model/na
 import type { Member } from "../../model/objects.ts";
 import type {
   MemberListEntry,
+  NodeFact,
   Observation,
   PodFact,
   Probe,
@@ -26,6 +27,10 @@ export interface MemberView {
   readonly member: Member | undefined;
   readonly pod: PodFact | undefined;
   readonly volume: VolumeFact | undefined;
+  /** The node of the member's Pod or, until that is scheduled, of its previous Pod. */
+  readonly nodeName: string | undefined;
+  /** That Node; undefined if the operator cannot read it. */
+  readonly node: NodeFact | "Gone" | undefined;
   readonly probe: (Probe & { hasResponded: true }) | undefined;
   readonly entry: MemberListEntry | undefined;
   readonly isLeader: boolean;
@@ -130,6 +135,7 @@ function memberView(observation: Observation, name: string): MemberView {
       ? (["Fenced", "it is listed in spec.fencedMembers"] as const)
       : found;
   const before = cluster.status?.members?.find((one) => one.name === name);
+  const nodeName = pod?.nodeName ?? before?.nodeName;
   const isCutOff = reason.startsWith(cutOffReason);
   // These changes reset `sinceMs`, so time spent fenced or cut off does not count towards the replacement timeout.
   const isUnchanged =
@@ -141,6 +147,8 @@ function memberView(observation: Observation, name: string): MemberView {
     member,
     pod,
     volume,
+    nodeName,
+    node: observation.nodes?.get(nodeName ?? ""),
     probe,
     entry,
     isLeader: isCutOff
@@ -269,11 +277,6 @@ export function needsReplacement(view: MemberView): boolean {
   if (view.exitReason === undefined) return false;
   const remedy = remedies[view.exitReason];
   return remedy === "Replace" || (remedy === "ReplaceAfterRestart" && (view.pod?.restarts ?? 0) >= 2);
-}
-
-/** Whether the scheduler reports that a candidate node for the member's Pod is cordoned. */
-export function isInMaintenance({ pod }: MemberView): boolean {
-  return pod?.unschedulable?.includes("node(s) were unschedulable") === true;
 }
 
 /** Whether the member's volume is gone, and with it the entries that the member acknowledged. */

@@ -1,12 +1,18 @@
 // Creates member Pods. They depend on spec.template, so only the API server can tell whether they are valid.
+
 import { ApiError, fieldManager, isStatus, type KubeClient } from "../../kube/client.ts";
 import { kinds, resourcePath } from "../../kube/objects.ts";
 import { rejectionOf } from "../../kube/rejection.ts";
+import { canonical } from "../../lib/canonical.ts";
+import type * as k8s from "../../lib/manifests.ts";
+import { foundersOf } from "../../model/names.ts";
 import type { Observation } from "../../model/observation.ts";
 import { ownerRefTo } from "../../model/owner.ts";
-import { fitsQuotaWithout } from "../../model/quota-headroom.ts";
+import { fitsQuotas } from "../../model/quota-headroom.ts";
+import { createdByReleaseOf, firstRelease, supports } from "../../model/releases.ts";
 import { podLabels, podOf } from "../../render/pod.ts";
 import { create, findAndRelabel, type Outcome } from "../requests.ts";
+import { listIfAllowed } from "./capacity.ts";
 
 /** If spec.template has fields that Kubernetes does not know, the Pod is created without them and a warning is returned. */
 export async function createPod(
@@ -16,7 +22,7 @@ export async function createPod(
   initialClusterState: "new" | "existing",
 ): Promise<Outcome> {
   const { namespace } = observation.cluster.metadata;
-  const pod = podOf(observation, name, initialClusterState);
+  const pod = await podWithRequestsOf(client, observation, name, initialClusterState);
   const other = initialClusterState === "new" ? await findOtherPod(client, observation, name) : undefined;
   if (other !== undefined) return { kind: "NotYet", message: `Pod ${other} already exists` };
   try {
@@ -30,16 +36,17 @@ export async function createPod(
   }
 }
 
-/** Returns another member that has a Pod. It reads by name, as an unlabeled Pod would run on beside the new cluster. */
+/** Returns a member of another cluster that has a Pod. It reads by name, as an unlabeled Pod would run on beside the new cluster. */
 async function findOtherPod(
   client: KubeClient,
   observation: Observation,
   name: string,
 ): Promise<string | undefined> {
   const { cluster, members } = observation;
+  const founders = foundersOf(members.find(({ metadata }) => metadata.name === name));
   for (const member of members) {
     const { metadata } = member;
-    if (metadata.name === name) continue;
+    if (founders.includes(metadata.name)) continue;
     const pod = {
       metadata: {
         name: metadata.name,
@@ -62,22 +69,45 @@ export async function dryRunPod(
 ): Promise<void> {
   const { namespace } = observation.cluster.metadata;
   const path = resourcePath(kinds.pod, { namespace });
+  const body = await podWithRequestsOf(client, observation, name, initialClusterState);
   try {
     await client.request({
       method: "POST",
       path,
       query: { fieldManager, dryRun: "All" },
-      body: podOf(observation, name, initialClusterState),
+      body,
     });
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
     // The API server checks for name conflicts last, so AlreadyExists means valid. Some webhooks reject all dry runs.
     if (error.reason === "AlreadyExists" || error.message.includes("dry run")) return;
-    const rejection = rejectionOf(error);
-    if (rejection?.reason !== "QuotaExceeded") throw error;
-    const leaving = observation.pods.flatMap(({ name, resources = {} }) =>
-      leave.includes(name) ? [resources] : [],
-    );
-    if (!fitsQuotaWithout(leaving, rejection.message)) throw error;
+    if (rejectionOf(error)?.reason !== "QuotaExceeded") throw error;
+    const leaving = observation.pods.filter((pod) => leave.includes(pod.name));
+    const quotas = await listIfAllowed<k8s.StoredQuota>(client, kinds.quota, observation.cluster);
+    const specs = { wanted: body.spec, leaving: leaving.map(({ spec = {} }) => spec) };
+    if (quotas !== undefined && !fitsQuotas(quotas, { ...specs, rejection: error.message })) throw error;
+    // Stopping Pods that do not serve costs nothing, even if their replacement does not fit.
+    if (quotas === undefined && leaving.some(({ isReady }) => isReady)) {
+      const message = `${error.message}. The operator cannot list ResourceQuotas, so it cannot tell whether stopping ${leave.join(", ")} would make room`;
+      throw new ApiError({ status: 403, reason: "Forbidden", message });
+    }
   }
+}
+
+/** Without requests, a member on a busy node gets too little CPU for its heartbeats, and is evicted first. */
+const defaultRequests = { cpu: "100m", memory: "256Mi" };
+
+/** Renders the Pod, with default requests that no LimitRange covers. They are not in the template hash, so they restart no member. */
+async function podWithRequestsOf(client: KubeClient, ...of: Parameters<typeof podOf>): Promise<k8s.Pod> {
+  const [pod, { cluster }] = [podOf(...of), of[0]];
+  const [member, ...others] = pod.spec.containers;
+  const isNew = supports(createdByReleaseOf(cluster) ?? firstRelease, "defaultRequests");
+  if (member === undefined || !isNew || (member.resources ?? pod.spec.resources) !== undefined) return pod;
+  const ranges = await listIfAllowed<{ readonly spec?: object }>(client, kinds.limitRange, cluster);
+  const requests = Object.entries(defaultRequests).filter(([name]) =>
+    ranges?.every(({ spec }) => !canonical(spec).includes(`"${name}":`)),
+  );
+  if (requests.length === 0) return pod;
+  const containers = [{ ...member, resources: { requests: Object.fromEntries(requests) } }, ...others];
+  return { ...pod, spec: { ...pod.spec, containers } };
 }

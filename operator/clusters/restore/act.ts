@@ -10,11 +10,11 @@ import { type LastWritePorts, stopMembers } from "./last-writes.ts";
 export async function actOnRestore(
   ports: LastWritePorts,
   observation: Observation,
-  { pods }: ActionOn<"restore">,
+  { pods, keepsQuorum }: ActionOn<"restore">,
 ): Promise<Outcome> {
   const { member } = must(observation.cluster.status?.operation, "only a restore stops all members");
-  const leaving = pods.map(({ name }) => name);
+  const leaving = observation.pods.filter((pod) => !pod.isTerminating).map(({ name }) => name);
   await dryRunPod(ports.client, observation, member, leaving, "new");
-  await stopMembers(ports, observation, pods);
+  await stopMembers(ports, observation, pods, keepsQuorum);
   return done;
 }

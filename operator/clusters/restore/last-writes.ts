@@ -36,9 +36,10 @@ export async function stopMembers(
   ports: LastWritePorts,
   observation: Observation,
   pods: readonly { readonly name: string; readonly uid: string }[],
+  keepsQuorum = false,
 ): Promise<void> {
   const { cluster } = observation;
-  if (cluster.spec.backup?.continuous !== undefined && pods.length > 0) {
+  if (cluster.spec.backup?.continuous !== undefined && pods.length > 0 && !keepsQuorum) {
     const problem = await archiveLastWrites(ports, observation).catch(describeError);
     if (problem !== undefined) warnUnarchived(ports, cluster, problem);
   }

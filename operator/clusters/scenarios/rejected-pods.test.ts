@@ -109,12 +109,13 @@ test("does not delete an outdated Pod when the spec changes to a Pod template th
 test("updates a member only if its new Pod fits the ResourceQuota once the old one is gone", async () => {
   const rejections: readonly (readonly [string, boolean])[] = [
     ["failed quota: q: must specify limits.memory for: etcdlike", false],
-    ["exceeded quota: q, requested: memory=4Gi, used: memory=1Gi, limited: memory=2Gi", false],
-    ["exceeded quota: q, requested: pods=1, used: pods=1, limited: pods=1", true],
+    ["exceeded quota: of-the-cluster, requested: pods=1, used: pods=1, limited: pods=1", false],
+    ["exceeded quota: pods, requested: pods=1, used: pods=1, limited: pods=1", true],
   ];
   for (const [text, fits] of rejections) {
     const run = new Run({ spec: { replicas: 1 } });
     await run.until(() => run.isReady());
+    run.sim.pods.nodes.quota.pods = 1;
     const before = uids(run);
     const { api } = run.sim;
     const { beforeChange } = api;

@@ -82,6 +82,12 @@ export function isFirst({ metadata }: StoredObject): boolean {
   return metadata.annotations?.[annotations.initialClusterState] === "new";
 }
 
+/** Returns the peer URLs in the Pod's --initial-cluster, by member name. */
+export function foundersOf({ metadata }: StoredObject): ReadonlyMap<string, string> {
+  const pairs = metadata.annotations?.[annotations.initialCluster]?.split(",") ?? [];
+  return new Map(pairs.map((pair) => pair.split("=") as [string, string]));
+}
+
 /** Sets the state of the member's container. Restarts are counted up to the third, after which a crash loop changes nothing. */
 export function setContainer(
   api: MemoryApi,

@@ -10,6 +10,8 @@ export interface Disk {
   /** The reason with which a member exits when it starts on this disk. */
   fault?: ExitReason | undefined;
   dbSizeBytes: number;
+  /** How many of the writer's acknowledged writes the disk has. */
+  writes?: number;
 }
 
 /** Whether the disk has a member's data, which a restart or a remedy can make available. */
@@ -23,6 +25,8 @@ export interface Running {
   readonly memberId: string;
   /** The tick at which the defragmentation in progress started. */
   defragmentingSince?: number;
+  /** Undefined for a member of a migration's source. */
+  readonly disk?: Disk;
   readonly startedTick: number;
   readonly startedMs?: number;
 }

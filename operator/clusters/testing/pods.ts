@@ -85,7 +85,8 @@ export class Pods {
         this.#processes.stop(uid);
         const isEvicted = api.wallMs() - (this.nodes.nodeOf(pod)?.lostAtMs ?? Number.NaN) >= evictionMs;
         if (isEvicted) api.delete("pods", name);
-      } else if (deletionTimestamp !== undefined) {
+      } else if (api.wallMs() < (this.nodes.nodeOf(pod)?.lateUntilMs ?? 0)) continue;
+      else if (deletionTimestamp !== undefined) {
         this.#processes.stop(uid);
         if (api.wallMs() - Date.parse(deletionTimestamp) >= this.stopMs) api.erase("pods", name);
       } else if (!this.#processes.isRunning(uid) && !hasTerminated(pod)) this.#start(pod);
@@ -180,7 +181,10 @@ export class Pods {
       pod.metadata.name,
       typeof found === "string"
         ? { status: { conditions: [unschedulable] } }
-        : { spec: { nodeName: found.name }, status: { conditions: [] } },
+        : {
+            spec: { nodeName: found.name },
+            status: { conditions: [], startTime: new Date(this.#api.wallMs()).toISOString() },
+          },
     );
     return typeof found !== "string";
   }

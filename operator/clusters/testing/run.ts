@@ -120,6 +120,8 @@ export class Run {
           status?.operation?.type === "Restore" || status?.clusterId === undefined || isDeleted;
         sim.checkPodDeletion(name, isDiscarded ? "Discard" : spec.replicas === 0 ? "Hibernate" : "None");
       }
+      if (request.method === "DELETE" && request.path.includes("/etcdlikemembers/"))
+        sim.checkFounderDeletion(name);
       if (request.method === "DELETE" && request.path.includes("/persistentvolumeclaims/")) {
         if (sim.api.get("persistentvolumeclaims", name) !== undefined) sim.checkVolumeDeletion(name);
       }
@@ -336,6 +338,8 @@ export class Run {
           if (request.query?.["fieldSelector"] === `metadata.name=${snapshotFile.pvc.claimName}`) {
             return { items: [{ metadata: { name: snapshotFile.pvc.claimName } }] };
           }
+          const simulated = request.method === "GET" ? sim.pods.nodes.read(request.path) : undefined;
+          if (simulated !== undefined) return simulated;
           const about = /involvedObject.name=([^,]+)/.exec(request.query?.["fieldSelector"] ?? "")?.[1];
           const pvc = about === undefined ? undefined : api.get("persistentvolumeclaims", about);
           if (pvc !== undefined && hasMissingClass(pvc)) {

@@ -11,7 +11,7 @@ import { volumeNameOf } from "../../model/names.ts";
 import type { MemberList, MemberListEntry } from "../../model/observation.ts";
 import { Accounts } from "./accounts.ts";
 import { Certificates } from "./certificates.ts";
-import { containerOf, isFirst, peerUrlOf, pvcNameOf, variableOf } from "./kubelet.ts";
+import { containerOf, foundersOf, isFirst, peerUrlOf, pvcNameOf, variableOf } from "./kubelet.ts";
 import {
   catchUpTicks,
   type Disk,
@@ -49,6 +49,11 @@ export class SimulatedCluster
   /** Whether the operator's connections reach the Pod with this name. */
   isReachable: (podName: string) => boolean = () => true;
   #formations = 0;
+  /** The --initial-cluster with which the cluster was formed. */
+  #founders = "";
+  acknowledgedWrites = 0;
+  /** How many acknowledged writes the survivor of the last restore lacked. */
+  lostWrites = 0;
   /** The number of first members that were restored from a snapshot. */
   restorations = 0;
   /** The disks of members that a restore has stopped. */
@@ -108,9 +113,23 @@ export class SimulatedCluster
     this.pods.tick();
     this.source?.tick();
     this.#elect();
+    if (this.hasQuorum) this.#commit();
     this.pods.probe();
     const running = this.pods.all.filter((pod) => this.#running.has(pod.metadata.uid));
     this.certificates.tick(running, this.nowMs);
+  }
+
+  /** A client writes once in each tick. Founders publish their client URLs, and every running member has the write. */
+  #commit(): void {
+    this.acknowledgedWrites++;
+    for (const { disk, memberId } of this.#running.values())
+      if (disk !== undefined && this.#entries.some(({ id }) => id === memberId))
+        disk.writes = this.acknowledgedWrites;
+    const publishes = ({ id, clientUrls }: MemberListEntry) => clientUrls?.length === 0 && this.runs(id);
+    if (this.#entries.some(publishes))
+      this.#entries = this.#entries.map((one) =>
+        publishes(one) ? { ...one, clientUrls: [one.peerUrl] } : one,
+      );
   }
 
   #start(pod: StoredObject, pvcUid: string): string | undefined {
@@ -118,7 +137,7 @@ export class SimulatedCluster
     this.#disks.set(pvcUid, disk);
     const outcome = this.#boot(pod, disk);
     if (typeof outcome === "string") return outcome;
-    this.#running.set(pod.metadata.uid, { ...outcome, startedMs: this.nowMs });
+    this.#running.set(pod.metadata.uid, { ...outcome, disk, startedMs: this.nowMs });
     return undefined;
   }
 
@@ -131,36 +150,18 @@ export class SimulatedCluster
       return isMember ? { memberId: disk.memberId, startedTick: this.#tick } : "REMOVED";
     }
     const peerUrl = peerUrlOf(pod);
-    const [only] = this.#entries;
-    // The same flags give the same IDs, and no client reaches a first member before its Pod has a role.
-    if (
-      isFirst(pod) &&
-      only?.name === pod.metadata.name &&
-      pod.metadata.labels?.[labels.role] === undefined
-    ) {
-      disk.memberId = only.id;
-      return { memberId: only.id, startedTick: this.#tick };
-    }
-    if (isFirst(pod)) {
-      this.#formations++;
-      const agent = containerOf(pod, "initContainers");
-      const isRestored = agent !== undefined;
-      if (isRestored) this.restorations++;
-      if (isRestored) this.accounts.restore(variableOf(this.api, agent, "ETCDLIKE_ROOT_PASSWORD"));
-      // A first member that failed before its cluster was recorded has served no client.
-      const { clusterId, operation } = this.#status() ?? {};
-      const isRetry =
-        clusterId === undefined && this.#running.size === 0 && /^starting over/.test(operation?.reason ?? "");
-      if (this.#formations > 1 && !isRetry) this.#checkRestoreFormation(isRestored);
-      this.#clusterId = (0xc000 + this.#formations).toString(16);
-      const id = this.#newId();
-      this.#entries = [{ id, name: pod.metadata.name, peerUrl, isLearner: false }];
-      this.#leaderId = id;
-      disk.memberId = id;
-      return { memberId: id, startedTick: this.#tick };
-    }
+    if (isFirst(pod) && annotated[annotations.initialCluster] !== this.#founders) this.#form(pod);
     const entry = this.#entries.find((one) => one.peerUrl === peerUrl);
     if (entry === undefined) return "not a member";
+    if (isFirst(pod)) {
+      // The same flags give the same IDs. Only a peer can tell a founder that it has lost its data.
+      if (entry.clientUrls?.length !== 0 && this.#entries.some(({ id }) => this.runs(id))) return "DATA_LOST";
+      if (this.pods.all.some(({ metadata }) => metadata.labels?.[labels.role] && !metadata.deletionTimestamp))
+        throw new Violation(`${entry.name} forms the cluster again while it has clients`);
+      disk.memberId = entry.id;
+      if (this.#entries.length === 1) this.#leaderId = entry.id;
+      return { memberId: entry.id, startedTick: this.#tick };
+    }
     const urls = (annotated[annotations.initialCluster] ?? "").split(",").map((pair) => pair.split("=")[1]);
     const peers = this.#entries.filter((one) => one !== entry && urls.includes(one.peerUrl));
     if (!peers.some((one) => this.runs(one.id))) return "no member responds";
@@ -172,6 +173,30 @@ export class SimulatedCluster
       one.id === entry.id ? { ...one, name: pod.metadata.name } : one,
     );
     return { memberId: entry.id, startedTick: this.#tick };
+  }
+
+  #form(pod: StoredObject): void {
+    this.#formations++;
+    const agent = containerOf(pod, "initContainers");
+    const isRestored = agent !== undefined;
+    if (isRestored) this.restorations++;
+    if (isRestored) this.accounts.restore(variableOf(this.api, agent, "ETCDLIKE_ROOT_PASSWORD"));
+    // Founders that failed before their cluster was recorded have not been in the client Service.
+    const { clusterId, operation } = this.#status() ?? {};
+    const isRetry = clusterId === undefined && /^starting over/.test(operation?.reason ?? "");
+    if (this.#formations > 1 && !isRetry) this.#checkRestoreFormation(isRestored);
+    const kept =
+      operation?.survivor === undefined ? undefined : (this.diskOf(operation.survivor)?.writes ?? 0);
+    this.lostWrites = this.acknowledgedWrites - (kept ?? this.acknowledgedWrites);
+    this.#founders = pod.metadata.annotations?.[annotations.initialCluster] ?? "";
+    this.#clusterId = (0xc000 + this.#formations).toString(16);
+    this.#entries = [...foundersOf(pod)].map(([name, peerUrl]) => ({
+      id: this.#newId(),
+      name,
+      peerUrl,
+      clientUrls: [],
+      isLearner: false,
+    }));
   }
 
   /** Checks that only a recorded restore forms a second cluster, and only after all old members have stopped. */
@@ -297,17 +322,26 @@ export class SimulatedCluster
   /** Checks that all old members have stopped before a Pod bootstraps another cluster. */
   checkPodCreation(pod: StoredObject): void {
     const isAbandoned = (one: StoredObject) => isFirst(one) && one.metadata.deletionTimestamp !== undefined;
-    const other = this.pods.all.find((one) => one.metadata.name !== pod.metadata.name && !isAbandoned(one));
+    const other = this.pods.all.find((one) => !foundersOf(pod).has(one.metadata.name) && !isAbandoned(one));
     this.source?.checkPodCreation(pod);
     if (isFirst(pod) && this.#formations > 0 && other !== undefined) {
       throw new Violation(`${pod.metadata.name} is to form a cluster while ${other.metadata.name} may run`);
     }
   }
 
+  /** Checks that the garbage collector does not delete the PVC of a founder that may have acknowledged a write. */
+  checkFounderDeletion(name: string): void {
+    const pvc = this.api.get("persistentvolumeclaims", volumeNameOf(name));
+    const isOwned = pvc?.metadata.ownerReferences?.[0]?.name === name && !pvc.metadata.deletionTimestamp;
+    const disk = this.diskOf(name);
+    if (isOwned && disk?.writes !== undefined && hasData(disk))
+      throw new Violation(`volume ${pvc.metadata.name} is deleted with a founder that has served`);
+  }
+
   checkVolumeDeletion(name: string): void {
     const pvc = must(this.api.get("persistentvolumeclaims", name), "what is deleted is there");
     const disk = this.#disks.get(pvc.metadata.uid);
-    if (disk?.memberId === undefined) return;
+    if (disk?.memberId === undefined || disk.writes === undefined) return;
     if (this.#former.has(disk)) throw new Violation(`volume ${name} of before a restore is deleted`);
     if (this.voters.some((entry) => entry.id === disk.memberId)) {
       throw new Violation(`volume ${name} of a voter is deleted`);
@@ -326,7 +360,15 @@ export class SimulatedCluster
       return { probe: { hasResponded: false, error: "rpc not supported for learner", needsVoter: true } };
     }
     if (!this.accounts.admits(at)) {
-      return { probe: { hasResponded: false, error: "wrong password", isLoginRejected: true } };
+      const isCurrent = this.hasQuorum && entry?.isLearner === false;
+      return {
+        probe: {
+          hasResponded: false,
+          error: "wrong password",
+          isLoginRejected: true,
+          ...(isCurrent && { isCurrent }),
+        },
+      };
     }
     if (entry === undefined) return { probe: { hasResponded: false, error: "removed" } };
     const isParticipating = !entry.isLearner && this.hasQuorum;

@@ -3,9 +3,10 @@
 import { alerts } from "../../../node/common/alerts.ts";
 import { labels, resources } from "../../api/group.ts";
 import { isWithin } from "../../lib/time.ts";
+import { adviceFor } from "../../model/advice.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
-import { durationText, timeText } from "../text.ts";
+import { durationText, sentenceOf, timeText } from "../text.ts";
 import {
   commandText,
   conditionOf,
@@ -40,7 +41,7 @@ export function* backupProblems(facts: StatusFacts): Generator<Problem> {
     advice: isDown(cluster)
       ? [`Once the cluster is available, try again with ${commandText(cluster, "backup", ...args)}.`]
       : [
-          `Correct the cause, and confirm it with ${commandText(cluster, "backup", ...args)}.`,
+          `${sentenceOf(adviceFor[conditionOf(snapshot, "Complete")?.reason ?? ""] ?? "check the destination and its credentials")}. Then try again with ${commandText(cluster, "backup", ...args)}.`,
           `${commandText(cluster, "logs", "--jobs")} shows the logs of the backup Jobs.`,
         ],
   });

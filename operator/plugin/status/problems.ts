@@ -10,7 +10,7 @@ import { isInPhase, isJoined, migrationOf } from "../../model/migration.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { quorumOf } from "../../model/quorum.ts";
 import { compactsNearQuota } from "../../render/member-env.ts";
-import { bytesText, countText, durationText, timeText } from "../text.ts";
+import { bytesText, countText, durationText, sentenceOf, timeText } from "../text.ts";
 import { backupProblems } from "./backup-problems.ts";
 import {
   commandText,
@@ -273,7 +273,7 @@ function* progressProblems({ cluster }: StatusFacts): Generator<Problem> {
   const remedy =
     known !== undefined
       ? `${sentenceOf(known)}.`
-      : `Correct the cause. ${commandText(cluster, "logs", "--operator")} shows what the operator has tried.`;
+      : `${commandText(cluster, "logs", "--operator")} shows what the operator has tried.`;
   // A member without a Pod counts as outdated, although no update is due. A migration postpones updates.
   const running = members.filter(({ health }) => health !== "Stopped" && health !== "Fenced");
   const outdated = migrationOf(cluster) === undefined ? running.length - updatedReplicas : 0;
@@ -381,15 +381,16 @@ function* conditionProblems({ cluster }: StatusFacts): Generator<Problem> {
   const { reason: code, message: cause = "" } = conditionOf(cluster, "Degraded") ?? {};
   if (code === "SecretMissing" || code === "VolumeDeleted" || code === "MemberMissing")
     yield warning(code, sentenceOf(cause));
+  for (const type of ["SurvivesDrain", "SurvivesZoneLoss"]) {
+    const { reason = "", message = "" } = conditionOf(cluster, type) ?? {};
+    const [cause = "", advice] = message.split(adviceSeparator);
+    if (advice !== undefined) yield notice(reason, sentenceOf(cause), `${sentenceOf(advice)}.`);
+  }
   for (const [type, [advice, ...benign]] of Object.entries(otherConditions)) {
     const { status, reason = "", message = "" } = conditionOf(cluster, type) ?? {};
     if (status === "False" && !benign.includes(reason))
       yield warning(reason, `${type} is false: ${message}`, advice);
   }
-}
-
-function sentenceOf(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
 /** Extra time for the kubelet and the operator, on top of a Pod's grace period. */

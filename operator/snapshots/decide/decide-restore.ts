@@ -68,9 +68,17 @@ export function decideRestore(observation: RestoreObservation): RestoreDecision 
     );
   }
   if (cluster.status?.lastRestore?.uid === restore.metadata.uid) {
-    const { completedAt, refusal = inferredRejection(restore, cluster) } = cluster.status.lastRestore;
+    const {
+      completedAt,
+      warning,
+      refusal = inferredRejection(restore, cluster),
+    } = cluster.status.lastRestore;
     if (refusal !== undefined) return failed(observation, "SurvivorRefused", refusal);
-    const done = complete("True", "Restored", "the cluster was restored from the snapshot");
+    const done = complete(
+      "True",
+      "Restored",
+      `the cluster was restored${warning === undefined ? "" : `. ${warning}`}`,
+    );
     return withoutAction(observation, { phase: "Succeeded", completedAt }, done);
   }
   const { operation } = cluster.status ?? {};

@@ -1,7 +1,7 @@
 // What a seed draws: the changes and mistakes of users, and the faults of Kubernetes, the members and the operator.
 import { labels } from "../../../operator/api/group.ts";
 import { nodeNameOf, sidecar } from "../../../operator/clusters/testing/kubelet.ts";
-import { tooManyCpus } from "../../../operator/clusters/testing/nodes.ts";
+import { type SimulatedNode, tooManyCpus } from "../../../operator/clusters/testing/nodes.ts";
 import { tooLittleCpu, tooLittleMemory } from "../../../operator/clusters/testing/pods.ts";
 import { exitReasons } from "../../../operator/model/exits.ts";
 import { antiAffinity, missingImage, type World } from "./world.ts";
@@ -76,6 +76,7 @@ const changes: Readonly<Record<string, Event>> = {
         { options: { snapshotCount: 1_000 + world.random.below(9) } },
         { template: { pod: { containers: [{ name: sidecar, image: "proxy" }] } } },
         { template: { resources: { requests: { cpu: "100m" } } } },
+        { template: { resources: { requests: { memory: "512Mi" } } } },
         { template: { affinity: world.oneIn(2) ? antiAffinity : null } },
         { spread: { mode: "None" } },
       ]),
@@ -101,7 +102,21 @@ const changes: Readonly<Record<string, Event>> = {
   "user: defragments": (world) => void world.run.defragment(`at-${world.sim.api.version.split("/")[0]}`),
   "user: uses snapshots": (world) => world.backups.request(),
   "user: restores": (world) => world.backups.restore(),
+  "user: picks a survivor": pickSurvivor,
 };
+
+/** Restores from a member, whether or not the cluster serves. */
+function pickSurvivor(world: World): object {
+  const survivor = world.oneIn(2) ? {} : { member: somePod(world)?.metadata.name };
+  void world.run.restore(`from-${world.sim.api.version.replace("/", "-")}`, { survivor });
+  return survivor;
+}
+
+/** Cordons the node, and evicts the members on it as far as the PodDisruptionBudget allows. */
+function drain({ sim: { pods } }: World, node: SimulatedNode): readonly boolean[] {
+  node.isCordoned = true;
+  return pods.all.filter((one) => nodeNameOf(one) === node.name).map((one) => pods.evict(one));
+}
 
 const faults: Readonly<Record<string, Event>> = {
   "user: makes a mistake": (world) =>
@@ -137,12 +152,38 @@ const faults: Readonly<Record<string, Event>> = {
     if (node === undefined) return undefined;
     node.isCordoned = true;
     if (world.oneIn(2)) world.after(world.pick(durations), () => Object.assign(node, { isCordoned: false }));
-    const isOnlyCordon = world.oneIn(4);
-    return [
-      node.name,
-      pods.all.filter((one) => !isOnlyCordon && nodeNameOf(one) === node.name).map((one) => pods.evict(one)),
-    ];
+    return [node.name, world.oneIn(4) ? [] : drain(world, node)];
   }),
+  "Kubernetes: replaces a drained node": onPod((world, _, pod) => {
+    const { pods } = world.sim;
+    const { nodes } = pods;
+    const node = nodes.nodeOf(pod);
+    if (node === undefined) return undefined;
+    // As in an upgrade of the node pool, the next node is cordoned once this one is gone.
+    world.after(world.pick([40, 200]), () => {
+      if (pods.all.some((one) => nodeNameOf(one) === node.name) || !nodes.all.includes(node)) return;
+      nodes.all = [...nodes.all.filter((one) => one !== node), { name: `${node.name}-new` }];
+      const [next] = nodes.usable;
+      world.note(
+        "Kubernetes: deletes a node",
+        JSON.stringify([node.name, next?.name, next && drain(world, next)]),
+      );
+    });
+    return [node.name, drain(world, node)];
+  }),
+  "Kubernetes: runs out of volumes": (world) => {
+    const { nodes } = world.sim.pods;
+    nodes.isStorageExhausted = nodes.areVolumesZonal;
+    if (world.oneIn(3))
+      world.after(world.pick(durations), () => Object.assign(nodes, { isStorageExhausted: false }));
+    return world.oneIn(2) && change(world, { storage: { storageClassName: "local" } });
+  },
+  "Kubernetes: has late kubelets": (world) => {
+    const { sim } = world;
+    const late = sim.pods.nodes.all.filter(() => !world.oneIn(3));
+    for (const node of late) node.lateUntilMs = sim.nowMs + 1_000 * world.pick([3, 10, 40, 90]);
+    return [late.map(({ name }) => name), world.oneIn(2) && pickSurvivor(world)];
+  },
   "Kubernetes: loses a node": onPod((world, _, pod) => {
     const { sim } = world;
     const node = sim.pods.nodes.nodeOf(pod);

@@ -11,7 +11,8 @@ test("the operator keeps its four rules in simulated runs that include replaceme
     "Event: VolumeDeleted",
     "Event: MembersUnreachable",
     "Event: CompleteStored",
-    "a healthy member is removed first",
+    "a healthy member makes room",
+    "a serving cluster is restored from a survivor",
     "remedy: correct the spec",
   ])
     assert.ok(counts.has(what), `no seed has reached "${what}"`);

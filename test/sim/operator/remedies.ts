@@ -4,6 +4,7 @@ import { containerOf } from "../../../operator/clusters/testing/kubelet.ts";
 import type { StoredObject } from "../../../operator/clusters/testing/memory-api.ts";
 import { tooManyCpus } from "../../../operator/clusters/testing/nodes.ts";
 import { tooLittleCpu, tooLittleMemory } from "../../../operator/clusters/testing/pods.ts";
+import { amountOf } from "../../../operator/lib/quantity.ts";
 import type { ExitReason } from "../../../operator/model/exits.ts";
 import { missingImage, type World } from "./world.ts";
 
@@ -41,7 +42,13 @@ function podsNeeded({ spec, sim, run }: World): number {
   const isReplacing = run.cluster().status?.operation?.type === "Replace";
   const running = sim.voters.filter(({ id }) => sim.runs(id)).length;
   // Nor can a member leave first if it would leave a single voter, or the others would have no quorum.
-  const needsSpare = isReplacing && (sim.voters.length < 3 || running - 1 <= (sim.voters.length - 1) / 2);
+  const isTooSmall = sim.voters.length < 3 || running - 1 <= (sim.voters.length - 1) / 2;
+  // A healthy member makes room only if the operator has the facts, the cluster is whole, and that has not failed too often.
+  const { failedJoins = 0, operation } = run.cluster().status ?? {};
+  const isHealthy = sim.voters.some(({ id, name }) => name === operation?.member && sim.runs(id));
+  const isWhole = running >= Math.max(spec.replicas, sim.voters.length);
+  const staysUp = isHealthy && (sim.pods.nodes.forbidden.size > 0 || failedJoins >= 3 || !isWhole);
+  const needsSpare = isReplacing && (isTooSmall || staysUp);
   return Math.max(
     spec.replicas,
     needsSpare ? sim.voters.length + 1 : 0,
@@ -152,9 +159,28 @@ const remedies: readonly Remedy[] = [
     isNeeded: (world) => {
       const { nodes } = world.sim.pods;
       const { pods = Number.NaN, persistentvolumeclaims = Number.NaN } = nodes.quota;
-      return pods < podsNeeded(world) || persistentvolumeclaims <= nodes.used("persistentvolumeclaims");
+      const { resources } = world.spec.template;
+      const podMib = resources === undefined ? 256 : amountOf(resources.requests?.["memory"] ?? 0) / 2 ** 20;
+      const { memory = Number.NaN } = nodes.quota;
+      // A Pod that cannot be updated first keeps its larger request.
+      const lacksMemory =
+        memory < podsNeeded(world) * podMib || nodes.used("memory") > podsNeeded(world) * podMib;
+      // Without the quotas, the operator stops no member unless its new Pod fits beside the old one.
+      const isUnknown = nodes.forbidden.has("resourcequotas") && !Number.isNaN(pods);
+      return (
+        isUnknown ||
+        (lacksMemory && !Number.isNaN(memory)) ||
+        pods < podsNeeded(world) ||
+        persistentvolumeclaims <= nodes.used("persistentvolumeclaims")
+      );
     },
     apply: ({ sim }) => Object.assign(sim.pods.nodes, { quota: {} }),
+  },
+  {
+    name: "add volumes",
+    advice: /provide volumes/,
+    isNeeded: ({ sim }) => sim.pods.nodes.isStorageExhausted,
+    apply: ({ sim }) => Object.assign(sim.pods.nodes, { isStorageExhausted: false }),
   },
   {
     name: "add nodes",
@@ -168,7 +194,7 @@ const remedies: readonly Remedy[] = [
     },
     apply: ({ sim }) => {
       const { all } = sim.pods.nodes;
-      all.push(...Array.from({ length: 6 }, (_, i) => ({ name: `node-${all.length + i}` })));
+      all.push(...Array.from({ length: 6 }, (_, i) => ({ name: `added-${all.length + i}` })));
     },
   },
   {
@@ -181,7 +207,8 @@ const remedies: readonly Remedy[] = [
   {
     name: "bring the nodes back",
     advice: /Bring the nodes and volumes back/,
-    isNeeded: ({ sim }) => !sim.hasQuorum && sim.pods.nodes.usable.length < sim.pods.nodes.all.length,
+    isNeeded: ({ sim }) =>
+      !sim.hasQuorum && sim.pods.nodes.all.some((one) => one.isCordoned || one.lostAtMs !== undefined),
     apply: ({ sim }) =>
       sim.pods.nodes.all.map((node) => Object.assign(node, { isCordoned: false, lostAtMs: undefined })),
   },

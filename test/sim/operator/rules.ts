@@ -4,7 +4,9 @@ import type { ClusterStatus } from "../../../operator/api/cluster-status.ts";
 import { tooLittleCpu } from "../../../operator/clusters/testing/pods.ts";
 import { volumeNameOf } from "../../../operator/model/names.ts";
 import { problemsOf } from "../../../operator/plugin/status/problems.ts";
+import { checkStop, checkWaitForNode } from "./placement-rules.ts";
 import { isBadPod } from "./remedies.ts";
+import { Truth } from "./truth.ts";
 import { isHeartbeat, type Observer, type World } from "./world.ts";
 
 /** The operator samples the members' health, so its times may differ from the true ones by this much. */
@@ -12,6 +14,7 @@ const samplingMs = 25_000;
 
 export class Rules implements Observer {
   readonly #world: World;
+  readonly #truth: Truth;
   /** By member name, for how long it has been down while the others had quorum. */
   readonly #downMs = new Map<string, number>();
   /** When the operator removed each member that it replaced without being asked to. */
@@ -21,6 +24,7 @@ export class Rules implements Observer {
 
   constructor(world: World) {
     this.#world = world;
+    this.#truth = new Truth(world);
     const { run, sim } = world;
     const wrote = (what: string) => {
       world.lastWrite = { atMs: sim.nowMs, what };
@@ -31,6 +35,7 @@ export class Rules implements Observer {
       beforeChange(request);
       const { method, path, query, body } = request;
       if (query?.["dryRun"] !== undefined) return;
+      if (method === "DELETE" && path.includes("/pods/")) checkStop(world, path.split("/").at(-1) ?? "");
       const { status, metadata } = (body ?? {}) as { status?: ClusterStatus; metadata?: { name?: string } };
       const target = `${path
         .split("/")
@@ -52,6 +57,7 @@ export class Rules implements Observer {
       if (type === "Warning" && world.isQuiet)
         throw new Error(`rule 4: Warning ${reason} without a fault: ${message}`);
       const [name = ""] = /c-\d-\w+/.exec(message) ?? [];
+      this.#truth.checkEvent(type, reason, message);
       if (type === "Warning" && reason === "RemovingHealthyMember") this.#announced.add(name);
       const rejected = /(pods|persistentvolumeclaims) "(\S+)" is forbidden/.exec(message);
       if (
@@ -115,7 +121,8 @@ export class Rules implements Observer {
     )
       throw new Error(`rule 1: ${name} is removed for a mistake in the spec, which its successor shares`);
     if (!sim.runs(id) || isDeleted("pods", name) || isSpare || !sim.isReachable(name)) return;
-    this.#world.count("a healthy member is removed first");
+    if (isDeleted("persistentvolumeclaims", volumeNameOf(name)) === undefined)
+      throw new Error(`rule 1: the healthy ${name} is removed before its successor votes`);
     if (isStarted)
       throw new Error(`rule 1: the healthy ${name} is removed although its successor could vote first`);
     if (!this.#announced.has(name) && run.crashes === 0)
@@ -131,6 +138,8 @@ export class Rules implements Observer {
     };
     const { status: available, reason = "" } = run.condition("Available") ?? {};
     if (status?.clusterId === undefined) return;
+    this.#truth.checkStatus(status, fail);
+    checkWaitForNode(this.#world);
     if (available === "True" && !sim.hasQuorum) fail("Available without a quorum");
     const facts = { nowMs: sim.nowMs, cluster, snapshots: [], schedules: [], restores: [] };
     const problems = problemsOf({ ...facts, nodeProblems: new Map(), listErrors: new Map() });

@@ -100,6 +100,13 @@ export class World {
     if (!this.isQuiet && this.oneIn(4)) pods.nodes.quota.pods = replicas + this.pick([0, 0, 1]);
     if (!this.isQuiet && this.oneIn(12))
       pods.nodes.quota.persistentvolumeclaims = replicas + this.pick([0, 1]);
+    if (pods.nodes.quota.pods !== undefined && this.oneIn(2))
+      pods.nodes.quota.memory = 256 * (replicas + this.pick([0, 1]));
+    if (!this.isQuiet && this.oneIn(6)) for (const node of pods.nodes.all) node.slots = 1;
+    if (!this.isQuiet && this.oneIn(3)) pods.nodes.all.push({ name: "full", slots: 0 });
+    // A scoped install may lack the first permission, and the RBAC rules of 0.4.0 lack all.
+    for (const plural of ["nodes", "resourcequotas", "limitranges"].slice(0, this.pick([0, 0, 0, 0, 1, 3])))
+      pods.nodes.forbidden.add(plural);
     [pods.startMs, pods.stopMs] = [this.pick([0, 2_000, 6_000]), this.pick([0, 0, 4_000])];
     pods.missingImages.add(`${missingImage}:${spec.version}`);
     // The kubelet may see a member start before the operator has connected to it again.
@@ -120,8 +127,17 @@ export class World {
           ? { lastTerm: 2, lastIndex: 1_000, commit: 1_000 }
           : undefined,
     });
-    const { areVolumesZonal, quota } = pods.nodes;
-    this.trace(JSON.stringify({ isQuiet: this.isQuiet, nodeCount, areVolumesZonal, quota, spec }));
+    const { all: nodes, areVolumesZonal, quota, forbidden } = pods.nodes;
+    this.trace(
+      JSON.stringify({
+        isQuiet: this.isQuiet,
+        areVolumesZonal,
+        quota,
+        forbidden: [...forbidden],
+        nodes,
+        spec,
+      }),
+    );
   }
 
   get spec(): ClusterSpec {

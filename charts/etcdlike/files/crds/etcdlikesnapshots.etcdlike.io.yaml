@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: etcdlikesnapshots.etcdlike.io
   annotations:
-    etcdlike.io/schema-revision: "22"
+    etcdlike.io/schema-revision: "23"
 spec:
   group: etcdlike.io
   scope: Namespaced

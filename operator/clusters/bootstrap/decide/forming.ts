@@ -1,102 +1,179 @@
-// The steps by which a first member forms a new cluster: create the PVC and the Pod, record the cluster ID, create the users, and
-// add the Pod to the client Service.
+// The steps by which the first members, the founders, form a cluster. An empty cluster starts all its members in one wave, as etcd's
+// static bootstrap does. A cluster from a backup has one founder, and the others join it.
+//
+// A founder's Pod starts with the cluster state "new", in which a member with an empty volume would form the cluster again. So
+// founders get PVCs only before the first Pod exists, and no client is routed to them until all have the state "existing".
+
 import type { Operation } from "../../../api/cluster-status.ts";
+import { makesRoomRevision } from "../../../api/group.ts";
 import { must } from "../../../lib/assert.ts";
-import { canonical } from "../../../lib/canonical.ts";
-import { amountOf } from "../../../lib/quantity.ts";
+import { definedOf } from "../../../model/defined.ts";
+import { foundersOf, peerUrlOf } from "../../../model/names.ts";
 import { isUsable } from "../../../model/volumes.ts";
 import { originOf } from "../../../render/restore-source.ts";
 import { stepBeforeServing, stepToRootPassword } from "../../accounts/decide/auth.ts";
-import { act, type Step, wait } from "../../decide/decision.ts";
-import { adviceOn, waitForQuorum } from "../../decide/outage.ts";
-import { findMember, type MemberView, nameWithNode, type View } from "../../decide/view.ts";
-import { memberSpecOf, stepToDeletePodAndVolume } from "../../members/decide/joining.ts";
-import { stepOnLostSeed } from "./lost-seed.ts";
-
-/** Returns the first member's next bootstrap step, or undefined when done. `isFormed`: the cluster ID is recorded. */
-export function stepToFormCluster(
-  view: View,
-  seed: MemberView,
-  { isFormed, why }: { readonly isFormed: boolean; readonly why: string },
-): Step | undefined {
-  const { name } = seed;
-  if (seed.volume === undefined && !isFormed) return act({ kind: "CreateVolume", member: name, why });
-  if (seed.pod === undefined) {
-    return act({ kind: "CreatePod", member: name, initialClusterState: isFormed ? "existing" : "new", why });
-  }
-  if (seed.pod.phase === "Failed" && !seed.pod.isTerminating && (!isFormed || isUsable(seed.volume)))
-    return act({ kind: "DeletePod", name, uid: seed.pod.uid, why: "its Pod terminated with phase Failed" });
-  if (!isFormed) {
-    if (seed.probe?.isParticipating !== true) return stepToWaitFor(view, seed);
-    const { clusterToken } = must(seed.member, "the seed has an object").spec;
-    return { kind: "RecordClusterId", clusterId: seed.probe.clusterId, clusterToken };
-  }
-  if (seed.pod.role === "voter") return undefined;
-  const clusterId = must(
-    view.observation.cluster.status?.clusterId,
-    "the id of a formed cluster is on record",
-  );
-  return (
-    stepToRecordClusterId(view, seed, clusterId) ??
-    stepBeforeServing(view) ??
-    act({ kind: "UpdatePod", name, role: "voter", why: "the cluster is formed and its ID is recorded" })
-  );
-}
-
-function stepToWaitFor(view: View, seed: MemberView): Step {
-  const error = seed.pod?.restoreError;
-  if (error !== undefined)
-    return wait(`${seed.name} cannot restore the snapshot: ${error}`, "RestoreRefused");
-  return wait(adviceOn(view, seed, `${nameWithNode(seed)} has not formed the cluster yet: ${seed.reason}`));
-}
-
-/** Records the cluster ID on the member and its PVC, and sets its Pod's initial cluster state to "existing". */
-function stepToRecordClusterId(view: View, seed: MemberView, clusterId: string): Step | undefined {
-  const why = "recording the cluster ID so that the member cannot bootstrap a second cluster";
-  const member = must(seed.member, "the seed has an object");
-  if (member.spec.clusterId === undefined) {
-    return act({ kind: "UpdateMember", name: seed.name, clusterId, why });
-  }
-  if (seed.volume !== undefined && seed.volume.clusterId === undefined) {
-    return act({ kind: "LatchVolume", name: seed.volume.name, clusterId, why });
-  }
-  if (seed.pod !== undefined && seed.pod.initialClusterState !== "existing" && !seed.pod.isTerminating) {
-    return act({ kind: "UpdatePod", name: seed.name, initialClusterState: "existing", why });
-  }
-  return view.hasQuorum ? undefined : waitForQuorum(view);
-}
+import type { Action } from "../../decide/action.ts";
+import { actTogether, type Step, wait } from "../../decide/decision.ts";
+import { adviceOn, isStarting, waitForQuorum } from "../../decide/outage.ts";
+import {
+  findMember,
+  isVoter,
+  type MemberView,
+  mayRemove,
+  mayServe,
+  nameWithNode,
+  type View,
+} from "../../decide/view.ts";
+import { memberSpecOf, stepToRollBackJoin } from "../../members/decide/joining.ts";
+import { foundersIn, stepToStartOver } from "./lost-seed.ts";
 
 export function stepOfBootstrap(view: View, operation: Operation): Step {
   const { observation } = view;
-  const { member: name, reason: why } = operation;
-  const lost = stepOnLostSeed(view, operation);
-  if (lost !== undefined) return lost;
-  const seed = findMember(view, name);
-  const found = originOf(observation);
-  if (seed?.member === undefined) {
-    // The member was deleted, but another finalizer holds its object. A new operation picks another name.
-    if (observation.finalizedMemberNames.includes(name)) return { kind: "Finish" };
-    if (!found.ok) return wait(found.message, "RestoreRefused");
-    // The spec now asks to adopt PVCs instead, so the bootstrap is decided again.
-    if (observation.cluster.spec.bootstrap?.adoptFrom !== undefined) return { kind: "Finish" };
-    const spec = memberSpecOf(observation, name, 0, "Seed");
-    const origin = found.origin === undefined ? {} : { restoreFrom: found.origin };
-    return act({ kind: "CreateMember", name, spec: { ...spec, ...origin }, why });
+  const { cluster } = observation;
+  const { member: name, reason: why, isPreparing } = operation;
+  const isFormed = cluster.status?.clusterId !== undefined;
+  const restart = isFormed ? undefined : stepToStartOver(view, operation);
+  if (restart !== undefined) return restart;
+  const founders = foundersIn(view, operation);
+  if (!isFormed && (founders.length === 0 || isPreparing === true)) {
+    const creating = stepToCreateFounders(view, operation);
+    if (creating !== undefined) return creating;
   }
-  const isFormed = observation.cluster.status?.clusterId !== undefined;
-  const { spec } = seed.member;
-  const isOutdated =
-    (found.ok && canonical(found.origin ?? {}) !== canonical(spec.restoreFrom ?? {})) ||
-    spec.storage.storageClassName !== observation.cluster.spec.storage.storageClassName ||
-    amountOf(spec.storage.size) !== amountOf(observation.cluster.spec.storage.size);
-  if (!isFormed && isOutdated && seed.probe === undefined) return stepToRollBackSeed(seed);
-  const isAboutToRestore = !isFormed && spec.restoreFrom !== undefined && seed.pod === undefined;
+  const seed = findMember(view, name);
+  const isAboutToRestore =
+    !isFormed && seed?.member?.spec.restoreFrom !== undefined && seed.pod === undefined;
   const password = isAboutToRestore ? stepToRootPassword(view) : undefined;
-  return password ?? stepToFormCluster(view, seed, { isFormed, why }) ?? { kind: "Finish" };
+  const mayCreateVolumes = isPreparing === true || foundersOf(founders[0]?.member).length === 1;
+  return (
+    password ??
+    stepToFormCluster(view, founders, { isFormed, mayCreateVolumes, why }) ??
+    stepToRemoveLateFounder(view) ?? { kind: "Finish" }
+  );
 }
 
-/** Deletes a first member that was created from an outdated spec, with its PVC, so that it is created again. */
-export function stepToRollBackSeed(seed: MemberView): Step {
-  const why = "the spec was changed before the cluster was formed";
-  return stepToDeletePodAndVolume(seed, why) ?? act({ kind: "DeleteMember", name: seed.name, why });
+/** Creates the EtcdLikeMembers. The first one that exists fixes the names of the others. */
+function stepToCreateFounders(view: View, operation: Operation): Step | undefined {
+  const { observation } = view;
+  const { cluster, finalizedMemberNames, crdRevision = makesRoomRevision } = observation;
+  const [first] = foundersIn(view, operation);
+  const found = originOf(observation);
+  if (!found.ok) return first === undefined ? wait(found.message, "RestoreRefused") : undefined;
+  const isWave =
+    found.origin === undefined && operation.isPreparing === true && crdRevision >= makesRoomRevision;
+  const names =
+    first !== undefined
+      ? foundersOf(first.member)
+      : Array.from({ length: isWave ? Math.max(1, cluster.spec.replicas) : 1 }, (_, slot) =>
+          operation.member.replace(/\d+(?=-\w+$)/, String(slot)),
+        );
+  // The spec now asks to adopt PVCs, or another finalizer holds a deleted member. The bootstrap is decided again.
+  if (
+    first === undefined &&
+    (cluster.spec.bootstrap?.adoptFrom !== undefined ||
+      names.some((name) => finalizedMemberNames.includes(name)))
+  )
+    return { kind: "Finish" };
+  const initialCluster = names.map((name) => `${name}=${peerUrlOf(cluster, name)}`).join();
+  return actTogether(
+    names.flatMap((name, slot) => {
+      const spec = {
+        ...memberSpecOf(observation, name, slot, "Seed"),
+        initialCluster,
+        ...definedOf({ restoreFrom: found.origin }),
+      };
+      const exists = findMember(view, name) !== undefined || finalizedMemberNames.includes(name);
+      return exists ? [] : { kind: "CreateMember", name, spec, why: operation.reason };
+    }),
+  );
+}
+
+/** Returns the next step until the founders serve clients. `isFormed`: the cluster ID is recorded. */
+export function stepToFormCluster(
+  view: View,
+  founders: readonly MemberView[],
+  {
+    isFormed,
+    mayCreateVolumes,
+    why,
+  }: { readonly isFormed: boolean; readonly mayCreateVolumes: boolean; readonly why: string },
+): Step | undefined {
+  const forAll = (actionOf: (one: MemberView) => Action | false) =>
+    actTogether(founders.flatMap((one) => actionOf(one) || []));
+  const volumes = forAll(
+    ({ name, volume }) =>
+      !isFormed && mayCreateVolumes && !volume && { kind: "CreateVolume", member: name, why },
+  );
+  const initialClusterState = isFormed ? "existing" : "new";
+  const pods = forAll(({ name, pod, volume }) => {
+    if (pod === undefined)
+      return isUsable(volume) && { kind: "CreatePod", member: name, initialClusterState, why };
+    const hasFailed = pod.phase === "Failed" && !pod.isTerminating && (!isFormed || isUsable(volume));
+    return (
+      hasFailed && { kind: "DeletePod", name, uid: pod.uid, why: "its Pod terminated with phase Failed" }
+    );
+  });
+  if (!isFormed)
+    return volumes ?? stepToRecordClusterId(view, founders) ?? pods ?? stepToWaitFor(view, founders);
+  if (!view.hasQuorum)
+    return founders.some(({ pod }) => pod?.role === "voter") ? undefined : (pods ?? waitForQuorum(view));
+  const labels = forAll(
+    ({ name, pod }) =>
+      pod !== undefined &&
+      pod.role !== "voter" && {
+        kind: "UpdatePod",
+        name,
+        role: "voter",
+        why: "the cluster is formed and its ID is recorded",
+      },
+  );
+  // The operator's own step to latch is postponed if it is rejected, but here it must come first.
+  return labels && (stepToLatch(view) ?? stepBeforeServing(view) ?? labels);
+}
+
+/** Records the cluster ID once a quorum serves, and no other founder is about to start. */
+function stepToRecordClusterId(view: View, founders: readonly MemberView[]): Step | undefined {
+  const { probe, member } = founders.find((one) => one.probe?.isParticipating) ?? {};
+  const isComing = (one: MemberView) => one.probe?.isParticipating !== true && isStarting(view, one);
+  if (probe === undefined || founders.some(isComing)) return undefined;
+  return {
+    kind: "RecordClusterId",
+    clusterId: probe.clusterId,
+    clusterToken: must(member, "a founder has an object").spec.clusterToken,
+  };
+}
+
+function stepToWaitFor(view: View, founders: readonly MemberView[]): Step {
+  const one = must(
+    founders.find(({ probe }) => probe === undefined) ?? founders[0],
+    "a bootstrap has a founder",
+  );
+  const error = one.pod?.restoreError;
+  if (error !== undefined) return wait(`${one.name} cannot restore the snapshot: ${error}`, "RestoreRefused");
+  return wait(adviceOn(view, one, `${nameWithNode(one)} has not formed the cluster yet: ${one.reason}`));
+}
+
+/** Records the cluster ID on the founders and their PVCs, and sets their Pods' initial cluster state to "existing". */
+export function stepToLatch({ observation, members }: View): Step | undefined {
+  const { clusterId, clusterToken } = observation.cluster.status ?? {};
+  const why = "recording the cluster ID so that the member cannot bootstrap a second cluster";
+  const actions: Action[] = [];
+  for (const { name, member, volume, pod } of members) {
+    if (clusterId === undefined || member?.spec.role !== "Seed" || member.spec.clusterToken !== clusterToken)
+      continue;
+    if (member.spec.clusterId === undefined) actions.push({ kind: "UpdateMember", name, clusterId, why });
+    if (isUsable(volume) && volume.clusterId === undefined)
+      actions.push({ kind: "LatchVolume", name: volume.name, clusterId, why });
+    if (pod?.initialClusterState === "new" && !pod.isTerminating)
+      actions.push({ kind: "UpdatePod", name, initialClusterState: "existing", why });
+  }
+  return actTogether(actions);
+}
+
+/** Removes a founder that has never served. It could not start in the state "existing", so another member joins as a learner. */
+function stepToRemoveLateFounder(view: View): Step | undefined {
+  const late = view.members.find(
+    (one) => !isVoter(one) || (one.entry?.clientUrls?.length === 0 && !mayServe(one)),
+  );
+  if (late === undefined || !mayRemove(view, late)) return undefined;
+  return stepToRollBackJoin(view, late.name, "it did not start with the other members");
 }

@@ -1,32 +1,87 @@
-// Handles the loss of the first member's node before the cluster is formed. No client has reached that member, so it
-// holds no new data and can be replaced. The replacement has another name, and therefore another cluster ID.
+// Starts over with other founders if too many are lost before the cluster is formed, or if the spec changes before they run. The
+// new founders have other names, and therefore another cluster ID.
+//
+// The client Service has not selected the old founders, but a client can reach a Pod through the headless Service. So the PVC of
+// a founder that may have run is quarantined, not deleted.
+
 import type { Operation } from "../../../api/cluster-status.ts";
+import { canonical } from "../../../lib/canonical.ts";
+import { amountOf } from "../../../lib/quantity.ts";
 import { definedOf } from "../../../model/defined.ts";
+import { foundersOf } from "../../../model/names.ts";
 import type { PodFact } from "../../../model/observation.ts";
+import { quorumOf } from "../../../model/quorum.ts";
+import { isUsable } from "../../../model/volumes.ts";
+import { originOf } from "../../../render/restore-source.ts";
 import { act, begin, type Step } from "../../decide/decision.ts";
 import { type MemberView, nameWithNode, needsReplacement, type View } from "../../decide/view.ts";
 import { isStuck, newName } from "../../members/decide/joining.ts";
 import { isTiedToNode } from "../../members/decide/room.ts";
 
-/** The minimum age of a first member that is replaced because its volume is damaged or out of reach. It limits the retry rate. */
+/** The minimum age of a founder that is replaced because its volume is damaged or out of reach. It limits the retry rate. */
 const seedAgeMsMin = 120_000;
 
-/** During a Bootstrap or Restore, replaces the first member if its node is lost, and deletes the replaced member. */
-export function stepOnLostSeed(view: View, operation: Operation): Step | undefined {
-  const unformed = view.members.filter((one) => isUnformedSeed(view, one, operation));
-  const replaced = unformed.find(({ name }) => name !== operation.member);
-  // The member's Pod and PVC are garbage-collected with it.
-  if (replaced !== undefined)
-    return act({ kind: "DeleteMember", name: replaced.name, why: operation.reason });
-  const [seed] = unformed;
-  if (seed === undefined || !isUnrecoverable(view, seed)) return undefined;
-  const { type, run, runUid, runCreatedAt, survivor } = operation;
+/** Returns the members that form the cluster of this Bootstrap or Restore. */
+export function foundersIn({ members }: View, { member: name }: Operation): readonly MemberView[] {
+  return members.filter(({ member }) => member?.spec.role === "Seed" && foundersOf(member).includes(name));
+}
+
+/** Before the cluster of a Bootstrap or Restore is formed, replaces its founders if necessary, and deletes the replaced ones. */
+export function stepToStartOver(view: View, operation: Operation): Step | undefined {
+  const founders = foundersIn(view, operation);
+  const replaced = view.members.find(
+    (one) => isUnformedSeed(view, one, operation) && !founders.includes(one),
+  );
+  if (replaced !== undefined) return stepToDiscard(view, replaced, operation.reason);
+  const count = foundersOf(founders[0]?.member).length;
+  const { type, run, runUid, runCreatedAt, survivor, isLossless, isPreparing } = operation;
+  const lost = founders.filter((one) => isUnrecoverable(view, one) || (count > 1 && !isUsable(one.volume)));
+  const isLost = count > 0 && isPreparing !== true && founders.length - lost.length < quorumOf(count);
+  const isRunning =
+    founders.filter(({ pod }) => pod?.isIdle === false && !pod.isRestoring).length >= quorumOf(count);
+  const isOutdated = type === "Bootstrap" && !isRunning && founders.some((one) => differsFromSpec(view, one));
+  if ((!isLost && !isOutdated) || founders.some(({ probe }) => probe?.isParticipating)) return undefined;
+  const cause = isOutdated
+    ? "the spec was changed"
+    : `${lost.map(nameWithNode).join(", ") || "a member"} was lost`;
   return begin(view.observation, {
     type,
     member: newName(view, 0),
-    ...definedOf({ run, runUid, runCreatedAt, survivor }),
-    reason: `starting over, because ${nameWithNode(seed)} was lost before the cluster was formed`,
+    ...definedOf({ run, runUid, runCreatedAt, survivor, isLossless }),
+    ...(type === "Bootstrap" && { isPreparing: true }),
+    reason: `starting over, because ${cause} before the cluster was formed`,
   });
+}
+
+/** The PVC goes first, because only the Pod shows whether the member has run. Nothing waits for the Pod to terminate. */
+function stepToDiscard(view: View, one: MemberView, why: string): Step {
+  const { name, pod, volume } = one;
+  const hasNeverRun =
+    pod !== undefined &&
+    (pod.isIdle === true || pod.isRestoring === true) &&
+    pod.exit === undefined &&
+    pod.restarts === 0;
+  if (isUsable(volume)) {
+    const isEmpty = volume.bound === undefined || (hasNeverRun && !isStuck(view, one));
+    return act(
+      isEmpty
+        ? { kind: "DeleteVolume", name: volume.name, why }
+        : { kind: "QuarantineVolume", name: volume.name, reason: why, why },
+    );
+  }
+  if (pod?.isTerminating === false) return act({ kind: "DeletePod", name, uid: pod.uid, why });
+  return act({ kind: "DeleteMember", name, why });
+}
+
+function differsFromSpec({ observation }: View, { member }: MemberView): boolean {
+  const { storage, replicas } = observation.cluster.spec;
+  const found = originOf(observation);
+  return (
+    (found.ok && canonical(found.origin ?? {}) !== canonical(member?.spec.restoreFrom ?? {})) ||
+    member?.spec.storage.storageClassName !== storage.storageClassName ||
+    amountOf(member?.spec.storage.size ?? 0) !== amountOf(storage.size) ||
+    (replicas > 0 && replicas < foundersOf(member).length)
+  );
 }
 
 function isUnformedSeed({ observation }: View, { member }: MemberView, { type, runUid }: Operation): boolean {

@@ -1,21 +1,23 @@
 // The operations that add a member: Add, and Replace, which also removes one. Each step first checks that the operation is still
 // wanted and can still succeed, so that nothing waits for the deadline of an obsolete operation.
+
 import type { Operation } from "../../../api/cluster-status.ts";
+import { makesRoomRevision } from "../../../api/group.ts";
 import { must } from "../../../lib/assert.ts";
-import { isWithin } from "../../../lib/time.ts";
+import { isWithin, secondTime } from "../../../lib/time.ts";
 import { isOverdue } from "../../../model/time-limits.ts";
-import { type Step, wait } from "../../decide/decision.ts";
+import { act, type Step, wait } from "../../decide/decision.ts";
 import { isStarting, waitForQuorum } from "../../decide/outage.ts";
 import { rejectionOfStep } from "../../decide/rejected-steps.ts";
 import {
   findMember,
   hasLeft,
   hasLostVolume,
-  isInMaintenance,
   isLosingVolume,
   isVoter,
   type MemberView,
   mayRemove,
+  mayRestart,
   mayServe,
   needsReplacement,
   type View,
@@ -33,13 +35,15 @@ import {
   stepToPromote,
   stepToRollBackJoin,
 } from "./joining.ts";
-import { mustLeave, stepToRemove, stepToReplaceCorruptLeader } from "./leaving.ts";
+import { mustLeave, stepToMoveLeader, stepToRemove, stepToReplaceCorruptLeader } from "./leaving.ts";
 import { failJoin, failuresMax } from "./retries.ts";
-import { holdsRoomOf, isTiedToNode, lacksRoom } from "./room.ts";
+import { holdsRoomOf, isTiedToNode, lacksRoom, mayHoldRoomOf } from "./room.ts";
 import { stepToUpdate } from "./updating.ts";
 
-/** How long a new member waits for room, which an autoscaler may provide, before a member that works has to give way. */
-const roomWaitMs = 120_000;
+/** How long a new member waits for a node before a healthy member makes room. It is the cluster autoscaler's default limit. */
+const autoscalerMsMax = 900_000;
+/** How long a new member's Pod may take to be scheduled where there is room for it, which includes provisioning its volume. */
+const schedulingMsMax = 180_000;
 /** Members count a peer as connected only after 5 s, and may reject a membership change until then. */
 const connectionsSettleMs = 10_000;
 
@@ -118,7 +122,9 @@ export function stepOfReplace(view: View, operation: Operation): Step {
     return { kind: "UpdateOperation", operation: { ...operation, order: "RemoveFirst" } };
   const isObsolete = hasRecovered || (hasSpareVoter(view) && mayRemove(view, old));
   const step =
-    (isObsolete ? undefined : stepToRemoveFirst(view, operation, old, joiner)) ??
+    (isObsolete || operation.isAbandoned
+      ? undefined
+      : (stepToRemoveFirst(view, operation, old, joiner) ?? stepToMakeRoom(view, operation, old, joiner))) ??
     stepToBringIn(view, operation, { name, slot: old.member?.spec.slot, isObsolete });
   // A member that is down leaves first, so that the quorum never grows while a vote is missing.
   return isPromotion(step) && !mayServe(old) ? stepToRemove(view, old, why) : step;
@@ -171,37 +177,61 @@ function stepAfterPromotion(view: View, joiner: MemberView, old: MemberView | un
   return mayRemove(view, old) ? stepToRemove(view, old, why) : { kind: "Finish", isUndone: true };
 }
 
-/** Removes the old member before its successor has started, if the successor cannot start otherwise. */
+/** Removes a failed member before its successor has started, if the successor cannot start otherwise. */
 function stepToRemoveFirst(
   view: View,
   operation: Operation,
   old: MemberView,
   joiner: MemberView | undefined,
 ): Step | undefined {
-  if (operation.isAbandoned === true || !mayRemove(view, old)) return undefined;
-  const isInTheWay = joiner !== undefined && holdsRoomOf(view, old, joiner);
-  if (!mayServe(old)) {
-    const isBeyondRepair = needsReplacement(old) || hasLostVolume(old);
-    // A successor would have the same image and resources, so a member that fails for those keeps its place and its data.
-    // So does one whose new Pod may be about to serve.
-    const mayRecover = isStarting(view, old) || (old.problem !== undefined && !isTiedToNode(old));
-    const isBlocking = isBeyondRepair
-      ? joiner !== undefined && lacksRoom(view, joiner)
-      : isInTheWay && !mayRecover;
-    return isBlocking || operation.order === "RemoveFirst"
-      ? stepToRemove(view, old, operation.reason)
-      : undefined;
+  if (mayServe(old) || !mayRemove(view, old)) return undefined;
+  // A successor would have the same image and resources, so a member that fails for those keeps its place and its data.
+  // So does one whose new Pod may be about to serve.
+  const mayRecover = isStarting(view, old) || (old.problem !== undefined && !isTiedToNode(old));
+  const isBeyondRepair = needsReplacement(old) || hasLostVolume(old);
+  const isBlocking =
+    joiner !== undefined &&
+    (isBeyondRepair ? lacksRoom(view, joiner) : mayHoldRoomOf(view, old, joiner) && !mayRecover);
+  return isBlocking || operation.order === "RemoveFirst"
+    ? stepToRemove(view, old, operation.reason)
+    : undefined;
+}
+
+/** Stops a healthy member whose Pod is in the way. It stays a voter, and gets its Pod back if the successor does not join. */
+function stepToMakeRoom(
+  view: View,
+  operation: Operation,
+  old: MemberView,
+  joiner: MemberView | undefined,
+): Step | undefined {
+  const { observation } = view;
+  const { pod, name } = old;
+  if (joiner === undefined || pod?.isTerminating !== false || !mayServe(old)) return undefined;
+  const why = `the Pod of ${joiner.name} needs the room`;
+  if ((operation.makesRoom === true || old.isFenced) && mayRestart(view, old))
+    return stepToMoveLeader(view, old, why) ?? act({ kind: "DeletePod", name, uid: pod.uid, why });
+  if (operation.makesRoom === true || !mayMakeRoom(view, old, joiner)) return undefined;
+  // A short progress deadline shortens the wait. No autoscaler raises a quota.
+  const waitMs = Math.min(autoscalerMsMax, 1_500 * observation.cluster.spec.progressDeadlineSeconds);
+  if (joiner.pod !== undefined && isWithin(waitMs, operation.startedAt, observation.nowMs)) return undefined;
+  // The data on a PVC that is being deleted is lost with the Pod, so that member could not come back.
+  if (isLosingVolume(old)) {
+    const step = stepToRemove(view, old, why);
+    const warning = { reason: "RemovingHealthyMember", message: `${name} is removed first, because ${why}` };
+    return step.kind === "Act" && step.action.kind === "RemoveMember" ? { ...step, warning } : step;
   }
-  const { cluster, nowMs } = view.observation;
-  // With a cordoned node, room may return by itself, and the old member's own node may not take the successor.
-  if (!isInTheWay || isInMaintenance(joiner) || view.voters.length < Math.max(3, cluster.spec.replicas))
-    return undefined;
-  if (isWithin(roomWaitMs, operation.startedAt, nowMs) && !isOverdue(view.observation, operation))
-    return undefined;
-  const step = stepToRemove(view, old, operation.reason);
-  const message = `${old.name} is removed before its successor votes, because there is no room for the Pod of ${joiner.name}`;
-  const isRemoval = step.kind === "Act" && step.action.kind === "RemoveMember";
-  return isRemoval ? { ...step, warning: { reason: "RemovingHealthyMember", message } } : step;
+  return {
+    kind: "UpdateOperation",
+    operation: { ...operation, makesRoom: true, startedAt: secondTime(observation.nowMs) },
+    warning: { reason: "StoppingHealthyMember", message: `${name} is stopped, because ${why}` },
+  };
+}
+
+function mayMakeRoom(view: View, old: MemberView, joiner: MemberView): boolean {
+  const { cluster, crdRevision = makesRoomRevision } = view.observation;
+  const isFull = view.healthyVoters >= Math.max(3, view.voters.length, cluster.spec.replicas);
+  const mayRetry = (cluster.status?.failedJoins ?? 0) < failuresMax.late && crdRevision >= makesRoomRevision;
+  return isFull && mayRetry && mayRemove(view, old) && holdsRoomOf(view, old, joiner);
 }
 
 /** Returns the next step to give up on the new member with this name, or undefined while it should still join. */
@@ -211,7 +241,7 @@ function stepToEndJoin(
   name: string,
   isObsolete: boolean,
 ): Step | undefined {
-  const { cluster } = view.observation;
+  const { cluster, nowMs } = view.observation;
   const joiner = findMember(view, name);
   if (operation.isAbandoned === true)
     return stepToRollBackJoin(view, name, "its operation was abandoned") ?? { kind: "Finish" };
@@ -236,13 +266,31 @@ function stepToEndJoin(
       "JoinFailed",
     );
   }
-  // Updated Pods may need less room. The pause before the next attempt lets the update begin.
   const old = operation.type === "Replace" ? findMember(view, operation.member) : undefined;
-  const isWaiting =
-    joiner !== undefined && lacksRoom(view, joiner) && !(old && holdsRoomOf(view, old, joiner));
-  if (isWaiting && stepToUpdate({ ...view, members: view.members.filter(isVoter) })?.kind === "Begin")
-    return failJoin(view, operation, `${name} has no room, so the other members are updated first`);
-  if (!isOverdue(view.observation, operation) || failedJoins >= failuresMax.late) return undefined;
+  if (joiner !== undefined && lacksRoom(view, joiner)) {
+    // The old member makes room once the autoscaler has had its time.
+    if (old !== undefined && operation.makesRoom !== true && mayMakeRoom(view, old, joiner)) return undefined;
+    // Updated Pods may need less room. The pause before the next attempt lets the update begin.
+    if (stepToUpdate({ ...view, members: view.members.filter(isVoter) })?.kind === "Begin")
+      return failJoin(view, operation, `${name} has no room, so the other members are updated first`);
+  }
+  const isUnplaced =
+    joiner?.pod?.nodeName === undefined && !isWithin(schedulingMsMax, operation.startedAt, nowMs);
+  if (operation.makesRoom === true && isUnplaced)
+    return failJoin(
+      view,
+      operation,
+      `${name} has no room even without ${operation.member}, which starts again`,
+    );
+  // A member that has waited for a node gets the whole deadline once it has one. The kubelet reports that a moment later.
+  const { pod } = joiner ?? {};
+  const placedMs =
+    pod?.nodeName === undefined
+      ? 0
+      : (pod.startedMs ?? Math.min(nowMs, (pod.createdMs ?? 0) + autoscalerMsMax));
+  const startedAt = secondTime(Math.max(Date.parse(operation.startedAt), placedMs));
+  if (!isOverdue(view.observation, { ...operation, startedAt }) || failedJoins >= failuresMax.late)
+    return undefined;
   return failJoin(
     view,
     operation,
@@ -256,7 +304,7 @@ function defectOf(view: View, joiner: MemberView): string | undefined {
   if (needsReplacement(joiner)) return `it exited with ${exitReason}`;
   if (hasLostVolume(joiner) || isLosingVolume(joiner)) return "its volume is lost";
   if (isStuck(view, joiner)) return "its Pod does not terminate";
-  return isTiedToNode(joiner) && view.observation.nowMs - (pod?.createdMs ?? 0) > roomWaitMs
+  return isTiedToNode(joiner) && view.observation.nowMs - (pod?.createdMs ?? 0) > schedulingMsMax
     ? joiner.reason
     : undefined;
 }

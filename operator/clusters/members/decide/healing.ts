@@ -1,11 +1,11 @@
 // Decides when a failed member is replaced rather than waited for, and which replacement goes first.
+
 import { isWithin, secondTime } from "../../../lib/time.ts";
 import { remedies } from "../../../model/exits.ts";
 import { begin, type Step, wait } from "../../decide/decision.ts";
 import { isStarting } from "../../decide/outage.ts";
 import {
   hasLostVolume,
-  isInMaintenance,
   isLosingVolume,
   isVoter,
   type MemberView,
@@ -16,6 +16,7 @@ import {
 } from "../../decide/view.ts";
 import { differsFromMajority, hasMajorityHash } from "./corruption.ts";
 import { beginReplace } from "./joining.ts";
+import { isInMaintenance } from "./room.ts";
 
 const hourMs = 3_600_000;
 
@@ -55,7 +56,7 @@ function stepToReplace(view: View, one: MemberView, reason: string): Step {
   if (hasSpareVoter(view) && mayRemove(view, one))
     return begin(view.observation, { type: "Remove", member: one.name, reason });
   if (!mayServe(one) && !mayRemove(view, one)) {
-    return wait(`cannot replace ${one.name} without losing quorum: ${reason}`, "NotSafe");
+    return wait(`cannot replace ${one.name} without losing quorum: ${reason}`, "QuorumAtRisk");
   }
   const count = (cluster.status?.replacedAt ?? []).filter((at) => isWithin(hourMs, at, nowMs)).length;
   if (!isRequested(one) && count >= cluster.spec.healing.maxReplacementsPerHour) {
@@ -97,7 +98,7 @@ export function reasonToReplace(view: View, one: MemberView): string | undefined
   if (one.pod?.nodeName === undefined && isStarting(view, one)) return undefined;
   const unhealthySeconds = (nowMs - one.sinceMs) / 1000;
   const { replaceAfterSeconds, maintenanceSeconds } = cluster.spec.healing;
-  // The scheduler does not say which node is cordoned. After a drain the Pod is recreated at once, unlike on a lost node.
+  // After a drain the Pod is recreated at once, unlike on a lost node, which may have been cordoned later.
   const recreationSeconds = ((one.pod?.createdMs ?? 0) - one.sinceMs) / 1000;
   const isDrained =
     isInMaintenance(one) && recreationSeconds <= cluster.spec.template.terminationGracePeriodSeconds + 90;

@@ -204,13 +204,11 @@ export function freeSlot(view: View): number {
 /** Returns a member name that was never assigned, and that no leftover object uses. */
 export function newName(view: View, slot: number): string {
   const { cluster, members, finalizedMemberNames, volumes, pods } = view.observation;
-  const used = new Set([
-    ...finalizedMemberNames.map(volumeNameOf),
-    ...[...members.map((one) => one.metadata.name), ...view.members.map((one) => one.name)].map(volumeNameOf),
-    ...pods.map((one) => volumeNameOf(one.name)),
-    ...volumes.map((one) => one.name),
-  ]);
+  const objects = [...members.map((one) => one.metadata), ...view.members, ...pods, ...volumes];
+  // The first members share their suffix, so it must be unused in every slot.
+  const suffixOf = (name: string) => name.slice(name.lastIndexOf("-"));
+  const used = new Set([...finalizedMemberNames, ...objects.map(({ name }) => name)].map(suffixOf));
   let incarnation = cluster.status?.incarnations ?? 0;
-  while (used.has(volumeNameOf(memberNameOf(cluster, slot, incarnation)))) incarnation++;
+  while (used.has(suffixOf(memberNameOf(cluster, slot, incarnation)))) incarnation++;
   return memberNameOf(cluster, slot, incarnation);
 }

@@ -41,7 +41,7 @@ export function stepOfRemove(view: View, { member: name, reason: why }: Operatio
 export function stepToRemove(view: View, leaving: MemberView, why: string): Step {
   const entry = must(leaving.entry, "a member that leaves is in the list");
   if (!mayRemove(view, leaving)) {
-    return wait(`removing ${leaving.name} would lose quorum`, "NotSafe");
+    return wait(`removing ${leaving.name} would lose quorum`, "QuorumAtRisk");
   }
   return (
     stepToMoveLeader(view, leaving, why) ??
@@ -74,7 +74,7 @@ export function stepToMoveLeader(
         priorityOf(b) - priorityOf(a) ||
         (b.probe?.raftIndex ?? 0) - (a.probe?.raftIndex ?? 0),
     )[0];
-  if (best?.entry === undefined) return wait("no other voter can take over leadership", "NotSafe");
+  if (best?.entry === undefined) return wait("no other voter can take over leadership", "QuorumAtRisk");
   return act({ kind: "MoveLeader", from: from.name, to: best.name, toId: best.entry.id, why });
 }
 

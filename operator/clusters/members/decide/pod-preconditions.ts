@@ -1,26 +1,35 @@
 // Checks the preconditions for creating a member's Pod, and for stopping a running Pod to replace it.
+
 import type { Observation } from "../../../model/observation.ts";
 import { serviceAccountError } from "../../../render/artifact.ts";
 import { imageError } from "../../../render/image.ts";
 import { problemOfPod } from "../../../render/pod.ts";
 import type { Action } from "../../decide/action.ts";
-import { type Step, type WaitReason, wait } from "../../decide/decision.ts";
+import { actionsOf, type Step, type WaitReason, wait } from "../../decide/decision.ts";
 import type { View } from "../../decide/view.ts";
 import { secretProblemOf } from "../../tls/decide/certificates.ts";
 
 /** Replaces the step with a Wait if it would create, or stop a member for, a Pod whose preconditions are not met. */
 export function withPodPreconditions({ observation }: View, step: Step): Step {
-  const started = step.kind === "Act" ? startedBy(step.action, observation) : undefined;
-  if (started === undefined) return step;
+  return (
+    actionsOf(step)
+      .map((action) => stepBefore(action, observation))
+      .find(Boolean) ?? step
+  );
+}
+
+function stepBefore(action: Action, observation: Observation): Step | undefined {
+  const started = startedBy(action, observation);
+  if (started === undefined) return undefined;
   const { member, isFirst } = started;
   const obstacle = podBlockerOf(observation, member);
   if (obstacle !== undefined) return wait(`not starting ${member}: ${obstacle.message}`, obstacle.reason);
-  if (!isFirst) return step;
+  if (!isFirst) return undefined;
   const source = observation.members.find(({ metadata }) => metadata.name === member)?.spec.restoreFrom
     ?.source;
   const identity = source === undefined ? undefined : serviceAccountError(source, observation.settings);
   const problem = identity ?? observation.brokenReference?.message;
-  return problem === undefined ? step : wait(`not starting ${member}: ${problem}`, "RestoreRefused");
+  return problem === undefined ? undefined : wait(`not starting ${member}: ${problem}`, "RestoreRefused");
 }
 
 /** Returns the member whose new Pod the action creates or prepares for. `isFirst`: that member forms a new cluster. */

@@ -1,7 +1,11 @@
 // Finds out whether a member's Pod cannot start because another member's Pod takes its place on a node or in a ResourceQuota.
-// The operator may not read Nodes or quotas, so it relies on the messages of the scheduler and the API server.
-import { fitsQuotaWithout } from "../../../model/quota-headroom.ts";
+
+import type * as k8s from "../../../lib/manifests.ts";
+import type { NodeFact } from "../../../model/observation.ts";
+import { fitsQuotas } from "../../../model/quota-headroom.ts";
+import { podOf } from "../../../render/pod.ts";
 import type { MemberView, View } from "../../decide/view.ts";
+import { findMember, mayRestart, mayServe } from "../../decide/view.ts";
 
 /** Returns the message with which a ResourceQuota rejected the member's missing Pod or PVC. */
 function quotaMessageOf({ observation }: View, { name, pod, volume }: MemberView): string | undefined {
@@ -15,26 +19,80 @@ export function lacksRoom(view: View, one: MemberView): boolean {
   return one.problem?.reason === "Unschedulable" || quotaMessageOf(view, one) !== undefined;
 }
 
-/** Whether the Pod of `waiting` is expected to fit once that of `holder` is gone. */
-export function holdsRoomOf(view: View, holder: MemberView, waiting: MemberView): boolean {
-  const { pod } = holder;
+/** The scheduler's reasons that another member's Pod can cause, and those that the Node object shows. */
+const causedByPod = /anti-affinity|free ports|Insufficient|Too many pods|volume count/;
+const shownByNode = /were unschedulable|untolerated taint|Pod's node affinity/;
+
+/** Whether the Pod of `holder` may be what keeps out that of `waiting`. That is reason enough only if `holder` has no vote to lose. */
+export function mayHoldRoomOf(view: View, { pod }: MemberView, waiting: MemberView): boolean {
   if (pod === undefined || pod.isTerminating) return false;
-  const quota = quotaMessageOf(view, waiting);
-  if (quota !== undefined)
-    return waiting.volume !== undefined && fitsQuotaWithout([pod.resources ?? {}], quota);
-  const message = pod.nodeName === undefined ? "" : (waiting.pod?.unschedulable ?? "");
-  // The scheduler checks a node's resources before the affinity. Only a Pod of the current spec is known to free enough.
-  const isSameSize = pod.templateHash === view.templateHash(holder.name);
+  if (quotaMessageOf(view, waiting) !== undefined) return waiting.volume !== undefined;
+  return pod.nodeName !== undefined && causedByPod.test(waiting.pod?.unschedulable ?? "");
+}
+
+/** Whether the ResourceQuotas or the holder's Node show that the Pod of `waiting` fits once that of `holder` is gone. */
+export function holdsRoomOf(view: View, holder: MemberView, waiting: MemberView): boolean {
+  if (!mayHoldRoomOf(view, holder, waiting) || waiting.volume?.problem !== undefined) return false;
+  const { observation } = view;
+  const { pod, node } = holder;
+  const wanted = podOf(observation, waiting.name, "existing").spec;
+  const rejection = quotaMessageOf(view, waiting);
+  if (rejection !== undefined)
+    return fitsQuotas(observation.quotas ?? [], { wanted, leaving: [pod?.spec ?? {}], rejection });
+  // The message counts one reason for each node, and names none. Any other reason, such as a missing volume, may be this node's.
+  const [reasons = ""] = (waiting.pod?.unschedulable ?? "").split(/\.(?: |$)/);
+  const isExplained = reasons
+    .split(/, (?=\d)/)
+    .every((one) => causedByPod.test(one) || shownByNode.test(one));
+  const isSameSize = pod?.templateHash === view.templateHash(holder.name);
+  return isExplained && isSameSize && typeof node === "object" && accepts(node, wanted);
+}
+
+function accepts(
+  { isCordoned, labels, taints }: NodeFact,
+  { nodeSelector = {}, tolerations = [] }: k8s.PodSpec,
+): boolean {
+  const isTolerated = (taint: NodeFact["taints"][number]) =>
+    tolerations.some(
+      ({ key, effect, operator, value = "" }) =>
+        (key || taint.key) === taint.key &&
+        (effect || taint.effect) === taint.effect &&
+        (operator === "Exists" || value === (taint.value ?? "")),
+    );
   return (
-    /anti-affinity|free ports/.test(message) ||
-    (isSameSize && /Insufficient|Too many pods|volume count/.test(message))
+    !isCordoned &&
+    taints.every(isTolerated) &&
+    Object.entries(nodeSelector).every(([key, value]) => labels[key] === value)
   );
 }
 
-/** Whether the member's Pod cannot be scheduled on some node only because its bound volume is elsewhere. */
-export function isTiedToNode({ pod, volume }: MemberView): boolean {
+/** Whether the member's Pod cannot be scheduled, and its bound volume may keep it from nodes that would take a successor. */
+export function isTiedToNode({ pod, volume, node }: MemberView): boolean {
+  if (volume?.bound === undefined || pod?.unschedulable === undefined) return false;
   return (
-    volume?.bound !== undefined &&
-    /volume node affinity conflict|PersistentVolume's node affinity/.test(pod?.unschedulable ?? "")
+    node === "Gone" ||
+    node?.isCordoned === true ||
+    /volume node affinity conflict|PersistentVolume's node affinity/.test(pod.unschedulable)
   );
+}
+
+/** Whether the member's Pod waits for its cordoned node. Without the Node, any cordon in the scheduler's message counts. */
+export function isInMaintenance({ pod, node }: MemberView): boolean {
+  if (pod?.unschedulable === undefined || node === "Gone") return false;
+  return node?.isCordoned ?? pod.unschedulable.includes("node(s) were unschedulable");
+}
+
+/** Returns a sentence on how a user can make room for a successor, or "" if none waits beside a healthy member. */
+export function roomAdviceOf(view: View): string {
+  const { member, replacement } = view.observation.cluster.status?.operation ?? {};
+  const [old, joiner] = [findMember(view, member), findMember(view, replacement)];
+  if (
+    old === undefined ||
+    joiner === undefined ||
+    !mayServe(old) ||
+    !mayRestart(view, old) ||
+    !mayHoldRoomOf(view, old, joiner)
+  )
+    return "";
+  return `. If stopping ${old.name} would make room, you can also add it to spec.fencedMembers`;
 }

@@ -62,7 +62,7 @@ export function stepToScale(view: View): Step | undefined {
   const leaving = view.members.toSorted(removalOrder(view))[0];
   if (leaving === undefined) return undefined;
   if (!mayRemove(view, leaving)) {
-    return wait(`removing ${leaving.name} would lose quorum`, "NotSafe");
+    return wait(`removing ${leaving.name} would lose quorum`, "QuorumAtRisk");
   }
   return begin(view.observation, {
     type: "Remove",

@@ -18,7 +18,7 @@ import { checkNewQuotaFits } from "../../storage/decide/quota.ts";
 import { reasonToReplace } from "./healing.ts";
 import { stepToMoveLeader } from "./leaving.ts";
 import { podBlockerOf } from "./pod-preconditions.ts";
-import { holdsRoomOf, lacksRoom } from "./room.ts";
+import { lacksRoom, mayHoldRoomOf } from "./room.ts";
 
 /** Members that all respond, but have had no leader for this long, are not in an ordinary election. */
 const electionMsMax = 30_000;
@@ -68,10 +68,12 @@ export function* stepsToRecreatePods(view: View, operation: Operation | undefine
     // A member that is being removed also gets its Pod back, because it is a voter until it leaves the member list.
     if (member === undefined || one.isFenced || !isUsable(volume)) continue;
     // Without quorum the member list is unknown, so every member gets a Pod, which may restore the quorum.
-    const isManaged = hasQuorum && (name === joiner || one.entry === undefined);
+    const makesRoom =
+      operation?.makesRoom === true && operation.isAbandoned !== true && name === operation.member;
+    const isManaged = hasQuorum && (name === joiner || one.entry === undefined || makesRoom);
     if (waiting !== undefined && isNew(one)) {
       const why = `${waiting.name} needs the room to restore quorum`;
-      if (pod !== undefined && holdsRoomOf(view, one, waiting))
+      if (pod !== undefined && mayHoldRoomOf(view, one, waiting))
         yield act({ kind: "DeletePod", name, uid: pod.uid, why });
     } else if (pod?.isTerminating === false && (pod.phase === "Failed" || pod.phase === "Succeeded")) {
       yield act({ kind: "DeletePod", name, uid: pod.uid, why: `its Pod terminated with phase ${pod.phase}` });
@@ -111,7 +113,8 @@ export function stepToUpdate(view: View): Step | undefined {
   }
   const tooLarge = checkNewQuotaFits(view.observation, outdated);
   if (tooLarge !== undefined) return tooLarge;
-  if (!mayRestart(view, outdated)) return wait(`restarting ${outdated.name} would lose quorum`, "NotSafe");
+  if (!mayRestart(view, outdated))
+    return wait(`restarting ${outdated.name} would lose quorum`, "QuorumAtRisk");
   const { name, pod } = outdated;
   const reason = "its Pod does not match the spec";
   const replaced = act({ kind: "DeletePod", name, uid: pod.uid, isReplaced: true, why: reason });

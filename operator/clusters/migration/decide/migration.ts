@@ -200,7 +200,7 @@ function stepOfAborting(view: View, why: string): Step {
   const leader = view.members.find(({ isLeader }) => isLeader);
   if (leader !== undefined)
     return must(stepToMoveLeader(view, leader, why, view.sources), "the source has voters");
-  if (!mayRemove(view, next)) return wait(`removing ${next.name} would lose quorum`, "NotSafe");
+  if (!mayRemove(view, next)) return wait(`removing ${next.name} would lose quorum`, "QuorumAtRisk");
   return must(stepToRollBackJoin(view, next.name, why), "a member that is listed has something to remove");
 }
 

@@ -3,24 +3,24 @@
 // their last Pod is confirmed gone. The new member forms a cluster with another token, and so with IDs that the old members
 // cannot join. Only then are the old PVCs quarantined and the old objects deleted. Until the new cluster is formed, the old PVCs
 // are untouched, so deleting the EtcdLikeRestore brings the old members back.
+
 import type { Operation } from "../../../api/cluster-status.ts";
 import { isWithin } from "../../../lib/time.ts";
 import { withAdvice } from "../../../model/advice.ts";
 import { conditionOf } from "../../../model/conditions.ts";
 import { clusterTokenOf } from "../../../model/names.ts";
-import type { PodFact } from "../../../model/observation.ts";
 import { needsCurrentLogin } from "../../../model/restore-login.ts";
 import { isRecreated, isSuperseded } from "../../../model/restore-order.ts";
 import { hasEnded, type Restore } from "../../../model/snapshot-objects.ts";
-import { type Candidate, chooseSurvivor, positionsOf } from "../../../model/survivor.ts";
-import { isUsable } from "../../../model/volumes.ts";
+import { chooseSurvivor, positionsOf } from "../../../model/survivor.ts";
 import { originOfRestore } from "../../../render/restore-source.ts";
 import { lockoutOf, stepToRootPassword } from "../../accounts/decide/auth.ts";
-import { stepToFormCluster, stepToRollBackSeed } from "../../bootstrap/decide/forming.ts";
-import { isDiscardedSeedPod, stepOnLostSeed } from "../../bootstrap/decide/lost-seed.ts";
+import { stepToFormCluster } from "../../bootstrap/decide/forming.ts";
+import { isDiscardedSeedPod, stepToStartOver } from "../../bootstrap/decide/lost-seed.ts";
 import { act, begin, type Step, wait } from "../../decide/decision.ts";
 import { byAge, compare, type MemberView, type View } from "../../decide/view.ts";
-import { memberSpecOf, stepToCleanUpMember } from "../../members/decide/joining.ts";
+import { memberSpecOf, stepToCleanUpMember, stepToDeletePodAndVolume } from "../../members/decide/joining.ts";
+import { candidatesOf, stepToSecureSurvivor, stepToStop, survivorTimeoutMs } from "./survivor.ts";
 
 /**
  * Recovers the cluster ID from orphaned members after the EtcdLikeCluster is recreated. If a restore was interrupted,
@@ -81,32 +81,17 @@ export function stepToRestore(view: View, newName: string): Step | undefined {
   const chosen = chooseSurvivor(restore.spec.survivor, candidates);
   if (chosen.ok) {
     const reason = `EtcdLikeRestore ${name}, from ${chosen.member} (${positionsOf(candidates)})`;
-    return begin(view.observation, { ...record, survivor: chosen.member, reason });
+    const isLossless = candidates.some((one) => one.name === chosen.member && one.isCurrent);
+    return begin(view.observation, {
+      ...record,
+      survivor: chosen.member,
+      ...(isLossless && { isLossless }),
+      reason,
+    });
   }
   const ageMs = view.observation.nowMs - Date.parse(restore.metadata.creationTimestamp ?? "");
   if (!chosen.isFinal && ageMs < survivorTimeoutMs) return undefined;
   return { kind: "RejectRestore", name, uid, message: chosen.message };
-}
-
-/** How long a restore waits for the members to report their Raft log positions. */
-const survivorTimeoutMs = 60_000;
-
-/** Returns the members that could be the survivor. An unreachable member's log position comes from the restore's status. */
-function candidatesOf({ members }: View, { status }: Restore): readonly Candidate[] {
-  return members
-    .filter(({ member, volume }) => member !== undefined && isUsable(volume))
-    .map(({ name, probe }) => {
-      if (probe !== undefined && probe.isLastLogUnknown !== true) {
-        const { raftIndex, lastLog, isParticipating } = probe;
-        return { name, raftIndex, lastLog, isCurrent: isParticipating };
-      }
-      const { raftIndex, lastLogTerm, lastLogIndex } =
-        status?.members?.find((one) => one.name === name) ?? {};
-      if (lastLogTerm === undefined || lastLogIndex === undefined) {
-        return { name, raftIndex: undefined, isCurrent: false };
-      }
-      return { name, raftIndex, lastLog: { term: lastLogTerm, index: lastLogIndex }, isCurrent: false };
-    });
 }
 
 /** Returns the oldest unfinished restore, once its source is verified. A blocked restore may wait forever, so it is skipped. */
@@ -148,7 +133,7 @@ export function stepOfRestore(view: View, operation: Operation): Step {
   const restore = observation.restores.find(({ metadata }) => metadata.uid === operation.runUid);
   const isDeleted = restore === undefined || restore.metadata.deletionTimestamp !== undefined;
   if (isDeleted && !isFormed) return stepToRollBackRestore(view, operation, seed);
-  const lost = isFormed ? undefined : stepOnLostSeed(view, operation);
+  const lost = isFormed ? undefined : stepToStartOver(view, operation);
   if (lost !== undefined) return lost;
   if (seed?.member === undefined) {
     if (restore === undefined) return { kind: "Finish" };
@@ -176,20 +161,19 @@ export function stepOfRestore(view: View, operation: Operation): Step {
       seed.volume?.bound === undefined &&
       seed.member.spec.storage.storageClassName !== cluster.spec.storage.storageClassName
     )
-      return stepToRollBackSeed(seed);
+      return stepToDeletePodAndVolume(seed, why) ?? act({ kind: "DeleteMember", name, why });
     // The old members keep serving until the new member has a PVC.
     if (seed.volume === undefined) return act({ kind: "CreateVolume", member: name, why });
     const old = pods.filter((pod) => pod.name !== name && !isDiscardedSeedPod(pod));
-    const running = old.filter((pod) => !pod.isTerminating).map((pod) => ({ name: pod.name, uid: pod.uid }));
     const password = seed.pod === undefined ? stepToRootPassword(view) : undefined;
     if (password !== undefined) return password;
-    if (running.length > 0)
-      return stepBeforeStopping(view, restore, seed) ?? act({ kind: "DeletePods", pods: running, why });
-    // An old member that still runs could acknowledge writes, so the restore waits for its Pod indefinitely.
-    const [last] = old;
-    if (last !== undefined) return wait(podWaitMessage(last, observation.nowMs));
+    const checks = old.some((pod) => !pod.isTerminating)
+      ? (stepBeforeStopping(view, restore, seed) ?? stepToSecureSurvivor(view, operation, restore, old))
+      : undefined;
+    const stopping = checks ?? stepToStop(view, old, why);
+    if (stopping !== undefined) return stopping;
   }
-  const forming = stepToFormCluster(view, seed, { isFormed, why });
+  const forming = stepToFormCluster(view, [seed], { isFormed, mayCreateVolumes: true, why });
   // A first member that is lost after it has formed the cluster must not block the next restore.
   const isLost = isFormed && seed.probe === undefined && observation.nowMs - seed.sinceMs > seedTimeoutMs;
   const yields = forming?.kind === "Wait" && isLost && nextRestore(view) !== undefined;
@@ -232,14 +216,6 @@ function stepBeforeStopping(view: View, restore: Restore, { member, volume }: Me
   return volume?.bound === undefined && mayBeProvisioning
     ? wait("waiting for the new PVC to be provisioned")
     : undefined;
-}
-
-/** Returns the message for a Pod that blocks a restore. It suggests a forced deletion 30 s after the grace period. */
-function podWaitMessage({ name, nodeName, graceEndsAtMs }: PodFact, nowMs: number): string {
-  const text = `the restore is waiting for Pod ${name} to be deleted`;
-  if (nowMs - (graceEndsAtMs ?? nowMs) < 30_000) return text;
-  const node = nodeName === undefined ? "its node" : `node ${nodeName}`;
-  return `${text}. If ${node} is lost, make sure that it is powered off, and run: kubectl delete pod ${name} --force`;
 }
 
 /** Whether the cluster ID in the status is already that of the new cluster. */

@@ -4,7 +4,7 @@ import type { ClusterStatus } from "../../../api/cluster-status.ts";
 import type { Condition } from "../../../api/conditions.ts";
 import type { ClusterCondition, ClusterConditionOf } from "../../../api/reasons.ts";
 import { withAdvice } from "../../../model/advice.ts";
-import { nextCondition } from "../../../model/conditions.ts";
+import { conditionOf, nextCondition } from "../../../model/conditions.ts";
 import { migrationOf } from "../../../model/migration.ts";
 import { quorumOf } from "../../../model/quorum.ts";
 import { isOverdue } from "../../../model/time-limits.ts";
@@ -15,7 +15,6 @@ import type { Step } from "../../decide/decision.ts";
 import { adviceOn, isRestartPlanned, isStarting, isStopping, outageOf } from "../../decide/outage.ts";
 import { rejectionOfStep } from "../../decide/rejected-steps.ts";
 import {
-  findMember,
   hasLeft,
   isHealthyVoter,
   isLosingVolume,
@@ -23,6 +22,7 @@ import {
   type MemberView,
   type View,
 } from "../../decide/view.ts";
+import { roomAdviceOf } from "../../members/decide/room.ts";
 import { missingSecretOf } from "../../migration/decide/secret-copies.ts";
 import { objectsConditionOf } from "../../objects/decide/objects.ts";
 import { historyConditionOf } from "../../storage/decide/history.ts";
@@ -32,6 +32,7 @@ import type { CertificatesReport } from "../../tls/decide/certificates.ts";
 import { archiveConditionOf } from "./backups.ts";
 import { accessConditionOf } from "./client-access.ts";
 import { plausibilityConditionOf } from "./plausibility.ts";
+import { spreadConditionsOf } from "./spread.ts";
 import { versionsConditionOf } from "./versions.ts";
 
 /** Returns status.conditions. `step` is the step that the conditions describe. */
@@ -98,7 +99,7 @@ export function conditionsOf(
     storageConditionOf(view),
     quotaConditionOf(view),
     accessConditionOf(view),
-    survivesDrainOf(view),
+    ...spreadConditionsOf(view),
     objects,
     bindingsConditionOf(view),
     ...historyConditionOf(view),
@@ -175,12 +176,18 @@ function progressingOf(view: View, step: Step, status: ClusterStatus): ClusterCo
   const type = "Progressing";
   const { operation } = status;
   const problem = problemOf(view, step);
-  if (problem !== undefined) return { type, isTrue: false, ...problem };
+  if (problem !== undefined)
+    return { type, isTrue: false, ...problem, message: problem.message + roomAdviceOf(view) };
   if (operation !== undefined && !(step.kind === "Idle" && isStopping(view))) {
     const message = `${operation.type} ${operation.member}: ${operation.message ?? operation.reason}`;
     // A defragmentation has its own timeout per member.
     if (isOverdue(view.observation, operation) && operation.type !== "Defragment")
-      return { type, isTrue: false, reason: "DeadlineExceeded", message };
+      return {
+        type,
+        isTrue: false,
+        reason: "DeadlineExceeded",
+        message: withAdvice(message, "DeadlineExceeded"),
+      };
     return { type, isTrue: true, reason: operationReasons[operation.type], message };
   }
   if (step.kind === "Migrate") {
@@ -219,7 +226,7 @@ function problemOf(
   }
   if (step.kind !== "Wait" || step.reason === "Paused") return undefined;
   if (step.reason === "MigrationPaused") return { reason: step.reason, message: step.message };
-  if (step.reason !== "Waiting") return { reason: "Blocked", message: step.message };
+  if (step.reason !== "Waiting") return { reason: "Blocked", message: withAdvice(step.message, step.reason) };
   const stuck = view.members.find(({ problem }) => problem !== undefined);
   if (stuck?.problem === undefined) return undefined;
   return {
@@ -248,8 +255,7 @@ function degradedOf(view: View, { problems }: CertificatesReport): ClusterCondit
   }
   const missing = missingSecretOf(view.observation);
   if (missing !== undefined) return { type, isTrue: true, reason: "SecretMissing", message: missing };
-  const { members, observation } = view;
-  const losing = members.filter(isLosingVolume).map(({ name }) => name);
+  const losing = view.members.filter(isLosingVolume).map(({ name }) => name);
   if (losing.length > 0) {
     const message = `the PVCs of ${losing.join(", ")} are being deleted: do not delete these Pods before the operator has replaced them`;
     return {
@@ -262,19 +268,28 @@ function degradedOf(view: View, { problems }: CertificatesReport): ClusterCondit
   const unhealthy = unhealthyOf(view);
   if (unhealthy.length > 0)
     return { type, isTrue: true, reason: "MemberUnhealthy", message: unhealthy.join(", ") };
-  const { member, replacement } = observation.cluster.status?.operation ?? {};
-  const isVacant =
-    replacement !== undefined && ![member, replacement].some((name) => isVoter(findMember(view, name)));
-  if (isVacant && view.hasQuorum)
-    return {
-      type,
-      isTrue: true,
-      reason: "MemberMissing",
-      message: `${member} has left, and ${replacement} does not vote yet`,
-    };
+  const vacancy = vacancyOf(view);
+  if (vacancy !== undefined) return { type, isTrue: true, reason: "MemberMissing", message: vacancy };
   if (problems.length > 0)
     return { type, isTrue: true, reason: "CertificateProblem", message: problems.join("; ") };
   return { type, isTrue: false, reason: "AllHealthy", message: "" };
+}
+
+/** Says how many voters are left after a failure. A bootstrap or a scale-out alone is no failure. */
+function vacancyOf(view: View): string | undefined {
+  const { cluster } = view.observation;
+  const { replicas } = cluster.spec;
+  const { votingMembers = replicas, failedJoins = 0, operation, observedGeneration } = cluster.status ?? {};
+  const count = view.hasQuorum ? view.voters.length : votingMembers;
+  const { status, reason } = conditionOf(cluster, "Degraded") ?? {};
+  const hasShrunk =
+    count < votingMembers &&
+    operation?.type !== "Restore" &&
+    observedGeneration === cluster.metadata.generation;
+  const hasFailed = hasShrunk || failedJoins > 0 || (status === "True" && reason !== "CertificateProblem");
+  return hasFailed && count < replicas
+    ? `the cluster has ${count} of ${replicas} voters until a new member has joined`
+    : undefined;
 }
 
 /** Describes each member that is not healthy although it should be, with what a user can do about it. */
@@ -306,7 +321,7 @@ function isDownAsPlanned(view: View, one: MemberView): boolean {
   // A new member has no time limit here, because it may have much data to copy.
   const isNew = view.hasQuorum
     ? !isVoter(one)
-    : one.name === replacement || (isNamed && /Bootstrap|Add|Restore/.test(type ?? ""));
+    : one.name === replacement || type === "Bootstrap" || (isNamed && /Add|Restore/.test(type ?? ""));
   // A restore may have taken the place of an update.
   const isRestarted = isRestartPlanned(view) || type === "Restore" || (isNamed && type === "Update");
   return isNew || (isStarting(view, one) && isRestarted);
@@ -323,23 +338,6 @@ function certificatesReadyOf({
   if (!isComplete)
     return [{ type, isTrue: false, reason: "Issuing", message: "certificates are being issued" }];
   return [{ type, isTrue: true, reason: "Valid", message: "all certificates exist and are valid" }];
-}
-
-/** Reports whether a node drain causes downtime. The PDB lets a sole member be evicted, so that drains never hang. */
-function survivesDrainOf({ observation, voters }: View): ClusterConditionOf<"SurvivesDrain"> {
-  const type = "SurvivesDrain";
-  const count = Math.max(voters.length, observation.cluster.spec.replicas);
-  if (count !== 1)
-    return {
-      type,
-      isTrue: true,
-      reason: "SeveralMembers",
-      message: "node drains evict one member at a time",
-    };
-  const message =
-    "draining the node of the only member makes the cluster unavailable until the member runs on " +
-    "another node; a cluster of three members stays available";
-  return { type, isTrue: false, reason: "OneMember", message };
 }
 
 function updatedOf(view: View, status: ClusterStatus): ClusterConditionOf<"AllMembersUpdated"> {

@@ -1,6 +1,9 @@
 // Decides the Events of a cluster: an operation that started or ended, a condition that changed its status, a new problem.
+
 import type { ClusterStatus } from "../../../api/cluster-status.ts";
+import { adviceFor, cutOffAdvice } from "../../../model/advice.ts";
 import { conditionOf } from "../../../model/conditions.ts";
+import { exitReasons } from "../../../model/exits.ts";
 import type { Cluster } from "../../../model/objects.ts";
 import type { Observation } from "../../../model/observation.ts";
 import type { ClusterEvent, Step } from "../../decide/decision.ts";
@@ -32,6 +35,9 @@ export function* nearQuotaEventsOf({ probes }: Observation): Generator<ClusterEv
     }
   }
 }
+
+/** A member is often found to be down before the cause is known. The Warning is repeated when one of these appears. */
+const causes = [...exitReasons, ...Object.values(adviceFor), cutOffAdvice];
 
 /** Yields the Events for the change from the stored `cluster` to `status`. */
 export function* eventsOf(cluster: Cluster, status: ClusterStatus, step: Step): Generator<ClusterEvent> {
@@ -69,7 +75,9 @@ export function* eventsOf(cluster: Cluster, status: ClusterStatus, step: Step): 
       yield { type: "Warning", reason, message };
     const before = conditionOf(cluster, type);
     const hasWorsened = type === "Available" && now !== "True" && reason !== before?.reason;
-    if (before === undefined || (before.status === now && !hasWorsened)) continue;
+    const namesCause =
+      type === "Degraded" && causes.some((one) => message.includes(one) && !before?.message.includes(one));
+    if (before === undefined || (before.status === now && !hasWorsened && !namesCause)) continue;
     // Available only returns to Bootstrapping after an aborted migration, which has a separate Event.
     if (type === "Available" && reason !== "Bootstrapping") {
       const isFine = now === "True" || reason === "Hibernated" || reason === "Restarting";

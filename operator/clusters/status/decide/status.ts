@@ -5,6 +5,7 @@ import type { ClusterStatus, MemberStatus } from "../../../api/cluster-status.ts
 import { labels } from "../../../api/group.ts";
 import { plainLine } from "../../../lib/plain-text.ts";
 import { isWithin, secondTime } from "../../../lib/time.ts";
+import { definedOf } from "../../../model/defined.ts";
 import { isJoined, joinedPhases } from "../../../model/migration.ts";
 import { clusterTokenOf } from "../../../model/names.ts";
 import type { Cluster } from "../../../model/objects.ts";
@@ -29,6 +30,7 @@ import { isRequested } from "../../members/decide/healing.ts";
 import { retryRecordOf } from "../../members/decide/retries.ts";
 import { migrationRecordOf } from "../../migration/decide/migration-start.ts";
 import { aliasRecordOf } from "../../objects/decide/objects.ts";
+import { lossWarningOf } from "../../restore/decide/survivor.ts";
 import { compactionRecordOf } from "../../storage/decide/history.ts";
 import { quotaRecordOf } from "../../storage/decide/quota.ts";
 import { needsClassChange, storageRecordOf } from "../../storage/decide/storage.ts";
@@ -163,7 +165,8 @@ function healingTimeOf(view: View, step: Step): readonly string[] {
   if (operation === undefined || old === undefined) return [];
   // A migration replaces a failed member by removing it first.
   if (operation.type === "Remove" && isJoined(cluster)) return [operation.startedAt];
-  return operation.type === "Replace" && !isRequested(old) && !mayServe(old) ? [operation.startedAt] : [];
+  const hasFailed = !mayServe(old) && !old.isFenced && operation.makesRoom !== true;
+  return operation.type === "Replace" && !isRequested(old) && hasFailed ? [operation.startedAt] : [];
 }
 
 function plaintextMembersOf({ observation, members }: View): Pick<ClusterStatus, "plaintextMembers"> {
@@ -185,7 +188,7 @@ function lastRestoreOf({ observation }: View, step: Step): ClusterStatus["lastRe
     const { run: name = "", runUid: uid, runCreatedAt, startedAt } = operation;
     // Older operators did not record runCreatedAt. If the EtcdLikeRestore is gone too, the start time is used.
     const createdAt = runCreatedAt ?? creationTimeOf(restores, uid) ?? startedAt;
-    return { name, uid, completedAt, createdAt };
+    return { name, uid, completedAt, createdAt, ...definedOf({ warning: lossWarningOf(operation) }) };
   }
   return before;
 }
@@ -199,15 +202,18 @@ function withMessage(operation: NonNullable<ClusterStatus["operation"]>, step: S
   };
 }
 
-/** Whether this restore step stops the old members or starts the new member, after which the old members stay down. */
-function endsPreparation({ member }: NonNullable<ClusterStatus["operation"]>, step: Step): boolean {
+/** Whether this step stops the old members, which then stay down, or starts a member of a new cluster. */
+function endsPreparation({ type, member }: NonNullable<ClusterStatus["operation"]>, step: Step): boolean {
   if (step.kind !== "Act") return false;
   const { action } = step;
-  return action.kind === "DeletePods" || (action.kind === "CreatePod" && action.member === member);
+  return (
+    action.kind === "DeletePods" ||
+    (action.kind === "CreatePod" && (action.member === member || type === "Bootstrap"))
+  );
 }
 
 function memberStatusOf(view: View, one: MemberView): MemberStatus {
-  const { probe, entry, pod } = one;
+  const { probe, entry, nodeName } = one;
   const before = view.observation.cluster.status?.members?.find((each) => each.name === one.name);
   const id = probe?.memberId ?? entry?.id ?? before?.id;
   const role =
@@ -223,7 +229,7 @@ function memberStatusOf(view: View, one: MemberView): MemberStatus {
   return {
     name: one.name,
     ...(id === undefined ? {} : { id }),
-    ...(pod?.nodeName === undefined ? {} : { nodeName: pod.nodeName }),
+    ...(nodeName === undefined ? {} : { nodeName }),
     ...(role === undefined ? {} : { role }),
     health: one.health,
     ...(one.reason === "" ? {} : { reason: plainLine(one.reason).slice(0, 256) }),

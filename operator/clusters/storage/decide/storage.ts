@@ -1,8 +1,10 @@
 // Expands PVCs when spec.storage.size grows. If the StorageClass does not allow it, the API server rejects the request, and the
 // rejection is recorded on the PVC so that it is not retried constantly.
+
 import type { ClusterStatus } from "../../../api/cluster-status.ts";
 import type { ClusterConditionOf } from "../../../api/reasons.ts";
 import { amountOf } from "../../../lib/quantity.ts";
+import { withAdvice } from "../../../model/advice.ts";
 import type { VolumeFact } from "../../../model/observation.ts";
 import { isUsable } from "../../../model/volumes.ts";
 import { act, type Step } from "../../decide/decision.ts";
@@ -63,6 +65,11 @@ export function storageConditionOf(view: View): ClusterConditionOf<"StorageReady
   if (rejected?.resizeRejection !== undefined) {
     const message = `PVC ${rejected.name} cannot be resized to ${size}: ${rejected.resizeRejection.message}`;
     return { type, isTrue: false, reason: "ResizeRefused", message };
+  }
+  const failed = volumes.find(({ bound }) => bound?.resizeError !== undefined);
+  if (failed !== undefined) {
+    const message = `PVC ${failed.name} cannot be expanded: ${failed.bound?.resizeError}`;
+    return { type, isTrue: false, reason: "ResizeFailed", message: withAdvice(message, "ResizeFailed") };
   }
   const unbound = volumes.find((volume) => volume.bound === undefined);
   if (unbound !== undefined) {

@@ -1,0 +1,110 @@
+// A new cluster starts all its members at once, and stays safe if one of them is late, lost or outdated.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { labels } from "../../api/group.ts";
+import { volumeNameOf } from "../../model/names.ts";
+import { containerOf, isFirst } from "../testing/kubelet.ts";
+import { Run } from "../testing/run.ts";
+
+const quarantined = ({ sim }: Run) =>
+  sim.api
+    .all("persistentvolumeclaims")
+    .flatMap(({ metadata }) => (metadata.labels?.[labels.quarantined] ? metadata.name : []));
+
+for (const replicas of [3, 5]) {
+  test(`creates the Pods of ${replicas} members before any has started, and changes no membership`, async () => {
+    const run = new Run({ spec: { replicas } });
+    await run.reconcileUntilIdle();
+    assert.equal(run.sim.podNames().length, replicas);
+    await run.until(() => run.isReady());
+    assert.deepEqual([run.sim.history, run.warnings, run.sim.pods.all.filter(isFirst)], [[], [], []]);
+  });
+}
+
+test("serves with a quorum if one member cannot start, and adds another when it can", async () => {
+  const run = new Run({ spec: {} });
+  run.sim.pods.nodes.quota.pods = 2;
+  await run.until(() => run.condition("Available")?.status === "True", 30);
+  await run.runFor(30);
+  assert.deepEqual([run.sim.voters.length, run.condition("Degraded")?.status], [2, "True"]);
+  run.sim.pods.nodes.quota = {};
+  await run.until(() => run.isReady());
+  assert.doesNotMatch(run.warnings.join(), /DATA_LOST/);
+});
+
+for (const lostCount of [1, 2, 3]) {
+  test(`no founder starts again on an empty volume after ${lostCount} of 3 are lost while the operator is down`, async () => {
+    const run = new Run({ spec: {} });
+    await run.reconcileUntilIdle();
+    const { sim } = run;
+    while (!sim.hasQuorum) sim.tick();
+    const lost = sim.podNames().slice(0, lostCount);
+    for (const name of lost) {
+      sim.api.delete("pods", name);
+      sim.api.delete("persistentvolumeclaims", volumeNameOf(name));
+    }
+    sim.tick();
+    run.restartOperator();
+    await run.until(() => run.isReady());
+    assert.deepEqual(
+      sim.podNames().filter((name) => lost.includes(name)),
+      [],
+    );
+    assert.equal(sim.formations, lostCount === 1 ? 1 : 2);
+    if (lostCount === 2) assert.equal(quarantined(run).length, 1, "the remaining volume is kept");
+  });
+}
+
+test("a change of the StorageClass keeps the data of members that run, even before the operator has reached them", async () => {
+  const run = new Run({ spec: { replicas: 1 } });
+  run.sim.isReachable = () => false;
+  await run.until(() => run.sim.hasQuorum);
+  run.set({ storage: { storageClassName: "fast" } });
+  await run.runFor(5);
+  run.sim.isReachable = () => true;
+  await run.until(() => run.isReady() && run.condition("StorageReady")?.status === "True");
+  assert.equal(run.sim.formations, 1);
+});
+
+test("a corrected StorageClass leaves no PVC behind", async () => {
+  const run = new Run({
+    spec: { storage: { size: "1Gi", reclaimPolicy: "Retain", storageClassName: "missing" } },
+  });
+  await run.runFor(10);
+  run.set({ storage: { storageClassName: "fast" } });
+  await run.until(() => run.isReady());
+  assert.equal(run.sim.api.all("persistentvolumeclaims").length, 3);
+});
+
+const requestsOf = ({ sim }: Run) => sim.pods.all.map((pod) => containerOf(pod)?.resources?.requests);
+
+test("members request CPU and memory by default, unless the spec or a LimitRange decides that", async () => {
+  const table = [
+    [undefined, undefined, { cpu: "100m", memory: "256Mi" }],
+    [{ limits: { memory: "1Gi" } }, undefined, undefined],
+    [undefined, { type: "Container", default: { memory: "128Mi" } }, { cpu: "100m" }],
+    [undefined, { type: "Pod", max: { cpu: "50m", memory: "1Gi" } }, undefined],
+    [undefined, { type: "PersistentVolumeClaim", max: { storage: "9Gi" } }, { cpu: "100m", memory: "256Mi" }],
+  ];
+  for (const [resources, limit, expected] of table) {
+    const run = new Run({
+      spec: { replicas: 1, template: { terminationGracePeriodSeconds: 30, resources } },
+    });
+    const body = { metadata: { name: "range" }, spec: { limits: [limit ?? []].flat() } };
+    await run.sim.api.request({ method: "POST", path: "/api/v1/namespaces/default/limitranges", body });
+    await run.until(() => run.isReady());
+    assert.deepEqual(requestsOf(run), [expected], JSON.stringify([resources, limit]));
+  }
+});
+
+test("a cluster of 0.4.0 gets no default requests, nor does one whose LimitRanges are unknown", async () => {
+  const run = new Run({ spec: { replicas: 1 } });
+  run.sim.pods.nodes.forbidden.add("limitranges");
+  await run.until(() => run.isReady());
+  assert.deepEqual(requestsOf(run), [undefined]);
+  run.sim.pods.nodes.forbidden.clear();
+  run.sim.api.edit("etcdlikeclusters", "c", { status: { createdByRelease: "0.4.0" } });
+  run.set({ replicas: 3 });
+  await run.until(() => run.isReady());
+  assert.deepEqual(requestsOf(run), [undefined, undefined, undefined]);
+});

@@ -1,0 +1,100 @@
+// A healthy member is stopped only if Nodes and ResourceQuotas show that its replacement will fit, and it is never lost by that.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { containerOf } from "../testing/kubelet.ts";
+import { Run } from "../testing/run.ts";
+
+const healing = { replaceAfterSeconds: 900, maintenanceSeconds: 14_400, maxReplacementsPerHour: 3 };
+
+/** Starts three members on three nodes with local volumes, and room for one member each. */
+async function fullCluster(...forbidden: readonly string[]) {
+  const run = new Run({ spec: { healing, progressDeadlineSeconds: 600 } });
+  const { nodes } = run.sim.pods;
+  for (const node of nodes.all) node.slots = 1;
+  for (const plural of forbidden) nodes.forbidden.add(plural);
+  nodes.areVolumesZonal = true;
+  await run.until(() => run.isReady());
+  return { run, nodes, old: run.sim.podNames().at(-1) ?? "" };
+}
+
+/** Runs for this many minutes, and returns the lowest tolerance and voter count. */
+async function lowestIn(run: Run, minutes: number): Promise<readonly number[]> {
+  let lowest = [9, 9];
+  for (let step = 0; step < minutes * 6; step++) {
+    await run.runFor(10);
+    lowest = [run.sim.tolerance, run.sim.voters.length].map((now, i) => Math.min(now, lowest[i] ?? 0));
+  }
+  return lowest;
+}
+
+test("gives an autoscaler 15 minutes before a healthy member makes room", async () => {
+  const { run, nodes, old } = await fullCluster();
+  run.sim.api.delete("etcdlikemembers", old);
+  assert.deepEqual(await lowestIn(run, 14), [1, 3]);
+  nodes.all.push({ name: "new" });
+  await run.until(() => run.isReady() && !run.sim.podNames().includes(old));
+  assert.doesNotMatch(run.warnings.join(), /HealthyMember|JoinFailed/);
+});
+
+test("a member that has made room in vain starts again as a voter", async () => {
+  const { run, nodes } = await fullCluster();
+  const names = run.sim.podNames();
+  // The scheduler does not look at volumes on a node that is full.
+  nodes.isStorageExhausted = true;
+  run.set({ storage: { storageClassName: "local" } });
+  assert.deepEqual(await lowestIn(run, 20), [0, 3]);
+  assert.match(run.warnings.join(), /StoppingHealthyMember.*JoinFailed: \S+ has no room even without/);
+  assert.deepEqual([run.sim.voters.map(({ name }) => name), run.sim.tolerance], [names, 1]);
+});
+
+test("stops no member if a node lacks a volume, although another node is full", async () => {
+  const { run, nodes } = await fullCluster();
+  nodes.all = [...nodes.all.map(({ name }) => ({ name })), { name: "full", slots: 0 }];
+  nodes.isStorageExhausted = true;
+  run.set({ storage: { storageClassName: "local" } });
+  assert.deepEqual(await lowestIn(run, 20), [1, 3]);
+  assert.match(run.condition("Progressing")?.message ?? "", /Insufficient cpu.*provide volumes/);
+});
+
+test("without access to Nodes it waits, and the remedy that it names works", async () => {
+  const { run, old } = await fullCluster("nodes");
+  run.sim.api.delete("etcdlikemembers", old);
+  assert.deepEqual(await lowestIn(run, 17), [1, 3]);
+  assert.match(
+    run.condition("Progressing")?.message ?? "",
+    new RegExp(`stopping ${old} .* spec.fencedMembers`),
+  );
+  run.set({ fencedMembers: [old] });
+  await run.until(() => run.sim.voters.length === 3 && run.sim.voters.every(({ name }) => name !== old));
+});
+
+test("waits for a cordoned node, but not for a deleted one while the next is cordoned", async () => {
+  const { run, nodes, old } = await fullCluster();
+  const pod = run.sim.pods.all.find(({ metadata }) => metadata.name === old);
+  const drained = pod && nodes.nodeOf(pod);
+  assert.ok(drained !== undefined && pod !== undefined);
+  drained.isCordoned = true;
+  nodes.all.push({ name: "new" });
+  assert.ok(run.sim.pods.evict(pod));
+  await run.runFor(1_000);
+  assert.equal(run.cluster().status?.incarnations, 1, "no replacement has begun");
+  nodes.all = nodes.all.filter((one) => one !== drained);
+  Object.assign(nodes.all[0] ?? {}, { isCordoned: true });
+  await run.until(() => run.sim.tolerance === 1, 60);
+});
+
+for (const [what, memory, forbidden, isUpdated] of [
+  ["fits both quotas", "200Mi", "nodes", true],
+  ["exceeds the quota that the rejection may not name", "512Mi", "nodes", false],
+  ["cannot be checked against the quotas", "200Mi", "resourcequotas", false],
+] as const) {
+  test(`an update that ${what} ${isUpdated ? "runs" : "stops no member"}`, async () => {
+    const { run, nodes } = await fullCluster(forbidden);
+    nodes.quota = { pods: 3, memory: 768 };
+    run.set({ template: { resources: { requests: { memory } } } });
+    await run.runFor(90);
+    const requests = run.sim.pods.all.map((pod) => containerOf(pod)?.resources?.requests?.["memory"]);
+    assert.deepEqual(requests, Array(3).fill(isUpdated ? memory : "256Mi"));
+    assert.equal(run.condition("Progressing")?.reason, isUpdated ? "Idle" : "QuotaExceeded");
+  });
+}

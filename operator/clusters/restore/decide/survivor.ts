@@ -1,0 +1,99 @@
+// Stops the old members so that the survivor has every acknowledged write. Kubelets stop Pods at different times, and a quorum that
+// outlives the survivor would go on acknowledging writes. So the members stop in two waves. The first leaves a bare quorum that
+// includes the survivor, and from then on no write commits without it. The second follows once those Pods are gone and the
+// survivor has served a linearizable read, which shows that it has the earlier writes too.
+
+import type { Operation } from "../../../api/cluster-status.ts";
+import type { PodFact } from "../../../model/observation.ts";
+import { quorumOf } from "../../../model/quorum.ts";
+import type { Restore } from "../../../model/snapshot-objects.ts";
+import type { Candidate } from "../../../model/survivor.ts";
+import { chooseSurvivor } from "../../../model/survivor.ts";
+import { isUsable } from "../../../model/volumes.ts";
+import { act, type Step, wait } from "../../decide/decision.ts";
+import { findMember, isVoter, type MemberView, type View } from "../../decide/view.ts";
+
+/** How long a restore waits for the members to report their Raft log positions, and for the survivor to catch up. */
+export const survivorTimeoutMs = 60_000;
+
+/** Returns the members that could be the survivor. An unreachable member's log position comes from the restore's status. */
+export function candidatesOf({ members, observation }: View, { status }: Restore): readonly Candidate[] {
+  return members
+    .filter(({ member, volume }) => member !== undefined && isUsable(volume))
+    .map(({ name, probe }) => {
+      if (probe !== undefined && probe.isLastLogUnknown !== true) {
+        const { raftIndex, lastLog, isParticipating } = probe;
+        return { name, raftIndex, lastLog, isCurrent: isParticipating };
+      }
+      const { raftIndex, lastLogTerm, lastLogIndex } =
+        status?.members?.find((one) => one.name === name) ?? {};
+      const given = observation.probes[name];
+      if (given?.hasResponded === false && given.isCurrent === true)
+        return { name, raftIndex: raftIndex ?? 0, isCurrent: true };
+      if (lastLogTerm === undefined || lastLogIndex === undefined) {
+        return { name, raftIndex: undefined, isCurrent: false };
+      }
+      return { name, raftIndex, lastLog: { term: lastLogTerm, index: lastLogIndex }, isCurrent: false };
+    });
+}
+
+/** Returns the step that has to come before the last of the `old` Pods are deleted. */
+export function stepToSecureSurvivor(
+  view: View,
+  operation: Operation,
+  restore: Restore,
+  old: readonly PodFact[],
+): Step | undefined {
+  const { survivor: name, isLossless, reason: why } = operation;
+  const survivor = findMember(view, name);
+  if (survivor === undefined || restore.spec.survivor === undefined) return undefined;
+  const { cluster, nowMs } = view.observation;
+  const candidates = candidatesOf(view, restore);
+  const isCurrent = (one: MemberView) => candidates.some((each) => each.name === one.name && each.isCurrent);
+  if (!isCurrent(survivor) || survivor.pod?.isTerminating !== false) {
+    // The quorum may have returned or been lost since the survivor was chosen.
+    const chosen = chooseSurvivor({ ...restore.spec.survivor, member: survivor.name }, candidates);
+    if (chosen.ok && isLossless !== true) return undefined;
+    const message = chosen.ok
+      ? `${name} has stopped serving, so it may lack acknowledged writes. Create another restore`
+      : chosen.message;
+    if (nowMs - survivor.sinceMs < survivorTimeoutMs)
+      return wait(`waiting for the survivor ${name} to catch up`);
+    return { kind: "RejectRestore", name: restore.metadata.name, uid: restore.metadata.uid, message };
+  }
+  const voterCount = view.hasQuorum
+    ? view.voters.length
+    : (cluster.status?.votingMembers ?? view.members.length - 1);
+  const partners = view.members
+    .filter((one) => one !== survivor && isCurrent(one) && one.pod?.isTerminating === false)
+    .toSorted((a, b) => Number(b.isLeader) - Number(a.isLeader))
+    .slice(0, Math.max(0, quorumOf(voterCount) - 1 - view.sources.filter(isVoter).length));
+  const first = old.filter((pod) => ![survivor, ...partners].some((one) => one.name === pod.name));
+  return stepToStop(view, first, why, { keepsQuorum: true });
+}
+
+/** Deletes the Pods, and waits until they are gone. A member that still runs could acknowledge writes, so there is no timeout. */
+export function stepToStop(
+  { observation }: View,
+  old: readonly PodFact[],
+  why: string,
+  options: { readonly keepsQuorum?: true } = {},
+): Step | undefined {
+  const pods = old.filter((pod) => !pod.isTerminating).map(({ name, uid }) => ({ name, uid }));
+  if (pods.length > 0) return act({ kind: "DeletePods", pods, why, ...options });
+  return old[0] && wait(podWaitMessage(old[0], observation.nowMs));
+}
+
+/** Says what a completed restore from a survivor may have lost. */
+export function lossWarningOf({ survivor, isLossless }: Operation): string | undefined {
+  if (survivor === undefined || isLossless === true) return undefined;
+  return `${survivor} was not in a quorum when it was chosen, so any write that other members acknowledged without it is lost. Their PVCs are kept`;
+}
+
+/** Returns the message for a Pod that blocks a restore. It suggests a forced deletion 30 s after the grace period. */
+function podWaitMessage({ name, nodeName, graceEndsAtMs }: PodFact, nowMs: number): string {
+  const text = `the restore is waiting for Pod ${name} to be deleted`;
+  if (nowMs - (graceEndsAtMs ?? nowMs) < 30_000) return text;
+  const node = nodeName === undefined ? "its node" : `node ${nodeName}`;
+  return `${text}. If ${node} is lost, make sure that it is powered off, and run: kubectl delete pod ${name} --force`;
+}
