@@ -7,18 +7,16 @@ export interface SecretFact {
   readonly resourceVersion: string;
   /** Why the Secret cannot be used. The certificate's details are then omitted. */
   readonly problem?: string;
-  readonly certificate?: CertificateFact;
+  readonly certificate?: Readonly<{ fingerprint: string; notBeforeMs: number; notAfterMs: number }>;
   /** Fingerprints of the certificates in ca.crt. */
   readonly trusted: readonly string[];
   /** The fingerprint of the trusted CA that signed tls.crt. */
   readonly signer?: string;
+  /** The text of ca.crt, only if the cluster owns the Secret. */
+  readonly caPem?: string | undefined;
+  /** Whether this CA is being introduced without a predecessor that can sign. It is then in tls.crt, not in next.crt. */
+  readonly isReplacement?: boolean;
   readonly annotationSet: SecretAnnotations;
-}
-
-export interface CertificateFact {
-  readonly fingerprint: string;
-  readonly notBeforeMs: number;
-  readonly notAfterMs: number;
 }
 
 /** The annotations that the operator keeps on the TLS Secrets that it creates. */

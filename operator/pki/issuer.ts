@@ -100,9 +100,6 @@ function newSerial(): string {
   return Buffer.from(bytes).toString("hex");
 }
 
-function datesOf({ notBeforeMs, notAfterMs }: Validity): {
-  readonly notBefore: Date;
-  readonly notAfter: Date;
-} {
+function datesOf({ notBeforeMs, notAfterMs }: Validity) {
   return { notBefore: new Date(notBeforeMs), notAfter: new Date(notAfterMs) };
 }

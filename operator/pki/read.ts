@@ -1,11 +1,6 @@
 // Reads certificates in PEM.
 import { createPrivateKey, X509Certificate } from "node:crypto";
-
-export interface CertificateContent {
-  readonly fingerprint: string;
-  readonly notBeforeMs: number;
-  readonly notAfterMs: number;
-}
+import type { Validity } from "./port.ts";
 
 /** The contents of tls.crt, tls.key and ca.crt in a Secret; undefined for one that is missing. */
 export interface PemFiles {
@@ -17,7 +12,7 @@ export interface PemFiles {
 export type PemContent =
   | {
       readonly isValid: true;
-      readonly certificate: CertificateContent;
+      readonly certificate: Validity & { readonly fingerprint: string };
       readonly trusted: readonly string[];
       /** The fingerprint of the certificate in ca.crt that signed this one. Undefined if there are intermediates. */
       readonly signer?: string;
@@ -34,13 +29,16 @@ export function readPem({ certPem, keyPem, caPem }: PemFiles): PemContent {
   if (leaf === undefined) return { isValid: false, problem: "tls.crt contains no certificate" };
   const keyProblem = problemOfKey(leaf, keyPem);
   if (keyProblem !== undefined) return { isValid: false, problem: keyProblem };
-  const signer = trusted.find((one) => isSignedBy(leaf, one));
-  if (signer === undefined && chain.length === 1) {
+  const signer = trusted.find((one) => leaf.checkIssued(one) && leaf.verify(one.publicKey));
+  if (signer === undefined && chain.length === 1)
     return { isValid: false, problem: "tls.crt is not signed by any certificate in ca.crt" };
-  }
   return {
     isValid: true,
-    certificate: contentOf(leaf),
+    certificate: {
+      fingerprint: fingerprintOf(leaf),
+      notBeforeMs: leaf.validFromDate.getTime(),
+      notAfterMs: leaf.validToDate.getTime(),
+    },
     trusted: trusted.map(fingerprintOf),
     ...(signer === undefined ? {} : { signer: fingerprintOf(signer) }),
   };
@@ -50,6 +48,12 @@ export function readPem({ certPem, keyPem, caPem }: PemFiles): PemContent {
 export function caProblemOf(caPem: string | undefined): string | undefined {
   const trusted = parseChain("ca.crt", caPem);
   return typeof trusted === "string" ? trusted : undefined;
+}
+
+/** Joins the certificates of the files in their order, each once. A file that cannot be parsed is left out. */
+export function bundleOf(...pems: readonly string[]): string {
+  const chains = pems.map((pem) => parseChain("", pem)).filter((chain) => typeof chain !== "string");
+  return [...new Set(chains.flat().map(String))].join("");
 }
 
 function parseChain(file: string, pem: string | undefined): readonly X509Certificate[] | string {
@@ -74,18 +78,6 @@ function problemOfKey(leaf: X509Certificate, keyPem: string | undefined): string
   } catch {
     return "tls.key contains no valid private key";
   }
-}
-
-function isSignedBy(leaf: X509Certificate, ca: X509Certificate): boolean {
-  return leaf.checkIssued(ca) && leaf.verify(ca.publicKey);
-}
-
-function contentOf(certificate: X509Certificate): CertificateContent {
-  return {
-    fingerprint: fingerprintOf(certificate),
-    notBeforeMs: certificate.validFromDate.getTime(),
-    notAfterMs: certificate.validToDate.getTime(),
-  };
 }
 
 /** Returns the first 64 bits of the SHA-256 in hexadecimal. */

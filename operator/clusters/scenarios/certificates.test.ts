@@ -112,28 +112,6 @@ test("a corrupted TLS Secret is reported and left unchanged, and is recreated on
   await run.until(() => run.isReady());
 });
 
-test("a lost CA is reported but not replaced, and members keep their certificates", async () => {
-  const run = new Run({ spec: { tls: mutual } });
-  await run.until(() => run.isReady());
-  const before = run.certificates();
-  run.sim.api.erase("secrets", "c-peer-ca");
-  await run.until(() => {
-    const found = run.cluster().status?.conditions?.find((one) => one.type === "CertificatesReady");
-    return (
-      found?.message.startsWith("Secret c-peer-ca, which held the CA's private key, is missing") === true
-    );
-  });
-  for (let i = 0; i < 300; i++) {
-    await run.reconcileUntilIdle();
-    run.sim.tick();
-  }
-  assert.deepEqual(
-    [...run.certificates().keys()].sort(),
-    [...before.keys()].filter((name) => name !== "c-peer-ca").sort(),
-  );
-  assert.ok(run.sim.hasQuorum);
-});
-
 test("creates new CAs if all TLS Secrets were deleted while the cluster was paused", async () => {
   const run = new Run({ spec: { tls: mutual } });
   await run.until(() => run.isReady());

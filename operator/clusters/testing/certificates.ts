@@ -1,5 +1,5 @@
 // Simulates TLS: kubelets that mount Secrets and update them with a delay, members that verify each other with the files that
-// they have, and a client that reloads its Secret periodically.
+// they have, and clients that reload their Secrets periodically.
 import { must } from "../../lib/assert.ts";
 import type { Endpoint } from "../../member/port.ts";
 import type { SecretFact } from "../../model/certificates.ts";
@@ -9,8 +9,6 @@ import { Violation } from "./violation.ts";
 
 /** The longest time that a kubelet's sync period and cache delay an update. */
 const projectionMs = 120_000;
-/** How often the client reloads its Secret. This is just often enough for the CA overlap that the tests use. */
-const clientReadsMs = 590_000;
 
 interface Projected {
   readonly fact: SecretFact;
@@ -23,8 +21,12 @@ export class Certificates {
   readonly #api: MemoryApi;
   /** Keyed by Pod UID and plane. */
   readonly #files = new Map<string, Projected>();
-  #client: Projected | undefined;
-  #clientReadAtMs = 0;
+  /** The files of the clients, by the name of their Secret. */
+  readonly #clients = new Map<string, { readonly fact: SecretFact; readonly readAtMs: number }>();
+  /** How often a client reloads its Secret. The default is just often enough for the CA overlap that the tests use. */
+  clientReadsMs = 590_000;
+  /** The UID that each Secret had first. */
+  readonly #uids = new Map<string, string>();
   /** Trust is not checked until this time, because the test has broken it temporarily. */
   skipTrustChecksUntilMs = 0;
 
@@ -59,40 +61,56 @@ export class Certificates {
   /** Updates the running Pods' files, and checks that both sides of every connection trust each other. */
   tick(running: readonly StoredObject[], nowMs: number): void {
     for (const pod of running) this.mount(pod, nowMs);
+    for (const { metadata } of this.#api.all("secrets"))
+      if (!this.#uids.has(metadata.name)) this.#uids.set(metadata.name, metadata.uid);
     if (nowMs < this.skipTrustChecksUntilMs) return;
     const of = (plane: string) =>
-      running.flatMap((pod) => {
-        const files = this.#files.get(`${pod.metadata.uid} ${plane}`);
-        return files === undefined ? [] : [{ name: `${pod.metadata.name} (${plane})`, fact: files.fact }];
-      });
+      running.flatMap((pod) => this.#files.get(`${pod.metadata.uid} ${plane}`)?.fact ?? []);
     const peers = of("peer");
-    for (const one of peers) for (const other of peers) mustTrust(one, other, nowMs);
+    for (const one of peers) for (const other of peers) this.#connect("peer", one, other, nowMs);
     const servers = of("client");
     if (servers.length === 0) return;
     const operator = this.#api.get("secrets", "c-operator-tls") as Secret | undefined;
-    const client = this.#readByClient(nowMs);
-    for (const server of servers) {
-      for (const [name, fact] of [
-        ["the operator", operator && secretFactOf(operator)],
-        ["a client", client?.fact],
-      ] as const) {
-        if (fact === undefined) continue;
-        mustTrust({ name, fact }, server, nowMs);
-        mustTrust(server, { name, fact }, nowMs);
-      }
-    }
+    const clients = [...(operator ? [secretFactOf(operator)] : []), ...this.#readByClients(nowMs)];
+    for (const server of servers)
+      for (const client of clients) this.#connect("client", client, server, nowMs);
   }
 
-  #readByClient(nowMs: number): Projected | undefined {
-    const secret = this.#api.get("secrets", "c-client-tls") as Secret | undefined;
-    if (
-      secret !== undefined &&
-      (this.#client === undefined || nowMs - this.#clientReadAtMs >= clientReadsMs)
-    ) {
-      this.#client = { fact: secretFactOf(secret), version: secret.metadata.resourceVersion ?? "" };
-      this.#clientReadAtMs = nowMs;
+  #connect(plane: string, one: SecretFact, other: SecretFact, nowMs: number): void {
+    if (this.#wasDeleted(`c-${plane}-ca`) && (this.#isCutOff(one, other) || this.#isCutOff(other, one)))
+      return;
+    mustTrust(one, other, nowMs);
+    mustTrust(other, one, nowMs);
+  }
+
+  /**
+   * Whether no operator could keep the two connected after the loss of their CA. The holder of a deleted Secret learns of a new CA
+   * only with a certificate from it. So it fails with another such holder, and with newcomers if no Secret kept the old CA.
+   */
+  #isCutOff(one: SecretFact, other: SecretFact): boolean {
+    const isNewer = (other.certificate?.notBeforeMs ?? 0) > (one.certificate?.notBeforeMs ?? 0);
+    const isForgotten = isNewer && !other.trusted.includes(one.signer ?? "");
+    return this.#wasDeleted(one.name) && (this.#wasDeleted(other.name) || isForgotten);
+  }
+
+  /** A binding Secret counts as deleted if the Secret whose certificate it copies was. */
+  #wasDeleted(name: string): boolean {
+    const source = name.replace(/^c-binding$/, "c-client-tls").replace(/-user-binding$/, "-user-tls");
+    return (
+      this.#uids.has(source) && this.#uids.get(source) !== this.#api.get("secrets", source)?.metadata.uid
+    );
+  }
+
+  /** Each Secret with a client certificate has a client, which keeps its files while the Secret is missing or invalid. */
+  #readByClients(nowMs: number): readonly SecretFact[] {
+    for (const secret of this.#api.all("secrets") as unknown as Secret[]) {
+      const { name } = secret.metadata;
+      if (!/^c-client-tls$|-user-tls$|-binding$/.test(name)) continue;
+      const isDue = nowMs - (this.#clients.get(name)?.readAtMs ?? 0) >= this.clientReadsMs;
+      if (isDue && secretFactOf(secret).problem === undefined)
+        this.#clients.set(name, { fact: secretFactOf(secret), readAtMs: nowMs });
     }
-    return this.#client;
+    return [...this.#clients.values()].map(({ fact }) => fact);
   }
 
   /** Whether the endpoint's TLS settings match what the member serves. */
@@ -113,14 +131,10 @@ export class Certificates {
   }
 }
 
-interface TlsPeer {
-  readonly name: string;
-  readonly fact: SecretFact;
-}
-
-function mustTrust(one: TlsPeer, other: TlsPeer, nowMs: number): void {
-  const { certificate, signer = "" } = other.fact;
-  if (!one.fact.trusted.includes(signer)) throw new Violation(`${one.name} does not trust ${other.name}`);
+function mustTrust(one: SecretFact, other: SecretFact, nowMs: number): void {
+  const { certificate, signer = "" } = other;
+  if (!one.trusted.includes(signer))
+    throw new Violation(`the holder of ${one.name} does not trust that of ${other.name}`);
   if (certificate !== undefined && certificate.notAfterMs < nowMs) {
     throw new Violation(`the certificate of ${other.name} has ended`);
   }
@@ -135,4 +149,12 @@ function secretsOf(pod: StoredObject): readonly { readonly plane: string; readon
       ? []
       : [{ plane: name.replace(/-tls$/, ""), name: secret.secretName }],
   );
+}
+
+/** Puts back an earlier state of a Secret without its owner, as a restore from a backup does. */
+export function restoreSecret(api: MemoryApi, { metadata, ...rest }: StoredObject): void {
+  const { name, labels, annotations } = metadata;
+  api.drop("secrets", name);
+  const body = { ...rest, metadata: { name, labels, annotations } };
+  void api.request({ method: "POST", path: "/api/v1/namespaces/default/secrets", body });
 }

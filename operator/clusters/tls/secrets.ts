@@ -15,7 +15,7 @@ export type Secret = k8s.StoredSecret;
 /** Returns the decoded value of a key, or undefined if the key is missing. */
 export function textOf({ data }: Secret, key: string): string | undefined {
   const value = data?.[key];
-  return value === undefined ? undefined : Buffer.from(value, "base64").toString("utf8");
+  return typeof value !== "string" ? undefined : Buffer.from(value, "base64").toString("utf8");
 }
 
 /** Returns the entries in Base64, as the `data` of a Secret. */
@@ -39,7 +39,7 @@ export function userSecretFactOf(secret: Secret, cluster: Cluster): SecretFact {
   const { name, resourceVersion = "" } = secret.metadata;
   const problem = ownerProblemOf(secret, cluster);
   return problem === undefined
-    ? secretFactOf(secret)
+    ? { ...secretFactOf(secret), caPem: undefined }
     : { name, resourceVersion, problem, trusted: [], annotationSet: {} };
 }
 
@@ -55,23 +55,23 @@ export function ownerProblemOf({ metadata }: Secret, cluster: Cluster): string |
 function read(secret: Secret): SecretFact {
   const { name, resourceVersion = "" } = secret.metadata;
   const annotationSet = annotationsOf(secret);
-  const content = readPem({
-    certPem: textOf(secret, "tls.crt"),
-    keyPem: textOf(secret, "tls.key"),
-    caPem: textOf(secret, "ca.crt"),
-  });
-  if (!content.isValid)
-    return { name, resourceVersion, problem: content.problem, trusted: [], annotationSet };
-  if (annotationSet.phase === "Introducing" && textOf(secret, nextCertEntry) === undefined) {
-    return { name, resourceVersion, problem: `${nextCertEntry} is missing`, trusted: [], annotationSet };
-  }
+  const caPem = textOf(secret, "ca.crt");
+  const content = readPem({ certPem: textOf(secret, "tls.crt"), keyPem: textOf(secret, "tls.key"), caPem });
+  const fact = { name, resourceVersion, caPem, annotationSet };
+  if (!content.isValid) return { ...fact, problem: content.problem, trusted: [] };
   const { certificate, trusted, signer } = content;
-  return { name, resourceVersion, certificate, trusted, ...definedOf({ signer }), annotationSet };
+  const isReplacement = annotationSet.phase === "Introducing" && textOf(secret, "next.key") === undefined;
+  if (annotationSet.phase === "Introducing" && !isReplacement && caPairOf(secret, "next") === undefined)
+    return { ...fact, problem: "next.crt and next.key do not hold a CA", trusted: [] };
+  return { ...fact, certificate, trusted, ...definedOf({ signer }), isReplacement };
 }
 
-/** The keys of a CA's Secret that hold the next CA during a rotation. */
-export const nextCertEntry = "next.crt";
-export const nextKeyEntry = "next.key";
+/** Returns the current CA of a CA Secret, or the next one of a rotation. Undefined if it is missing or damaged. */
+export function caPairOf(secret: Secret, which: "tls" | "next") {
+  const [certPem = "", keyPem = ""] = [textOf(secret, `${which}.crt`), textOf(secret, `${which}.key`)];
+  const content = readPem({ certPem, keyPem, caPem: certPem });
+  return content.isValid ? { certPem, keyPem, notAfterMs: content.certificate.notAfterMs } : undefined;
+}
 
 function annotationsOf({ metadata }: Secret): SecretAnnotations {
   const annotationSet = metadata.annotations ?? {};
@@ -97,8 +97,11 @@ export function userSecretNamesOf(cluster: Cluster): readonly string[] {
 export function accessOf(cluster: Cluster, secrets: readonly Secret[]): MemberAccess | undefined {
   if (!hasTls(cluster, "client")) return undefined;
   const secret = secrets.find(({ metadata }) => metadata.name === operatorSecretNameOf(cluster));
-  if (secret === undefined || secretFactOf(secret).problem !== undefined) return undefined;
-  const [caPem, certPem, keyPem] = ["ca.crt", "tls.crt", "tls.key"].map((key) => textOf(secret, key));
-  if (caPem === undefined || certPem === undefined || keyPem === undefined) return undefined;
-  return { caPem, certPem, keyPem };
+  return secret === undefined || secretFactOf(secret).problem !== undefined ? undefined : filesOf(secret);
+}
+
+/** Returns the three files of a TLS Secret. A missing one is empty. */
+export function filesOf(secret: Secret | undefined) {
+  const file = (key: string) => (secret && textOf(secret, key)) ?? "";
+  return { certPem: file("tls.crt"), keyPem: file("tls.key"), caPem: file("ca.crt") };
 }

@@ -42,7 +42,7 @@ function secret(name: string, given: Given): SecretFact {
     notBeforeMs: nowMs - 90 * dayMs,
     notAfterMs: nowMs + daysLeft * dayMs,
   };
-  return { name, resourceVersion: "7", certificate, trusted, signer, annotationSet };
+  return { name, resourceVersion: "7", certificate, trusted, signer, caPem: trusted.join(), annotationSet };
 }
 
 function caSecret(plane: "peer" | "client", given: Given = {}): SecretFact {
@@ -201,17 +201,29 @@ test("a broken Secret is reported, and pauses a CA rotation", () => {
   assert.match(conditionOf("Degraded", base, ca, broken), /^True CertificateProblem/);
 });
 
-test("a lost or broken CA is reported and never replaced", () => {
-  assert.equal(next(base, leaf("peer")), "Idle");
-  assert.match(
-    conditionOf("CertificatesReady", base, leaf("peer")),
-    /Secret c-peer-ca, which held the CA's private key, is missing/,
-  );
+test("replaces a CA that is missing, invalid or older than the one in use", () => {
   const broken = caSecret("peer", { problem: "tls.key does not match tls.crt" });
-  assert.equal(next(base, broken, leaf("peer", { daysLeft: 1 })), "Idle");
-  assert.match(
-    conditionOf("CertificatesReady", base, broken, leaf("peer")),
-    /c-peer-ca: tls.key does not match/,
+  const restored = caSecret("peer", { signer: "zero", trusted: ["zero"], writtenAgoMs: 2 * dayMs });
+  for (const [cas, problem] of [
+    [[], /Secret c-peer-ca is missing/],
+    [[broken], /Secret c-peer-ca is invalid \(tls.key does not match/],
+    [[restored], /Secret c-peer-ca does not hold the CA that is in use/],
+  ] as const) {
+    assert.equal(next(base, ...cas, leaf("peer")), "CreateAuthority peer");
+    assert.match(conditionOf("CertificatesReady", base, ...cas, leaf("peer")), problem);
+  }
+  const old = leaf("peer", { signer: "zero", trusted: ["zero"], writtenAgoMs: 2 * dayMs });
+  assert.equal(next(base, caSecret("peer"), old), "IssueCertificate c-0-peer-tls again");
+});
+
+test("the replacement of a lost client CA renews nothing, and stops waiting for clients before a certificate expires", () => {
+  const trusted = ["two", "one"];
+  const ca = { ...caSecret("client", { phase: "Introducing", signer: "two", trusted }), isReplacement: true };
+  const all = [caSecret("peer"), leaf("peer"), ca, forOperator({ trusted }), forClients({ trusted })];
+  assert.equal(next(withClients(), ...all, leaf("client", { trusted, daysLeft: 1 })), "Idle");
+  assert.equal(
+    next(withClients(), ...all, leaf("client", { trusted, daysLeft: 1 / 24 })),
+    "RotateAuthority client Retiring",
   );
 });
 
