@@ -1,5 +1,5 @@
-// Rotates all certificates and CAs of a cluster with mutual TLS for peers and clients, on real nodes and under
-// continuous write load.
+// Rotates all certificates and CAs, and loses the client CA, of a cluster with mutual TLS for peers and clients, on real
+// nodes and under continuous write load.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { connect } from "node:tls";
@@ -141,6 +141,31 @@ test("rotates the CAs without a restart", async (t) => {
   });
   assert.deepEqual(await podUids(), uids);
   for (const text of await allServedFingerprints()) assert.match(text, fingerprint);
+});
+
+test("replaces a deleted client CA, and a client that reloads its Secret never fails to connect", async (t) => {
+  const [before, peerCa] = [await readTlsCredentials(), await readTlsCredentials("first-peer-ca")];
+  const hosts = (await pods()).map((pod) => pod.status.podIP ?? "");
+  const served = (client: TlsCredentials) =>
+    Promise.all(hosts.map((host) => servedFingerprint(host, 2379, client)));
+  const old = await served(before);
+  const sinceMs = performance.now();
+  await kubectl("delete", "secret", "first-client-ca", "-n", namespace);
+  await poll("the loss is reported", async () => (await condition("CertificatesReady")) === "False");
+  const failures: string[] = [];
+  await poll(
+    "every member serves a certificate of the new CA",
+    async () => {
+      const now = await served(await readTlsCredentials());
+      failures.push(...now.filter((text) => !fingerprint.test(text)));
+      return now.every((text, i) => text !== old[i]);
+    },
+    12 * minutes,
+  );
+  assert.deepEqual(failures, []);
+  await untilReady(t, "client CA replaced", sinceMs);
+  assert.notEqual((await readTlsCredentials()).certPem, before.certPem);
+  assert.deepEqual(await readTlsCredentials("first-peer-ca"), peerCa);
 });
 
 test("no write failed, and none that was acknowledged is missing", async (t) => {
