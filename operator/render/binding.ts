@@ -71,7 +71,7 @@ function entriesOf(observation: Observation, user: User | undefined): Entries | 
   const isTls =
     hasTls(cluster, "client") && !observation.pods.some(({ isPlaintext }) => isPlaintext === true);
   const tls = hasTls(cluster, "client") ? tlsEntriesOf(observation, user) : {};
-  const login = loginEntriesOf(observation, user);
+  const login = loginEntriesOf(observation, user) ?? publishedLoginOf(observation, user);
   if (tls === undefined || login === undefined) return undefined;
   const host = `${clientServiceName(cluster)}.${cluster.metadata.namespace}.svc`;
   const uri = `${isTls ? "https" : "http"}://${host}:${clientPort}`;
@@ -113,6 +113,16 @@ function loginEntriesOf(observation: Observation, user: User | undefined): Entri
   }
   const ref = passwordRefOf(user);
   return ref === undefined ? { username: userNameOf(user) } : passwordEntriesOf(observation, ref);
+}
+
+/** While its password is unknown, a binding keeps the one that it has, so that its certificates are still renewed. */
+function publishedLoginOf({ cluster, bindings }: Observation, user: User | undefined): Entries | undefined {
+  const name = user === undefined ? clusterBindingNameOf(cluster) : userBindingNameOf(user.metadata);
+  const own = bindings?.existing.find(
+    (one) => one.name === name && one.namespace === cluster.metadata.namespace,
+  );
+  const { username, password } = own?.entries ?? {};
+  return username === undefined || password === undefined ? undefined : { username, password };
 }
 
 /** A password is published only after it has been set in the cluster. */

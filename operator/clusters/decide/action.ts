@@ -118,7 +118,15 @@ export type Action = { readonly why: string } & (
 
 /** The actions on TLS Secrets. Updates are conditional on `resourceVersion`; `request` is a rotation request's hash. */
 export type CertificateAction =
-  | { readonly kind: "CreateAuthority"; readonly plane: Plane; readonly request?: string }
+  | {
+      readonly kind: "CreateAuthority";
+      readonly plane: Plane;
+      readonly request?: string;
+      /** The ca.crt files that are in use, if the CA replaces a lost one. */
+      readonly oldCaPems: readonly string[];
+      /** The resourceVersion of the CA Secret, if it exists but cannot be used. */
+      readonly resourceVersion?: string;
+    }
   | {
       readonly kind: "RotateAuthority";
       readonly plane: Plane;

@@ -356,7 +356,7 @@ function* certificateProblems({ cluster, nowMs }: StatusFacts): Generator<Proble
 
 /** Advice by condition type, shown when the condition is False. Reasons listed after the advice are not reported. */
 const otherConditions: Readonly<Record<string, readonly [advice: string, ...benign: string[]]>> = {
-  CertificatesReady: ["Correct the Secret that the cause names.", "Issuing"],
+  CertificatesReady: ["Follow the steps in the cause, or correct the Secret that it names.", "Issuing"],
   AuthReady: ["Correct the Secret with root's password.", "Changing", "Disabled", "LoginRefused", "Unknown"],
   VersionsCompatible: ["Upgrade the operator, or raise spec.version, as the cause says."],
   SpecPlausible: ["Correct the field that the cause names."],

@@ -4,6 +4,7 @@ import { nodeNameOf, sidecar } from "../../../operator/clusters/testing/kubelet.
 import { type SimulatedNode, tooManyCpus } from "../../../operator/clusters/testing/nodes.ts";
 import { tooLittleCpu, tooLittleMemory } from "../../../operator/clusters/testing/pods.ts";
 import { exitReasons } from "../../../operator/model/exits.ts";
+import { tlsFaults } from "./tls-events.ts";
 import { antiAffinity, missingImage, type World } from "./world.ts";
 
 /** Performs an event, and returns its details for the trace. */
@@ -38,9 +39,7 @@ function remove(world: World, plural: string, isAll = world.oneIn(3)): readonly 
   const all = api
     .all(plural)
     .filter(({ metadata }) => metadata.labels?.[labels.cluster] === "c" && !metadata.labels[labels.snapshot])
-    .map(({ metadata }) => metadata.name)
-    // A new CA interrupts the peer traffic for minutes. A scripted scenario follows the manual's procedure for that.
-    .filter((name) => !name.endsWith("-ca"));
+    .map(({ metadata }) => metadata.name);
   const names = isAll ? all : [world.pick(all) ?? []].flat();
   for (const name of names) {
     if (name.endsWith("-login")) world.deletedLogins.set(name, api.get(plural, name));
@@ -274,6 +273,7 @@ export function eventsOf(world: World): () => void {
   const backups = all.filter(([name]) => /snapshots|restores|backups/.test(name));
   if (world.isAboutBackups)
     kinds.splice(1, kinds.length, ...backups, ...Array(4).fill(backups.at(-1 - Number(world.isQuiet))));
+  if (world.isAboutTls) kinds.splice(3, kinds.length, ...tlsFaults);
   return () => {
     const [name = "", event] = world.pick(kinds) ?? [];
     world.note(name, JSON.stringify(event?.(world)) ?? "");

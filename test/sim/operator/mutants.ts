@@ -1,6 +1,7 @@
 // Bugs that the simulator has to find. Each replaces a string in a source file of the operator at load time.
 import type { Edit, Mutant } from "../seeded/runs.ts";
 import { backupMutants, backupSeedStep } from "./backup-mutants.ts";
+import { tlsMutants } from "./tls-mutants.ts";
 
 export const sourceDir = "operator";
 
@@ -93,4 +94,5 @@ const clusterMutants: readonly Mutant[] = [
 export const mutants: readonly Mutant[] = [
   ...clusterMutants,
   ...backupMutants.map((one) => ({ ...one, seedStep: backupSeedStep })),
+  ...tlsMutants,
 ];

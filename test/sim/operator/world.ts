@@ -10,6 +10,7 @@ import { canonical } from "../../../operator/lib/canonical.ts";
 import { MemberError } from "../../../operator/member/port.ts";
 import { backupSeedStep } from "./backup-mutants.ts";
 import { Backups } from "./backups.ts";
+import { tlsSeedStep } from "./tls-mutants.ts";
 
 export const antiAffinity = {
   podAntiAffinity: {
@@ -46,6 +47,8 @@ export class World {
   readonly isQuiet: boolean;
   /** Most events of such a run concern snapshots, schedules and restores. */
   readonly isAboutBackups: boolean;
+  /** Such a run has mutual TLS for peers and clients, and many of its events concern Secrets. */
+  readonly isAboutTls: boolean;
   readonly counts = new Map<string, number>();
   readonly trace: (text: string) => void;
   observer: Observer | undefined;
@@ -68,12 +71,14 @@ export class World {
     this.random = new SeededRandom(seed);
     this.isQuiet = this.oneIn(7);
     this.isAboutBackups = seed % backupSeedStep === 0;
+    this.isAboutTls = seed % tlsSeedStep === 0 && !this.isAboutBackups && !this.isQuiet;
     const replicas = this.pick(this.isAboutBackups ? [1, 1, 3] : [1, 3, 3, 3, 3, 5]);
     const spec = {
       replicas,
       version: this.pick(["0.4.0", "0.4.0", "0.4.0", "0.2.0"]),
       // Certificates take most of the time of a seed that has them.
       ...(!this.oneIn(25) && { tls: plaintext }),
+      ...(this.isAboutTls && { tls: { ...plaintext, peer: mutual, client: mutual } }),
       ...(this.oneIn(10) && { auth: { enabled: true } }),
       storage: { size: "1Gi", reclaimPolicy: this.pick(["Retain", "Delete"]) },
       template: { terminationGracePeriodSeconds: 30, ...(this.oneIn(3) && { affinity: antiAffinity }) },
@@ -111,6 +116,8 @@ export class World {
     pods.missingImages.add(`${missingImage}:${spec.version}`);
     // The kubelet may see a member start before the operator has connected to it again.
     const reconnectMs = this.pick([0, 0, 3_000]);
+    // A pause of the operator can shorten a client's time to reload to that of a member.
+    sim.certificates.clientReadsMs = 290_000;
     sim.isStrict = this.oneIn(5);
     sim.isReachable = (name) =>
       !this.cutOff.has(name) && !this.cutOff.has("*") && sim.uptimeMsOf(name) >= reconnectMs;
@@ -236,6 +243,7 @@ export class World {
   }
 }
 
+const mutual = { mode: "Mutual", source: "Auto" };
 const plaintext = {
   peer: { mode: "None", source: "Auto" },
   client: { mode: "None", source: "Auto" },
