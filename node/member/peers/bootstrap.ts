@@ -28,7 +28,7 @@ export interface Bootstrap {
   readonly existing: readonly Member[];
 }
 
-/** Determines the IDs of a new member. Rejects with etcd's error messages, DATA_LOST or CLUSTER_MISMATCH. */
+/** Determines the IDs of a new member. Rejects with etcd's error messages, DATA_LOST, REMOVED or CLUSTER_MISMATCH. */
 export async function bootstrap(config: MemberConfig, connect: Connect, log: Logger): Promise<Bootstrap> {
   const sameUrls = new SameUrls(log);
   const isNew = config.initialClusterState === "new";
@@ -128,6 +128,19 @@ async function joinCluster(
     );
   }
   const { members, clusterId } = running;
+  // A wiped member restarts with the list of its last start, so it is recognized before that list is validated.
+  for (const namesake of members.filter(({ name }) => name === config.name)) {
+    const hasOwnPeerUrls = (await nameByUrls(namesake.peerUrls, byName, sameUrls)) === config.name;
+    if (hasOwnPeerUrls || isSameList(namesake.clientUrls, config.advertiseClientUrls))
+      throw dataLost(namesake, config);
+  }
+  // A manager adds each member before it starts it. All peers must agree, since one may not have applied that yet.
+  const isOwn = ({ peerUrls }: Member) => isSameList(peerUrls, byName.get(config.name) ?? []);
+  if (config.membershipManager !== "" && !members.some(isOwn)) {
+    const lists = await Promise.all(others.map((url) => fetchClusterFrom([url], calls, log)));
+    const text = `${config.name} has no data, and was removed from the cluster ${describe(running)}`;
+    if (lists.every((list) => list?.members.some(isOwn) === false)) throw new FatalError("REMOVED", text);
+  }
   if (members.length !== byName.size) {
     throw new Error(
       `error validating peerURLs ${describe(running)}: member count is unequal ` +
