@@ -270,8 +270,8 @@ test("a Pod whose agent has failed next to a running sidecar gets an expired dea
   assert.equal(await kubectl("get", "els", "meshed", "-o", "jsonpath={.status.phase}"), "Running");
 });
 
-test("a schedule creates a snapshot that is named after its scheduled time", async () => {
-  assert.equal((await apply(kubectl, schedule("often", { schedule: "* * * * *" }))).code, 0);
+test("a new schedule creates a snapshot at once, and records the time that it is named after", async () => {
+  assert.equal((await apply(kubectl, schedule("often", { schedule: "0 0 1 1 *" }))).code, 0);
   const name = await eventually("a snapshot is created", async () => {
     const names = await kubectl("get", "els", "-l", "etcdlike.io/schedule=often", "-o", "name");
     return names

@@ -90,17 +90,18 @@ test("a snapshot in S3 is taken from a follower, is verified, and can be read by
 test("a schedule stores snapshots on a volume, and retention deletes the old files", async (t) => {
   const destination = { pvc: { claimName: "backups", subPath: "etcd" } };
   const template = { destination, deletionPolicy: "Delete" };
-  const schedule = (suspend: boolean) =>
+  const schedule = (cron: string, suspend = false) =>
     resource("EtcdLikeSnapshotSchedule", "often", {
       ...{
         clusterRef: { name: "first" },
-        schedule: "* * * * *",
+        schedule: cron,
         suspend,
         template,
         retention: { keepLast: 1 },
       },
     });
-  await applyObjects(schedule(false));
+  // The first snapshot does not wait for New Year.
+  await applyObjects(schedule("0 0 1 1 *"));
   const names = async () =>
     (await list<Snapshot>(namespace, "els", "etcdlike.io/schedule=often")).map(
       ({ metadata }) => `els/${metadata.name}`,
@@ -110,12 +111,13 @@ test("a schedule stores snapshots on a volume, and retention deletes the old fil
   const uri = await get(first, ".status.artifact.uri");
   const path = join(await hostPathOf("backups"), uri.replace("pvc://backups/", ""));
   await checkAccess(path);
+  await applyObjects(schedule("* * * * *"));
   await poll("the second snapshot replaces the first", async () => {
     const now = await names();
     return now.length === 1 && now[0] !== first;
   });
   await assert.rejects(checkAccess(path), /ENOENT/);
-  await applyObjects(schedule(true));
+  await applyObjects(schedule("* * * * *", true));
   t.diagnostic(`kept: ${(await names()).join()}`);
 });
 

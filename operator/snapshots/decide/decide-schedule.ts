@@ -1,6 +1,6 @@
 // Decides a schedule's status and its single next action: starting a snapshot that is due, or deleting an expired one. The
 // function is pure. A snapshot is named after its scheduled time, so no run starts twice. After operator downtime, only the last
-// missed run is made up.
+// missed run is made up. A new schedule runs at once, so that a wrong destination shows early.
 import type { Condition } from "../../api/conditions.ts";
 import type { SnapshotReason } from "../../api/reasons.ts";
 import type { ScheduleStatus } from "../../api/snapshot-schedule.ts";
@@ -83,7 +83,18 @@ function decideRun(
   const defaultUpdate: ConditionUpdate = spec.suspend
     ? ["False", "Suspended", "spec.suspend is set"]
     : ["True", "Scheduled", ""];
-  if (spec.suspend || dueMs === undefined || dueMs <= sinceMs) return { update: defaultUpdate };
+  if (spec.suspend) return { update: defaultUpdate };
+  // Every release sets this condition in its first reconcile, so an upgrade finds no new schedule.
+  if (last === undefined && conditionOf(schedule, "Scheduled")?.status !== "True") {
+    const firstMs = Math.max(sinceMs, dueMs ?? 0);
+    const name = snapshotNameOf(schedule, firstMs);
+    // A schedule that was recreated has a usable snapshot already, which retention must not exchange for a new one.
+    const usable = snapshots.filter((one) => one.metadata.name !== name && one.status?.phase !== "Failed");
+    const isRecreated = usable.some((one) => hasDestinationOf(schedule, one));
+    if (!isRecreated && !otherNames.includes(name))
+      return { action: { kind: "CreateSnapshot", name }, settledMs: firstMs, update: defaultUpdate };
+  }
+  if (dueMs === undefined || dueMs <= sinceMs) return { update: defaultUpdate };
   // A run that was due during a suspension is not made up.
   if (conditionOf(schedule, "Scheduled")?.reason === "Suspended")
     return { settledMs: dueMs, update: defaultUpdate };
@@ -111,9 +122,13 @@ function decideRun(
 }
 
 /** Whether the snapshot cannot run, and the schedule's destination has changed since. It could block all later runs. */
-function isObsolete(snapshot: Snapshot, { spec }: Schedule): boolean {
+function isObsolete(snapshot: Snapshot, schedule: Schedule): boolean {
   const isBlocked = (conditionOf(snapshot, "Complete")?.reason ?? "Running") !== "Running";
-  return isBlocked && canonical(snapshot.spec.destination) !== canonical(spec.template.destination);
+  return isBlocked && !hasDestinationOf(schedule, snapshot);
+}
+
+function hasDestinationOf({ spec }: Schedule, snapshot: Snapshot): boolean {
+  return canonical(snapshot.spec.destination) === canonical(spec.template.destination);
 }
 
 function snapshotNameOf({ metadata }: Schedule, timeMs: number): string {

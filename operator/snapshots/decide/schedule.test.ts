@@ -15,7 +15,17 @@ interface Given {
   readonly snapshots?: readonly Snapshot[];
 }
 
-function decide({ now = "03:00:20", spec, status, snapshots = [] }: Given): ScheduleDecision {
+/** The condition of a schedule that an operator has seen before. */
+const scheduled = {
+  type: "Scheduled",
+  status: "True",
+  reason: "Scheduled",
+  message: "",
+  lastTransitionTime: "2026-03-09T12:00:00Z",
+} as const;
+
+function decide(given: Given): ScheduleDecision {
+  const { now = "03:00:20", spec, status = { conditions: [scheduled] }, snapshots = [] } = given;
   const template = { destination, deletionPolicy: "Delete", activeDeadlineSeconds: 3_600 } as const;
   return decideSchedule({
     nowMs: at(now),
@@ -29,7 +39,7 @@ function decide({ now = "03:00:20", spec, status, snapshots = [] }: Given): Sche
         ...{ clusterRef: { name: "c" }, schedule: "0 * * * *", timeZone: "Etc/UTC", suspend: false },
         ...{ concurrencyPolicy: "Forbid", template, retention: {}, ...spec },
       },
-      ...(status === undefined ? {} : { status }),
+      status,
     },
   });
 }
@@ -114,7 +124,8 @@ test("applies concurrencyPolicy while a snapshot is running", () => {
 });
 
 test("a suspended schedule starts no snapshot, and does not catch up when it is resumed", () => {
-  const suspended = decide({ spec: { suspend: true } });
+  const status = { lastScheduleTime: "2026-03-10T02:00:00Z" };
+  const suspended = decide({ spec: { suspend: true }, status });
   assert.deepEqual([suspended.action, conditionOf(suspended)], [undefined, "Suspended"]);
   assert.equal(suspended.status.nextScheduleTime, undefined);
   assert.equal(decide({ now: "03:30:00", status: suspended.status }).action, undefined);
