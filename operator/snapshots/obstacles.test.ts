@@ -180,7 +180,7 @@ test("skips and reports a scheduled run if another snapshot already has its name
     /^NameInUse: .* another EtcdLikeSnapshot/,
   );
   assert.deepEqual(
-    sim.events.filter((event) => event.includes("SnapshotStarted")),
+    sim.events.filter((event) => event.includes(`SnapshotStarted: ${name}`)),
     [],
   );
 });
@@ -209,3 +209,44 @@ test("does not take a snapshot with server-side encryption if spec.version is to
   assert.match(conditionOf(sim, snapshots, "one"), /^VersionTooOld: .* spec.version is 0.2.0/);
   assert.deepEqual(sim.names("jobs"), []);
 });
+
+const gated = {
+  phase: "Pending",
+  conditions: [{ type: "PodScheduled", status: "False", reason: "SchedulingGated", message: "blocked" }],
+};
+const since = "2026-03-10T02:50:00Z";
+const lost = {
+  ...cluster,
+  status: { ...cluster.status, members: [{ name: "c-0", health: "Unreachable" as const, since }] },
+};
+const restoreSpec = { clusterRef: { name: "c" }, consent: "c", bumpRevision: 1, activeDeadlineSeconds: 60 };
+
+for (const [what, plural, ofCluster, ownSpec] of [
+  ["a snapshot", snapshots, cluster, spec],
+  ["a restore", restores, cluster, { ...restoreSpec, source: { pvc: { claimName: "backups", path: "a" } } }],
+  ["a restore from a survivor", restores, lost, { ...restoreSpec, survivor: {} }],
+] as const) {
+  test(`${what} reports that its Job is suspended, and then that the Job's Pod has scheduling gates`, async () => {
+    const sim = new SnapshotSimulation({ cluster: ofCluster });
+    const labels = { "etcdlike.io/cluster": "c" };
+    const owner = { apiVersion: "etcdlike.io/v1alpha1", kind: "EtcdLikeCluster", name: "c" };
+    await sim.create("etcdlikemembers", "c-0", {
+      metadata: { name: "c-0", labels, ownerReferences: [{ ...owner, uid: cluster.metadata.uid }] },
+      spec: { volumeName: "data-c-0" },
+    });
+    await sim.add("persistentvolumeclaims", { metadata: { name: "data-c-0", labels } });
+    await sim.create(plural, "one", { spec: ownSpec });
+    await reconcileRepeatedly(sim);
+    const [job = ""] = sim.names("jobs");
+    sim.api.edit("jobs", job, { spec: { suspend: true } });
+    await reconcileRepeatedly(sim);
+    assert.match(conditionOf(sim, plural, "one"), new RegExp(`^Suspended: .*Job ${job} is suspended.*Kueue`));
+
+    sim.api.edit("jobs", job, { spec: { suspend: false } });
+    await sim.until(() => sim.names("pods").length === 1);
+    assert.doesNotMatch(conditionOf(sim, plural, "one"), /^Suspended/);
+    sim.api.edit("pods", `${job}-pod`, { spec: { schedulingGates: [{ name: "a/quota" }] }, status: gated });
+    await reconcileRepeatedly(sim);
+    assert.match(conditionOf(sim, plural, "one"), /^SchedulingGated: /);
+  });
+}

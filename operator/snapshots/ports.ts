@@ -92,7 +92,7 @@ export async function jobsFor(
   const { namespace } = object.metadata;
   return Promise.all(
     jobsOf(caches, object).map(async (job) => {
-      if (job.outcome !== "Active" || job.isRunning || job.isTerminating) return job;
+      if (job.outcome !== "Active" || job.isRunning || job.isTerminating || job.problem) return job;
       const event = await lastWarningOf(client, kinds.job, { namespace, name: job.name, uid: job.uid });
       return event === undefined ? job : { ...job, problem: rejectionOfPod(event) };
     }),

@@ -129,7 +129,7 @@ function agentOf(spec: Pod["spec"]) {
   return spec?.containers?.find(({ name }) => name === agentContainer);
 }
 
-function jobFactOf({ metadata, status }: k8s.StoredJob, pods: readonly Pod[]): JobFact {
+function jobFactOf({ metadata, spec, status }: k8s.StoredJob, pods: readonly Pod[]): JobFact {
   const uid = metadata.uid ?? "";
   const own = pods
     .filter((pod) => controllerOf(pod)?.uid === uid)
@@ -142,7 +142,11 @@ function jobFactOf({ metadata, status }: k8s.StoredJob, pods: readonly Pod[]): J
   const failed = ended("Failed") ?? ended("FailureTarget");
   const isComplete = ended("Complete") !== undefined || own.some((pod) => agentExitOf(pod)?.exitCode === 0);
   const outcome = isComplete ? "Complete" : failed !== undefined ? "Failed" : "Active";
-  const problem = outcome === "Active" ? own.filter(isRunning).map(problemOf).find(Boolean) : undefined;
+  const advice = "resume it, or check its queue if Kueue holds it";
+  const waiting: JobFact["problem"] = spec?.suspend
+    ? { reason: "Suspended", message: `Job ${metadata.name} is suspended and has no deadline: ${advice}` }
+    : own.filter(isRunning).map(problemOf).find(Boolean);
+  const problem = outcome === "Active" ? waiting : undefined;
   return {
     name: metadata.name,
     uid,

@@ -362,3 +362,21 @@ test("the archiver runs without its anti-affinity only where a policy rejects th
   });
   assert.equal(await affinityOn("exceeded quota: count/deployments.apps"), "not deployed");
 });
+
+test("the archive reports a gated archiver Pod and a suspended rehearsal", async () => {
+  const sim = new ArchiveSimulation();
+  sim.set({ rehearsal: { schedule: "* * * * *", timeZone: "Etc/UTC" } });
+  await sim.run(30);
+  await sim.startPod();
+  const conditions = [{ type: "PodScheduled", status: "False", reason: "SchedulingGated" }];
+  sim.api.edit("pods", "archiver", { spec: { schedulingGates: [{ name: "a/b" }] }, status: { conditions } });
+  await sim.run(30);
+  assert.match(sim.archive?.message ?? "", /^the archiver does not respond: .*gate/);
+
+  await sim.startPod();
+  await sim.run(90, () => sim.written(own));
+  const [job = ""] = sim.names("jobs");
+  sim.api.edit("jobs", job, { spec: { suspend: true } });
+  await sim.run(30, () => sim.written(own));
+  assert.match(sim.archive?.message ?? "", /^the rehearsal does not run: Job \S+ is suspended/);
+});

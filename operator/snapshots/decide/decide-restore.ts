@@ -275,10 +275,11 @@ function decideSurvivor(
   if (awaited.length > 0) {
     const names = awaited.map(({ volume }) => volume.member).join(", ");
     const message = `reading the last Raft log position from the volumes of members that do not respond: ${names}`;
-    const volume = awaited.find(({ hasJob }) => !hasJob)?.volume;
+    const volume = awaited.find(({ job }) => job === undefined)?.volume;
     const action = volume === undefined ? undefined : ({ kind: "InspectVolume", volume } as const);
-    const rejection = action && rejectionIn(observation.restore);
-    const reported = verifyingCondition(rejection ?? { reason: "Verifying", message });
+    const [waiting] = awaited.flatMap(({ job }) => job?.problem ?? []);
+    const problem = action ? rejectionIn(observation.restore) : waiting;
+    const reported = verifyingCondition(problem ?? { reason: "Verifying", message });
     const inspecting = polling(observation, { phase: "Verifying", members }, reported);
     return { ...inspecting, action };
   }

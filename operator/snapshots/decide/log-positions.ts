@@ -13,8 +13,8 @@ export interface UnreachableVolume {
 
 export interface LogPositions {
   readonly members: NonNullable<RestoreStatus["members"]>;
-  /** The volumes whose Raft log position is still awaited. `hasJob` is true when a Job is reading the volume. */
-  readonly awaited: readonly { readonly volume: UnreachableVolume; readonly hasJob: boolean }[];
+  /** The volumes whose Raft log position is still awaited. `job` is the Job that reads the volume. */
+  readonly awaited: readonly { readonly volume: UnreachableVolume; readonly job: JobFact | undefined }[];
 }
 
 export function logPositionsOf(of: {
@@ -50,7 +50,7 @@ export function logPositionsOf(of: {
     const job = jobOf(volume.member);
     // The first result is final, although Kubernetes retries a Pod that exits with code 1 for a damaged store.
     const isOver = job !== undefined && (job.outcome !== "Active" || job.result !== undefined);
-    return isOver ? [] : [{ volume, hasJob: job !== undefined }];
+    return isOver ? [] : [{ volume, job }];
   });
   return { members, awaited };
 }
