@@ -1,74 +1,48 @@
 // Evaluates every alert on synthetic series with Prometheus' own rule engine. No alert fires for a healthy cluster.
 // Each fault fires only its own alert, and only after the alert's pending period.
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { toolPath } from "../tools/toolchain.ts";
+import {
+  always,
+  appears,
+  becomes,
+  before,
+  ends,
+  evaluate,
+  grows,
+  onsetSeconds,
+  type Series,
+  stepSeconds,
+} from "./support/alerts.ts";
 
 const rules = readFileSync(
   join(import.meta.dirname, "..", "..", "charts", "etcdlike", "files", "rules.yaml"),
   "utf8",
 );
 
-/** The sample interval of the check-queries tool. */
-const stepSeconds = 15;
-/** The time at which the fault begins. */
-const onsetSeconds = 1_200;
-const before = onsetSeconds / stepSeconds;
+const firing = (series: Series, atSeconds: number) => evaluate(rules, series, atSeconds);
+
 const day = 86_400;
-
-/** Sample values in Prometheus' test notation, by series name. */
-type Series = Readonly<Record<string, string>>;
-
-interface Firing {
-  readonly alert: string;
-  readonly labels: Readonly<Record<string, string>>;
-  readonly annotations: Readonly<Record<string, string>>;
-}
-
-async function firing(series: Series, atSeconds: number): Promise<readonly Firing[]> {
-  const lines = Object.entries(series).map(([name, values]) => `${name} ${values}`);
-  const input = JSON.stringify({ rules, series: lines, atSeconds });
-  const outcome = spawnSync(await toolPath("check-queries"), ["alerts"], { input, encoding: "utf8" });
-  assert.equal(outcome.status, 0, outcome.stderr);
-  return JSON.parse(outcome.stdout) as readonly Firing[];
-}
-
-function always(value: number): string {
-  return `${value}x2000`;
-}
-
-/** One value until the onset, then another. */
-function becomes(value: number, later: number): string {
-  return `${value}x${before} ${later}x2000`;
-}
-
-/** A counter that grows by `by` per step until the onset, and by `later` afterwards. */
-function grows(by: number, later = by): string {
-  return `0+${by}x${before} ${by * before}+${later}x2000`;
-}
-
-/** A series that is absent until the onset. */
-function appears(value: number): string {
-  return `_x${before} ${value}x2000`;
-}
-
-/** A series that goes stale at the onset. */
-function ends(value: number): string {
-  return `${value}x${before} stale`;
-}
-
 const pods = ["c-0", "c-1", "c-2"];
-const ofPod = (pod: string, more = "") => `{namespace="default",pod="${pod}"${more}}`;
+const ofPod = (pod: string, more = "") => `{namespace="default",cluster="c",pod="${pod}"${more}}`;
 const cluster = `namespace="default",cluster="c"`;
 const operator = `namespace="etcdlike",pod="operator"`;
 const condition = (type: string, reason: string) =>
   `etcdlike_cluster_condition{${cluster},condition="${type}",reason="${reason}"}`;
 const schedule = `{${cluster},schedule="nightly"}`;
+const put = 'grpc_type="unary",grpc_service="etcdserverpb.KV",grpc_method="Put"';
 const syncs = (pod: string, le: string) =>
   `etcd_disk_wal_fsync_duration_seconds_bucket${ofPod(pod, `,le="${le}"`)}`;
+const handled = (pod: string, code: string) =>
+  `grpc_server_handled_total${ofPod(pod, `,${put},grpc_code="${code}"`)}`;
+const puts = (pod: string, le: string) =>
+  `grpc_server_handling_seconds_bucket${ofPod(pod, `,${put},le="${le}"`)}`;
+const ranges = (pod: string, le: string) =>
+  `etcd_server_range_duration_seconds_bucket${ofPod(pod, `,le="${le}"`)}`;
+const prefixQuota = (kind: string) =>
+  `etcdlike_prefix_quota_${kind}${ofPod("c-0", ',prefix="/a/",resource="keys"')}`;
 const runs = (result: string) =>
   `controller_runtime_reconcile_total{${operator},controller="etcdlikecluster",result="${result}"}`;
 
@@ -84,14 +58,23 @@ const healthy: Series = {
       [syncs(pod, "0.128"), grows(100)],
       [syncs(pod, "1.024"), grows(100)],
       [syncs(pod, "+Inf"), grows(100)],
+      [`etcdlike_settings_files_valid${ofPod(pod)}`, always(1)],
+      [handled(pod, "OK"), grows(100)],
+      [handled(pod, "Unavailable"), grows(1)],
+      // A request that the client got wrong is no failure of the member.
+      [handled(pod, "InvalidArgument"), grows(100)],
+      ...["0.25", "1", "+Inf"].flatMap((le) => [
+        [puts(pod, le), grows(100)],
+        [ranges(pod, le), grows(100)],
+      ]),
     ]),
   ),
   // This member keeps its history below the quota by itself, so its large file is no problem.
   [`etcd_mvcc_db_total_size_in_bytes${ofPod("c-1")}`]: always(1.9e9),
   [`etcd_mvcc_db_total_size_in_use_in_bytes${ofPod("c-1")}`]: always(1.5e9),
   [`etcdlike_near_quota_steps_total${ofPod("c-1")}`]: always(1),
-  'etcdlike_prefix_quota_used{namespace="default",prefix="/a/",resource="keys"}': always(10),
-  'etcdlike_prefix_quota_limit{namespace="default",prefix="/a/",resource="keys"}': always(100),
+  [prefixQuota("used")]: always(10),
+  [prefixQuota("limit")]: always(100),
   [condition("Available", "QuorumHealthy")]: always(1),
   [condition("Degraded", "AllHealthy")]: always(0),
   [condition("Progressing", "Idle")]: always(0),
@@ -116,6 +99,8 @@ const healthy: Series = {
   [`etcd_mvcc_db_total_size_in_bytes{namespace="kube-system",pod="etcd-host"}`]: always(99),
   [`etcd_server_quota_backend_bytes{namespace="kube-system",pod="etcd-host"}`]: always(100),
   [`etcd_server_proposals_failed_total{namespace="kube-system",pod="etcd-host"}`]: grows(100),
+  [`grpc_server_handled_total{namespace="kube-system",pod="etcd-host",${put},grpc_code="Unavailable"}`]:
+    grows(100),
 };
 
 interface Fault {
@@ -177,7 +162,7 @@ const faults: readonly Fault[] = [
     silent: 285,
     fires: 330,
     series: {
-      'etcdlike_prefix_quota_used{namespace="default",prefix="/a/",resource="keys"}': becomes(10, 95),
+      [prefixQuota("used")]: becomes(10, 95),
     },
     text: "95% of its keys",
   },
@@ -204,6 +189,27 @@ const faults: readonly Fault[] = [
     fires: 480,
     series: { [`etcd_server_proposals_failed_total${ofPod("c-0")}`]: grows(0, 15) },
     text: "default/c-0",
+  },
+  {
+    alert: "EtcdlikeRequestsFail",
+    silent: 585,
+    fires: 780,
+    series: { [handled("c-0", "Unavailable")]: grows(1, 50) },
+    text: "default/c-0",
+  },
+  {
+    alert: "EtcdlikeRequestsSlow",
+    silent: 585,
+    fires: 780,
+    series: { [puts("c-0", "0.25")]: grows(100, 90) },
+    text: "default/c-0",
+  },
+  {
+    alert: "EtcdlikeSettingsInvalid",
+    silent: 285,
+    fires: 330,
+    series: { [`etcdlike_settings_files_valid${ofPod("c-2")}`]: becomes(1, 0) },
+    text: "default/c-2",
   },
   {
     alert: "EtcdlikeOperationStuck",
@@ -328,6 +334,55 @@ test("no alert fires while a migration is paused for the user, even before the c
   assert.deepEqual(await firing({ ...healthy, ...paused }, 6 * 3_600), []);
 });
 
+test("no alert fires for a hibernated cluster, although a snapshot and a resize have to wait", async () => {
+  const hibernated = {
+    [`etcdlike_cluster_desired_members{${cluster}}`]: always(0),
+    [`etcdlike_cluster_healthy_members{${cluster}}`]: always(0),
+    [condition("Available", "Hibernated")]: always(0),
+    [condition("StorageReady", "Resizing")]: always(0),
+    [`etcdlike_snapshot_schedule_last_run_timestamp_seconds${schedule}`]: becomes(100, 1_200),
+  };
+  assert.deepEqual(await firing({ ...healthy, ...hibernated }, 3 * 3_600), []);
+});
+
+test("EtcdlikeRequestsSlow reports slow ranges of a member without --metrics extensive", async () => {
+  const basic = Object.entries(healthy).filter(([name]) => !name.startsWith("grpc_server_handling"));
+  const series = { ...Object.fromEntries(basic), [ranges("c-0", "0.25")]: grows(100, 90) };
+  const fired = await firing(series, onsetSeconds + 780);
+  assert.deepEqual(
+    fired.map(({ alert }) => alert),
+    ["EtcdlikeRequestsSlow"],
+  );
+});
+
+test("EtcdlikeOperatorDown names an installation without a leader, while another has one", async () => {
+  const other = 'namespace="other",pod="operator"';
+  for (const [leader, silence] of [
+    [becomes(1, 0), always(20)],
+    [ends(1), ends(20)],
+  ] as const) {
+    const series = {
+      [`leader_election_master_status{${other}}`]: leader,
+      [`etcdlike_operator_watch_silence_seconds{${other},kind="Pod"}`]: silence,
+      // Any other controller may have a leader.
+      'leader_election_master_status{namespace="other",pod="cert-manager"}': always(1),
+    };
+    const fired = await firing({ ...healthy, ...series }, onsetSeconds + 360);
+    assert.deepEqual(
+      fired.map(({ alert, labels }) => [alert, labels["namespace"]]),
+      [["EtcdlikeOperatorDown", "other"]],
+    );
+  }
+});
+
+test("EtcdlikeOperatorDown fires if no operator was ever scraped", async () => {
+  const fired = await firing({ up: always(1) }, 360);
+  assert.deepEqual(
+    fired.map(({ alert }) => alert),
+    ["EtcdlikeOperatorDown"],
+  );
+});
+
 for (const { alert, silent, fires, series, text } of faults) {
   test(`${alert} fires after its pending period, and no other alert fires`, async () => {
     const known = Object.keys(series).every((name) => name in healthy || series[name]?.startsWith("_"));
@@ -338,6 +393,10 @@ for (const { alert, silent, fires, series, text } of faults) {
     const texts = JSON.stringify(fired[0]?.annotations);
     assert.ok(texts.includes(text), texts);
     assert.doesNotMatch(texts, /error|<no value>/);
+    // Alertmanager routes and groups by these labels.
+    const { namespace, cluster: name } = fired[0]?.labels ?? {};
+    const isOfOperator = alert.startsWith("EtcdlikeOperator");
+    assert.deepEqual([namespace, name], isOfOperator ? ["etcdlike", undefined] : ["default", "c"]);
   });
 }
 

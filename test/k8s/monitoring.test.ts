@@ -56,6 +56,7 @@ interface Rendered {
 
 interface Alert {
   readonly alert: string;
+  readonly expr: string;
   readonly labels: { readonly severity: string };
   readonly annotations: Readonly<Record<string, string>>;
 }
@@ -142,21 +143,28 @@ test("the alerts and the dashboard query only metrics that members and the opera
     ...(await queriedMetrics("rules", stringify((await rule()).spec))),
     ...(await queriedMetrics("expressions", expressions.join("\n"))),
   ];
+  // EtcdlikeRequestsSlow prefers this histogram, and has a fallback for members that do not serve it.
+  const optional = "grpc_server_handling_seconds_bucket";
   assert.deepEqual(
     names.filter((name) => !known.has(name)),
-    [],
+    [optional],
   );
+  const extensive = await start({ kind: "etcdlike", flags: ["--metrics=extensive"] });
+  t.after(() => extensive.stop());
+  assert.ok((await served(extensive.clientUrl)).includes(optional));
 });
 
 test("every alert has a severity, a description and a runbook, and every runbook belongs to an alert", async () => {
   const alerts = (await rule()).spec.groups.flatMap(({ rules }) => rules);
-  for (const { alert, labels, annotations } of alerts) {
+  for (const { alert, expr, labels, annotations } of alerts) {
     assert.ok(["critical", "warning"].includes(labels.severity), alert);
     assert.ok(annotations["summary"] && annotations["description"], alert);
     const text = readFileSync(join(root, annotations["runbook_url"] ?? ""), "utf8");
     for (const part of [`# ${alert}`, "## What it means", "## Where to look", "## What to do"]) {
       assert.ok(text.includes(part), `${alert}: ${part}`);
     }
+    // The chart adds a selector for its own operator.
+    assert.equal(/```promql\n(.*)/.exec(text)?.[1], expr.replaceAll(/\{namespace="system".*?\}/g, ""), alert);
   }
   const runbooks = readdirSync(join(chart, "runbooks")).map((file) => basename(file, ".md"));
   assert.deepEqual(runbooks.toSorted(), alerts.map(({ alert }) => alert).toSorted());

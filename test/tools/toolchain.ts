@@ -167,6 +167,13 @@ const families: Readonly<Record<string, Family>> = {
     renames: { prometheus: "check-queries" },
     tools: ["check-queries"],
   },
+  // Evaluates etcd's monitoring mixin.
+  jsonnet: {
+    source: "go/jsonnet",
+    packages: ["github.com/google/go-jsonnet/cmd/jsonnet"],
+    renames: {},
+    tools: ["jsonnet"],
+  },
   // Argo CD's engine.
   gitops: {
     source: "go/gitops",

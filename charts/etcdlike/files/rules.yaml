@@ -46,15 +46,15 @@ groups:
           summary: "The database of member {{ $labels.namespace }}/{{ $labels.pod }} is near its quota"
           description: "The database uses {{ $value | humanizePercentage }} of its quota. At 100% the cluster rejects writes that add data."
       - alert: EtcdlikePrefixNearQuota
-        expr: "max by (namespace, job, prefix, resource) (etcdlike_prefix_quota_used / (etcdlike_prefix_quota_limit > 0)) > 0.9"
+        expr: "max by (namespace, cluster, job, prefix, resource) (etcdlike_prefix_quota_used / (etcdlike_prefix_quota_limit > 0)) > 0.9"
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: "The prefix {{ $labels.prefix }} in namespace {{ $labels.namespace }} is near its quota"
+          summary: "The prefix {{ $labels.prefix }} of cluster {{ $labels.namespace }}/{{ $labels.cluster }} is near its quota"
           description: "It uses {{ $value | humanizePercentage }} of its {{ $labels.resource }}. At 100% the cluster rejects writes that would grow it."
       - alert: EtcdlikeSlowDisk
-        expr: "histogram_quantile(0.99, sum by (namespace, pod, le) (rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m]))) > 0.5 and on (namespace, pod) etcdlike_build_info"
+        expr: "histogram_quantile(0.99, sum by (namespace, cluster, pod, le) (rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m]))) > 0.5 and on (namespace, pod) etcdlike_build_info"
         for: 10m
         labels:
           severity: warning
@@ -77,6 +77,30 @@ groups:
         annotations:
           summary: "Writes to member {{ $labels.namespace }}/{{ $labels.pod }} are failing"
           description: "{{ $value | humanize }} proposals per second are failing."
+      - alert: EtcdlikeRequestsFail
+        expr: "sum by (namespace, cluster, pod) (rate(grpc_server_handled_total{grpc_type=\"unary\", grpc_service=~\"etcdserverpb.(KV|Lease)\", grpc_code=~\"Unknown|ResourceExhausted|Internal|Unavailable|DataLoss|DeadlineExceeded\"}[5m])) / sum by (namespace, cluster, pod) (rate(grpc_server_handled_total{grpc_type=\"unary\", grpc_service=~\"etcdserverpb.(KV|Lease)\"}[5m])) > 0.05 and on (namespace, pod) etcdlike_build_info"
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Requests to member {{ $labels.namespace }}/{{ $labels.pod }} are failing"
+          description: "{{ $value | humanizePercentage }} of its key-value and lease requests fail."
+      - alert: EtcdlikeRequestsSlow
+        expr: "(histogram_quantile(0.99, sum by (namespace, cluster, pod, le) (rate(grpc_server_handling_seconds_bucket{grpc_type=\"unary\", grpc_service=~\"etcdserverpb.(KV|Lease)\", grpc_method!=\"Compact\"}[5m]))) > 0.5 or histogram_quantile(0.99, sum by (namespace, cluster, pod, le) (rate(etcd_server_range_duration_seconds_bucket[5m]))) > 0.5) and on (namespace, pod) etcdlike_build_info"
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Requests to member {{ $labels.namespace }}/{{ $labels.pod }} are slow"
+          description: "The p99 latency is {{ $value | humanizeDuration }}."
+      - alert: EtcdlikeSettingsInvalid
+        expr: "etcdlike_settings_files_valid == 0"
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Member {{ $labels.namespace }}/{{ $labels.pod }} cannot load a settings file"
+          description: "The member keeps its previous prefix quotas or leader priority."
       - alert: EtcdlikeOperationStuck
         expr: "max by (namespace, cluster, reason) (etcdlike_cluster_condition{condition=\"Progressing\", reason!~\"Idle|MigrationPaused\"}) == 0"
         for: 10m
@@ -86,7 +110,7 @@ groups:
           summary: "An operation on cluster {{ $labels.namespace }}/{{ $labels.cluster }} is stuck"
           description: "The Progressing condition is False with the reason {{ $labels.reason }}. Its message gives the cause."
       - alert: EtcdlikeStorageNotReady
-        expr: "max by (namespace, cluster, reason) (etcdlike_cluster_condition{condition=\"StorageReady\", reason=~\".*\"}) == 0 unless on (namespace, cluster) etcdlike_cluster_condition{condition=\"Progressing\", reason=\"MigrationPaused\"}"
+        expr: "max by (namespace, cluster, reason) (etcdlike_cluster_condition{condition=\"StorageReady\", reason=~\".*\"}) == 0 unless on (namespace, cluster) etcdlike_cluster_condition{condition=\"Progressing\", reason=\"MigrationPaused\"} unless on (namespace, cluster) etcdlike_cluster_desired_members == 0"
         for: 30m
         labels:
           severity: warning
@@ -102,12 +126,12 @@ groups:
           summary: "A certificate of cluster {{ $labels.namespace }}/{{ $labels.cluster }} ({{ $labels.plane }}) expires soon"
           description: "The certificate expires in {{ $value | humanizeDuration }}. The operator normally renews the certificates that it issues much earlier."
       - alert: EtcdlikeOperatorDown
-        expr: "(sum(leader_election_master_status and on (namespace, pod) etcdlike_operator_watch_silence_seconds) or vector(0)) == 0"
+        expr: "group by (namespace) (last_over_time(etcdlike_operator_watch_silence_seconds[1h])) unless on (namespace) (leader_election_master_status == 1 and on (namespace, pod) etcdlike_operator_watch_silence_seconds) or on () absent(leader_election_master_status == 1 and on (namespace, pod) etcdlike_operator_watch_silence_seconds)"
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: "No etcdlike operator is the leader"
+          summary: "No etcdlike operator{{ with $labels.namespace }} in namespace {{ . }}{{ end }} is the leader"
           description: "Clusters keep serving, but failed members are not replaced, clusters are not scaled and certificates are not renewed."
       - alert: EtcdlikeOperatorErrors
         expr: "sum by (namespace, pod) (increase(controller_runtime_reconcile_total{controller=\"etcdlikecluster\", result=\"error\"}[15m])) > 10"
@@ -126,7 +150,7 @@ groups:
           summary: "The etcdlike operator receives no watch events for {{ $labels.kind }}"
           description: "The API server has sent nothing on this watch for {{ $value | humanizeDuration }}. The operator restarts itself when it detects this."
       - alert: EtcdlikeSnapshotsMissing
-        expr: "max by (namespace, schedule, cluster) (etcdlike_snapshot_schedule_last_run_timestamp_seconds) > max by (namespace, schedule, cluster) (etcdlike_snapshot_schedule_last_success_timestamp_seconds)"
+        expr: "max by (namespace, schedule, cluster) (etcdlike_snapshot_schedule_last_run_timestamp_seconds) > max by (namespace, schedule, cluster) (etcdlike_snapshot_schedule_last_success_timestamp_seconds) unless on (namespace, cluster) etcdlike_cluster_desired_members == 0"
         for: 2h
         labels:
           severity: critical

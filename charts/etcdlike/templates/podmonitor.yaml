@@ -18,6 +18,10 @@ spec:
       path: /metrics
       honorLabels: true
       interval: {{ .Values.monitoring.podMonitor.interval }}
+      relabelings:
+        # etcd's alerts, which kube-prometheus-stack installs, take every job with "etcd" in its name for a cluster.
+        - targetLabel: job
+          replacement: elc-operator
 ---
 # Scrapes the members of all clusters that the operator manages.
 apiVersion: monitoring.coreos.com/v1
@@ -55,4 +59,14 @@ spec:
       relabelings:
         - sourceLabels: [__meta_kubernetes_pod_label_etcdlike_io_cluster]
           targetLabel: cluster
+        # etcd's alerts would count a new member as a failed voter while its Pod still pulls the image.
+        - action: drop
+          sourceLabels: [__meta_kubernetes_pod_phase]
+          regex: Pending
+      metricRelabelings:
+        # The operator expects these errors: from a learner, while a membership change has to wait, and before
+        # authentication is enabled. etcd's alerts judge each method separately, and would report 100% failures.
+        - action: drop
+          sourceLabels: [__name__, grpc_method, grpc_code]
+          regex: grpc_server_handled_total;((MemberList|MemberPromote|Authenticate);FailedPrecondition|(MemberAdd|MemberRemove);Unavailable)
 {{- end }}
