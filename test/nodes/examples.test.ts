@@ -15,8 +15,7 @@ test("the production example becomes Ready on three nodes, needs a login, and is
   await installOperator();
   const target = new ClusterUnderTest(namespace, "production");
   await target.useBucket(minio);
-  const everyMinute = example("production.yaml").replace('"0 * * * *"', '"* * * * *"');
-  await applyAndWait(target, parseManifests(everyMinute, namespace, minio));
+  await applyAndWait(target, parseManifests(example("production.yaml"), namespace, minio));
   const members = await target.kubectl("get", "elc/production", "-o", "jsonpath={.status.members[*].name}");
   const hosts = await target.kubectl(
     "get",

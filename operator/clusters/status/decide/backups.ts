@@ -69,5 +69,5 @@ export function archiveConditionOf(
     return update("Lagging", `the archive has no writes after ${archivedUntil}`, message);
   if (damage.length > 0 || isWithin(damageWindowMs, lastDamageAt, nowMs))
     return update("Healed", "the latest state can be restored, but files were missing or damaged", ...damage);
-  return update("Restorable", "the latest state can be restored");
+  return update("Restorable", "the latest state can be restored", message);
 }
