@@ -54,7 +54,12 @@ export type Action = { readonly why: string } & (
   | { readonly kind: "UnlabelVolume"; readonly name: string }
   /** Annotates a PVC with the cluster's UID. An owner reference is only set with reclaimPolicy Delete. */
   | { readonly kind: "ClaimVolume"; readonly name: string }
-  | { readonly kind: "LatchVolume"; readonly name: string; readonly clusterId: string }
+  | {
+      readonly kind: "LatchVolume";
+      readonly name: string;
+      readonly clusterId: string;
+      readonly record: VolumeRecord;
+    }
   | { readonly kind: "RecordOnVolume"; readonly name: string; readonly record: VolumeRecord }
   | { readonly kind: "QuarantineVolume"; readonly name: string; readonly reason: string }
   | { readonly kind: "DeleteVolume"; readonly name: string }

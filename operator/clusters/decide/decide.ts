@@ -82,19 +82,13 @@ function nextStep(view: View, postponed: StepRetryQueue): Step {
   }
   const mismatch = schemeMismatch(view);
   if (mismatch !== undefined) return wait(mismatch, "NotSafe");
-  const isNew = cluster.status?.clusterId === undefined || cluster.status.operation?.type === "Bootstrap";
-  const together = isNew ? stepToCreateTogether(view) : undefined;
+  const together = cluster.status?.clusterId === undefined ? stepToCreateTogether(view) : undefined;
   return together ?? postponed.firstOf(stepsToDependencies(view)) ?? mainStep(view, postponed);
 }
 
 /** Joins the next steps, as far as each writes an object of its own. One that was rejected is retried alone. */
 function stepToCreateTogether(view: View): Step | undefined {
-  const kinds: readonly Action["kind"][] = [
-    "CreateObject",
-    "CreateAuthority",
-    "IssueCertificate",
-    "RecordOnVolume",
-  ];
+  const kinds: readonly Action["kind"][] = ["CreateObject", "CreateAuthority", "IssueCertificate"];
   const actions: Action[] = [];
   for (const step of stepsToDependencies(view)) {
     if (step === undefined) continue;

@@ -36,7 +36,10 @@ export async function actOnStorage(
     case "LatchVolume":
       return patch(client, at(kinds.pvc, action.name), {
         metadata: {
-          annotations: { [annotations.clusterId]: action.clusterId },
+          annotations: {
+            [annotations.clusterId]: action.clusterId,
+            [annotations.record]: canonical(action.record),
+          },
           ownerReferences: volumeOwnersOf(observation.cluster),
         },
       });

@@ -26,6 +26,7 @@ import {
 } from "../../decide/view.ts";
 import { memberSpecOf, stepToRollBackJoin } from "../../members/decide/joining.ts";
 import { foundersIn, stepToStartOver } from "./lost-seed.ts";
+import { volumeRecordOf } from "./record.ts";
 
 export function stepOfBootstrap(view: View, operation: Operation): Step {
   const { observation } = view;
@@ -162,7 +163,13 @@ export function stepToLatch({ observation, members }: View): Step | undefined {
       continue;
     if (member.spec.clusterId === undefined) actions.push({ kind: "UpdateMember", name, clusterId, why });
     if (isUsable(volume) && volume.clusterId === undefined)
-      actions.push({ kind: "LatchVolume", name: volume.name, clusterId, why });
+      actions.push({
+        kind: "LatchVolume",
+        name: volume.name,
+        clusterId,
+        record: volumeRecordOf(observation),
+        why,
+      });
     if (pod?.initialClusterState === "new" && !pod.isTerminating)
       actions.push({ kind: "UpdatePod", name, initialClusterState: "existing", why });
   }

@@ -282,11 +282,11 @@ function vacancyOf(view: View): string | undefined {
   const { votingMembers = replicas, failedJoins = 0, operation, observedGeneration } = cluster.status ?? {};
   const count = view.hasQuorum ? view.voters.length : votingMembers;
   const { status, reason } = conditionOf(cluster, "Degraded") ?? {};
-  const hasShrunk =
-    count < votingMembers &&
+  const wasComplete =
+    votingMembers >= replicas &&
     operation?.type !== "Restore" &&
     observedGeneration === cluster.metadata.generation;
-  const hasFailed = hasShrunk || failedJoins > 0 || (status === "True" && reason !== "CertificateProblem");
+  const hasFailed = wasComplete || failedJoins > 0 || (status === "True" && reason !== "CertificateProblem");
   return hasFailed && count < replicas
     ? `the cluster has ${count} of ${replicas} voters until a new member has joined`
     : undefined;
