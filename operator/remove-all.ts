@@ -1,8 +1,10 @@
 // `etcdlike-operator remove-all` deletes all custom resources and waits until the operator has finalized them. The chart runs it
 // before it deletes the CRDs and the operator, after which nothing would remove the finalizers.
+
 import { archiveFinalizer, memberFinalizer, migrationFinalizer, snapshotFinalizer } from "./api/group.ts";
-import { isGoneOrReplaced, isStatus, type KubeClient, patchTypes } from "./kube/client.ts";
-import { deleteOptionsOf, type KubeObject, kinds, type Resource, resourcePath } from "./kube/objects.ts";
+import { isStatus, type KubeClient } from "./kube/client.ts";
+import { type KubeObject, kinds, type Resource, resourcePath } from "./kube/objects.ts";
+import { deleteObject, isApplied, listObjects, mergePatch } from "./kube/requests.ts";
 import { type Clock, pause } from "./lib/clock.ts";
 import type { Logger } from "./lib/log.ts";
 
@@ -80,8 +82,7 @@ async function findAll(
   for (const namespace of namespaces.length === 0 ? [undefined] : namespaces) {
     for (const resource of resources) {
       try {
-        const path = resourcePath(resource, { namespace });
-        const { items } = (await client.request({ method: "GET", path })) as { items: KubeObject[] };
+        const items = await listObjects(client, resource, { namespace });
         found.push(...items.map((object) => ({ resource, object })));
       } catch (error) {
         // 404: the CRD is gone with its objects. 403: a namespace in the scope is gone, and its RBAC role with it.
@@ -101,7 +102,7 @@ async function remove(
   const { namespace, name, uid } = object.metadata;
   log.info("deleting", { kind: resource.kind, namespace, name });
   const path = resourcePath(resource, { namespace, name });
-  await ignoreGoneOrReplaced(() => client.request({ method: "DELETE", path, body: deleteOptionsOf(uid) }));
+  await deleteObject(client, path, uid);
 }
 
 /** Removes the operator's finalizers from an object, without the work that they stand for. */
@@ -116,16 +117,5 @@ export async function dropFinalizers(
   log.warn(`removing a finalizer because ${why}`, { kind: resource.kind, namespace, name });
   const path = resourcePath(resource, { namespace, name });
   const body = { metadata: { uid, finalizers: others } };
-  await ignoreGoneOrReplaced(() =>
-    client.request({ method: "PATCH", path, contentType: patchTypes.merge, body }),
-  );
-}
-
-/** Ignores the error for an object that was deleted or recreated. The next list shows its current state. */
-async function ignoreGoneOrReplaced(request: () => Promise<unknown>): Promise<void> {
-  try {
-    await request();
-  } catch (error) {
-    if (!isGoneOrReplaced(error)) throw error;
-  }
+  await isApplied(mergePatch(client, path, body));
 }

@@ -1,7 +1,9 @@
 // Reads the objects of one cluster, either from the reflectors' caches or from the API server.
+
 import { annotations, labels } from "../api/group.ts";
-import { isStatus, type KubeClient, unlessStatus } from "../kube/client.ts";
+import { isStatus, type KubeClient } from "../kube/client.ts";
 import { appliedKinds, type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
+import { ignoreStatuses, listObjects } from "../kube/requests.ts";
 import { describeError } from "../lib/log.ts";
 import { bindingType } from "../model/bindings.ts";
 import type { Member } from "../model/objects.ts";
@@ -104,7 +106,7 @@ export async function readRemainingObjects(
 
 async function readCluster(client: KubeClient, namespace: string, name: string): Promise<ObjectList> {
   const path = resourcePath(kinds.cluster, { namespace, name });
-  const found = await unlessStatus(404, client.request({ method: "GET", path }));
+  const found = await ignoreStatuses([404], client.request({ method: "GET", path }));
   return { resource: kinds.cluster, all: () => (found === undefined ? [] : [found as KubeObject]) };
 }
 
@@ -114,11 +116,8 @@ async function readList(
   namespace: string,
   cluster: string,
 ): Promise<ObjectList> {
-  const { items } = (await client.request({
-    method: "GET",
-    path: resourcePath(resource, { namespace }),
-    ...(isFoundByLabel(resource) ? { query: { labelSelector: `${labels.cluster}=${cluster}` } } : {}),
-  })) as { items: KubeObject[] };
+  const selector = isFoundByLabel(resource) && { labelSelector: `${labels.cluster}=${cluster}` };
+  const items = await listObjects(client, resource, { namespace, ...selector });
   return { resource, all: () => items };
 }
 

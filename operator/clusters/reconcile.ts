@@ -10,12 +10,11 @@
 //   status before it is created, and no user or role without a record is changed.
 // - The operator authenticates as its own user, so that it can change root's password, and as root if that fails.
 
-import type { ClusterStatus } from "../api/cluster-status.ts";
 import { archiveFinalizer, memberFinalizer } from "../api/group.ts";
-import { isGoneOrReplaced, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
+import type { KubeClient } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
+import { isApplied, mergePatch, writeStatus } from "../kube/requests.ts";
 import { must } from "../lib/assert.ts";
-import { canonical } from "../lib/canonical.ts";
 import { describeError } from "../lib/log.ts";
 import { isWithin } from "../lib/time.ts";
 import { definedOf } from "../model/defined.ts";
@@ -107,7 +106,7 @@ export async function reconcile(
     decision = decide(observation);
     stored = fresh.cluster ?? stored;
   }
-  const cluster = await writeStatus(ports, stored, decision.status);
+  const cluster = await writeStatus(ports.client, kinds.cluster, stored, decision.status);
   if (cluster === undefined) return 0;
   await Promise.all(
     decision.members.map(({ member, status }) => patchStatus(ports.client, kinds.member, member, status)),
@@ -155,7 +154,12 @@ async function act(ports: ReconcilePorts, observation: Observation, action: Acti
   if (outcome.kind !== "Done") return outcome.kind === "Rejected" ? rejectedRetryMs : notYetRetryMs;
   const { cluster } = observation;
   if (outcome.statusChange !== undefined)
-    await writeStatus(ports, cluster, definedOf({ ...cluster.status, ...outcome.statusChange }));
+    await writeStatus(
+      ports.client,
+      kinds.cluster,
+      cluster,
+      definedOf({ ...cluster.status, ...outcome.statusChange }),
+    );
   return 0;
 }
 
@@ -198,16 +202,8 @@ async function releaseMembers({ client }: ReconcilePorts, members: readonly Memb
   for (const { metadata } of members) {
     const { namespace, name, uid, finalizers = [] } = metadata;
     if (metadata.deletionTimestamp === undefined || !finalizers.includes(memberFinalizer)) continue;
-    try {
-      await client.request({
-        method: "PATCH",
-        path: resourcePath(kinds.member, { namespace, name }),
-        contentType: patchTypes.merge,
-        body: { metadata: { uid, finalizers: finalizers.filter((one) => one !== memberFinalizer) } },
-      });
-    } catch (error) {
-      if (!isGoneOrReplaced(error)) throw error;
-    }
+    const body = { metadata: { uid, finalizers: finalizers.filter((one) => one !== memberFinalizer) } };
+    await isApplied(mergePatch(client, resourcePath(kinds.member, { namespace, name }), body));
   }
 }
 
@@ -216,25 +212,5 @@ async function reportMissingCluster({ client }: ReconcilePorts, runs: readonly D
   for (const run of runs) {
     const status = statusWithoutCluster(run);
     if (status !== undefined) await patchStatus(client, kinds.defrag, run, status);
-  }
-}
-
-/** Writes the status if it differs. Returns the current cluster, or undefined after a conflict. */
-async function writeStatus(
-  { client }: ReconcilePorts,
-  cluster: Cluster,
-  status: ClusterStatus,
-): Promise<Cluster | undefined> {
-  if (canonical(cluster.status ?? {}) === canonical(status)) return cluster;
-  const { namespace, name } = cluster.metadata;
-  try {
-    return (await client.request({
-      method: "PUT",
-      path: resourcePath(kinds.cluster, { namespace, name, subresource: "status" }),
-      body: { apiVersion: kinds.cluster.apiVersion, kind: kinds.cluster.kind, ...cluster, status },
-    })) as Cluster;
-  } catch (error) {
-    if (isStatus(error, 404, 409)) return undefined;
-    throw error;
   }
 }

@@ -2,15 +2,17 @@
 
 import type { ClusterStatus } from "../api/cluster-status.ts";
 import { annotations, labels } from "../api/group.ts";
-import { fieldManager, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
-import {
-  deleteOptionsOf,
-  type KubeObject,
-  listByName,
-  type Resource,
-  resourcePath,
-} from "../kube/objects.ts";
+import { isStatus, type KubeClient } from "../kube/client.ts";
+import { type KubeObject, type Resource, resourcePath } from "../kube/objects.ts";
 import { nameTaken, rejectionOf } from "../kube/rejection.ts";
+import {
+  createIfAbsent,
+  deleteObject,
+  ignoreStatuses,
+  isApplied,
+  listByName,
+  mergePatch,
+} from "../kube/requests.ts";
 import { amountOf } from "../lib/quantity.ts";
 import type { Members } from "../member/port.ts";
 import type { Cluster } from "../model/objects.ts";
@@ -72,24 +74,6 @@ export async function create(
   return done;
 }
 
-/** Creates the object. Returns false if one with its name exists, whoever owns it. */
-export async function createIfAbsent(
-  client: KubeClient,
-  resource: Resource,
-  namespace: string,
-  body: KubeObject,
-  query: Readonly<Record<string, string>> = {},
-): Promise<boolean> {
-  const path = resourcePath(resource, { namespace });
-  try {
-    await client.request({ method: "POST", path, query: { fieldManager, ...query }, body });
-    return true;
-  } catch (error) {
-    if (isStatus(error, 409) && error.reason === "AlreadyExists") return false;
-    throw error;
-  }
-}
-
 /**
  * Returns whether the object exists, with or without its labels, and restores missing labels. Throws a NameTaken error if another
  * owner's object has the name.
@@ -122,13 +106,7 @@ function hasSameOwner(found: KubeObject, { metadata: wanted }: KubeObject): bool
 }
 
 export async function patch(client: KubeClient, path: string, body: unknown): Promise<Outcome> {
-  await client.request({
-    method: "PATCH",
-    path,
-    query: { fieldManager },
-    contentType: patchTypes.merge,
-    body,
-  });
+  await mergePatch(client, path, body);
   return done;
 }
 
@@ -139,20 +117,12 @@ export async function patchStatus(
   { metadata }: KubeObject,
   status: object,
 ): Promise<void> {
-  const path = resourcePath(resource, {
-    namespace: metadata.namespace,
-    name: metadata.name,
-    subresource: "status",
-  });
-  try {
-    await client.request({ method: "PATCH", path, contentType: patchTypes.merge, body: { status } });
-  } catch (error) {
-    if (!isStatus(error, 404)) throw error;
-  }
+  const path = resourcePath(resource, { ...metadata, subresource: "status" });
+  await ignoreStatuses([404], mergePatch(client, path, { status }));
 }
 
 export async function remove(client: KubeClient, path: string, uid?: string): Promise<Outcome> {
-  await client.request({ method: "DELETE", path, body: deleteOptionsOf(uid) });
+  await deleteObject(client, path, uid);
   return done;
 }
 
@@ -184,13 +154,8 @@ export async function resize(
     return patch(client, path, { metadata: annotated(JSON.stringify(rejection)) });
   };
   try {
-    const { spec } = (await client.request({
-      method: "PATCH",
-      path,
-      query: { fieldManager },
-      contentType: patchTypes.merge,
-      body: { spec: { resources: { requests: { storage: size } } }, metadata: annotated(null) },
-    })) as Pvc;
+    const body = { spec: { resources: { requests: { storage: size } } }, metadata: annotated(null) };
+    const { spec } = (await mergePatch(client, path, body)) as Pvc;
     const { storage = size } = spec?.resources?.requests ?? {};
     if (amountOf(storage) === amountOf(size)) return done;
     return await recordRejection(`an admission webhook changed the requested size to ${storage}`);
@@ -198,4 +163,9 @@ export async function resize(
     if (!isStatus(error, 403, 422)) throw error;
     return recordRejection(error.message);
   }
+}
+
+/** For a write that carries a UID or a resourceVersion, which the API server rejects if the object is no longer that one. */
+export async function retryIfReplaced(write: Promise<unknown>): Promise<Outcome> {
+  return (await isApplied(write)) ? done : { kind: "NotYet", message: "the object was deleted or replaced" };
 }

@@ -4,6 +4,7 @@ import { annotations, instanceLabel, labels, resources } from "../api/group.ts";
 import type { KubeObject } from "../kube/objects.ts";
 import type * as k8s from "../lib/manifests.ts";
 import { amountOf } from "../lib/quantity.ts";
+import { definedOf } from "../model/defined.ts";
 import { exitReasonOf } from "../model/exits.ts";
 import type { Cluster, Defrag, Member, Role, User } from "../model/objects.ts";
 import type { ObjectFact, PodExit, PodFact, ResizeRejection, VolumeFact } from "../model/observation.ts";
@@ -73,28 +74,30 @@ export function podFactOf(pod: Pod): PodFact {
     isReady:
       ready?.status === "True" ||
       (container?.ready === true && /^(Containers|ReadinessGates)NotReady$/.test(ready?.reason ?? "")),
-    ...pick("createdMs", Date.parse(metadata.creationTimestamp ?? "") || undefined),
-    ...pick("startedMs", Date.parse(status?.startTime ?? "") || undefined),
-    ...pick("spec", pod.spec),
     ...(restore?.state?.running !== undefined && { isRestoring: true }),
     ...(pod.spec?.nodeName === undefined ? {} : { nodeName: pod.spec.nodeName }),
-    ...pick("unschedulable", unschedulable),
     ...(status?.podIP === undefined ? {} : { address: status.podIP }),
-    ...pick("clusterUid", metadata.labels?.[labels.clusterUid]),
-    ...pick("templateHash", lacksSettings ? undefined : annotationSet[annotations.templateHash]),
-    ...pick("role", metadata.labels?.[labels.role]),
-    ...pick("initialCluster", annotationSet[annotations.initialCluster]),
-    ...pick("initialClusterState", annotationSet[annotations.initialClusterState]),
     ...(live.length > 0 && { liveSettings: Object.fromEntries(live) }),
     isIdle: container?.state?.running === undefined && restore?.state?.running === undefined,
-    ...pick("problem", problemOfPod(pod, memberContainer, restoreContainer)),
     ...(exit === undefined ? {} : { exit }),
     restarts: container?.restartCount ?? 0,
-    ...pick("restoreError", restoreErrorOf(restore)),
-    ...pick("restoredFrom", (restored?.chosen?.uri ?? restored?.archiveUri)?.slice(0, 2_048)),
     ...(args.some((arg) => arg.startsWith("--advertise-client-urls=http://")) ? { isPlaintext: true } : {}),
-    ...pick("jwtSecret", pod.spec?.volumes?.find(({ name }) => name === jwtVolume)?.secret?.secretName),
     ...(learnersMax >= 2 ? { allowsTwoLearners: true } : {}),
+    ...definedOf({
+      createdMs: Date.parse(metadata.creationTimestamp ?? "") || undefined,
+      startedMs: Date.parse(status?.startTime ?? "") || undefined,
+      spec: pod.spec,
+      unschedulable,
+      clusterUid: metadata.labels?.[labels.clusterUid],
+      templateHash: lacksSettings ? undefined : annotationSet[annotations.templateHash],
+      role: metadata.labels?.[labels.role],
+      initialCluster: annotationSet[annotations.initialCluster],
+      initialClusterState: annotationSet[annotations.initialClusterState],
+      problem: problemOfPod(pod, memberContainer, restoreContainer),
+      restoreError: restoreErrorOf(restore),
+      restoredFrom: (restored?.chosen?.uri ?? restored?.archiveUri)?.slice(0, 2_048),
+      jwtSecret: pod.spec?.volumes?.find(({ name }) => name === jwtVolume)?.secret?.secretName,
+    }),
   };
 }
 
@@ -111,7 +114,7 @@ function exitOf(container: ContainerStatus | undefined): PodExit | undefined {
   const ended = container.state?.terminated ?? container.lastState?.terminated;
   if (ended === undefined) return undefined;
   const message = ended.message ?? "";
-  return { code: ended.exitCode, message, ...pick("reason", exitReasonOf(message)) };
+  return { code: ended.exitCode, message, ...definedOf({ reason: exitReasonOf(message) }) };
 }
 
 export function volumeFactOf({ metadata, spec, status }: Pvc): VolumeFact {
@@ -138,17 +141,19 @@ export function volumeFactOf({ metadata, spec, status }: Pvc): VolumeFact {
     isQuarantined: labelSet[labels.quarantined] === "true",
     isLost: status?.phase === "Lost",
     hasInstanceLabel: labelSet[instanceLabel] !== undefined,
-    ...pick("clusterId", annotationSet[annotations.clusterId]),
-    ...pick("clusterToken", annotationSet[annotations.clusterToken]),
-    ...pick("clusterUid", annotationSet[annotations.clusterUid]),
-    ...pick("ownerUid", metadata.ownerReferences?.find(({ kind }) => kind === resources.cluster.kind)?.uid),
-    ...pick("member", labelSet[labels.member]),
     ...(slot === undefined ? {} : { slot: Number(slot) }),
     requestedBytes: Number(annotationSet[annotations.requestedBytes] ?? requestedBytes),
-    ...pick("bound", bound),
-    ...pick("storageClassName", spec?.storageClassName),
-    ...pick("record", parseVolumeRecord(annotationSet[annotations.record])),
-    ...pick("resizeRejection", resizeRejectionOf(annotationSet[annotations.resizeRejection])),
+    ...definedOf({
+      clusterId: annotationSet[annotations.clusterId],
+      clusterToken: annotationSet[annotations.clusterToken],
+      clusterUid: annotationSet[annotations.clusterUid],
+      ownerUid: metadata.ownerReferences?.find(({ kind }) => kind === resources.cluster.kind)?.uid,
+      member: labelSet[labels.member],
+      bound,
+      storageClassName: spec?.storageClassName,
+      record: parseVolumeRecord(annotationSet[annotations.record]),
+      resizeRejection: resizeRejectionOf(annotationSet[annotations.resizeRejection]),
+    }),
   };
 }
 
@@ -175,11 +180,4 @@ export function objectFactOf(object: KubeObject, { metadata: cluster }: Cluster)
     writtenAtMs: Number.isNaN(writtenAtMs) ? undefined : writtenAtMs,
     content: object,
   };
-}
-
-function pick<K extends keyof PodFact | keyof VolumeFact | "reason", V>(
-  name: K,
-  value: V | undefined,
-): { readonly [key in K]?: V } {
-  return value === undefined ? {} : ({ [name]: value } as { [key in K]: V });
 }

@@ -65,14 +65,6 @@ export function isStatus(error: unknown, ...statuses: readonly number[]): error 
   return error instanceof ApiError && statuses.includes(error.status);
 }
 
-/** Resolves with undefined if the API server rejects the request with this status. */
-export function unlessStatus<T>(status: number, request: Promise<T>): Promise<T | undefined> {
-  return request.catch((error: unknown) => {
-    if (isStatus(error, status)) return undefined;
-    throw error;
-  });
-}
-
 /** Whether a write failed because the object with the given UID was deleted, or was replaced by one with the same name. */
 export function isGoneOrReplaced(error: unknown): error is ApiError {
   return isStatus(error, 404, 409) || (isStatus(error, 422) && error.message.includes("metadata.uid"));

@@ -2,7 +2,6 @@
 
 import { must } from "../lib/assert.ts";
 import type { ObjectMeta, OwnerReference } from "../lib/manifests.ts";
-import type { KubeClient } from "./client.ts";
 
 export type { ObjectMeta, OwnerReference };
 
@@ -33,26 +32,6 @@ export function resourcePath(
   if (at.name !== undefined) parts.push(encodeURIComponent(at.name));
   if (at.subresource !== undefined) parts.push(at.subresource);
   return parts.join("/");
-}
-
-/** Reads one object with a list request and a field selector, so the RBAC verb `get` is not needed. */
-export async function listByName<T>(
-  client: KubeClient,
-  resource: Resource,
-  { namespace, name }: Pick<ObjectMeta, "namespace" | "name">,
-): Promise<readonly T[]> {
-  const { items } = (await client.request({
-    method: "GET",
-    path: resourcePath(resource, { namespace }),
-    query: { fieldSelector: `metadata.name=${name}` },
-  })) as { readonly items: readonly T[] };
-  return items;
-}
-
-/** With a `uid`, the API server does not delete another object that has the same name. */
-export function deleteOptionsOf(uid: string | undefined) {
-  const preconditions = uid === undefined ? {} : { preconditions: { uid } };
-  return { apiVersion: "v1", kind: "DeleteOptions", propagationPolicy: "Background", ...preconditions };
 }
 
 export const kinds = {

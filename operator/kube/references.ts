@@ -1,8 +1,10 @@
 // Checks the user-provided Secrets and PVCs that a Pod references. If one is missing, the Pod would hang until its Job's
 // deadline. If one belongs to something else, the Pod could expose data that its user may not read.
+
 import type * as k8s from "../lib/manifests.ts";
-import { type KubeClient, unlessStatus } from "./client.ts";
-import { type KubeObject, kinds, listByName, resourcePath } from "./objects.ts";
+import type { KubeClient } from "./client.ts";
+import { type KubeObject, kinds, resourcePath } from "./objects.ts";
+import { ignoreStatuses, listByName } from "./requests.ts";
 
 export interface References {
   readonly secrets: readonly SecretReference[];
@@ -78,5 +80,5 @@ export async function readSecret(
   name: string,
 ): Promise<Secret | undefined> {
   const path = resourcePath(kinds.secret, { namespace, name });
-  return (await unlessStatus(404, client.request({ method: "GET", path }))) as Secret | undefined;
+  return (await ignoreStatuses([404], client.request({ method: "GET", path }))) as Secret | undefined;
 }

@@ -1,7 +1,9 @@
 // Kubernetes reports some problems only in Events, such as why a PVC is not bound or a Job has no Pod.
+
 import type * as k8s from "../lib/manifests.ts";
-import { type KubeClient, unlessStatus } from "./client.ts";
-import { kinds, type Resource, resourcePath } from "./objects.ts";
+import type { KubeClient } from "./client.ts";
+import { kinds, type Resource } from "./objects.ts";
+import { ignoreStatuses, listObjects } from "./requests.ts";
 
 /** Event reasons that report a problem despite having type Normal, as for a PVC that has no StorageClass. */
 const normalTypeFailures = ["FailedBinding"];
@@ -14,16 +16,9 @@ export async function lastWarningOf(
 ): Promise<string | undefined> {
   const fields = { kind, name, ...(uid === undefined ? {} : { uid }) };
   const selector = Object.entries(fields).map(([field, value]) => `involvedObject.${field}=${value}`);
-  const request = client.request({
-    method: "GET",
-    path: resourcePath(kinds.event, { namespace }),
-    query: { fieldSelector: selector.join() },
-  });
+  const request = listObjects(client, kinds.event, { namespace, fieldSelector: selector.join() });
   // The RBAC roles of the first release do not allow listing Events.
-  const list = (await unlessStatus(403, request)) as
-    | { readonly items: readonly k8s.StoredEvent[] }
-    | undefined;
-  const warnings = (list?.items ?? []).filter(
+  const warnings = ((await ignoreStatuses<readonly k8s.StoredEvent[]>([403], request)) ?? []).filter(
     ({ type, reason = "" }) => type !== "Normal" || normalTypeFailures.includes(reason),
   );
   const last = warnings

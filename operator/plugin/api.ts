@@ -2,8 +2,9 @@
 
 import { UsageError } from "../../node/common/cli/flags.ts";
 import { group } from "../api/group.ts";
-import { ApiError, type ApiRequest, isStatus, patchTypes, unlessStatus } from "../kube/client.ts";
+import { ApiError, type ApiRequest, isStatus, patchTypes } from "../kube/client.ts";
 import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
+import { ignoreStatuses } from "../kube/requests.ts";
 import { describeError } from "../lib/log.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { ApiServer } from "./access/api-server.ts";
@@ -108,9 +109,9 @@ export class Api {
     }
     if (!/^[a-z0-9][-a-z0-9.]*$/.test(name))
       throw new UsageError(`a cluster's name has lower-case letters, digits and hyphens, not "${name}"`);
-    const found = await unlessStatus(404, this.get<Cluster>(kinds.cluster, name));
+    const found = await ignoreStatuses<Cluster>([404], this.get<Cluster>(kinds.cluster, name));
     if (found !== undefined) return found;
-    const others = await unlessStatus(403, this.list<Cluster>(kinds.cluster));
+    const others = await ignoreStatuses<readonly Cluster[]>([403], this.list<Cluster>(kinds.cluster));
     const hint = others === undefined ? "" : `; it has: ${namesOf(others)}`;
     throw new Error(`namespace ${this.namespace} has no EtcdLikeCluster "${name}"${hint}`);
   }

@@ -3,8 +3,10 @@
 //
 // `mayAct` is checked before every write. It becomes false several seconds before others may take over, even if this process was
 // suspended meanwhile. If the Lease is unchanged after an API server outage, no other operator has acted, and this one continues.
-import { isStatus, type KubeClient, unlessStatus } from "../kube/client.ts";
+
+import { isStatus, type KubeClient } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
+import { ignoreStatuses } from "../kube/requests.ts";
 import { type Clock, pause } from "../lib/clock.ts";
 import { describeError, type Logger } from "../lib/log.ts";
 import type * as k8s from "../lib/manifests.ts";
@@ -130,7 +132,7 @@ export class LeaderElection {
 
   async #read(): Promise<Lease | undefined> {
     const request = { method: "GET" as const, path: this.#path, timeoutMs: requestTimeoutMs };
-    return (await unlessStatus(404, this.#options.client.request(request))) as Lease | undefined;
+    return (await ignoreStatuses([404], this.#options.client.request(request))) as Lease | undefined;
   }
 
   async #write(lease: Lease | undefined, isOurs: boolean): Promise<Lease> {

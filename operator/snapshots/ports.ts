@@ -7,6 +7,7 @@ import type { KubeClient } from "../kube/client.ts";
 import { type KubeObject, kinds, type Resource } from "../kube/objects.ts";
 import { findBrokenReference, type References } from "../kube/references.ts";
 import { rejectionOfPod } from "../kube/rejection.ts";
+import { listObjects } from "../kube/requests.ts";
 import { lastWarningOf } from "../kube/warnings.ts";
 import type { Clock } from "../lib/clock.ts";
 import { loginRefOf } from "../model/accounts.ts";
@@ -18,7 +19,6 @@ import { referencesOf, serviceAccountError } from "../render/artifact.ts";
 import { imageError } from "../render/image.ts";
 import type { Obstacle, SnapshotObservation } from "./decide/decide-snapshot.ts";
 import { type Caches, hasLiveAgent, jobsOf, type ObjectKey } from "./read.ts";
-import { list } from "./requests.ts";
 
 /** The last status of each archive, by NAMESPACE/NAME of its cluster. */
 export type ArchiveStatusCache = Map<string, { readonly uid: string; readonly status: ArchiveStatus }>;
@@ -106,11 +106,11 @@ export async function usersOfFile(
 ): Promise<Pick<SnapshotObservation, "jobs" | "hasLiveAgent" | "restores">> {
   const { namespace, name } = snapshot.metadata;
   const own = { namespace, labelSelector: `${labels.snapshot}=${name}` };
-  const [jobs, pods] = [await list(client, kinds.job, own), await list(client, kinds.pod, own)];
+  const [jobs, pods] = [await listObjects(client, kinds.job, own), await listObjects(client, kinds.pod, own)];
   return {
     jobs: await jobsFor({ client, caches: { jobs: () => jobs, pods: () => pods } }, snapshot),
     hasLiveAgent: hasLiveAgent(pods, clock.wallMs()),
-    restores: await list<Restore>(client, kinds.restore, { namespace }),
+    restores: await listObjects<Restore>(client, kinds.restore, { namespace }),
   };
 }
 

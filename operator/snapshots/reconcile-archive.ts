@@ -7,6 +7,7 @@ import { fieldManager } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
 import { readSecret } from "../kube/references.ts";
 import { nameTaken, rejectionOf } from "../kube/rejection.ts";
+import { createIfAbsent, deleteObject, ignoreStatuses } from "../kube/requests.ts";
 import { publicKeysOf } from "../lib/age.ts";
 import type * as k8s from "../lib/manifests.ts";
 import { strategicMerge } from "../lib/strategic-merge.ts";
@@ -26,7 +27,7 @@ import {
   type SnapshotPorts,
 } from "./ports.ts";
 import { archiverFactOf, archiverPodsOf, findIn } from "./read.ts";
-import { create, createJob, ignoreStatuses, remove } from "./requests.ts";
+import { createJob } from "./requests.ts";
 
 /** The archiver's poll interval. It is long because each new report causes an update of the cluster's status. */
 const pollMs = 15_000;
@@ -142,7 +143,7 @@ async function act(
   const { namespace } = cluster.metadata;
   if (action.kind === "Delete") {
     const path = resourcePath(kinds[action.of], { namespace, name: action.name });
-    await remove(client, path, action.uid, action.of === "pod" ? { gracePeriodSeconds: 0 } : {});
+    await deleteObject(client, path, action.uid, action.of === "pod" ? { gracePeriodSeconds: 0 } : {});
     return undefined;
   }
   const source = archiveIn(cluster.spec.backup?.continuous?.destination ?? {}, cluster.metadata);
@@ -161,7 +162,7 @@ async function act(
         [404, 409],
         client.request({ method: "PUT", path, query: { fieldManager }, body }),
       );
-    } else if (!(await create(client, kinds.deployment, namespace, action.body)))
+    } else if (!(await createIfAbsent(client, kinds.deployment, namespace, action.body)))
       throw nameTaken(kinds.deployment.kind, name);
     return undefined;
   } catch (error) {

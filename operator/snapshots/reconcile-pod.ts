@@ -1,12 +1,12 @@
 // Stops the Pod of a Job whose agent has failed while an injected sidecar keeps running. Kubernetes would neither retry nor end
 // such a Job before its deadline.
-import { isGoneOrReplaced, patchTypes } from "../kube/client.ts";
+
 import { kinds, resourcePath } from "../kube/objects.ts";
 import { rejectionOf } from "../kube/rejection.ts";
+import { deleteObject, isApplied, mergePatch } from "../kube/requests.ts";
 import type { Pod } from "../model/pod-problems.ts";
 import type { SnapshotPorts } from "./ports.ts";
 import { agentExitOf, findIn, isRunning } from "./read.ts";
-import { remove } from "./requests.ts";
 
 export async function reconcilePod(
   { caches, client }: SnapshotPorts,
@@ -20,11 +20,10 @@ export async function reconcilePod(
   // An expired deadline makes the kubelet stop the containers and fail the Pod. Unlike a deletion, it keeps the logs.
   const body = { metadata: { uid }, spec: { activeDeadlineSeconds: 1 } };
   try {
-    await client.request({ method: "PATCH", path, contentType: patchTypes.merge, body });
+    await isApplied(mergePatch(client, path, body));
   } catch (error) {
-    if (isGoneOrReplaced(error)) return;
     if (rejectionOf(error) === undefined) throw error;
-    await remove(client, path, uid);
+    await deleteObject(client, path, uid);
   }
 }
 

@@ -6,7 +6,7 @@ import type { RestoreStatus } from "../api/restore.ts";
 import type { SnapshotStatus } from "../api/snapshot.ts";
 import { kinds, type Resource, resourcePath } from "../kube/objects.ts";
 import { rejectionOf } from "../kube/rejection.ts";
-import { canonical } from "../lib/canonical.ts";
+import { createIfAbsent, deleteObject, ignoreStatuses, mergePatch, writeStatus } from "../kube/requests.ts";
 import { conditionOf } from "../model/conditions.ts";
 import { definedOf } from "../model/defined.ts";
 import { isInPhase } from "../model/migration.ts";
@@ -37,7 +37,7 @@ import {
 } from "./decide/decide-snapshot.ts";
 import { findObstacle, isManagedByOtherOperator, jobsFor, type SnapshotPorts, usersOfFile } from "./ports.ts";
 import { clusterOf, findIn, snapshotsIn, snapshotsOf } from "./read.ts";
-import { create, createJob, ignoreStatuses, patchMetadata, remove, withOrigin } from "./requests.ts";
+import { createJob, withOrigin } from "./requests.ts";
 import { findUnreachableVolumes } from "./unreachable-volumes.ts";
 
 /** Returns the delay in milliseconds until the next reconcile, or undefined to wait for a change. */
@@ -68,7 +68,7 @@ export async function reconcileSnapshot(
     const obstacle = await findObstacle(ports, cluster, { namespace, source: sourceOf(snapshot) });
     if (obstacle !== undefined) decision = decideSnapshot({ ...observation, obstacle });
   }
-  const written = await writeStatus(ports, kinds.snapshot, snapshot, decision.status);
+  const written = await writeStatus(ports.client, kinds.snapshot, snapshot, decision.status);
   if (written === undefined) return undefined;
   emitEvents(ports, kinds.snapshot, snapshot, decision.status);
   const { action } = decision;
@@ -83,7 +83,7 @@ export async function reconcileSnapshot(
       return decision.requeueAfterMs;
     }
     const status = statusOfRejectedJob({ ...observation, snapshot: written }, action.task, rejection);
-    await writeStatus(ports, kinds.snapshot, written, status);
+    await writeStatus(ports.client, kinds.snapshot, written, status);
     emitEvents(ports, kinds.snapshot, written, status);
     return rejectedRetryMs;
   }
@@ -150,7 +150,7 @@ async function actOnSnapshot(
       const wanted = action.kind === "AddFinalizer" ? [...others, snapshotFinalizer] : others;
       const path = resourcePath(kinds.snapshot, { namespace, name });
       // The resourceVersion makes this patch fail if another writer has changed the finalizers meanwhile.
-      const patched = patchMetadata(client, path, { resourceVersion, finalizers: wanted });
+      const patched = mergePatch(client, path, { metadata: { resourceVersion, finalizers: wanted } });
       await ignoreStatuses([404, 409], patched);
       return;
     }
@@ -184,7 +184,7 @@ async function actOnSnapshot(
       return;
     }
     case "DeleteJob":
-      await remove(client, resourcePath(kinds.job, { namespace, name: action.name }), action.uid);
+      await deleteObject(client, resourcePath(kinds.job, { namespace, name: action.name }), action.uid);
       return;
   }
 }
@@ -205,7 +205,7 @@ export async function reconcileSchedule(
   };
   const { status, action, requeueAfterMs } = decideSchedule(observation);
   if (action !== undefined) await actOnSchedule(ports, schedule, action);
-  await writeStatus(ports, kinds.schedule, schedule, status);
+  await writeStatus(ports.client, kinds.schedule, schedule, status);
   return requeueAfterMs;
 }
 
@@ -220,7 +220,7 @@ async function actOnSchedule(
     case "CreateSnapshot": {
       const { clusterRef, template } = schedule.spec;
       // The snapshot has no owner, so that it stays when the schedule is deleted.
-      const isCreated = await create(client, kinds.snapshot, namespace, {
+      const isCreated = await createIfAbsent(client, kinds.snapshot, namespace, {
         apiVersion: kinds.snapshot.apiVersion,
         kind: kinds.snapshot.kind,
         metadata: { name: action.name, namespace, labels: { [labels.schedule]: name } },
@@ -235,7 +235,7 @@ async function actOnSchedule(
       return;
     }
     case "DeleteSnapshot":
-      await remove(client, resourcePath(kinds.snapshot, { namespace, name: action.name }), action.uid);
+      await deleteObject(client, resourcePath(kinds.snapshot, { namespace, name: action.name }), action.uid);
       ports.recordEvent(kinds.schedule, schedule, {
         type: "Normal",
         reason: "SnapshotDeleted",
@@ -276,12 +276,12 @@ export async function reconcileRestore(
     const obstacle = await findObstacle(ports, cluster, { namespace, ...source });
     if (obstacle !== undefined) decision = decideRestore({ ...observation, obstacle });
   }
-  const written = await writeStatus(ports, kinds.restore, restore, decision.status);
+  const written = await writeStatus(ports.client, kinds.restore, restore, decision.status);
   if (written === undefined) return undefined;
   emitEvents(ports, kinds.restore, restore, decision.status);
   const { action } = decision;
   if (action?.kind === "DeleteJob") {
-    await remove(client, resourcePath(kinds.job, { namespace, name: action.name }), action.uid);
+    await deleteObject(client, resourcePath(kinds.job, { namespace, name: action.name }), action.uid);
   } else if (action !== undefined && cluster !== undefined) {
     const body =
       action.kind === "InspectVolume"
@@ -311,7 +311,7 @@ export async function reconcileRestore(
       const rejection = rejectionOf(error);
       if (rejection === undefined) throw error;
       const status = statusOfRejectedTrial({ ...observation, restore: written }, rejection);
-      await writeStatus(ports, kinds.restore, written, status);
+      await writeStatus(ports.client, kinds.restore, written, status);
       emitEvents(ports, kinds.restore, written, status);
       return rejectedRetryMs;
     }
@@ -334,21 +334,6 @@ async function unreachableVolumesFor(
   if (hasQuorum === true || survivor.acceptBehind !== undefined) return {};
   if (imageError(cluster, settings) !== undefined) return {};
   return { unreachableVolumes: await findUnreachableVolumes(client, cluster) };
-}
-
-/** Returns the current object, or undefined if it was deleted or changed concurrently. The watch then triggers another reconcile. */
-async function writeStatus<T extends Snapshot | Schedule | Restore>(
-  { client }: SnapshotPorts,
-  resource: Resource,
-  object: T,
-  status: object,
-): Promise<T | undefined> {
-  if (canonical(object.status ?? {}) === canonical(status)) return object;
-  const { namespace, name } = object.metadata;
-  const { apiVersion, kind } = resource;
-  const path = resourcePath(resource, { namespace, name, subresource: "status" });
-  const body = { apiVersion, kind, ...object, status };
-  return ignoreStatuses<T>([404, 409], client.request({ method: "PUT", path, body }));
 }
 
 /** Writes events for conditions that have changed. */

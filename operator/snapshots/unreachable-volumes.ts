@@ -1,12 +1,13 @@
 // Finds the volumes of unreachable members, before a restore chooses the survivor.
+
 import { labels } from "../api/group.ts";
 import type { KubeClient } from "../kube/client.ts";
 import { kinds } from "../kube/objects.ts";
+import { listObjects } from "../kube/requests.ts";
 import type { Cluster } from "../model/objects.ts";
 import { isOwnedBy } from "../model/owner.ts";
 import type { Stored } from "../model/stored.ts";
 import type { UnreachableVolume } from "./decide/log-positions.ts";
-import { list } from "./requests.ts";
 
 export async function findUnreachableVolumes(
   client: KubeClient,
@@ -16,8 +17,8 @@ export async function findUnreachableVolumes(
   if (unreachable.length === 0) return [];
   const selector = { namespace: metadata.namespace, labelSelector: `${labels.cluster}=${metadata.name}` };
   const [members, pvcs] = await Promise.all([
-    list<Stored<typeof kinds.member>>(client, kinds.member, selector),
-    list<Stored<typeof kinds.pvc>>(client, kinds.pvc, selector),
+    listObjects<Stored<typeof kinds.member>>(client, kinds.member, selector),
+    listObjects<Stored<typeof kinds.pvc>>(client, kinds.pvc, selector),
   ]);
   const usable = new Set(pvcs.filter(isUsable).map((pvc) => pvc.metadata.name));
   return members

@@ -81,5 +81,5 @@ export function writeBinding(
 }
 
 export function deleteBinding(client: KubeClient, ref: BindingRef, uid: string): Promise<Outcome> {
-  return ignoreGone(remove(client, resourcePath(kinds.secret, ref), uid));
+  return remove(client, resourcePath(kinds.secret, ref), uid);
 }

@@ -3,6 +3,7 @@
 import { group, instanceLabel, labels, operatorUser, resources } from "../../api/group.ts";
 import type { KubeClient } from "../../kube/client.ts";
 import { kinds } from "../../kube/objects.ts";
+import { createIfAbsent } from "../../kube/requests.ts";
 import type * as k8s from "../../lib/manifests.ts";
 import {
   credentialsRefOf,
@@ -19,7 +20,7 @@ import { loginKeys } from "../../model/names.ts";
 import type { Cluster, User } from "../../model/objects.ts";
 import type { Login } from "../../model/observation.ts";
 import { isOwnedBy, ownerOf, ownerRefTo, secretLabelsOf } from "../../model/owner.ts";
-import { createIfAbsent, done, type Outcome } from "../requests.ts";
+import { done, type Outcome } from "../requests.ts";
 import { encodeData, type Secret, textOf } from "../tls/secrets.ts";
 
 /** bcrypt's limit on the length of a password. */

@@ -12,7 +12,7 @@ import type { Action } from "../decide/action.ts";
 import type { ActionOn } from "../decide/action-table.ts";
 import { endpointOf, quorumEndpoint } from "../endpoint.ts";
 import type { MemberPorts } from "../requests.ts";
-import { create, done, ignoreGone, inNamespaceOf, type Outcome, patch, remove } from "../requests.ts";
+import { create, done, inNamespaceOf, type Outcome, patch, remove } from "../requests.ts";
 import { createPod, dryRunPod } from "./pods.ts";
 
 export async function actOnMembers(
@@ -36,7 +36,7 @@ export async function actOnMembers(
       // Other controllers' finalizers stay. Even if they keep the object, the operator treats it as deleted.
       const finalizers = member?.metadata.finalizers?.filter((one) => one !== memberFinalizer) ?? [];
       await patchIfPresent(kinds.member, action.name, { metadata: { finalizers } });
-      return ignoreGone(remove(client, at(kinds.member, action.name)));
+      return remove(client, at(kinds.member, action.name));
     }
     case "CreatePod":
       return createPod(client, observation, action.member, action.initialClusterState);
@@ -57,7 +57,7 @@ export async function actOnMembers(
     }
     case "DeletePod":
       if (action.isReplaced === true) await dryRunPod(client, observation, action.name, [action.name]);
-      return ignoreGone(remove(client, at(kinds.pod, action.name), action.uid));
+      return remove(client, at(kinds.pod, action.name), action.uid);
     case "AddLearner":
       return requestChange(() => ports.members.addLearner(quorumEndpoint(observation), action.peerUrl));
     case "PromoteMember":

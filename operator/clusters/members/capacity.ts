@@ -1,10 +1,12 @@
-// Reads the Nodes, ResourceQuotas and LimitRanges that decide where a member's Pod fits. The operator may lack the permission for
+// Reads the Nodes, ResourceQuotas and LimitRanges that decide where a member's Pod fits, and its zone. The operator may lack the permission for
 // each of them, and a failed read must not stop a repair, so every failure means "unknown".
 
-import { ApiError, isStatus, type KubeClient } from "../../kube/client.ts";
+import { isStatus, type KubeClient } from "../../kube/client.ts";
 import type { Resource } from "../../kube/objects.ts";
 import { kinds, resourcePath } from "../../kube/objects.ts";
+import { listObjects } from "../../kube/requests.ts";
 import type * as k8s from "../../lib/manifests.ts";
+import { peerServiceName } from "../../model/names.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { NodeFact, Observation } from "../../model/observation.ts";
 
@@ -48,25 +50,30 @@ async function readNode(client: KubeClient, name: string): Promise<NodeFact | "G
     const taints = spec?.taints?.filter(({ effect }) => effect !== "PreferNoSchedule") ?? [];
     return { isCordoned: spec?.unschedulable === true, labels: metadata.labels ?? {}, taints };
   } catch (error) {
-    if (!(error instanceof ApiError)) throw error;
     return isStatus(error, 404) ? "Gone" : undefined;
   }
 }
 
-/** Lists the objects of a kind in the cluster's namespace. Resolves to undefined if the request fails. */
-export async function listIfAllowed<T>(
+/** Lists objects in the cluster's namespace. Resolves to undefined if the request fails. */
+export function listIfAllowed<T>(
   client: KubeClient,
   resource: Resource,
   { metadata: { namespace } }: Cluster,
-): Promise<readonly T[] | undefined> {
-  try {
-    return (
-      (await client.request({ method: "GET", path: resourcePath(resource, { namespace }) })) as {
-        readonly items: readonly T[];
-      }
-    ).items;
-  } catch (error) {
-    if (!(error instanceof ApiError)) throw error;
-    return undefined;
-  }
+  selector = {},
+) {
+  return listObjects<T>(client, resource, { namespace, ...selector }).catch(() => undefined);
+}
+
+/** Returns the zones of the Pods by name, from the EndpointSlices of the peer Service, which needs no access to Nodes. */
+export async function readZones(client: KubeClient, cluster: Cluster): Promise<Observation["zones"]> {
+  if ((cluster.spec.leadership?.preferredZones ?? []).length === 0) return {};
+  const labelSelector = `kubernetes.io/service-name=${peerServiceName(cluster)}`;
+  const slices = await listIfAllowed<k8s.StoredEndpointSlice>(client, kinds.endpointSlice, cluster, {
+    labelSelector,
+  });
+  const endpoints = slices?.flatMap((slice) => slice.endpoints ?? []);
+  return (
+    endpoints &&
+    Object.fromEntries(endpoints.map(({ zone = "", targetRef }) => [targetRef?.name ?? "", zone]))
+  );
 }

@@ -71,12 +71,7 @@ export async function dryRunPod(
   const path = resourcePath(kinds.pod, { namespace });
   const body = await podWithRequestsOf(client, observation, name, initialClusterState);
   try {
-    await client.request({
-      method: "POST",
-      path,
-      query: { fieldManager, dryRun: "All" },
-      body,
-    });
+    await client.request({ method: "POST", path, query: { fieldManager, dryRun: "All" }, body });
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
     // The API server checks for name conflicts last, so AlreadyExists means valid. Some webhooks reject all dry runs.

@@ -1,8 +1,9 @@
 // Performs the actions that only a migration needs.
 
 import { annotations as annotationNames } from "../../api/group.ts";
-import { fieldManager, isGoneOrReplaced, isStatus, type KubeClient } from "../../kube/client.ts";
+import type { KubeClient } from "../../kube/client.ts";
 import { kinds, resourcePath } from "../../kube/objects.ts";
+import { createIfAbsent } from "../../kube/requests.ts";
 import { must, never } from "../../lib/assert.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { Observation } from "../../model/observation.ts";
@@ -11,7 +12,7 @@ import { copyNameOf } from "../../model/secret-copies.ts";
 import { checkPodOf, sourceSnapshotOf } from "../../render/migration.ts";
 import { aliasServiceOf } from "../../render/objects.ts";
 import type { ActionOn } from "../decide/action-table.ts";
-import { create, done, type Outcome, patch } from "../requests.ts";
+import { create, done, type Outcome, patch, retryIfReplaced } from "../requests.ts";
 import { writeCopy } from "./secret-copies.ts";
 
 export async function actOnMigration(
@@ -29,16 +30,9 @@ export async function actOnMigration(
     }
     case "CreateCheckPod":
       return create(client, kinds.pod, namespace, checkPodOf(observation).pod);
-    case "CreateSnapshot": {
-      const path = resourcePath(kinds.snapshot, { namespace });
-      const body = sourceSnapshotOf(observation, name);
-      await client
-        .request({ method: "POST", path, query: { fieldManager }, body })
-        .catch((error: unknown) => {
-          if (!isStatus(error, 409)) throw error;
-        });
+    case "CreateSnapshot":
+      await createIfAbsent(client, kinds.snapshot, namespace, sourceSnapshotOf(observation, name));
       return done;
-    }
     case "ScaleStatefulSet": {
       const path = resourcePath(kinds.statefulSet, { namespace, name, subresource: "scale" });
       return retryIfReplaced(
@@ -89,14 +83,4 @@ function takeOverPatchOf(
       ports,
     },
   };
-}
-
-/** The patch carries the UID, so the API server rejects it if the observed object has been replaced. */
-async function retryIfReplaced(attempt: Promise<Outcome>): Promise<Outcome> {
-  try {
-    return await attempt;
-  } catch (error) {
-    if (!isGoneOrReplaced(error)) throw error;
-    return { kind: "NotYet", message: "the object was deleted or replaced" };
-  }
 }

@@ -1,17 +1,11 @@
 // Writes Services, PodDisruptionBudgets and NetworkPolicies. The operator only changes objects that it created.
 
 import { annotations, labels } from "../../api/group.ts";
-import { fieldManager, isGoneOrReplaced, isStatus, type KubeClient, patchTypes } from "../../kube/client.ts";
+import { fieldManager, isStatus, type KubeClient, patchTypes } from "../../kube/client.ts";
 import type { Resource } from "../../kube/objects.ts";
-import {
-  appliedKinds,
-  appliedResourceOf,
-  type KubeObject,
-  kinds,
-  listByName,
-  resourcePath,
-} from "../../kube/objects.ts";
+import { appliedKinds, appliedResourceOf, type KubeObject, kinds, resourcePath } from "../../kube/objects.ts";
 import { rejectionOf } from "../../kube/rejection.ts";
+import { listByName } from "../../kube/requests.ts";
 import { must, never } from "../../lib/assert.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type * as k8s from "../../lib/manifests.ts";
@@ -22,7 +16,7 @@ import { sliceNameOf } from "../../render/aliases.ts";
 import { minimalObjectOf } from "../../render/objects.ts";
 import type { ActionOn } from "../decide/action-table.ts";
 import { updateFinalizers } from "../finalizers.ts";
-import { done, ignoreGone, inNamespaceOf, type Outcome, remove } from "../requests.ts";
+import { done, inNamespaceOf, type Outcome, remove, retryIfReplaced } from "../requests.ts";
 import type { LastWritePorts } from "../restore/last-writes.ts";
 import { recreateAlias, recreationTextOf } from "./deleted-alias.ts";
 
@@ -115,19 +109,14 @@ async function applyObject(
   const { metadata } = object;
   const resource = appliedResourceOf(object.kind);
   const annotationSet = { ...metadata.annotations, [annotations.writtenAt]: secondTime(nowMs) };
-  try {
-    await client.request({
-      method: "PATCH",
-      path: resourcePath(resource, { namespace: metadata.namespace, name: metadata.name }),
-      query: { fieldManager, force: "true" },
-      contentType: patchTypes.apply,
-      body: { ...object, metadata: { ...metadata, uid, annotations: annotationSet } },
-    });
-    return done;
-  } catch (error) {
-    if (!isGoneOrReplaced(error)) throw error;
-    return { kind: "NotYet", message: `${resource.kind} ${metadata.name} was replaced by another object` };
-  }
+  const applying = client.request({
+    method: "PATCH",
+    path: resourcePath(resource, { namespace: metadata.namespace, name: metadata.name }),
+    query: { fieldManager, force: "true" },
+    contentType: patchTypes.apply,
+    body: { ...object, metadata: { ...metadata, uid, annotations: annotationSet } },
+  });
+  return retryIfReplaced(applying);
 }
 
 /** Deletes the EndpointSlice first, because the operator only looks for a slice while its Service exists. */
@@ -140,7 +129,7 @@ async function deleteAlias(
   const at = { namespace, name: sliceNameOf(name) };
   const [slice] = await listByName<KubeObject>(client, kinds.endpointSlice, at);
   if (slice?.metadata.labels?.[labels.cluster] === cluster.metadata.name) {
-    await ignoreGone(remove(client, resourcePath(kinds.endpointSlice, at), slice.metadata.uid));
+    await remove(client, resourcePath(kinds.endpointSlice, at), slice.metadata.uid);
   }
-  return ignoreGone(remove(client, resourcePath(kinds.service, { namespace, name }), uid));
+  return remove(client, resourcePath(kinds.service, { namespace, name }), uid);
 }

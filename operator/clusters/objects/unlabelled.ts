@@ -3,7 +3,8 @@
 
 import { annotations, labels } from "../../api/group.ts";
 import { isStatus, type KubeClient } from "../../kube/client.ts";
-import { appliedResourceOf, type KubeObject, kinds, listByName } from "../../kube/objects.ts";
+import { appliedResourceOf, type KubeObject, kinds } from "../../kube/objects.ts";
+import { listByName } from "../../kube/requests.ts";
 import type { Cluster, Member, User } from "../../model/objects.ts";
 import type { ObjectFact, Observation, PodFact, VolumeFact } from "../../model/observation.ts";
 import { isOwnedBy } from "../../model/owner.ts";

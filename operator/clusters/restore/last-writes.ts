@@ -4,6 +4,7 @@
 
 import { labels } from "../../api/group.ts";
 import { kinds, resourcePath } from "../../kube/objects.ts";
+import { listObjects } from "../../kube/requests.ts";
 import { type Clock, pause } from "../../lib/clock.ts";
 import { describeError } from "../../lib/log.ts";
 import { archiverReportOf } from "../../model/archiver-report.ts";
@@ -16,7 +17,7 @@ import { archiveLabelOf } from "../../render/archive.ts";
 import type { ClusterEvent } from "../decide/decision.ts";
 import { endpointOf } from "../endpoint.ts";
 import type { MemberPorts } from "../requests.ts";
-import { ignoreGone, remove } from "../requests.ts";
+import { remove } from "../requests.ts";
 
 export interface LastWritePorts extends MemberPorts {
   readonly clock: Clock;
@@ -45,9 +46,7 @@ export async function stopMembers(
   }
   const { namespace } = cluster.metadata;
   await Promise.all(
-    pods.map(({ name, uid }) =>
-      ignoreGone(remove(ports.client, resourcePath(kinds.pod, { namespace, name }), uid)),
-    ),
+    pods.map(({ name, uid }) => remove(ports.client, resourcePath(kinds.pod, { namespace, name }), uid)),
   );
 }
 
@@ -82,11 +81,8 @@ async function archiveLastWrites(
 
 /** Queries the archiver itself, because the cluster's status is only a copy that is refreshed rarely. */
 async function archiveStatusOf({ client, fetchPage }: LastWritePorts, { metadata }: Cluster) {
-  const { items } = (await client.request({
-    method: "GET",
-    path: resourcePath(kinds.pod, { namespace: metadata.namespace }),
-    query: { labelSelector: `${labels.snapshot}=${archiveLabelOf(metadata.name)},${labels.task}=archive` },
-  })) as { readonly items: readonly Pod[] };
+  const labelSelector = `${labels.snapshot}=${archiveLabelOf(metadata.name)},${labels.task}=archive`;
+  const items = await listObjects<Pod>(client, kinds.pod, { namespace: metadata.namespace, labelSelector });
   const address = items.find(({ status }) => status?.phase === "Running")?.status?.podIP;
   const text = address && (await fetchPage(hostPort(address, metricsPort), "/status"));
   return archiverReportOf(text ?? "")?.reported;

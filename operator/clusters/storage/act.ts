@@ -57,7 +57,7 @@ export async function actOnStorage(
         },
       });
     case "DeleteVolume":
-      return ignoreGone(remove(client, at(kinds.pvc, action.name)));
+      return remove(client, at(kinds.pvc, action.name));
     case "CreateDefrag":
       return create(client, kinds.defrag, namespace, defragObject(observation, action));
     case "WriteDefrag":
@@ -66,7 +66,7 @@ export async function actOnStorage(
       }
       return ignoreGone(writeDefrag(client, at(kinds.defrag, action.name), action.status));
     case "DeleteDefrag":
-      return ignoreGone(remove(client, at(kinds.defrag, action.name)));
+      return remove(client, at(kinds.defrag, action.name));
     case "Defragment":
       return defragment(ports, observation, action);
     default:

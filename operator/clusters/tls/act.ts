@@ -1,10 +1,11 @@
 // Performs the certificate actions. A CA's private key is only used here, and never enters an observation.
 
 import { annotations, labels } from "../../api/group.ts";
-import { isStatus, type KubeClient } from "../../kube/client.ts";
+import type { KubeClient } from "../../kube/client.ts";
 import { kinds, type OwnerReference, resourcePath } from "../../kube/objects.ts";
 import { readSecret } from "../../kube/references.ts";
 import { nameTaken } from "../../kube/rejection.ts";
+import { createIfAbsent, isApplied, mergePatch } from "../../kube/requests.ts";
 import { must, never } from "../../lib/assert.ts";
 import type * as k8s from "../../lib/manifests.ts";
 import { secondTime } from "../../lib/time.ts";
@@ -17,7 +18,7 @@ import { caSecretNameOf } from "../../model/tls-names.ts";
 import type { KeyPair, Pki } from "../../pki/port.ts";
 import { bundleOf } from "../../pki/read.ts";
 import type { CertificateAction } from "../decide/action.ts";
-import { createIfAbsent, isUnlabelled, patch } from "../requests.ts";
+import { isUnlabelled, patch } from "../requests.ts";
 import { caValidityMs, certificateValidityMs } from "./decide/certificates.ts";
 import { caPairOf, encodeData, filesOf, type Secret, secretFactOf } from "./secrets.ts";
 
@@ -143,13 +144,7 @@ async function write(
   if (resourceVersion !== undefined) {
     const deleted = Object.fromEntries(Object.keys(data).map((key) => [key, null]));
     const body = { metadata: { resourceVersion, annotations: annotated }, data: { ...deleted, ...encoded } };
-    try {
-      await patch(client, path, body);
-      return true;
-    } catch (error) {
-      if (isStatus(error, 404, 409)) return false;
-      throw error;
-    }
+    return isApplied(mergePatch(client, path, body));
   }
   const owner = ownerOfSecret(observation, target);
   const labelSet = { ...secretLabelsOf(cluster), ...definedOf({ [labels.member]: member }) };

@@ -135,14 +135,16 @@ function recordOf(view: View, step: Step): Partial<ClusterStatus> {
   const lastRestore = lastRestoreOf(view, step);
   const revisionCeiling = revisionCeilingOf(view.observation);
   return {
-    ...(clusterId === undefined ? {} : { clusterId }),
-    ...(operation === undefined ? {} : { operation }),
+    ...definedOf({
+      clusterId,
+      operation,
+      defragmentedAt,
+      lastRestore,
+      revisionCeiling,
+      restored: before.restored,
+    }),
     incarnations: (before.incarnations ?? 0) + (assignsName ? 1 : 0),
     ...(replacedAt.length === 0 ? {} : { replacedAt }),
-    ...(defragmentedAt === undefined ? {} : { defragmentedAt }),
-    ...(lastRestore === undefined ? {} : { lastRestore }),
-    ...(before.restored === undefined ? {} : { restored: before.restored }),
-    ...(revisionCeiling === undefined ? {} : { revisionCeiling }),
     ...retryRecordOf(view, step),
     ...interruptionRecordOf(view.observation),
   };
@@ -228,21 +230,12 @@ function memberStatusOf(view: View, one: MemberView): MemberStatus {
     probe?.revision === undefined ? before?.revision : debounced(before?.revision, probe.revision);
   return {
     name: one.name,
-    ...(id === undefined ? {} : { id }),
-    ...(nodeName === undefined ? {} : { nodeName }),
-    ...(role === undefined ? {} : { role }),
     health: one.health,
-    ...(one.reason === "" ? {} : { reason: plainLine(one.reason).slice(0, 256) }),
     since: secondTime(one.sinceMs),
-    ...(release === undefined ? {} : { release }),
-    ...(revision === undefined ? {} : { revision }),
-    ...(probe === undefined
-      ? {}
-      : {
-          version: probe.version,
-          // Sizes and indexes change constantly, so the status shows approximate values.
-          ...memberStatsOf(view, before, probe),
-        }),
+    ...definedOf({ id, nodeName, role, release, revision } as const),
+    ...(one.reason === "" ? {} : { reason: plainLine(one.reason).slice(0, 256) }),
+    // Sizes and indexes change constantly, so the status shows approximate values.
+    ...(probe && { version: probe.version, ...memberStatsOf(view, before, probe) }),
     ...(alarms.length === 0 ? {} : { alarms }),
   };
 }
