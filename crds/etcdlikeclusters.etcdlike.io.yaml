@@ -183,7 +183,7 @@ spec:
                         maxLength: 4096
                     resources:
                       type: object
-                      description: CPU and memory requests and limits of the member container. None are set by default. Changing it triggers a rolling update.
+                      description: CPU and memory requests and limits of the member container. If unset, members of clusters that 0.5.0 or later has created request 100m CPU and 256Mi of memory, unless a LimitRange covers that resource. Changing it triggers a rolling update.
                       properties:
                         requests:
                           type: object

@@ -28,8 +28,9 @@ export const templateSpec = object(
     ),
     resources: optional(
       containerResources(
-        "CPU and memory requests and limits of the member container. None are set by default. Changing " +
-          "it triggers a rolling update.",
+        "CPU and memory requests and limits of the member container. If unset, members of clusters that " +
+          "0.5.0 or later has created request 100m CPU and 256Mi of memory, unless a LimitRange covers that resource. " +
+          "Changing it triggers a rolling update.",
       ),
     ),
     agentResources: optional(

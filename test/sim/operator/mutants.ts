@@ -91,8 +91,79 @@ const clusterMutants: readonly Mutant[] = [
   },
 ];
 
+/** Each of these acts on a guess, or says something that is not true. */
+const guessingMutants: readonly Mutant[] = [
+  {
+    name: "a restore stops the survivor together with the other members",
+    breaks: "rule 1: the restore of a serving cluster",
+    ...edit(
+      "restore/decide/survivor",
+      "return stepToStop(view, first, why, { keepsQuorum: true });",
+      "return undefined;",
+    ),
+  },
+  {
+    name: "a restore without a quorum does not say what it may lose",
+    breaks: "rule 3: the restore loses",
+    ...edit("restore/decide/survivor", "survivor === undefined || isLossless === true", "true"),
+  },
+  {
+    name: "any full node shows that a healthy member is in the way",
+    breaks: "rule 1: c-",
+    ...edit("members/decide/room", "isExplained && isSameSize", "isSameSize"),
+  },
+  {
+    name: "a healthy member that is in the way is removed",
+    breaks: "rule 1: the healthy",
+    ...edit("members/decide/adding", "if (isLosingVolume(old)) {", "if (true) {"),
+  },
+  {
+    name: "any cordon shows that a member's node is in maintenance",
+    breaks: "rule 2: c-",
+    ...edit(
+      "members/decide/room",
+      ' || node === "Gone") return false;\n  return node?.isCordoned ??',
+      ") return false;\n  return",
+    ),
+  },
+  {
+    name: "only the quota that a rejection names is checked",
+    breaks: "rule 1: c-",
+    file: "model/quota-headroom.ts",
+    from: "isInScope(pod, quota))",
+    to: 'rejection.includes(": " + quota.metadata.name + ","))',
+  },
+  {
+    name: "the volume of a founder that has served is deleted",
+    breaks: "rule 1: volume",
+    ...edit("bootstrap/decide/lost-seed", "const isEmpty =", "const isEmpty = true ||"),
+    more: [edit("bootstrap/decide/lost-seed", '"Bootstrap" && !isRunning', '"Bootstrap"')],
+  },
+  {
+    name: "a cluster that lacks a voter is not Degraded",
+    breaks: "rule 3: 2 voters are left",
+    ...edit("status/decide/conditions", "if (vacancy !== undefined)", "if (false)"),
+  },
+  {
+    name: "a quorum on one node survives a drain",
+    breaks: "rule 3: node-",
+    ...edit("status/decide/spread", "isTrue: inNode === undefined", "isTrue: true"),
+  },
+  {
+    name: "a crash is blamed on NetworkPolicies",
+    breaks: "rule 3: a Warning blames",
+    ...edit("decide/outage", "const readinessLagMs = 60_000", "const readinessLagMs = 0"),
+  },
+  {
+    name: "no Warning follows when the cause is known",
+    breaks: "rule 3: no Warning says",
+    ...edit("status/decide/events", " && !namesCause", ""),
+  },
+];
+
 export const mutants: readonly Mutant[] = [
   ...clusterMutants,
+  ...guessingMutants,
   ...backupMutants.map((one) => ({ ...one, seedStep: backupSeedStep })),
   ...tlsMutants,
 ];
