@@ -1790,7 +1790,7 @@ spec:
                 progressDeadlineSeconds:
                   type: integer
                   format: int32
-                  description: Time that one operation may take before it is reported as stuck, in seconds. A new member that has not joined by then is removed again, up to three times in a row. Defaults to 600 (10 minutes). The limit grows in proportion for a database above 8 GiB.
+                  description: Time that one operation may take before it is reported as stuck, in seconds. A new member that has not joined this long after it got a node is removed again, up to three times in a row. Defaults to 600 (10 minutes). The limit grows in proportion for a database above 8 GiB.
                   default: 600
                   minimum: 30
                   maximum: 86400

@@ -379,7 +379,7 @@ export const clusterSpec = object(
     progressDeadlineSeconds: integer({
       description:
         "Time that one operation may take before it is reported as stuck, in seconds. A new member " +
-        "that has not joined by then is removed again, up to three times in a row. Defaults to 600 (10 minutes). " +
+        "that has not joined this long after it got a node is removed again, up to three times in a row. Defaults to 600 (10 minutes). " +
         "The limit grows in proportion for a database above 8 GiB.",
       minimum: 30,
       maximum: 86_400,

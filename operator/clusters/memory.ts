@@ -13,9 +13,11 @@ const heartbeatTimeoutMs = 180_000;
 /** The age at which another operator's status.lastProbeTime is ignored. It must exceed the clock skew of operators. */
 const heartbeatAgeMaxMs = 15 * 60_000;
 
+type Remembered = RejectedAction & { readonly recent?: readonly string[] };
+
 interface ClusterMemory {
   /** The rejected actions, oldest first. */
-  readonly rejections?: readonly RejectedAction[];
+  readonly rejections?: readonly Remembered[];
   /** The wall-clock time at which the members rejected the last action, because a voter is down. */
   readonly unhealthyAtMs?: number;
   /** The other operator's name and lastProbeTime, and the monotonic time at which this operator first saw them. */
@@ -29,8 +31,11 @@ export class ReconcileMemory {
   /** Records the rejection of an action. Pass undefined once the action has succeeded. */
   recordRejection({ metadata }: Cluster, action: string, rejection: Rejection | undefined): void {
     const others = this.rejectionsOf({ metadata }).filter((one) => one.action !== action);
+    const before = this.rejectionsOf({ metadata }).find((one) => one.action === action);
     const rejections =
-      rejection === undefined ? others : [...others, { action, ...rejection }].slice(-rejectionsMax);
+      rejection === undefined
+        ? others
+        : [...others, withStableMessage({ action, ...rejection }, before)].slice(-rejectionsMax);
     this.#remember(metadata.uid, rejections.length === 0 ? {} : { rejections });
   }
 
@@ -42,7 +47,7 @@ export class ReconcileMemory {
     return this.#clusters.get(metadata.uid)?.unhealthyAtMs;
   }
 
-  rejectionsOf({ metadata }: Pick<Cluster, "metadata">): readonly RejectedAction[] {
+  rejectionsOf({ metadata }: Pick<Cluster, "metadata">): readonly Remembered[] {
     return this.#clusters.get(metadata.uid)?.rejections ?? [];
   }
 
@@ -70,4 +75,11 @@ export class ReconcileMemory {
       this.#clusters.delete(oldest);
     }
   }
+}
+
+/** Of several exceeded quotas, the API server names one at random. A status that followed it would trigger reconciles forever. */
+function withStableMessage(now: RejectedAction, before: Remembered | undefined): Remembered {
+  if (now.reason !== "QuotaExceeded") return now;
+  const recent = [...(before?.recent ?? []), now.message].slice(-8);
+  return { ...now, message: recent.toSorted()[0] ?? now.message, recent };
 }

@@ -120,7 +120,7 @@ test("CRDs are kept on uninstall unless crds.keep=false, and match the files in 
   }
 });
 
-test("no RBAC rule has a wildcard, and the namespaced mode's only cluster-wide permissions are reading the CRDs and its Namespaces", async () => {
+test("no RBAC rule has a wildcard, and the namespaced mode's only cluster-wide permissions are reading the CRDs, Nodes and its Namespaces", async () => {
   for (const flags of matrix) {
     for (const { rules = [] } of await rendered(...flags)) {
       assert.ok(!JSON.stringify(rules).includes('"*"'));
@@ -132,10 +132,13 @@ test("no RBAC rule has a wildcard, and the namespaced mode's only cluster-wide p
     wide.map(({ resources, verbs }) => [resources, verbs]),
     [
       [["customresourcedefinitions"], ["get"]],
+      [["nodes"], ["get"]],
       [["namespaces"], ["list", "watch"]],
     ],
   );
-  assert.deepEqual(wide[1]?.resourceNames, ["a", "b"]);
+  assert.deepEqual(wide[2]?.resourceNames, ["a", "b"]);
+  const withoutNodes = await rendered("--set", "scope.namespaces={a,b},rbac.readNodes=false");
+  assert.ok(!withoutNodes.some(({ rules = [] }) => JSON.stringify(rules).includes('"nodes"')));
   const roles = objects.filter(({ kind }) => kind === "Role").map(({ metadata }) => metadata.namespace);
   assert.deepEqual(roles.toSorted(), ["a", "b", "system"]);
 });

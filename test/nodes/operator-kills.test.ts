@@ -142,7 +142,7 @@ test("the cluster converges to its spec, one step at a time, although the operat
   }
   t.diagnostic(`${observer.observations} member lists, joining: ${JSON.stringify(observer.joiningMax)}`);
   assert.equal(observer.clusterIds.size, 1, "only one cluster was bootstrapped");
-  assert.equal(observer.joiningMax.besideOne, 2, "two learners join the first member");
+  assert.equal(observer.joiningMax.besideOne, 0, "the first members form the cluster together");
   assert.ok(observer.joiningMax.besideSeveral <= 1, "after that, one member joins at a time");
   const failed = await verifyLoad(t, load);
   assert.equal(failed, 0);

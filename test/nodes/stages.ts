@@ -30,6 +30,7 @@ export const stages: readonly Stage[] = [
       ...["plugin", "migration", "archiver", "migration-guide", "snapshots", "manual", "restores", "archive"],
       ...["matrix-scoped", "disaster", "heal", "manual-application", "operator-kills", "changes", "day-two"],
       ...["kube-apiserver", "cluster-chart", "examples", "live-settings", "release", "short", "platforms"],
+      "capacity",
     ],
     concurrency: Math.min(4, availableParallelism()),
     parallelFile: "tls",

@@ -1,5 +1,6 @@
 // Tells apart the reasons why no member returns the member list: the members restart as planned, the operator cannot reach them
 // or log in, or the quorum is lost. It also keeps the time of an outage from counting against the members.
+
 import type { ClusterStatus } from "../../api/cluster-status.ts";
 import { interruptionRevision } from "../../api/group.ts";
 import { secondTime } from "../../lib/time.ts";
@@ -10,6 +11,7 @@ import type { Cluster } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
 import { quorumOf } from "../../model/quorum.ts";
 import { isOverdue } from "../../model/time-limits.ts";
+import { hasTls } from "../../model/tls-names.ts";
 import { isUsable } from "../../model/volumes.ts";
 import { lockoutOf } from "../accounts/decide/auth.ts";
 import { type Step, wait } from "./decision.ts";
@@ -34,7 +36,7 @@ export function outageOf(view: View): Outage {
   const cutOff = members.filter(({ isCutOff }) => isCutOff).map(({ name }) => name);
   if (cutOff.length > 0) {
     const message = `the operator cannot reach ${cutOff.join(", ")}, but the cluster may be serving, because their Pods are Ready`;
-    const advice = members.some((one) => isCutOffForLong(view, one)) ? `: ${cutOffAdvice}` : "";
+    const advice = members.some((one) => suspectsNetwork(view, one)) ? `: ${cutOffAdvice}` : "";
     return { reason: "MembersUnreachable", message: message + advice };
   }
   const silent = members.filter(({ probe }) => probe === undefined).map(nameWithNode);
@@ -89,13 +91,19 @@ export function isStarting({ observation }: View, { pod, volume, problem, isFenc
   return nowMs - (sinceMs ?? 0) < plannedStartMs;
 }
 
-function isCutOffForLong({ observation }: View, { isCutOff, sinceMs }: MemberView): boolean {
-  return isCutOff && observation.nowMs - sinceMs >= readinessLagMs;
+/** Whether the network is the likely reason why a member does not respond, rather than a crash or a missing certificate. */
+function suspectsNetwork(
+  { observation: { cluster, access, nowMs } }: View,
+  { isCutOff, sinceMs }: MemberView,
+): boolean {
+  return (
+    isCutOff && nowMs - sinceMs >= readinessLagMs && (access !== undefined || !hasTls(cluster, "client"))
+  );
 }
 
 /** Appends to a message what a user can do about this member, which is not healthy. */
 export function adviceOn(view: View, one: MemberView, message: string): string {
-  if (one.isCutOff) return isCutOffForLong(view, one) ? `${message}; ${cutOffAdvice}` : message;
+  if (one.isCutOff) return suspectsNetwork(view, one) ? `${message}; ${cutOffAdvice}` : message;
   const isSilent = one.pod?.address !== undefined && one.probe === undefined && !one.pod.isTerminating;
   const isLate = isSilent && one.health !== "LoginRefused" && !isStarting(view, one);
   return withAdvice(message, one.exitReason ?? one.problem?.reason ?? (isLate ? "NotResponding" : undefined));

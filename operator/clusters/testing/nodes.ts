@@ -68,6 +68,12 @@ export class Nodes {
     return { metadata: { name, labels: labelSet }, spec: { unschedulable: node.isCordoned, taints } };
   }
 
+  /** Whether the PVC's volume was lost with its node. */
+  isOnDeletedNode(pvc: string): boolean {
+    const zone = this.zones.get(this.#api.get("persistentvolumeclaims", pvc)?.metadata.uid ?? "");
+    return zone !== undefined && !this.all.some(({ name }) => name === zone);
+  }
+
   nodeOf(pod: StoredObject): SimulatedNode | undefined {
     return this.all.find(({ name }) => name === nodeNameOf(pod));
   }

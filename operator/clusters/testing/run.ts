@@ -110,7 +110,9 @@ export class Run {
       const isExternal = request.method === "POST" && request.query === undefined;
       if (request.query?.["dryRun"] !== undefined || isExternal) return;
       if (request.method === "POST" && request.path.endsWith("/pods")) {
-        sim.certificates.checkPodCreation(request.body as StoredObject);
+        // With a stale cache, the operator cannot know of a deleted Secret. The Pod then waits for the new one.
+        if (this.frozen.secrets === undefined)
+          sim.certificates.checkPodCreation(request.body as StoredObject);
         sim.checkPodCreation(request.body as StoredObject);
       }
       if (request.method === "DELETE" && request.path.includes("/pods/")) {

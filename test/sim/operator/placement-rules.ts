@@ -38,11 +38,12 @@ export function checkWaitForNode({ sim, run, spec }: World): void {
   for (const { name, since, nodeName } of members) {
     const pod = sim.api.get("pods", name);
     if (pod === undefined || nodeNameOf(pod) !== undefined || nodeName === undefined) continue;
-    const zone = nodes.zones.get(sim.api.get("persistentvolumeclaims", pvcNameOf(pod))?.metadata.uid ?? "");
-    const isGone = zone !== undefined && !nodes.all.some((one) => one.name === zone);
     // A Pod that has just been created gets time for the scheduler's verdict.
     const sinceMs = Math.max(Date.parse(since), Date.parse(pod.metadata.creationTimestamp ?? ""));
-    if (isGone && sim.nowMs - sinceMs > (spec.healing.replaceAfterSeconds + 300) * 1_000)
-      throw new Error(`rule 2: ${name} waits for node ${zone}, which is deleted`);
+    if (
+      nodes.isOnDeletedNode(pvcNameOf(pod)) &&
+      sim.nowMs - sinceMs > (spec.healing.replaceAfterSeconds + 300) * 1_000
+    )
+      throw new Error(`rule 2: ${name} waits for node ${nodeName}, which is deleted`);
   }
 }

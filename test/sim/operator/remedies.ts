@@ -6,6 +6,7 @@ import { tooManyCpus } from "../../../operator/clusters/testing/nodes.ts";
 import { tooLittleCpu, tooLittleMemory } from "../../../operator/clusters/testing/pods.ts";
 import { amountOf } from "../../../operator/lib/quantity.ts";
 import type { ExitReason } from "../../../operator/model/exits.ts";
+import { volumeNameOf } from "../../../operator/model/names.ts";
 import { missingImage, type World } from "./world.ts";
 
 interface Remedy {
@@ -86,6 +87,12 @@ const remedies: readonly Remedy[] = [
       }
       deletedLogins.clear();
     },
+  },
+  {
+    name: "name a login",
+    advice: /set spec\.auth\.credentialsSecretRef/,
+    isNeeded: ({ sim, spec }) => sim.accounts.isEnabled && spec.auth === undefined,
+    apply: ({ run }) => run.set({ auth: { credentialsSecretRef: { name: "c-root-login" } } }),
   },
   {
     name: "unfence",
@@ -217,7 +224,10 @@ const remedies: readonly Remedy[] = [
     advice: /create an EtcdLikeRestore/,
     isNeeded: ({ sim }) => {
       const isLeft = (one: (typeof sim.voters)[number]) =>
-        sim.runs(one.id) || (sim.hasLastingCopy(one) && sim.diskOf(one.name)?.fault !== "CLUSTER_MISMATCH");
+        sim.runs(one.id) ||
+        (sim.hasLastingCopy(one) &&
+          !sim.pods.nodes.isOnDeletedNode(volumeNameOf(one.name)) &&
+          sim.diskOf(one.name)?.fault !== "CLUSTER_MISMATCH");
       return sim.voters.filter(isLeft).length <= sim.voters.length / 2;
     },
     apply: (world) => {

@@ -3,7 +3,6 @@
 import type { ClusterStatus } from "../../../api/cluster-status.ts";
 import { adviceFor, cutOffAdvice } from "../../../model/advice.ts";
 import { conditionOf } from "../../../model/conditions.ts";
-import { exitReasons } from "../../../model/exits.ts";
 import type { Cluster } from "../../../model/objects.ts";
 import type { Observation } from "../../../model/observation.ts";
 import type { ClusterEvent, Step } from "../../decide/decision.ts";
@@ -36,8 +35,11 @@ export function* nearQuotaEventsOf({ probes }: Observation): Generator<ClusterEv
   }
 }
 
-/** A member is often found to be down before the cause is known. The Warning is repeated when one of these appears. */
-const causes = [...exitReasons, ...Object.values(adviceFor), cutOffAdvice];
+/** Finds the exit reasons and the advice in a message. A member is often found to be down before these are known. */
+function causesIn(message: string): readonly string[] {
+  const advice = [...Object.values(adviceFor), cutOffAdvice].filter((one) => message.includes(one));
+  return [...(message.match(/\S+ is Failed \([A-Z_]+/g) ?? []), ...advice];
+}
 
 /** Yields the Events for the change from the stored `cluster` to `status`. */
 export function* eventsOf(cluster: Cluster, status: ClusterStatus, step: Step): Generator<ClusterEvent> {
@@ -75,8 +77,7 @@ export function* eventsOf(cluster: Cluster, status: ClusterStatus, step: Step): 
       yield { type: "Warning", reason, message };
     const before = conditionOf(cluster, type);
     const hasWorsened = type === "Available" && now !== "True" && reason !== before?.reason;
-    const namesCause =
-      type === "Degraded" && causes.some((one) => message.includes(one) && !before?.message.includes(one));
+    const namesCause = type === "Degraded" && causesIn(message).some((one) => !before?.message.includes(one));
     if (before === undefined || (before.status === now && !hasWorsened && !namesCause)) continue;
     // Available only returns to Bootstrapping after an aborted migration, which has a separate Event.
     if (type === "Available" && reason !== "Bootstrapping") {

@@ -8,7 +8,7 @@ import { isVoter, type MemberView, type View } from "../../decide/view.ts";
 
 export function spreadConditionsOf(view: View): readonly ClusterCondition[] {
   const { cluster, zones, crdRevision = archiveConditionRevision } = view.observation;
-  const voters = view.members.filter((one) => isVoter(one) || one.pod?.role === "voter");
+  const voters = view.members.filter((one) => (view.hasQuorum ? isVoter(one) : one.pod?.role === "voter"));
   const zoneOf = ({ name, node }: MemberView) =>
     (typeof node === "object" ? node.labels["topology.kubernetes.io/zone"] : zones?.[name]) || undefined;
   if (Math.max(view.voters.length, cluster.spec.replicas) === 1) {
