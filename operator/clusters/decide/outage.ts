@@ -52,7 +52,8 @@ function isRestarting(view: View): boolean {
   const { members, observation } = view;
   const { operation, votingMembers = members.length } = observation.cluster.status ?? {};
   if (operation?.type === "Restore" && operation.isPreparing !== true) {
-    const { problem, pod } = findMember(view, operation.member) ?? {};
+    const { problem, pod, member, volume } = findMember(view, operation.member) ?? {};
+    if (member?.spec.clusterId !== undefined && !isUsable(volume)) return false;
     return problem === undefined && pod?.restoreError === undefined && !isOverdue(observation, operation);
   }
   const coming = members.filter((one) => isStarting(view, one) || one.health === "Lagging");

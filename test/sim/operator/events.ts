@@ -4,6 +4,7 @@ import { nodeNameOf, sidecar } from "../../../operator/clusters/testing/kubelet.
 import { type SimulatedNode, tooManyCpus } from "../../../operator/clusters/testing/nodes.ts";
 import { tooLittleCpu, tooLittleMemory } from "../../../operator/clusters/testing/pods.ts";
 import { exitReasons } from "../../../operator/model/exits.ts";
+import { themes } from "./themes.ts";
 import { tlsFaults } from "./tls-events.ts";
 import { antiAffinity, missingImage, type World } from "./world.ts";
 
@@ -75,11 +76,12 @@ const changes: Readonly<Record<string, Event>> = {
         { options: { snapshotCount: 1_000 + world.random.below(9) } },
         { template: { pod: { containers: [{ name: sidecar, image: "proxy" }] } } },
         { template: { resources: { requests: { cpu: "100m" } } } },
-        { template: { resources: { requests: { memory: "512Mi" } } } },
         { template: { affinity: world.oneIn(2) ? antiAffinity : null } },
         { spread: { mode: "None" } },
       ]),
     ),
+  "user: requests more memory": (world) =>
+    change(world, { template: { resources: { requests: { memory: "512Mi" } } } }),
   "user: changes the storage": (world) => {
     const size = `${Number.parseInt(String(world.spec.storage.size), 10) + 1}Gi`;
     if (world.oneIn(3)) return change(world, { storage: { size } }, 2 ** 32);
@@ -106,7 +108,7 @@ const changes: Readonly<Record<string, Event>> = {
 
 /** Restores from a member, whether or not the cluster serves. */
 function pickSurvivor(world: World): object {
-  const survivor = world.oneIn(2) ? {} : { member: somePod(world)?.metadata.name };
+  const survivor = world.isQuiet || world.oneIn(2) ? {} : { member: somePod(world)?.metadata.name };
   void world.run.restore(`from-${world.sim.api.version.replace("/", "-")}`, { survivor });
   return survivor;
 }
@@ -274,6 +276,8 @@ export function eventsOf(world: World): () => void {
   if (world.isAboutBackups)
     kinds.splice(1, kinds.length, ...backups, ...Array(4).fill(backups.at(-1 - Number(world.isQuiet))));
   if (world.isAboutTls) kinds.splice(3, kinds.length, ...tlsFaults);
+  const themed = all.filter(([name]) => world.theme !== undefined && themes[world.theme].events.test(name));
+  if (themed.length > 0) kinds.splice(1, kinds.length, ...themed, ...themed);
   return () => {
     const [name = "", event] = world.pick(kinds) ?? [];
     world.note(name, JSON.stringify(event?.(world)) ?? "");

@@ -1,6 +1,7 @@
 // Bugs that the simulator has to find. Each replaces a string in a source file of the operator at load time.
 import type { Edit, Mutant } from "../seeded/runs.ts";
 import { backupMutants, backupSeedStep } from "./backup-mutants.ts";
+import { themes } from "./themes.ts";
 import { tlsMutants } from "./tls-mutants.ts";
 
 export const sourceDir = "operator";
@@ -96,6 +97,7 @@ const guessingMutants: readonly Mutant[] = [
   {
     name: "a restore stops the survivor together with the other members",
     breaks: "rule 1: the restore of a serving cluster",
+    seedStep: themes.survivor.step,
     ...edit(
       "restore/decide/survivor",
       "return stepToStop(view, first, why, { keepsQuorum: true });",
@@ -105,16 +107,19 @@ const guessingMutants: readonly Mutant[] = [
   {
     name: "a restore without a quorum does not say what it may lose",
     breaks: "rule 3: the restore loses",
+    seedStep: themes.survivor.step,
     ...edit("restore/decide/survivor", "survivor === undefined || isLossless === true", "true"),
   },
   {
     name: "any full node shows that a healthy member is in the way",
     breaks: "rule 1: c-",
+    seedStep: themes.room.step,
     ...edit("members/decide/room", "isExplained && isSameSize", "isSameSize"),
   },
   {
     name: "a healthy member that is in the way is removed",
     breaks: "rule 1: the healthy",
+    seedStep: themes.room.step,
     ...edit("members/decide/adding", "if (isLosingVolume(old)) {", "if (true) {"),
   },
   {
@@ -129,6 +134,7 @@ const guessingMutants: readonly Mutant[] = [
   {
     name: "only the quota that a rejection names is checked",
     breaks: "rule 1: c-",
+    seedStep: themes.room.step,
     file: "model/quota-headroom.ts",
     from: "isInScope(pod, quota))",
     to: 'rejection.includes(": " + quota.metadata.name + ","))',
@@ -136,6 +142,7 @@ const guessingMutants: readonly Mutant[] = [
   {
     name: "the volume of a founder that has served is deleted",
     breaks: "rule 1: volume",
+    seedStep: themes.bootstrap.step,
     ...edit("bootstrap/decide/lost-seed", "const isEmpty =", "const isEmpty = true ||"),
     more: [edit("bootstrap/decide/lost-seed", '"Bootstrap" && !isRunning', '"Bootstrap"')],
   },

@@ -45,10 +45,15 @@ function podsNeeded({ spec, sim, run }: World): number {
   // Nor can a member leave first if it would leave a single voter, or the others would have no quorum.
   const isTooSmall = sim.voters.length < 3 || running - 1 <= (sim.voters.length - 1) / 2;
   // A healthy member makes room only if the operator has the facts, the cluster is whole, and that has not failed too often.
-  const { failedJoins = 0, operation } = run.cluster().status ?? {};
+  const { failedJoins = 0, updatedReplicas = 0, operation } = run.cluster().status ?? {};
   const isHealthy = sim.voters.some(({ id, name }) => name === operation?.member && sim.runs(id));
   const isWhole = running >= Math.max(spec.replicas, sim.voters.length);
-  const staysUp = isHealthy && (sim.pods.nodes.forbidden.size > 0 || failedJoins >= 3 || !isWhole);
+  const staysUp =
+    isHealthy &&
+    (sim.pods.nodes.forbidden.size > 0 ||
+      failedJoins >= 3 ||
+      !isWhole ||
+      updatedReplicas < sim.voters.length);
   const needsSpare = isReplacing && (isTooSmall || staysUp);
   return Math.max(
     spec.replicas,

@@ -51,7 +51,12 @@ export async function simulate(seed: number, print?: (line: string) => void): Pr
 async function disturb(world: World): Promise<void> {
   const { run } = world;
   const operation = () => run.cluster().status?.operation;
-  await world.advance(world.oneIn(12) ? world.random.below(20) : 600, () => run.isReady());
+  await world.advance(
+    world.oneIn(12) || world.theme === "bootstrap"
+      ? world.random.below(world.theme === undefined ? 20 : 8)
+      : 600,
+    () => run.isReady(),
+  );
   world.isInterleaved = true;
   const drawEvent = eventsOf(world);
   for (let left = 2 + world.random.below(world.isAboutBackups ? 12 : 6); left > 0; left--) {

@@ -48,7 +48,7 @@ export class Truth {
       this.#reported.add(name);
   }
 
-  checkStatus({ clusterId, members = [] }: ClusterStatus, fail: (text: string) => void): void {
+  checkStatus({ clusterId, operation, members = [] }: ClusterStatus, fail: (text: string) => void): void {
     const { run, sim, spec } = this.#world;
     const degraded = run.condition("Degraded");
     for (const { name } of members)
@@ -59,7 +59,9 @@ export class Truth {
       )
         fail(`no Warning says that ${name} has lost its data`);
     const key = `${run.cluster().metadata.uid} ${run.cluster().metadata.generation} ${clusterId}`;
-    if (run.condition("Available")?.status !== "True") return;
+    const isStopping = operation?.type === "Restore" && operation.isPreparing !== true;
+    if (isStopping) this.#complete = "";
+    if (run.condition("Available")?.status !== "True" || isStopping) return;
     if (sim.voters.length >= spec.replicas) this.#complete = key;
     else if (this.#complete === key && degraded?.status !== "True")
       fail(`${sim.voters.length} voters are left`);

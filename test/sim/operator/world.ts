@@ -10,6 +10,7 @@ import { canonical } from "../../../operator/lib/canonical.ts";
 import { MemberError } from "../../../operator/member/port.ts";
 import { backupSeedStep } from "./backup-mutants.ts";
 import { Backups } from "./backups.ts";
+import { type Theme, themeOf } from "./themes.ts";
 import { tlsSeedStep } from "./tls-mutants.ts";
 
 export const antiAffinity = {
@@ -49,6 +50,7 @@ export class World {
   readonly isAboutBackups: boolean;
   /** Such a run has mutual TLS for peers and clients, and many of its events concern Secrets. */
   readonly isAboutTls: boolean;
+  readonly theme: Theme | undefined;
   readonly counts = new Map<string, number>();
   readonly trace: (text: string) => void;
   observer: Observer | undefined;
@@ -72,6 +74,7 @@ export class World {
     this.isQuiet = this.oneIn(7);
     this.isAboutBackups = seed % backupSeedStep === 0;
     this.isAboutTls = seed % tlsSeedStep === 0 && !this.isAboutBackups && !this.isQuiet;
+    this.theme = this.isQuiet || this.isAboutBackups || this.isAboutTls ? undefined : themeOf(seed);
     const replicas = this.pick(this.isAboutBackups ? [1, 1, 3] : [1, 3, 3, 3, 3, 5]);
     const spec = {
       replicas,
@@ -101,14 +104,15 @@ export class World {
     const { pods } = sim;
     const nodeCount = this.isQuiet ? 7 : Math.max(3, replicas) + this.pick([0, 0, 1, 2]);
     pods.nodes.all = Array.from({ length: nodeCount }, (_, i) => ({ name: `node-${i}` }));
-    pods.nodes.areVolumesZonal = this.oneIn(2);
-    if (!this.isQuiet && this.oneIn(4)) pods.nodes.quota.pods = replicas + this.pick([0, 0, 1]);
+    pods.nodes.areVolumesZonal = this.oneIn(2) || this.theme === "room";
+    const oneIn = (count: number) => !this.isQuiet && this.oneIn(this.theme === "room" ? 2 : count);
+    if (oneIn(4)) pods.nodes.quota.pods = replicas + this.pick([0, 0, 1]);
     if (!this.isQuiet && this.oneIn(12))
       pods.nodes.quota.persistentvolumeclaims = replicas + this.pick([0, 1]);
     if (pods.nodes.quota.pods !== undefined && this.oneIn(2))
       pods.nodes.quota.memory = 256 * (replicas + this.pick([0, 1]));
     if (!this.isQuiet && this.oneIn(6)) for (const node of pods.nodes.all) node.slots = 1;
-    if (!this.isQuiet && this.oneIn(3)) pods.nodes.all.push({ name: "full", slots: 0 });
+    if (oneIn(3)) pods.nodes.all.push({ name: "full", slots: 0 });
     // A scoped install may lack the first permission, and the RBAC rules of 0.4.0 lack all.
     for (const plural of ["nodes", "resourcequotas", "limitranges"].slice(0, this.pick([0, 0, 0, 0, 1, 3])))
       pods.nodes.forbidden.add(plural);

@@ -32,10 +32,12 @@ export function stepToStartOver(view: View, operation: Operation): Step | undefi
   const replaced = view.members.find(
     (one) => isUnformedSeed(view, one, operation) && !founders.includes(one),
   );
-  if (replaced !== undefined) return stepToDiscard(view, replaced, operation.reason);
+  if (replaced !== undefined) return stepToDiscard(replaced, operation.reason);
   const count = foundersOf(founders[0]?.member).length;
   const { type, run, runUid, runCreatedAt, survivor, isLossless, isPreparing } = operation;
-  const lost = founders.filter((one) => isUnrecoverable(view, one) || (count > 1 && !isUsable(one.volume)));
+  const lost = founders.filter(
+    (one) => isUnrecoverable(view, one) || (!isUsable(one.volume) && (count > 1 || one.volume !== undefined)),
+  );
   const isLost = count > 0 && isPreparing !== true && founders.length - lost.length < quorumOf(count);
   const isRunning =
     founders.filter(({ pod }) => pod?.isIdle === false && !pod.isRestoring).length >= quorumOf(count);
@@ -53,16 +55,11 @@ export function stepToStartOver(view: View, operation: Operation): Step | undefi
   });
 }
 
-/** The PVC goes first, because only the Pod shows whether the member has run. Nothing waits for the Pod to terminate. */
-function stepToDiscard(view: View, one: MemberView, why: string): Step {
-  const { name, pod, volume } = one;
-  const hasNeverRun =
-    pod !== undefined &&
-    (pod.isIdle === true || pod.isRestoring === true) &&
-    pod.exit === undefined &&
-    pod.restarts === 0;
+/** Deletes a founder. Nothing waits for its Pod to terminate. */
+function stepToDiscard({ name, pod, volume }: MemberView, why: string): Step {
   if (isUsable(volume)) {
-    const isEmpty = volume.bound === undefined || (hasNeverRun && !isStuck(view, one));
+    // A Pod shows nothing about earlier ones, but a restore fails only on a volume that has no data yet.
+    const isEmpty = volume.bound === undefined || pod?.restoreError !== undefined;
     return act(
       isEmpty
         ? { kind: "DeleteVolume", name: volume.name, why }

@@ -13,14 +13,15 @@ import { needsCurrentLogin } from "../../../model/restore-login.ts";
 import { isRecreated, isSuperseded } from "../../../model/restore-order.ts";
 import { hasEnded, type Restore } from "../../../model/snapshot-objects.ts";
 import { chooseSurvivor, positionsOf } from "../../../model/survivor.ts";
+import { isUsable } from "../../../model/volumes.ts";
 import { originOfRestore } from "../../../render/restore-source.ts";
 import { lockoutOf, stepToRootPassword } from "../../accounts/decide/auth.ts";
 import { stepToFormCluster } from "../../bootstrap/decide/forming.ts";
 import { isDiscardedSeedPod, stepToStartOver } from "../../bootstrap/decide/lost-seed.ts";
 import { act, begin, type Step, wait } from "../../decide/decision.ts";
-import { byAge, compare, type MemberView, type View } from "../../decide/view.ts";
+import { byAge, compare, findMember, type MemberView, type View } from "../../decide/view.ts";
 import { memberSpecOf, stepToCleanUpMember, stepToDeletePodAndVolume } from "../../members/decide/joining.ts";
-import { candidatesOf, stepToSecureSurvivor, stepToStop, survivorTimeoutMs } from "./survivor.ts";
+import { candidatesOf, reject, stepToSecureSurvivor, stepToStop, survivorTimeoutMs } from "./survivor.ts";
 
 /**
  * Recovers the cluster ID from orphaned members after the EtcdLikeCluster is recreated. If a restore was interrupted,
@@ -91,7 +92,13 @@ export function stepToRestore(view: View, newName: string): Step | undefined {
   }
   const ageMs = view.observation.nowMs - Date.parse(restore.metadata.creationTimestamp ?? "");
   if (!chosen.isFinal && ageMs < survivorTimeoutMs) return undefined;
-  return { kind: "RejectRestore", name, uid, message: chosen.message };
+  // A rejection replaces status.lastRestore, from which the previous EtcdLikeRestore must first get its result.
+  const { cluster, restores, nowMs } = view.observation;
+  const { uid: lastUid, completedAt = "" } = cluster.status?.lastRestore ?? {};
+  const isUnreported = restores.some(({ metadata, status }) => metadata.uid === lastUid && !hasEnded(status));
+  return isUnreported && isWithin(survivorTimeoutMs, completedAt, nowMs)
+    ? undefined
+    : reject(restore, chosen.message);
 }
 
 /** Returns the oldest unfinished restore, once its source is verified. A blocked restore may wait forever, so it is skipped. */
@@ -133,6 +140,10 @@ export function stepOfRestore(view: View, operation: Operation): Step {
   const restore = observation.restores.find(({ metadata }) => metadata.uid === operation.runUid);
   const isDeleted = restore === undefined || restore.metadata.deletionTimestamp !== undefined;
   if (isDeleted && !isFormed) return stepToRollBackRestore(view, operation, seed);
+  const isSurvivorLost =
+    operation.survivor !== undefined && !isUsable(findMember(view, operation.survivor)?.volume);
+  if (restore !== undefined && !isFormed && isSurvivorLost && seed?.pod?.isIdle !== false)
+    return reject(restore, `the volume of ${operation.survivor} was lost`);
   const lost = isFormed ? undefined : stepToStartOver(view, operation);
   if (lost !== undefined) return lost;
   if (seed?.member === undefined) {
@@ -140,12 +151,7 @@ export function stepOfRestore(view: View, operation: Operation): Step {
     const found = originOfRestore(restore, observation, operation.survivor);
     // The snapshot was deleted after its verification. Waiting for it would keep the members from being healed.
     if (!found.ok && !found.isFinal && restore.spec.snapshotRef !== undefined)
-      return {
-        kind: "RejectRestore",
-        name: restore.metadata.name,
-        uid: restore.metadata.uid,
-        message: found.message,
-      };
+      return reject(restore, found.message);
     if (!found.ok) return wait(found.message, found.isFinal ? "RestoreRefused" : "Waiting");
     const { clusterId: _, ...spec } = memberSpecOf(observation, name, 0, "Seed");
     const clusterToken = `${clusterTokenOf(cluster)}-${restore.metadata.uid}`;

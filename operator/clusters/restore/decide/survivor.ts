@@ -59,7 +59,7 @@ export function stepToSecureSurvivor(
       : chosen.message;
     if (nowMs - survivor.sinceMs < survivorTimeoutMs)
       return wait(`waiting for the survivor ${name} to catch up`);
-    return { kind: "RejectRestore", name: restore.metadata.name, uid: restore.metadata.uid, message };
+    return reject(restore, message);
   }
   const voterCount = view.hasQuorum
     ? view.voters.length
@@ -82,6 +82,10 @@ export function stepToStop(
   const pods = old.filter((pod) => !pod.isTerminating).map(({ name, uid }) => ({ name, uid }));
   if (pods.length > 0) return act({ kind: "DeletePods", pods, why, ...options });
   return old[0] && wait(podWaitMessage(old[0], observation.nowMs));
+}
+
+export function reject({ metadata: { name, uid } }: Restore, message: string): Step {
+  return { kind: "RejectRestore", name, uid, message };
 }
 
 /** Says what a completed restore from a survivor may have lost. */

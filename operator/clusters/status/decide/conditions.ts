@@ -282,10 +282,9 @@ function vacancyOf(view: View): string | undefined {
   const { votingMembers = replicas, failedJoins = 0, operation, observedGeneration } = cluster.status ?? {};
   const count = view.hasQuorum ? view.voters.length : votingMembers;
   const { status, reason } = conditionOf(cluster, "Degraded") ?? {};
+  const isRestored = operation?.type === "Restore" && operation.isPreparing !== true;
   const wasComplete =
-    votingMembers >= replicas &&
-    operation?.type !== "Restore" &&
-    observedGeneration === cluster.metadata.generation;
+    votingMembers >= replicas && !isRestored && observedGeneration === cluster.metadata.generation;
   const hasFailed = wasComplete || failedJoins > 0 || (status === "True" && reason !== "CertificateProblem");
   return hasFailed && count < replicas
     ? `the cluster has ${count} of ${replicas} voters until a new member has joined`

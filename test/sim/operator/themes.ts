@@ -1,0 +1,16 @@
+// Some faults only do harm in a rare combination. The multiples of each step draw their events from one such group, so that a few
+// hundred seeds reach it. Mutants name the step of the theme that catches them.
+export const themes = {
+  room: { step: 13, events: /runs out of volumes|replaces members|requests more memory/ },
+  survivor: { step: 17, events: /late kubelets|picks a survivor|is cut off/ },
+  bootstrap: {
+    step: 19,
+    events: /changes the storage|deletes PVCs|deletes Pods|loses|crashes|scales|is cut off/,
+  },
+} as const;
+
+export type Theme = keyof typeof themes;
+
+export function themeOf(seed: number): Theme | undefined {
+  return (Object.keys(themes) as Theme[]).find((name) => seed % themes[name].step === 0);
+}
