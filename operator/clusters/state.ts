@@ -82,6 +82,7 @@ export function podFactOf(pod: Pod): PodFact {
     ...(exit === undefined ? {} : { exit }),
     restarts: container?.restartCount ?? 0,
     ...(args.some((arg) => arg.startsWith("--advertise-client-urls=http://")) ? { isPlaintext: true } : {}),
+    ...(annotationSet[annotations.firstPod] === "true" && { isFirst: true }),
     ...(learnersMax >= 2 ? { allowsTwoLearners: true } : {}),
     ...definedOf({
       createdMs: Date.parse(metadata.creationTimestamp ?? "") || undefined,

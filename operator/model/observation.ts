@@ -190,6 +190,8 @@ export interface PodFact {
   /** The Pod's spec after admission, which is what ResourceQuotas count. */
   readonly spec?: k8s.StoredPod["spec"];
   readonly nodeName?: string;
+  /** Set if no earlier Pod has used the PVC. Only the first members of a cluster record that. */
+  readonly isFirst?: true;
   /** Whether none of the Pod's containers is running. */
   readonly isIdle?: boolean;
   /** Set while the init container restores a backup. */

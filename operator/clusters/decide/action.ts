@@ -63,7 +63,12 @@ export type Action = { readonly why: string } & (
   | { readonly kind: "RecordOnVolume"; readonly name: string; readonly record: VolumeRecord }
   | { readonly kind: "QuarantineVolume"; readonly name: string; readonly reason: string }
   | { readonly kind: "DeleteVolume"; readonly name: string }
-  | { readonly kind: "CreatePod"; readonly member: string; readonly initialClusterState: "new" | "existing" }
+  | {
+      readonly kind: "CreatePod";
+      readonly member: string;
+      readonly initialClusterState: "new" | "existing";
+      readonly isFirst?: boolean;
+    }
   | {
       readonly kind: "UpdatePod";
       readonly name: string;

@@ -39,7 +39,7 @@ export async function actOnMembers(
       return remove(client, at(kinds.member, action.name));
     }
     case "CreatePod":
-      return createPod(client, observation, action.member, action.initialClusterState);
+      return createPod(client, observation, action);
     case "UpdatePod": {
       const { role, clusterUid, initialCluster, initialClusterState } = action;
       const labelSet = definedOf({ [labels.role]: role, [labels.clusterUid]: clusterUid });

@@ -1,5 +1,6 @@
 // Creates member Pods. They depend on spec.template, so only the API server can tell whether they are valid.
 
+import { annotations } from "../../api/group.ts";
 import { ApiError, fieldManager, isStatus, type KubeClient } from "../../kube/client.ts";
 import { kinds, resourcePath } from "../../kube/objects.ts";
 import { rejectionOf } from "../../kube/rejection.ts";
@@ -11,6 +12,7 @@ import { ownerRefTo } from "../../model/owner.ts";
 import { fitsQuotas } from "../../model/quota-headroom.ts";
 import { createdByReleaseOf, firstRelease, supports } from "../../model/releases.ts";
 import { podLabels, podOf } from "../../render/pod.ts";
+import type { ActionOf } from "../decide/action-table.ts";
 import { create, findAndRelabel, type Outcome } from "../requests.ts";
 import { listIfAllowed } from "./capacity.ts";
 
@@ -18,11 +20,12 @@ import { listIfAllowed } from "./capacity.ts";
 export async function createPod(
   client: KubeClient,
   observation: Observation,
-  name: string,
-  initialClusterState: "new" | "existing",
+  { member: name, initialClusterState, isFirst }: ActionOf<"CreatePod">,
 ): Promise<Outcome> {
   const { namespace } = observation.cluster.metadata;
-  const pod = await podWithRequestsOf(client, observation, name, initialClusterState);
+  const { metadata, ...rest } = await podWithRequestsOf(client, observation, name, initialClusterState);
+  const annotationSet = { ...metadata.annotations, ...(isFirst && { [annotations.firstPod]: "true" }) };
+  const pod = { ...rest, metadata: { ...metadata, annotations: annotationSet } };
   const other = initialClusterState === "new" ? await findOtherPod(client, observation, name) : undefined;
   if (other !== undefined) return { kind: "NotYet", message: `Pod ${other} already exists` };
   try {

@@ -18,6 +18,8 @@ interface Projected {
 }
 
 export class Certificates {
+  /** The CA Secrets that were rewritten because they were damaged. */
+  readonly #replacedCas = new Set<string>();
   readonly #api: MemoryApi;
   /** Keyed by Pod UID and plane. */
   readonly #files = new Map<string, Projected>();
@@ -63,6 +65,9 @@ export class Certificates {
     for (const pod of running) this.mount(pod, nowMs);
     for (const { metadata } of this.#api.all("secrets"))
       if (!this.#uids.has(metadata.name)) this.#uids.set(metadata.name, metadata.uid);
+    for (const secret of this.#api.all("secrets"))
+      if (secret.metadata.name.endsWith("-ca") && secretFactOf(secret as Secret).isReplacement)
+        this.#replacedCas.add(secret.metadata.name);
     if (nowMs < this.skipTrustChecksUntilMs) return;
     const of = (plane: string) =>
       running.flatMap((pod) => this.#files.get(`${pod.metadata.uid} ${plane}`)?.fact ?? []);
@@ -77,8 +82,8 @@ export class Certificates {
   }
 
   #connect(plane: string, one: SecretFact, other: SecretFact, nowMs: number): void {
-    if (this.#wasDeleted(`c-${plane}-ca`) && (this.#isCutOff(one, other) || this.#isCutOff(other, one)))
-      return;
+    const isCaLost = this.#wasDeleted(`c-${plane}-ca`) || this.#replacedCas.has(`c-${plane}-ca`);
+    if (isCaLost && (this.#isCutOff(one, other) || this.#isCutOff(other, one))) return;
     mustTrust(one, other, nowMs);
     mustTrust(other, one, nowMs);
   }

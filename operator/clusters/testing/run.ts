@@ -18,6 +18,7 @@ import type { ClusterState, Pvc } from "../state.ts";
 import { type Secret, textOf } from "../tls/secrets.ts";
 import { cachingPki } from "./caching-pki.ts";
 import type { CrashPoint } from "./crash-points.ts";
+import { checkFounderDeletion, checkPodDeletion } from "./deletions.ts";
 import { hasMissingClass } from "./kubelet.ts";
 import type { StoredObject } from "./memory-api.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
@@ -120,10 +121,10 @@ export class Run {
         const isDeleted = metadata.deletionTimestamp !== undefined;
         const isDiscarded =
           status?.operation?.type === "Restore" || status?.clusterId === undefined || isDeleted;
-        sim.checkPodDeletion(name, isDiscarded ? "Discard" : spec.replicas === 0 ? "Hibernate" : "None");
+        checkPodDeletion(sim, name, isDiscarded ? "Discard" : spec.replicas === 0 ? "Hibernate" : "None");
       }
       if (request.method === "DELETE" && request.path.includes("/etcdlikemembers/"))
-        sim.checkFounderDeletion(name);
+        checkFounderDeletion(sim, name);
       if (request.method === "DELETE" && request.path.includes("/persistentvolumeclaims/")) {
         if (sim.api.get("persistentvolumeclaims", name) !== undefined) sim.checkVolumeDeletion(name);
       }

@@ -11,7 +11,7 @@ import { volumeNameOf } from "../../model/names.ts";
 import type { MemberList, MemberListEntry } from "../../model/observation.ts";
 import { Accounts } from "./accounts.ts";
 import { Certificates } from "./certificates.ts";
-import { containerOf, foundersOf, isFirst, peerUrlOf, pvcNameOf, variableOf } from "./kubelet.ts";
+import { containerOf, foundersOf, isFirst, peerUrlOf, variableOf } from "./kubelet.ts";
 import {
   catchUpTicks,
   type Disk,
@@ -304,21 +304,6 @@ export class SimulatedCluster
 
   // ---- Safety invariants, checked before a change to Pods or PVCs ----
 
-  /** Checks that the Pod holds no needed data, and that the cluster stays writable without it unless it is meant to stop. */
-  checkPodDeletion(name: string, purpose: "Hibernate" | "Discard" | "None"): void {
-    const pod = this.api.get("pods", name);
-    const voter = this.voters.find((entry) => entry.name === name);
-    if (pod === undefined || pod.metadata.deletionTimestamp !== undefined) return;
-    if (voter === undefined || purpose === "Discard") return;
-    const isDeleted = this.api.get("persistentvolumeclaims", pvcNameOf(pod))?.metadata.deletionTimestamp;
-    const disk = this.diskOf(name);
-    const copies = this.voters.filter((entry) => this.hasLastingCopy(entry)).length;
-    if (isDeleted !== undefined && disk !== undefined && hasData(disk) && copies <= this.voters.length / 2)
-      throw new Violation(`deleting ${name} deletes its PVC, and leaves ${copies} lasting copies`);
-    if (purpose === "None" && this.voters.length > 1 && this.runs(voter.id) && this.tolerance === 0)
-      throw new Violation(`deleting ${name} loses the quorum`);
-  }
-
   /** Checks that all old members have stopped before a Pod bootstraps another cluster. */
   checkPodCreation(pod: StoredObject): void {
     const isAbandoned = (one: StoredObject) => isFirst(one) && one.metadata.deletionTimestamp !== undefined;
@@ -327,15 +312,6 @@ export class SimulatedCluster
     if (isFirst(pod) && this.#formations > 0 && other !== undefined) {
       throw new Violation(`${pod.metadata.name} is to form a cluster while ${other.metadata.name} may run`);
     }
-  }
-
-  /** Checks that the garbage collector does not delete the PVC of a founder that may have acknowledged a write. */
-  checkFounderDeletion(name: string): void {
-    const pvc = this.api.get("persistentvolumeclaims", volumeNameOf(name));
-    const isOwned = pvc?.metadata.ownerReferences?.[0]?.name === name && !pvc.metadata.deletionTimestamp;
-    const disk = this.diskOf(name);
-    if (isOwned && disk?.writes !== undefined && hasData(disk))
-      throw new Violation(`volume ${pvc.metadata.name} is deleted with a founder that has served`);
   }
 
   checkVolumeDeletion(name: string): void {

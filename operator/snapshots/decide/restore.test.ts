@@ -278,7 +278,7 @@ test("a restore from a survivor requires an existing member, and creates the fir
     bumpRevision: 1_000,
   });
   const rejected = next(["c-1"]);
-  assert.ok(rejected.kind === "Wait" && rejected.reason === "RestoreRefused");
+  assert.ok(rejected.kind === "RejectRestore" && /volume of c-1 was lost/.test(rejected.message));
 });
 
 test("reads the volumes of unreachable members before a survivor is chosen", () => {

@@ -62,8 +62,8 @@ export class Truth {
     const isStopping = operation?.type === "Restore" && operation.isPreparing !== true;
     if (isStopping) this.#complete = "";
     if (run.condition("Available")?.status !== "True" || isStopping) return;
-    if (sim.voters.length >= spec.replicas) this.#complete = key;
-    else if (this.#complete === key && degraded?.status !== "True")
+    if (sim.voters.length >= spec.replicas && operation === undefined) this.#complete = key;
+    if (sim.voters.length < spec.replicas && this.#complete === key && degraded?.status !== "True")
       fail(`${sim.voters.length} voters are left`);
     const pods = sim.voters.flatMap(({ name }) => sim.api.get("pods", name) ?? []);
     for (const [node, { length }] of Map.groupBy(pods, nodeNameOf)) {

@@ -104,10 +104,12 @@ export function stepToFormCluster(
     ({ name, volume }) =>
       !isFormed && mayCreateVolumes && !volume && { kind: "CreateVolume", member: name, why },
   );
+  const { type, isPreparing } = view.observation.cluster.status?.operation ?? {};
+  const isFirst = type === "Bootstrap" && isPreparing === true;
   const initialClusterState = isFormed ? "existing" : "new";
   const pods = forAll(({ name, pod, volume }) => {
     if (pod === undefined)
-      return isUsable(volume) && { kind: "CreatePod", member: name, initialClusterState, why };
+      return isUsable(volume) && { kind: "CreatePod", member: name, initialClusterState, isFirst, why };
     const hasFailed = pod.phase === "Failed" && !pod.isTerminating && (!isFormed || isUsable(volume));
     return (
       hasFailed && { kind: "DeletePod", name, uid: pod.uid, why: "its Pod terminated with phase Failed" }

@@ -58,8 +58,10 @@ export function stepToStartOver(view: View, operation: Operation): Step | undefi
 /** Deletes a founder. Nothing waits for its Pod to terminate. */
 function stepToDiscard({ name, pod, volume }: MemberView, why: string): Step {
   if (isUsable(volume)) {
-    // A Pod shows nothing about earlier ones, but a restore fails only on a volume that has no data yet.
-    const isEmpty = volume.bound === undefined || pod?.restoreError !== undefined;
+    const cannotStart = pod?.problem !== undefined || pod?.nodeName === undefined;
+    const hasNeverRun = pod?.isFirst === true && cannotStart && pod.exit === undefined && pod.restarts === 0;
+    // A restore fails only on a volume that has no data yet.
+    const isEmpty = volume.bound === undefined || hasNeverRun || pod?.restoreError !== undefined;
     return act(
       isEmpty
         ? { kind: "DeleteVolume", name: volume.name, why }
@@ -93,7 +95,7 @@ function isUnrecoverable(view: View, seed: MemberView): boolean {
   const { member } = seed;
   const ageMs = view.observation.nowMs - Date.parse(member?.metadata.creationTimestamp ?? "");
   if (ageMs <= seedAgeMsMin) return false;
-  if (needsReplacement(seed)) return true;
+  if (needsReplacement(seed) || seed.exitReason === "CLUSTER_MISMATCH") return true;
   // If the Pod also mounts a PVC to restore from, that PVC may be the cause, and would block a new member too.
   const origin = member?.spec.restoreFrom;
   if (origin?.survivor !== undefined || origin?.source?.pvc !== undefined) return false;

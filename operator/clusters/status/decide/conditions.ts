@@ -15,6 +15,7 @@ import type { Step } from "../../decide/decision.ts";
 import { adviceOn, isRestartPlanned, isStarting, isStopping, outageOf } from "../../decide/outage.ts";
 import { rejectionOfStep } from "../../decide/rejected-steps.ts";
 import {
+  findMember,
   hasLeft,
   isHealthyVoter,
   isLosingVolume,
@@ -279,12 +280,16 @@ function degradedOf(view: View, { problems }: CertificatesReport): ClusterCondit
 function vacancyOf(view: View): string | undefined {
   const { cluster } = view.observation;
   const { replicas } = cluster.spec;
-  const { votingMembers = replicas, failedJoins = 0, operation, observedGeneration } = cluster.status ?? {};
+  if (cluster.status?.votingMembers === undefined || migrationOf(cluster) !== undefined) return undefined;
+  const { votingMembers, failedJoins = 0, operation, observedGeneration } = cluster.status;
   const count = view.hasQuorum ? view.voters.length : votingMembers;
   const { status, reason } = conditionOf(cluster, "Degraded") ?? {};
-  const isRestored = operation?.type === "Restore" && operation.isPreparing !== true;
+  const isPlanned =
+    operation?.type === "Restore"
+      ? !operation.isPreparing
+      : isVoter(findMember(view, operation?.replacement));
   const wasComplete =
-    votingMembers >= replicas && !isRestored && observedGeneration === cluster.metadata.generation;
+    votingMembers >= replicas && !isPlanned && observedGeneration === cluster.metadata.generation;
   const hasFailed = wasComplete || failedJoins > 0 || (status === "True" && reason !== "CertificateProblem");
   return hasFailed && count < replicas
     ? `the cluster has ${count} of ${replicas} voters until a new member has joined`
