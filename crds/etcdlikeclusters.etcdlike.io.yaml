@@ -2195,6 +2195,9 @@ spec:
                     isLossless:
                       type: boolean
                       description: True if the survivor served with a quorum when it was chosen. The restore then keeps every acknowledged write, or is rejected.
+                    isSecured:
+                      type: boolean
+                      description: True once the survivor has every acknowledged write, and no write can commit without it.
                     startedAt:
                       type: string
                       format: date-time

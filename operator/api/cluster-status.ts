@@ -100,6 +100,12 @@ const operation = object(
           "True if the survivor served with a quorum when it was chosen. The restore then keeps every acknowledged write, or is rejected.",
       }),
     ),
+    isSecured: optional(
+      boolean({
+        description:
+          "True once the survivor has every acknowledged write, and no write can commit without it.",
+      }),
+    ),
     startedAt: dateTime(
       "Time when the operation was recorded, before its first step. It moves forward by the length of a " +
         "hibernation, an outage or a pause that interrupts a change of members.",

@@ -23,8 +23,8 @@ export const takeoverRevision = 19;
 export const createdByRevision = 22;
 /** The first CRD schema revision with status.interruptedAt. */
 export const interruptionRevision = 22;
-/** The first CRD schema revision with status.operation.makesRoom. It is also required for bootstrapping in one wave. */
-export const makesRoomRevision = 23;
+/** The first CRD schema revision with status.operation.makesRoom and isSecured. A bootstrap in one wave requires it too. */
+export const operationFlagsRevision = 23;
 export const schemaRevisionAnnotation = `${group}/schema-revision`;
 
 /** Kind, plural and short name of every custom resource. */

@@ -56,6 +56,18 @@ test("stops no member if a node lacks a volume, although another node is full", 
   assert.match(run.condition("Progressing")?.message ?? "", /Insufficient cpu.*provide volumes/);
 });
 
+test("a member that crashes while it waits to be moved keeps its vote", async () => {
+  const { run, nodes } = await fullCluster();
+  nodes.all = [...nodes.all.map(({ name }) => ({ name })), { name: "full", slots: 0 }];
+  nodes.isStorageExhausted = true;
+  run.set({ storage: { storageClassName: "local" } });
+  await run.runFor(150);
+  const { member = "" } = run.cluster().status?.operation ?? {};
+  run.sim.kill(member);
+  run.sim.pods.silentUntilMs.set(run.sim.api.get("pods", member)?.metadata.uid ?? "", run.sim.nowMs + 60_000);
+  assert.deepEqual(await lowestIn(run, 2), [0, 3]);
+});
+
 test("without access to Nodes it waits, and the remedy that it names works", async () => {
   const { run, old } = await fullCluster("nodes");
   run.sim.api.delete("etcdlikemembers", old);

@@ -48,6 +48,15 @@ test("is rejected, and the members return, if the survivor fails while the other
   assert.equal(sim.restorations, 0);
 });
 
+test("is rejected if someone deletes the survivor's Pod while late kubelets keep a quorum running", async () => {
+  const { run, sim, member, result } = await withLateKubelets({});
+  await run.restore("again", { survivor: { member } });
+  await run.until(() => sim.pods.all.some(({ metadata }) => metadata.deletionTimestamp !== undefined));
+  for (const name of sim.podNames()) sim.api.delete("pods", name);
+  await run.until(() => result() !== undefined);
+  assert.deepEqual([sim.restorations, result()?.refusal !== undefined], [0, true]);
+});
+
 test("says what may be lost if the survivor had no quorum", async () => {
   const { run, sim, member, result } = await withLateKubelets({});
   for (const name of sim.podNames()) if (name !== member) sim.damage(name);
@@ -55,6 +64,6 @@ test("says what may be lost if the survivor had no quorum", async () => {
   await run.until(() => result() !== undefined);
   assert.match(
     result()?.warning ?? "",
-    new RegExp(`^${member} was not in a quorum.*acknowledged without it`),
+    new RegExp(`^${member} was not known to be in a quorum.*acknowledged without it`),
   );
 });

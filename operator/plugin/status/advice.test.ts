@@ -118,6 +118,18 @@ test("the status command suggests force-deleting a Pod during a restore only aft
   assert.doesNotMatch(text, /Wait for the restore/);
 });
 
+test("the status command names the node that holds a quorum, and the command that moves a member", async () => {
+  const run = new Run({ spec: {} });
+  run.sim.pods.nodes.all.pop();
+  await run.until(() => run.isReady());
+  const { summary, text } = statusIn(run);
+  assert.deepEqual(summary, ["Healthy", "Notice QuorumOnOneNode"]);
+  assert.match(
+    text,
+    /1 more may fail, but not every node.*loss of node node-a.*kubectl delete elm c-\d-\w+ -n default/s,
+  );
+});
+
 test("the status command does not suggest adopting quarantined PVCs", () => {
   const textWith = (...volumes: readonly (readonly [string, boolean])[]) => {
     const observation = observationOf({ members: [], volumes: ["a"], status: { clusterId: undefined } });

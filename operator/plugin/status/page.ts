@@ -113,6 +113,7 @@ export function pageLines(page: StatusPage, nowMs: number): readonly string[] {
       nowMs,
     ),
   ];
+  const caveat = page.problems.some(({ code }) => code === "QuorumOnOneNode") ? ", but not every node" : "";
   const summary = tableLines([
     ["Cluster:", `${page.namespace}/${page.name}`],
     ["State:", page.state],
@@ -122,7 +123,10 @@ export function pageLines(page: StatusPage, nowMs: number): readonly string[] {
         ? undefined
         : `etcdlike ${page.release}, compatible with etcd ${page.etcdVersion}`,
     ],
-    ["Voters:", healthy && `${healthy} healthy, ${needed} needed for quorum, ${spare} more may fail`],
+    [
+      "Voters:",
+      healthy && `${healthy} healthy, ${needed} needed for quorum, ${spare} more may fail${caveat}`,
+    ],
     ["Operator:", page.activity],
     ...(migration === null ? [] : [["Migration:", migrationText(migration, nowMs)]]),
     [

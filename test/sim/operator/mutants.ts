@@ -98,17 +98,13 @@ const guessingMutants: readonly Mutant[] = [
     name: "a restore stops the survivor together with the other members",
     breaks: "rule 1: the restore of a serving cluster",
     seedStep: themes.survivor.step,
-    ...edit(
-      "restore/decide/survivor",
-      "return stepToStop(view, first, why, { keepsQuorum: true });",
-      "return undefined;",
-    ),
+    ...edit("restore/decide/survivor", "stepToStop(view, first, why, { keepsQuorum: true });", "undefined;"),
   },
   {
     name: "a restore without a quorum does not say what it may lose",
     breaks: "rule 3: the restore loses",
     seedStep: themes.survivor.step,
-    ...edit("restore/decide/survivor", "survivor === undefined || isLossless === true", "true"),
+    ...edit("restore/decide/survivor", "survivor === undefined || isSecured === true", "true"),
   },
   {
     name: "any full node shows that a healthy member is in the way",

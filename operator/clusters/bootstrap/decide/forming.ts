@@ -5,7 +5,7 @@
 // founders get PVCs only before the first Pod exists, and no client is routed to them until all have the state "existing".
 
 import type { Operation } from "../../../api/cluster-status.ts";
-import { makesRoomRevision } from "../../../api/group.ts";
+import { operationFlagsRevision } from "../../../api/group.ts";
 import { must } from "../../../lib/assert.ts";
 import { definedOf } from "../../../model/defined.ts";
 import { foundersOf, peerUrlOf } from "../../../model/names.ts";
@@ -55,12 +55,12 @@ export function stepOfBootstrap(view: View, operation: Operation): Step {
 /** Creates the EtcdLikeMembers. The first one that exists fixes the names of the others. */
 function stepToCreateFounders(view: View, operation: Operation): Step | undefined {
   const { observation } = view;
-  const { cluster, finalizedMemberNames, crdRevision = makesRoomRevision } = observation;
+  const { cluster, finalizedMemberNames, crdRevision = operationFlagsRevision } = observation;
   const [first] = foundersIn(view, operation);
   const found = originOf(observation);
   if (!found.ok) return first === undefined ? wait(found.message, "RestoreRefused") : undefined;
   const isWave =
-    found.origin === undefined && operation.isPreparing === true && crdRevision >= makesRoomRevision;
+    found.origin === undefined && operation.isPreparing === true && crdRevision >= operationFlagsRevision;
   const names =
     first !== undefined
       ? foundersOf(first.member)

@@ -34,7 +34,7 @@ export function stepToStartOver(view: View, operation: Operation): Step | undefi
   );
   if (replaced !== undefined) return stepToDiscard(replaced, operation.reason);
   const count = foundersOf(founders[0]?.member).length;
-  const { type, run, runUid, runCreatedAt, survivor, isLossless, isPreparing } = operation;
+  const { type, run, runUid, runCreatedAt, survivor, isLossless, isSecured, isPreparing } = operation;
   const lost = founders.filter(
     (one) => isUnrecoverable(view, one) || (!isUsable(one.volume) && (count > 1 || one.volume !== undefined)),
   );
@@ -49,7 +49,7 @@ export function stepToStartOver(view: View, operation: Operation): Step | undefi
   return begin(view.observation, {
     type,
     member: newName(view, 0),
-    ...definedOf({ run, runUid, runCreatedAt, survivor, isLossless }),
+    ...definedOf({ run, runUid, runCreatedAt, survivor, isLossless, isSecured }),
     ...(type === "Bootstrap" && { isPreparing: true }),
     reason: `starting over, because ${cause} before the cluster was formed`,
   });

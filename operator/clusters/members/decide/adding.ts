@@ -2,7 +2,7 @@
 // wanted and can still succeed, so that nothing waits for the deadline of an obsolete operation.
 
 import type { Operation } from "../../../api/cluster-status.ts";
-import { makesRoomRevision } from "../../../api/group.ts";
+import { operationFlagsRevision } from "../../../api/group.ts";
 import { must } from "../../../lib/assert.ts";
 import { isWithin, secondTime } from "../../../lib/time.ts";
 import { isOverdue } from "../../../model/time-limits.ts";
@@ -186,8 +186,9 @@ function stepToRemoveFirst(
 ): Step | undefined {
   if (mayServe(old) || !mayRemove(view, old)) return undefined;
   // A successor would have the same image and resources, so a member that fails for those keeps its place and its data.
-  // So does one whose new Pod may be about to serve.
-  const mayRecover = isStarting(view, old) || (old.problem !== undefined && !isTiedToNode(old));
+  // So does one whose new Pod may be about to serve, or that went down only briefly while it was being moved.
+  const isBriefly = old.health !== "Failed" && reasonToReplace(view, old) === undefined;
+  const mayRecover = isBriefly || isStarting(view, old) || (old.problem !== undefined && !isTiedToNode(old));
   const isBeyondRepair = needsReplacement(old) || hasLostVolume(old);
   const isBlocking =
     joiner !== undefined &&
@@ -228,9 +229,10 @@ function stepToMakeRoom(
 }
 
 function mayMakeRoom(view: View, old: MemberView, joiner: MemberView): boolean {
-  const { cluster, crdRevision = makesRoomRevision } = view.observation;
+  const { cluster, crdRevision = operationFlagsRevision } = view.observation;
   const isFull = view.healthyVoters >= Math.max(3, view.voters.length, cluster.spec.replicas);
-  const mayRetry = (cluster.status?.failedJoins ?? 0) < failuresMax.late && crdRevision >= makesRoomRevision;
+  const mayRetry =
+    (cluster.status?.failedJoins ?? 0) < failuresMax.late && crdRevision >= operationFlagsRevision;
   return isFull && mayRetry && mayRemove(view, old) && holdsRoomOf(view, old, joiner);
 }
 

@@ -173,10 +173,10 @@ export function stepOfRestore(view: View, operation: Operation): Step {
     const old = pods.filter((pod) => pod.name !== name && !isDiscardedSeedPod(pod));
     const password = seed.pod === undefined ? stepToRootPassword(view) : undefined;
     if (password !== undefined) return password;
-    const checks = old.some((pod) => !pod.isTerminating)
-      ? (stepBeforeStopping(view, restore, seed) ?? stepToSecureSurvivor(view, operation, restore, old))
-      : undefined;
-    const stopping = checks ?? stepToStop(view, old, why);
+    const stopping =
+      (old.some((pod) => !pod.isTerminating) ? stepBeforeStopping(view, restore, seed) : undefined) ??
+      (seed.pod === undefined ? stepToSecureSurvivor(view, operation, restore, old) : undefined) ??
+      stepToStop(view, old, why);
     if (stopping !== undefined) return stopping;
   }
   const forming = stepToFormCluster(view, [seed], { isFormed, mayCreateVolumes: true, why });

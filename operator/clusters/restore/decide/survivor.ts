@@ -4,6 +4,7 @@
 // survivor has served a linearizable read, which shows that it has the earlier writes too.
 
 import type { Operation } from "../../../api/cluster-status.ts";
+import { operationFlagsRevision } from "../../../api/group.ts";
 import type { PodFact } from "../../../model/observation.ts";
 import { quorumOf } from "../../../model/quorum.ts";
 import type { Restore } from "../../../model/snapshot-objects.ts";
@@ -44,13 +45,15 @@ export function stepToSecureSurvivor(
   restore: Restore,
   old: readonly PodFact[],
 ): Step | undefined {
-  const { survivor: name, isLossless, reason: why } = operation;
+  const { survivor: name, isLossless, isSecured, reason: why } = operation;
   const survivor = findMember(view, name);
   if (survivor === undefined || restore.spec.survivor === undefined) return undefined;
-  const { cluster, nowMs } = view.observation;
+  const { cluster, nowMs, crdRevision = operationFlagsRevision } = view.observation;
   const candidates = candidatesOf(view, restore);
   const isCurrent = (one: MemberView) => candidates.some((each) => each.name === one.name && each.isCurrent);
   if (!isCurrent(survivor) || survivor.pod?.isTerminating !== false) {
+    if (isSecured === true || (isLossless !== true && old.every((pod) => pod.isTerminating)))
+      return undefined;
     // The quorum may have returned or been lost since the survivor was chosen.
     const chosen = chooseSurvivor({ ...restore.spec.survivor, member: survivor.name }, candidates);
     if (chosen.ok && isLossless !== true) return undefined;
@@ -69,7 +72,9 @@ export function stepToSecureSurvivor(
     .toSorted((a, b) => Number(b.isLeader) - Number(a.isLeader))
     .slice(0, Math.max(0, quorumOf(voterCount) - 1 - view.sources.filter(isVoter).length));
   const first = old.filter((pod) => ![survivor, ...partners].some((one) => one.name === pod.name));
-  return stepToStop(view, first, why, { keepsQuorum: true });
+  const stopping = stepToStop(view, first, why, { keepsQuorum: true });
+  if (stopping !== undefined || isSecured === true || crdRevision < operationFlagsRevision) return stopping;
+  return { kind: "UpdateOperation", operation: { ...operation, isSecured: true } };
 }
 
 /** Deletes the Pods, and waits until they are gone. A member that still runs could acknowledge writes, so there is no timeout. */
@@ -89,9 +94,9 @@ export function reject({ metadata: { name, uid } }: Restore, message: string): S
 }
 
 /** Says what a completed restore from a survivor may have lost. */
-export function lossWarningOf({ survivor, isLossless }: Operation): string | undefined {
-  if (survivor === undefined || isLossless === true) return undefined;
-  return `${survivor} was not in a quorum when it was chosen, so any write that other members acknowledged without it is lost. Their PVCs are kept`;
+export function lossWarningOf({ survivor, isSecured }: Operation): string | undefined {
+  if (survivor === undefined || isSecured === true) return undefined;
+  return `${survivor} was not known to be in a quorum when it stopped, so any write that other members acknowledged without it is lost. Their PVCs are kept`;
 }
 
 /** Returns the message for a Pod that blocks a restore. It suggests a forced deletion 30 s after the grace period. */
