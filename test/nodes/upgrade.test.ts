@@ -104,7 +104,7 @@ for (const released of isFull ? releases : releases.slice(-1)) {
     await applyObjects(firstCluster({ storage: { size: "1Gi", reclaimPolicy: "Delete" } }));
     const hasArchive = supports(version, "archive");
     const hasArchiveJob = version === "0.2.0";
-    const until = (wanted: string) => untilOperator(t, wanted, "SpecPlausible");
+    const until = (wanted: string) => untilOperator(t, wanted, "SurvivesZoneLoss");
     await until(version);
     if (hasArchive) {
       const minio = await startMinio(gatewayOf("ipv4"));
