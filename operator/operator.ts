@@ -2,27 +2,19 @@
 
 import { randomBytes, randomUUID } from "node:crypto";
 import { hostname } from "node:os";
-import { labels } from "./api/group.ts";
-import { AuthCaches } from "./auth-caches.ts";
-import { accountKinds, CrdRevision, problemOfCrds } from "./clusters/crds.ts";
+import { type Caches, createCaches } from "./caches.ts";
+import { CrdRevision, problemOfCrds } from "./clusters/crds.ts";
 import { ReconcileMemory } from "./clusters/memory.ts";
-import {
-  clusterKeyOf,
-  isFoundByLabel,
-  ownedKinds,
-  readCaches,
-  readFresh,
-  readRemainingObjects,
-} from "./clusters/readers.ts";
+import { readCaches, readFresh, readRemainingObjects } from "./clusters/readers.ts";
 import { type ReconcilePorts, reconcile } from "./clusters/reconcile.ts";
 import { SecretReader } from "./clusters/secret-reader.ts";
 import type { ApiAccess } from "./kube/access.ts";
 import type { KubeClient } from "./kube/client.ts";
-import { type KubeObject, kinds, type Resource, resourcePath } from "./kube/objects.ts";
+import { kinds } from "./kube/objects.ts";
 import { createTransport } from "./kube/transport.ts";
 import { pause } from "./lib/clock.ts";
 import type { Logger } from "./lib/log.ts";
-import { realClock } from "./lib/real-clock.ts";
+import { realClock as clock } from "./lib/real-clock.ts";
 import { GrpcMembers } from "./member/grpc-members.ts";
 import { fetchPage } from "./member/metrics-page.ts";
 import { objectsOf } from "./model/stored.ts";
@@ -39,13 +31,11 @@ import { EventRecorder } from "./runtime/events.ts";
 import { fencedClient } from "./runtime/fenced-client.ts";
 import { startHttpServer } from "./runtime/http-server.ts";
 import { LeaderElection } from "./runtime/leader-election.ts";
-import { createMetrics } from "./runtime/metrics.ts";
-import { Reflector } from "./runtime/reflector.ts";
+import { createMetrics, type OperatorMetrics } from "./runtime/metrics.ts";
 import { unsyncedRetryMs, type Watched } from "./runtime/watched.ts";
 import { WorkQueue } from "./runtime/work-queue.ts";
-import { type NamespaceCaches, Scope } from "./scope.ts";
+import type { Scope } from "./scope.ts";
 import type { OperatorSettings } from "./settings.ts";
-import { SnapshotController } from "./snapshots/controller.ts";
 
 /** The liveness probe fails if a watch receives no data for this long, far beyond the reflector's own timeout. */
 const watchStallMs = 300_000;
@@ -59,29 +49,9 @@ export async function runOperator(
   log: Logger,
   signal: AbortSignal,
 ): Promise<"stopped" | "lost"> {
-  const clock = realClock;
   const queue = new WorkQueue({ clock, random: Math.random });
-  const clusters = () => objectsOf(scope.accessible, kinds.cluster);
-  const metrics = createMetrics({
-    queueDepth: () => queue.depth,
-    queueAdds: () => queue.adds,
-    queueRetries: () => queue.retries,
-    isLeader: () => election.mayAct,
-    watchSilenceSeconds: () =>
-      Object.fromEntries(scope.all.map(({ name, reflector }) => [name, reflector.silenceMs / 1000])),
-    namespaces: () => scope.namespaces,
-    readyClusters: () => clusters().map(readySeriesOf),
-    certificates: () => clusters().flatMap(certificateSeriesOf),
-  });
-  registerClusterMetrics(metrics.registry, clusters);
-  registerSnapshotMetrics(
-    metrics.registry,
-    () => objectsOf(scope.accessible, kinds.schedule),
-    () => objectsOf(scope.accessible, kinds.snapshot),
-  );
-  registerArchiveMetrics(metrics.registry, clusters, clock);
   let respondedAtMs = clock.nowMs();
-  const client = createTransport(access, {
+  const client: KubeClient = createTransport(access, {
     userAgent: "etcdlike-operator",
     onResponse: (method, code) => {
       if (code > 0) respondedAtMs = clock.nowMs();
@@ -103,30 +73,8 @@ export async function runOperator(
       snapshots.retryNow();
     },
   });
-  const snapshots: SnapshotController = new SnapshotController({
-    client,
-    namespaces: settings.namespaces,
-    clock,
-    random: Math.random,
-    log,
-    clusters,
-    mayReconcile: (namespace) => scope.mayReconcile(namespace),
-  });
-  const cachesIn = (namespace: string | undefined): NamespaceCaches => {
-    const cachesFor = (resources: readonly Resource[]) =>
-      resources.map((resource) => createCache({ client, queue, log, namespace, resource, snapshots }));
-    const snapshotCaches = snapshots.watched.filter((one) => one.namespace === namespace);
-    const paths = accountKinds.map((kind) => resourcePath(kind, { namespace }));
-    return {
-      namespace,
-      watched: [...cachesFor([kinds.cluster, ...ownedKinds, kinds.defrag]), ...snapshotCaches],
-      accounts: new AuthCaches({ client, clock, log, paths, createCaches: () => cachesFor(accountKinds) }),
-      self: namespace === undefined ? undefined : namespaceCacheOf(client, log, namespace),
-    };
-  };
-  const scope: Scope = new Scope(
-    (settings.namespaces.length === 0 ? [undefined] : settings.namespaces).map(cachesIn),
-  );
+  const { scope, snapshots } = createCaches({ client, queue, log }, settings.namespaces);
+  const metrics = metricsOf(queue, scope, election);
 
   const shutdown = new AbortController();
   const end = () => shutdown.abort();
@@ -145,132 +93,107 @@ export async function runOperator(
     ready: { name: "copies", problem: () => scope.problem },
   });
   const reflectorsDone = scope.run({ client, clock, log }, shutdown.signal);
-  const members = new GrpcMembers();
-  let outcome: "stopped" | "lost" = "stopped";
   try {
     await waitForCrds(client, log, shutdown.signal);
-    if (await election.acquire(shutdown.signal)) {
-      log.info("leading", { identity, namespaces: settings.namespaces });
-      const leaseRenewal = election.keep(shutdown.signal).then((how) => {
-        outcome = how;
-        end();
-      });
-      while (!shutdown.signal.aborted && scope.problem !== undefined) await pause(clock, 50, shutdown.signal);
-      const fenced = fencedClient(client, election, clock);
-      const recorder = new EventRecorder({
-        client: fenced,
-        clock,
-        log,
-        component: "etcdlike-operator",
-        instance: identity,
-      });
-      const memberSettings = { ...settings, operator: `${settings.leaseNamespace}/${settings.leaseName}` };
-      const ports: ReconcilePorts = {
-        client: fenced,
-        members,
-        pki: createPki(),
-        // The password has 32 characters, none of which is special in URLs, shells or YAML.
-        generatePassword: () => randomBytes(24).toString("base64url"),
-        secrets: new SecretReader(client, clock),
-        crdRevision: new CrdRevision(client, clock),
-        clock,
-        holder: identity,
-        settings: memberSettings,
-        memory: new ReconcileMemory(),
-        fetchPage,
-        archiveOf: (cluster) => snapshots.archiveOf(cluster),
-        readCached: (namespace, name) =>
-          readCaches(scope.accessible, namespace, name, scope.accountsObstacleOf(namespace)),
-        readFresh: (namespace, name) => readFresh(client, namespace, name),
-        readRemainingObjects: (namespace, name) => readRemainingObjects(client, namespace, name),
-        recordEvent: (cluster, event) => void recorder.recordEvent(kinds.cluster, cluster, event),
-        onAction: ({ metadata: { namespace, name: cluster } }, { kind, why, member }, result) => {
-          metrics.action(kind, result);
-          log.info("action", { namespace, cluster, member, kind, why, result });
-        },
-      };
-      const snapshotsDone = snapshots.run(
-        {
-          client: fenced,
-          settings: memberSettings,
-          fetchPage,
-          recordEvent: (resource, about, event) => void recorder.recordEvent(resource, about, event),
-        },
-        shutdown.signal,
-      );
-      await runController(
-        {
-          queue,
-          workers: settings.workers,
-          clock,
-          log,
-          onReconcile: metrics.reconcile,
-          fieldsOf: (key) => {
-            const [namespace, cluster] = key.split("/");
-            return { namespace, cluster };
-          },
-          reconcile: async (key) => {
-            const [namespace = "", name = ""] = key.split("/");
-            if (scope.mayReconcile(namespace)) return reconcile(ports, namespace, name);
-            // A binding Secret can enqueue a cluster in an unwatched namespace. Such a key is not requeued.
-            const isInScope = settings.namespaces.length === 0 || settings.namespaces.includes(namespace);
-            return isInScope ? unsyncedRetryMs : undefined;
-          },
-        },
-        shutdown.signal,
-      );
-      await Promise.all([leaseRenewal, snapshotsDone]);
-    }
+    if (!(await election.acquire(shutdown.signal))) return "stopped";
+    log.info("leading", { identity, namespaces: settings.namespaces });
+    const outcome = election.keep(shutdown.signal).finally(end);
+    await lead(
+      { settings, log, client, identity, election, queue, scope, snapshots, metrics },
+      shutdown.signal,
+    );
+    return await outcome;
   } finally {
     end();
     await reflectorsDone;
     await election.release();
-    members.close();
     await server.close();
   }
-  return outcome;
 }
 
-function createCache(of: {
-  readonly client: KubeClient;
-  readonly queue: WorkQueue;
+interface Parts extends Caches {
+  readonly settings: OperatorSettings;
   readonly log: Logger;
-  readonly namespace: string | undefined;
-  readonly resource: Resource;
-  readonly snapshots: SnapshotController;
-}): Watched {
-  const { client, queue, log, namespace, resource, snapshots } = of;
-  const reflector = new Reflector<KubeObject>({
-    client,
-    path: resourcePath(resource, { namespace }),
-    ...(isFoundByLabel(resource) ? { labelSelector: labels.cluster } : {}),
-    clock: realClock,
-    random: Math.random,
-    log,
-    onChange: ({ before, now }) => {
-      const object = now ?? before;
-      const key = object === undefined ? undefined : clusterKeyOf(resource, object);
-      if (key !== undefined) queue.add(key);
-      const isNewSpec =
-        before?.metadata.generation !== now?.metadata.generation ||
-        before?.metadata.uid !== now?.metadata.uid;
-      if (object !== undefined && resource.kind === kinds.cluster.kind && isNewSpec)
-        snapshots.onClusterChanged(object);
-    },
-  });
-  return {
-    resource,
-    namespace,
-    name: `${resource.plural}${namespace === undefined ? "" : ` in ${namespace}`}`,
-    reflector,
-    all: () => reflector.all(),
-  };
+  readonly client: KubeClient;
+  readonly identity: string;
+  readonly election: LeaderElection;
+  readonly queue: WorkQueue;
+  readonly metrics: OperatorMetrics;
 }
 
-/** The field selector lets an RBAC rule with resourceNames allow the watch. */
-function namespaceCacheOf(client: KubeClient, log: Logger, name: string): Reflector<KubeObject> {
-  const selected = { path: resourcePath(kinds.namespace), fieldSelector: `metadata.name=${name}` };
-  return new Reflector({ client, log, ...selected, clock: realClock, random: Math.random, onChange() {} });
+/** Runs the controllers of clusters and of backups until the signal is aborted. */
+async function lead(parts: Parts, signal: AbortSignal): Promise<void> {
+  const { log, client, identity, queue, scope, snapshots, metrics } = parts;
+  const { leaseNamespace, leaseName, namespaces, workers } = parts.settings;
+  while (!signal.aborted && scope.problem !== undefined) await pause(clock, 50, signal);
+  const shared = {
+    client: fencedClient(client, parts.election, clock),
+    settings: { ...parts.settings, operator: `${leaseNamespace}/${leaseName}` },
+    fetchPage,
+  };
+  const source = { component: "etcdlike-operator", instance: identity };
+  const recorder = new EventRecorder({ client: shared.client, clock, log, ...source });
+  const members = new GrpcMembers();
+  const ports: ReconcilePorts = {
+    ...shared,
+    members,
+    pki: createPki(),
+    // The password has 32 characters, none of which is special in URLs, shells or YAML.
+    generatePassword: () => randomBytes(24).toString("base64url"),
+    secrets: new SecretReader(client, clock),
+    crdRevision: new CrdRevision(client, clock),
+    clock,
+    holder: identity,
+    memory: new ReconcileMemory(),
+    archiveOf: (cluster) => snapshots.archiveOf(cluster),
+    readCached: (namespace, name) =>
+      readCaches(scope.accessible, namespace, name, scope.accountsObstacleOf(namespace)),
+    readFresh: (namespace, name) => readFresh(client, namespace, name),
+    readRemainingObjects: (namespace, name) => readRemainingObjects(client, namespace, name),
+    recordEvent: (cluster, event) => void recorder.recordEvent(kinds.cluster, cluster, event),
+    onAction: ({ metadata: { namespace, name: cluster } }, { kind, why, member }, result) => {
+      metrics.action(kind, result);
+      log.info("action", { namespace, cluster, member, kind, why, result });
+    },
+  };
+  const fieldsOf = (key: string) => {
+    const [namespace = "", cluster = ""] = key.split("/");
+    return { namespace, cluster };
+  };
+  const reconcileKey = async (key: string) => {
+    const { namespace, cluster } = fieldsOf(key);
+    if (scope.mayReconcile(namespace)) return reconcile(ports, namespace, cluster);
+    // A binding Secret can enqueue a cluster in an unwatched namespace. Such a key is not requeued.
+    return namespaces.length === 0 || namespaces.includes(namespace) ? unsyncedRetryMs : undefined;
+  };
+  const onReconcile = metrics.reconcile;
+  await Promise.all([
+    snapshots.run({ ...shared, recordEvent: (...event) => void recorder.recordEvent(...event) }, signal),
+    runController({ queue, workers, clock, log, onReconcile, fieldsOf, reconcile: reconcileKey }, signal),
+  ]).finally(() => members.close());
+}
+
+function metricsOf(queue: WorkQueue, scope: Scope, election: LeaderElection): OperatorMetrics {
+  const clusters = () => objectsOf(scope.accessible, kinds.cluster);
+  const metrics = createMetrics({
+    queueDepth: () => queue.depth,
+    queueAdds: () => queue.adds,
+    queueRetries: () => queue.retries,
+    isLeader: () => election.mayAct,
+    watchSilenceSeconds: () =>
+      Object.fromEntries(scope.all.map(({ name, reflector }) => [name, reflector.silenceMs / 1000])),
+    namespaces: () => scope.namespaces,
+    readyClusters: () => clusters().map(readySeriesOf),
+    certificates: () => clusters().flatMap(certificateSeriesOf),
+  });
+  registerClusterMetrics(metrics.registry, clusters);
+  registerSnapshotMetrics(
+    metrics.registry,
+    () => objectsOf(scope.accessible, kinds.schedule),
+    () => objectsOf(scope.accessible, kinds.snapshot),
+  );
+  registerArchiveMetrics(metrics.registry, clusters, clock);
+  return metrics;
 }
 
 function stalledWatchError(watched: readonly Watched[]): string | undefined {
@@ -286,6 +209,6 @@ async function waitForCrds(client: KubeClient, log: Logger, signal: AbortSignal)
     const found = await problemOfCrds(client);
     if (found === undefined) return;
     log.error("a CRD does not match this version of the operator", { ...found });
-    await pause(realClock, crdPollMs, signal);
+    await pause(clock, crdPollMs, signal);
   }
 }

@@ -398,3 +398,17 @@ test("a file has at most 500 lines, or says in its header why it is long", () =>
   });
   assert.deepEqual(wrong, []);
 });
+
+test("a function of the operator has at most 70 lines", () => {
+  const declaration = /^(?:export )?(?:async )?function\*? (\w+).*?^\}$/gms;
+  const functions = sources
+    .filter(({ path }) => path.startsWith("operator/"))
+    .flatMap(({ path, text }) =>
+      [...text.matchAll(declaration)].map(([body, name]) => ({ path, name, lines: body.split("\n").length })),
+    );
+  assert.ok(functions.some(({ name }) => name === "runOperator"));
+  assert.deepEqual(
+    functions.filter(({ lines }) => lines > 70),
+    [],
+  );
+});

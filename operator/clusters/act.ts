@@ -1,27 +1,23 @@
 // Performs the action of a decision. An action that an earlier attempt completed, but whose response was lost, counts as done.
 
-import type { Rejection } from "../kube/rejection.ts";
-import { rejectionOf } from "../kube/rejection.ts";
+import { type Rejection, rejectionOf } from "../kube/rejection.ts";
 import { never } from "../lib/assert.ts";
 import { describeError } from "../lib/log.ts";
 import { MemberError } from "../member/port.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
-import type { AccountPorts } from "./accounts/act.ts";
-import { actOnAccounts } from "./accounts/act.ts";
+import { type AccountPorts, actOnAccounts } from "./accounts/act.ts";
 import type { Action } from "./decide/action.ts";
 import { actionKeyOf, isActionOn, memberOf } from "./decide/action-table.ts";
 import { actOnMembers } from "./members/act.ts";
 import type { ReconcileMemory } from "./memory.ts";
 import { actOnMigration } from "./migration/act.ts";
 import { actOnObjects } from "./objects/act.ts";
-import type { Outcome } from "./requests.ts";
-import { done } from "./requests.ts";
+import { done, type Outcome } from "./requests.ts";
 import { actOnRestore } from "./restore/act.ts";
 import type { LastWritePorts } from "./restore/last-writes.ts";
 import { actOnStorage } from "./storage/act.ts";
-import type { CertificatePorts } from "./tls/act.ts";
-import { actOnCertificates } from "./tls/act.ts";
+import { actOnCertificates, type CertificatePorts } from "./tls/act.ts";
 
 export interface ActPorts extends CertificatePorts, LastWritePorts, AccountPorts {
   readonly memory: ReconcileMemory;

@@ -67,7 +67,7 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
     ...(await unlabelledVolumes(ports.client, state, members)),
   ];
   const { defrags, snapshots, restores, users, roles } = state;
-  const observation: Observation = {
+  return withFurtherFacts(ports, {
     ...own,
     ...tls,
     ...context,
@@ -96,7 +96,12 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
     )),
     zones: await readZones(ports.client, cluster),
     rejections: ports.memory.rejectionsOf(cluster),
-  };
+  });
+}
+
+/** Adds the facts that are only read if the observation so far calls for them. */
+async function withFurtherFacts(ports: ObservePorts, observation: Observation): Promise<Observation> {
+  const { cluster } = observation;
   return {
     ...observation,
     ...definedOf({

@@ -44,14 +44,10 @@ export function separateCas(bundle: unknown): string[] | undefined {
   return bundle ? [bundle].flat().flatMap((part) => String(part).split(/(?=-----BEGIN )/)) : undefined;
 }
 
-export function createTransport(access: ApiAccess, options: TransportOptions): Transport {
+/** Returns a function that prepares a request. It reads the credentials every time, and keeps connections while they stay the same. */
+function requestPreparerOf(access: ApiAccess, options: TransportOptions) {
   let agent: { readonly key: string; readonly agent: HttpAgent | HttpsAgent } | undefined;
-
-  /**
-   * Prepares a request. Credentials are read again for every request, and connections are kept while the credentials
-   * stay the same.
-   */
-  async function prepared(request: { method: string; path: string; query?: ApiRequest["query"] }) {
+  return async (request: { method: string; path: string; query?: ApiRequest["query"] }) => {
     const cluster = access.getCurrentCluster();
     if (cluster === null)
       throw new Error(
@@ -87,7 +83,11 @@ export function createTransport(access: ApiAccess, options: TransportOptions): T
         headers: { ...given.headers, accept: "application/json", "user-agent": options.userAgent },
       } as RequestOptions & { headers: Record<string, string> },
     };
-  }
+  };
+}
+
+export function createTransport(access: ApiAccess, options: TransportOptions): Transport {
+  const prepared = requestPreparerOf(access, options);
 
   async function open(
     request: Pick<ApiRequest, "method" | "path" | "query" | "body" | "contentType" | "signal">,

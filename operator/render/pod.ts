@@ -283,26 +283,7 @@ function baseSpecOf(
         ],
         ...(template.resources && { resources: template.resources }),
         securityContext: restrictedContainer,
-        // Liveness never requires quorum, because restarting a member does not restore it.
-        startupProbe: {
-          httpGet: { path: "/livez", port: "metrics" },
-          periodSeconds: startProbeSeconds,
-          timeoutSeconds: 5,
-          failureThreshold: Math.ceil(startSeconds / startProbeSeconds),
-        },
-        livenessProbe: {
-          httpGet: { path: "/livez", port: "metrics" },
-          periodSeconds: 10,
-          timeoutSeconds: 10,
-          failureThreshold: 6,
-        },
-        // The threshold outlasts a leader election, which would otherwise remove all endpoints of the client Service.
-        readinessProbe: {
-          httpGet: { path: "/readyz", port: "metrics" },
-          periodSeconds: 5,
-          timeoutSeconds: 5,
-          failureThreshold: 4,
-        },
+        ...probesOf(startSeconds),
         volumeMounts: [
           { name: "data", mountPath: dataMount },
           tmpMount,
@@ -319,6 +300,31 @@ function baseSpecOf(
       ...jwt.volumes,
       ...(migration?.volumes ?? []),
     ],
+  };
+}
+
+function probesOf(startSeconds: number) {
+  return {
+    // Liveness never requires quorum, because restarting a member does not restore it.
+    startupProbe: {
+      httpGet: { path: "/livez", port: "metrics" },
+      periodSeconds: startProbeSeconds,
+      timeoutSeconds: 5,
+      failureThreshold: Math.ceil(startSeconds / startProbeSeconds),
+    },
+    livenessProbe: {
+      httpGet: { path: "/livez", port: "metrics" },
+      periodSeconds: 10,
+      timeoutSeconds: 10,
+      failureThreshold: 6,
+    },
+    // The threshold outlasts a leader election, which would otherwise remove all endpoints of the client Service.
+    readinessProbe: {
+      httpGet: { path: "/readyz", port: "metrics" },
+      periodSeconds: 5,
+      timeoutSeconds: 5,
+      failureThreshold: 4,
+    },
   };
 }
 

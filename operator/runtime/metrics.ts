@@ -29,70 +29,7 @@ export function createMetrics(sources: MetricSources): OperatorMetrics {
   const registry = new Registry();
   collectDefaultMetrics({ register: registry });
   const registers = [registry];
-  const gauge = (name: string, help: string, read: () => number | boolean) =>
-    registerGauge(registry, { name, help, labelNames: [] }, () => [[{}, read()]]);
-  gauge("workqueue_depth", "Current number of keys in the work queue.", sources.queueDepth);
-  gauge(
-    "leader_election_master_status",
-    "1 while this operator instance is the leader, otherwise 0.",
-    sources.isLeader,
-  );
-  const counter = (name: string, help: string, read: () => number) =>
-    new Counter({
-      name,
-      help,
-      registers,
-      collect() {
-        this.reset();
-        this.inc(read());
-      },
-    });
-  counter("workqueue_adds_total", "Total number of keys added to the work queue.", sources.queueAdds);
-  counter(
-    "workqueue_retries_total",
-    "Total number of keys requeued after a failed reconcile.",
-    sources.queueRetries,
-  );
-  new Gauge({
-    name: "etcdlike_operator_watch_silence_seconds",
-    help: "Seconds since a watch last received data from the API server, by resource kind.",
-    labelNames: ["kind"],
-    registers,
-    collect() {
-      for (const [kind, seconds] of Object.entries(sources.watchSilenceSeconds()))
-        this.set({ kind }, seconds);
-    },
-  });
-  new Gauge({
-    name: "etcdlike_operator_namespace_accessible",
-    help:
-      "0 while a namespace in the operator's scope is missing or forbidden, which leaves its " +
-      "clusters unmanaged.",
-    labelNames: ["namespace"],
-    registers,
-    collect() {
-      for (const { namespace, isAccessible } of sources.namespaces())
-        this.set({ namespace }, Number(isAccessible));
-    },
-  });
-  registerGauge(
-    registry,
-    {
-      name: "etcdlike_cluster_ready",
-      help: "1 while the cluster's Ready condition is True.",
-      labelNames: ["namespace", "cluster"],
-    },
-    sources.readyClusters,
-  );
-  registerGauge(
-    registry,
-    {
-      name: "etcdlike_operator_certificate_expiry_timestamp_seconds",
-      help: "Earliest expiry time of the cluster's peer or client certificates, as a Unix timestamp.",
-      labelNames: ["namespace", "cluster", "plane"],
-    },
-    sources.certificates,
-  );
+  registerSources(registry, sources);
   const requests = new Counter({
     name: "rest_client_requests_total",
     help:
@@ -130,4 +67,71 @@ export function createMetrics(sources: MetricSources): OperatorMetrics {
     },
     action: (action, result) => actions.inc({ action, result }),
   };
+}
+
+function registerSources(registry: Registry, sources: MetricSources): void {
+  const gauge = (name: string, help: string, read: () => number | boolean) =>
+    registerGauge(registry, { name, help, labelNames: [] }, () => [[{}, read()]]);
+  gauge("workqueue_depth", "Current number of keys in the work queue.", sources.queueDepth);
+  gauge(
+    "leader_election_master_status",
+    "1 while this operator instance is the leader, otherwise 0.",
+    sources.isLeader,
+  );
+  const counter = (name: string, help: string, read: () => number) =>
+    new Counter({
+      name,
+      help,
+      registers: [registry],
+      collect() {
+        this.reset();
+        this.inc(read());
+      },
+    });
+  counter("workqueue_adds_total", "Total number of keys added to the work queue.", sources.queueAdds);
+  counter(
+    "workqueue_retries_total",
+    "Total number of keys requeued after a failed reconcile.",
+    sources.queueRetries,
+  );
+  new Gauge({
+    name: "etcdlike_operator_watch_silence_seconds",
+    help: "Seconds since a watch last received data from the API server, by resource kind.",
+    labelNames: ["kind"],
+    registers: [registry],
+    collect() {
+      for (const [kind, seconds] of Object.entries(sources.watchSilenceSeconds()))
+        this.set({ kind }, seconds);
+    },
+  });
+  new Gauge({
+    name: "etcdlike_operator_namespace_accessible",
+    help:
+      "0 while a namespace in the operator's scope is missing or forbidden, which leaves its " +
+      "clusters unmanaged.",
+    labelNames: ["namespace"],
+    registers: [registry],
+    collect() {
+      for (const { namespace, isAccessible } of sources.namespaces())
+        this.set({ namespace }, Number(isAccessible));
+    },
+  });
+  registerGauge(
+    registry,
+    {
+      name: "etcdlike_cluster_ready",
+      help: "1 while the cluster's Ready condition is True.",
+      labelNames: ["namespace", "cluster"],
+    },
+    sources.readyClusters,
+  );
+  registerGauge(
+    registry,
+    {
+      name: "etcdlike_operator_certificate_expiry_timestamp_seconds",
+      help: "Earliest expiry time of the cluster's peer or client certificates, as a Unix timestamp.",
+      labelNames: ["namespace", "cluster", "plane"],
+    },
+    sources.certificates,
+  );
 }

@@ -8,8 +8,7 @@ import { type AuthChange, passwordKeyOf, rootUser } from "../../model/accounts.t
 import type { Observation } from "../../model/observation.ts";
 import type { ActionOn } from "../decide/action-table.ts";
 import { quorumEndpoint } from "../endpoint.ts";
-import type { MemberPorts } from "../requests.ts";
-import { inNamespaceOf, type Outcome } from "../requests.ts";
+import { inNamespaceOf, type MemberPorts, type Outcome } from "../requests.ts";
 import { deleteBinding, writeBinding } from "./bindings.ts";
 import { createPasswordSecret } from "./passwords.ts";
 

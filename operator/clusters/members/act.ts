@@ -11,8 +11,7 @@ import { memberLabelsOf, ownerOf } from "../../model/owner.ts";
 import type { Action } from "../decide/action.ts";
 import type { ActionOn } from "../decide/action-table.ts";
 import { endpointOf, quorumEndpoint } from "../endpoint.ts";
-import type { MemberPorts } from "../requests.ts";
-import { create, done, inNamespaceOf, type Outcome, patch, remove } from "../requests.ts";
+import { create, done, inNamespaceOf, type MemberPorts, type Outcome, patch, remove } from "../requests.ts";
 import { createPod, dryRunPod } from "./pods.ts";
 
 export async function actOnMembers(

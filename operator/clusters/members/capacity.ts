@@ -2,8 +2,7 @@
 // each of them, and a failed read must not stop a repair, so every failure means "unknown".
 
 import { isStatus, type KubeClient } from "../../kube/client.ts";
-import type { Resource } from "../../kube/objects.ts";
-import { kinds, resourcePath } from "../../kube/objects.ts";
+import { kinds, type Resource, resourcePath } from "../../kube/objects.ts";
 import { listObjects } from "../../kube/requests.ts";
 import type * as k8s from "../../lib/manifests.ts";
 import { peerServiceName } from "../../model/names.ts";

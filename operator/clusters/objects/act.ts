@@ -2,8 +2,14 @@
 
 import { annotations, labels } from "../../api/group.ts";
 import { fieldManager, isStatus, type KubeClient, patchTypes } from "../../kube/client.ts";
-import type { Resource } from "../../kube/objects.ts";
-import { appliedKinds, appliedResourceOf, type KubeObject, kinds, resourcePath } from "../../kube/objects.ts";
+import {
+  appliedKinds,
+  appliedResourceOf,
+  type KubeObject,
+  kinds,
+  type Resource,
+  resourcePath,
+} from "../../kube/objects.ts";
 import { rejectionOf } from "../../kube/rejection.ts";
 import { listByName } from "../../kube/requests.ts";
 import { must, never } from "../../lib/assert.ts";

@@ -16,8 +16,7 @@ import { versionError } from "../../model/releases.ts";
 import { archiveLabelOf } from "../../render/archive.ts";
 import type { ClusterEvent } from "../decide/decision.ts";
 import { endpointOf } from "../endpoint.ts";
-import type { MemberPorts } from "../requests.ts";
-import { remove } from "../requests.ts";
+import { type MemberPorts, remove } from "../requests.ts";
 
 export interface LastWritePorts extends MemberPorts {
   readonly clock: Clock;

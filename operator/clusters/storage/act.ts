@@ -8,8 +8,16 @@ import type { Observation } from "../../model/observation.ts";
 import { pvcOf, volumeOwnersOf } from "../../render/volume.ts";
 import type { ActionOn } from "../decide/action-table.ts";
 import { quorumEndpoint } from "../endpoint.ts";
-import type { MemberPorts } from "../requests.ts";
-import { create, ignoreGone, inNamespaceOf, type Outcome, patch, remove, resize } from "../requests.ts";
+import {
+  create,
+  ignoreGone,
+  inNamespaceOf,
+  type MemberPorts,
+  type Outcome,
+  patch,
+  remove,
+  resize,
+} from "../requests.ts";
 import { defragment, defragObject, writeDefrag } from "./defragment.ts";
 
 export async function actOnStorage(

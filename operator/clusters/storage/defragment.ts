@@ -9,8 +9,7 @@ import type { Defrag } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
 import type { Action } from "../decide/action.ts";
 import { endpointOf } from "../endpoint.ts";
-import type { MemberPorts } from "../requests.ts";
-import { ignoreGone, type Outcome, patch } from "../requests.ts";
+import { ignoreGone, type MemberPorts, type Outcome, patch } from "../requests.ts";
 import { withOutcome } from "./decide/defragment.ts";
 
 export function defragObject(

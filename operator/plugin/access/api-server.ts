@@ -63,22 +63,8 @@ export async function apiServerOf(given: Arguments, environment: NodeJS.ProcessE
     await config.applyToHTTPSOptions(options);
     const { token, clientCertificateData, clientKeyData } = await credentialOf(options);
     Object.assign(options.headers ?? {}, token && { Authorization: `Bearer ${token}` }, impersonation);
-    // Without these options, client-node would keep its first client certificate, and verify localhost over SOCKS.
-    const [agent, name] = [options.agent as Agent, cluster["tls-server-name"] ?? hostOf(server)];
-    Object.assign(agent.options, {
-      ...{ cert: clientCertificateData || options.cert, key: clientKeyData || options.key },
-      ca: separateCas(options.ca),
-      ...{ servername: isIP(name) === 0 ? name : "", allowPartialTrustChain: true },
-      // client-node's HTTP proxy agent needs the brackets around an IPv6 address.
-      ...(proxy?.startsWith("http") && { host: server.hostname }),
-      checkServerIdentity: (_: string, shown: tls.PeerCertificate) => tls.checkServerIdentity(name, shown),
-    });
-    // As in kubectl, the cluster's CA is also trusted for an https proxy.
-    const ca = options.ca && [options.ca, ...tls.getCACertificates()];
-    Object.assign(agent, {
-      keepAlive: !proxy,
-      proxyRequestOptions: { ca, rejectUnauthorized: !skipsVerify },
-    });
+    const certificate = { cert: clientCertificateData || options.cert, key: clientKeyData || options.key };
+    configureAgent({ ...options, ...certificate }, cluster, server, proxy);
   }
 
   const applyToHTTPSOptions = (options: RequestOptions) =>
@@ -98,6 +84,26 @@ export async function apiServerOf(given: Arguments, environment: NodeJS.ProcessE
       });
     },
   };
+}
+
+function configureAgent(options: RequestOptions, cluster: Fields, server: URL, proxy?: string): void {
+  // Without these options, client-node would keep its first client certificate, and verify localhost over SOCKS.
+  const [agent, name] = [options.agent as Agent, cluster["tls-server-name"] ?? hostOf(server)];
+  Object.assign(agent.options, {
+    cert: options.cert,
+    key: options.key,
+    ca: separateCas(options.ca),
+    ...{ servername: isIP(name) === 0 ? name : "", allowPartialTrustChain: true },
+    // client-node's HTTP proxy agent needs the brackets around an IPv6 address.
+    ...(proxy?.startsWith("http") && { host: server.hostname }),
+    checkServerIdentity: (_: string, shown: tls.PeerCertificate) => tls.checkServerIdentity(name, shown),
+  });
+  // As in kubectl, the cluster's CA is also trusted for an https proxy.
+  const ca = options.ca && [options.ca, ...tls.getCACertificates()];
+  Object.assign(agent, {
+    keepAlive: !proxy,
+    proxyRequestOptions: { ca, rejectUnauthorized: !isTrue(cluster["insecure-skip-tls-verify"]) },
+  });
 }
 
 /** A server address without a scheme uses https only if --server or a TLS setting is given. */

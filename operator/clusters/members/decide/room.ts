@@ -4,8 +4,7 @@ import type * as k8s from "../../../lib/manifests.ts";
 import type { NodeFact } from "../../../model/observation.ts";
 import { fitsQuotas } from "../../../model/quota-headroom.ts";
 import { podOf } from "../../../render/pod.ts";
-import type { MemberView, View } from "../../decide/view.ts";
-import { findMember, mayRestart, mayServe } from "../../decide/view.ts";
+import { findMember, type MemberView, mayRestart, mayServe, type View } from "../../decide/view.ts";
 
 /** Returns the message with which a ResourceQuota rejected the member's missing Pod or PVC. */
 function quotaMessageOf({ observation }: View, { name, pod, volume }: MemberView): string | undefined {

@@ -44,6 +44,38 @@ export function conditionsOf(
   report: CertificatesReport,
 ): readonly Condition[] {
   const { cluster, nowMs } = view.observation;
+  const updates: readonly ClusterCondition[] = [
+    ...readinessConditionsOf(view, step, status, report),
+    ...certificatesReadyOf(report),
+    storageConditionOf(view),
+    quotaConditionOf(view),
+    accessConditionOf(view),
+    ...spreadConditionsOf(view),
+    bindingsConditionOf(view),
+    ...historyConditionOf(view),
+    ...plausibilityConditionOf(view.observation),
+    ...archiveConditionOf(view.observation, status),
+    {
+      type: "Paused",
+      isTrue: cluster.spec.paused,
+      reason: cluster.spec.paused ? "Paused" : "Active",
+      message: cluster.spec.paused ? "spec.paused is set: the operator only updates the status" : "",
+    },
+  ];
+  return updates.map(({ type, isTrue, reason, message }) => {
+    const value = isTrue === undefined ? "Unknown" : isTrue ? "True" : "False";
+    return nextCondition(cluster, { type, status: value, reason, message }, nowMs);
+  });
+}
+
+/** Returns Ready, and the conditions that it summarizes. */
+function readinessConditionsOf(
+  view: View,
+  step: Step,
+  status: ClusterStatus,
+  report: CertificatesReport,
+): readonly ClusterCondition[] {
+  const { cluster } = view.observation;
   const available = availableOf(view, step, status);
   const progressing = progressingOf(view, step, status);
   const degraded = degradedOf(view, report);
@@ -83,7 +115,7 @@ export function conditionsOf(
     isAuthMissing && auth[0],
     isOutdated && { ...updated, message: [updated.message, progressing.message].filter(Boolean).join(": ") },
   ].find((update) => update !== false);
-  const updates: readonly ClusterCondition[] = [
+  return [
     available,
     progressing,
     degraded,
@@ -96,27 +128,8 @@ export function conditionsOf(
     updated,
     versions,
     ...auth,
-    ...certificatesReadyOf(report),
-    storageConditionOf(view),
-    quotaConditionOf(view),
-    accessConditionOf(view),
-    ...spreadConditionsOf(view),
     objects,
-    bindingsConditionOf(view),
-    ...historyConditionOf(view),
-    ...plausibilityConditionOf(view.observation),
-    ...archiveConditionOf(view.observation, status),
-    {
-      type: "Paused",
-      isTrue: cluster.spec.paused,
-      reason: cluster.spec.paused ? "Paused" : "Active",
-      message: cluster.spec.paused ? "spec.paused is set: the operator only updates the status" : "",
-    },
   ];
-  return updates.map(({ type, isTrue, reason, message }) => {
-    const value = isTrue === undefined ? "Unknown" : isTrue ? "True" : "False";
-    return nextCondition(cluster, { type, status: value, reason, message }, nowMs);
-  });
 }
 
 function availableOf(view: View, step: Step, status: ClusterStatus): ClusterConditionOf<"Available"> {
