@@ -13,7 +13,7 @@ const projectionMs = 120_000;
 interface Projected {
   readonly fact: SecretFact;
   readonly version: string;
-  /** When the Secret was first seen to differ from the mounted files. */
+  /** When the Secret was written with other content than the mounted files. */
   differsSinceMs?: number;
 }
 
@@ -31,6 +31,8 @@ export class Certificates {
   readonly #uids = new Map<string, string>();
   /** Trust is not checked until this time, because the test has broken it temporarily. */
   skipTrustChecksUntilMs = 0;
+  /** The time of the previous tick, at which all writes since then were made. One tick can span many minutes. */
+  #tickedAtMs = 0;
 
   constructor(api: MemoryApi) {
     this.#api = api;
@@ -51,7 +53,7 @@ export class Certificates {
     if (before === undefined) {
       this.#files.set(key, { fact: secretFactOf(secret), version });
     } else if (before.version !== version) {
-      before.differsSinceMs ??= nowMs;
+      before.differsSinceMs ??= this.#tickedAtMs;
       // Each Pod gets a different delay.
       const lagMs = (key.length * 7_919 + key.charCodeAt(key.length - 6) * 104_729) % projectionMs;
       if (nowMs - before.differsSinceMs >= lagMs)
@@ -63,6 +65,7 @@ export class Certificates {
   /** Updates the running Pods' files, and checks that both sides of every connection trust each other. */
   tick(running: readonly StoredObject[], nowMs: number): void {
     for (const pod of running) this.mount(pod, nowMs);
+    this.#tickedAtMs = nowMs;
     for (const { metadata } of this.#api.all("secrets"))
       if (!this.#uids.has(metadata.name)) this.#uids.set(metadata.name, metadata.uid);
     for (const secret of this.#api.all("secrets"))
@@ -115,6 +118,9 @@ export class Certificates {
       if (isDue && secretFactOf(secret).problem === undefined)
         this.#clients.set(name, { fact: secretFactOf(secret), readAtMs: nowMs });
     }
+    // A binding that is lost together with its password cannot be written, so nothing can tell its client of a new CA.
+    if (this.#wasDeleted("c-root-login") && this.#api.get("secrets", "c-binding") === undefined)
+      this.#clients.delete("c-binding");
     return [...this.#clients.values()].map(({ fact }) => fact);
   }
 
