@@ -348,7 +348,9 @@ function emitEvents(
     if (before?.status === now && before.reason === reason) continue;
     if (now !== "True" && (reason === "Running" || reason === "Restoring" || reason === "Verifying"))
       continue;
-    const isExpected = now === "True" ? reason !== "DeletionFailed" : reason === "Survivor";
+    // A cluster that is not ready may only be starting, and has its own Warning otherwise.
+    const isExpected =
+      now === "True" ? reason !== "DeletionFailed" : reason === "Survivor" || reason === "ClusterNotReady";
     const eventType = isExpected ? "Normal" : "Warning";
     ports.recordEvent(resource, object, { type: eventType, reason: `${type}${reason}`, message });
   }

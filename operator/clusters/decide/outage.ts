@@ -14,6 +14,7 @@ import { isOverdue } from "../../model/time-limits.ts";
 import { hasTls } from "../../model/tls-names.ts";
 import { isUsable } from "../../model/volumes.ts";
 import { lockoutOf } from "../accounts/decide/auth.ts";
+import { lacksRoom } from "../members/decide/room.ts";
 import { type Step, wait } from "./decision.ts";
 import { findMember, isLosingVolume, type MemberView, nameWithNode, type View } from "./view.ts";
 
@@ -56,7 +57,12 @@ function isRestarting(view: View): boolean {
     if (member?.spec.clusterId !== undefined && !isUsable(volume)) return false;
     return problem === undefined && pod?.restoreError === undefined && !isOverdue(observation, operation);
   }
-  const coming = members.filter((one) => isStarting(view, one) || one.health === "Lagging");
+  // A new member gets no Pod while a voter lacks room.
+  const joiner = operation?.type === "Add" ? operation.member : operation?.replacement;
+  const heldBack = members.some((one) => lacksRoom(view, one)) ? joiner : undefined;
+  const coming = members.filter(
+    (one) => one.health === "Lagging" || (one.name !== heldBack && isStarting(view, one)),
+  );
   return (
     isRestartPlanned(view) &&
     coming.length >= quorumOf(votingMembers) &&

@@ -24,3 +24,13 @@ test("a seed produces the same trace on every run", async () => {
   assert.ok(trace.length > 50);
   assert.deepEqual((await runSeeds(task)).trace, trace);
 });
+
+for (const [seed, what] of [
+  [653932803, "a healthy member is replaced while another voter is missing"],
+  [653932925, "a snapshot is due during a restore"],
+  [653933076, "a cluster resumes with a learner, and two voters have no node"],
+] as const) {
+  test(`keeps the rules when ${what} (seed ${seed})`, async () => {
+    assert.deepEqual((await runSeeds({ simulator: "operator", first: seed, seeds: 1 })).failures, []);
+  });
+}

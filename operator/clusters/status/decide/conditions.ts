@@ -294,15 +294,16 @@ function vacancyOf(view: View): string | undefined {
   const { cluster } = view.observation;
   const { replicas } = cluster.spec;
   if (cluster.status?.votingMembers === undefined || migrationOf(cluster) !== undefined) return undefined;
-  const { votingMembers, failedJoins = 0, operation, observedGeneration } = cluster.status;
-  const count = view.hasQuorum ? view.voters.length : votingMembers;
+  const { votingMembers, members = [], failedJoins = 0, operation, observedGeneration } = cluster.status;
+  // A member and its successor count as one while both vote.
+  const pair = [operation?.member, operation?.replacement];
+  const voted = members.filter(({ name, role = "Learner" }) => pair.includes(name) && role !== "Learner");
+  const before = votingMembers - Number(voted.length === 2);
+  const bothVote = pair.every((name) => isVoter(findMember(view, name)));
+  const count = view.hasQuorum ? view.voters.length - Number(bothVote) : before;
   const { status, reason } = conditionOf(cluster, "Degraded") ?? {};
-  const isPlanned =
-    operation?.type === "Restore"
-      ? !operation.isPreparing
-      : isVoter(findMember(view, operation?.replacement));
-  const wasComplete =
-    votingMembers >= replicas && !isPlanned && observedGeneration === cluster.metadata.generation;
+  const isRestored = operation?.type === "Restore" && !operation.isPreparing;
+  const wasComplete = before >= replicas && !isRestored && observedGeneration === cluster.metadata.generation;
   const hasFailed = wasComplete || failedJoins > 0 || (status === "True" && reason !== "CertificateProblem");
   return hasFailed && count < replicas
     ? `the cluster has ${count} of ${replicas} voters until a new member has joined`
