@@ -33,6 +33,8 @@ export class Certificates {
   skipTrustChecksUntilMs = 0;
   /** The time of the previous tick, at which all writes since then were made. One tick can span many minutes. */
   #tickedAtMs = 0;
+  /** Whether the cluster's binding had a password when it last existed. */
+  #hasLogin = false;
 
   constructor(api: MemoryApi) {
     this.#api = api;
@@ -114,12 +116,13 @@ export class Certificates {
     for (const secret of this.#api.all("secrets") as unknown as Secret[]) {
       const { name } = secret.metadata;
       if (!/^c-client-tls$|-user-tls$|-binding$/.test(name)) continue;
+      if (name === "c-binding") this.#hasLogin = secret.data?.["password"] !== undefined;
       const isDue = nowMs - (this.#clients.get(name)?.readAtMs ?? 0) >= this.clientReadsMs;
       if (isDue && secretFactOf(secret).problem === undefined)
         this.#clients.set(name, { fact: secretFactOf(secret), readAtMs: nowMs });
     }
     // A binding that is lost together with its password cannot be written, so nothing can tell its client of a new CA.
-    if (this.#wasDeleted("c-root-login") && this.#api.get("secrets", "c-binding") === undefined)
+    if (this.#hasLogin && ["c-root-login", "c-binding"].every((name) => !this.#api.get("secrets", name)))
       this.#clients.delete("c-binding");
     return [...this.#clients.values()].map(({ fact }) => fact);
   }

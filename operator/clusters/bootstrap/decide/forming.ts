@@ -22,6 +22,7 @@ import {
   mayRemove,
   mayServe,
   nameWithNode,
+  needsReplacement,
   type View,
 } from "../../decide/view.ts";
 import { memberSpecOf, stepToRollBackJoin } from "../../members/decide/joining.ts";
@@ -146,10 +147,10 @@ function stepToRecordClusterId(view: View, founders: readonly MemberView[]): Ste
 }
 
 function stepToWaitFor(view: View, founders: readonly MemberView[]): Step {
-  const one = must(
-    founders.find(({ probe }) => probe === undefined) ?? founders[0],
-    "a bootstrap has a founder",
-  );
+  // A quorum can form without a damaged founder, so the others are reported first.
+  const silent = founders.filter(({ probe }) => probe === undefined);
+  const first = silent.find((one) => !needsReplacement(one)) ?? silent[0] ?? founders[0];
+  const one = must(first, "a bootstrap has a founder");
   const error = one.pod?.restoreError;
   if (error !== undefined) return wait(`${one.name} cannot restore the snapshot: ${error}`, "RestoreRefused");
   return wait(adviceOn(view, one, `${nameWithNode(one)} has not formed the cluster yet: ${one.reason}`));

@@ -333,7 +333,8 @@ function isDownAsPlanned(view: View, one: MemberView): boolean {
   const isGone = view.hasQuorum
     ? hasLeft(one)
     : one.exitReason === "REMOVED" || one.volume?.isQuarantined === true;
-  if ((isNamed && isGone) || (type === "Restore" && !isNamed && isPreparing !== true)) return true;
+  // A restore may have taken the place of the operation that removed the member.
+  if (isNamed ? isGone : type === "Restore" && (isGone || isPreparing !== true)) return true;
   if (one.problem !== undefined || one.exitReason !== undefined) return false;
   if (one.health === "Lagging" && !view.hasQuorum && outageOf(view).reason === "Restarting") return true;
   // A new member has no time limit here, because it may have much data to copy.
