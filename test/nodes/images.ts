@@ -98,7 +98,9 @@ export async function releasedImages({
     try {
       await run("git", "-C", root, "archive", "--output", join(building, "source"), commit);
       await run("tar", "-xf", join(building, "source"), "-C", building);
-      await buildah("tag", nodeBase, "docker.io/library/node:24-bookworm-slim");
+      const dockerfile = await readFile(join(building, "Dockerfile"), "utf8");
+      for (const [name] of dockerfile.matchAll(/node:[\d.]+-bookworm-slim/g))
+        await buildah("tag", nodeBase, `docker.io/library/${name}`);
       await buildah("tag", etcdBase, "gcr.io/etcd-development/etcd:v3.6.14");
       await mkdir(join(building, "archives"));
       for (const [target, current] of [
