@@ -67,9 +67,9 @@ export const labels = {
 
 export const annotations = {
   templateHash: `${group}/template-hash`,
-  /** On Pods: --initial-cluster-state, read at every container start. It is `new` only until the cluster is formed. */
   /** Marks a Pod before which no other has used the PVC. */
   firstPod: `${group}/first-pod`,
+  /** On Pods: --initial-cluster-state, read at every container start. It is `new` only until the cluster is formed. */
   initialClusterState: `${group}/initial-cluster-state`,
   initialCluster: `${group}/initial-cluster`,
   /** On Pods: the content of --prefix-quota-file and --leader-priority-file. */

@@ -118,7 +118,9 @@ async function readCrd(
   signal?: AbortSignal,
 ): Promise<{ readonly revision: number; readonly isTerminating: boolean }> {
   const path = resourcePath(kinds.definition, { name: nameOf(resource) });
-  const request = { method: "GET" as const, path, ...(signal === undefined ? {} : { signal }) };
+  // Every uncached read includes three CRDs, whose schemas are large.
+  const accept = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1, application/json";
+  const request = { method: "GET" as const, path, accept, ...(signal === undefined ? {} : { signal }) };
   const { metadata } = (await client.request(request)) as KubeObject;
   return {
     revision: Number(metadata.annotations?.[schemaRevisionAnnotation]),

@@ -7,6 +7,8 @@ export interface ApiRequest {
   readonly body?: unknown;
   /** The Content-Type of the body, JSON by default. For a PATCH request, it selects the patch type. */
   readonly contentType?: string;
+  /** The Accept header, JSON by default. */
+  readonly accept?: string;
   readonly signal?: AbortSignal;
   /** The timeout for the request and the whole response; 30 s by default. */
   readonly timeoutMs?: number;

@@ -47,7 +47,7 @@ export function separateCas(bundle: unknown): string[] | undefined {
 /** Returns a function that prepares a request. It reads the credentials every time, and keeps connections while they stay the same. */
 function requestPreparerOf(access: ApiAccess, options: TransportOptions) {
   let agent: { readonly key: string; readonly agent: HttpAgent | HttpsAgent } | undefined;
-  return async (request: { method: string; path: string; query?: ApiRequest["query"] }) => {
+  return async (request: Pick<ApiRequest, "method" | "path" | "query" | "accept">) => {
     const cluster = access.getCurrentCluster();
     if (cluster === null)
       throw new Error(
@@ -74,13 +74,14 @@ function requestPreparerOf(access: ApiAccess, options: TransportOptions) {
       const trust = { ...tls, ca: separateCas(given["ca"]), allowPartialTrustChain: true };
       agent = { key, agent: new Agent({ keepAlive: true, maxFreeSockets: 16, ...trust }) };
     }
+    const { accept = "application/json" } = request;
     return {
       url,
       options: {
         method: request.method,
         agent: options.usesProxy === true ? given.agent : agent.agent,
         ...(given.auth === undefined ? {} : { auth: given.auth }),
-        headers: { ...given.headers, accept: "application/json", "user-agent": options.userAgent },
+        headers: { ...given.headers, accept, "user-agent": options.userAgent },
       } as RequestOptions & { headers: Record<string, string> },
     };
   };
@@ -90,7 +91,7 @@ export function createTransport(access: ApiAccess, options: TransportOptions): T
   const prepared = requestPreparerOf(access, options);
 
   async function open(
-    request: Pick<ApiRequest, "method" | "path" | "query" | "body" | "contentType" | "signal">,
+    request: ApiRequest,
     timeoutMs: number,
   ): Promise<{ readonly response: IncomingMessage; readonly stopTimer: () => void }> {
     const { url, options: requestOptions } = await prepared(request);

@@ -317,7 +317,7 @@ function channelTo({ address, tls, run }: Endpoint): Channel {
       "grpc.max_receive_message_length": 4 << 20,
       // Requests fail fast between reconnect attempts, so a short backoff detects a restarted member sooner.
       "grpc.initial_reconnect_backoff_ms": 200,
-      "grpc.max_reconnect_backoff_ms": 500,
+      "grpc.max_reconnect_backoff_ms": 200,
       // The members of a migration's source cluster are reached by DNS name, and their Pod IPs can change.
       "grpc.dns_min_time_between_resolutions_ms": 2_000,
     },

@@ -141,7 +141,7 @@ test("an unschedulable learner is reported as Blocked, and is abandoned at its j
   assert.ok(progressing?.message.includes(message), progressing?.message);
   assert.equal(next(adding("2026-01-01T11:49:00Z")), "UpdateOperation");
   const waitMsSince = (startedAt: string) => decide(observationOf(adding(startedAt))).requeueAfterMs;
-  assert.deepEqual(["2026-01-01T11:59:30Z", "2026-01-01T11:58:00Z"].map(waitMsSince), [400, 2_000]);
+  assert.deepEqual(["2026-01-01T11:59:30Z", "2026-01-01T11:58:00Z"].map(waitMsSince), [200, 2_000]);
 });
 
 test("replaces no member if the others would have no quorum", () => {

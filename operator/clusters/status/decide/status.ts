@@ -44,7 +44,7 @@ import { lowestVersionsOf, releaseOf } from "./versions.ts";
 
 const waitMs = 2_000;
 /** Faster polling early in operations that start a member, because no watch event signals that the member is serving. */
-const fastPoll = { waitMs: 400, windowMs: 60_000, types: ["Bootstrap", "Add", "Replace"] };
+const fastPoll = { waitMs: 200, windowMs: 60_000, types: ["Bootstrap", "Add", "Replace"] };
 const idleRequeueMs = 10_000;
 const hourMs = 3_600_000;
 // The minimum interval between status writes that only change lastProbeTime.
