@@ -31,6 +31,7 @@ test("stays Degraded through failed attempts to replace a member, and names the 
     new RegExp(`^MemberUnhealthy: ${follower} is Failed \\(DATA_LOST`, "m"),
   );
   assert.doesNotMatch(run.warnings.join(), /NetworkPolicies/);
+  assert.match(run.warnings.join("\n"), /^JoinFailed: .*exceeded quota.*delete quarantined PVCs/m);
   sim.pods.nodes.quota = {};
   await run.until(() => run.isReady());
 });

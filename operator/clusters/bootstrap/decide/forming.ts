@@ -147,10 +147,14 @@ function stepToRecordClusterId(view: View, founders: readonly MemberView[]): Ste
 }
 
 function stepToWaitFor(view: View, founders: readonly MemberView[]): Step {
-  // A quorum can form without a damaged founder, so the others are reported first.
+  // A quorum can form without a founder that is lost, so the others are reported first.
   const silent = founders.filter(({ probe }) => probe === undefined);
-  const first = silent.find((one) => !needsReplacement(one)) ?? silent[0] ?? founders[0];
-  const one = must(first, "a bootstrap has a founder");
+  const isLost = (one: MemberView) =>
+    needsReplacement(one) || !isUsable(one.volume) || one.pod?.isTerminating;
+  const one = must(
+    silent.find((each) => !isLost(each)) ?? silent[0] ?? founders[0],
+    "a bootstrap has a founder",
+  );
   const error = one.pod?.restoreError;
   if (error !== undefined) return wait(`${one.name} cannot restore the snapshot: ${error}`, "RestoreRefused");
   return wait(adviceOn(view, one, `${nameWithNode(one)} has not formed the cluster yet: ${one.reason}`));

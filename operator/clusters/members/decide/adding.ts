@@ -5,6 +5,7 @@ import type { Operation } from "../../../api/cluster-status.ts";
 import { operationFlagsRevision } from "../../../api/group.ts";
 import { must } from "../../../lib/assert.ts";
 import { isWithin, secondTime } from "../../../lib/time.ts";
+import { withAdvice } from "../../../model/advice.ts";
 import { isOverdue } from "../../../model/time-limits.ts";
 import { act, type Step, wait } from "../../decide/decision.ts";
 import { isStarting, waitForQuorum } from "../../decide/outage.ts";
@@ -293,11 +294,9 @@ function stepToEndJoin(
   const startedAt = secondTime(Math.max(Date.parse(operation.startedAt), placedMs));
   if (!isOverdue(view.observation, { ...operation, startedAt }) || failedJoins >= failuresMax.late)
     return undefined;
-  return failJoin(
-    view,
-    operation,
-    `${name} did not join in time${joiner?.reason ? `: ${joiner.reason}` : ""}`,
-  );
+  const rejection = view.observation.rejections?.findLast(({ action }) => action.endsWith(` ${name}`));
+  const cause = rejection === undefined ? joiner?.reason : withAdvice(rejection.message, rejection.reason);
+  return failJoin(view, operation, `${name} did not join in time${cause ? `: ${cause}` : ""}`);
 }
 
 /** Returns why a new member will never catch up, where another one could. */

@@ -25,7 +25,7 @@ export function failJoin({ observation: { cluster } }: View, operation: Operatio
 export function stepToWaitForRetry({ observation: { cluster, nowMs } }: View): Step | undefined {
   const at = cluster.status?.retryAfter;
   if (at === undefined || nowMs >= Date.parse(at) || Date.parse(at) - nowMs > pauseMsMax) return undefined;
-  return wait(`a new member did not join; retrying after ${at}`);
+  return wait(`a new member did not join, and the Event JoinFailed says why; retrying after ${at}`);
 }
 
 export function retryRecordOf(view: View, step: Step): Pick<ClusterStatus, "retryAfter" | "failedJoins"> {
