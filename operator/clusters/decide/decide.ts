@@ -225,7 +225,7 @@ function stepToHibernate(view: View): Step {
   return { kind: "Idle" };
 }
 
-/** Recreates missing Pods of the old members while a restore is blocked, as they serve until the restore stops them. */
+/** Recreates missing Pods of the old voters while a restore is blocked, as they serve until the restore stops them. */
 function stepsWhileRestoreBlocked(view: View, operation: Operation, step: Step): Iterable<Step> {
   // `isPreparing` may already be cleared although the old Pods still run, if the new Pod's dry run was rejected.
   const isLastStep = step.kind === "Act" && step.action.kind === "DeletePods";
@@ -234,7 +234,7 @@ function stepsWhileRestoreBlocked(view: View, operation: Operation, step: Step):
   const next = withPodPreconditions(view, step);
   const needsUser = next.kind === "Wait" && next.reason !== "Waiting";
   if (!needsUser && rejectionOfStep(view, next) === undefined) return [];
-  const members = view.members.filter(({ name }) => name !== operation.member);
+  const members = view.members.filter(({ name, entry }) => name !== operation.member && !entry?.isLearner);
   return stepsToRecreatePods({ ...view, members }, undefined);
 }
 

@@ -204,7 +204,12 @@ export class SimulatedCluster
     if (this.#status()?.operation?.type !== "Restore" || !isRestored)
       throw new Violation("a second cluster was formed");
     const left = this.pods.all.filter((pod) => this.pods.isLost(pod) && !isFirst(pod));
-    if (this.#running.size > 0 || left.length > 0)
+    // A founder that was discarded before it had clients may outlive its grace period, on a late kubelet as on a lost node.
+    const discarded = this.pods.all.filter(
+      (pod) => isFirst(pod) && pod.metadata.deletionTimestamp !== undefined,
+    );
+    const isOld = (uid: string) => !discarded.some(({ metadata }) => metadata.uid === uid);
+    if ([...this.#running.keys()].some(isOld) || left.length > 0)
       throw new Violation("members of before a restore still run");
     for (const disk of this.#disks.values()) if (disk.memberId !== undefined) this.#former.add(disk);
   }

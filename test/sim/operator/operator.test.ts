@@ -31,6 +31,7 @@ for (const [seed, what] of [
   [653933076, "a cluster resumes with a learner, and two voters have no node"],
   [653933887, "one founder is damaged, and the operator cannot reach the others"],
   [5807369, "one founder's node is lost, and the operator cannot reach the others"],
+  [5808142, "a restore is blocked, and a quota rejects the Pod of a learner"],
   [653934398, "a restore begins just after a member was removed"],
 ] as const) {
   test(`keeps the rules when ${what} (seed ${seed})`, async () => {
