@@ -337,10 +337,14 @@ function isDownAsPlanned(view: View, one: MemberView): boolean {
   if (isNamed ? isGone : type === "Restore" && (isGone || isPreparing !== true)) return true;
   if (one.problem !== undefined || one.exitReason !== undefined) return false;
   if (one.health === "Lagging" && !view.hasQuorum && outageOf(view).reason === "Restarting") return true;
+  const hasNeverStarted = one.member !== undefined && one.member.spec.initialCluster === undefined;
   // A new member has no time limit here, because it may have much data to copy.
   const isNew = view.hasQuorum
     ? !isVoter(one)
-    : one.name === replacement || type === "Bootstrap" || (isNamed && /Add|Restore/.test(type ?? ""));
+    : hasNeverStarted ||
+      one.name === replacement ||
+      type === "Bootstrap" ||
+      (isNamed && /Add|Restore/.test(type ?? ""));
   // A restore may have taken the place of an update.
   const isRestarted = isRestartPlanned(view) || type === "Restore" || (isNamed && type === "Update");
   return isNew || (isStarting(view, one) && isRestarted);
