@@ -26,7 +26,9 @@ const memberStatus = object(
     name: name("Name of the member, which is also the name of its EtcdLikeMember and its Pod."),
     id: optional(id("Member ID, in hexadecimal.")),
     nodeName: optional(
-      name("Name of the node that the member's Pod is scheduled on, or was scheduled on last."),
+      name(
+        "Name of the node that the member's Pod is scheduled on, or was scheduled on last. Unset once a fenced member has stopped.",
+      ),
     ),
     role: optional(oneOf(["Leader", "Follower", "Learner"], { description: "Raft role of the member." })),
     health: oneOf(

@@ -4,6 +4,7 @@ import type { MemberStatus } from "../../api/cluster-status.ts";
 import { loginHealthRevision } from "../../api/group.ts";
 import { secondTime } from "../../lib/time.ts";
 import { cutOffReason } from "../../model/advice.ts";
+import { conditionOf } from "../../model/conditions.ts";
 import { type ExitReason, remedies } from "../../model/exits.ts";
 import { migrationOf, migrationUrlOf, sourceEntriesOf } from "../../model/migration.ts";
 import { externalMemberNameOf, memberOfPeerUrl, peerUrlOf } from "../../model/names.ts";
@@ -135,11 +136,15 @@ function memberView(observation: Observation, name: string): MemberView {
       ? (["Fenced", "it is listed in spec.fencedMembers"] as const)
       : found;
   const before = cluster.status?.members?.find((one) => one.name === name);
-  const nodeName = pod?.nodeName ?? before?.nodeName;
+  // `kubectl etcdlike fence` takes a missing node name to mean that the Pod is gone.
+  const nodeName = pod?.nodeName ?? (isFenced ? undefined : before?.nodeName);
   const isCutOff = reason.startsWith(cutOffReason);
-  // These changes reset `sinceMs`, so time spent fenced or cut off does not count towards the replacement timeout.
+  // These changes reset `sinceMs`, so time spent forming, fenced or cut off does not count towards the replacement timeout.
+  const hasJustFormed =
+    memberList !== undefined && conditionOf(cluster, "Available")?.reason === "Bootstrapping";
   const isUnchanged =
     before !== undefined &&
+    !hasJustFormed &&
     (before.reason?.startsWith(cutOffReason) === true) === isCutOff &&
     ["Healthy", "Fenced"].every((one) => (before.health === one) === (health === one));
   return {

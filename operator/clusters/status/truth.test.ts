@@ -60,6 +60,15 @@ test("says whether one zone holds a quorum, if the nodes have zones", async () =
   }
 });
 
+test("a fenced member has no node once its Pod is gone, which the plugin waits for", async () => {
+  const { run, sim, follower } = await ready();
+  run.set({ fencedMembers: [follower] });
+  await run.until(() => !sim.podNames().includes(follower));
+  await run.reconcileUntilIdle();
+  const { health, nodeName } = run.cluster().status?.members?.find(({ name }) => name === follower) ?? {};
+  assert.deepEqual([health, nodeName], ["Fenced", undefined]);
+});
+
 test("reports a failed volume expansion", async () => {
   const { run, sim, follower } = await ready();
   sim.pods.volumeBytesMax = 2 ** 30;

@@ -1959,7 +1959,7 @@ spec:
                         pattern: ^[0-9a-f]*$
                       nodeName:
                         type: string
-                        description: Name of the node that the member's Pod is scheduled on, or was scheduled on last.
+                        description: Name of the node that the member's Pod is scheduled on, or was scheduled on last. Unset once a fenced member has stopped.
                         maxLength: 253
                       role:
                         type: string
