@@ -57,10 +57,8 @@ test("with two full ResourceQuotas, a larger Pod stops no member, and a smaller 
     core("ResourceQuota", "objects", { hard: { pods: "3" } }),
     core("ResourceQuota", "compute", { hard: { "requests.memory": "768Mi" } }),
   );
-  await first.until(
-    "the quotas are counted",
-    async () => (await get("resourcequotas/objects", ".status.used.pods")) === "3",
-  );
+  await first.kubectl("wait", "--for=jsonpath={.status.used.pods}=3", "quota/objects");
+  await first.kubectl("wait", "--for=jsonpath={.status.used.requests\\.memory}=768Mi", "quota/compute");
   const uids = await first.podUids();
   await patchSpec({ template: { resources: { requests: { memory: "400Mi" } } } });
   await first.until("the quota is reported", async () =>
