@@ -34,6 +34,7 @@ for (const [seed, what] of [
   [5808142, "a restore is blocked, and a quota rejects the Pod of a learner"],
   [5809352, "a cluster resumes with a learner that has never had a Pod"],
   [5810238, "a bootstrap loses its quorum for longer than healing.replaceAfterSeconds"],
+  [5810600, "three restores follow each other within seconds"],
   [653934398, "a restore begins just after a member was removed"],
 ] as const) {
   test(`keeps the rules when ${what} (seed ${seed})`, async () => {

@@ -68,7 +68,7 @@ export function stepToRestore(view: View, newName: string): Step | undefined {
   const left = stepToEndInterruptedRestore(view);
   if (left !== undefined) return left;
   const restore = nextRestore(view);
-  if (restore === undefined) return undefined;
+  if (restore === undefined || isLastUnreported(view)) return undefined;
   const { name, uid, creationTimestamp } = restore.metadata;
   const record = {
     ...({ type: "Restore", member: newName, run: name, runUid: uid, isPreparing: true } as const),
@@ -91,14 +91,14 @@ export function stepToRestore(view: View, newName: string): Step | undefined {
     });
   }
   const ageMs = view.observation.nowMs - Date.parse(restore.metadata.creationTimestamp ?? "");
-  if (!chosen.isFinal && ageMs < survivorTimeoutMs) return undefined;
-  // A rejection replaces status.lastRestore, from which the previous EtcdLikeRestore must first get its result.
-  const { cluster, restores, nowMs } = view.observation;
-  const { uid: lastUid, completedAt = "" } = cluster.status?.lastRestore ?? {};
-  const isUnreported = restores.some(({ metadata, status }) => metadata.uid === lastUid && !hasEnded(status));
-  return isUnreported && isWithin(survivorTimeoutMs, completedAt, nowMs)
-    ? undefined
-    : reject(restore, chosen.message);
+  return chosen.isFinal || ageMs >= survivorTimeoutMs ? reject(restore, chosen.message) : undefined;
+}
+
+/** Whether the previous EtcdLikeRestore has yet to get its result from status.lastRestore, which the next one overwrites. */
+function isLastUnreported({ observation: { cluster, restores, nowMs } }: View): boolean {
+  const { uid, completedAt = "" } = cluster.status?.lastRestore ?? {};
+  const isOpen = restores.some(({ metadata, status }) => metadata.uid === uid && !hasEnded(status));
+  return isOpen && isWithin(survivorTimeoutMs, completedAt, nowMs);
 }
 
 /** Returns the oldest unfinished restore, once its source is verified. A blocked restore may wait forever, so it is skipped. */
