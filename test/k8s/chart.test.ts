@@ -406,13 +406,16 @@ test("helm upgrade, rollback and uninstall keep the CRDs and the clusters", asyn
   await helm("uninstall", "one", "--namespace", "system");
   assert.match(await kubectl("get", "crd", "-o", "name"), /etcdlikeclusters.etcdlike.io/);
   assert.match(await kubectl("get", "elc", "-n", "apps", "-o", "name"), /first/);
-  // No kubelet runs the member here, so the cluster has not formed and the PVC still has an owner. Remove the owner
+  // No kubelet runs the members here, so the cluster has not formed and each PVC still has an owner. Remove the owner
   // reference, as the operator does once the cluster has formed.
-  const volumes = (await kubectl("get", "pvc", "-n", "apps", "-o", "name")).trim();
-  assert.match(volumes, /data-first-0-[a-z0-9]+$/);
+  const volumes = (await kubectl("get", "pvc", "-n", "apps", "-o", "name")).trim().split("\n");
+  assert.deepEqual(
+    volumes.map((name) => /data-first-(\d)-\w+$/.exec(name)?.[1]),
+    ["0", "1", "2"],
+  );
   await kubectl(
     "patch",
-    volumes,
+    ...volumes,
     "-n",
     "apps",
     "--type=merge",
@@ -421,7 +424,7 @@ test("helm upgrade, rollback and uninstall keep the CRDs and the clusters", asyn
   );
   // No operator is left to remove the members' finalizers, so follow the manual steps in NOTES.
   await kubectl("delete", "elc", "first", "-n", "apps");
-  await eventually("the member waits for its finalizer", async () => {
+  await eventually("the members wait for their finalizers", async () => {
     const text = await kubectl(
       "get",
       "elm",
@@ -430,15 +433,15 @@ test("helm upgrade, rollback and uninstall keep the CRDs and the clusters", asyn
       "-o",
       "jsonpath={.items[*].metadata.deletionTimestamp}",
     );
-    return text !== "";
+    return text.split(" ").length === 3;
   });
-  const member = (await kubectl("get", "elm", "-n", "apps", "-o", "name")).trim();
-  await kubectl("patch", member, "-n", "apps", "--type=merge", "-p", '{"metadata":{"finalizers":null}}');
-  await eventually("nothing but the volume is left", async () => {
+  const members = (await kubectl("get", "elm", "-n", "apps", "-o", "name")).trim().split("\n");
+  await kubectl("patch", ...members, "-n", "apps", "--type=merge", "-p", '{"metadata":{"finalizers":null}}');
+  await eventually("nothing but the volumes is left", async () => {
     const left = await kubectl("get", "elm,pods,services,pdb,networkpolicies", "-n", "apps", "-o", "name");
     return left.trim() === "";
   });
-  assert.match(await kubectl("get", "pvc", "-n", "apps", "-o", "name"), /data-first-0-/);
+  assert.equal((await kubectl("get", "pvc", "-n", "apps", "-o", "name")).trim(), volumes.join("\n"));
 });
 
 test("the firstCluster value creates a cluster once, and helm upgrade and uninstall do not change that cluster", async () => {
