@@ -37,6 +37,7 @@ export class SimulatedCluster
   /** Keyed by PVC UID. */
   readonly #disks = new Map<string, Disk>();
   /** Keyed by Pod UID. */
+  #lastRestoreUid: string | undefined;
   readonly #running = new Map<string, Running>();
   readonly pods = new Pods(this.api, this.certificates, {
     start: (pod, pvcUid) => this.#start(pod, pvcUid),
@@ -187,7 +188,10 @@ export class SimulatedCluster
     if (this.#formations > 1 && !isRetry) this.#checkRestoreFormation(isRestored);
     const kept =
       operation?.survivor === undefined ? undefined : (this.diskOf(operation.survivor)?.writes ?? 0);
-    this.lostWrites = this.acknowledgedWrites - (kept ?? this.acknowledgedWrites);
+    // A retry does not count the writes of a restored founder that was lost, because the survivor never had them.
+    if (operation?.runUid === undefined || operation.runUid !== this.#lastRestoreUid)
+      this.lostWrites = this.acknowledgedWrites - (kept ?? this.acknowledgedWrites);
+    this.#lastRestoreUid = operation?.runUid;
     this.#founders = pod.metadata.annotations?.[annotations.initialCluster] ?? "";
     this.#clusterId = (0xc000 + this.#formations).toString(16);
     this.#entries = [...foundersOf(pod)].map(([name, peerUrl]) => ({
