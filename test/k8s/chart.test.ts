@@ -275,6 +275,15 @@ async function usedByReconciles(): Promise<Set<string>> {
     for (const one of verbsOf(request)) used.add(one);
     change(request);
   };
+  // The real API server has neither Nodes nor quotas here, so its audit log lacks these reads.
+  const { nodes } = run.sim.pods;
+  const read = nodes.read.bind(nodes);
+  nodes.read = (path) => {
+    if (path.startsWith("/api/v1/nodes/")) used.add("get /nodes");
+    if (path.endsWith("/resourcequotas")) used.add("list /resourcequotas");
+    return read(path);
+  };
+  nodes.quota.pods = 3;
   await run.until(() => run.isReady());
   const certificates = run.certificates();
   run.annotate({ "etcdlike.io/rotate-certificates": "1" });
