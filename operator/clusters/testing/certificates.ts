@@ -20,6 +20,8 @@ interface Projected {
 export class Certificates {
   /** The CA Secrets that were rewritten because they were damaged. */
   readonly #replacedCas = new Set<string>();
+  /** Pairs of certificates whose newer holder did not know the older CA. A backup of that CA does not reconnect them. */
+  readonly #forgotten = new Set<string>();
   readonly #api: MemoryApi;
   /** Keyed by Pod UID and plane. */
   readonly #files = new Map<string, Projected>();
@@ -99,7 +101,9 @@ export class Certificates {
    */
   #isCutOff(one: SecretFact, other: SecretFact): boolean {
     const isNewer = (other.certificate?.notBeforeMs ?? 0) > (one.certificate?.notBeforeMs ?? 0);
-    const isForgotten = isNewer && !other.trusted.includes(one.signer ?? "");
+    const pair = `${one.certificate?.fingerprint} ${other.certificate?.fingerprint}`;
+    if (isNewer && !other.trusted.includes(one.signer ?? "")) this.#forgotten.add(pair);
+    const isForgotten = this.#forgotten.has(pair);
     return this.#wasDeleted(one.name) && (this.#wasDeleted(other.name) || isForgotten);
   }
 

@@ -78,7 +78,7 @@ const clusterMutants: readonly Mutant[] = [
   {
     name: "replacements that a user asks for count against the rate limit",
     breaks: "rule 4: the rate limit",
-    ...edit("status/decide/status", " && !isRequested(old) && !mayServe(old)", ""),
+    ...edit("status/decide/status", " && !isRequested(old) && hasFailed", ""),
   },
   {
     name: "a rolling update causes Warnings",
