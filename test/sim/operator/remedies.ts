@@ -175,13 +175,13 @@ const remedies: readonly Remedy[] = [
       const podMib = resources === undefined ? 256 : amountOf(resources.requests?.["memory"] ?? 0) / 2 ** 20;
       const { memory = Number.NaN } = nodes.quota;
       // A Pod that cannot be updated first keeps its larger request.
-      const lacksMemory =
-        memory < podsNeeded(world) * podMib || nodes.used("memory") > podsNeeded(world) * podMib;
+      const missingMib = (podsNeeded(world) - nodes.used("pods")) * podMib;
+      const neededMib = Math.max(podsNeeded(world) * podMib, nodes.used("memory") + missingMib);
       // Without the quotas, the operator stops no member unless its new Pod fits beside the old one.
       const isUnknown = nodes.forbidden.has("resourcequotas") && !Number.isNaN(pods);
       return (
         isUnknown ||
-        (lacksMemory && !Number.isNaN(memory)) ||
+        memory < neededMib ||
         pods < podsNeeded(world) ||
         persistentvolumeclaims <= nodes.used("persistentvolumeclaims")
       );
