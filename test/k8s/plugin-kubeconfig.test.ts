@@ -110,7 +110,27 @@ test("a plain HTTP server, such as kubectl proxy, needs no scheme and gets no cr
   await assertBothWork(await using(configOf({ token: "wrong" }, cluster)));
 });
 
+/** Pauses a process after each ClientHello, as a busy machine may, so that the server's reply is waiting when it continues. */
+const pauseAfterHello = `
+  const tls = require("node:tls");
+  const { connect } = tls;
+  tls.connect = (...args) => {
+    const socket = connect(...args);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300);
+    return socket;
+  };`;
+
 for (const scheme of ["http", "socks5"]) {
+  test(`a request through the ${scheme} proxy works when the server's TLS handshake arrives at once`, async () => {
+    const variables = await using(
+      configOf({ token }, { "proxy-url": `${scheme}://127.0.0.1:${proxy.port}` }),
+    );
+    await assertBothWork({
+      ...variables,
+      NODE_OPTIONS: `--require ${await write("pause.cjs", pauseAfterHello)}`,
+    });
+  });
+
   test(`the ${scheme} proxy in proxy-url receives its credentials and the unresolved server name, regardless of NO_PROXY`, async () => {
     const url = `${scheme}://ann:p%40ss@127.0.0.1:${proxy.port}`;
     const variables = await using(configOf({ token }, { ...hidden, "proxy-url": url }));

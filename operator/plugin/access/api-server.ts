@@ -10,7 +10,7 @@ import { isStatus } from "../../kube/client.ts";
 import { createTransport, separateCas, type Transport } from "../../kube/transport.ts";
 import { type Fields, isTrue, readKubeconfigs, resolveContext } from "./kubeconfig.ts";
 import { type Credential, execCredential, isExpired, oidcCredential } from "./login.ts";
-import { hostOf, proxyOf } from "./proxy.ts";
+import { allowPendingHandshake, hostOf, proxyOf } from "./proxy.ts";
 
 export interface ApiServer {
   readonly namespace: string;
@@ -104,6 +104,7 @@ function configureAgent(options: RequestOptions, cluster: Fields, server: URL, p
     keepAlive: !proxy,
     proxyRequestOptions: { ca, rejectUnauthorized: !isTrue(cluster["insecure-skip-tls-verify"]) },
   });
+  if (proxy && server.protocol === "https:") allowPendingHandshake(agent);
 }
 
 /** A server address without a scheme uses https only if --server or a TLS setting is given. */

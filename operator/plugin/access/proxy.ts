@@ -1,5 +1,6 @@
 // Chooses the proxy for the API server as kubectl does.
 
+import type { Agent } from "node:https";
 import { BlockList, isIP } from "node:net";
 
 /** `configured` is the kubeconfig's proxy-url. Returns the proxy URL for client-node. Throws for an invalid URL. */
@@ -15,6 +16,21 @@ export function proxyOf(server: URL, configured: string | undefined, environment
   const url = proxy.replace(/^(?!\w+:\/\/)/, "http://").replace(/^socks5:/, "socks5h:");
   if (/^(https?|socks5h):/.test(url) && URL.canParse(url)) return url;
   throw new Error("the proxy must be an http, https or socks5 URL: check proxy-url and HTTPS_PROXY");
+}
+
+/**
+ * Node 24.24 rejects a socket with unread bytes, which on an idle connection are a stale response. On a new tunnel they are
+ * the server's TLS handshake. The agent must not reuse connections.
+ */
+export function allowPendingHandshake(agent: Agent): void {
+  type Done = (error: unknown, socket?: { readonly _handle?: object }) => void;
+  const inherited = Object.getPrototypeOf(agent).createSocket;
+  const createSocket = (request: unknown, options: unknown, done: Done) =>
+    inherited.call(agent, request, options, (...[error, socket]: Parameters<Done>) => {
+      Object.assign(socket?._handle ?? {}, { hasPendingRead: () => false });
+      done(error, socket);
+    });
+  Object.assign(agent, { createSocket });
 }
 
 export function hostOf({ hostname }: URL): string {
