@@ -77,8 +77,10 @@ export class Rules implements Observer {
     for (const { id, name } of sim.voters) {
       // The operator cannot know of a recovery that it does not see.
       const isSeen = cutOff.size === 0 && !this.#world.isInterleaved;
-      if (sim.runs(id) && isSeen) this.#downMs.delete(name);
-      else if (!sim.runs(id)) this.#downMs.set(name, (this.#downMs.get(name) ?? 0) + ms);
+      // A terminating Pod has left the Services, even if a late kubelet has not stopped it yet.
+      const isUp = sim.runs(id) && sim.api.get("pods", name)?.metadata.deletionTimestamp === undefined;
+      if (isUp && isSeen) this.#downMs.delete(name);
+      else if (!isUp) this.#downMs.set(name, (this.#downMs.get(name) ?? 0) + ms);
     }
   }
 
