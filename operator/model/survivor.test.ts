@@ -78,3 +78,14 @@ for (const { title, left, chosen, rejected } of cases) {
     }
   });
 }
+
+test("requires acceptBehind if a member whose PVC is being deleted is ahead of the survivor", () => {
+  const left = [{ ...member("a", 30, [2, 30]), isLosingVolume: true }, member("b", 20, [2, 20])];
+  for (const target of [{}, { member: "b" }]) {
+    const choice = chooseSurvivor(target, left);
+    assert.match(choice.ok ? "" : choice.message, /b may lack writes of a, whose PVC is being deleted/);
+  }
+  assert.equal(chooseSurvivor({ member: "a", acceptBehind: "a" }, left).ok, false);
+  assert.deepEqual(chooseSurvivor({ member: "b", acceptBehind: "b" }, left), { ok: true, member: "b" });
+  assert.deepEqual(chooseSurvivor({}, [...left, member("c", 30, [2, 30])]), { ok: true, member: "c" });
+});

@@ -11,6 +11,8 @@ export interface Candidate {
   readonly lastLog?: LogPosition | undefined;
   /** Whether the member has quorum, and so had every committed entry when it was probed. */
   readonly isCurrent: boolean;
+  /** The member's PVC is being deleted. It cannot be the survivor, but its writes count. */
+  readonly isLosingVolume?: boolean;
 }
 
 export interface Target {
@@ -24,7 +26,19 @@ export type Choice =
   | { readonly ok: false; readonly isFinal: boolean; readonly message: string };
 
 /** Chooses the member to restore from, or validates the user's choice. `candidates` are the members that have a PVC. */
-export function chooseSurvivor({ member, acceptBehind }: Target, candidates: readonly Candidate[]): Choice {
+export function chooseSurvivor(target: Target, candidates: readonly Candidate[]): Choice {
+  const lasting = candidates.filter(({ isLosingVolume }) => !isLosingVolume);
+  const choice = chooseAmong(target, lasting);
+  const chosen = lasting.find(({ name }) => choice.ok && name === choice.member);
+  const ahead = chosen && candidates.find((one) => one.isLosingVolume && isBehind(chosen, one));
+  if (chosen === undefined || ahead === undefined || target.acceptBehind === chosen.name) return choice;
+  const message =
+    `${chosen.name} may lack writes of ${ahead.name}, whose PVC is being deleted (${positionsOf(candidates)}). ` +
+    `To accept the loss, set survivor.member and survivor.acceptBehind to ${chosen.name}`;
+  return { ok: false, isFinal: false, message };
+}
+
+function chooseAmong({ member, acceptBehind }: Target, candidates: readonly Candidate[]): Choice {
   const best = mostUpToDateOf(candidates);
   if (member === undefined) return chooseAutomatically(best, candidates);
   const named = candidates.find(({ name }) => name === member);

@@ -36,6 +36,8 @@ for (const [seed, what] of [
   [5810238, "a bootstrap loses its quorum for longer than healing.replaceAfterSeconds"],
   [5810600, "three restores follow each other within seconds"],
   [653934398, "a restore begins just after a member was removed"],
+  [318976848, "a restore is rolled back after its first member has run unseen"],
+  [318977257, "only a learner has a lasting volume during a restore from a survivor"],
 ] as const) {
   test(`keeps the rules when ${what} (seed ${seed})`, async () => {
     assert.deepEqual((await runSeeds({ simulator: "operator", first: seed, seeds: 1 })).failures, []);

@@ -56,7 +56,7 @@ export function stepToStartOver(view: View, operation: Operation): Step | undefi
 }
 
 /** Deletes a founder. Nothing waits for its Pod to terminate. */
-function stepToDiscard({ name, pod, volume }: MemberView, why: string): Step {
+export function stepToDiscard({ name, pod, volume }: MemberView, why: string): Step {
   if (isUsable(volume)) {
     const cannotStart = pod?.problem !== undefined || pod?.nodeName === undefined;
     const hasNeverRun = pod?.isFirst === true && cannotStart && pod.exit === undefined && pod.restarts === 0;

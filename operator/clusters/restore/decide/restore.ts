@@ -17,7 +17,7 @@ import { isUsable } from "../../../model/volumes.ts";
 import { originOfRestore } from "../../../render/restore-source.ts";
 import { lockoutOf, stepToRootPassword } from "../../accounts/decide/auth.ts";
 import { stepToFormCluster } from "../../bootstrap/decide/forming.ts";
-import { isDiscardedSeedPod, stepToStartOver } from "../../bootstrap/decide/lost-seed.ts";
+import { isDiscardedSeedPod, stepToDiscard, stepToStartOver } from "../../bootstrap/decide/lost-seed.ts";
 import { act, begin, type Step, wait } from "../../decide/decision.ts";
 import { byAge, compare, findMember, type MemberView, type View } from "../../decide/view.ts";
 import { memberSpecOf, stepToCleanUpMember, stepToDeletePodAndVolume } from "../../members/decide/joining.ts";
@@ -58,7 +58,10 @@ function stepToEndInterruptedRestore(view: View): Step | undefined {
   const seed = seedOfInterruptedRestore(view);
   if (seed === undefined) return undefined;
   const isFormed = seed.member?.spec.clusterId !== undefined || isClusterIdRecorded(view, seed);
-  const reason = "the EtcdLikeCluster was recreated during a restore";
+  const { name, refusal } = view.observation.cluster.status?.lastRestore ?? {};
+  const reason = refusal
+    ? `rolling back the rejected EtcdLikeRestore ${name}`
+    : "the EtcdLikeCluster was recreated during a restore";
   const record = { type: "Restore", member: seed.name, reason } as const;
   return begin(view.observation, isFormed ? record : { ...record, isAbandoned: true });
 }
@@ -244,9 +247,14 @@ function stepToQuarantineOldMembers(view: View, seed: string, why: string): Step
 
 /** Rolls back an abandoned restore. Only the old Pods were deleted, so removing the new member lets them be recreated. */
 function stepToRollBackRestore(view: View, operation: Operation, seed: MemberView | undefined): Step {
-  const why = "the EtcdLikeRestore was deleted before anything was restored";
+  const why = "the restore was abandoned before the new cluster was formed";
   if (operation.isAbandoned !== true)
     return { kind: "UpdateOperation", operation: { ...operation, isAbandoned: true } };
-  const step = seed?.member === undefined ? undefined : stepToCleanUpMember(view, seed, "Delete", why);
-  return step ?? { kind: "Finish" };
+  if (seed?.member === undefined) return { kind: "Finish" };
+  // The new member gets a Pod only after all old Pods are gone. From then on it may have run without the operator seeing it.
+  const hasOldPods = view.observation.pods.some((pod) => pod.name !== seed.name && !isDiscardedSeedPod(pod));
+  const isEmpty = seed.pod === undefined && (operation.isPreparing === true || hasOldPods);
+  if (!isEmpty && isUsable(seed.volume)) return stepToDiscard(seed, why);
+  const fate = isUsable(seed.volume) ? "Delete" : "Quarantine";
+  return stepToCleanUpMember(view, seed, fate, why) ?? { kind: "Finish" };
 }

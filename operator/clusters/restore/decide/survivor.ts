@@ -11,30 +11,27 @@ import type { Restore } from "../../../model/snapshot-objects.ts";
 import { type Candidate, chooseSurvivor } from "../../../model/survivor.ts";
 import { isUsable } from "../../../model/volumes.ts";
 import { act, type Step, wait } from "../../decide/decision.ts";
-import { findMember, isVoter, type MemberView, type View } from "../../decide/view.ts";
+import { findMember, isLosingVolume, isVoter, type MemberView, type View } from "../../decide/view.ts";
 
 /** How long a restore waits for the members to report their Raft log positions, and for the survivor to catch up. */
 export const survivorTimeoutMs = 60_000;
 
-/** Returns the members that could be the survivor. An unreachable member's log position comes from the restore's status. */
+/** Returns the members that have data. An unreachable member's log position comes from the restore's status. */
 export function candidatesOf({ members, observation }: View, { status }: Restore): readonly Candidate[] {
+  const positionOf = ({ name, probe }: MemberView) => {
+    if (probe !== undefined && probe.isLastLogUnknown !== true)
+      return { raftIndex: probe.raftIndex, lastLog: probe.lastLog, isCurrent: probe.isParticipating };
+    const { raftIndex, lastLogTerm, lastLogIndex } = status?.members?.find((one) => one.name === name) ?? {};
+    const given = observation.probes[name];
+    if (given?.hasResponded === false && given.isCurrent === true)
+      return { raftIndex: raftIndex ?? 0, isCurrent: true };
+    if (lastLogTerm === undefined || lastLogIndex === undefined)
+      return { raftIndex: undefined, isCurrent: false };
+    return { raftIndex, lastLog: { term: lastLogTerm, index: lastLogIndex }, isCurrent: false };
+  };
   return members
-    .filter(({ member, volume }) => member !== undefined && isUsable(volume))
-    .map(({ name, probe }) => {
-      if (probe !== undefined && probe.isLastLogUnknown !== true) {
-        const { raftIndex, lastLog, isParticipating } = probe;
-        return { name, raftIndex, lastLog, isCurrent: isParticipating };
-      }
-      const { raftIndex, lastLogTerm, lastLogIndex } =
-        status?.members?.find((one) => one.name === name) ?? {};
-      const given = observation.probes[name];
-      if (given?.hasResponded === false && given.isCurrent === true)
-        return { name, raftIndex: raftIndex ?? 0, isCurrent: true };
-      if (lastLogTerm === undefined || lastLogIndex === undefined) {
-        return { name, raftIndex: undefined, isCurrent: false };
-      }
-      return { name, raftIndex, lastLog: { term: lastLogTerm, index: lastLogIndex }, isCurrent: false };
-    });
+    .filter((one) => one.member !== undefined && (isUsable(one.volume) || isLosingVolume(one)))
+    .map((one) => ({ name: one.name, isLosingVolume: isLosingVolume(one), ...positionOf(one) }));
 }
 
 /** Returns the step that has to come before the last of the `old` Pods are deleted. */
