@@ -56,7 +56,8 @@ function podsNeeded({ spec, sim, run }: World): number {
       updatedReplicas < sim.voters.length);
   const needsSpare = isReplacing && (isTooSmall || staysUp);
   return Math.max(
-    spec.replicas,
+    // A cluster keeps its size while a deleted PVC delays its hibernation.
+    spec.replicas || sim.voters.length,
     needsSpare ? sim.voters.length + 1 : 0,
     sim.hasQuorum ? 0 : sim.voters.length,
   );
