@@ -39,7 +39,7 @@ function clearFault(world: World, fault: ExitReason): void {
 }
 
 /** The Pods that the cluster needs at once. A single member cannot leave before its successor has the data. */
-function podsNeeded({ spec, sim, run }: World): number {
+function podsNeeded({ spec, sim, run, counts }: World): number {
   const isReplacing = run.cluster().status?.operation?.type === "Replace";
   const running = sim.voters.filter(({ id }) => sim.runs(id)).length;
   // Nor can a member leave first if it would leave a single voter, or the others would have no quorum.
@@ -53,13 +53,17 @@ function podsNeeded({ spec, sim, run }: World): number {
     (sim.pods.nodes.forbidden.size > 0 ||
       failedJoins >= 3 ||
       !isWhole ||
-      updatedReplicas < sim.voters.length);
+      updatedReplicas < Math.max(sim.voters.length, sim.pods.all.length));
   const needsSpare = isReplacing && (isTooSmall || staysUp);
+  // A recreated EtcdLikeCluster has no record of who votes, so without a quorum every member needs a Pod.
+  const mayVote = counts.has("user: recreates the cluster object")
+    ? sim.api.all("etcdlikemembers")
+    : sim.voters;
   return Math.max(
     // A cluster keeps its size while a deleted PVC delays its hibernation.
     spec.replicas || sim.voters.length,
     needsSpare ? sim.voters.length + 1 : 0,
-    sim.hasQuorum ? 0 : sim.voters.length,
+    sim.hasQuorum ? 0 : Math.max(sim.voters.length, mayVote.length),
   );
 }
 
