@@ -135,7 +135,7 @@ function mainStep(view: View, postponed: StepRetryQueue): Step {
   }
   const expansion = postponed.firstOf([stepToExpandVolume(view)]);
   if (expansion !== undefined) return expansion;
-  if (isStopping(view)) return stepToHibernate(view);
+  if (isStopping(view.observation)) return stepToHibernate(view);
 
   // Missing Pods are recreated before any planned work, because their members are down.
   const missing = postponed.firstOf(stepsToRecreatePods(view, operation));

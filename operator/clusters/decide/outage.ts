@@ -16,7 +16,7 @@ import { isUsable } from "../../model/volumes.ts";
 import { lockoutOf } from "../accounts/decide/auth.ts";
 import { lacksRoom } from "../members/decide/room.ts";
 import { type Step, wait } from "./decision.ts";
-import { findMember, isLosingVolume, type MemberView, nameWithNode, type View } from "./view.ts";
+import { findMember, isLosingVolume, type MemberView, nameWithNode, type View, viewOf } from "./view.ts";
 
 /** A member that the operator has restarted counts as failed if it does not serve after this long. */
 const plannedStartMs = 120_000;
@@ -76,8 +76,8 @@ export function waitForQuorum(view: View): Step {
 }
 
 /** Whether the members are to stop. Those whose PVCs are being deleted first get successors, or the data would be lost. */
-export function isStopping({ observation: { cluster }, members }: View): boolean {
-  return isHibernating(cluster) && !members.some(isLosingVolume);
+export function isStopping(observation: Observation): boolean {
+  return isHibernating(observation.cluster) && !viewOf(observation).members.some(isLosingVolume);
 }
 
 /** Whether the operator has stopped the members that the quorum needs, and not all have served since. */
@@ -117,8 +117,8 @@ export function adviceOn(view: View, one: MemberView, message: string): string {
 }
 
 /** Whether members can be expected to become healthy and to join. For that they need a quorum, and the operator's help. */
-function isOperating({ cluster, memberList }: Observation): boolean {
-  return memberList !== undefined && !cluster.spec.paused && !isHibernating(cluster);
+function isOperating(observation: Observation): boolean {
+  return observation.memberList !== undefined && !observation.cluster.spec.paused && !isStopping(observation);
 }
 
 /** Returns status.interruptedAt. An operator before 0.4.0 left only the Available condition as a record of an outage. */

@@ -38,6 +38,7 @@ for (const [seed, what] of [
   [653934398, "a restore begins just after a member was removed"],
   [318976848, "a restore is rolled back after its first member has run unseen"],
   [318977257, "only a learner has a lasting volume during a restore from a survivor"],
+  [36749149, "the quorum is lost while a deleted PVC delays a hibernation"],
 ] as const) {
   test(`keeps the rules when ${what} (seed ${seed})`, async () => {
     assert.deepEqual((await runSeeds({ simulator: "operator", first: seed, seeds: 1 })).failures, []);

@@ -141,7 +141,7 @@ function availableOf(view: View, step: Step, status: ClusterStatus): ClusterCond
     const why = problem === undefined ? "" : `: ${problem.message}`;
     return { type, isTrue: false, reason: "Bootstrapping", message: `the cluster is not formed yet${why}` };
   }
-  if (isStopping(view) && !(cluster.spec.paused && view.hasQuorum)) {
+  if (isStopping(view.observation) && !(cluster.spec.paused && view.hasQuorum)) {
     return {
       type,
       isTrue: false,
@@ -192,7 +192,7 @@ function progressingOf(view: View, step: Step, status: ClusterStatus): ClusterCo
   const problem = problemOf(view, step);
   if (problem !== undefined)
     return { type, isTrue: false, ...problem, message: problem.message + roomAdviceOf(view) };
-  if (operation !== undefined && !(step.kind === "Idle" && isStopping(view))) {
+  if (operation !== undefined && !(step.kind === "Idle" && isStopping(view.observation))) {
     const message = `${operation.type} ${operation.member}: ${operation.message ?? operation.reason}`;
     // A defragmentation has its own timeout per member.
     if (isOverdue(view.observation, operation) && operation.type !== "Defragment")
@@ -312,7 +312,7 @@ function vacancyOf(view: View): string | undefined {
 
 /** Describes each member that is not healthy although it should be, with what a user can do about it. */
 function unhealthyOf(view: View): readonly string[] {
-  if (isStopping(view)) return [];
+  if (isStopping(view.observation)) return [];
   return view.members
     .filter((one) => one.health !== "Healthy" && !isDownAsPlanned(view, one))
     .map((one) => {
