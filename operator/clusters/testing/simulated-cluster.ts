@@ -11,6 +11,7 @@ import { volumeNameOf } from "../../model/names.ts";
 import type { MemberList, MemberListEntry } from "../../model/observation.ts";
 import { Accounts } from "./accounts.ts";
 import { Certificates } from "./certificates.ts";
+import { checkStopped, FormerClusters } from "./former-clusters.ts";
 import { containerOf, foundersOf, isFirst, peerUrlOf, variableOf } from "./kubelet.ts";
 import {
   catchUpTicks,
@@ -36,8 +37,8 @@ export class SimulatedCluster
   #tick = 0;
   /** Keyed by PVC UID. */
   readonly #disks = new Map<string, Disk>();
-  /** Keyed by Pod UID. */
   #lastRestoreUid: string | undefined;
+  /** Keyed by Pod UID. */
   readonly #running = new Map<string, Running>();
   readonly pods = new Pods(this.api, this.certificates, {
     start: (pod, pvcUid) => this.#start(pod, pvcUid),
@@ -57,8 +58,7 @@ export class SimulatedCluster
   lostWrites = 0;
   /** The number of first members that were restored from a snapshot. */
   restorations = 0;
-  /** The disks of members that a restore has stopped. */
-  readonly #former = new Set<Disk>();
+  readonly #former = new FormerClusters();
   #clusterId = "";
   #entries: MemberListEntry[] = [];
   #leaderId = "";
@@ -145,6 +145,8 @@ export class SimulatedCluster
   /** Simulates a member's start from its disk and configuration. Returns the running member or its exit reason. */
   #boot(pod: StoredObject, disk: Disk): Running | string {
     const annotated = pod.metadata.annotations ?? {};
+    const resumed = this.#former.resume(disk, this.#status()?.clusterId);
+    if (resumed !== undefined) [this.#clusterId, this.#entries] = [resumed.clusterId, resumed.entries];
     if (disk.fault !== undefined) return disk.fault;
     if (disk.memberId !== undefined) {
       const isMember = this.#entries.some((entry) => entry.id === disk.memberId);
@@ -207,15 +209,8 @@ export class SimulatedCluster
   #checkRestoreFormation(isRestored: boolean): void {
     if (this.#status()?.operation?.type !== "Restore" || !isRestored)
       throw new Violation("a second cluster was formed");
-    const left = this.pods.all.filter((pod) => this.pods.isLost(pod) && !isFirst(pod));
-    // A founder that was discarded before it had clients may outlive its grace period, on a late kubelet as on a lost node.
-    const discarded = this.pods.all.filter(
-      (pod) => isFirst(pod) && pod.metadata.deletionTimestamp !== undefined,
-    );
-    const isOld = (uid: string) => !discarded.some(({ metadata }) => metadata.uid === uid);
-    if ([...this.#running.keys()].some(isOld) || left.length > 0)
-      throw new Violation("members of before a restore still run");
-    for (const disk of this.#disks.values()) if (disk.memberId !== undefined) this.#former.add(disk);
+    checkStopped(this.pods, this.#running.keys());
+    this.#former.add({ clusterId: this.#clusterId, entries: this.#entries }, this.#disks.values());
   }
 
   #newId(): string {
