@@ -99,7 +99,7 @@ export function isStarting({ observation }: View, { pod, volume, problem, isFenc
 }
 
 /** Whether the network is the likely reason why a member does not respond, rather than a crash or a missing certificate. */
-function suspectsNetwork(
+export function suspectsNetwork(
   { observation: { cluster, access, nowMs } }: View,
   { isCutOff, sinceMs }: MemberView,
 ): boolean {

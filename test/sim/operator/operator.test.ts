@@ -39,6 +39,7 @@ for (const [seed, what] of [
   [318976848, "a restore is rolled back after its first member has run unseen"],
   [318977257, "only a learner has a lasting volume during a restore from a survivor"],
   [36749149, "the quorum is lost while a deleted PVC delays a hibernation"],
+  [577363811, "one founder has no node, and the operator cannot reach the others"],
 ] as const) {
   test(`keeps the rules when ${what} (seed ${seed})`, async () => {
     assert.deepEqual((await runSeeds({ simulator: "operator", first: seed, seeds: 1 })).failures, []);

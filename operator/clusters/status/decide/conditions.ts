@@ -12,7 +12,14 @@ import { authConditionOf } from "../../accounts/decide/auth.ts";
 import { bindingsConditionOf } from "../../accounts/decide/bindings.ts";
 import { isBackgroundAction } from "../../decide/action-table.ts";
 import type { Step } from "../../decide/decision.ts";
-import { adviceOn, isRestartPlanned, isStarting, isStopping, outageOf } from "../../decide/outage.ts";
+import {
+  adviceOn,
+  isRestartPlanned,
+  isStarting,
+  isStopping,
+  outageOf,
+  suspectsNetwork,
+} from "../../decide/outage.ts";
 import { rejectionOfStep } from "../../decide/rejected-steps.ts";
 import {
   findMember,
@@ -335,7 +342,7 @@ function isDownAsPlanned(view: View, one: MemberView): boolean {
     : one.exitReason === "REMOVED" || one.volume?.isQuarantined === true;
   // A restore may have taken the place of the operation that removed the member.
   if (isNamed ? isGone : type === "Restore" && (isGone || isPreparing !== true)) return true;
-  if (one.problem !== undefined || one.exitReason !== undefined) return false;
+  if (one.problem !== undefined || one.exitReason !== undefined || suspectsNetwork(view, one)) return false;
   if (one.health === "Lagging" && !view.hasQuorum && outageOf(view).reason === "Restarting") return true;
   const hasNeverStarted = one.member !== undefined && one.member.spec.initialCluster === undefined;
   // A new member has no time limit here, because it may have much data to copy.
