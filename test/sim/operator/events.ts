@@ -43,7 +43,8 @@ function remove(world: World, plural: string, isAll = world.oneIn(3)): readonly 
     .map(({ metadata }) => metadata.name);
   const names = isAll ? all : [world.pick(all) ?? []].flat();
   for (const name of names) {
-    if (name.endsWith("-login")) world.deletedLogins.set(name, api.get(plural, name));
+    const object = api.get(plural, name);
+    if (object !== undefined && name.endsWith("-login")) world.deletedLogins.set(name, object);
     api.delete(plural, name);
   }
   return names;

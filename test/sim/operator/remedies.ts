@@ -90,8 +90,13 @@ const remedies: readonly Remedy[] = [
     name: "recreate a password Secret",
     advice: /Recreate the Secret|into Secret c-root-login/,
     isNeeded: ({ deletedLogins }) => deletedLogins.size > 0,
-    apply: async ({ sim: { api }, deletedLogins }) => {
-      for (const [name, body] of deletedLogins) {
+    apply: async ({ sim: { api }, run, deletedLogins }) => {
+      for (const [name, saved] of deletedLogins) {
+        // The garbage collector would delete a Secret whose owner is gone.
+        const ownerReferences = saved.metadata.ownerReferences?.filter(
+          ({ uid }) => uid === run.cluster().metadata.uid,
+        );
+        const body = { ...saved, metadata: { ...saved.metadata, ownerReferences } };
         api.drop("secrets", name);
         await api.request({ method: "POST", path: "/api/v1/namespaces/default/secrets", body });
       }

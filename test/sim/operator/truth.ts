@@ -7,7 +7,7 @@ export class Truth {
   readonly #world: World;
   /** The cluster and its spec.replicas when it was last seen with all its voters. */
   #complete = "";
-  /** Whether the survivor of the last restore was healthy when the restore began. */
+  /** Whether the survivor of the last restore was healthy, in a cluster with a quorum, when the restore began. */
   #wasServing = false;
   #wasCutOff = false;
   /** The members that a Warning has named together with DATA_LOST. */
@@ -21,9 +21,9 @@ export class Truth {
     const { run, sim, counts } = this.#world;
     const { operation, members = [], lastRestore } = run.cluster().status ?? {};
     if (reason === "RestoreStarted" && !operation?.reason.startsWith("starting over"))
-      this.#wasServing = members.some(
-        ({ name, health }) => name === operation?.survivor && health === "Healthy",
-      );
+      this.#wasServing =
+        sim.hasQuorum &&
+        members.some(({ name, health }) => name === operation?.survivor && health === "Healthy");
     if (reason === "RestoreFinished" && lastRestore?.refusal === undefined) {
       if (this.#wasServing) this.#world.count("a serving cluster is restored from a survivor");
       if (sim.lostWrites > 0 && this.#wasServing)

@@ -3,6 +3,7 @@ import { SeededRandom } from "../../../node/lib/random.ts";
 import type { ClusterSpec } from "../../../operator/api/cluster-spec.ts";
 import { reconcile } from "../../../operator/clusters/reconcile.ts";
 import { hasData } from "../../../operator/clusters/testing/member-model.ts";
+import type { StoredObject } from "../../../operator/clusters/testing/memory-api.ts";
 import { Crash, Run } from "../../../operator/clusters/testing/run.ts";
 import type { SimulatedCluster } from "../../../operator/clusters/testing/simulated-cluster.ts";
 import { ApiError } from "../../../operator/kube/client.ts";
@@ -63,7 +64,7 @@ export class World {
   /** The members that the operator cannot reach. "*" stands for all. */
   readonly cutOff = new Set<string>();
   /** The password Secrets that a user has deleted, as a backup has them. */
-  readonly deletedLogins = new Map<string, unknown>();
+  readonly deletedLogins = new Map<string, StoredObject>();
   /** The ends of temporary faults. */
   #timers: { readonly atMs: number; readonly end: () => void }[] = [];
   #stepSeconds = 1;
