@@ -34,6 +34,9 @@ export const adviceFor: Readonly<Record<string, string>> = {
   DataLost: "bring its volume back, or create an EtcdLikeRestore",
   DeadlineExceeded: "read that member's log, or raise spec.progressDeadlineSeconds if it is only slow",
   NotResponding: "read its log, and revert any change of the spec that caused this",
+  // A learner's Pod is never Ready, so a learner that hangs looks like one that the operator cannot reach.
+  LearnerNotResponding:
+    "read its log, and revert any change of the spec that caused this. If it runs, check that the operator can connect to it",
   DISK_FULL: "raise spec.storage.size",
   CLUSTER_MISMATCH: "delete its EtcdLikeMember, because its volume has the data of another cluster",
   UNKNOWN_ENTRY: "set spec.version back to the newer version",

@@ -113,7 +113,8 @@ export function adviceOn(view: View, one: MemberView, message: string): string {
   if (one.isCutOff) return suspectsNetwork(view, one) ? `${message}; ${cutOffAdvice}` : message;
   const isSilent = one.pod?.address !== undefined && one.probe === undefined && !one.pod.isTerminating;
   const isLate = isSilent && one.health !== "LoginRefused" && !isStarting(view, one);
-  return withAdvice(message, one.exitReason ?? one.problem?.reason ?? (isLate ? "NotResponding" : undefined));
+  const silence = one.entry?.isLearner === true ? "LearnerNotResponding" : "NotResponding";
+  return withAdvice(message, one.exitReason ?? one.problem?.reason ?? (isLate ? silence : undefined));
 }
 
 /** Whether members can be expected to become healthy and to join. For that they need a quorum, and the operator's help. */

@@ -40,6 +40,7 @@ for (const [seed, what] of [
   [318977257, "only a learner has a lasting volume during a restore from a survivor"],
   [36749149, "the quorum is lost while a deleted PVC delays a hibernation"],
   [577363811, "one founder has no node, and the operator cannot reach the others"],
+  [3403531, "the operator cannot reach a learner"],
 ] as const) {
   test(`keeps the rules when ${what} (seed ${seed})`, async () => {
     assert.deepEqual((await runSeeds({ simulator: "operator", first: seed, seeds: 1 })).failures, []);

@@ -82,7 +82,7 @@ const remedies: readonly Remedy[] = [
   },
   {
     name: "let the operator reach the members",
-    advice: /check the NetworkPolicies/,
+    advice: /check the NetworkPolicies|check that the operator can connect/,
     isNeeded: ({ cutOff }) => cutOff.size > 0,
     apply: ({ cutOff }) => cutOff.clear(),
   },
@@ -252,7 +252,11 @@ const remedies: readonly Remedy[] = [
       )?.name;
       const from =
         survivor && world.oneIn(2) ? { survivor: { member: survivor, acceptBehind: survivor } } : undefined;
-      return (from === undefined && world.backups.restore()) || run.restore(`at-${sim.nowMs}`, from);
+      // A user who was told that a snapshot is damaged turns to another source.
+      const isDamaged = JSON.stringify(sim.api.all("etcdlikerestores")).includes("SnapshotDamaged");
+      return (
+        (from === undefined && !isDamaged && world.backups.restore()) || run.restore(`at-${sim.nowMs}`, from)
+      );
     },
   },
 ];
