@@ -73,7 +73,7 @@ const clusterMutants: readonly Mutant[] = [
   {
     name: "a Pod is deleted although it keeps the last copy of the data",
     breaks: "rule 1",
-    ...edit("decide/outage", " && !members.some(isLosingVolume)", ""),
+    ...edit("decide/outage", " && !viewOf(observation).members.some(isLosingVolume)", ""),
   },
   {
     name: "replacements that a user asks for count against the rate limit",

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { isFull } from "../../../node/lib/testing/mode.ts";
 import { runSeeds } from "../seeded/runs.ts";
+import { mutants, sourceDir } from "./mutants.ts";
 
 test("the operator keeps its four rules in simulated runs that include replacements, remedies and snapshots", async () => {
   const { failures, counts } = await runSeeds({ simulator: "operator", first: 1, seeds: isFull ? 500 : 50 });
@@ -23,6 +25,16 @@ test("a seed produces the same trace on every run", async () => {
   const { trace } = await runSeeds(task);
   assert.ok(trace.length > 50);
   assert.deepEqual((await runSeeds(task)).trace, trace);
+});
+
+test("every mutant still applies to the source", () => {
+  const stale = mutants
+    .flatMap((mutant) => [mutant, ...(mutant.more ?? [])])
+    .filter(({ file, from }) => {
+      const source = readFileSync(new URL(`../../../${sourceDir}/${file}`, import.meta.url), "utf8");
+      return source.split(from).length !== 2;
+    });
+  assert.deepEqual(stale, []);
 });
 
 for (const [seed, what] of [
