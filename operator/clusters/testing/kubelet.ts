@@ -26,13 +26,14 @@ export function setReady(api: MemoryApi, { metadata: { name } }: StoredObject, p
   api.edit("pods", name, { status: { conditions: [{ type: "Ready", status: passes ? "True" : "False" }] } });
 }
 
+export function pvcNamesOf(pod: StoredObject): readonly string[] {
+  const spec = pod["spec"] as { volumes: { persistentVolumeClaim?: { claimName: string } }[] };
+  return spec.volumes.flatMap((one) => one.persistentVolumeClaim?.claimName ?? []);
+}
+
 /** Returns the name of the PVC that holds the member's data. */
 export function pvcNameOf(pod: StoredObject): string {
-  const spec = pod["spec"] as { volumes: { persistentVolumeClaim?: { claimName: string } }[] };
-  return (
-    spec.volumes.find((one) => one.persistentVolumeClaim !== undefined)?.persistentVolumeClaim?.claimName ??
-    ""
-  );
+  return pvcNamesOf(pod)[0] ?? "";
 }
 
 interface Container {

@@ -11,6 +11,7 @@ import {
   nodeNameOf,
   provision,
   pvcNameOf,
+  pvcNamesOf,
   setContainer,
   setReady,
 } from "./kubelet.ts";
@@ -100,7 +101,8 @@ export class Pods {
       const waits = this.nodes.areVolumesZonal && labelSet?.[labels.member] && !this.nodes.zones.has(uid);
       if (!waits) provision(api, pvc, this.volumeBytesMax);
       // Only a scheduled Pod protects a PVC.
-      const isUsed = () => this.all.some((pod) => pvcNameOf(pod) === name && nodeNameOf(pod) !== undefined);
+      const isUsed = () =>
+        this.all.some((pod) => pvcNamesOf(pod).includes(name) && nodeNameOf(pod) !== undefined);
       if (deletionTimestamp === undefined || isUsed()) continue;
       this.#processes.eraseDisk(uid);
       api.erase("persistentvolumeclaims", name);
