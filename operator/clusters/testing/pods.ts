@@ -51,6 +51,8 @@ export class Pods {
   stopMs = 0;
   /** By Pod UID, the time before which its container runs without a response from the member. */
   readonly silentUntilMs = new Map<string, number>();
+  /** By member name, how much longer than `startMs` its Pods take to start. */
+  readonly extraStartMs = new Map<string, number>();
   /** By Pod UID, when the member last passed its readiness probe. */
   readonly #servedAtMs = new Map<string, number>();
   readonly #addresses = new Map<string, string>();
@@ -155,7 +157,7 @@ export class Pods {
     }
     if (!this.#addresses.has(uid)) {
       this.#addresses.set(uid, `10.0.0.${this.#addresses.size + 1}`);
-      this.silentUntilMs.set(uid, api.wallMs() + this.startMs);
+      this.silentUntilMs.set(uid, api.wallMs() + this.startMs + (this.extraStartMs.get(name) ?? 0));
       api.edit("pods", name, { status: { phase: "Running", podIP: this.#addresses.get(uid) } });
     }
     const damaged = [...this.damagedFiles].find((file) => JSON.stringify(pod["spec"]).includes(`/${file}"`));

@@ -36,6 +36,8 @@ export async function simulate(seed: number, print?: (line: string) => void): Pr
     await settle(world);
     if (world.spec.replicas === 0) {
       world.note("user: resumes");
+      // One member returns after the others have a quorum.
+      world.sim.pods.extraStartMs.set(world.sim.voters.at(-1)?.name ?? "", 20_000);
       world.run.set({ replicas: 3 });
       await settle(world);
     }
