@@ -53,6 +53,7 @@ for (const [seed, what] of [
   [36749149, "the quorum is lost while a deleted PVC delays a hibernation"],
   [577363811, "one founder has no node, and the operator cannot reach the others"],
   [3403531, "the operator cannot reach a learner"],
+  [800039744, "the spec is corrected during a restore, with the OnDelete strategy"],
 ] as const) {
   test(`keeps the rules when ${what} (seed ${seed})`, async () => {
     assert.deepEqual((await runSeeds({ simulator: "operator", first: seed, seeds: 1 })).failures, []);

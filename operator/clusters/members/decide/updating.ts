@@ -27,10 +27,13 @@ const electionMsMax = 30_000;
 export function* stepsToReplaceBrokenPods(view: View): Generator<Step> {
   const { observation, members, templateHash } = view;
   const { spec, status } = observation.cluster;
-  if (spec.updateStrategy.type === "OnDelete" && status?.clusterId !== undefined) return;
   for (const one of members) {
     const { name, member, pod } = one;
     if (member === undefined || pod === undefined || pod.isTerminating) continue;
+    const isFounder =
+      status?.clusterId === undefined ||
+      (status.operation?.type === "Restore" && status.operation.member === name);
+    if (spec.updateStrategy.type === "OnDelete" && !isFounder) continue;
     if (isLosingVolume(one) || !isOutOfService(view, one)) continue;
     // A Pod that mounts the original JWT Secret instead of the cluster's copy cannot restart once the original is gone.
     const isCurrent =
