@@ -81,7 +81,6 @@ export class Certificates {
     const peers = of("peer");
     for (const one of peers) for (const other of peers) this.#connect("peer", one, other, nowMs);
     const servers = of("client");
-    if (servers.length === 0) return;
     const operator = this.#api.get("secrets", "c-operator-tls") as Secret | undefined;
     const clients = [...(operator ? [secretFactOf(operator)] : []), ...this.#readByClients(nowMs)];
     for (const server of servers)
