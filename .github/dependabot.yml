@@ -1,5 +1,5 @@
 # Node's version is in both package.json and the Dockerfile, and the gate fails until they agree. Combine those two pull
-# requests. ARCHITECTURE.md has the reason for each package that is held back.
+# requests. docs/internals/dependencies.md has the reason for each package that is held back.
 version: 2
 updates:
   - package-ecosystem: npm

@@ -1,4 +1,4 @@
-// Seeded workloads on real members with small quotas, which check the rules of maintenance (ARCHITECTURE.md).
+// Seeded workloads on real members with small quotas, which check the rules of maintenance (docs/internals/maintenance.md).
 //
 //   npm run test:space -- [--from N] [--seeds N] [--concurrency N] [--mutants] [--mutant NAME]
 //

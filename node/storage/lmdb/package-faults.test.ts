@@ -1,4 +1,4 @@
-// The two faults for which the `lmdb` package is pinned (ARCHITECTURE.md). A newer version must pass these tests.
+// The two faults for which the `lmdb` package is pinned (docs/internals/dependencies.md). A newer version must pass these tests.
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";

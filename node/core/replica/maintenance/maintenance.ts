@@ -1,6 +1,6 @@
 // Owns the work that keeps the store small: compactions, defragmentations and `--compact-near-quota`, with one budget
-// (budget.ts) and one table of thresholds (lib/maintenance-limits.ts). It must not know files or clients. ARCHITECTURE.md
-// has its rules. They are tested by the cluster simulator, and by seeded workloads on real members in test/space.
+// (budget.ts) and one table of thresholds (lib/maintenance-limits.ts). It must not know files or clients. Its rules
+// (docs/internals/maintenance.md) are tested by the cluster simulator, and by seeded workloads on real members in test/space.
 
 import { fullGraceMs } from "../../../lib/maintenance-limits.ts";
 import type { RawNode } from "../../raft/raw-node.ts";
