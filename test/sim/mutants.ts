@@ -4,6 +4,7 @@ import type { LogStore } from "../../node/core/replica/log-store.ts";
 import type { Replica } from "../../node/core/replica/replica.ts";
 import type { Engine } from "../../node/lib/backend.ts";
 import type { Clock } from "../../node/lib/clock.ts";
+import type { GuaranteeName } from "./cluster/checks/guarantees.ts";
 import {
   EagerCompactionEngine,
   EarlyAckLog,
@@ -13,9 +14,8 @@ import {
   NoSyncDisk,
   TwoFlushEngine,
   UnsyncedCommitLog,
-} from "./defects.ts";
+} from "./cluster/defects.ts";
 import type { DiskCall, SimDisk } from "./disk.ts";
-import type { GuaranteeName } from "./guarantees.ts";
 
 export interface Mutant {
   readonly name: string;

@@ -1,7 +1,7 @@
 // Runs a range of seeds, and reports the faults that fired, the checks that ran, and how to reproduce a failed seed.
 
+import { guaranteeNames } from "./cluster/checks/guarantees.ts";
 import { coveragePoints } from "./coverage.ts";
-import { guaranteeNames } from "./guarantees.ts";
 import type { Mutant } from "./mutants.ts";
 import { type FaultName, faultNames } from "./settings.ts";
 import { type RunResult, runSeed } from "./simulation.ts";
@@ -69,7 +69,7 @@ function failureText(
 ): string {
   const what = error instanceof Error ? (error.stack ?? error.message) : String(error);
   const option = switched === undefined || switched.size === 0 ? "" : ` --switch ${[...switched].join()}`;
-  return `seed ${seed} failed: ${what}\nrepeat it: npm run test:sim:member -- --seed ${seed} --events ${events}${option} --trace`;
+  return `seed ${seed} failed: ${what}\nrepeat it: npm run sim -- --seed ${seed} --events ${events}${option} --trace`;
 }
 
 function table(results: readonly RunResult[]): string[] {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { isFull } from "../../node/lib/testing/mode.ts";
-import { GuaranteeViolation } from "./guarantees.ts";
+import { GuaranteeViolation } from "./cluster/checks/guarantees.ts";
 import { mutants } from "./mutants.ts";
 import { eventsDefault, killMutant, runSeeds, seedsDefault } from "./runs.ts";
 import { faultNames } from "./settings.ts";

@@ -13,21 +13,21 @@ import type { MemoryImage } from "../../node/storage/testing/memory-engine.ts";
 import type { OpenedLog } from "../../node/storage/wal/open-log.ts";
 import { codecs } from "../../node/wire/codecs.ts";
 import { AlarmAction, AlarmType } from "../../node/wire/rpc.ts";
-import { Clients, putOperation } from "./clients.ts";
+import { type GuaranteeName, Guarantees } from "./cluster/checks/guarantees.ts";
+import { LeaseLedger } from "./cluster/checks/leases.ts";
+import { Oracle, type Step } from "./cluster/checks/oracle.ts";
+import { keyText, textOfKeyValue } from "./cluster/checks/text.ts";
+import { Clients, putOperation } from "./cluster/clients/clients.ts";
+import { Load } from "./cluster/clients/load.ts";
+import { WatchClient } from "./cluster/clients/watchers.ts";
 import { type CoveragePoint, coveragePoints } from "./coverage.ts";
 import { type DiskCall, PowerCut, SimDisk } from "./disk.ts";
 import { Faults, slowLogMsMax } from "./faults.ts";
-import { type GuaranteeName, Guarantees } from "./guarantees.ts";
 import { Incarnation, openFiles, ttlSecondsMin } from "./incarnation.ts";
-import { LeaseLedger } from "./leases.ts";
-import { Load } from "./load.ts";
 import type { Mutant } from "./mutants.ts";
-import { Oracle, type Step } from "./oracle.ts";
 import { Scheduler } from "./scheduler.ts";
 import { drawSettings, type FaultName, type Settings, settingsText } from "./settings.ts";
-import { keyText, textOfKeyValue } from "./text.ts";
 import { Trace } from "./trace.ts";
-import { WatchClient } from "./watchers.ts";
 
 export interface RunOptions {
   readonly seed: number;

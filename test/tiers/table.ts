@@ -82,7 +82,7 @@ const gate: readonly Omit<Suite, "tier">[] = [
   {
     name: "sim-slice",
     checks: "The first 600 seeds of the cluster simulator.",
-    command: "node test/sim/choose.ts --seeds 600",
+    command: "node test/sim/main.ts --seeds 600",
     minutes: 1.4,
     covers: [...core, "test/sim/"],
     partOf: "sim",
@@ -90,7 +90,7 @@ const gate: readonly Omit<Suite, "tier">[] = [
   {
     name: "sim-mutants",
     checks: "The cluster simulator finds every injected bug.",
-    command: "node test/sim/choose.ts --mutants",
+    command: "node test/sim/main.ts --mutants",
     minutes: 1,
     covers: [...core, "test/sim/"],
     partOf: "sim",
@@ -291,13 +291,6 @@ const light: readonly Omit<Suite, "tier">[] = [
     covers: [...member, "test/h2/"],
     needs: ["Go"],
   },
-  {
-    name: "member-sim",
-    checks: "One member under every fault of its simulator, for 200 seeds.",
-    command: "node test/sim/main.ts --seeds 200",
-    minutes: 1,
-    covers: [...core, "test/sim/"],
-  },
 ];
 
 const release: readonly Omit<Suite, "tier">[] = [
@@ -313,7 +306,7 @@ const release: readonly Omit<Suite, "tier">[] = [
   {
     name: "archive-sim-slice",
     checks: "The first 2,000 seeds of the archive simulator, which also finds every injected bug.",
-    command: "node test/sim/choose.ts --archive --seeds 2000 --mutants",
+    command: "node test/sim/main.ts --archive --seeds 2000 --mutants",
     minutes: 3,
     covers: ["node/tools/archive/", "node/tools/object-store/", "node/tools/snapshot/", "test/sim/"],
     partOf: "archive-sim",
@@ -368,7 +361,7 @@ const nightly: readonly Omit<Suite, "tier">[] = [
     name: "sim",
     checks:
       "Whole clusters under faults, deterministically for 2,000 seeds, and that every injected bug is found.",
-    command: "node test/sim/choose.ts",
+    command: "node test/sim/main.ts",
     minutes: 8,
     covers: [...core, "test/sim/"],
   },
@@ -376,7 +369,7 @@ const nightly: readonly Omit<Suite, "tier">[] = [
     name: "archive-sim",
     checks:
       "The archiver, retention and restores under wrong clocks, foreign clusters, lost files and kills, for 20,000 seeds.",
-    command: "node test/sim/choose.ts --archive",
+    command: "node test/sim/main.ts --archive",
     minutes: 20,
     covers: ["node/tools/archive/", "node/tools/object-store/", "node/tools/snapshot/", "test/sim/"],
   },
@@ -384,14 +377,14 @@ const nightly: readonly Omit<Suite, "tier">[] = [
     name: "operator-sim",
     checks:
       "The operator heals, loses no data and reports the truth under overlapping changes and faults, for 5,000 seeds.",
-    command: "node test/sim/choose.ts --operator",
+    command: "node test/sim/main.ts --operator",
     minutes: 25,
     covers: ["operator/", "test/sim/"],
   },
   {
     name: "fresh-seeds",
     checks: "The cluster simulator for 5,000 seeds from a random start.",
-    command: "node test/sim/choose.ts --fresh --seeds 5000",
+    command: "node test/sim/main.ts --fresh --seeds 5000",
     minutes: 15,
     covers: [...core, "test/sim/"],
   },

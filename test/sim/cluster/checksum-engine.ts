@@ -8,7 +8,7 @@ import type { Random } from "../../../node/lib/random.ts";
 import { checkRecord, seedOf, trailerBytes, writeTrailer } from "../../../node/storage/lmdb/envelope.ts";
 import type { MemoryImage } from "../../../node/storage/testing/memory-engine.ts";
 import type { SortedMap } from "../../../node/storage/testing/sorted-map.ts";
-import { EngineWrapper } from "../defects.ts";
+import { EngineWrapper } from "./defects.ts";
 
 export interface ChecksumEngineOptions {
   /** Called with a corruption error before it is thrown. */

@@ -9,7 +9,7 @@ import type { Random } from "../../../node/lib/random.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
 import { KeyValueScan } from "../../../node/wire/hot-kv.ts";
 import { CompareResult, CompareTarget } from "../../../node/wire/rpc.ts";
-import { ClientSnapshots } from "./client-snapshots.ts";
+import { ClientSnapshots } from "./clients/client-snapshots.ts";
 import type { SimCluster } from "./cluster.ts";
 import { LeaseClients } from "./lease-clients.ts";
 import { Watching } from "./watching.ts";

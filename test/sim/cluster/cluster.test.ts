@@ -15,7 +15,7 @@ function seedsThatFailed(): { readonly seed: number; readonly events: number }[]
   }));
 }
 
-// `npm run test:sim` runs many more, and checks that every fault happens in them.
+// `npm run sim` runs many more, and checks that every fault happens in them.
 test("seeded cluster simulations check every invariant and violate none", () => {
   const { counts, failures } = runClusters({
     first: 1,

@@ -12,9 +12,9 @@ import type { MemoryImage } from "../../../node/storage/testing/memory-engine.ts
 import type { Entry, Message } from "../../../node/wire/raft.ts";
 import { raftCodecs } from "../../../node/wire/raft-codec.ts";
 import { Scheduler, type SimEvent } from "../scheduler.ts";
-import { Agreement } from "./agreement.ts";
-import { Feeds } from "./feeds.ts";
-import { History } from "./history.ts";
+import { Agreement } from "./checks/agreement.ts";
+import { Feeds } from "./checks/feeds.ts";
+import { History } from "./checks/history.ts";
 import { VirtualNetwork } from "./network.ts";
 import { RuleCounter } from "./rules.ts";
 import type { ClusterSettings } from "./settings.ts";

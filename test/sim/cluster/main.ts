@@ -1,8 +1,8 @@
 // The command of the cluster simulator:
-//   npm run test:sim                                  2,000 seeds, the seeds that once failed, and every mutant
-//   npm run test:sim -- --seed N --seeds M [--events K] [--trace]
-//   npm run test:sim -- --fresh [--seeds M]           seeds from a random first one on
-//   npm run test:sim -- --mutants [--mutant NAME] [--seeds M]
+//   npm run sim                                  2,000 seeds, the seeds that once failed, and every mutant
+//   npm run sim -- --seed N --seeds M [--events K] [--trace]
+//   npm run sim -- --fresh [--seeds M]           seeds from a random first one on
+//   npm run sim -- --mutants [--mutant NAME] [--seeds M]
 // Exits with 1 when a rule was violated, a mutant survived, or a required event never occurred.
 
 import { randomInt } from "node:crypto";

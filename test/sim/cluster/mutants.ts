@@ -17,7 +17,7 @@ import {
   NoDirectorySyncDisk,
   NoSyncDisk,
   TwoFlushEngine,
-} from "../defects.ts";
+} from "./defects.ts";
 import type { RuleName } from "./rules.ts";
 import type { MemberDefect } from "./sim-member.ts";
 import { wrapApplier } from "./wrap-applier.ts";

@@ -167,5 +167,5 @@ function countsOf({ events, virtualMs, checked, happened }: ClusterRunResult): C
 
 function failureText(error: unknown, seed: number, events: number): string {
   const what = error instanceof Error ? (error.stack ?? error.message) : String(error);
-  return `seed ${seed} failed: ${what}\nrepeat it: npm run test:sim -- --seed ${seed} --seeds 1 --events ${events} --trace`;
+  return `seed ${seed} failed: ${what}\nrepeat it: npm run sim -- --seed ${seed} --seeds 1 --events ${events} --trace`;
 }

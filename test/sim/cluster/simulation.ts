@@ -5,10 +5,10 @@
 import type { Replica } from "../../../node/core/replica/replica.ts";
 import { hexId, type NodeId, nodeId, noLease } from "../../../node/lib/ids.ts";
 import { SeededRandom } from "../../../node/lib/random.ts";
+import { LeaseHolder } from "./clients/lease-holder.ts";
 import { Clients } from "./clients.ts";
 import { firstEntries, newestOf, SimCluster } from "./cluster.ts";
 import { Faults } from "./faults.ts";
-import { LeaseHolder } from "./lease-holder.ts";
 import type { RuleName } from "./rules.ts";
 import { drawSettings } from "./settings.ts";
 import type { MemberDefect } from "./sim-member.ts";

@@ -8,7 +8,7 @@ import { hexId } from "../../../node/lib/ids.ts";
 import type { Random } from "../../../node/lib/random.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
 import type { Scheduler } from "../scheduler.ts";
-import type { History } from "./history.ts";
+import type { History } from "./checks/history.ts";
 
 interface Watch {
   readonly replica: Replica;

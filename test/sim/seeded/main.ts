@@ -1,7 +1,7 @@
 // The command of the archive's simulator (../archive) and, with --operator in place of --archive, the operator's (../operator):
-//   npm run test:sim -- --archive                       20,000 seeds (the operator: 5,000) and every mutant
-//   npm run test:sim -- --archive --seed N --seeds M [--trace]
-//   npm run test:sim -- --archive --mutants
+//   npm run sim -- --archive                       20,000 seeds (the operator: 5,000) and every mutant
+//   npm run sim -- --archive --seed N --seeds M [--trace]
+//   npm run sim -- --archive --mutants
 // Exits with 1 when a rule was broken or a mutant survived.
 
 import { availableParallelism } from "node:os";

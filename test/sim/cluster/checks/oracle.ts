@@ -2,27 +2,27 @@
 // the entries into the model and into a fresh store, exactly as far as the member has applied. After a crash it learns
 // which entries survived, and restarts at the store's applied index.
 
-import { Applier } from "../../node/core/apply/applier.ts";
-import { applyNow } from "../../node/core/apply/testing/apply-now.ts";
-import { Lessor } from "../../node/core/lease/lessor.ts";
-import { decodeMember } from "../../node/core/membership/member.ts";
-import { Members } from "../../node/core/membership/members.ts";
-import { Overlay } from "../../node/core/mvcc/overlay/overlay.ts";
-import { unlimited } from "../../node/core/mvcc/range/range.ts";
-import { Store } from "../../node/core/mvcc/store.ts";
-import type { LogContents } from "../../node/core/replica/log-store.ts";
-import type { Replica } from "../../node/core/replica/replica.ts";
-import { WatchHub } from "../../node/core/watch/watch-hub.ts";
-import { must } from "../../node/lib/assert.ts";
-import type { BackendReader, Bucket, Engine } from "../../node/lib/backend.ts";
-import { equalBytes, textOf } from "../../node/lib/bytes.ts";
-import { SeededRandom } from "../../node/lib/random.ts";
-import { silentMetrics } from "../../node/lib/silent-metrics.ts";
-import { MemoryEngine } from "../../node/storage/testing/memory-engine.ts";
-import { codecs } from "../../node/wire/codecs.ts";
-import type { Entry } from "../../node/wire/raft.ts";
-import { raftCodecs } from "../../node/wire/raft-codec.ts";
-import type { InternalRaftRequest } from "../../node/wire/rpc.ts";
+import { Applier } from "../../../../node/core/apply/applier.ts";
+import { applyNow } from "../../../../node/core/apply/testing/apply-now.ts";
+import { Lessor } from "../../../../node/core/lease/lessor.ts";
+import { decodeMember } from "../../../../node/core/membership/member.ts";
+import { Members } from "../../../../node/core/membership/members.ts";
+import { Overlay } from "../../../../node/core/mvcc/overlay/overlay.ts";
+import { unlimited } from "../../../../node/core/mvcc/range/range.ts";
+import { Store } from "../../../../node/core/mvcc/store.ts";
+import type { LogContents } from "../../../../node/core/replica/log-store.ts";
+import type { Replica } from "../../../../node/core/replica/replica.ts";
+import { WatchHub } from "../../../../node/core/watch/watch-hub.ts";
+import { must } from "../../../../node/lib/assert.ts";
+import type { BackendReader, Bucket, Engine } from "../../../../node/lib/backend.ts";
+import { equalBytes, textOf } from "../../../../node/lib/bytes.ts";
+import { SeededRandom } from "../../../../node/lib/random.ts";
+import { silentMetrics } from "../../../../node/lib/silent-metrics.ts";
+import { MemoryEngine } from "../../../../node/storage/testing/memory-engine.ts";
+import { codecs } from "../../../../node/wire/codecs.ts";
+import type { Entry } from "../../../../node/wire/raft.ts";
+import { raftCodecs } from "../../../../node/wire/raft-codec.ts";
+import type { InternalRaftRequest } from "../../../../node/wire/rpc.ts";
 import type { Guarantees } from "./guarantees.ts";
 import { Model, type Version } from "./model.ts";
 

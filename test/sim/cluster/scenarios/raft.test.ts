@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FatalError } from "../../../node/lib/fatal.ts";
-import { type NodeId, nodeId } from "../../../node/lib/ids.ts";
-import type { Message } from "../../../node/wire/raft.ts";
-import { memberOf } from "./cluster.ts";
+import { FatalError } from "../../../../node/lib/fatal.ts";
+import { type NodeId, nodeId } from "../../../../node/lib/ids.ts";
+import type { Message } from "../../../../node/wire/raft.ts";
+import { memberOf } from "../cluster.ts";
 import { ScriptedCluster, valueIn } from "./scripted-cluster.ts";
 
 function othersThan(cluster: ScriptedCluster, id: NodeId): NodeId[] {

@@ -1,15 +1,15 @@
 // Reads the entries of every member as an archiver does: one feed keeps up, and another starts far back, where it needs
 // the WAL. Each feed must deliver exactly the committed entries, in order and without gaps.
 
-import { readEntry } from "../../../node/core/apply/entry.ts";
-import { EntryFeed } from "../../../node/core/replica/entry-feed.ts";
-import type { Replica } from "../../../node/core/replica/replica.ts";
-import { hexId } from "../../../node/lib/ids.ts";
-import { readCommitted } from "../../../node/storage/wal/committed.ts";
-import type { Entry } from "../../../node/wire/raft.ts";
+import { readEntry } from "../../../../node/core/apply/entry.ts";
+import { EntryFeed } from "../../../../node/core/replica/entry-feed.ts";
+import type { Replica } from "../../../../node/core/replica/replica.ts";
+import { hexId } from "../../../../node/lib/ids.ts";
+import { readCommitted } from "../../../../node/storage/wal/committed.ts";
+import type { Entry } from "../../../../node/wire/raft.ts";
+import { RuleViolation } from "../rules.ts";
+import { memberDir, type SimMember } from "../sim-member.ts";
 import type { History } from "./history.ts";
-import { RuleViolation } from "./rules.ts";
-import { memberDir, type SimMember } from "./sim-member.ts";
 
 /** The late feed is slow, so that compactions, snapshots and crashes happen while it reads. */
 const lateStepsMax = 3;

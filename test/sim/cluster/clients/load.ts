@@ -1,14 +1,14 @@
 // Generates random requests. Choices depend on the seed and on the model's state, so that many requests are meaningful:
 // revisions near the current and compact revisions, existing leases, and compares that succeed.
 
-import { ApiError } from "../../node/api/errors.ts";
-import { checkTxn } from "../../node/api/kv-checks.ts";
-import type { WatchCreateRequest } from "../../node/core/watch/watch-stream.ts";
-import { emptyBytes, utf8 } from "../../node/lib/bytes.ts";
-import type { LeaseId } from "../../node/lib/ids.ts";
-import { leaseId, nodeId, noLease } from "../../node/lib/ids.ts";
-import type { Random } from "../../node/lib/random.ts";
-import { codecs } from "../../node/wire/codecs.ts";
+import { ApiError } from "../../../../node/api/errors.ts";
+import { checkTxn } from "../../../../node/api/kv-checks.ts";
+import type { WatchCreateRequest } from "../../../../node/core/watch/watch-stream.ts";
+import { emptyBytes, utf8 } from "../../../../node/lib/bytes.ts";
+import type { LeaseId } from "../../../../node/lib/ids.ts";
+import { leaseId, nodeId, noLease } from "../../../../node/lib/ids.ts";
+import type { Random } from "../../../../node/lib/random.ts";
+import { codecs } from "../../../../node/wire/codecs.ts";
 import {
   AlarmAction,
   type AlarmRequest,
@@ -23,9 +23,9 @@ import {
   SortOrder,
   SortTarget,
   type TxnRequest,
-} from "../../node/wire/rpc.ts";
-import type { Model } from "./model.ts";
-import type { Settings } from "./settings.ts";
+} from "../../../../node/wire/rpc.ts";
+import type { Settings } from "../../settings.ts";
+import type { Model } from "../checks/model.ts";
 
 const txnOpsMax = 16;
 const nestingMax = 2;

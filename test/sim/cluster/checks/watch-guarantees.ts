@@ -1,7 +1,7 @@
 // Checks etcd's nine watch guarantees, and two additional ones, against the events that one watch has received.
 
-import type { WatchCreateRequest } from "../../node/core/watch/watch-stream.ts";
-import { textOf } from "../../node/lib/bytes.ts";
+import type { WatchCreateRequest } from "../../../../node/core/watch/watch-stream.ts";
+import { textOf } from "../../../../node/lib/bytes.ts";
 import type { Guarantees } from "./guarantees.ts";
 import { isInside, type Model, type Version } from "./model.ts";
 import { keyText } from "./text.ts";

@@ -1,11 +1,11 @@
 // Formats responses as text, so that the member's and the model's can be compared and traced.
 
-import type { Outcome } from "../../node/core/apply/outcome.ts";
-import type { RangeOutcome } from "../../node/core/mvcc/range/range.ts";
-import { assert } from "../../node/lib/assert.ts";
-import { textOf } from "../../node/lib/bytes.ts";
-import { decodeKeyValue } from "../../node/wire/hot-kv.ts";
-import type { KeyValue, OutgoingResponseOp, OutgoingTxnResponse } from "../../node/wire/rpc.ts";
+import type { Outcome } from "../../../../node/core/apply/outcome.ts";
+import type { RangeOutcome } from "../../../../node/core/mvcc/range/range.ts";
+import { assert } from "../../../../node/lib/assert.ts";
+import { textOf } from "../../../../node/lib/bytes.ts";
+import { decodeKeyValue } from "../../../../node/wire/hot-kv.ts";
+import type { KeyValue, OutgoingResponseOp, OutgoingTxnResponse } from "../../../../node/wire/rpc.ts";
 
 /** A KeyValue in a response, decoded or encoded. */
 type AnyKeyValue = KeyValue | Uint8Array;

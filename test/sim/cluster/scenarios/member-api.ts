@@ -1,11 +1,11 @@
 // Puts the real API layer on a simulated member.
 
-import type { Tokens } from "../../../node/api/auth/tokens.ts";
-import { MemberApi } from "../../../node/api/member-api.ts";
-import { silentLogger } from "../../../node/lib/log.ts";
-import { silentMetrics } from "../../../node/lib/silent-metrics.ts";
+import type { Tokens } from "../../../../node/api/auth/tokens.ts";
+import { MemberApi } from "../../../../node/api/member-api.ts";
+import { silentLogger } from "../../../../node/lib/log.ts";
+import { silentMetrics } from "../../../../node/lib/silent-metrics.ts";
+import type { SimMember } from "../sim-member.ts";
 import type { ScriptedCluster } from "./scripted-cluster.ts";
-import type { SimMember } from "./sim-member.ts";
 
 export function apiOf(cluster: ScriptedCluster, member: SimMember): MemberApi {
   const [replica, clock] = [cluster.replica(member.id), member.clockOf(member.incarnation)];

@@ -1,6 +1,6 @@
 // Defective WAL, engine and disk implementations, which mutants inject into a member. Each has one defect.
 
-import type { LogAppend, LogSnapshot, LogStore } from "../../node/core/replica/log-store.ts";
+import type { LogAppend, LogSnapshot, LogStore } from "../../../node/core/replica/log-store.ts";
 import type {
   Bucket,
   Cursor,
@@ -10,12 +10,12 @@ import type {
   EngineSize,
   KeyRange,
   StoreGeneration,
-} from "../../node/lib/backend.ts";
-import { textOf } from "../../node/lib/bytes.ts";
-import type { Clock } from "../../node/lib/clock.ts";
-import type { DiskFile } from "../../node/storage/disk.ts";
-import type { HardState } from "../../node/wire/raft.ts";
-import { SimDisk } from "./disk.ts";
+} from "../../../node/lib/backend.ts";
+import { textOf } from "../../../node/lib/bytes.ts";
+import type { Clock } from "../../../node/lib/clock.ts";
+import type { DiskFile } from "../../../node/storage/disk.ts";
+import type { HardState } from "../../../node/wire/raft.ts";
+import { SimDisk } from "../disk.ts";
 
 export class LogWrapper implements LogStore {
   readonly inner: LogStore;

@@ -3,11 +3,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { handOffLeadership } from "../../../node/api/leadership.ts";
-import { type NodeId, nodeId } from "../../../node/lib/ids.ts";
-import { silentLogger } from "../../../node/lib/log.ts";
-import type { Message } from "../../../node/wire/raft.ts";
-import { AlarmAction, AlarmType } from "../../../node/wire/rpc.ts";
+import { handOffLeadership } from "../../../../node/api/leadership.ts";
+import { type NodeId, nodeId } from "../../../../node/lib/ids.ts";
+import { silentLogger } from "../../../../node/lib/log.ts";
+import type { Message } from "../../../../node/wire/raft.ts";
+import { AlarmAction, AlarmType } from "../../../../node/wire/rpc.ts";
 import { apiOf } from "./member-api.ts";
 import { ScriptedCluster } from "./scripted-cluster.ts";
 

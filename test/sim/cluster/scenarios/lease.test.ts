@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ReadOutcome } from "../../../node/core/replica/read-barrier.ts";
-import type { Replica } from "../../../node/core/replica/replica.ts";
-import { leaseId } from "../../../node/lib/ids.ts";
-import { codecs } from "../../../node/wire/codecs.ts";
+import type { ReadOutcome } from "../../../../node/core/replica/read-barrier.ts";
+import type { Replica } from "../../../../node/core/replica/replica.ts";
+import { leaseId } from "../../../../node/lib/ids.ts";
+import { codecs } from "../../../../node/wire/codecs.ts";
 import { ScriptedCluster, type ScriptedClusterOptions } from "./scripted-cluster.ts";
 
 const lease = leaseId(7n);

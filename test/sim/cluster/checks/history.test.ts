@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { utf8 } from "../../../node/lib/bytes.ts";
-import { nodeId, noLease } from "../../../node/lib/ids.ts";
-import { encodeKeyValue } from "../../../node/wire/hot-kv.ts";
-import type { Entry } from "../../../node/wire/raft.ts";
+import { utf8 } from "../../../../node/lib/bytes.ts";
+import { nodeId, noLease } from "../../../../node/lib/ids.ts";
+import { encodeKeyValue } from "../../../../node/wire/hot-kv.ts";
+import type { Entry } from "../../../../node/wire/raft.ts";
+import { RuleCounter } from "../rules.ts";
 import { History } from "./history.ts";
-import { RuleCounter } from "./rules.ts";
 
 const [one, two, three] = [nodeId(1n), nodeId(2n), nodeId(3n)];
 

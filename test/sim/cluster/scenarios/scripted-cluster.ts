@@ -1,24 +1,24 @@
 // A cluster for scripted scenarios, in which the only faults are those that the scenario injects. Its members are
 // checked by the same rules as in the random runs.
 
-import type { MembershipChange } from "../../../node/core/membership/change.ts";
-import type { ReadOutcome } from "../../../node/core/replica/read-barrier.ts";
-import type { Replica } from "../../../node/core/replica/replica.ts";
-import { assert } from "../../../node/lib/assert.ts";
-import { textOf, utf8 } from "../../../node/lib/bytes.ts";
-import type { FatalError } from "../../../node/lib/fatal.ts";
-import { type NodeId, nodeId, noLease } from "../../../node/lib/ids.ts";
-import { SeededRandom } from "../../../node/lib/random.ts";
-import { codecs } from "../../../node/wire/codecs.ts";
-import { KeyValueScan } from "../../../node/wire/hot-kv.ts";
-import type { Entry, Message } from "../../../node/wire/raft.ts";
-import { Scheduler } from "../scheduler.ts";
-import { Agreement } from "./agreement.ts";
-import { firstEntries } from "./cluster.ts";
-import { History } from "./history.ts";
-import { VirtualNetwork } from "./network.ts";
-import { RuleCounter } from "./rules.ts";
-import { type MemberSettings, SimMember } from "./sim-member.ts";
+import type { MembershipChange } from "../../../../node/core/membership/change.ts";
+import type { ReadOutcome } from "../../../../node/core/replica/read-barrier.ts";
+import type { Replica } from "../../../../node/core/replica/replica.ts";
+import { assert } from "../../../../node/lib/assert.ts";
+import { textOf, utf8 } from "../../../../node/lib/bytes.ts";
+import type { FatalError } from "../../../../node/lib/fatal.ts";
+import { type NodeId, nodeId, noLease } from "../../../../node/lib/ids.ts";
+import { SeededRandom } from "../../../../node/lib/random.ts";
+import { codecs } from "../../../../node/wire/codecs.ts";
+import { KeyValueScan } from "../../../../node/wire/hot-kv.ts";
+import type { Entry, Message } from "../../../../node/wire/raft.ts";
+import { Scheduler } from "../../scheduler.ts";
+import { Agreement } from "../checks/agreement.ts";
+import { History } from "../checks/history.ts";
+import { firstEntries } from "../cluster.ts";
+import { VirtualNetwork } from "../network.ts";
+import { RuleCounter } from "../rules.ts";
+import { type MemberSettings, SimMember } from "../sim-member.ts";
 
 const settings: MemberSettings = {
   snapshotCount: 10_000,

@@ -2,13 +2,13 @@
 // method, and a violation carries the rule's name.
 
 import { createHash } from "node:crypto";
-import type { RevisionEvents } from "../../../node/core/watch/watch-event.ts";
-import { must } from "../../../node/lib/assert.ts";
-import { textOf } from "../../../node/lib/bytes.ts";
-import { hexId, type LeaseId, type NodeId } from "../../../node/lib/ids.ts";
-import { KeyValueScan } from "../../../node/wire/hot-kv.ts";
-import type { Entry } from "../../../node/wire/raft.ts";
-import { type RuleCounter, RuleViolation } from "./rules.ts";
+import type { RevisionEvents } from "../../../../node/core/watch/watch-event.ts";
+import { must } from "../../../../node/lib/assert.ts";
+import { textOf } from "../../../../node/lib/bytes.ts";
+import { hexId, type LeaseId, type NodeId } from "../../../../node/lib/ids.ts";
+import { KeyValueScan } from "../../../../node/wire/hot-kv.ts";
+import type { Entry } from "../../../../node/wire/raft.ts";
+import { type RuleCounter, RuleViolation } from "../rules.ts";
 
 interface Version {
   readonly revision: number;

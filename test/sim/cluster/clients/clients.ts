@@ -1,18 +1,18 @@
 // Clients that read and write. Each request calls the replica as the gRPC services do, and each response is checked
 // against the result that the Raft log implies.
 
-import type { Outcome } from "../../node/core/apply/outcome.ts";
-import { isReadOnly, isSerializable } from "../../node/core/apply/txn.ts";
-import { textOf, utf8 } from "../../node/lib/bytes.ts";
-import { type LeaseId, leaseId } from "../../node/lib/ids.ts";
-import { codecs } from "../../node/wire/codecs.ts";
-import type { InternalRaftRequest, RangeRequest, TxnRequest } from "../../node/wire/rpc.ts";
-import type { Guarantees } from "./guarantees.ts";
-import type { Incarnation, Operation } from "./incarnation.ts";
-import type { LeaseLedger } from "./leases.ts";
-import type { Load } from "./load.ts";
-import type { Oracle } from "./oracle.ts";
-import type { Scheduler } from "./scheduler.ts";
+import type { Outcome } from "../../../../node/core/apply/outcome.ts";
+import { isReadOnly, isSerializable } from "../../../../node/core/apply/txn.ts";
+import { textOf, utf8 } from "../../../../node/lib/bytes.ts";
+import { type LeaseId, leaseId } from "../../../../node/lib/ids.ts";
+import { codecs } from "../../../../node/wire/codecs.ts";
+import type { InternalRaftRequest, RangeRequest, TxnRequest } from "../../../../node/wire/rpc.ts";
+import type { Incarnation, Operation } from "../../incarnation.ts";
+import type { Scheduler } from "../../scheduler.ts";
+import type { Trace } from "../../trace.ts";
+import type { Guarantees } from "../checks/guarantees.ts";
+import type { LeaseLedger } from "../checks/leases.ts";
+import type { Oracle } from "../checks/oracle.ts";
 import {
   okText,
   rangeText,
@@ -21,8 +21,8 @@ import {
   textOfOutcome,
   textOfRange,
   textOfTxn,
-} from "./text.ts";
-import type { Trace } from "./trace.ts";
+} from "../checks/text.ts";
+import type { Load } from "./load.ts";
 
 export interface ClientPorts {
   readonly load: Load;

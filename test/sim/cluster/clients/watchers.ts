@@ -1,17 +1,17 @@
 // Watch clients: they create and cancel watches, request progress, read slowly, and resume after their member restarts.
 // The events of each watch are checked against the guarantees when it ends.
 
-import type { Replica } from "../../node/core/replica/replica.ts";
-import type { WatchResponse } from "../../node/core/watch/watch-response.ts";
-import type { WatchCreateRequest, WatchStream } from "../../node/core/watch/watch-stream.ts";
-import { must } from "../../node/lib/assert.ts";
-import { textOf } from "../../node/lib/bytes.ts";
-import { codecs } from "../../node/wire/codecs.ts";
-import type { Guarantees } from "./guarantees.ts";
+import type { Replica } from "../../../../node/core/replica/replica.ts";
+import type { WatchResponse } from "../../../../node/core/watch/watch-response.ts";
+import type { WatchCreateRequest, WatchStream } from "../../../../node/core/watch/watch-stream.ts";
+import { must } from "../../../../node/lib/assert.ts";
+import { textOf } from "../../../../node/lib/bytes.ts";
+import { codecs } from "../../../../node/wire/codecs.ts";
+import type { Guarantees } from "../checks/guarantees.ts";
+import type { Model } from "../checks/model.ts";
+import { textOfKeyValue } from "../checks/text.ts";
+import { checkWatch, firstRevision, type SeenEvent, type Watch } from "../checks/watch-guarantees.ts";
 import type { Load } from "./load.ts";
-import type { Model } from "./model.ts";
-import { textOfKeyValue } from "./text.ts";
-import { checkWatch, firstRevision, type SeenEvent, type Watch } from "./watch-guarantees.ts";
 
 const watchesMax = 6;
 

@@ -2,11 +2,11 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Replica } from "../../../node/core/replica/replica.ts";
-import type { WatchStream } from "../../../node/core/watch/watch-stream.ts";
-import { type LeaseId, leaseId, type NodeId } from "../../../node/lib/ids.ts";
-import { SeededRandom } from "../../../node/lib/random.ts";
-import { codecs } from "../../../node/wire/codecs.ts";
+import type { Replica } from "../../../../node/core/replica/replica.ts";
+import type { WatchStream } from "../../../../node/core/watch/watch-stream.ts";
+import { type LeaseId, leaseId, type NodeId } from "../../../../node/lib/ids.ts";
+import { SeededRandom } from "../../../../node/lib/random.ts";
+import { codecs } from "../../../../node/wire/codecs.ts";
 import { ScriptedCluster, valueIn } from "./scripted-cluster.ts";
 
 /** Keeps the Raft log short, so that lagging followers soon need a snapshot. */

@@ -2,11 +2,11 @@
 // other, every third of their TTL. It always finds the newest leader, so that leader must not let these leases expire,
 // whatever happens to its disk, its process or its links to the other members.
 
-import type { Replica } from "../../../node/core/replica/replica.ts";
-import { hexId, type LeaseId, leaseId } from "../../../node/lib/ids.ts";
-import { codecs } from "../../../node/wire/codecs.ts";
-import type { SimCluster } from "./cluster.ts";
-import { RuleViolation } from "./rules.ts";
+import type { Replica } from "../../../../node/core/replica/replica.ts";
+import { hexId, type LeaseId, leaseId } from "../../../../node/lib/ids.ts";
+import { codecs } from "../../../../node/wire/codecs.ts";
+import type { SimCluster } from "../cluster.ts";
+import { RuleViolation } from "../rules.ts";
 
 const ttlSeconds = 2;
 const roundMs = (ttlSeconds * 1000) / 3;

@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { utf8 } from "../../../node/lib/bytes.ts";
-import { type NodeId, nodeId } from "../../../node/lib/ids.ts";
-import { codecs } from "../../../node/wire/codecs.ts";
-import { AlarmAction, AlarmType } from "../../../node/wire/rpc.ts";
+import { utf8 } from "../../../../node/lib/bytes.ts";
+import { type NodeId, nodeId } from "../../../../node/lib/ids.ts";
+import { codecs } from "../../../../node/wire/codecs.ts";
+import { AlarmAction, AlarmType } from "../../../../node/wire/rpc.ts";
 import { ScriptedCluster } from "./scripted-cluster.ts";
 
 const [one, two, far] = [1n, 2n, 3n].map(nodeId) as [NodeId, NodeId, NodeId];

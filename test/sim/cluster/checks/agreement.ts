@@ -1,10 +1,10 @@
 // Consistency checks across members, and between the components of one member.
 
-import type { Replica } from "../../../node/core/replica/replica.ts";
-import { prefixEnd } from "../../../node/lib/bytes.ts";
-import { hexId, type NodeId } from "../../../node/lib/ids.ts";
-import { codecs } from "../../../node/wire/codecs.ts";
-import { type RuleCounter, RuleViolation } from "./rules.ts";
+import type { Replica } from "../../../../node/core/replica/replica.ts";
+import { prefixEnd } from "../../../../node/lib/bytes.ts";
+import { hexId, type NodeId } from "../../../../node/lib/ids.ts";
+import { codecs } from "../../../../node/wire/codecs.ts";
+import { type RuleCounter, RuleViolation } from "../rules.ts";
 
 export class Agreement {
   readonly #rules: RuleCounter;

@@ -1,16 +1,16 @@
 // Snapshots taken by clients: read in batches during writes, compactions and restarts, and then checked against the
 // history. A snapshot must hold every key as of its revision, and no later changes.
 
-import { isTombstoneKey, mainOf } from "../../../node/core/mvcc/revision.ts";
-import type { Replica } from "../../../node/core/replica/replica.ts";
-import type { SnapshotSource } from "../../../node/core/replica/snapshot/snapshot-source.ts";
-import { must } from "../../../node/lib/assert.ts";
-import { textOf } from "../../../node/lib/bytes.ts";
-import { hexId } from "../../../node/lib/ids.ts";
-import type { Random } from "../../../node/lib/random.ts";
-import { KeyValueScan } from "../../../node/wire/hot-kv.ts";
-import type { SimCluster } from "./cluster.ts";
-import { SnapshotRecords } from "./snapshot-records.ts";
+import { isTombstoneKey, mainOf } from "../../../../node/core/mvcc/revision.ts";
+import type { Replica } from "../../../../node/core/replica/replica.ts";
+import type { SnapshotSource } from "../../../../node/core/replica/snapshot/snapshot-source.ts";
+import { must } from "../../../../node/lib/assert.ts";
+import { textOf } from "../../../../node/lib/bytes.ts";
+import { hexId } from "../../../../node/lib/ids.ts";
+import type { Random } from "../../../../node/lib/random.ts";
+import { KeyValueScan } from "../../../../node/wire/hot-kv.ts";
+import type { SimCluster } from "../cluster.ts";
+import { SnapshotRecords } from "../snapshot-records.ts";
 
 const recordsPerBatch = 20;
 const pauseMsMax = 200;

@@ -2,16 +2,16 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Call, Reply } from "../../../node/api/call.ts";
-import { WriteGate } from "../../../node/api/limits/write-gate.ts";
-import { utf8 } from "../../../node/lib/bytes.ts";
-import { nodeId } from "../../../node/lib/ids.ts";
-import { SeededRandom } from "../../../node/lib/random.ts";
-import { isFull } from "../../../node/lib/testing/mode.ts";
-import { codecs } from "../../../node/wire/codecs.ts";
+import type { Call, Reply } from "../../../../node/api/call.ts";
+import { WriteGate } from "../../../../node/api/limits/write-gate.ts";
+import { utf8 } from "../../../../node/lib/bytes.ts";
+import { nodeId } from "../../../../node/lib/ids.ts";
+import { SeededRandom } from "../../../../node/lib/random.ts";
+import { isFull } from "../../../../node/lib/testing/mode.ts";
+import { codecs } from "../../../../node/wire/codecs.ts";
+import type { SimMember } from "../sim-member.ts";
 import { apiOf } from "./member-api.ts";
 import { ScriptedCluster } from "./scripted-cluster.ts";
-import type { SimMember } from "./sim-member.ts";
 
 const ids = [1n, 2n, 3n].map(nodeId);
 const keysMax = 200;

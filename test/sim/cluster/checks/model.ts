@@ -2,9 +2,9 @@
 // It applies the Raft log's entries one by one and returns the expected response to each. It shares no code with the
 // member except the wire types.
 
-import { must } from "../../node/lib/assert.ts";
-import { textOf } from "../../node/lib/bytes.ts";
-import { goSorted } from "../../node/lib/testing/go-sorted.ts";
+import { must } from "../../../../node/lib/assert.ts";
+import { textOf } from "../../../../node/lib/bytes.ts";
+import { goSorted } from "../../../../node/lib/testing/go-sorted.ts";
 import {
   AlarmAction,
   type AlarmRequest,
@@ -20,7 +20,7 @@ import {
   SortOrder,
   SortTarget,
   type TxnRequest,
-} from "../../node/wire/rpc.ts";
+} from "../../../../node/wire/rpc.ts";
 import { deleteText, keyText, okText, putText, rangeText, rejectedText, txnText } from "./text.ts";
 
 export interface Version {
