@@ -39,14 +39,11 @@ const row = (workload: string, label: string, ...measures: Measure[]): Row => ({
 const usual = ["calls/s", "CPU us/call"] as const;
 const ofCluster = ["calls/s", "CPU us/call, all members"] as const;
 
-const idleCluster = "ordinary day, 3 members, idle";
 const ordinaryPuts = "ordinary day, 3 members, 100 puts/s of 4 kB";
 const atDevice = ["device writes/call", "device kB/call"] as const;
-const steadyPods = "Kubernetes load, steady state";
 const realPods = "kube-apiserver, 3 members: create Pods of 15 kB";
 const productionPut = "3 members, mTLS, put of 2 kB, 4 x 4";
 const productionRange = "3 members, mTLS, range, 4 x 4";
-const clusterPut = "3 members, put at the leader, h2load, 10 x 100";
 const recovery = "300,000 keys of 1 kB";
 const failover = "3 members, first write after kill -9 of the leader, 5 kills";
 
@@ -57,7 +54,7 @@ export const sections: readonly { title: string; text: string; rows: readonly Ro
 40 s. The three members have mTLS, a \`prev_kv\` watcher each, and no memory limit, which is the operator's default. The idle time is measured 30 s
 after the last put. The single member has no TLS, and its writes are counted at the block device in one round, with the file system's journal.`,
     rows: [
-      row(idleCluster, "Three members, idle", "CPU ms/s"),
+      row("ordinary day, 3 members, idle", "Three members, idle", "CPU ms/s"),
       row(ordinaryPuts, "Three members, puts of 4 kB", "CPU us/call", "median ms", "p99 ms", "private MiB"),
       row("ordinary day, 1 member, 100 puts/s of 4096 bytes", "One member, puts of 4 kB", ...atDevice),
       row("ordinary day, 1 member, 100 puts/s of 500 bytes", "One member, puts of 500 B", ...atDevice),
@@ -71,7 +68,14 @@ an Event with a lease. Each member has a \`prev_kv\` watcher. Every 20 s, the cl
 as requests. There is no warm-up. The steady state is the second minute.`,
     rows: [
       row("Kubernetes load, first minute", "First minute", ...usual, "p99 ms"),
-      row(steadyPods, "Steady state", ...usual, "p99 ms", "compacting ms", "private MiB"),
+      row(
+        "Kubernetes load, steady state",
+        "Steady state",
+        ...usual,
+        "p99 ms",
+        "compacting ms",
+        "private MiB",
+      ),
     ],
   },
   {
@@ -130,7 +134,11 @@ and its members have no TLS. It uses most of the CPU, so the members' CPU time s
     title: "Three members under high load",
     text: "Values have 256 bytes, and there is no TLS. The failover time is the median of five kills in each round.",
     rows: [
-      row(clusterPut, "Put at the leader, 1,000 in flight", ...ofCluster),
+      row(
+        "3 members, put at the leader, h2load, 10 x 100",
+        "Put at the leader, 1,000 in flight",
+        ...ofCluster,
+      ),
       row("3 members, put at all, benchmark, 10 x 10", "Put at all members, 100 in flight", ...ofCluster),
       row(
         "3 members, linearizable range at a follower, h2load, 10 x 100",
@@ -213,19 +221,12 @@ the store has, first alone and then under puts.`,
   },
 ];
 
+/** The README's table. It stays short, and shows the losses as well as the wins. */
 export const headline: readonly Row[] = [
-  row(idleCluster, "Idle, mTLS", "CPU ms/s"),
-  row(ordinaryPuts, "100 puts of 4 kB a second, mTLS, watchers", "CPU us/call", "median ms", "p99 ms"),
-  row(steadyPods, "Pods of 15 kB, mTLS, from a synthetic client at saturation", ...usual, "p99 ms"),
-  row(realPods, "Pods of 15 kB, mTLS, created by a real kube-apiserver", ...usual),
-  row(productionPut, "Puts of 2 kB, mTLS, 16 in flight", "calls/s", "p99 ms", "resident MiB"),
+  row(ordinaryPuts, "100 puts of 4 kB a second, mTLS, watchers", "CPU us/call", "p99 ms"),
+  row(realPods, "Pods of 15 kB, mTLS, created by a real kube-apiserver", "CPU us/call"),
+  row(productionPut, "Puts of 2 kB, mTLS, 16 in flight", "calls/s", "resident MiB"),
   row(productionRange, "Linearizable gets, mTLS, 16 in flight", "calls/s"),
-  row(
-    "kube-apiserver, 3 members: create four times as many more",
-    "kube-apiserver creates ConfigMaps of 3 kB, warmed up",
-    ...usual,
-  ),
-  row(clusterPut, "Puts of 256 B, no TLS, 1,000 in flight", "calls/s"),
   row(failover, "Failover after the leader is killed", "p50 ms"),
 ];
 
