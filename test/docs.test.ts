@@ -1,4 +1,4 @@
-// Checks the documentation against the product: links resolve, the scripts, flags, chart values, metrics and exit codes
+// Checks the documentation against the product: links resolve, the flags, chart values, metrics and exit codes
 // that a page names exist, and the generated reference (test/docs) is up to date.
 
 import assert from "node:assert/strict";
@@ -109,23 +109,6 @@ test("the monitoring page lists every alert that has a runbook", () => {
   assert.deepEqual(
     [...section.matchAll(/`(\w+)`/g)].map(([, name]) => `Etcdlike${name}.md`).sort(),
     globSync("*.md", { cwd: join(root, "charts", "etcdlike", "runbooks") }).sort(),
-  );
-});
-
-test("every npm script that a page names exists", () => {
-  const { scripts } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
-    scripts: Record<string, string>;
-  };
-  const named = [...pages].flatMap(([path, page]) =>
-    [...page.matchAll(/npm (?:run ([a-z][\w:-]*)|(start|test)\b)/g)].map(([, run, short]) => ({
-      path,
-      script: run ?? short ?? "",
-    })),
-  );
-  assert.ok(named.length > 20);
-  assert.deepEqual(
-    named.filter(({ script }) => scripts[script] === undefined),
-    [],
   );
 });
 

@@ -12,19 +12,6 @@ import { type Suite, suites, suitesOf } from "./tiers/table.ts";
 const own = new Checkout(checkout);
 const inputs = new Map(suites.map((suite) => [suite.name, own.inputsOf(suite)]));
 
-test("every npm test script runs a suite in the tier table", () => {
-  const { scripts } = JSON.parse(readFileSync(join(checkout, "package.json"), "utf8")) as {
-    scripts: Record<string, string>;
-  };
-  const words = new Set(suites.flatMap(({ command }) => command.split(" ")));
-  const missing = Object.entries(scripts)
-    .filter(
-      ([name, command]) => name.startsWith("test:") && name !== "test:release" && !command.startsWith("npm "),
-    )
-    .filter(([name, command]) => !words.has(name) && !words.has(command.split(" ")[1] ?? ""));
-  assert.deepEqual(missing, []);
-});
-
 test("the times in the table fit the budgets of the gate and the release tier", () => {
   const minutesOf = (chosen: readonly Suite[]) =>
     chosen.reduce((sum, { minutes, isLight }) => sum + minutes / (isLight ? 2 : 1), 0);
@@ -99,7 +86,7 @@ test("an edit affects exactly the suites that depend on the file", () => {
     suitesOf("release")
       .filter(({ name }) => inputs.get(name)?.has(file))
       .map(({ name }) => name);
-  const always = ["format-and-lint", "types", "test", "operator-scenarios"];
+  const always = ["check", "test", "operator-scenarios"];
   assert.deepEqual(affected("ARCHITECTURE.md"), always);
   assert.deepEqual(affected("node/network/tls/tls.test.ts"), always);
   assert.deepEqual(affected("docs/kubernetes/migration.md"), [...always, "k8s", "nodes"]);

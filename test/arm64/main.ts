@@ -1,7 +1,7 @@
 // Runs the bundle on Debian's arm64 kernels under QEMU. The host writes a data directory, guest.ts continues with it in
 // the VM, and the host checks the snapshot and the data directory that come back.
 //
-//   npm run test:arm64 -- [4k] [16k]
+//   node test/arm64/main.ts [4k] [16k]
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { copyFile, cp, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";

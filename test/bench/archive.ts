@@ -1,6 +1,6 @@
 // A continuous archive under load: its lag, its CPU cost on the source member, and the speed and memory of a restore.
 //
-//   npm run bench:archive -- [--entries N] [--rate N] [--s3] [--packed] [--random-keys] [--limit MIB]
+//   npm run bench -- archive [--entries N] [--rate N] [--s3] [--packed] [--random-keys] [--limit MIB]
 //                            [--member built|etcdlike]
 //
 // Three members get puts of 1 kB at a fixed rate, and a follower feeds an archive in a directory, or with `--s3` on a local S3

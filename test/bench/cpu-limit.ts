@@ -1,7 +1,7 @@
 // Compares etcd and etcdlike under a cgroup CPU limit. It takes one cluster through a list of situations, and reports
 // elections, lost leases and failed probes for each. It needs root, and about 8 minutes for each contender.
 //
-//   node test/bench/cpu-limit.ts [--members etcd,built] [--millicores 100] [--size 3] [--seconds 15] [--rounds 1]
+//   npm run bench -- cpu-limit [--members etcd,built] [--millicores 100] [--size 3] [--seconds 15] [--rounds 1]
 //                                [--only PART-OF-NAME,...]
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";

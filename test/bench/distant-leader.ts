@@ -1,7 +1,7 @@
 // Kills the leader of three members again and again, and measures how long the member with the lowest priority leads. That
 // member is 40 ms away from the others. It needs root.
 //
-//   npm run bench:placement -- [--kills N]
+//   npm run bench -- distant-leader [--kills N]
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";

@@ -1,6 +1,6 @@
 // The life cycle of a store that is far larger than its members' memory limit. Needs root.
 //
-//   npm run bench:store -- [--gigabytes 2,20] [--limit MIB] [--member built]
+//   npm run bench -- large-store [--gigabytes 2,20] [--limit MIB] [--member built]
 //
 // Prints the time of each step, also per GB. The limit includes the page cache. The disk needs free space for 2.5 times
 // the largest size. The run fails if a member exits, a request fails, or a copy of the store has a different hash.

@@ -1,6 +1,6 @@
 // A typical mix of workloads on a small cluster whose three members each have a cgroup memory limit. Needs root.
 //
-//   npm run bench:limit -- [--limit MIB] [--members etcd,built]
+//   npm run bench -- memory-limit [--limit MIB] [--members etcd,built]
 //
 // Prints the peak anonymous memory of a member in each step. The run fails if the kernel kills an etcdlike member.
 

@@ -1,6 +1,6 @@
 // The operator's memory, CPU time and API requests, with no clusters and with many idle clusters. Needs root.
 //
-//   npm run bench:operator -- [--clusters 50] [--seconds 60]
+//   npm run bench -- operator [--clusters 50] [--seconds 60]
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { must } from "../../node/lib/assert.ts";

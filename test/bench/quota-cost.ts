@@ -2,7 +2,7 @@
 // a drift in the machine's speed affects them equally. A second cluster without quotas shows the noise. Each round
 // starts new members.
 //
-//   npm run bench:quotas -- [--rounds N] [--sustained] [--before CHECKOUT]
+//   npm run bench -- quota-cost [--rounds N] [--sustained] [--before CHECKOUT]
 //
 // `--sustained` makes a turn 20 times as long, so that more of the background work falls into it.
 // `--before` adds a cluster of another checkout, without quotas.

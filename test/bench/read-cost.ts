@@ -1,7 +1,7 @@
 // Compares the CPU time that reads cost in this checkout and in another one. The two members take turns, and the lowest
 // time of each counts, so the result also holds on a busy machine.
 //
-//   node test/bench/read-cost.ts --baseline OTHER_CHECKOUT/node/bin.mjs [--keys N] [--rounds N]
+//   npm run bench -- read-cost --baseline OTHER_CHECKOUT/node/bin.mjs [--keys N] [--rounds N]
 import { parseArgs } from "node:util";
 import { must } from "../../node/lib/assert.ts";
 import { TestClient } from "../conformance/client.ts";

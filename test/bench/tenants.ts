@@ -2,7 +2,7 @@
 // One kube-apiserver floods Events, and then a gRPC client floods its prefix. It fails unless only the flooded prefixes are
 // rejected, within 10 % of their limits, and the Leases of both kube-apiservers keep renewing. It prints the others' p99.
 //
-//   npm run bench:tenants -- [--rounds N]
+//   npm run bench -- tenants [--rounds N]
 //
 // The flooding programs have the lowest CPU priority, because in production they would run on other machines. In the
 // control, the flooder only keeps a CPU busy, which shows how much of the slowdown is due to the shared machine.

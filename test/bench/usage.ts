@@ -1,8 +1,8 @@
 // The cost of the Usage service on one member.
 //
-//   npm run bench:usage -- [--keys 1000000] [--value-bytes 256] [--order random|sorted] [--rounds 5]
-//   npm run bench:usage -- --profile [--rounds 5]
-//   npm run bench:usage -- --baseline CHECKOUT [--rounds 15]
+//   npm run bench -- usage [--keys 1000000] [--value-bytes 256] [--order random|sorted] [--rounds 5]
+//   npm run bench -- usage --profile [--rounds 5]
+//   npm run bench -- usage --baseline CHECKOUT [--rounds 15]
 //
 // The first form times the scans, and concurrent puts. The keys have Kubernetes' layout, and a tenth of them is written
 // twice to create history. The second form reports the share of the main thread's CPU profile that traffic accounting

@@ -1,6 +1,6 @@
 // Injects faults into three real processes in network namespaces under traffic, and checks every client response.
 //
-//   npm run test:chaos -- [--seed N] [--rounds N] [--rate N] [PART...]
+//   node test/chaos/main.ts [--seed N] [--rounds N] [--rate N] [PART...]
 //
 // Runs every scenario whose name contains one of the PARTs (default: all), each on a new cluster, once that serves
 // `--rate` operations per second. It needs root. Its network and mounts are private to the process, and vanish with it.

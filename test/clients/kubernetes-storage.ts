@@ -1,6 +1,6 @@
 // The storage tests of Kubernetes' API server (k8s.io/apiserver/pkg/storage), with our member in the place of etcd.
 //
-//   npm run test:kubernetes-storage -- [--etcd] [PART...]
+//   node test/clients/kubernetes-storage.ts [--etcd] [PART...]
 //
 // Runs every test whose name contains a PART (all tests by default), each in a separate process. It needs Go, and root
 // for a network namespace.

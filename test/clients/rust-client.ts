@@ -1,6 +1,6 @@
 // The integration tests of the Rust crate etcd-client, unchanged, against our member.
 //
-//   npm run test:rust-client -- [--etcd] [PART...]
+//   node test/clients/rust-client.ts [--etcd] [PART...]
 //
 // Runs every test whose name contains a PART (all tests by default), including those that the crate marks as ignored.
 // The servers are set up as in the crate's Justfile. It needs Rust, and root for a network namespace, because the tests

@@ -1,6 +1,6 @@
 // The differential test: etcdlike and a real etcd get the same requests, and all responses are compared.
 //
-//   npm run test:conformance -- [--seed N] [--seeds M] [--ops K] [--only PART,...] [--subject KIND] [--defect NAME]
+//   node test/conformance/main.ts [--seed N] [--seeds M] [--ops K] [--only PART,...] [--subject KIND] [--defect NAME]
 //
 // Parts: histories (random, seeded), defects (each planted defect must be caught), cases (known edge cases), etcdctl
 // (its output, line by line), gateway (JSON over HTTP), guards (access control under each setting), chains (random
@@ -113,7 +113,7 @@ function report(seed: number, difference: HistoryDifference): void {
   console.log(`  seed ${seed}, operation ${difference.opIndex}: ${difference.what}`);
   for (const line of difference.context) console.log(`    ${line}`);
   const repeat = `--only histories --seed ${seed} --seeds 1 --ops ${difference.opIndex + 1}`;
-  console.log(`  repeat with: npm run test:conformance -- ${repeat}`);
+  console.log(`  repeat with: node test/conformance/main.ts ${repeat}`);
 }
 
 async function histories(): Promise<void> {

@@ -1,6 +1,6 @@
 // Runs the sweep of sweep.ts, and prints how the damages were found.
 //
-//   npm run test:damage -- [--seed N] [--every N] [--process-every N] [--format 1|2] [--kind TEXT] [--only N]
+//   node test/damage/main.ts [--seed N] [--every N] [--process-every N] [--format 1|2] [--kind TEXT] [--only N]
 //
 // --every N runs every Nth damage, --kind those whose kind contains TEXT, and --only one of them.
 import { parseArgs } from "node:util";

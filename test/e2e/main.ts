@@ -1,6 +1,6 @@
 // The end-to-end tests: real processes, real clients, real files.
 //
-//   npm run test:e2e -- [--full] [--subject etcd] [--concurrency N] [--except PART]... [PART...]
+//   node test/e2e/main.ts [--full] [--subject etcd] [--concurrency N] [--except PART]... [PART...]
 //
 // Runs every *.test.ts below this directory whose path contains a PART (all files if none is given) and no excepted
 // PART. The files spend much of their time waiting for elections and timeouts, so two run at a time.

@@ -1,11 +1,11 @@
 // Tests a real member's HTTP/2 server with all of h2spec, with clients in three languages, and with a fuzzer.
 //
-//   npm run test:h2 -- [--fuzz-seconds N] [--merge-corpus] [PART...]
+//   node test/h2/main.ts [--fuzz-seconds N] [--merge-corpus] [PART...]
 //
 // The parts are h2spec, clients and fuzz. The fuzzer keeps new inputs in the user's cache directory between runs.
 // --merge-corpus merges them into fuzz/corpus.txt, which you then commit:
 //
-//   npm run test:h2 -- --fuzz-seconds 600 --merge-corpus fuzz
+//   node test/h2/main.ts --fuzz-seconds 600 --merge-corpus fuzz
 
 import { parseArgs } from "node:util";
 import { exitProcess } from "../../node/lib/exit-process.ts";

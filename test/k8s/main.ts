@@ -1,6 +1,6 @@
 // The tests against a real Kubernetes API server and controller manager, with real kubectl and helm.
 //
-//   npm run test:k8s -- [--release usual|newest|oldest] [PART...]
+//   node test/k8s/main.ts [--release usual|newest|oldest] [PART...]
 //
 // Runs every *.test.ts below this directory whose path contains a PART (all files if none is given), sequentially.
 // Needs Go to build Kubernetes once (about 6 minutes on 2 cores). No test needs kubelets or root.

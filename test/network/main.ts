@@ -1,6 +1,6 @@
 // Clients and members over a network with delay, packet loss and low bandwidth, to find problems that loopback hides.
 //
-//   npm run test:network -- [--subject etcd] [PART...]
+//   node test/network/main.ts [--subject etcd] [PART...]
 //
 // Runs every *.test.ts below this directory whose path contains a PART (all files if none is given), sequentially, in a
 // separate network namespace. `test/tools/network.ts` explains how to set up the links. Needs root.

@@ -49,7 +49,9 @@ type Families = readonly [Family, ...Family[]];
 
 export async function startHarness(addressing: Addressing = "ipv4"): Promise<void> {
   if (await exists(harnessDir))
-    throw new Error(`${harnessDir} exists: tear the old test cluster down first with npm run k8s:down`);
+    throw new Error(
+      `${harnessDir} exists: tear the old test cluster down first with "node test/nodes/main.ts down"`,
+    );
   const archives = await prepareHarness();
   await mkdir(harnessDir, { recursive: true });
   try {

@@ -1,7 +1,10 @@
-// The entry point of the three-node test harness. `npm run k8s:up -- [ipv4|ipv6|dual]` and `npm run k8s:down` start and
-// stop it for manual use, `npm run test:nodes -- [PART...]` runs the tests, and `npm run k8s:prepare` builds the tools
-// and images in advance. It needs root, and Debian for apt-get. The runner starts each test file with `main.ts file
-// NAME`.
+// The entry point of the three-node test harness. It needs root, and Debian for apt-get.
+//
+//   node test/nodes/main.ts test [PART...]        runs the tests
+//   node test/nodes/main.ts up [ipv4|ipv6|dual]   starts the nodes for manual use, until `down`
+//   node test/nodes/main.ts prepare               builds the tools and images in advance
+//
+// The runner starts each test file with `main.ts file NAME`.
 import { readdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { exitProcess } from "../../node/lib/exit-process.ts";

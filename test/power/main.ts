@@ -1,4 +1,4 @@
-// `npm run test:power`: power cuts on a real member.
+// Power cuts on a real member.
 //
 // A member runs under load while every write, sync, rename and truncate in its data directory is recorded, with a
 // marker for each acknowledged write. From the trace, 1,000 disk images (250 in the quick run) are built, each as a

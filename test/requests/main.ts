@@ -1,6 +1,6 @@
 // Requests generated from the proto descriptors, for every RPC, caller and transport.
 //
-//   npm run test:requests -- [--seed N] [--requests N] [--only RPC] [PART...]
+//   node test/requests/main.ts [--seed N] [--requests N] [--only RPC] [PART...]
 //
 // The part `compare` sends them to etcdlike and to a real etcd 3.6, and compares the responses. The parts `etcd-3.5`,
 // `etcd` and `etcd-3.7` send them through an etcd member of that release, in a cluster with two etcdlike members, which

@@ -1,4 +1,4 @@
-// A seeded sample of the generated requests, against etcdlike only. `npm run test:requests` sends all of them, and
+// A seeded sample of the generated requests, against etcdlike only. The suite `requests` sends all of them, and
 // compares the responses with etcd's.
 import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";

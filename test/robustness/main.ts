@@ -1,7 +1,7 @@
 // Runs etcd's robustness suite with our member in place of etcd. It records traffic during panics, sleeps, kills,
 // partitions and delays, and checks it for linearizability and the watch guarantees.
 //
-//   npm run test:robustness -- [--runs N] [--failpoint NAME] [--minimal-qps N] [--request-timeout T]
+//   node test/robustness/main.ts [--runs N] [--failpoint NAME] [--minimal-qps N] [--request-timeout T]
 //     [--keep FOLDER] [PART...]
 //
 // Runs every exploratory case whose name contains a PART (all cases by default). The short form runs each case

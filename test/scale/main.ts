@@ -1,7 +1,7 @@
 // Measures how costs grow with 10 times the work, next to a real etcd. Every row runs at a tenth of its size and at
 // full size.
 //
-//   npm run test:scale -- [--row NAME,...] [--factor F] [--heap MIB] [--memory MIB] [--kinds etcd,etcdlike]
+//   node test/scale/main.ts [--row NAME,...] [--factor F] [--heap MIB] [--memory MIB] [--kinds etcd,etcdlike]
 //
 // `--factor` multiplies all sizes: use 1 before a release, and 0.01 for every change. The run fails if an etcdlike
 // member exits, responds wrongly or uses more anonymous memory than `--memory`. Times are printed, but never fail the

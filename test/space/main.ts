@@ -1,6 +1,6 @@
 // Seeded workloads on real members with small quotas, which check the rules of maintenance (docs/internals/maintenance.md).
 //
-//   npm run test:space -- [--from N] [--seeds N] [--concurrency N] [--mutants] [--mutant NAME]
+//   node test/space/main.ts [--from N] [--seeds N] [--concurrency N] [--mutants] [--mutant NAME]
 //
 // A seed decides the workload and the faults, but not the timing. --mutants also checks that each injected bug is found.
 // --mutant runs the seeds on one injected bug.

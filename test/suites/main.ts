@@ -1,6 +1,6 @@
 // etcd's own end-to-end tests, its suites `common` and `e2e`, with our member in the place of etcd.
 //
-//   npm run test:suites -- [common | e2e | short] [--release 3.6|3.7] [--runs N] [--jobs N] [--keep FOLDER] [PART...]
+//   node test/suites/main.ts [common | e2e | short] [--release 3.6|3.7] [--runs N] [--jobs N] [--keep FOLDER] [PART...]
 //
 // Runs the tests of one or both suites whose name contains a PART. Without a PART, selection.ts chooses the tests. A
 // failing test must be listed in the table of docs/compatibility.md, and a listed test must fail. The output of an

@@ -37,32 +37,12 @@ const everything = [""];
 
 const gate: readonly Omit<Suite, "tier">[] = [
   {
-    name: "format-and-lint",
-    checks: "Biome's format and lint rules.",
-    command: "npm run check:format",
-    minutes: 0.2,
+    name: "check",
+    checks:
+      "Biome's format and lint rules, the types, and that `proto/gen` and the CRDs match their sources.",
+    command: "npm run check",
+    minutes: 0.7,
     covers: everything,
-  },
-  {
-    name: "types",
-    checks: "The types of all TypeScript code.",
-    command: "npm run check:types",
-    minutes: 0.3,
-    covers: everything,
-  },
-  {
-    name: "generated-code",
-    checks: "The code in `proto/gen` matches the `.proto` files.",
-    command: "npm run check:proto",
-    minutes: 0.1,
-    covers: ["proto/"],
-  },
-  {
-    name: "custom-resources",
-    checks: "The CRDs match the operator's schemas.",
-    command: "npm run check:crds",
-    minutes: 0.1,
-    covers: ["operator/", "crds/", "charts/"],
   },
   {
     name: "test",
@@ -392,7 +372,7 @@ const nightly: readonly Omit<Suite, "tier">[] = [
     name: "operator",
     checks:
       "The operator against simulated kubelets and members, with a crash at each of its writes in turn.",
-    command: "npm run test:operator",
+    command: "env ETCDLIKE_TEST_MODE=full node test/run.mjs operator/",
     minutes: 15,
     covers: everything,
     partOf: "test",
@@ -425,7 +405,7 @@ const nightly: readonly Omit<Suite, "tier">[] = [
   {
     name: "range-stream",
     checks: "Large streamed ranges, beside etcd 3.7.",
-    command: "node test/bench/main.ts --only=range-stream --rounds=1 --kinds=etcd-3.7,built",
+    command: "node test/bench/compare.ts --only=range-stream --rounds=1 --kinds=etcd-3.7,built",
     minutes: 10,
     covers: [...member, "test/bench/"],
     needs: ["Go"],

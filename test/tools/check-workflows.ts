@@ -1,4 +1,4 @@
-// Checks the GitHub workflows with actionlint: `npm run check:workflows`.
+// Checks the GitHub workflows with actionlint.
 import { spawnSync } from "node:child_process";
 import { globSync } from "node:fs";
 import { toolPath } from "./toolchain.ts";

@@ -1,5 +1,5 @@
 // Writes node/tools/console/kubernetes/schema.json, with which the console decodes Kubernetes objects. Run it with
-// `npm run console:schema` after a change of the newest tested Kubernetes release. It needs Go.
+// `node test/tools/kubernetes-schema.ts` after a change of the newest tested Kubernetes release. It needs Go.
 //
 // Field numbers and types come from the generated.proto files of the API modules, and JSON names from the Go struct tags.
 

@@ -1,4 +1,4 @@
-// Replays the golden transcripts of etcd-io/raft (Apache-2.0) against our Raft core: `npm run test:transcripts`.
+// Replays the golden transcripts of etcd-io/raft (Apache-2.0) against our Raft core.
 // They come from the Go module that the pinned etcd 3.7 depends on.
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, symlinkSync } from "node:fs";

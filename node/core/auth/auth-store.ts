@@ -1,7 +1,7 @@
 // Keeps users, roles and permissions. Every member applies the same changes from the same entries, so all agree on each
 // user's permissions. This file does not know passwords (only their hashes), how a client authenticates, or which keys
-// a request touches (see core/apply/access.ts). It is covered by table tests, and compared with a real etcd by `npm run
-// test:etcd`.
+// a request touches (see core/apply/access.ts). It is covered by table tests, and compared with a real etcd by the
+// suite `conformance`.
 
 import type { Backend } from "../../lib/backend.ts";
 import { compareBytes, emptyBytes, equalBytes } from "../../lib/bytes.ts";

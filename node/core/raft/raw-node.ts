@@ -7,7 +7,7 @@
 // and does nothing between calls, so the same calls give the same results.
 //
 // It is tested by unit and property tests beside the files, by a random cluster that checks Raft's invariants
-// (cluster.test.ts), and by transcripts (testdata/, replayed by testing/; `npm run raft:replay -- DIR` replays others).
+// (cluster.test.ts), and by transcripts (testdata/, replayed by testing/, whose main.ts also replays others).
 //
 // The files, from the outside in:
 // - raw-node: this file, which has the whole API

@@ -1,6 +1,6 @@
 // Sets the memory budgets of a member: for the Raft log, flushes, and the responses to long ranges and large
 // transactions. Each is a fraction of the process's memory limit, so that enough is left for the store's page cache and
-// the queues. `npm run bench:limit` tests them under a container's limit.
+// the queues. `npm run bench -- memory-limit` tests them under a container's limit.
 
 import { getHeapStatistics } from "node:v8";
 import { type BudgetLimits, ResponseBudget, type ResponseBudgets } from "../../api/limits/response-budget.ts";

@@ -11,7 +11,7 @@
 // | 10 s         | shrink the heap after a load has ended                                      |
 // | new thread   | under a tight limit, shrink the heap to free memory for it                  |
 //
-// The policy acts through the port `ProcessMemory`, and is tested on a simulated heap. `npm run bench:limit` runs it under a
+// The policy acts through the port `ProcessMemory`, and is tested on a simulated heap. `npm run bench -- memory-limit` runs it under a
 // real cgroup limit.
 
 import type { Clock, Timer } from "../../lib/clock.ts";

@@ -1,4 +1,4 @@
-// Members under a cgroup CPU limit, which needs root. test/bench/cpu-limit.ts compares more situations with etcd.
+// Members under a cgroup CPU limit, which needs root. `npm run bench -- cpu-limit` compares more situations with etcd.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

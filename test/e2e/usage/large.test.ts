@@ -1,4 +1,4 @@
-// The Usage service on a large store, and under a small memory limit. test/bench/usage.ts measures the times.
+// The Usage service on a large store, and under a small memory limit. `npm run bench -- usage` measures the times.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -53,7 +53,7 @@ export interface GivenStorage {
 
 export type KubernetesRelease = keyof typeof kubernetesVersions;
 
-/** Returns the release that KUBERNETES_RELEASE names, which `npm run test:k8s -- --release` sets. Throws for an unknown one. */
+/** Returns the release that KUBERNETES_RELEASE names, which `node test/k8s/main.ts --release` sets. Throws for an unknown one. */
 export function chosenRelease(): KubernetesRelease {
   const name = process.env["KUBERNETES_RELEASE"] ?? "usual";
   if (Object.hasOwn(kubernetesVersions, name)) return name as KubernetesRelease;

@@ -65,7 +65,7 @@ export class PrefixTable {
 
   /**
    * Returns the uses that a key counts for. `beforeAdding` runs before a new child is stored, and may throw. This runs for
-   * every write; test/bench/quota-cost.ts measures it.
+   * every write; `npm run bench -- quota-cost` measures it.
    */
   usesOf(key: Uint8Array, beforeAdding?: () => void): PrefixUse[] {
     const found: PrefixUse[] = [];

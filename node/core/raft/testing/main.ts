@@ -1,5 +1,5 @@
-// npm run raft:replay -- DIR: replays all transcripts below a directory. The nearest directory named interaction,
-// quorum or confchange determines the form of a file. REWRITE=1 replaces the expected outputs with the actual outputs.
+// Replays all transcripts below the directory that its argument names. The nearest directory named interaction, quorum
+// or confchange determines the form of a file. REWRITE=1 replaces the expected outputs with the actual outputs.
 
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { basename, join, relative, resolve } from "node:path";
@@ -9,7 +9,7 @@ import { formOf, replay, rewrite } from "./replay.ts";
 function main(args: readonly string[]): number {
   const [directory] = args;
   if (directory === undefined || args.length !== 1) {
-    process.stderr.write("usage: npm run raft:replay -- DIR\n");
+    process.stderr.write("usage: node node/core/raft/testing/main.ts DIR\n");
     return 2;
   }
   const root = resolve(directory);

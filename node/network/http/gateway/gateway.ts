@@ -2,7 +2,7 @@
 // nor services. A request is converted to protobuf (wire/json-request.ts) and run as an in-process call
 // (api/local-calls.ts), so gRPC's checks and metrics apply. The encoded response is converted to JSON incrementally
 // while it is sent. Error texts are those of Go's encoding/json and protojson. It is tested with fake handlers here,
-// and against a real etcd by `npm run test:conformance`.
+// and against a real etcd by the suite `conformance`.
 
 import { posix } from "node:path";
 import { Readable } from "node:stream";

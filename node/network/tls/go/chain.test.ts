@@ -1,4 +1,4 @@
-// Tests chains that OpenSSL and Go judge differently, or where every certificate matters. `npm run test:etcd` compares
+// Tests chains that OpenSSL and Go judge differently, or where every certificate matters. The suite `conformance` compares
 // random chains with Go itself.
 
 import assert from "node:assert/strict";

@@ -1,7 +1,7 @@
 // Decides whether a certificate is trusted, as Go's crypto/x509 does. Unlike OpenSSL, it accepts an intermediate CA as
 // the only trust anchor, certificates with anyExtendedKeyUsage, and keys that no OpenSSL policy allows. It rejects
 // SHA-1 signatures. The code in this directory may be stricter than Go about unusual certificates, but must never
-// accept a chain that Go rejects. `npm run test:etcd -- --only chains` compares it with Go on generated chains.
+// accept a chain that Go rejects. `node test/conformance/main.ts --only chains` compares it with Go on generated chains.
 
 import type { Certificate } from "./certificate.ts";
 import { constraintProblem } from "./name-constraints.ts";

@@ -1,5 +1,5 @@
 // Chains that Go's crypto/x509 rejects although OpenSSL parses them and their signatures are valid, each next to a
-// similar one that Go accepts. `npm run test:etcd -- --only chains` compares thousands more with Go itself.
+// similar one that Go accepts. `node test/conformance/main.ts --only chains` compares thousands more with Go itself.
 
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
