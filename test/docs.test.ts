@@ -179,6 +179,16 @@ test("the reference has every metric that the operator's source defines", () => 
   );
 });
 
+test("a field of a shared type links to the type, whose fields are listed only there", () => {
+  const text = reference.get("docs/reference/custom-resources.md")?.text ?? "";
+  const [kinds = "", types = ""] = text.split("\n## Shared types\n");
+  assert.match(kinds, /^\| `spec\.destination` \| \[Destination\]\(#destination\) \|/m);
+  assert.match(types, /^\| `bucket` \| string \| \*required\* \|/m);
+  assert.doesNotMatch(kinds, /^\| `[\w.]+\.bucket` /m);
+  const unused = [...anchorsOf(types)].filter((anchor) => !text.includes(`](#${anchor})`));
+  assert.deepEqual(unused, []);
+});
+
 test("a chart value is described by the comment above it, and by no other", () => {
   const yaml = `
 # -- First

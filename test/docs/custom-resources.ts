@@ -1,5 +1,14 @@
 // Generates the reference of the custom resources from the CRDs that the operator installs.
 
+import { isDeepStrictEqual } from "node:util";
+import { must } from "../../node/lib/assert.ts";
+import {
+  artifactSource,
+  destination,
+  latestSource,
+  packing,
+  pointInTime,
+} from "../../operator/api/artifact.ts";
 import { customResourceDefinitions } from "../../operator/api/crds.ts";
 import { group, version } from "../../operator/api/group.ts";
 import { code, prose, table } from "./markdown.ts";
@@ -10,8 +19,21 @@ const introduction = `This page lists every field of the operator's custom resou
 \`${group}/${version}\`. \`kubectl explain\` shows the same descriptions.`;
 
 const legend = `A field marked *required* must be set whenever its parent is. \`[]\` in a path stands for each item of a list. Embedded
-Kubernetes types, such as conditions, tolerations and affinity, are not expanded. The [CRDs](../../crds) also hold the
-patterns and length limits of strings.`;
+Kubernetes types, such as conditions, tolerations and affinity, are not expanded, and [shared types](#shared-types) are listed once. The
+[CRDs](../../crds) also hold the patterns and length limits of strings.`;
+
+const directory: SchemaNode = destination.json;
+
+/** The types that several fields have. An object has such a type if its fields are the same, descriptions included. */
+const sharedTypes = Object.entries<SchemaNode>({
+  Destination: directory,
+  S3Directory: must(directory.properties?.["s3"], "a destination can be a bucket"),
+  PvcDirectory: must(directory.properties?.["pvc"], "a destination can be a PVC"),
+  Encryption: packing.encryption.optional.json,
+  SnapshotFile: artifactSource.json,
+  LatestSnapshot: latestSource.json,
+  ArchiveSource: pointInTime.archive.optional.json,
+});
 
 /** The part of a CRD that is read here. The operator serves one version. */
 interface CrdSpec {
@@ -33,6 +55,11 @@ export function customResourcesPage(): Page {
     names.shortNames.map(code).join(", "),
     prose(root.description ?? ""),
   ]);
+  const types = sharedTypes.map(([name, schema]) => ({ name, fields: fieldsOf(schema, "", linkToType) }));
+  const owners = [
+    ...kinds.map(({ names, spec, status }) => ({ name: names.kind, fields: [...spec, ...status] })),
+    ...types,
+  ];
   return page({
     title: "Custom resources",
     source: "the schemas in operator/api",
@@ -41,10 +68,12 @@ export function customResourcesPage(): Page {
       table(["Kind", "Short name", "Description"], index),
       legend,
       ...kinds.flatMap(section),
+      "## Shared types",
+      ...types.flatMap(({ name, fields }) => [`### ${name}`, specTable(fields)]),
     ],
-    items: kinds.flatMap(({ names, spec, status }) =>
-      [...spec, ...status].map(({ name, schema }) => ({
-        name: `${names.kind}.${name}`,
+    items: owners.flatMap((owner) =>
+      owner.fields.map(({ name, schema }) => ({
+        name: `${owner.name}.${name}`,
         description: schema.description ?? "",
       })),
     ),
@@ -53,19 +82,20 @@ export function customResourcesPage(): Page {
 
 function kindOf({ names, versions }: CrdSpec): Kind {
   const root = versions[0].schema.openAPIV3Schema;
-  const fields = (part: string) => fieldsOf(root.properties?.[part] ?? {}, part);
+  const fields = (part: string) => fieldsOf(root.properties?.[part] ?? {}, `${part}.`, linkToType);
   return { names, root, spec: fields("spec"), status: fields("status") };
+}
+
+function linkToType({ properties, required }: SchemaNode): string | undefined {
+  const [name] =
+    sharedTypes.find(([, type]) =>
+      isDeepStrictEqual([type.properties, type.required], [properties, required]),
+    ) ?? [];
+  return name === undefined ? undefined : `[${name}](#${name.toLowerCase()})`;
 }
 
 function section({ names: { kind }, root, spec, status }: Kind): readonly string[] {
   const rules = [...rulesOf(root), ...rulesOf(root.properties?.["spec"])].map((rule) => `- ${rule}`);
-  const specRows = spec.map(({ name, type, isRequired, schema }) => [
-    code(name),
-    type,
-    isRequired ? "*required*" : defaultOf(schema),
-    allowedValues(schema),
-    describe(schema),
-  ]);
   const statusRows = status.map(({ name, type, schema }) => [
     code(name),
     type,
@@ -76,11 +106,22 @@ function section({ names: { kind }, root, spec, status }: Kind): readonly string
     `## ${kind}`,
     prose(root.description ?? ""),
     `### ${kind} spec`,
-    table(["Field", "Type", "Default", "Allowed values", "Description"], specRows),
+    specTable(spec),
     ...(rules.length === 0 ? [] : ["The API server also enforces these rules:", rules.join("\n")]),
     `### ${kind} status`,
     table(["Field", "Type", "Values", "Description"], statusRows),
   ];
+}
+
+function specTable(fields: readonly Field[]): string {
+  const rows = fields.map(({ name, type, isRequired, schema }) => [
+    code(name),
+    type,
+    isRequired ? "*required*" : defaultOf(schema),
+    allowedValues(schema),
+    describe(schema),
+  ]);
+  return table(["Field", "Type", "Default", "Allowed values", "Description"], rows);
 }
 
 function defaultOf({ default: value }: SchemaNode): string {

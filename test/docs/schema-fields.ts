@@ -27,22 +27,31 @@ export interface Field {
   readonly schema: SchemaNode;
 }
 
-/** Returns the fields below `parent`, each followed by its subfields. Kubernetes' types are not expanded. */
-export function fieldsOf(parent: SchemaNode, path: string): readonly Field[] {
-  if (parent === condition.json) return [];
-  if (parent.items !== undefined) return fieldsOf(parent.items, `${path}[]`);
-  if (parent.additionalProperties !== undefined) return fieldsOf(parent.additionalProperties, `${path}.*`);
+/** Returns the name of a type whose fields are listed elsewhere, or undefined if they belong below their parent. */
+export type TypeNamer = (schema: SchemaNode) => string | undefined;
+
+/** Returns the fields of an object, each followed by its subfields. Named types and Kubernetes' types are not expanded. */
+export function fieldsOf(parent: SchemaNode, prefix: string, nameOf: TypeNamer): readonly Field[] {
   return Object.entries(parent.properties ?? {}).flatMap(([key, schema]) => {
-    const name = `${path}.${key}`;
+    const name = `${prefix}${key}`;
     const isRequired = parent.required?.includes(key) ?? false;
-    return [{ name, type: typeOf(schema), isRequired, schema }, ...fieldsOf(schema, name)];
+    return [{ name, type: typeOf(schema, nameOf), isRequired, schema }, ...subfieldsOf(schema, name, nameOf)];
   });
 }
 
-function typeOf(schema: SchemaNode): string {
+function subfieldsOf(schema: SchemaNode, path: string, nameOf: TypeNamer): readonly Field[] {
+  if (schema === condition.json || nameOf(schema) !== undefined) return [];
+  if (schema.items !== undefined) return subfieldsOf(schema.items, `${path}[]`, nameOf);
+  if (schema.additionalProperties !== undefined)
+    return subfieldsOf(schema.additionalProperties, `${path}.*`, nameOf);
+  return fieldsOf(schema, `${path}.`, nameOf);
+}
+
+function typeOf(schema: SchemaNode, nameOf: TypeNamer): string {
   if (schema === condition.json) return "Condition";
-  if (schema.items !== undefined) return `list of ${typeOf(schema.items)}`;
-  if (schema.additionalProperties !== undefined) return `map of ${typeOf(schema.additionalProperties)}`;
+  if (schema.items !== undefined) return `list of ${typeOf(schema.items, nameOf)}`;
+  if (schema.additionalProperties !== undefined)
+    return `map of ${typeOf(schema.additionalProperties, nameOf)}`;
   if (schema["x-kubernetes-int-or-string"] === true) return "quantity";
-  return schema.format === "date-time" ? "timestamp" : (schema.type ?? "any");
+  return nameOf(schema) ?? (schema.format === "date-time" ? "timestamp" : (schema.type ?? "any"));
 }
