@@ -4,14 +4,12 @@ import { setTimeout as delay } from "node:timers/promises";
 import { must } from "../../node/lib/assert.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { startControlPlane } from "../k8s/support/control-plane.ts";
-import { Cluster } from "../tools/cluster.ts";
 import type { Member } from "../tools/member.ts";
 import { ApiClient } from "./api-client.ts";
-import type { Contender } from "./contenders.ts";
+import { type Contender, startCluster, withCluster } from "./contenders.ts";
 import { createServiceAccount, podNamed, pods } from "./kubernetes-objects.ts";
 import { quantile } from "./load.ts";
 import { cpuSecondsOfAll, largestMemoryOf, metricOf, peakDuring } from "./process.ts";
-import { withSecureCluster } from "./secure-cluster.ts";
 import { type Figure, figuresOf } from "./table.ts";
 import { largeQuotaFlags } from "./workloads.ts";
 
@@ -32,15 +30,14 @@ const leases = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
 const uncached = "--watch-cache-sizes=configmaps#0";
 
 /** One round on new members. Rejects when a request fails, or when a list or a watch lacks an object. */
-export async function measureBehindApiServer(
-  { kind, program, tool }: Contender,
+export function measureBehindApiServer(
+  contender: Contender,
   callsDivisor: number,
   memberCount = 1,
 ): Promise<readonly Figure[]> {
-  const kinds = Array.from({ length: memberCount }, () => kind);
-  const cluster = await Cluster.start({ kinds, program, tool, isVerified: false });
-  const members = cluster.members.map(({ process }) => must(process, "the member runs"));
-  return loadThroughApiServer(members, callsDivisor).finally(() => cluster.stop());
+  return withCluster(contender, { size: memberCount }, ({ processes }) =>
+    loadThroughApiServer(processes, callsDivisor),
+  );
 }
 
 /** Runs the loads against running members. Reports their total CPU time, and the memory of the largest member. */
@@ -66,9 +63,10 @@ export async function loadThroughApiServer(
 
 /** Creates and updates Pods of 15 kB on three members with mTLS. kube-apiserver's cache watches them. */
 export function measurePodsBehindApiServer(contender: Contender, divisor: number): Promise<Figure[]> {
-  return withSecureCluster({ ...contender, flags: largeQuotaFlags }, async ({ members, files }) => {
+  return withCluster(contender, { isSecure: true, flags: largeQuotaFlags }, async (cluster) => {
+    const [members, { files }] = [cluster.processes, cluster.tls];
     const flags = [
-      `--etcd-servers=${members.map(({ endpoint }) => `https://${endpoint}`).join(",")}`,
+      `--etcd-servers=${members.map(({ clientUrl }) => clientUrl).join(",")}`,
       ...[`--etcd-cafile=${files.caFile}`, `--etcd-certfile=${files.certFile}`],
       ...[`--etcd-keyfile=${files.keyFile}`, "--etcd-compaction-interval=20s"],
     ];
@@ -97,12 +95,9 @@ export function measurePodsBehindApiServer(contender: Contender, divisor: number
  * Lists ConfigMaps from three members through the newest kube-apiserver, whose feature gates have their defaults. Rejects unless
  * every list is complete, and both sides count it as a RangeStream.
  */
-export async function measureRangeStream(
-  { kind, program, tool }: Contender,
-  count: number,
-): Promise<readonly Figure[]> {
-  const cluster = await Cluster.start({ kinds: [kind, kind, kind], program, tool, isVerified: false });
-  const members = cluster.members.map(({ process }) => must(process, "the member runs"));
+export async function measureRangeStream(contender: Contender, count: number): Promise<readonly Figure[]> {
+  const cluster = await startCluster(contender);
+  const members = cluster.processes;
   const flags = [`--etcd-servers=${members.map(({ clientUrl }) => clientUrl).join(",")}`, uncached];
   const plane = await startControlPlane({ release: "newest", storage: { flags } }).catch(
     async (error: unknown) => {

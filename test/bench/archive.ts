@@ -27,13 +27,12 @@ import { openStore, parseDir } from "../../node/tools/object-store/location.ts";
 import { codecs } from "../../node/wire/codecs.ts";
 import { Running } from "../e2e/support/command.ts";
 import { inMebibytes, memoryOf } from "../e2e/support/memory.ts";
-import { Cluster } from "../tools/cluster.ts";
 import { commandOf } from "../tools/member.ts";
 import { MemoryGroup } from "../tools/memory-group.ts";
 import { startMinio } from "../tools/minio.ts";
 import { CallClient } from "./calls.ts";
 import { leaderOf } from "./cluster.ts";
-import { contendersOf } from "./contenders.ts";
+import { contenderOf, startCluster } from "./contenders.ts";
 import { preciseCpuSecondsOf } from "./process.ts";
 import { largeQuotaFlags } from "./workloads.ts";
 
@@ -54,15 +53,12 @@ const keyStep = args["random-keys"] ? 7919 : 1;
 const tickMs = 10;
 const timeoutMs = 3_600_000;
 
-const { program } = must(contendersOf(args.member)[0], "a member is named");
+const contender = contenderOf(args.member);
+const { program } = contender;
 const dir = mkdtempSync(join(tmpdir(), "archive-bench-"));
 const group = args.limit === undefined ? undefined : new MemoryGroup(Number(args.limit) << 20);
 const minio = args.s3 ? await startMinio() : undefined;
-const cluster = await Cluster.start({
-  kinds: ["etcdlike", "etcdlike", "etcdlike"],
-  program,
-  flags: largeQuotaFlags,
-});
+const cluster = await startCluster(contender, { flags: largeQuotaFlags });
 const { identity, recipient } = await newIdentity();
 const env = {
   AWS_ACCESS_KEY_ID: minio?.accessKey ?? "",

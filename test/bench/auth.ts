@@ -2,10 +2,9 @@
 // logins.
 import { TestClient } from "../conformance/client.ts";
 import { succeed } from "../e2e/support/kv.ts";
-import { Cluster } from "../tools/cluster.ts";
 import { type Member, start } from "../tools/member.ts";
 import { leaderOf } from "./cluster.ts";
-import type { Contender } from "./contenders.ts";
+import { type Contender, startCluster } from "./contenders.ts";
 import { type GrpcCall, h2load } from "./load.ts";
 import { metricOf, preciseCpuSecondsOf } from "./process.ts";
 import { type Figure, figuresOf, median } from "./table.ts";
@@ -52,8 +51,8 @@ export async function measureAuth(contender: Contender, callsDivisor: number): P
 }
 
 /** The logins go to the leader of three members. */
-export async function measureLogins({ kind, program, tool }: Contender): Promise<Figure[]> {
-  const cluster = await Cluster.start({ kinds: [kind, kind, kind], program, tool, isVerified: false });
+export async function measureLogins(contender: Contender): Promise<Figure[]> {
+  const cluster = await startCluster(contender);
   const leader = await leaderOf(cluster);
   const client = new TestClient(leader.endpoint, timeoutMs);
   try {

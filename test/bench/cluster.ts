@@ -1,10 +1,11 @@
 // Three members on this machine: throughput under load, and failover time.
+import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../node/lib/assert.ts";
 import { TestClient } from "../conformance/client.ts";
 import type { Message } from "../conformance/messages.ts";
-import { Cluster } from "../tools/cluster.ts";
+import type { Cluster } from "../tools/cluster.ts";
 import type { Member } from "../tools/member.ts";
-import type { Contender } from "./contenders.ts";
+import { type Contender, startCluster } from "./contenders.ts";
 import {
   benchmark,
   type GrpcCall,
@@ -16,10 +17,9 @@ import {
   timedDivisor,
   warmUpDivisor,
 } from "./load.ts";
-import { usageOf } from "./process.ts";
+import { cpuSecondsOfAll } from "./process.ts";
 import { type Figure, figuresOf } from "./table.ts";
 
-const memberCount = 3;
 const valueBytes = 256;
 const value = "v".repeat(valueBytes);
 const leaderTimeoutMs = 60_000;
@@ -86,21 +86,20 @@ const workloads: readonly ClusterWorkload[] = [
 
 /** One round on a new cluster of one kind. */
 export async function measureCluster(
-  { kind, program, tool }: Contender,
+  contender: Contender,
   callsDivisor: number,
   isChosen = (_workload: string) => true,
 ): Promise<readonly Figure[]> {
-  const kinds = Array.from({ length: memberCount }, () => kind);
-  const cluster = await Cluster.start({ kinds, program, tool, isVerified: false });
+  const cluster = await startCluster(contender);
   try {
     const figures: Figure[] = [];
     for (const workload of workloads.filter(({ name }) => isChosen(name))) {
       const members = await rolesOf(cluster);
       const calls = Math.ceil(workload.calls / callsDivisor);
       await workload.run(members, Math.ceil(calls / warmUpDivisor));
-      const before = await cpuSeconds(members.all);
+      const before = await cpuSecondsOfAll(members.all);
       const result = await workload.run(members, calls);
-      const cpu = (await cpuSeconds(members.all)) - before;
+      const cpu = (await cpuSecondsOfAll(members.all)) - before;
       const add = (measure: string, figure: number) =>
         figures.push({ workload: workload.name, measure, value: figure });
       add("calls/s", result.callsPerSecond);
@@ -117,13 +116,8 @@ export async function measureCluster(
 }
 
 /** For each kill, measures the time from SIGKILL of the leader until a later write is acknowledged. */
-export async function measureFailover({ kind, program, tool }: Contender, kills: number): Promise<Figure[]> {
-  const cluster = await Cluster.start({
-    kinds: Array.from({ length: memberCount }, () => kind),
-    program,
-    tool,
-    isVerified: false,
-  });
+export async function measureFailover(contender: Contender, kills: number): Promise<Figure[]> {
+  const cluster = await startCluster(contender);
   try {
     const tookMs: number[] = [];
     for (let kill = 0; kill < kills; kill++) {
@@ -164,7 +158,7 @@ async function firstWriteAt(survivors: readonly Member[]): Promise<number> {
 
 /** Waits until all running members agree on a leader, and returns the leader and a follower. */
 async function rolesOf(cluster: Cluster): Promise<ClusterMembers> {
-  const all = cluster.members.flatMap(({ process }) => process ?? []);
+  const all = cluster.processes;
   const leader = await leaderOf(cluster);
   return {
     leader,
@@ -178,7 +172,7 @@ async function rolesOf(cluster: Cluster): Promise<ClusterMembers> {
 
 /** Waits until all running members agree on a leader. */
 export async function leaderOf(cluster: Cluster): Promise<Member> {
-  const all = cluster.members.flatMap(({ process }) => process ?? []);
+  const all = cluster.processes;
   const end = performance.now() + leaderTimeoutMs;
   while (performance.now() < end) {
     const reports = await Promise.all(all.map(leaderReportedBy));
@@ -199,14 +193,4 @@ async function leaderReportedBy({
   if (!outcome.ok) return undefined;
   const leader = outcome.response["leader"];
   return { leader, isOwn: leader === (outcome.response["header"] as Message)["member_id"] };
-}
-
-async function cpuSeconds(members: readonly Member[]): Promise<number> {
-  let sum = 0;
-  for (const member of members) sum += (await usageOf(member)).cpuSeconds;
-  return sum;
-}
-
-function sleep(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }

@@ -17,11 +17,8 @@ export interface CrashResult {
 const workers = 64;
 const pageKeys = 10_000;
 
-export async function killUnderLoad(
-  { kind, program, tool }: Contender,
-  loadMs: number,
-): Promise<CrashResult> {
-  const first = await start({ kind, program, tool });
+export async function killUnderLoad(contender: Contender, loadMs: number): Promise<CrashResult> {
+  const first = await start(contender);
   const acknowledged = new Map<string, number>();
   let isDead = false;
   try {
@@ -41,7 +38,7 @@ export async function killUnderLoad(
     await writing;
     client.close();
 
-    const second = await start({ kind, program, tool, dataDir: first.dataDir, ports: first.ports });
+    const second = await start({ ...contender, dataDir: first.dataDir, ports: first.ports });
     const reader = new TestClient(second.endpoint);
     const stored = await readAll(reader);
     const revision = await revisionOf(reader);

@@ -21,12 +21,9 @@ const settleMs = 1_000;
 const flags = [...largeQuotaFlags, "--max-txn-ops", "1000"];
 
 /** Throws if a defragmentation changes the KV hash. */
-export async function measureDefragmentation(
-  { kind, program, tool }: Contender,
-  storeBytes: number,
-): Promise<Figure[]> {
+export async function measureDefragmentation(contender: Contender, storeBytes: number): Promise<Figure[]> {
   const keys = Math.ceil(storeBytes / (valueBytes + 100));
-  const member = await start({ kind, program, tool, flags });
+  const member = await start({ ...contender, flags });
   const client = new TestClient(member.endpoint, timeoutMs);
   try {
     await load(client, prefix, keys, "x".repeat(valueBytes));

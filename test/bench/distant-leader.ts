@@ -8,15 +8,17 @@ import { parseArgs } from "node:util";
 import { must } from "../../node/lib/assert.ts";
 import { exitProcess } from "../../node/lib/exit-process.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
-import { Cluster, type ClusterMember } from "../tools/cluster.ts";
+import type { ClusterMember } from "../tools/cluster.ts";
 import { isOutside, Network, runInside } from "../tools/network.ts";
+import { contenderOf, startCluster } from "./contenders.ts";
 
 const { values: args } = parseArgs({ options: { kills: { type: "string", default: "50" } } });
 if (isOutside) await runInside({ namespaces: ["net"] });
 
 const network = new Network();
 const hosts = [await network.addLink(), await network.addLink(), await network.addLink({ roundTripMs: 80 })];
-const cluster = await Cluster.start({ kinds: ["etcdlike", "etcdlike", "etcdlike"], hosts });
+// A priority file would override the flag below.
+const cluster = await startCluster(contenderOf("built"), { hosts, env: { ETCD_LEADER_PRIORITY_FILE: "" } });
 const [near, far] = [cluster.members.slice(0, 2), cluster.member(2)];
 
 async function post(member: ClusterMember, path: string, body: object = {}) {

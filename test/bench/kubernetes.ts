@@ -5,14 +5,12 @@ import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { parseDurationMs } from "../../node/common/cli/times.ts";
 import { must } from "../../node/lib/assert.ts";
-import { Cluster } from "../tools/cluster.ts";
 import type { Member } from "../tools/member.ts";
 import { toolPath } from "../tools/toolchain.ts";
-import type { Contender } from "./contenders.ts";
+import { type Contender, startCluster, withCluster } from "./contenders.ts";
 import { storedObjects } from "./kubernetes-objects.ts";
 import { benchmark } from "./load.ts";
 import { cpuSecondsOfAll, largestMemoryOf } from "./process.ts";
-import { withSecureCluster } from "./secure-cluster.ts";
 import { type Figure, figuresOf } from "./table.ts";
 import { largeQuotaFlags } from "./workloads.ts";
 
@@ -56,26 +54,30 @@ export async function measurePods(contender: Contender, periodSeconds: number): 
     ...[`--objects=${await storedObjects()}`, `--period=${periodSeconds}s`, "--periods=2"],
     ...["compact", "list"].map((work) => `--${work}-every=${periodSeconds / 3}s`),
   ];
-  return withSecureCluster({ ...contender, flags: largeQuotaFlags }, async ({ members, clientFlags }) => {
-    const load = await startLoad(members, [...flags, ...clientFlags]);
-    const figures: Figure[] = [];
-    for (const period of ["first minute", "steady state"]) {
-      const before = await cpuSecondsOfAll(members);
-      const { requests, seconds, p99Ms } = await load.next();
-      const cpuSeconds = (await cpuSecondsOfAll(members)) - before;
-      figures.push(
-        ...figuresOf(`Kubernetes load, ${period}`, {
-          "calls/s": requests / seconds,
-          "CPU us/call": (cpuSeconds * 1e6) / requests,
-          "p99 ms": p99Ms,
-          "compacting ms": Math.max(0, ...members.flatMap(compactionTimesOf)),
-          "private MiB": (await largestMemoryOf(members)).anonymousMib,
-        }),
-      );
-    }
-    await load.end();
-    return figures;
-  });
+  return withCluster(
+    contender,
+    { isSecure: true, flags: largeQuotaFlags },
+    async ({ processes: members, tls }) => {
+      const load = await startLoad(members, [...flags, ...tls.clientFlags]);
+      const figures: Figure[] = [];
+      for (const period of ["first minute", "steady state"]) {
+        const before = await cpuSecondsOfAll(members);
+        const { requests, seconds, p99Ms } = await load.next();
+        const cpuSeconds = (await cpuSecondsOfAll(members)) - before;
+        figures.push(
+          ...figuresOf(`Kubernetes load, ${period}`, {
+            "calls/s": requests / seconds,
+            "CPU us/call": (cpuSeconds * 1e6) / requests,
+            "p99 ms": p99Ms,
+            "compacting ms": Math.max(0, ...members.flatMap(compactionTimesOf)),
+            "private MiB": (await largestMemoryOf(members)).anonymousMib,
+          }),
+        );
+      }
+      await load.end();
+      return figures;
+    },
+  );
 }
 
 /** Returns the duration of each compaction that the member has finished, in milliseconds. */
@@ -93,17 +95,14 @@ const putRows = [
 ];
 
 /** Sends puts with etcd's benchmark tool. Each row starts a new cluster without TLS. */
-export async function measureLargeValues(
-  { kind, program, tool }: Contender,
-  divisor: number,
-): Promise<Figure[]> {
+export async function measureLargeValues(contender: Contender, divisor: number): Promise<Figure[]> {
   const count = putCount / divisor;
   const put = ["put", "--key-size=16", "--key-space-size=10000", "--val-size=15000", `--total=${count}`];
   const figures: Figure[] = [];
   for (const { name, flags, isWatched } of putRows) {
-    const cluster = await Cluster.start({ kinds: [kind, kind, kind], program, tool, isVerified: false });
+    const cluster = await startCluster(contender);
     try {
-      const members = cluster.members.map(({ process }) => must(process, "the member runs"));
+      const members = cluster.processes;
       const watchers = isWatched ? await startLoad(members, ["--in-flight=0"]) : undefined;
       const endpoint = members.map((member) => member.endpoint).join(",");
       const before = await cpuSecondsOfAll(members);

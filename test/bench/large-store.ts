@@ -13,12 +13,12 @@ import { must } from "../../node/lib/assert.ts";
 import { exitProcess } from "../../node/lib/exit-process.ts";
 import { encode, type Message } from "../conformance/messages.ts";
 import { fill, keyOf } from "../scale/bulk.ts";
-import { Cluster } from "../tools/cluster.ts";
+import type { Cluster } from "../tools/cluster.ts";
 import { loopback, type Member } from "../tools/member.ts";
 import { MemoryGroup } from "../tools/memory-group.ts";
 import { loadThroughApiServer } from "./api-server.ts";
 import { CallClient } from "./calls.ts";
-import { type Contender, contendersOf } from "./contenders.ts";
+import { type Contender, contendersOf, startCluster } from "./contenders.ts";
 import { quantile } from "./load.ts";
 import { maintain, mustCall, promote, restore } from "./maintenance.ts";
 import { peakDuring } from "./process.ts";
@@ -62,11 +62,14 @@ class Run {
   }
 
   async run(): Promise<void> {
-    const { kind, program, tool } = this.#contender;
     const dir = await mkdtemp(join(tmpdir(), "large-store-test-"));
     try {
-      const options = { program, tool, flags, readyTimeoutMs, isVerified: false };
-      this.#cluster = await Cluster.start({ kinds: [kind], hosts: [this.#newHost()], ...options });
+      this.#cluster = await startCluster(this.#contender, {
+        size: 1,
+        hosts: [this.#newHost()],
+        flags,
+        readyTimeoutMs,
+      });
       await this.#load();
       await this.#maintain();
       const hashed = await this.#replaceMember(this.#cluster);

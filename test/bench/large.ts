@@ -9,12 +9,8 @@ import { load } from "./workloads.ts";
 const valueBytes = 256;
 
 /** Loads `keys` once, then restarts `rounds` times each after SIGTERM and after kill -9. */
-export async function measureLarge(
-  { kind, program, tool }: Contender,
-  keys: number,
-  rounds: number,
-): Promise<Figure[]> {
-  const first = await start({ kind, program, tool });
+export async function measureLarge(contender: Contender, keys: number, rounds: number): Promise<Figure[]> {
+  const first = await start(contender);
   try {
     const client = new TestClient(first.endpoint);
     await load(client, "large/", keys, "x".repeat(valueBytes));
@@ -22,7 +18,7 @@ export async function measureLarge(
     const { residentMib: loadedMib } = await memoryOf(first);
     await first.kill();
     const again = () =>
-      start({ kind, program, tool, dataDir: first.dataDir, ports: first.ports, readyTimeoutMs: 300_000 });
+      start({ ...contender, dataDir: first.dataDir, ports: first.ports, readyTimeoutMs: 300_000 });
     const name = `${keys.toLocaleString("en")} keys of ${valueBytes} bytes`;
     const figures = figuresOf(name, { "resident MiB, loaded": loadedMib });
     await (await again()).stop();

@@ -26,7 +26,8 @@ export interface Pod {
 export const memoryBytes = 512 * 1024 * 1024;
 /** The time that the operator's startup probe allows. */
 const startTimeoutMs = 600_000;
-const env = { ETCD_CORRUPT_CHECK_TIME: "6h", ETCD_FEATURE_GATES: "CompactHashCheck=true" };
+/** etcd gets the operator's corruption checks too. */
+const checks = { ETCD_CORRUPT_CHECK_TIME: "6h", ETCD_FEATURE_GATES: "CompactHashCheck=true" };
 
 export class LimitedCluster {
   readonly pods: Pod[] = [];
@@ -82,7 +83,7 @@ export class LimitedCluster {
       ...["listen-peer", "initial-advertise-peer"].map((flag) => `--${flag}-urls=${url(ports.peer)}`),
     ];
     pod.process = await start({
-      ...{ ...this.#contender, ports, flags, env },
+      ...{ ...this.#contender, ports, flags, env: { ...checks, ...this.#contender.env } },
       dataDir: join(this.directory, name),
       prefix: pod.container.prefix,
       readyTimeoutMs: startTimeoutMs,

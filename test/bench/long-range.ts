@@ -15,11 +15,8 @@ const valueBytes = 1_024;
 const settleMs = 2_000;
 const quietMs = 3_000;
 
-export async function measureLongRange(
-  { kind, program, tool }: Contender,
-  responseBytes: number,
-): Promise<Figure[]> {
-  const member = await start({ kind, program, tool });
+export async function measureLongRange(contender: Contender, responseBytes: number): Promise<Figure[]> {
+  const member = await start(contender);
   try {
     const client = new TestClient(member.endpoint);
     await load(client, prefix, responseBytes / valueBytes, "x".repeat(valueBytes));

@@ -3,13 +3,12 @@ import { join } from "node:path";
 
 const scenarios: Readonly<Record<string, string>> = {
   compare: "etcdlike beside etcd, for the tables of the manual (the default)",
-  "read-cost": "the CPU time of reads, beside another checkout",
+  cost: "the CPU time of puts and reads, beside another checkout or etcd",
   archive: "a continuous archive and its restore",
   "cpu-limit": "elections, leases and probes under a CPU limit",
   "distant-leader": "how long a distant member leads after the leader is killed",
   "large-store": "each step in the life of a store that is larger than memory",
   "memory-limit": "three members under a memory limit",
-  operator: "the operator's CPU and memory use with many clusters",
   "quota-cost": "the cost of 100 prefix quotas",
   tenants: "100 tenants, of which one floods",
   usage: "the cost of the Usage service",

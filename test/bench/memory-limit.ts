@@ -10,12 +10,12 @@ import { must } from "../../node/lib/assert.ts";
 import { exitProcess } from "../../node/lib/exit-process.ts";
 import { TestClient } from "../conformance/client.ts";
 import { encode } from "../conformance/messages.ts";
-import { Cluster } from "../tools/cluster.ts";
+import type { Cluster } from "../tools/cluster.ts";
 import { loopback, type Member } from "../tools/member.ts";
 import { MemoryGroup } from "../tools/memory-group.ts";
 import { CallClient } from "./calls.ts";
 import { leaderOf } from "./cluster.ts";
-import { type Contender, contendersOf } from "./contenders.ts";
+import { type Contender, contendersOf, startCluster } from "./contenders.ts";
 import { maintain } from "./maintenance.ts";
 import { peakDuring } from "./process.ts";
 import { revisionOf } from "./workloads.ts";
@@ -86,13 +86,14 @@ async function call(
 }
 
 /** Returns whether the members survived all steps. */
-async function runSteps({ name, kind, program }: Contender): Promise<boolean> {
+async function runSteps(contender: Contender): Promise<boolean> {
+  const { name } = contender;
   const groups = Array.from({ length: 3 }, () => new MemoryGroup(Number(args.limit) * 1024 * 1024));
   const hosts = groups.map(({ prefix }) => ({ address: loopback, prefix }));
   let cluster: Cluster | undefined;
   let what = "start";
   try {
-    cluster = await Cluster.start({ kinds: groups.map(() => kind), program, hosts, isVerified: false });
+    cluster = await startCluster(contender, { hosts });
     for (const [title, step] of Object.entries(steps)) {
       what = title;
       const startedMs = performance.now();

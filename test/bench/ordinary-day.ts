@@ -3,12 +3,11 @@ import { execFileSync, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Member, start } from "../tools/member.ts";
+import { start } from "../tools/member.ts";
 import { toolPath } from "../tools/toolchain.ts";
-import type { Contender } from "./contenders.ts";
+import { type Contender, withCluster } from "./contenders.ts";
 import { benchmark } from "./load.ts";
-import { largestMemoryOf, preciseCpuSecondsOf } from "./process.ts";
-import { withSecureCluster } from "./secure-cluster.ts";
+import { largestMemoryOf, preciseCpuSecondsOfAll } from "./process.ts";
 import { type Figure, figuresOf } from "./table.ts";
 
 const keyCount = 20_000;
@@ -48,16 +47,11 @@ class Writer {
   }
 }
 
-async function cpuSecondsOf(members: readonly Member[]): Promise<number> {
-  const times = await Promise.all(members.map(({ pid }) => preciseCpuSecondsOf(pid)));
-  return times.reduce((sum, seconds) => sum + seconds, 0);
-}
-
 /** Three members with mTLS: puts of 4 kB with a `prev_kv` watcher on each member, and then no requests. */
 export function measureOrdinaryCluster(contender: Contender, divisor: number): Promise<Figure[]> {
-  return withSecureCluster(contender, async ({ members, clientFlags }) => {
+  return withCluster(contender, { isSecure: true }, async ({ processes: members, tls: { clientFlags } }) => {
     const seconds = Math.ceil(measuredSeconds / divisor);
-    const endpoints = members.map(({ endpoint }) => `https://${endpoint}`);
+    const endpoints = members.map(({ clientUrl }) => clientUrl);
     const etcdctl = await toolPath("etcdctl");
     const watch = ["watch", "--prefix", "", "--prev-kv", "--write-out=protobuf", ...clientFlags];
     const watchers = endpoints.map((url) =>
@@ -66,15 +60,15 @@ export function measureOrdinaryCluster(contender: Contender, divisor: number): P
     try {
       const writer = new Writer(endpoints, 4_096, clientFlags);
       await writer.prepare(seconds / 2);
-      const beforePuts = await cpuSecondsOf(members);
+      const beforePuts = await preciseCpuSecondsOfAll(members);
       const { calls, p50Ms, p99Ms } = await writer.update(seconds);
-      const putSeconds = (await cpuSecondsOf(members)) - beforePuts;
+      const putSeconds = (await preciseCpuSecondsOfAll(members)) - beforePuts;
       const { anonymousMib } = await largestMemoryOf(members);
       if (watchers.some(({ exitCode }) => exitCode !== null)) throw new Error("a watcher has exited");
       await sleep(settleMs / divisor);
-      const beforeIdle = await cpuSecondsOf(members);
+      const beforeIdle = await preciseCpuSecondsOfAll(members);
       await sleep(seconds * 500);
-      const idleSeconds = (await cpuSecondsOf(members)) - beforeIdle;
+      const idleSeconds = (await preciseCpuSecondsOfAll(members)) - beforeIdle;
       return [
         ...figuresOf("ordinary day, 3 members, idle", { "CPU ms/s": (idleSeconds * 2_000) / seconds }),
         ...figuresOf("ordinary day, 3 members, 100 puts/s of 4 kB", {

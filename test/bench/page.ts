@@ -12,26 +12,55 @@ const pagePath = "docs/benchmarks.md";
 const block =
   /(?<=<!-- Written by "npm run bench -- --write"\. -->\n)[\s\S]*?(?=<!-- End of the results\. -->)/;
 
-/**
- * Writes the sections for which `table` has every row, for `etcd` and `built`, and keeps the others. Each section names
- * its versions and machine. Throws when it has only some rows of a section, and then writes nothing.
- */
+/** The line that says how a section was measured. */
+const originLine = /^Measured with .*\n/m;
+
+export interface Blocks {
+  /** The text between the markers of docs/benchmarks.md. */
+  readonly page: string;
+  /** The text between the markers of the README. */
+  readonly readme: string;
+}
+
+export function readBlocks(): Blocks {
+  return { page: blockOf(pagePath), readme: blockOf("README.md") };
+}
+
+/** Writes the results for `etcd` and `built`. Writes nothing if `updatedBlocks` throws. */
 export function writePages(table: Table, rounds: number): void {
-  const before = blockOf(pagePath).split(/^(?=## )/m);
   const machine = `${cpus().length} cores (${cpus()[0]?.model}) with ${Math.round(totalmem() / 1024 ** 3)} GiB of memory`;
-  const origin = `Measured with etcdlike ${buildVersion} and etcd ${compatibleVersion}, in ${rounds} ${rounds === 1 ? "round" : "rounds"} on ${machine}.`;
-  const texts = sections.map(({ title, text, rows }) =>
-    rows.some((row) => isMeasured(table, row))
-      ? `## ${title}\n${text}\n\n${resultsOf(table, rows)}\n${origin}\n`
-      : `${must(
-          before.find((one) => one.startsWith(`## ${title}\n`)),
-          "a new section was not measured",
-          { title },
-        ).trimEnd()}\n`,
-  );
-  const readme = headlineOf(table);
-  replaceBlock(pagePath, texts.join("\n"));
+  const origin =
+    `Measured with etcdlike ${buildVersion} and etcd ${compatibleVersion}, in ${rounds} ${rounds === 1 ? "round" : "rounds"} ` +
+    `on ${machine}. etcdlike had the operator's default settings.\n`;
+  const { page, readme } = updatedBlocks(readBlocks(), table, origin);
+  replaceBlock(pagePath, page);
   replaceBlock("README.md", readme);
+}
+
+/**
+ * Replaces the sections for which `table` has every row, and keeps the others. The most common origin stands once before
+ * all sections, and a section with another origin ends with its own. Throws when `table` has only some rows of a section.
+ */
+export function updatedBlocks(before: Blocks, table: Table, origin: string): Blocks {
+  const [lead = "", ...oldSections] = before.page.split(/^(?=## )/m);
+  const parts = sections.map(({ title, text, rows }) => {
+    if (rows.some((row) => isMeasured(table, row)))
+      return { body: `## ${title}\n${text}\n\n${resultsOf(table, rows)}`, origin };
+    const old = must(
+      oldSections.find((one) => one.startsWith(`## ${title}\n`)),
+      "a new section was not measured",
+      { title },
+    );
+    const oldOrigin = must((originLine.exec(old) ?? originLine.exec(lead))?.[0], "a section has an origin", {
+      title,
+    });
+    return { body: `${old.replace(originLine, "").trimEnd()}\n`, origin: oldOrigin };
+  });
+  const origins = parts.map((part) => part.origin);
+  const countOf = (line: string) => origins.filter((one) => one === line).length;
+  const usual = origins.reduce((most, line) => (countOf(line) > countOf(most) ? line : most));
+  const texts = parts.flatMap((part) => (part.origin === usual ? [part.body] : [part.body, part.origin]));
+  return { page: `\n${[usual, ...texts].join("\n")}\n`, readme: `\n${headlineOf(table, before.readme)}\n` };
 }
 
 function isMeasured(table: Table, { workload, measures }: Row): boolean {
@@ -39,10 +68,8 @@ function isMeasured(table: Table, { workload, measures }: Row): boolean {
 }
 
 /** Returns the README's table. Rows that were not measured keep their old values. */
-function headlineOf(table: Table): string {
-  const before = blockOf("README.md")
-    .split("\n")
-    .map((line) => line.slice(2, -2).split(" | "));
+function headlineOf(table: Table, oldBlock: string): string {
+  const before = oldBlock.split("\n").map((line) => line.slice(2, -2).split(" | "));
   const ratios = headline.flatMap((row) => {
     const { workload, label, measures } = row;
     if (!isMeasured(table, row)) {
@@ -110,6 +137,6 @@ function replaceBlock(path: string, text: string): void {
   if (!block.test(before)) throw new Error(`${path} has no markers for the results`);
   writeFileSync(
     join(root, path),
-    before.replace(block, () => `\n${text}\n`),
+    before.replace(block, () => text),
   );
 }

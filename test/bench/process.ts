@@ -29,7 +29,18 @@ export async function metricOf({ clientUrl }: Member, series: string): Promise<n
 
 /** CPU seconds of a process's current threads, with finer resolution than clock ticks. */
 export async function preciseCpuSecondsOf(pid: number): Promise<number> {
-  return [...(await threadTimesOf(pid)).values()].reduce((sum, { seconds }) => sum + seconds, 0);
+  let nanoseconds = 0;
+  for (const id of await readdir(`/proc/${pid}/task`)) {
+    // A thread may exit meanwhile.
+    const schedule = await readFile(`/proc/${pid}/task/${id}/schedstat`, "utf8").catch(() => "");
+    nanoseconds += Number(schedule.split(" ")[0]);
+  }
+  return nanoseconds / 1e9;
+}
+
+export async function preciseCpuSecondsOfAll(members: readonly Member[]): Promise<number> {
+  const times = await Promise.all(members.map(({ pid }) => preciseCpuSecondsOf(pid)));
+  return times.reduce((sum, seconds) => sum + seconds, 0);
 }
 
 /** CPU seconds of this process's exited children, such as a load generator that has finished. */
@@ -93,21 +104,4 @@ export async function peakDuring(cluster: Cluster, work: Promise<unknown>): Prom
   }
   await work;
   return peakMib;
-}
-
-/** CPU seconds by thread ID. */
-export type ThreadTimes = ReadonlyMap<string, { readonly name: string; readonly seconds: number }>;
-
-export async function threadTimesOf(pid: number): Promise<ThreadTimes> {
-  const times = new Map<string, { readonly name: string; readonly seconds: number }>();
-  for (const id of await readdir(`/proc/${pid}/task`)) {
-    const dir = `/proc/${pid}/task/${id}`;
-    // A thread may exit meanwhile.
-    const [name, schedule] = await Promise.all(
-      ["comm", "schedstat"].map((file) => readFile(`${dir}/${file}`, "utf8").catch(() => "")),
-    );
-    const nanoseconds = Number(schedule?.split(" ")[0] ?? 0);
-    times.set(id, { name: name?.trim() ?? "", seconds: nanoseconds / 1e9 });
-  }
-  return times;
 }

@@ -1,10 +1,11 @@
 // The most common production setup: three members with mTLS for clients and peers, and few requests in flight. The
 // members are not warmed up, because they restart with every rolling update.
+import type { Cluster } from "../tools/cluster.ts";
+import { loopback } from "../tools/member.ts";
 import { toolPath } from "../tools/toolchain.ts";
-import type { Contender } from "./contenders.ts";
+import { type Contender, withCluster } from "./contenders.ts";
 import { benchmark } from "./load.ts";
 import { cpuSecondsOfAll, largestMemoryOf } from "./process.ts";
-import { type SecureCluster, withSecureCluster } from "./secure-cluster.ts";
 import { type Figure, figuresOf } from "./table.ts";
 
 const requestCount = 40_000;
@@ -17,10 +18,11 @@ export async function measureProduction(
   syncDelayMs = 0,
 ): Promise<Figure[]> {
   const prefix = syncDelayMs === 0 ? [] : [await toolPath("slow-sync"), `${syncDelayMs}ms`];
+  const hosts = Array.from({ length: 3 }, () => ({ address: loopback, prefix }));
   const shape = `3 members, mTLS${syncDelayMs === 0 ? "" : `, syncs delayed by ${syncDelayMs} ms`}`;
-  return withSecureCluster({ ...contender, prefix }, async (cluster) => {
+  return withCluster(contender, { isSecure: true, hosts }, async (cluster) => {
     const count = Math.ceil(requestCount / divisor);
-    const common = [...cluster.clientFlags, `--total=${count}`];
+    const common = [...cluster.tls.clientFlags, `--total=${count}`];
     const put = ["put", "--key-size=16", `--key-space-size=${count}`, "--val-size=2048", ...common];
     return [
       ...figuresOf(`${shape}, put of 2 kB, 4 x 4`, await measure(cluster, put, count)),
@@ -29,8 +31,8 @@ export async function measureProduction(
   });
 }
 
-async function measure({ members }: SecureCluster, args: readonly string[], count: number) {
-  const endpoint = members.map(({ endpoint }) => `https://${endpoint}`).join(",");
+async function measure({ processes: members }: Cluster, args: readonly string[], count: number) {
+  const endpoint = members.map(({ clientUrl }) => clientUrl).join(",");
   const before = await cpuSecondsOfAll(members);
   const { callsPerSecond, p99Ms, slowestMs } = await benchmark({ endpoint }, args, count, concurrency);
   const spent = (await cpuSecondsOfAll(members)) - before;

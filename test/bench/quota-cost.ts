@@ -2,21 +2,20 @@
 // a drift in the machine's speed affects them equally. A second cluster without quotas shows the noise. Each round
 // starts new members.
 //
-//   npm run bench -- quota-cost [--rounds N] [--sustained] [--before CHECKOUT]
+//   npm run bench -- quota-cost [--rounds N] [--sustained]
 //
 // `--sustained` makes a turn 20 times as long, so that more of the background work falls into it.
-// `--before` adds a cluster of another checkout, without quotas.
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { must } from "../../node/lib/assert.ts";
 import { encode, type InputMessage } from "../conformance/messages.ts";
-import { Cluster } from "../tools/cluster.ts";
+import type { Cluster } from "../tools/cluster.ts";
 import { CallClient } from "./calls.ts";
 import { leaderOf } from "./cluster.ts";
-import { contendersOf } from "./contenders.ts";
-import { preciseCpuSecondsOf } from "./process.ts";
+import { contenderOf, startCluster } from "./contenders.ts";
+import { preciseCpuSecondsOfAll } from "./process.ts";
 import { median } from "./table.ts";
 import { largeQuotaFlags } from "./workloads.ts";
 
@@ -24,7 +23,6 @@ const { values: args } = parseArgs({
   options: {
     rounds: { type: "string", default: "3" },
     sustained: { type: "boolean" },
-    before: { type: "string" },
   },
 });
 const [tenantCount, keyCount, turnCalls, inFlight] = [100, 20_000, args.sustained ? 20_000 : 1_000, 64];
@@ -44,11 +42,6 @@ const works: Record<string, { method: string; request: (key: string) => InputMes
   },
 };
 
-async function cpuSecondsOf({ members }: Cluster): Promise<number> {
-  const pids = members.map(({ process }) => must(process, "the member runs").pid);
-  return (await Promise.all(pids.map(preciseCpuSecondsOf))).reduce((sum, one) => sum + one);
-}
-
 /** Returns each cluster's CPU time, including work between its turns, and the duration of its turns, in seconds. */
 async function measure(
   clusters: readonly Cluster[],
@@ -59,7 +52,7 @@ async function measure(
   const results = await Promise.all(
     clusters.map(async (cluster) => {
       const client = await CallClient.open((await leaderOf(cluster)).endpoint, `/etcdserverpb.KV/${method}`);
-      return { cluster, client, seconds: 0, cpu: -(await cpuSecondsOf(cluster)) };
+      return { cluster, client, seconds: 0, cpu: -(await preciseCpuSecondsOfAll(cluster.processes)) };
     }),
   );
   for (let first = 0; first < passes * keyCount; first += turnCalls) {
@@ -73,7 +66,7 @@ async function measure(
   }
   for (const result of results) {
     result.client.close();
-    result.cpu += await cpuSecondsOf(result.cluster);
+    result.cpu += await preciseCpuSecondsOfAll(result.cluster.processes);
   }
   return results;
 }
@@ -82,21 +75,17 @@ const dir = await mkdtemp(join(tmpdir(), "quota-cost-"));
 const quotas = Array.from({ length: tenantCount }, (_, i) => ({ prefix: `/tenant-${i}/`, bytes: "100MiB" }));
 await writeFile(join(dir, "quotas"), JSON.stringify(quotas));
 const variants = [
-  { name: "no quotas", checkout: "etcdlike", flags: [] },
-  { name: "no quotas again", checkout: "etcdlike", flags: [] },
-  { name: "100 quotas", checkout: "etcdlike", flags: [`--prefix-quota-file=${join(dir, "quotas")}`] },
-  ...(args.before === undefined ? [] : [{ name: "before", checkout: args.before, flags: [] }]),
+  { name: "no quotas", env: {} },
+  { name: "no quotas again", env: {} },
+  { name: "100 quotas", env: { ETCD_PREFIX_QUOTA_FILE: join(dir, "quotas") } },
 ];
 const ratios = new Map<string, number[]>();
 const note = (row: string, ratio: number) => ratios.set(row, [...(ratios.get(row) ?? []), ratio]);
 for (let round = 0; round < Number(args.rounds); round++) {
   const clusters: Cluster[] = [];
   try {
-    for (const { checkout, flags } of variants) {
-      const kinds = ["etcdlike", "etcdlike", "etcdlike"] as const;
-      const program = contendersOf(checkout)[0]?.program;
-      clusters.push(await Cluster.start({ kinds, program, flags: [...largeQuotaFlags, ...flags] }));
-    }
+    for (const { env } of variants)
+      clusters.push(await startCluster(contenderOf("built"), { flags: largeQuotaFlags, env }));
     for (const [title, { method, request }] of Object.entries(works)) {
       const requests = Array.from({ length: keyCount }, (_, i) =>
         encode(`${method}Request`, request(keyOf(i))),

@@ -8,9 +8,9 @@ import { must } from "../../node/lib/assert.ts";
 import { mebibyte } from "../../node/lib/memory-limit.ts";
 import { TestClient } from "../conformance/client.ts";
 import type { Message } from "../conformance/messages.ts";
-import { Cluster } from "../tools/cluster.ts";
+import type { Cluster } from "../tools/cluster.ts";
 import { loopback, type Member } from "../tools/member.ts";
-import type { Contender } from "./contenders.ts";
+import { type Contender, startCluster } from "./contenders.ts";
 import { benchmark } from "./load.ts";
 import { maintain, mustCall, promote, restore } from "./maintenance.ts";
 import { Puts } from "./puts.ts";
@@ -25,10 +25,9 @@ const lowPriority = { address: loopback, prefix: ["nice", "-n", "19"] };
 
 /** One round on a new member. Rejects if a restored or added member has a different hash. */
 export async function measureRecovery(contender: Contender, keys: number): Promise<Figure[]> {
-  const { kind, program, tool } = contender;
   // A member may be added right after another one was removed.
   const flags = [...largeQuotaFlags, "--strict-reconfig-check=false"];
-  const cluster = await Cluster.start({ kinds: [kind], program, tool, flags, isVerified: false });
+  const cluster = await startCluster(contender, { size: 1, flags });
   const leader = must(cluster.member(0).process, "the member runs");
   const client = new TestClient(leader.endpoint, timeoutMs);
   const dir = await mkdtemp(join(tmpdir(), "recovery-test-"));

@@ -48,10 +48,12 @@ export class Table {
   }
 }
 
-function summary(values: readonly number[]): string {
+/** Formats the median, and in parentheses the lowest and the highest value. */
+export function summary(values: readonly number[], format = short): string {
   if (values.length === 0) return "-";
-  const spread = values.length === 1 ? "" : ` (${short(Math.min(...values))}..${short(Math.max(...values))})`;
-  return `${short(median(values))}${spread}`;
+  const spread =
+    values.length === 1 ? "" : ` (${format(Math.min(...values))}..${format(Math.max(...values))})`;
+  return `${format(median(values))}${spread}`;
 }
 
 function short(value: number): string {

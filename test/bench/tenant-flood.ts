@@ -4,15 +4,15 @@ import { setImmediate } from "node:timers/promises";
 import { credentials } from "@grpc/grpc-js";
 import { TestClient } from "../conformance/client.ts";
 import type { ControlPlane } from "../k8s/support/control-plane.ts";
+import type { ClusterTls } from "../tools/cluster.ts";
 import { ApiClient } from "./api-client.ts";
-import type { SecureCluster } from "./secure-cluster.ts";
 
 /** Events through a kube-apiserver, or puts through all members. */
 export type Flood =
   | { readonly plane: ControlPlane }
   | {
       readonly endpoints: readonly string[];
-      readonly files: SecureCluster["files"];
+      readonly files: ClusterTls["files"];
       readonly prefix: string;
     };
 
@@ -28,7 +28,7 @@ export interface FloodResult {
 const inFlight = 64;
 const text = "v".repeat(2_000);
 
-export async function clientOf(endpoint: string, files: SecureCluster["files"]): Promise<TestClient> {
+export async function clientOf(endpoint: string, files: ClusterTls["files"]): Promise<TestClient> {
   const [ca, key, cert] = await Promise.all(
     [files.caFile, files.keyFile, files.certFile].map((file) => readFile(file)),
   );

@@ -17,9 +17,10 @@ import { parseArgs } from "node:util";
 import { exitProcess } from "../../node/lib/exit-process.ts";
 import { succeed } from "../e2e/support/kv.ts";
 import { type ControlPlane, startControlPlane } from "../k8s/support/control-plane.ts";
+import type { Cluster } from "../tools/cluster.ts";
 import { ApiClient } from "./api-client.ts";
+import { contenderOf, withCluster } from "./contenders.ts";
 import { quantile } from "./load.ts";
-import { type SecureCluster, withSecureCluster } from "./secure-cluster.ts";
 import { clientOf, type Flood, type FloodResult, type Mode } from "./tenant-flood.ts";
 
 const { values: args } = parseArgs({ options: { rounds: { type: "string", default: "8" } } });
@@ -104,7 +105,10 @@ async function leaseRoutine(plane: ControlPlane, group: string, intervalMs: numb
   return { group, intervalMs, run: () => client.call("PATCH", `${leases}/node`, renewal()) };
 }
 
-async function measure({ members, files, ca }: SecureCluster, planes: ControlPlane[]): Promise<void> {
+async function measure(
+  { processes: members, tls: { files, ca } }: Cluster,
+  planes: ControlPlane[],
+): Promise<void> {
   const endpoints = members.map(({ endpoint }) => endpoint);
   const filesOf = async (name: string) => ({ ...files, ...(await ca.issue({ name })) });
   const root = await clientOf(endpoints[0] ?? "", await filesOf("root"));
@@ -170,8 +174,8 @@ const quotas = [
   { prefix: "/*/events/", bytes: eventBytes },
 ];
 await writeFile(join(dir, "quotas"), JSON.stringify(quotas));
-const flags = [`--prefix-quota-file=${join(dir, "quotas")}`, "--compact-near-quota"];
-await withSecureCluster({ kind: "etcdlike", flags }, async (cluster) => {
+const env = { ETCD_PREFIX_QUOTA_FILE: join(dir, "quotas") };
+await withCluster(contenderOf("built"), { isSecure: true, env }, async (cluster) => {
   try {
     await measure(cluster, planes);
   } finally {

@@ -2,15 +2,13 @@
 //
 //   npm run bench -- usage [--keys 1000000] [--value-bytes 256] [--order random|sorted] [--rounds 5]
 //   npm run bench -- usage --profile [--rounds 5]
-//   npm run bench -- usage --baseline CHECKOUT [--rounds 15]
 //
 // The first form times the scans, and concurrent puts. The keys have Kubernetes' layout, and a tenth of them is written
 // twice to create history. The second form reports the share of the main thread's CPU profile that traffic accounting
-// for Top uses. The third compares the CPU time per request with another checkout, and needs an idle machine.
+// for Top uses.
 
 import { once } from "node:events";
 import type { Profiler } from "node:inspector";
-import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { MemberClient } from "../../node/common/etcd-client/member-client.ts";
 import { utf8 } from "../../node/lib/bytes.ts";
@@ -19,11 +17,10 @@ import { codecs } from "../../node/wire/codecs.ts";
 import { ChildrenView } from "../../node/wire/rpc.ts";
 import { services } from "../../node/wire/services.ts";
 import { putRegistryKeys } from "../e2e/usage/support.ts";
-import { sourceProgram } from "../tools/bundle.ts";
 import { type Member, start } from "../tools/member.ts";
 import { freePorts } from "../tools/ports.ts";
-import { h2load, quantile } from "./load.ts";
-import { preciseCpuSecondsOf } from "./process.ts";
+import { contenderOf } from "./contenders.ts";
+import { h2load } from "./load.ts";
 import { Puts } from "./puts.ts";
 import { largeQuotaFlags } from "./workloads.ts";
 
@@ -32,12 +29,11 @@ const { values: args } = parseArgs({
     keys: { type: "string", default: "1000000" },
     "value-bytes": { type: "string", default: "256" },
     order: { type: "string", default: "random" },
-    rounds: { type: "string" },
+    rounds: { type: "string", default: "5" },
     profile: { type: "boolean", default: false },
-    baseline: { type: "string" },
   },
 });
-const rounds = Number(args.rounds ?? (args.baseline === undefined ? 5 : 15));
+const rounds = Number(args.rounds);
 const timeoutMs = 600_000;
 
 const key = "/registry/pods/default/web-0";
@@ -87,33 +83,6 @@ async function measureScans(member: Member): Promise<void> {
   client.close();
 }
 
-async function compareCpu(members: readonly [ours: Member, baseline: Member]): Promise<void> {
-  for (const { name, call, load } of workloads) {
-    const cpuMicrosOf = async (member: Member) => {
-      const before = await preciseCpuSecondsOf(member.pid);
-      await h2load(member, call, load.calls, load);
-      return (1e6 * ((await preciseCpuSecondsOf(member.pid)) - before)) / load.calls;
-    };
-    const ratios: number[] = [];
-    const micros: number[] = [];
-    // Negative rounds warm up. The order changes in every round.
-    for (let round = -2; round < rounds; round++) {
-      const cpu: [number, number] = [0, 0];
-      for (const i of round % 2 === 0 ? ([0, 1] as const) : ([1, 0] as const))
-        cpu[i] = await cpuMicrosOf(members[i]);
-      if (round < 0) continue;
-      ratios.push(cpu[0] / cpu[1]);
-      micros.push(cpu[1]);
-    }
-    for (const list of [ratios, micros]) list.sort((a, b) => a - b);
-    const [low, median, high] = [0.25, 0.5, 0.75].map((q) => quantile(ratios, q).toFixed(3));
-    console.log(
-      `${name}: ${median} times the baseline's ` +
-        `${quantile(micros, 0.5).toFixed(1)} µs of CPU (quartiles ${low} and ${high})`,
-    );
-  }
-}
-
 /** Returns the share of non-idle samples that have the traffic accounting code on their stack. */
 function countingShare({ nodes }: Profiler.Profile): number {
   const counted = new Set<number>();
@@ -158,21 +127,13 @@ async function profileCounting(member: Member, inspector: string): Promise<void>
   socket.close();
 }
 
-const flags = [...largeQuotaFlags];
 const inspector = `127.0.0.1:${(await freePorts()).client}`;
-const env = args.profile ? { NODE_OPTIONS: `--inspect=${inspector}` } : {};
-const member = await start({ kind: "etcdlike", flags, env, program: sourceProgram });
+// The profile finds the accounting code by its source paths.
+const contender = contenderOf("etcdlike");
+const env = { ...contender.env, ...(args.profile && { NODE_OPTIONS: `--inspect=${inspector}` }) };
+const member = await start({ ...contender, flags: largeQuotaFlags, env });
 try {
-  if (args.profile) await profileCounting(member, inspector);
-  else if (args.baseline === undefined) await measureScans(member);
-  else {
-    const baseline = await start({
-      kind: "etcdlike",
-      flags,
-      program: join(resolve(args.baseline), "node", "bin.mjs"),
-    });
-    await compareCpu([member, baseline]).finally(() => baseline.stop());
-  }
+  await (args.profile ? profileCounting(member, inspector) : measureScans(member));
 } finally {
   await member.stop();
 }

@@ -1,4 +1,5 @@
-// The soak test's cluster: three members with mTLS, authentication and a memory limit, each in a network namespace.
+// The soak test's cluster: three members with the operator's settings, mTLS, authentication and a memory limit, each
+// in a network namespace.
 import { appendFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "../../node/lib/assert.ts";
@@ -9,6 +10,7 @@ import { etcdctl } from "../tools/etcdctl.ts";
 import { type Member, start } from "../tools/member.ts";
 import { MemoryGroup } from "../tools/memory-group.ts";
 import { type Link, Network } from "../tools/network.ts";
+import { operatorVariables } from "../tools/operator-settings.ts";
 import { Certificates } from "./certificates.ts";
 
 export const memoryLimitMib = 256;
@@ -101,7 +103,7 @@ export class SoakCluster {
       ports,
       dataDir: member.dataDir,
       prefix: [...member.group.prefix, ...link.prefix],
-      env: inspectorEnvironment(inspectorPort, link.address),
+      env: { ...operatorVariables, ...inspectorEnvironment(inspectorPort, link.address) },
       flags: [
         ...[`--name=${name}`, `--initial-cluster-state=${state}`],
         `--initial-cluster=${this.members.map((one) => `${one.name}=${one.peerUrl}`).join(",")}`,

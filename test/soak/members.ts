@@ -43,13 +43,6 @@ const loadKinds = "read write put event round lease renewal revocation connectio
 );
 const archiverUrl = "http://127.0.0.1:9090";
 const heapSamples = 40;
-/** The maintenance settings that operator/render/member-env.ts gives a new cluster. */
-const operatorDefaults = [
-  "--compact-near-quota",
-  "--quota-counts-padding",
-  "--corrupt-check-time=6h",
-  "--feature-gates=CompactHashCheck=true",
-];
 
 const soak: Soak = {
   heading: `Three members with mTLS, authentication and ${memoryLimitMib} MiB each. m1 is not restarted in the first half.`,
@@ -62,7 +55,6 @@ const soak: Soak = {
     const cluster = await SoakCluster.start({
       directory: options.directory,
       flags: [
-        ...operatorDefaults,
         // The load's own compactions keep more history than fits into this quota.
         `--quota-backend-bytes=${(isShort ? 16 : 40) * 2 ** 20}`,
         // A replacement needs a snapshot only after the leader has compacted its Raft log.

@@ -5,6 +5,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must } from "../../node/lib/assert.ts";
+import type { TestCa } from "../../node/network/tls/testing/test-ca.ts";
 import { loopback, type Member, type MemberKind, start } from "./member.ts";
 import { freePorts } from "./ports.ts";
 
@@ -16,6 +17,9 @@ export interface ClusterOptions {
   /** As in MemberOptions. */
   readonly program?: string | undefined;
   readonly flags?: readonly string[];
+  readonly env?: Readonly<Record<string, string>>;
+  /** True for mTLS with clients and between peers, on loopback only. `Cluster.tls` has the certificates. */
+  readonly isSecure?: boolean;
   /** As in MemberOptions. */
   readonly readyTimeoutMs?: number;
   /** Whether etcd members run with ETCD_VERIFY=all, which is the default. Benchmarks turn it off. */
@@ -30,6 +34,14 @@ export interface Host {
   readonly address: string;
   /** A wrapper command that execs the member's command line. */
   readonly prefix: readonly string[];
+}
+
+export interface ClusterTls {
+  readonly ca: TestCa;
+  /** The certificate of every member, which clients can also use. */
+  readonly files: { readonly caFile: string; readonly certFile: string; readonly keyFile: string };
+  /** `files` as the flags of etcdctl and of the load generators. */
+  readonly clientFlags: readonly string[];
 }
 
 const thisHost: Host = { address: loopback, prefix: [] };
@@ -65,6 +77,7 @@ export class Cluster {
   #initialCluster = "";
   /** A counter for member names, so that no name is used twice. */
   #nameCount = 0;
+  #tls: ClusterTls | undefined;
 
   private constructor(options: ClusterOptions, scratch: string) {
     this.#options = options;
@@ -76,6 +89,7 @@ export class Cluster {
     const scratch = await mkdtemp(join(tmpdir(), "cluster-test-"));
     const cluster = new Cluster(options, scratch);
     try {
+      if (options.isSecure) cluster.#tls = await createTls(scratch);
       for (const [i, kind] of options.kinds.entries()) await cluster.reserve(kind, options.hosts?.[i]);
       cluster.#initialCluster = cluster.#initialClusterText();
       const started = await Promise.allSettled(cluster.members.map((member) => cluster.run(member, "new")));
@@ -86,6 +100,16 @@ export class Cluster {
       throw error;
     }
     return cluster;
+  }
+
+  /** Throws unless the cluster was started with `isSecure`. */
+  get tls(): ClusterTls {
+    return must(this.#tls, "the cluster has TLS");
+  }
+
+  /** The processes of the members that are not stopped. */
+  get processes(): readonly Member[] {
+    return this.members.flatMap(({ process }) => process ?? []);
   }
 
   member(i: number): ClusterMember {
@@ -103,7 +127,7 @@ export class Cluster {
       ports,
       dataDir: join(this.#scratch, name),
       host,
-      peerUrl: `http://${host.address}:${ports.peer}`,
+      peerUrl: `${this.#scheme}://${host.address}:${ports.peer}`,
       process: undefined,
     };
     this.members.push(member);
@@ -127,10 +151,15 @@ export class Cluster {
       readyTimeoutMs: this.#options.readyTimeoutMs ?? readyTimeoutMs,
       host: member.host.address,
       prefix: member.host.prefix,
-      env: member.kind === "etcd" && this.#options.isVerified !== false ? verified : {},
+      scheme: this.#scheme,
+      env: {
+        ...(member.kind === "etcd" && this.#options.isVerified !== false && verified),
+        ...this.#options.env,
+      },
       flags: [
         ...["--name", member.name, "--initial-cluster", initialCluster],
         ...["--initial-cluster-state", state],
+        ...(this.#tls === undefined ? [] : memberFlagsOf(this.#tls)),
         ...(this.#options.flags ?? []),
         ...flags,
       ],
@@ -166,7 +195,28 @@ export class Cluster {
     await rm(this.#scratch, { recursive: true, force: true });
   }
 
+  get #scheme() {
+    return this.#tls === undefined ? "http" : "https";
+  }
+
   #initialClusterText(): string {
     return this.members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
   }
+}
+
+async function createTls(directory: string): Promise<ClusterTls> {
+  // Most tests need no certificates, and the library is slow to load.
+  const { TestCa } = await import("../../node/network/tls/testing/test-ca.ts");
+  const ca = await TestCa.create(directory);
+  const { caFile } = ca;
+  const { certFile, keyFile } = await ca.issue({ name: "member", hosts: [loopback] });
+  const clientFlags = [`--cacert=${caFile}`, `--cert=${certFile}`, `--key=${keyFile}`];
+  return { ca, files: { caFile, certFile, keyFile }, clientFlags };
+}
+
+function memberFlagsOf({ files }: ClusterTls): string[] {
+  return ["", "peer-"].flatMap((side) => [
+    ...[`--${side}cert-file=${files.certFile}`, `--${side}key-file=${files.keyFile}`],
+    ...[`--${side}trusted-ca-file=${files.caFile}`, `--${side}client-cert-auth`],
+  ]);
 }

@@ -30,6 +30,8 @@ export interface MemberOptions {
   readonly readyText?: string;
   /** The address that the member listens on and advertises. The default is loopback. */
   readonly host?: string;
+  /** The scheme of its client and peer URLs. With "https", `flags` must name the certificates. */
+  readonly scheme?: "http" | "https";
   /** A wrapper command that execs the member's command line, for example to enter a network namespace. */
   readonly prefix?: readonly string[];
   /** The `bin.mjs` to run. The default is that of this checkout's bundle. */
@@ -66,9 +68,9 @@ const logTailBytes = 4_000;
 
 export async function start(options: MemberOptions): Promise<Member> {
   const ports = options.ports ?? (await freePorts());
-  const host = options.host ?? loopback;
-  const clientUrl = `http://${host}:${ports.client}`;
-  const peerUrl = `http://${host}:${ports.peer}`;
+  const { host = loopback, scheme = "http" } = options;
+  const clientUrl = `${scheme}://${host}:${ports.client}`;
+  const peerUrl = `${scheme}://${host}:${ports.peer}`;
   const scratch = await mkdtemp(join(tmpdir(), `${options.kind}-test-`));
   const dataDir = options.dataDir ?? join(scratch, "data");
   await mkdir(dataDir, { recursive: true, mode: 0o700 });

@@ -2,11 +2,12 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { contenderOf } from "../../bench/contenders.ts";
 import { holdWithGoClient } from "../../bench/cpu-observers.ts";
 import { LimitedCluster } from "../../bench/limited-cluster.ts";
 
 test("three overloaded members with 100m of CPU keep the 100 leases of one Go client alive", async (t) => {
-  const cluster = new LimitedCluster({ name: "built", kind: "etcdlike" });
+  const cluster = new LimitedCluster(contenderOf("built"));
   t.after(() => cluster.remove());
   await cluster.prepare({ size: 3, millicores: 1000 });
   await Promise.all(cluster.pods.map((pod) => cluster.run(pod)));
