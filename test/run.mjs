@@ -63,7 +63,12 @@ const scenarios = "operator/clusters/scenarios/";
 const wanted = process.argv.slice(2);
 const files = fs
   .globSync(
-    ["node/**/*.test.ts", "operator/**/*.test.ts", "test/*.test.ts", "test/{sim,chaos,damage}/**/*.test.ts"],
+    [
+      "node/**/*.test.ts",
+      "operator/**/*.test.ts",
+      "test/*.test.ts",
+      "test/{sim,chaos,damage,soak}/**/*.test.ts",
+    ],
     { cwd: root },
   )
   .filter((file) =>

@@ -3,9 +3,11 @@ import { execFileSync } from "node:child_process";
 import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { modeVariable } from "../node/lib/testing/mode.ts";
 import { scratchDir } from "../node/lib/testing/scratch.ts";
 import { checkout } from "./release/version.ts";
 import { Checkout } from "./tiers/inputs.ts";
+import { printStatus } from "./tiers/results.ts";
 import { runSuites } from "./tiers/runner.ts";
 import { type Suite, suites, suitesOf } from "./tiers/table.ts";
 
@@ -33,18 +35,44 @@ test("a suite that contains another suite covers all of that suite's files", () 
   }
 });
 
-test("a suite covers the top-level directories that its tests read", () => {
-  const named = /(?:checkout|root|"\.\."), "(docs|charts|crds|Dockerfile|README\.md)[/"]/g;
-  for (const { name, covers } of suites.filter((suite) => suite.tier === "release")) {
-    const files = [...(inputs.get(name) ?? [])].filter((file) => /^test\/.*\.ts$/.test(file));
-    for (const file of files) {
-      for (const [, dir = ""] of readFileSync(join(checkout, file), "utf8").matchAll(named)) {
+test("a suite depends on the pages, charts and other files that its tests read", () => {
+  // Matches the constant beginning of a path, as in `join(checkout, "docs", "kubernetes", page)`.
+  const named =
+    /(?:checkout|root|"\.\."), ("(?:docs|charts|crds|Dockerfile|README\.md)(?:\/[^"]*)?"(?:, "[^"]+")*)/g;
+  const everyFile = [...(inputs.get("check") ?? [])];
+  for (const { name } of suites.filter((suite) => suite.tier === "release")) {
+    const files = inputs.get(name) ?? new Set();
+    for (const file of [...files].filter((one) => /^test\/.*\.ts$/.test(one))) {
+      for (const [, parts] of readFileSync(join(checkout, file), "utf8").matchAll(named)) {
+        const path = join(...(JSON.parse(`[${parts}]`) as string[]));
+        const read = everyFile.filter((one) => one === path || one.startsWith(`${path}/`));
         assert.ok(
-          covers.some((start) => start.startsWith(dir)),
-          `${name} must cover ${dir}, for ${file}`,
+          read.length > 0 && read.every((one) => files.has(one)),
+          `${name} must cover ${path}, for ${file}`,
         );
       }
     }
+  }
+});
+
+test("a suite that runs a bundled program depends on all of that program's sources", () => {
+  const sourcesIn = (directories: RegExp) =>
+    [...(inputs.get("check") ?? [])].filter(
+      (file) => directories.test(file) && !/\.test\.ts$|\/testing\//.test(file),
+    );
+  const programs = [
+    { starter: "test/tools/member.ts", sources: sourcesIn(/^(node|proto)\//) },
+    { starter: "test/k8s/support/operator.ts", sources: sourcesIn(/^(operator|crds|charts)\//) },
+  ];
+  for (const { starter, sources } of programs) {
+    const users = [...inputs].filter(([, files]) => files.has(starter));
+    assert.ok(users.length > 3 && sources.length > 100, starter);
+    for (const [name, files] of users)
+      assert.deepEqual(
+        sources.filter((file) => !files.has(file)),
+        [],
+        name,
+      );
   }
 });
 
@@ -54,7 +82,7 @@ function codeRunBy({ name, command }: Suite): ReadonlySet<string> {
   const parts = args.filter((word) => !word.startsWith("-"));
   const isSelected = (file: string) =>
     name === "test"
-      ? /^(node\/|operator\/|test\/(sim\/|chaos\/|damage\/|[^/]+$))/.test(file)
+      ? /^(node\/|operator\/|test\/(sim\/|chaos\/|damage\/|soak\/|[^/]+$))/.test(file)
       : program.endsWith("/main.ts") &&
         file.startsWith(`${dirname(program)}/`) &&
         (parts.length === 0 || parts.some((part) => file.includes(part)));
@@ -86,11 +114,21 @@ test("an edit affects exactly the suites that depend on the file", () => {
     suitesOf("release")
       .filter(({ name }) => inputs.get(name)?.has(file))
       .map(({ name }) => name);
-  const always = ["check", "test", "operator-scenarios"];
-  assert.deepEqual(affected("ARCHITECTURE.md"), always);
-  assert.deepEqual(affected("node/network/tls/tls.test.ts"), always);
-  assert.deepEqual(affected("docs/kubernetes/migration.md"), [...always, "k8s", "nodes"]);
-  assert.deepEqual(affected("test/chaos/faults.ts"), [...always, "chaos"]);
+  const expected = {
+    "ARCHITECTURE.md": [],
+    "README.md": ["package", "manifests"],
+    "docs/CHANGELOG.md": ["manifests"],
+    "docs/kubernetes/migration.md": ["manifests", "k8s", "nodes"],
+    "node/network/tls/tls.test.ts": [],
+    "operator/clusters/scenarios/accounts.test.ts": ["operator-scenarios"],
+    "test/chaos/faults.ts": ["chaos"],
+    "test/e2e/cluster/quotas.test.ts": ["e2e"],
+    "test/k8s/chart.test.ts": ["k8s"],
+    "test/nodes/disaster.test.ts": ["nodes"],
+    "test/sim/cluster/cluster.test.ts": [],
+  };
+  for (const [file, names] of Object.entries(expected))
+    assert.deepEqual(affected(file), ["check", "test", ...names], file);
   assert.ok(affected("test/e2e/support/clusters.ts").includes("chaos"));
   assert.ok(!affected("operator/operator.ts").includes("etcd-suites"));
   assert.ok(affected("node/main.ts").includes("etcd-suites"));
@@ -106,6 +144,7 @@ function repository(t: TestContext) {
   write(".gitignore", "ran\nresults\n");
   write("good/run.sh", "echo good >>ran; echo all is well");
   write("good/data", "");
+  write("product/code", "");
   write("bad/run.sh", "echo bad >>ran; printf 'ok one\\nfailed:\\nFAIL two\\n'; exit 3");
   const identity = ["-c", "user.name=test", "-c", "user.email=test@example.com"];
   for (const args of ["init -q -b main", "add .", "commit -q -m first"]) {
@@ -118,26 +157,30 @@ function repository(t: TestContext) {
       checks: "",
       command: `sh ${name}/run.sh`,
       minutes: 1,
-      covers: [`${name}/`],
+      covers: ["product/", `${name}/`],
     }),
   );
+  const places = { checkout: dir, directory: join(dir, "results") };
   const run = async (reusesResults: boolean) => {
     write("ran", "");
     const lines: string[] = [];
     const print = (line: string) => lines.push(line);
-    const hasPassed = await runSuites(two, {
-      checkout: dir,
-      directory: join(dir, "results"),
-      reusesResults,
-      print,
-    });
+    const hasPassed = await runSuites(two, { ...places, reusesResults, print });
     return { hasPassed, text: lines.join("\n"), ran: readFileSync(join(dir, "ran"), "utf8") };
   };
   const changed = () => new Checkout(dir).affectedSince("main", two).map(({ name }) => name);
-  return { dir, write, run, changed };
+  /** Returns the start of each line for a suite that a release still needs. */
+  const missing = () => {
+    const lines: string[] = [];
+    const isComplete = printStatus(two, places, (line) => lines.push(line));
+    assert.equal(isComplete, lines.length === 1);
+    assert.equal(lines.pop(), `${2 - lines.length} of 2 suites have passed with these files`);
+    return lines.map((line) => line.replace(/ +(\w+) .*/, " $1"));
+  };
+  return { dir, write, run, changed, missing };
 }
 
-test("a result is reused until an input changes, and the report says so", async (t) => {
+test("a suite that has passed is skipped, and one that has failed runs again", async (t) => {
   const { write, run } = repository(t);
   const first = await run(true);
   assert.deepEqual([first.hasPassed, first.ran], [false, "good\nbad\n"]);
@@ -145,8 +188,8 @@ test("a result is reused until an input changes, and the report says so", async 
   assert.match(first.text, /\n1 passed, 1 failed$/);
 
   const second = await run(true);
-  assert.deepEqual([second.hasPassed, second.ran], [false, ""]);
-  assert.match(second.text, /good \(\d+ s, from an earlier run\)[\s\S]*results from earlier runs: 2/);
+  assert.deepEqual([second.hasPassed, second.ran], [false, "bad\n"]);
+  assert.match(second.text, /good \(\d+ s, from an earlier run\)[\s\S]*results from earlier runs: 1/);
 
   write("bad/run.sh", "echo bad >>ran");
   const third = await run(true);
@@ -154,12 +197,56 @@ test("a result is reused until an input changes, and the report says so", async 
   assert.equal((await run(false)).ran, "good\nbad\n");
 });
 
+test("passes from several runs count for a release until the product changes", async (t) => {
+  const { write, run, missing } = repository(t);
+  assert.deepEqual(missing(), ["MISSING good", "MISSING bad"]);
+  await run(true);
+  assert.deepEqual(missing(), ["FAILED bad"]);
+  write("bad/run.sh", "echo bad >>ran");
+  assert.deepEqual(missing(), ["MISSING bad"]);
+  await run(true);
+  write("notes.md", "");
+  assert.deepEqual(missing(), []);
+  write("product/code", "edited");
+  assert.deepEqual(missing(), ["MISSING good", "MISSING bad"]);
+  assert.equal((await run(true)).ran, "good\nbad\n");
+});
+
+test("a later failure with the same files replaces a pass", async (t) => {
+  const { write, run, missing } = repository(t);
+  write("bad/run.sh", "test ! -e results/unlucky");
+  await run(true);
+  assert.deepEqual(missing(), []);
+  write("results/unlucky", "");
+  await run(false);
+  assert.deepEqual(missing(), ["FAILED bad"]);
+});
+
+test("a pass does not count if the product changed later in the same run", async (t) => {
+  const { write, run, missing } = repository(t);
+  write("bad/run.sh", "echo edited >product/code");
+  await run(true);
+  assert.deepEqual(missing(), ["MISSING good", "MISSING bad"]);
+});
+
+test("a pass of the short form does not count for the full form", async (t) => {
+  const { run, missing } = repository(t);
+  const before = process.env[modeVariable] ?? "";
+  t.after(() => {
+    process.env[modeVariable] = before;
+  });
+  process.env[modeVariable] = "";
+  await run(true);
+  process.env[modeVariable] = "full";
+  assert.deepEqual(missing(), ["MISSING good", "MISSING bad"]);
+});
+
 test("a result is not cached if an input changed while its suite ran", async (t) => {
   const { write, run } = repository(t);
   write("good/run.sh", "echo good >>ran; echo edited >good/data");
   await run(true);
   write("good/data", "");
-  assert.equal((await run(true)).ran, "good\n");
+  assert.equal((await run(true)).ran, "good\nbad\n");
 });
 
 test("two light suites run together, and the next suite waits for both", async (t) => {

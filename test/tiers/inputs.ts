@@ -10,8 +10,9 @@ type SuiteInputs = Pick<Suite, "command" | "covers" | "needs">;
 const alwaysCovered = ["package.json", "package-lock.json", "tsconfig.json", ".npmrc"];
 /** The pinned versions of the Go tools. */
 const goTools = "test/tools/go/";
-/** Unit tests are not shipped, so a suite that covers their directory does not depend on them. */
-const unitTest = /^(node|operator)\/.*(\.test\.ts$|\/testing\/.*\.ts$)/;
+/** The files of `npm test`. Another suite that covers their directory depends on them only if it runs or imports them. */
+const unitTest =
+  /^(node|operator|test\/(sim|chaos|damage|soak))\/.*\.test\.ts$|^(node|operator)\/.*\/testing\/.*\.ts$/;
 /** Matches a relative import, or the name of a sibling file, as in `join(import.meta.dirname, "x.ts")`. */
 const reference = /"(\.{1,2}\/[^"]+|[\w-]+\.(?:ts|mjs|c|py))"/g;
 
@@ -29,8 +30,7 @@ export class Checkout {
 
   /** Returns the files that a suite covers or that its command names, and all files that they reference transitively. */
   inputsOf(suite: SuiteInputs): ReadonlySet<string> {
-    const words = suite.command.split(" ");
-    const inputs = new Set([...this.#files].filter((file) => covers(suite, file) || words.includes(file)));
+    const inputs = new Set([...this.#files].filter((file) => covers(suite, file)));
     // The iteration also visits the files that it adds.
     for (const file of inputs) {
       if (!/\.(ts|mjs)$/.test(file)) continue;
@@ -79,6 +79,8 @@ export class Checkout {
 
 function covers(suite: SuiteInputs, file: string): boolean {
   if (suite.covers.includes("") || alwaysCovered.includes(file)) return true;
+  const isNamed = (word: string) => file === word || (word.endsWith("/") && file.startsWith(word));
+  if (suite.command.split(" ").some(isNamed)) return true;
   if (file.startsWith(goTools)) return suite.needs?.includes("Go") === true;
   return !unitTest.test(file) && suite.covers.some((start) => file.startsWith(start));
 }

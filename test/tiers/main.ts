@@ -5,11 +5,13 @@ import { modeVariable } from "../../node/lib/testing/mode.ts";
 import { checkout } from "../release/version.ts";
 import { Checkout } from "./inputs.ts";
 import { unmetNeedsOf } from "./needs.ts";
+import { printStatus } from "./results.ts";
 import { limitMinutesOf, runDirectly, runSuites } from "./runner.ts";
 import { type Suite, suites, suitesOf, tiers } from "./table.ts";
 
 const usage = `Usage:
-  npm run test:release [-- OPTIONS]             run each suite that has no result for its files yet
+  npm run test:release [-- OPTIONS]             run each suite that has not passed with its files yet
+  npm run test:release -- --status [OPTIONS]    list those suites and run nothing; exit with 0 if there is none
   npm run test:release -- [OPTIONS] SUITE...    run these suites
   npm run test:release -- SUITE -- ARGUMENT...  run one suite with arguments of its own, and show its output
 
@@ -37,6 +39,7 @@ const { values, positionals: named } = (() => {
         changed: { type: "boolean", default: false },
         base: { type: "string", default: "main" },
         fresh: { type: "boolean", default: false },
+        status: { type: "boolean", default: false },
         list: { type: "boolean", default: false },
         help: { type: "boolean", default: false },
       },
@@ -71,6 +74,8 @@ if (values.list) {
   );
   process.exit(0);
 }
+const places = { checkout, directory: join(checkout, ".tmp", "results") };
+if (values.status) process.exit(printStatus(chosen, places, console.log) ? 0 : 1);
 const unmet = unmetNeedsOf(chosen);
 if (unmet.length > 0) reject([...unmet, `0 passed, ${chosen.length} failed`].join("\n"));
 
@@ -80,11 +85,9 @@ if (separator < argv.length) {
     reject(`arguments are for one suite, but ${named.length} are named`);
   process.exitCode = await runDirectly(suiteNamed(name), argv.slice(separator + 1), checkout);
 } else {
-  const hasPassed = await runSuites(chosen, {
-    checkout,
-    directory: join(checkout, ".tmp", "results"),
-    reusesResults: tier === "release" && named.length === 0 && !values.fresh,
-    print: console.log,
-  });
-  process.exitCode = hasPassed ? 0 : 1;
+  const isRelease = tier === "release" && named.length === 0;
+  const reusesResults = isRelease && !values.fresh;
+  const hasPassed = await runSuites(chosen, { ...places, reusesResults, print: console.log });
+  // A file may have changed after a suite that depends on it has passed.
+  process.exitCode = hasPassed && (!isRelease || printStatus(chosen, places, console.log)) ? 0 : 1;
 }

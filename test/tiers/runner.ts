@@ -2,34 +2,20 @@
 // result.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { modeVariable } from "../../node/lib/testing/mode.ts";
-import { Checkout } from "./inputs.ts";
+import { filesOf, isFull, type Places, type Result, resultIn } from "./results.ts";
 import type { Suite } from "./table.ts";
 
-export interface RunOptions {
-  /** The directory with package.json. */
-  readonly checkout: string;
-  /** The directory for logs and results. */
-  readonly directory: string;
-  /** True to skip a suite that has a cached result for its current inputs. */
+export interface RunOptions extends Places {
+  /** True to skip a suite that has passed with its current inputs. A suite that has failed always runs again. */
   readonly reusesResults: boolean;
   readonly print: (line: string) => void;
-}
-
-interface Result {
-  /** Undefined if the suite passed. */
-  readonly problem?: string;
-  readonly seconds: number;
 }
 
 /** The exit code of `timeout` for a command that it had to stop. */
 const timedOutCode = 124;
 const failureLinesMax = 60;
-
-/** main.ts sets the variable after this module was loaded. */
-const isFull = (): boolean => process.env[modeVariable] === "full";
 
 /** Returns the timeout after which a suite counts as hung. It includes time to build the suite's tools. */
 export function limitMinutesOf({ minutes }: Suite): number {
@@ -38,37 +24,34 @@ export function limitMinutesOf({ minutes }: Suite): number {
 
 /** Resolves to true if all suites have passed. The last line that it prints is "N passed, N failed". */
 export async function runSuites(suites: readonly Suite[], options: RunOptions): Promise<boolean> {
-  const { checkout, directory, reusesResults, print } = options;
+  const { directory, reusesResults, print } = options;
   mkdirSync(directory, { recursive: true });
   const startedMs = performance.now();
   const summaries: string[] = [];
   let failedCount = 0;
   let reusedCount = 0;
   const runOrReuse = async (suite: Suite): Promise<void> => {
-    const key = new Checkout(checkout).keyOf(suite);
-    const base = join(directory, `${suite.name}-${isFull() ? "full-" : ""}${key}`);
-    const [resultFile, logFile] = [`${base}.json`, `${base}.log`];
-    const isReused = reusesResults && existsSync(resultFile);
-    if (isReused) reusedCount++;
-    else rmSync(resultFile, { force: true });
-    const result = isReused
-      ? (JSON.parse(readFileSync(resultFile, "utf8")) as Result)
-      : await run(suite, logFile, options);
+    const { resultFile, logFile } = filesOf(suite, options);
+    const earlier = reusesResults ? resultIn({ resultFile, logFile }) : undefined;
+    if (earlier?.hasPassed) {
+      reusedCount++;
+      print(`ok      ${suite.name} (${earlier.seconds} s, from an earlier run)`);
+      return;
+    }
+    rmSync(resultFile, { force: true });
+    const result = await run(suite, logFile, options);
     // After an edit during the run, the result belongs neither to the old files nor to the new ones.
-    if (new Checkout(checkout).keyOf(suite) === key) writeFileSync(resultFile, JSON.stringify(result));
+    if (filesOf(suite, options).resultFile === resultFile) writeFileSync(resultFile, JSON.stringify(result));
 
     const lines = readFileSync(logFile, "utf8").trimEnd().split("\n");
-    const details = [result.problem, `${result.seconds} s`, isReused ? "from an earlier run" : undefined];
-    const report = [
-      `${result.problem === undefined ? "ok     " : "FAILED "} ${suite.name} (${details.filter(Boolean).join(", ")})`,
-      ...(result.problem === undefined ? lines.slice(-1) : failuresIn(lines)).map(
-        (line) => `        ${line}`,
-      ),
-    ];
+    const indent = (line: string) => `        ${line}`;
+    const report = result.hasPassed
+      ? [`ok      ${suite.name} (${result.seconds} s)`, ...lines.slice(-1).map(indent)]
+      : [`FAILED  ${suite.name} (${result.problem}, ${result.seconds} s)`, ...failuresIn(lines).map(indent)];
     print(report.join("\n"));
-    if (result.problem === undefined) return;
+    if (result.hasPassed) return;
     failedCount++;
-    summaries.push(...report.slice(0, 4).map((line) => line.slice(0, 200)), `        log: ${logFile}`);
+    summaries.push(...report.slice(0, 4).map((line) => line.slice(0, 200)), indent(`log: ${logFile}`));
   };
   const waiting = [...suites];
   const runLightSuites = async (): Promise<void> => {
@@ -111,8 +94,9 @@ async function run(suite: Suite, logFile: string, { checkout, print }: RunOption
   const [code, signal] = await once(child, "exit");
   process.off("SIGINT", interrupt).off("SIGTERM", interrupt).off("exit", stop);
   const seconds = Math.round((performance.now() - startedMs) / 1000);
-  if (code === 0) return { seconds };
+  if (code === 0) return { hasPassed: true, seconds };
   return {
+    hasPassed: false,
     seconds,
     problem: code === timedOutCode ? `stopped after ${limitMinutes} minutes` : `exit ${code ?? signal}`,
   };

@@ -33,6 +33,8 @@ export interface Suite {
 const member = ["node/", "proto/"];
 const core = ["node/core/"];
 const operator = [...member, "operator/", "crds/", "charts/"];
+/** The pages whose procedures run on Kubernetes, and the manifests that they link. */
+const procedures = ["docs/kubernetes/", "docs/examples/"];
 const everything = [""];
 
 const gate: readonly Omit<Suite, "tier">[] = [
@@ -57,7 +59,7 @@ const gate: readonly Omit<Suite, "tier">[] = [
     checks: "The operator's long scenarios, with crashes and stale caches, in a simulated cluster.",
     command: "node test/run.mjs operator/clusters/scenarios/",
     minutes: 1,
-    covers: everything,
+    covers: operator,
   },
   {
     name: "sim-slice",
@@ -146,13 +148,21 @@ const gate: readonly Omit<Suite, "tier">[] = [
   },
   {
     name: "k8s-slice",
-    checks:
-      "The operator, the CRDs, the cluster chart and the objects of earlier releases, on a real API server.",
-    command: "node test/k8s/main.ts operator.test custom-resources cluster-chart released",
-    minutes: 2.5,
-    covers: [...operator, "docs/", "test/k8s/"],
+    checks: "The operator, the cluster chart and the objects of earlier releases, on a real API server.",
+    command: "node test/k8s/main.ts operator.test custom-resources-migration cluster-chart released",
+    minutes: 1.5,
+    covers: [...operator, "test/k8s/"],
     needs: ["Go"],
     partOf: "k8s",
+  },
+  // This file reads every page. As a part of `k8s`, it would repeat that whole suite after any edit of the manual.
+  {
+    name: "manifests",
+    checks: "The CRDs, and every manifest in the manual, on a real API server.",
+    command: "node test/k8s/main.ts custom-resources.test",
+    minutes: 1,
+    covers: [...operator, "docs/", "README.md", "test/k8s/custom-resources.test.ts"],
+    needs: ["Go"],
   },
 ];
 
@@ -168,10 +178,10 @@ const light: readonly Omit<Suite, "tier">[] = [
   },
   {
     name: "k8s",
-    checks: "The operator, the charts, the plugin and the manual's manifests on a real kube-apiserver.",
-    command: "node test/k8s/main.ts",
-    minutes: 21,
-    covers: [...operator, "docs/", "README.md", "test/k8s/"],
+    checks: "The operator, the charts, the plugin and the manual's procedures on a real kube-apiserver.",
+    command: "node test/k8s/main.ts --except custom-resources.test",
+    minutes: 20,
+    covers: [...operator, ...procedures, "test/k8s/"],
     needs: ["Go"],
   },
   {
@@ -331,7 +341,16 @@ const release: readonly Omit<Suite, "tier">[] = [
     checks: "The images, the charts and the manual's procedures on a Kubernetes cluster of three nodes.",
     command: "node test/nodes/main.ts test",
     minutes: 52,
-    covers: [...operator, "Dockerfile", ".dockerignore", ".ci/release/", "docs/", "README.md", "test/nodes/"],
+    covers: [
+      ...operator,
+      "Dockerfile",
+      ".dockerignore",
+      ".ci/release/",
+      "test/nodes/",
+      ...procedures,
+      "docs/guides/kamaji.md",
+      "docs/guides/kube-apiserver.md",
+    ],
     needs: ["Go", "root", "micromamba"],
   },
 ];
@@ -379,7 +398,7 @@ const nightly: readonly Omit<Suite, "tier">[] = [
   },
   ...(["newest", "oldest"] as const).map((end) => ({
     name: `k8s-${end}`,
-    checks: `The suite \`k8s\` on the ${end} supported kube-apiserver.`,
+    checks: `The suites \`k8s\` and \`manifests\` on the ${end} supported kube-apiserver.`,
     command: `node test/k8s/main.ts --release ${end}`,
     minutes: 10,
     covers: [...operator, "docs/", "README.md", "test/k8s/"],
