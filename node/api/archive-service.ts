@@ -121,7 +121,7 @@ export class ArchiveService {
     }
     api.fenceWrites(ttlSeconds * 1000);
     api.options.log.warn("rejecting client writes for the archiver", { "ttl-seconds": ttlSeconds });
-    while (api.isFenced && api.replica.pendingProposals > 0 && !call.isCancelled) await api.delay(pollMs);
+    while (api.isFenced && api.replica.writes.pendingCount > 0 && !call.isCancelled) await api.delay(pollMs);
     return { header: api.header(api.currentRevision) };
   }
 

@@ -84,7 +84,7 @@ export class ClusterService {
     const id = bootstrapMemberId(peerUrls, String(Math.floor(nowSeconds())), sha1);
     throwIf(this.#reconfiguration.checkAdd({ isLearner }));
     const member: Member = { id, name: "", peerUrls, clientUrls: [], isLearner };
-    const limit = isLearner ? { learnersMax: this.#api.replica.learnersMax } : {};
+    const limit = isLearner ? { learnersMax: this.#api.replica.settings.learnersMax } : {};
     const members = await this.#change({ kind: "add", member, ...limit });
     return { header: this.#header(), member: memberMessage(member), members };
   }
@@ -171,7 +171,7 @@ export class ClusterService {
     // The change is validated only when its entry is applied, because this member may not yet have applied changes that
     // were already acknowledged to other clients.
     return new Promise((resolve, reject) => {
-      this.#api.replica.proposeChange(change, (outcome) => {
+      this.#api.replica.writes.proposeChange(change, (outcome) => {
         if (!outcome.ok) reject(apiError(outcome.rejection));
         else if (outcome.applied.case !== "confChange") {
           reject(new Error(`a membership change was applied as ${outcome.applied.case}`));

@@ -1,7 +1,7 @@
 // Forwards requests from a follower to the leader's peer URLs. Only the leader knows the remaining TTL of a lease and
 // the progress of a learner, because neither is in the Raft log.
 
-import type { Replica } from "../core/replica/replica.ts";
+import type { ReplicaStatus } from "../core/replica/replica.ts";
 import type { Clock } from "../lib/clock.ts";
 import type { LeaseId, NodeId } from "../lib/ids.ts";
 import { noNode } from "../lib/ids.ts";
@@ -48,7 +48,7 @@ export interface LeaderCalls {
 const retryMs = 50;
 
 export interface LeaderClientOptions {
-  readonly replica: Replica;
+  readonly replica: ReplicaStatus;
   readonly clock: Clock;
 }
 

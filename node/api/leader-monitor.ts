@@ -1,6 +1,6 @@
 // Closes streams that require a leader when the cluster has had no leader for too long.
 
-import type { Replica } from "../core/replica/replica.ts";
+import type { ReplicaStatus } from "../core/replica/replica.ts";
 import type { Clock, Timer } from "../lib/clock.ts";
 import { noNode } from "../lib/ids.ts";
 
@@ -8,14 +8,14 @@ import { noNode } from "../lib/ids.ts";
 const leaderlessTimeoutsMax = 3;
 
 export class LeaderMonitor {
-  readonly #replica: Replica;
+  readonly #replica: ReplicaStatus;
   readonly #clock: Clock;
   readonly #electionTimeoutMs: number;
   readonly #listeners = new Set<() => void>();
   #leaderlessCount = 0;
   #timer: Timer | undefined;
 
-  constructor(replica: Replica, clock: Clock, electionTimeoutMs: number) {
+  constructor(replica: ReplicaStatus, clock: Clock, electionTimeoutMs: number) {
     this.#replica = replica;
     this.#clock = clock;
     this.#electionTimeoutMs = electionTimeoutMs;

@@ -1,6 +1,6 @@
 // Transfers leadership, when a client asks for it and before a leader stops.
 
-import type { Replica } from "../core/replica/replica.ts";
+import type { ServingReplica } from "../core/replica/replica.ts";
 import { hexId, type NodeId, noNode } from "../lib/ids.ts";
 import type { Logger } from "../lib/log.ts";
 import { AlarmAction, AlarmType } from "../wire/rpc.ts";
@@ -23,7 +23,7 @@ export async function moveLeadership(
   while (replica.leader !== to) {
     if (call?.isCancelled === true) throw apiError("canceled");
     if (clock.nowMs() >= deadlineMs) throw apiError("timeoutLeaderTransfer");
-    await api.delay(replica.heartbeatIntervalMs);
+    await api.delay(replica.settings.heartbeatIntervalMs);
   }
 }
 
@@ -56,7 +56,7 @@ export async function handOffLeadership(api: MemberApi, log: Logger): Promise<vo
     log.info("leadership transfer starting", { ...fields, "transferee-member-id": hexId(transferee) });
     replica.transferLeadership(transferee);
     // Raft aborts a transfer after one election timeout.
-    while (isPending() && clock.nowMs() < deadlineMs) await api.delay(replica.heartbeatIntervalMs);
+    while (isPending() && clock.nowMs() < deadlineMs) await api.delay(replica.settings.heartbeatIntervalMs);
   }
   if (replica.isLeader || replica.leader === noNode)
     log.warn("leadership transfer failed", {
@@ -76,9 +76,12 @@ async function chooseTransferee(
   if (ranked(replica, voters).length === 0) return undefined;
   const { commit } = replica.raftStatus.hardState;
   // In an idle cluster, a voter has the whole log even if its disk hangs. An entry that changes nothing exposes that.
-  replica.propose({ alarm: { action: AlarmAction.GET, memberID: noNode, alarm: AlarmType.NONE } }, () => {});
+  replica.writes.propose(
+    { alarm: { action: AlarmAction.GET, memberID: noNode, alarm: AlarmType.NONE } },
+    () => {},
+  );
   for (let heartbeats = 1; options.clock.nowMs() < deadlineMs; heartbeats++) {
-    await api.delay(replica.heartbeatIntervalMs);
+    await api.delay(replica.settings.heartbeatIntervalMs);
     const candidates = ranked(replica, voters);
     const [preferred] = candidates;
     if (preferred === undefined || preferred.match > commit) return preferred?.id;
@@ -92,7 +95,7 @@ async function chooseTransferee(
 }
 
 /** Returns the connected voters without a CORRUPT alarm: by priority and then, as in etcd, by the longest connection. */
-function ranked(replica: Replica, voters: ReadonlySet<NodeId>) {
+function ranked(replica: ServingReplica, voters: ReadonlySet<NodeId>) {
   const corrupt = replica.applier.alarms.raised(AlarmType.CORRUPT).map(({ memberID }) => memberID);
   return replica.raftStatus.progress
     .map(({ id, match }) => ({ id, match, sinceMs: replica.activeSinceMs(id) ?? Infinity }))

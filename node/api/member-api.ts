@@ -6,7 +6,7 @@ import type { Requester } from "../core/auth/requester.ts";
 import type { SliceLimits } from "../core/mvcc/range/range.ts";
 import type { Pace } from "../core/replica/maintenance/budget.ts";
 import type { ReadOutcome } from "../core/replica/read-barrier.ts";
-import type { Replica } from "../core/replica/replica.ts";
+import type { ServingReplica } from "../core/replica/replica.ts";
 import type { RecordJob } from "../lib/backend.ts";
 import type { Clock } from "../lib/clock.ts";
 import type { Logger } from "../lib/log.ts";
@@ -20,7 +20,7 @@ import { apiError, endedForSpace, responseDropped } from "./errors.ts";
 const walPollMs = 5;
 
 export interface MemberApiOptions {
-  readonly replica: Replica;
+  readonly replica: ServingReplica;
   readonly clock: Clock;
   /** The value of `--max-txn-ops`. */
   readonly txnOpsMax: number;
@@ -45,7 +45,7 @@ type AppliedOf<C extends Case> = Extract<Applied, { readonly case: C }>;
 
 export class MemberApi {
   readonly options: MemberApiOptions;
-  readonly replica: Replica;
+  readonly replica: ServingReplica;
   readonly callers: Callers;
   readonly #yieldWaiters: (() => void)[] = [];
   #fencedUntilMs: number | undefined;
@@ -144,14 +144,14 @@ export class MemberApi {
     }
     const end = this.timeOperation(operation);
     if (end === undefined) {
-      this.replica.propose(operation, done, who);
+      this.replica.writes.propose(operation, done, who);
       return;
     }
     const timed = (outcome: Outcome): void => {
       end(outcome.ok || outcome.rejection !== "notProposed");
       done(outcome);
     };
-    this.replica.propose(operation, timed, who);
+    this.replica.writes.propose(operation, timed, who);
   }
 
   /** Starts timing a Raft request for etcd 3.7's duration metric. Returns the stop function, or undefined below 3.7. */

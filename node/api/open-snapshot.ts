@@ -1,7 +1,7 @@
 // Opens a snapshot file for a client or a lagging follower, while the member keeps serving requests.
 
+import type { AppliedState } from "../core/replica/applied.ts";
 import type { SnapshotSource } from "../core/replica/snapshot/snapshot-source.ts";
-import type { AppliedState } from "../core/replica/snapshot/snapshotter.ts";
 import { apiError, endedForSpace } from "./errors.ts";
 import { type MemberApi, readSlice } from "./member-api.ts";
 import type { SnapshotFile, SpoolableFile } from "./snapshot-port.ts";

@@ -3,7 +3,7 @@
 // members that have been connected for long enough.
 
 import type { Member } from "../core/membership/member.ts";
-import type { Replica } from "../core/replica/replica.ts";
+import type { ReplicaStatus } from "../core/replica/replica.ts";
 import type { NodeId } from "../lib/ids.ts";
 import type { ApiErrorName } from "./errors.ts";
 
@@ -16,7 +16,7 @@ const learnerReadyRatio = 0.9;
 const lagEntriesMax = 1000;
 
 export interface ReconfigurationOptions {
-  readonly replica: Replica;
+  readonly replica: ReplicaStatus;
   readonly nowMs: () => number;
   readonly isStrict: boolean;
   /** True if the quorum check for a new learner counts the learner as a voter that is down, as etcd does. */

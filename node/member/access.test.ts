@@ -119,7 +119,7 @@ async function change(...requests: readonly Partial<InternalRaftRequest>[]): Pro
   const { auth } = replica.applier;
   for (const request of requests) {
     const who = { username: root, authRevision: auth.revision };
-    const outcome = await new Promise((resolve) => replica.propose(request, resolve, who));
+    const outcome = await new Promise((resolve) => replica.writes.propose(request, resolve, who));
     assert.ok((outcome as { readonly ok: boolean }).ok, show(request));
   }
 }

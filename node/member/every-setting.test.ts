@@ -17,7 +17,7 @@ const root = join(import.meta.dirname, "..");
 /** The source of the given directories under node/, recursively, without tests and settings types. */
 function sourcesIn(dirs: string): string {
   return globSync(`${dirs}/**/*.ts`, { cwd: root })
-    .filter((file) => !/\.test\.ts$|settings\.ts$|\/testing\//.test(file))
+    .filter((file) => !/\.test\.ts$|\/settings\.ts$|\/testing\//.test(file))
     .map((file) => readFileSync(join(root, file), "utf8"))
     .join("\n");
 }

@@ -2,14 +2,18 @@
 
 import type { WriteGate } from "../api/limits/write-gate.ts";
 import { fullestFirst } from "../core/mvcc/usage/prefix-table.ts";
-import type { Replica } from "../core/replica/replica.ts";
+import type { ServingReplica } from "../core/replica/replica.ts";
 import { keyText } from "../lib/text/key-text.ts";
 import { type Family, gaugeFamily, valueFamily } from "../observe/instruments.ts";
 
 /** Clients choose the children of a pattern, so only the fullest prefixes get time series. */
 const prefixesMax = 20;
 
-export function quotaFamilies(replica: Replica, gate: WriteGate, areFilesValid: () => boolean): Family[] {
+export function quotaFamilies(
+  replica: ServingReplica,
+  gate: WriteGate,
+  areFilesValid: () => boolean,
+): Family[] {
   const { store, maintenance } = replica;
   const samples = (field: "used" | "limit") =>
     fullestFirst(store.prefixes.uses)

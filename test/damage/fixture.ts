@@ -5,20 +5,17 @@ import { globSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { hashSync } from "@node-rs/bcrypt";
 import type { Outcome } from "../../node/core/apply/outcome.ts";
-import { confChangeOf } from "../../node/core/membership/change.ts";
 import type { Operation } from "../../node/core/replica/proposals/proposer.ts";
-import { Replica } from "../../node/core/replica/replica.ts";
-import { quietOptions } from "../../node/core/replica/testing/options.ts";
 import { utf8 } from "../../node/lib/bytes.ts";
 import { nodeId } from "../../node/lib/ids.ts";
 import { silentLogger } from "../../node/lib/log.ts";
+import { additionsOf, localReplica } from "../../node/member/testing/local-replica.ts";
 import { realClock } from "../../node/observe/real-clock.ts";
 import { openDataDir } from "../../node/storage/data-dir.ts";
 import { nodeDisk } from "../../node/storage/disk.ts";
 import { LmdbEngine } from "../../node/storage/lmdb/engine.ts";
 import { createLog } from "../../node/storage/wal/open-log.ts";
 import { WorkerLogStore } from "../../node/storage/wal/worker-log-store.ts";
-import { raftCodecs } from "../../node/wire/raft-codec.ts";
 import { history, operationOf } from "./requests.ts";
 
 /** The contents of a data directory, by relative path. */
@@ -33,13 +30,6 @@ export interface Fixture {
 
 export const storeFile = "member/store-1/data.mdb";
 export const rootPassword = "secret";
-export const noNetwork = {
-  send() {},
-  addPeer() {},
-  updatePeer() {},
-  removePeer() {},
-  activeSinceMs: () => undefined,
-};
 
 function authOperations(): Operation[] {
   const hashedPassword = Buffer.from(hashSync(rootPassword, 4, Buffer.alloc(16))).toString("base64");
@@ -61,20 +51,10 @@ export async function createFixture(dir: string, format: 1 | 2): Promise<Fixture
   const id = nodeId(0x8e9e05c52164694dn);
   const location = { disk: nodeDisk, memberDir: dataDir.member, segmentBytes: 128 * 1024 };
   const { contents, position } = createLog(location, { nodeId: id, clusterId: 7n });
-  const member = {
-    id,
-    name: "default",
-    peerUrls: ["http://127.0.0.1:2380"],
-    clientUrls: [],
-    isLearner: false,
-  };
-  const data = raftCodecs.ConfChange.encode(confChangeOf({ kind: "add", member }, 1n));
   const onFatal = (error: Error): void => assert.fail(error);
-  const replica = new Replica({
-    ...quietOptions(),
-    nodeId: id,
+  const replica = localReplica({
     contents,
-    bootstrap: [{ type: "EntryConfChange", term: 1, index: 1, data }],
+    bootstrap: additionsOf([id]),
     log: new WorkerLogStore({
       memberDir: dataDir.member,
       segmentBytes: location.segmentBytes,
@@ -82,10 +62,7 @@ export async function createFixture(dir: string, format: 1 | 2): Promise<Fixture
       onFatal,
     }),
     engine: new LmdbEngine({ memberPath: dataDir.member, onFatal, syncs: false }),
-    network: noNetwork,
-    onRemoved() {},
     clock: realClock,
-    advancesFirstElection: true,
     snapshotCount: 20,
     // Only the flushes below write the store, so that a seed damages the same pages in every run.
     flushIntervalMs: 3_600_000,
@@ -98,7 +75,7 @@ export async function createFixture(dir: string, format: 1 | 2): Promise<Fixture
   const [auth, writes] = [authOperations(), history.map(operationOf)];
   for (const operation of [...auth, ...writes]) {
     const requester = { username: "root", authRevision: replica.applier.auth.revision };
-    const outcome = await new Promise<Outcome>((done) => replica.propose(operation, done, requester));
+    const outcome = await new Promise<Outcome>((done) => replica.writes.propose(operation, done, requester));
     assert.ok(outcome.ok, outcome.ok ? "" : outcome.rejection);
     const { compaction } = replica.store;
     for (let i = 0; i < 1000 && compaction.finishedRevision < compaction.revision; i++)

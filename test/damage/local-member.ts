@@ -5,12 +5,12 @@
 import assert from "node:assert/strict";
 import type { Outcome } from "../../node/core/apply/outcome.ts";
 import type { Operation } from "../../node/core/replica/proposals/proposer.ts";
-import { Replica } from "../../node/core/replica/replica.ts";
-import { quietOptions } from "../../node/core/replica/testing/options.ts";
+import type { Replica } from "../../node/core/replica/replica.ts";
 import { checkDataDir } from "../../node/datadir/check-data-dir.ts";
 import type { Engine } from "../../node/lib/backend.ts";
 import type { Clock, Timer } from "../../node/lib/clock.ts";
 import { packArena } from "../../node/lib/collections/arena.ts";
+import { localReplica } from "../../node/member/testing/local-replica.ts";
 import { nodeDisk } from "../../node/storage/disk.ts";
 import { Environment } from "../../node/storage/lmdb/environment.ts";
 import { fatalOfStoreError } from "../../node/storage/lmdb/errors.ts";
@@ -20,7 +20,6 @@ import { StoreReader } from "../../node/storage/lmdb/reader.ts";
 import { nodeStoreDisk, StoreDir } from "../../node/storage/lmdb/store-dir.ts";
 import { StoreFlusher } from "../../node/storage/lmdb/store-flusher.ts";
 import { contentsOf } from "../../node/storage/wal/open-log.ts";
-import { noNetwork } from "./fixture.ts";
 
 class VirtualClock implements Clock {
   #nowMs = 0;
@@ -97,26 +96,11 @@ export async function withLocalMember(
       defragment: () => assert.fail("no defragmentation is requested"),
       close() {},
     };
-    const replica = new Replica({
-      ...quietOptions(),
-      nodeId: contents.nodeId,
-      contents,
-      log: {
-        append: (_, done) => done && clock.defer(done),
-        saveSnapshot() {},
-        installSnapshot() {},
-        close() {},
-      },
-      engine,
-      network: noNetwork,
-      onRemoved() {},
-      clock,
-      flushIntervalMs: 3_600_000,
-    });
+    const replica = localReplica({ contents, engine, clock, flushIntervalMs: 3_600_000 });
     wait<void>((done) => replica.start(done));
     const write = (operation: Operation): Outcome => {
       const requester = { username: "root", authRevision: replica.applier.auth.revision };
-      const outcome = wait<Outcome>((done) => replica.propose(operation, done, requester));
+      const outcome = wait<Outcome>((done) => replica.writes.propose(operation, done, requester));
       const { compaction } = replica.store;
       clock.runUntil(() => compaction.finishedRevision === compaction.revision);
       wait<void>((done) => replica.flush(done));

@@ -6,7 +6,7 @@ import { Overlay } from "../../node/core/mvcc/overlay/overlay.ts";
 import { readDurableState } from "../../node/core/replica/durable-state.ts";
 import type { LogAppend, LogContents, LogSnapshot, LogStore } from "../../node/core/replica/log-store.ts";
 import type { ProposalDone } from "../../node/core/replica/proposals/proposals.ts";
-import { Replica } from "../../node/core/replica/replica.ts";
+import type { Replica } from "../../node/core/replica/replica.ts";
 import { assert } from "../../node/lib/assert.ts";
 import type { Engine } from "../../node/lib/backend.ts";
 import { utf8 } from "../../node/lib/bytes.ts";
@@ -17,6 +17,7 @@ import { silentLogger } from "../../node/lib/log.ts";
 import type { Random } from "../../node/lib/random.ts";
 import { SeededRandom } from "../../node/lib/random.ts";
 import { silentMetrics } from "../../node/lib/silent-metrics.ts";
+import { localReplica } from "../../node/member/testing/local-replica.ts";
 import { MemoryEngine, type MemoryImage } from "../../node/storage/testing/memory-engine.ts";
 import { createLog, logExists, type OpenedLog, openLog } from "../../node/storage/wal/open-log.ts";
 import { SteppedLogStore } from "../../node/storage/wal/testing/stepped-log-store.ts";
@@ -115,11 +116,11 @@ export class Incarnation {
     this.#log = new ObservedLog(stepped, opened.contents, ports.onAppend);
     const engine: Engine = this.#engine;
     this.#clock = mutant?.wrapClock?.(clock) ?? clock;
-    this.replica = new Replica({
+    this.replica = localReplica({
+      defersFlushes: false,
       ...settings,
       postponing: { changesMin: 2, roundBytes: 2_000 },
       passRecordsMax: 25,
-      nodeId: identity.nodeId,
       contents: opened.contents,
       bootstrap: bootstrapEntries(opened.contents),
       name,
@@ -142,7 +143,7 @@ export class Incarnation {
       },
       learnersMax: 1,
       clock: this.#clock,
-      startMs: wallClockStartMs + scheduler.nowMs,
+      wallMs: () => wallClockStartMs + scheduler.nowMs,
       random: new SeededRandom(random.bits32()),
       logger: silentLogger,
       heartbeatIntervalMs,
@@ -153,13 +154,13 @@ export class Incarnation {
       metrics: silentMetrics,
     });
     mutant?.patch?.(this.replica);
-    const propose = this.replica.propose.bind(this.replica);
-    this.replica.propose = (operation, done) => {
+    const propose = this.replica.writes.propose.bind(this.replica.writes);
+    this.replica.writes.propose = (operation, done) => {
       if (!this.#isClientRequest) ports.onOwnProposal(operation);
       propose(operation, done);
     };
-    const proposeAsLeader = this.replica.proposeAsLeader.bind(this.replica);
-    this.replica.proposeAsLeader = (operation, done) => {
+    const proposeAsLeader = this.replica.writes.proposeAsLeader.bind(this.replica.writes);
+    this.replica.writes.proposeAsLeader = (operation, done) => {
       ports.onOwnProposal(operation);
       proposeAsLeader(operation, done);
     };
@@ -171,7 +172,7 @@ export class Incarnation {
     if (this.#checksIndex) this.#indexCheck ??= this.replica.maintenance.checkIndex();
     if (this.#indexCheck?.next().done === true) this.#indexCheck = undefined;
     this.#isClientRequest = true;
-    this.replica.propose(operation, done);
+    this.replica.writes.propose(operation, done);
     this.#isClientRequest = false;
   }
 

@@ -2,7 +2,7 @@
 // on hide the bugs that others find), and the member's size limits. Most limits are tiny, so that segment cuts,
 // snapshots, full write buffers and batched compactions occur within a few thousand events.
 
-import type { AutoCompaction } from "../../node/core/replica/leader/auto-compactor.ts";
+import type { AutoCompaction } from "../../node/core/replica/options.ts";
 import type { Random } from "../../node/lib/random.ts";
 
 export const faultNames = [

@@ -126,7 +126,9 @@ export class CallerClient {
   cleanUp(fields: Partial<TxnRequest>): Promise<unknown> {
     const { api } = this.#options;
     const who = api.callers.cleanupUser(this.#who);
-    return new Promise((done) => api.replica.propose({ txn: codecs.TxnRequest.create(fields) }, done, who));
+    return new Promise((done) =>
+      api.replica.writes.propose({ txn: codecs.TxnRequest.create(fields) }, done, who),
+    );
   }
 
   /**

@@ -33,7 +33,7 @@ function change(request: Partial<InternalRaftRequest>, who: Requester = anonymou
   return new Promise((resolve, reject) => {
     const done = (outcome: { readonly ok: boolean }): void =>
       outcome.ok ? resolve() : reject(new Error(JSON.stringify(outcome)));
-    member.api.replica.propose(request, done, who);
+    member.api.replica.writes.propose(request, done, who);
   });
 }
 

@@ -28,7 +28,7 @@ export function checkQuota(api: MemberApi, bytes: number): void {
   if (fitsQuota(api, bytes)) return;
   const alarm = { action: AlarmAction.ACTIVATE, memberID: api.replica.nodeId, alarm: AlarmType.NOSPACE };
   // The response does not wait for the alarm. If raising it fails, the next request that does not fit tries again.
-  api.replica.propose({ alarm }, () => {});
+  api.replica.writes.propose({ alarm }, () => {});
   throw apiError("noSpace");
 }
 

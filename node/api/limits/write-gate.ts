@@ -160,7 +160,11 @@ export class WriteGate {
 
   #hasTooMuchHistory({ historyBytes, quota }: PrefixUse): boolean {
     const { replica } = this.#api;
-    return historyBytes > quota.bytesMax && replica.store.prefixes.isHistoryCurrent && replica.limitsHistory;
+    return (
+      historyBytes > quota.bytesMax &&
+      replica.store.prefixes.isHistoryCurrent &&
+      replica.maintenance.limitsHistory
+    );
   }
 
   #checkLimits(use: PrefixUse, bytes: number, keys: number): void {

@@ -29,9 +29,11 @@ export interface LessorOptions {
   readonly expiriesPerSecondMax: number;
 }
 
+export const defaultCheckpointIntervalMs = 300_000;
+
 const defaultLessorOptions: LessorOptions = {
   minTtlSeconds: 2,
-  checkpointIntervalMs: 300_000,
+  checkpointIntervalMs: defaultCheckpointIntervalMs,
   expiredRetryMs: 3_000,
   expiriesPerSecondMax: 500,
 };

@@ -36,7 +36,9 @@ function follower() {
       (_, i): Entry => ({ type: "EntryNormal", term, index: index + 1 + i, data: emptyBytes }),
     );
     const from = term === 1 ? leader : other;
-    replica.receive(newMessage({ type: "MsgApp", from, to: self, term, logTerm: 1, index, entries, commit }));
+    replica.peers.receive(
+      newMessage({ type: "MsgApp", from, to: self, term, logTerm: 1, index, entries, commit }),
+    );
     clock.endTurn();
   };
   return { replica, log, acknowledged, receive };

@@ -14,7 +14,7 @@ function appliedPerTurn(putMs: number): number[] {
   const counts: number[] = [];
   let count = 0;
   for (let i = 0; i < 10; i++) {
-    replica.propose({ put: codecs.PutRequest.create({ key: utf8("k") }) }, () => {
+    replica.writes.propose({ put: codecs.PutRequest.create({ key: utf8("k") }) }, () => {
       nowMs += putMs;
       count++;
     });

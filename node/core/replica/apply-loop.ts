@@ -1,48 +1,32 @@
 // Applies committed entries in order and exactly once, in slices; an entry that touches many keys takes several slices.
-// It tracks the applied index, term and configuration, which go into every flush together with the entries' changes.
+// It advances the applied position, which goes into every flush together with the entries' changes.
 
 import { assert, never } from "../../lib/assert.ts";
-import type { Clock } from "../../lib/clock.ts";
-import type { Logger } from "../../lib/log.ts";
-import type { Metrics } from "../../lib/metrics.ts";
-import type { ConfChange, ConfState, Entry, Message } from "../../wire/raft.ts";
+import type { Entry, Message } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import type { Applier } from "../apply/applier.ts";
 import { type DecodedEntry, readEntry, unknownEntry } from "../apply/entry.ts";
 import type { ApplySteps } from "../apply/long-requests.ts";
 import type { Outcome } from "../apply/outcome.ts";
-import type { AppliedConfChange } from "./conf-changes.ts";
+import type { AppliedPosition } from "./applied.ts";
+import type { ConfChanges } from "./conf-changes.ts";
 import type { DurableState } from "./durable-state.ts";
-import type { FailpointHooks } from "./options.ts";
+import type { Flusher } from "./flusher.ts";
+import type { LeaseRenewals } from "./leader/renewals.ts";
+import type { FailpointHooks, Loop, ReplicaPorts, ReplicaSettings } from "./options.ts";
+import type { Proposer } from "./proposals/proposer.ts";
+import type { RaftNode } from "./raft-node.ts";
 import { slowApplyFields, slowApplyLine } from "./slow-apply.ts";
 
-export interface ApplyLoopOptions {
+interface Parts {
   readonly applier: Applier;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
-  readonly slowApplyMs: number;
-  /** A slice also ends after this time. Its records take a few milliseconds of CPU, but a CPU limit can stretch that to a second. */
-  readonly sliceMsMax: number;
-  /** True while the write buffer is full. `run` is called again when a flush finishes. */
-  readonly isStoreFull: () => boolean;
-  readonly failpoints: FailpointHooks | undefined;
-  /** Says whether a caller on this member waits for the request. */
-  readonly isAwaited: (idLow: number, idHigh: number) => boolean;
-  /** Called when a request was applied, to complete its waiting caller. The ID is passed as two 32-bit halves. */
-  readonly onApplied: (idLow: number, idHigh: number, outcome: Outcome) => void;
-  /** Applies a committed membership change. */
-  readonly applyConfChange: (change: ConfChange) => AppliedConfChange;
-  /** Reports the outcome of a membership change. The client gets its response later, after `onMessageDone`. */
-  readonly onConfChanged: (changeId: bigint, outcome: Outcome) => void;
-  /** Called for the empty entry with which a leader's term begins. */
-  readonly onTermBegins: () => void;
-  /** Called after every entry, and after every batch of an entry that is applied in several batches. */
-  readonly afterEntry: () => void;
-  /** Called when all entries of a MsgStorageApply were applied. */
-  readonly onMessageDone: (message: Message) => void;
-  /** Called after each batch of entries, with the applied index. */
-  readonly onSliceDone: (index: number) => void;
+  readonly applied: AppliedPosition;
+  readonly raft: RaftNode;
+  readonly proposer: Proposer;
+  readonly confChanges: ConfChanges;
+  readonly renewals: LeaseRenewals;
+  readonly flusher: Flusher;
+  readonly loop: Loop;
 }
 
 /** An entry that touches so many keys that it is applied in several batches. */
@@ -55,11 +39,8 @@ interface LongEntry {
 }
 
 export class ApplyLoop {
-  readonly #options: ApplyLoopOptions;
-  // The applied index, term and configuration.
-  #index: number;
-  #term: number;
-  #confState: ConfState;
+  readonly #options: ReplicaPorts & ReplicaSettings;
+  readonly #parts: Parts;
   #queue: Message[] = [];
   /** The number of applied entries in the first message of the queue. */
   #offset = 0;
@@ -68,31 +49,13 @@ export class ApplyLoop {
   #waiters: (() => void)[] = [];
   #isRunning = false;
   #isDeferred = false;
-  #isStopped = false;
   #isSuspended = false;
   /** The index of the last entry for which the `pauseBefore` failpoint was called. */
   #pausedIndex = 0;
 
-  constructor(options: ApplyLoopOptions, state: DurableState) {
+  constructor(options: ReplicaPorts & ReplicaSettings, parts: Parts) {
     this.#options = options;
-    this.#index = state.index;
-    this.#term = state.term;
-    this.#confState = state.confState;
-  }
-
-  /** The index, term and configuration after the last fully applied entry. */
-  get state(): DurableState {
-    return { index: this.#index, term: this.#term, confState: this.#confState };
-  }
-
-  /** The applied index. */
-  get index(): number {
-    return this.#index;
-  }
-
-  /** The index of the last entry that is at least partly applied. */
-  get lastStartedIndex(): number {
-    return this.#longEntry === undefined ? this.#index : this.#longEntry.entry.index;
+    this.#parts = parts;
   }
 
   /** Runs `fn` between two entries: immediately, or once the partly applied entry is finished. */
@@ -106,73 +69,74 @@ export class ApplyLoop {
     this.#queue.push(message);
   }
 
-  stop(): void {
-    this.#isStopped = true;
-  }
-
   /** Suspends applying until `restart`. */
   hold(): void {
     this.#isSuspended = true;
   }
 
   /** Resumes at `state` after a snapshot was installed. Returns the queued messages, which the snapshot supersedes. */
-  restart(state: DurableState): readonly Message[] {
+  restart({ index, term, confState }: DurableState): readonly Message[] {
     const replaced = this.#queue;
     this.#queue = [];
     this.#offset = 0;
     this.#longEntry = undefined;
-    this.#index = state.index;
-    this.#term = state.term;
-    this.#confState = state.confState;
+    Object.assign(this.#parts.applied, { index, startedIndex: index, term, confState });
     this.#isSuspended = false;
     this.#notifyWaiters();
     return replaced;
   }
 
-  /** Applies one bounded batch of entries now, and schedules the rest. */
-  run(): void {
-    if (this.#isRunning || this.#isDeferred || this.#isStopped || this.#isSuspended) return;
+  /** Applies one slice of entries, and has `Loop.apply` called for the rest. Returns false if no slice may run now. */
+  runSlice(): boolean {
+    if (this.#isRunning || this.#isDeferred || this.#isSuspended || !this.#parts.loop.isRunning) return false;
     this.#isRunning = true;
-    this.#runSlice();
+    this.#applyQueued();
     this.#isRunning = false;
-    this.#options.onSliceDone(this.#index);
+    return true;
   }
 
-  #runSlice(): void {
-    const { applier, clock, sliceMsMax } = this.#options;
-    const { budget } = applier;
-    const endMs = clock.nowMs() + sliceMsMax;
-    budget.begin();
+  #applyQueued(): void {
+    const { clock, heartbeatIntervalMs, failpoints } = this.#options;
+    const { applier, flusher } = this.#parts;
+    // The budget's records take a few milliseconds of CPU, but a CPU limit can stretch that to a second.
+    const endMs = clock.nowMs() + heartbeatIntervalMs;
+    applier.budget.begin();
     while (!this.#isSuspended) {
-      if (this.#longEntry !== undefined) {
-        if (this.#options.isStoreFull()) return;
-        if (budget.isSpent || clock.nowMs() > endMs) {
-          this.#runLater();
-          return;
-        }
-        this.#resume(this.#longEntry);
-        continue;
-      }
-      const message = this.#queue[0];
-      if (message === undefined) return;
-      const entry = message.entries[this.#offset];
-      if (entry === undefined) {
-        this.#queue.shift();
-        this.#offset = 0;
-        this.#options.onMessageDone(message);
-        continue;
-      }
-      if (this.#options.isStoreFull()) return;
-      if (budget.isSpent || clock.nowMs() > endMs) {
-        this.#runLater();
+      const entry = this.#longEntry?.entry ?? this.#nextEntry();
+      // When the write buffer is full, the end of the flush resumes applying.
+      if (entry === undefined || flusher.isFull) return;
+      if (applier.budget.isSpent || clock.nowMs() > endMs) {
+        this.#isDeferred = true;
+        clock.defer(this.#applyMore);
         return;
       }
-      if (this.#options.failpoints !== undefined && this.#injectPause(entry, this.#options.failpoints))
-        return;
-      budget.spend(1);
-      this.#offset++;
-      this.#apply(entry);
+      if (this.#longEntry !== undefined) this.#resume(this.#longEntry);
+      else if (failpoints !== undefined && this.#injectPause(entry, failpoints)) return;
+      else {
+        applier.budget.spend(1);
+        this.#offset++;
+        this.#apply(entry);
+      }
     }
+  }
+
+  readonly #applyMore = (): void => {
+    this.#isDeferred = false;
+    this.#parts.loop.apply();
+  };
+
+  /** Returns the next entry to apply. Raft first learns of every message whose entries are all applied. */
+  #nextEntry(): Entry | undefined {
+    const { raft, proposer, applied } = this.#parts;
+    for (let message = this.#queue[0]; message !== undefined; message = this.#queue[0]) {
+      if (this.#offset < message.entries.length) return message.entries[this.#offset];
+      this.#queue.shift();
+      this.#offset = 0;
+      raft.deliver(message.responses);
+      proposer.completeChanges();
+      raft.campaignIfAlone(applied.confState);
+    }
+    return undefined;
   }
 
   /** Calls the `pauseBefore` failpoint once per entry. Returns true if applying is paused and resumes later. */
@@ -180,42 +144,33 @@ export class ApplyLoop {
     if (index === this.#pausedIndex) return false;
     this.#pausedIndex = index;
     const pauseMs = pauseBefore(type);
-    if (pauseMs <= 0) return false;
-    this.#isDeferred = true;
-    this.#options.clock.after(pauseMs, () => {
-      this.#isDeferred = false;
-      this.run();
-    });
-    return true;
-  }
-
-  #runLater(): void {
-    this.#isDeferred = true;
-    this.#options.clock.defer(() => {
-      this.#isDeferred = false;
-      this.run();
-    });
+    this.#isDeferred = pauseMs > 0;
+    if (this.#isDeferred) this.#options.clock.after(pauseMs, this.#applyMore);
+    return this.#isDeferred;
   }
 
   #apply(entry: Entry): void {
+    const { applied, renewals, confChanges, proposer, flusher } = this.#parts;
     const { index, term } = entry;
-    assert(index === this.#index + 1, "entries are applied in order, each once", {
+    assert(index === applied.index + 1, "entries are applied in order, each once", {
       index,
-      applied: this.#index,
+      applied: applied.index,
     });
+    applied.startedIndex = index;
     switch (entry.type) {
       case "EntryNormal":
         if (entry.data.length > 0) {
           this.#applyRequest(entry, readEntry(entry));
           return;
         }
-        this.#options.onTermBegins();
+        // A leader's term begins with an empty entry.
+        renewals.onTermBegins();
         break;
       case "EntryConfChange": {
         const change = raftCodecs.ConfChange.decode(entry.data);
-        const applied = this.#options.applyConfChange(change);
-        this.#options.onConfChanged(change.id, applied.outcome);
-        this.#confState = applied.confState;
+        const { outcome, confState } = confChanges.apply(change);
+        proposer.onChangeApplied(change.id, outcome);
+        applied.confState = confState;
         break;
       }
       case "EntryConfChangeV2":
@@ -223,19 +178,22 @@ export class ApplyLoop {
       default:
         never(entry.type);
     }
-    this.#index = index;
-    this.#term = term;
-    this.#options.afterEntry();
+    applied.index = index;
+    applied.term = term;
+    flusher.onApplied();
   }
 
   #applyRequest(entry: Entry, request: DecodedEntry): void {
-    const { applier, clock, isAwaited, logger } = this.#options;
+    const { clock, logger } = this.#options;
+    const { applier, proposer } = this.#parts;
     if (request.v2 !== undefined && !v2NoOpMethods.includes(request.v2.Method)) {
       const { Method: method, Path: path } = request.v2;
       logger.warn("ignored a write to the v2 store, which this member does not have", { method, path });
     }
     const startedMs = clock.nowMs();
-    const started = applier.begin(request, entry.index, () => isAwaited(request.idLow, request.idHigh));
+    const started = applier.begin(request, entry.index, () =>
+      proposer.isAwaited(request.idLow, request.idHigh),
+    );
     if ("ok" in started) this.#finish(entry, request, started, clock.nowMs() - startedMs);
     else {
       this.#longEntry = { entry, request, work: started, tookMs: 0 };
@@ -245,12 +203,12 @@ export class ApplyLoop {
 
   /** Applies the next batch of an entry that may touch many keys, and finishes the entry after its last batch. */
   #resume(long: LongEntry): void {
-    const { clock, afterEntry } = this.#options;
+    const { clock } = this.#options;
     const startedMs = clock.nowMs();
     const { done, value } = long.work.next();
     long.tookMs += clock.nowMs() - startedMs;
     if (done !== true) {
-      afterEntry();
+      this.#parts.flusher.onApplied();
       return;
     }
     this.#longEntry = undefined;
@@ -259,19 +217,20 @@ export class ApplyLoop {
   }
 
   #finish({ index, term, data }: Entry, request: DecodedEntry, outcome: Outcome, tookMs: number): void {
-    const { metrics, logger, slowApplyMs, onApplied, afterEntry } = this.#options;
+    const { metrics, logger, slowApplyMs } = this.#options;
+    const { applied, proposer, flusher } = this.#parts;
     metrics.observeApply(operationOf(request), outcome.ok, tookMs / 1000);
     if (tookMs > slowApplyMs) {
       metrics.slowApplies.increment();
       logger.warn(slowApplyLine, slowApplyFields({ data, outcome, tookMs, expectedMs: slowApplyMs }));
     }
-    this.#index = index;
-    this.#term = term;
+    applied.index = index;
+    applied.term = term;
     // An Authenticate entry changes no visible state, so it skips the failpoints.
     const failpoints = request.authenticate === undefined ? this.#options.failpoints : undefined;
     failpoints?.beforeVisible();
-    onApplied(request.idLow, request.idHigh, outcome);
-    afterEntry();
+    proposer.onApplied(request.idLow, request.idHigh, outcome);
+    flusher.onApplied();
     failpoints?.afterVisible();
   }
 

@@ -29,13 +29,16 @@ test("unsynced watchers are synced at most once per event loop iteration, howeve
       return true;
     },
   };
-  const background = new Background({
-    usage: new RecentUsage(0),
-    clock,
-    store: new Store(new Overlay(new MemoryEngine())),
-    hub: hub as unknown as WatchHub,
-    metrics: silentMetrics,
-  });
+  const background = new Background(
+    { clock, metrics: silentMetrics },
+    {
+      usage: new RecentUsage(0),
+      store: new Store(new Overlay(new MemoryEngine())),
+      hub: hub as unknown as WatchHub,
+      maintenance: { limitsHistory: false },
+      loop: { isRunning: true },
+    },
+  );
   background.start();
   const turns = 50;
   for (let turn = 0; turn < turns; turn++) {

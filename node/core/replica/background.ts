@@ -1,19 +1,12 @@
 // Runs the periodic work for clients: catching up unsynced watchers, progress notifications, and counting keys and usage.
 
-import type { Clock } from "../../lib/clock.ts";
-import type { Metrics } from "../../lib/metrics.ts";
-import type { Store } from "../mvcc/store.ts";
-import type { RecentUsage } from "../usage/recent-usage.ts";
-import type { WatchHub } from "../watch/watch-hub.ts";
+import type { StateMachines } from "./machines.ts";
+import type { Maintenance } from "./maintenance/maintenance.ts";
+import type { Loop, ReplicaPorts } from "./options.ts";
 
-export interface BackgroundOptions {
-  readonly clock: Clock;
-  readonly store: Store;
-  readonly hub: WatchHub;
-  readonly usage: RecentUsage;
-  /** See `Replica.limitsHistory`. */
-  readonly limitsHistory?: () => boolean;
-  readonly metrics: Metrics;
+interface Parts extends Pick<StateMachines, "store" | "hub" | "usage"> {
+  readonly maintenance: Pick<Maintenance, "limitsHistory">;
+  readonly loop: Pick<Loop, "isRunning">;
 }
 
 const tickIntervalMs = 100;
@@ -21,15 +14,16 @@ const tickIntervalMs = 100;
 const watchSyncDelayMs = 10;
 
 export class Background {
-  readonly #options: BackgroundOptions;
-  #isStopped = false;
+  readonly #ports: Pick<ReplicaPorts, "clock" | "metrics">;
+  readonly #parts: Parts;
   #isCounting = false;
   #isSyncing = false;
   /** The watch hub's event count when the metrics were last updated. */
   #eventsReported = 0;
 
-  constructor(options: BackgroundOptions) {
-    this.#options = options;
+  constructor(ports: Pick<ReplicaPorts, "clock" | "metrics">, parts: Parts) {
+    this.#ports = ports;
+    this.#parts = parts;
   }
 
   start(): void {
@@ -37,19 +31,16 @@ export class Background {
     this.#countKeys();
   }
 
-  stop(): void {
-    this.#isStopped = true;
-  }
-
   /** Schedules a catch-up round for unsynced watchers. The watch hub may call this at any time. */
   onSyncWanted(): void {
-    this.#options.clock.after(watchSyncDelayMs, () => this.#syncWatchers());
+    this.#ports.clock.after(watchSyncDelayMs, () => this.#syncWatchers());
   }
 
   #tickLater(): void {
-    const { clock, hub, metrics, store, usage } = this.#options;
+    const { clock, metrics } = this.#ports;
+    const { hub, store, usage } = this.#parts;
     clock.after(tickIntervalMs, () => {
-      if (this.#isStopped) return;
+      if (!this.#parts.loop.isRunning) return;
       usage.tick(clock.nowMs(), hub.streams, store.currentRevision);
       hub.tick(clock.nowMs());
       metrics.events.increment(hub.eventCount - this.#eventsReported);
@@ -62,11 +53,11 @@ export class Background {
 
   /** Counts the store's keys and prefixes in batches, unless a count is running. After a transaction, the next tick resumes it. */
   #countKeys(): void {
-    const { store, limitsHistory } = this.#options;
-    if (this.#isStopped || this.#isCounting) return;
-    if (!store.prefixes.step(limitsHistory?.() === true) && !store.stepCounts()) return;
+    const { store, maintenance } = this.#parts;
+    if (!this.#parts.loop.isRunning || this.#isCounting) return;
+    if (!store.prefixes.step(maintenance.limitsHistory) && !store.stepCounts()) return;
     this.#isCounting = true;
-    this.#options.clock.defer(() => {
+    this.#ports.clock.defer(() => {
       this.#isCounting = false;
       this.#countKeys();
     });
@@ -74,9 +65,9 @@ export class Background {
 
   /** Catches up unsynced watchers, unless a catch-up is already running. A catch-up may last for many ticks. */
   #syncWatchers(): void {
-    if (this.#isStopped || this.#isSyncing || !this.#options.hub.syncStep()) return;
+    if (!this.#parts.loop.isRunning || this.#isSyncing || !this.#parts.hub.syncStep()) return;
     this.#isSyncing = true;
-    this.#options.clock.defer(() => {
+    this.#ports.clock.defer(() => {
       this.#isSyncing = false;
       this.#syncWatchers();
     });

@@ -20,7 +20,7 @@ test("a large burst of requests is appended to the WAL in batches of 250 while m
   const replica = startSoleLeader(clock, log);
   log.appended.length = 0;
   const outcomes: Outcome[] = [];
-  const put = (number: number) => replica.propose(putOf(number), (outcome) => outcomes.push(outcome));
+  const put = (number: number) => replica.writes.propose(putOf(number), (outcome) => outcomes.push(outcome));
   for (let number = 0; number < 249; number++) put(number);
   assert.deepEqual(log.appended, []);
   for (let number = 249; number < 600; number++) put(number);
@@ -45,7 +45,7 @@ test("a sole voter writes the commit index together with its entries, never sepa
   log.commits.length = 0;
   let results = 0;
   for (let number = 0; number < 3; number++) {
-    replica.propose(putOf(number), () => results++);
+    replica.writes.propose(putOf(number), () => results++);
     clock.endTurn();
     assert.equal(results, number, "no request completes before it is synced");
     log.sync();

@@ -32,14 +32,14 @@ test("a leader limits the bytes in flight to a lagging member, and sends more as
     }
   };
   const member = { id: learner, name: "", peerUrls: ["http://m2:2380"], clientUrls: [], isLearner: true };
-  replica.proposeChange({ kind: "add", member }, () => {});
+  replica.writes.proposeChange({ kind: "add", member }, () => {});
   settle();
   const value = new Uint8Array(mib - 1024);
   const count = 100;
   for (let number = 0; number < count; number++) {
     const key = utf8(`k${number}`);
     const put = { key, value, lease: noLease, prevKv: false, ignoreValue: false, ignoreLease: false };
-    replica.propose({ put }, () => {});
+    replica.writes.propose({ put }, () => {});
   }
   settle();
 
@@ -55,7 +55,7 @@ test("a leader limits the bytes in flight to a lagging member, and sends more as
       const isGap = index > confirmed;
       if (!isGap) confirmed = Math.max(confirmed, index + entries.length);
       const response = isGap ? { index, reject: true, rejectHint: confirmed } : { index: confirmed };
-      replica.receive(
+      replica.peers.receive(
         newMessage({ type: "MsgAppResp", from: learner, to: replica.nodeId, term, ...response }),
       );
     }

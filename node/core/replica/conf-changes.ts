@@ -3,67 +3,83 @@
 // member.
 
 import { never } from "../../lib/assert.ts";
-import { hexId, type NodeId, noNode } from "../../lib/ids.ts";
-import type { Logger } from "../../lib/log.ts";
+import { hexId, noNode } from "../../lib/ids.ts";
 import type { ConfChange, ConfState } from "../../wire/raft.ts";
 import { type Outcome, rejected } from "../apply/outcome.ts";
 import { changeOf, type MembershipChange, validateChange } from "../membership/change.ts";
+import type { Member } from "../membership/member.ts";
 import type { Members } from "../membership/members.ts";
-import type { Network } from "./options.ts";
+import type { Overlay } from "../mvcc/overlay/overlay.ts";
+import type { Store } from "../mvcc/store.ts";
+import { writeConfState } from "./durable-state.ts";
+import type { Loop, ReplicaOptions } from "./options.ts";
+import type { RaftNode } from "./raft-node.ts";
 
-export interface ConfChangesOptions {
-  readonly nodeId: NodeId;
-  readonly clusterId: bigint;
+interface Parts {
   readonly members: Members;
-  readonly network: Network;
-  readonly logger: Logger;
-  readonly learnersMax: number;
-  /** Applies the change to Raft and returns the new configuration. A change with the ID `noNode` is a no-op. */
-  readonly applyToRaft: (change: ConfChange) => ConfState;
-  readonly currentRevision: () => number;
-  /** Called when this member was removed from the cluster. */
-  readonly onRemoved: () => void;
+  readonly store: Store;
+  readonly overlay: Overlay;
+  readonly raft: RaftNode;
+  readonly loop: Loop;
 }
 
-export interface AppliedConfChange {
-  readonly confState: ConfState;
-  readonly outcome: Outcome;
-}
+/** How long a removed member keeps running, so that the others learn that its removal is committed. */
+const removedLingerMs = 1000;
 
 export class ConfChanges {
-  readonly #options: ConfChangesOptions;
+  readonly #options: ReplicaOptions;
+  readonly #parts: Parts;
 
-  constructor(options: ConfChangesOptions) {
+  constructor(options: ReplicaOptions, parts: Parts) {
     this.#options = options;
+    this.#parts = parts;
   }
 
-  /** Applies the change of one committed entry. */
-  apply(confChange: ConfChange): AppliedConfChange {
-    const { members, learnersMax, logger, applyToRaft } = this.#options;
+  /** Applies the change of one committed entry. Returns its outcome, and Raft's configuration after it. */
+  apply(confChange: ConfChange): { readonly confState: ConfState; readonly outcome: Outcome } {
+    const { members, store, overlay, raft } = this.#parts;
     const change = changeOf(confChange);
-    const rejection = validateChange(members, change, learnersMax);
+    const rejection = validateChange(members, change, this.#options.learnersMax);
+    // For Raft, a change with the ID `noNode` is a no-op.
+    const confState = raft.rawNode.applyConfChange(
+      rejection === undefined ? confChange : { ...confChange, nodeId: noNode },
+    );
+    writeConfState(overlay, confState);
     if (rejection !== undefined) {
-      logger.error("Validation on configuration change failed", {
+      this.#options.logger.error("Validation on configuration change failed", {
         "conf-change-type": confChange.type,
         "member-id": hexId(confChange.nodeId),
         error: rejection,
       });
-      return { confState: applyToRaft({ ...confChange, nodeId: noNode }), outcome: rejected(rejection) };
+      return { confState, outcome: rejected(rejection) };
     }
-    const confState = applyToRaft(confChange);
     this.#applyChange(change);
-    return {
-      confState,
-      outcome: {
-        ok: true,
-        revision: this.#options.currentRevision(),
-        applied: { case: "confChange", members: members.list() },
-      },
-    };
+    const applied = { case: "confChange", members: members.list() } as const;
+    return { confState, outcome: { ok: true, revision: store.currentRevision, applied } };
+  }
+
+  /** Makes the network follow the members of a store that was opened, or that replaced one with the members `before`. */
+  onMembersLoaded(before: readonly Member[]): void {
+    const { nodeId, network } = this.#options;
+    const { members } = this.#parts;
+    for (const { id } of before) if (members.get(id) === undefined) network.removePeer(id);
+    for (const { id, peerUrls } of members.list()) {
+      if (id === nodeId) continue;
+      network.addPeer(id, peerUrls);
+      if (before.some((member) => member.id === id)) network.updatePeer(id, peerUrls);
+    }
+    if (members.isRemoved(nodeId)) this.#onRemoved();
+  }
+
+  #onRemoved(): void {
+    this.#options.clock.after(removedLingerMs, () => {
+      if (this.#parts.loop.isRunning) this.#options.onRemoved();
+    });
   }
 
   #applyChange(change: MembershipChange): void {
-    const { nodeId, members, network, onRemoved } = this.#options;
+    const { nodeId, network } = this.#options;
+    const { members } = this.#parts;
     switch (change.kind) {
       case "add": {
         const { member } = change;
@@ -83,7 +99,7 @@ export class ConfChanges {
       case "remove":
         members.remove(change.id);
         this.#log("removed member", { "removed-remote-peer-id": hexId(change.id) });
-        if (change.id === nodeId) onRemoved();
+        if (change.id === nodeId) this.#onRemoved();
         else network.removePeer(change.id);
         return;
       case "update":
@@ -100,7 +116,11 @@ export class ConfChanges {
   }
 
   #log(text: string, fields: Readonly<Record<string, unknown>>): void {
-    const { clusterId, nodeId, logger } = this.#options;
-    logger.info(text, { "cluster-id": hexId(clusterId), "local-member-id": hexId(nodeId), ...fields });
+    const { contents, nodeId, logger } = this.#options;
+    logger.info(text, {
+      "cluster-id": hexId(contents.clusterId),
+      "local-member-id": hexId(nodeId),
+      ...fields,
+    });
   }
 }

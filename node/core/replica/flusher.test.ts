@@ -2,11 +2,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { utf8 } from "../../lib/bytes.ts";
 import { noLease } from "../../lib/ids.ts";
+import { silentMetrics } from "../../lib/silent-metrics.ts";
+import { shippedSettings } from "../../member/testing/local-replica.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
+import { Members } from "../membership/members.ts";
 import { Overlay } from "../mvcc/overlay/overlay.ts";
 import { recordKey } from "../mvcc/revision.ts";
 import { Store } from "../mvcc/store.ts";
 import { emptyConfState } from "../raft/conf-state.ts";
+import { AppliedPosition } from "./applied.ts";
 import { Flusher } from "./flusher.ts";
 
 const usual = {
@@ -38,11 +42,13 @@ function flushesOf(changes: Partial<typeof usual>): number[] {
   const overlay = new Overlay(new MemoryEngine());
   const store = new Store(overlay);
   const flushes: number[] = [];
-  let [index, interval, flushedIndex] = [0, 0, 0];
+  let [interval, flushedIndex] = [0, 0];
   let endInterval = () => {};
+  const applied = new AppliedPosition({ index: 0, term: 1, confState: emptyConfState }, new Members(overlay));
   const flusher = new Flusher(
     {
-      overlay,
+      ...shippedSettings(...(hasExplicitInterval ? ["--backend-batch-interval=100ms"] : [])),
+      flushBytesMax: layerBytesMax,
       clock: {
         nowMs: () => 0,
         after(_, fn) {
@@ -51,32 +57,31 @@ function flushesOf(changes: Partial<typeof usual>): number[] {
         },
         defer() {},
       },
-      intervalMs: 100,
-      wasBusy: hasExplicitInterval ? undefined : () => isBusy,
-      layerBytesMax,
-      appliedState: () => ({
-        index,
-        term: 1,
-        confState: emptyConfState,
-        members: [],
-        clusterVersion: "3.6.0",
-      }),
-      lastStartedIndex: () => index,
-      whenSynced: (_, done) => done(),
-      isSnapshotDue: (at) => at - flushedIndex > snapshotCount,
-      onFlushed(state) {
-        flushedIndex = state.index;
-        flushes.push(interval);
-      },
+      wasBusy: () => isBusy,
+      metrics: silentMetrics,
     },
-    0,
+    {
+      overlay,
+      store,
+      applied,
+      raft: { whenSynced: (_, done) => done() },
+      snapshotter: {
+        isDue: (at) => at - flushedIndex > snapshotCount,
+        onFlushed(state) {
+          flushedIndex = state.index;
+          flushes.push(interval);
+        },
+      },
+      loop: { apply() {} },
+    },
   );
   flusher.start();
   for (interval = 1; interval <= 20; interval++) {
     for (let i = 0; i < putsPerInterval && interval <= lastPutInterval; i++) {
       const txn = store.beginWrite();
-      txn.put({ key: utf8(`key-${index++}`), value: new Uint8Array(valueBytes), lease: noLease });
+      txn.put({ key: utf8(`key-${applied.index}`), value: new Uint8Array(valueBytes), lease: noLease });
       txn.end();
+      applied.startedIndex = ++applied.index;
     }
     for (let i = 0; i < removalsPerInterval; i++) overlay.delete("key", recordKey(1, i, false));
     flusher.onApplied();

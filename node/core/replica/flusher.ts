@@ -4,33 +4,24 @@
 // stores the previous entry's index, and how many steps of the long entry are done (mvcc/unfinished.ts).
 
 import { assert } from "../../lib/assert.ts";
-import type { Clock, Timer } from "../../lib/clock.ts";
+import type { Timer } from "../../lib/clock.ts";
 import type { Overlay } from "../mvcc/overlay/overlay.ts";
+import type { Store } from "../mvcc/store.ts";
+import type { AppliedPosition, AppliedState } from "./applied.ts";
 import { writeDurableState } from "./durable-state.ts";
-import type { AppliedState } from "./snapshot/snapshotter.ts";
+import type { Loop, ReplicaPorts, ReplicaSettings } from "./options.ts";
+import type { RaftNode } from "./raft-node.ts";
+import type { Snapshotter } from "./snapshot/snapshotter.ts";
 
-export interface FlusherOptions {
+type Options = ReplicaSettings & Pick<ReplicaPorts, "clock" | "wasBusy" | "metrics">;
+
+interface Parts {
   readonly overlay: Overlay;
-  readonly clock: Clock;
-  /** etcd's `--backend-batch-interval`. */
-  readonly intervalMs: number;
-  /** Says, once per interval, whether the main thread has been busy lately. Without it, every interval ends with a flush. */
-  readonly wasBusy?: (() => boolean) | undefined;
-  /** Says whether a flush at this index would be followed by a Raft snapshot. Such a flush is not deferred. */
-  readonly isSnapshotDue: (index: number) => boolean;
-  /** The write buffer size that triggers an early flush. Applying pauses if the buffer gets this large during a flush. */
-  readonly layerBytesMax: number;
-  /** Returns the state after the last fully applied entry. */
-  readonly appliedState: () => AppliedState;
-  /** Returns the index of the last entry that is at least partly applied, which may be the applied index + 1. */
-  readonly lastStartedIndex: () => number;
-  /** Calls back when the WAL has synced all entries up to `index`, and a commit index that covers them. */
-  readonly whenSynced: (index: number, done: () => void) => void;
-  /** Called when a flush is durable. */
-  readonly onFlushed: (state: AppliedState) => void;
-  /** Called before the write buffer is sealed, so the flush includes what this callback writes. */
-  readonly beforeSeal?: () => void;
-  readonly observeSeconds?: (seconds: number) => void;
+  readonly store: Store;
+  readonly applied: AppliedPosition;
+  readonly raft: Pick<RaftNode, "whenSynced">;
+  readonly snapshotter: Pick<Snapshotter, "isDue" | "onFlushed">;
+  readonly loop: Pick<Loop, "apply">;
 }
 
 /**
@@ -44,7 +35,9 @@ const deferrals = {
 } as const;
 
 export class Flusher {
-  readonly #options: FlusherOptions;
+  readonly #options: Options;
+  readonly #parts: Parts;
+  /** The applied index that the store holds durably. */
   #durableIndex: number;
   #flushedState: AppliedState | undefined;
   #isIdle = true;
@@ -55,40 +48,36 @@ export class Flusher {
   #indexAtLastInterval = 0;
   #idleCallbacks: (() => void)[] = [];
 
-  constructor(options: FlusherOptions, durableIndex: number) {
+  constructor(options: Options, parts: Parts) {
     this.#options = options;
-    this.#durableIndex = durableIndex;
+    this.#parts = parts;
+    this.#durableIndex = parts.applied.index;
   }
 
   start(): void {
     if (this.#isStopped) return;
-    this.#timer = this.#options.clock.after(this.#options.intervalMs, () => {
+    this.#timer = this.#options.clock.after(this.#options.flushIntervalMs, () => {
       if (!this.#mayDefer()) this.flushIfIdle();
       this.start();
     });
   }
 
   #mayDefer(): boolean {
-    const { overlay, wasBusy, isSnapshotDue, lastStartedIndex } = this.#options;
-    if (wasBusy === undefined) return false;
-    const [isBusy, index] = [wasBusy(), lastStartedIndex()];
+    const { overlay, snapshotter, applied } = this.#parts;
+    if (!this.#options.defersFlushes) return false;
+    const [isBusy, index] = [this.#options.wasBusy(), applied.startedIndex];
     // When writes end, the store's size and the commit index must reach the disk soon.
     const hasNewEntries = index > this.#indexAtLastInterval;
     this.#indexAtLastInterval = index;
     const limits = isBusy ? deferrals.busy : deferrals.light;
     return (
       (isBusy || hasNewEntries) &&
-      !isSnapshotDue(index) &&
+      !snapshotter.isDue(index) &&
       ++this.#intervalsSinceFlush < limits.intervals &&
       overlay.activeCount("index") < limits.writes &&
       overlay.activeCount("key") < limits.records &&
       overlay.activeBytes < limits.bytes
     );
-  }
-
-  /** The applied index that the store holds durably. */
-  get durableIndex(): number {
-    return this.#durableIndex;
   }
 
   /** The applied state that the last flush wrote. Undefined before the first flush, or if it wrote part of an entry. */
@@ -98,13 +87,12 @@ export class Flusher {
 
   /** True while the write buffer is full and a flush is pending. No entry may be applied until that flush finishes. */
   get isFull(): boolean {
-    const { overlay, layerBytesMax } = this.#options;
-    return !this.#isIdle && overlay.activeBytes >= layerBytesMax;
+    return !this.#isIdle && this.#parts.overlay.activeBytes >= this.#options.flushBytesMax;
   }
 
-  /** Called after entries were applied. */
+  /** Called after every entry, and after every slice of a long one. */
   onApplied(): void {
-    if (this.#options.overlay.activeBytes >= this.#options.layerBytesMax) this.flushIfIdle();
+    if (this.#parts.overlay.activeBytes >= this.#options.flushBytesMax) this.flushIfIdle();
   }
 
   /**
@@ -117,9 +105,9 @@ export class Flusher {
       return;
     }
     // While flushing is suspended, the unflushed changes are about to be replaced by a snapshot.
-    const { overlay, appliedState } = this.#options;
+    const { overlay, applied } = this.#parts;
     const isFlushed =
-      appliedState().index <= this.#durableIndex && overlay.activeBytes === 0 && !overlay.hasMoreToMerge;
+      applied.index <= this.#durableIndex && overlay.activeBytes === 0 && !overlay.hasMoreToMerge;
     if (this.#isSuspended || isFlushed) {
       done();
       return;
@@ -155,24 +143,26 @@ export class Flusher {
   /** Starts a flush, unless one is in progress or there is nothing to write. */
   flushIfIdle(): void {
     if (!this.#isIdle || this.#isStopped || this.#isSuspended) return;
-    const { overlay, clock } = this.#options;
-    const state = this.#options.appliedState();
-    if (state.index <= this.#durableIndex && overlay.activeBytes === 0 && !overlay.hasPostponed) return;
+    const { clock, metrics } = this.#options;
+    const { overlay, store, applied, raft, snapshotter, loop } = this.#parts;
+    if (applied.index <= this.#durableIndex && overlay.activeBytes === 0 && !overlay.hasPostponed) return;
+    const state = applied.state();
     this.#isIdle = false;
     this.#intervalsSinceFlush = 0;
     writeDurableState(overlay, state);
-    this.#options.beforeSeal?.();
+    store.beforeFlush();
     overlay.seal();
-    const lastStartedIndex = this.#options.lastStartedIndex();
-    this.#options.whenSynced(lastStartedIndex, () => {
+    const { startedIndex } = applied;
+    raft.whenSynced(startedIndex, () => {
       const startedMs = clock.nowMs();
       overlay.flush(() => {
         assert(state.index >= this.#durableIndex, "a flush never goes back", { index: state.index });
-        this.#options.observeSeconds?.((clock.nowMs() - startedMs) / 1000);
+        metrics.backendCommitSeconds.observe((clock.nowMs() - startedMs) / 1000);
         this.#durableIndex = state.index;
-        this.#flushedState = lastStartedIndex === state.index ? state : undefined;
+        this.#flushedState = startedIndex === state.index ? state : undefined;
         this.#isIdle = true;
-        this.#options.onFlushed(state);
+        snapshotter.onFlushed(state);
+        loop.apply();
         const waiting = this.#idleCallbacks;
         this.#idleCallbacks = [];
         for (const done of waiting) done();

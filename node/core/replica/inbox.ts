@@ -1,27 +1,39 @@
-// Passes messages from other members to Raft, or rejects them. Without peer certificates, anyone can send a message in
-// a member's name. So a heartbeat that shows that this member lost acknowledged entries is fatal (DATA_LOST) only when
-// the sender is verified, as on a stream that this member opened to its leader.
+// Passes the messages of other members, and the network's reports about them, to Raft while the member runs. Without peer
+// certificates, anyone can send a message in a member's name. So a heartbeat that shows that this member lost acknowledged
+// entries is fatal (DATA_LOST) only when the sender is verified, as on a stream that this member opened to its leader.
 
+import type { StoreGeneration } from "../../lib/backend.ts";
 import { FatalError } from "../../lib/fatal.ts";
-import { hexId } from "../../lib/ids.ts";
-import type { Logger } from "../../lib/log.ts";
+import { hexId, type NodeId } from "../../lib/ids.ts";
 import type { Message } from "../../wire/raft.ts";
-import type { RawNode } from "../raft/raw-node.ts";
+import { type FailoverParts, failOverFrom } from "./leader/fast-failover.ts";
+import type { MemberReports } from "./leader/member-reports.ts";
+import type { ReplicaOptions } from "./options.ts";
 import { checkProposal } from "./proposals/proposal-check.ts";
+import { SnapshotReports } from "./snapshot/snapshot-reports.ts";
+import type { SnapshotInstaller } from "./snapshot/store-installation.ts";
 
-export interface InboxOptions {
-  readonly rawNode: RawNode;
-  readonly logger: Logger;
-  readonly isRunning: () => boolean;
-  /** Called after a message was stepped, because Raft may now have a Ready. */
-  readonly onStepped: (message: Message) => void;
+interface Parts extends FailoverParts {
+  readonly reports: MemberReports;
+  readonly installer: SnapshotInstaller;
 }
 
 export class Inbox {
-  readonly #options: InboxOptions;
+  readonly #options: ReplicaOptions;
+  readonly #parts: Parts;
+  readonly #snapshots: SnapshotReports;
 
-  constructor(options: InboxOptions) {
+  constructor(options: ReplicaOptions, parts: Parts) {
     this.#options = options;
+    this.#parts = parts;
+    this.#snapshots = new SnapshotReports({
+      clock: options.clock,
+      report(peer, ok, index) {
+        if (!parts.loop.isRunning) return;
+        parts.raft.rawNode.reportSnapshot(peer, ok, index);
+        parts.loop.driveSoon();
+      },
+    });
   }
 
   /**
@@ -30,7 +42,7 @@ export class Inbox {
    */
   receive(message: Message): void {
     if (!this.#stepOrReject(message) || message.type !== "MsgHeartbeat") return;
-    const last = this.#options.rawNode.lastIndex();
+    const last = this.#parts.raft.rawNode.lastIndex();
     const text = `this member acknowledged entries up to ${message.commit} or beyond, and its log ends at ${last}: its data are of an older state`;
     throw new FatalError("DATA_LOST", text, { index: last });
   }
@@ -40,27 +52,57 @@ export class Inbox {
    * member could apply. A message about entries beyond the log is rejected too, but is not fatal here.
    */
   receiveUnverified(message: Message): void {
-    const { rawNode, logger } = this.#options;
+    const { rawNode } = this.#parts.raft;
     const { type, from, entries } = message;
     const problem = type === "MsgProp" ? checkProposal(entries, rawNode.lastIndex() + 1) : undefined;
     if (problem === undefined) this.#stepOrReject(message);
-    else logger.warn("rejected a proposal", { from: hexId(from), error: problem });
+    else this.#options.logger.warn("rejected a proposal", { from: hexId(from), error: problem });
+  }
+
+  /** Handles a MsgSnap and the store built from it, which is installed if it is newer than this member's state. */
+  receiveSnapshot(message: Message, generation: StoreGeneration): void {
+    this.#parts.installer.receive(message, generation);
+  }
+
+  /** Reports to Raft that messages to this peer were lost. */
+  reportUnreachable(id: NodeId): void {
+    if (!this.#parts.loop.isRunning) return;
+    this.#parts.raft.rawNode.reportUnreachable(id);
+    this.#parts.loop.driveSoon();
+  }
+
+  /** Reports that the process of peer `id` has exited: its address refuses connections. */
+  reportGone(id: NodeId): void {
+    if (this.#parts.loop.isRunning) failOverFrom(id, this.#options, this.#parts);
+  }
+
+  /** Reports whether a snapshot (MsgSnap) was delivered to this peer. `index` is the sent snapshot's applied index. */
+  reportSnapshot(id: NodeId, ok: boolean, index?: number): void {
+    if (!this.#parts.loop.isRunning) return;
+    if (ok) this.#snapshots.succeeded(id, index);
+    else this.#snapshots.failed(id);
+  }
+
+  /** Called when this member stops being the leader. Pending snapshot reports no longer matter to Raft. */
+  onDemoted(): void {
+    this.#snapshots.clear();
   }
 
   /** Steps a message. Returns true if Raft rejected it because it refers to entries beyond the log. */
   #stepOrReject(message: Message): boolean {
-    const { rawNode, logger, isRunning, onStepped } = this.#options;
-    if (!isRunning() || message.type === "MsgSnap") return false;
-    const outcome = rawNode.step(message);
-    onStepped(message);
+    const { raft, reports, loop } = this.#parts;
+    if (!loop.isRunning || message.type === "MsgSnap") return false;
+    const outcome = raft.rawNode.step(message);
+    reports.onReceived(message);
+    loop.driveSoon();
     if (outcome !== "beyondLog") return false;
     const { type, from, term, commit, index } = message;
-    logger.warn("rejected a Raft message about entries beyond the log", {
+    this.#options.logger.warn("rejected a Raft message about entries beyond the log", {
       "message-type": type,
       from: hexId(from),
       term,
       [type === "MsgHeartbeat" ? "commit" : "index"]: type === "MsgHeartbeat" ? commit : index,
-      "last-index": rawNode.lastIndex(),
+      "last-index": raft.rawNode.lastIndex(),
     });
     return true;
   }

@@ -31,12 +31,12 @@ export function createStateMachines(
   options: ReplicaOptions,
   onSyncWanted: () => void,
 ): StateMachines {
-  const { turnRecordsMax, passRecordsMax, leaseCheckpointIntervalMs: checkpointIntervalMs } = options;
+  const { turnRecordsMax, passRecordsMax } = options;
   checkStoreVersion(backend);
   const members = new Members(backend);
   const lessor = new Lessor(backend, {
     minTtlSeconds: minLeaseTtlSeconds(options),
-    ...(checkpointIntervalMs === undefined ? {} : { checkpointIntervalMs }),
+    checkpointIntervalMs: options.leaseCheckpointIntervalMs,
   });
   const usage = new RecentUsage(options.clock.nowMs());
   const hashesCompaction = (): boolean => options.engine.size().sizeInUseBytes <= hashedStoreBytesMax;
@@ -46,7 +46,7 @@ export function createStateMachines(
     {
       progressIntervalMs: options.progressNotifyIntervalMs,
       fragmentBytesMax: options.requestBytesMax + grpcOverheadBytes,
-      ...(turnRecordsMax === undefined ? {} : { roundEventsMax: 2 * turnRecordsMax }),
+      roundEventsMax: 2 * turnRecordsMax,
     },
   );
   const applier = new Applier({
@@ -57,7 +57,7 @@ export function createStateMachines(
     backend,
     nowMs: () => options.clock.nowMs(),
     metrics: options.metrics,
-    ...(turnRecordsMax === undefined ? {} : { turnRecordsMax }),
+    turnRecordsMax,
     responseBytesMax: options.responseBytesMax,
     tokens: options.tokens,
   });

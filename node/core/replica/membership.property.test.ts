@@ -9,6 +9,7 @@ import { emptyBytes, utf8 } from "../../lib/bytes.ts";
 import { type NodeId, nodeId, noNode } from "../../lib/ids.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { isFull } from "../../lib/testing/mode.ts";
+import { localReplica } from "../../member/testing/local-replica.ts";
 import { MemoryEngine, type MemoryImage } from "../../storage/testing/memory-engine.ts";
 import type { ConfState, Entry } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
@@ -17,8 +18,7 @@ import type { Member } from "../membership/member.ts";
 import { Members } from "../membership/members.ts";
 import { Overlay } from "../mvcc/overlay/overlay.ts";
 import type { LogContents, LogSnapshot, LogStore } from "./log-store.ts";
-import { Replica } from "./replica.ts";
-import { quietOptions } from "./testing/options.ts";
+import type { Replica } from "./replica.ts";
 import { TurnClock } from "./testing/turn-clock.ts";
 
 const seedCount = isFull ? 60 : 15;
@@ -120,9 +120,7 @@ interface Peers {
 }
 
 function start(contents: LogContents, engine: MemoryEngine, peers: Peers, clock: TurnClock): Replica {
-  const replica = new Replica({
-    ...quietOptions(),
-    nodeId: self,
+  const replica = localReplica({
     contents,
     log: instantLog,
     engine,
@@ -133,7 +131,6 @@ function start(contents: LogContents, engine: MemoryEngine, peers: Peers, clock:
       removePeer: (id) => peers.urls.delete(id),
       activeSinceMs: () => undefined,
     },
-    onRemoved: () => assert.fail("this member is never removed"),
     learnersMax,
     clock,
   });

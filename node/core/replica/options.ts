@@ -1,4 +1,4 @@
-// Declares the I/O interfaces and settings of a replica, which is a member's deterministic core.
+// Declares what a replica is given: who it is, its ports to the outside, and its settings.
 
 import type { Engine } from "../../lib/backend.ts";
 import type { Clock } from "../../lib/clock.ts";
@@ -10,7 +10,6 @@ import { type DataVersion, highestDataVersion } from "../../lib/version.ts";
 import type { Entry, EntryType, Message } from "../../wire/raft.ts";
 import type { SimpleTokens } from "../auth/simple-tokens.ts";
 import type { PostponingOptions } from "../mvcc/index/postponed-index.ts";
-import type { AutoCompaction } from "./leader/auto-compactor.ts";
 import type { LogContents, LogStore } from "./log-store.ts";
 
 /** The replica's interface to its peers. No method blocks, and any message may get lost. */
@@ -38,97 +37,141 @@ export interface FailpointHooks {
   readonly beforeCompactionSlice: () => void;
 }
 
-export interface ReplicaOptions {
+/** Who the member is, and what its WAL held at the start. */
+export interface ReplicaIdentity {
   readonly nodeId: NodeId;
-  readonly contents: LogContents;
-  /** The initial entries of a cluster that is bootstrapped by this start; empty on a restart. */
-  readonly bootstrap: readonly Entry[];
   /** The name and client URLs that the member publishes to the cluster after it has started. */
   readonly name: string;
   readonly clientUrls: readonly string[];
+  readonly contents: LogContents;
+  /** The initial entries of a cluster that is bootstrapped by this start; empty on a restart. */
+  readonly bootstrap: readonly Entry[];
+}
+
+/** Everything that is not deterministic. A real member and the simulator differ only in these. */
+export interface ReplicaPorts {
   readonly log: LogStore;
   readonly engine: Engine;
   readonly network: Network;
+  readonly clock: Clock;
+  /** Returns Unix time in milliseconds, for request IDs and for the apply times of point-in-time recovery. */
+  readonly wallMs: () => number;
+  /** Says whether the main thread has been busy lately. It is called once per flush interval. */
+  readonly wasBusy: () => boolean;
+  /** Returns this member's leader priority, which may change while it runs. */
+  readonly leaderPriority: () => number;
   /** Called after this member has applied its own removal from the cluster and responded to the removal request. */
   readonly onRemoved: () => void;
-  /** The maximum number of learners (`--max-learners`). */
-  readonly learnersMax: number;
-  readonly clock: Clock;
-  /** The wall-clock time of the start in milliseconds. It is only used to generate request IDs. */
-  readonly startMs: number;
-  /** Returns Unix time in milliseconds. Without it, apply times for point-in-time recovery are not recorded. */
-  readonly wallMs?: () => number;
   readonly random: Random;
   readonly logger: Logger;
+  readonly metrics: Metrics;
+  /** The simple tokens of authenticated users; undefined when another token type is configured. */
+  readonly tokens: SimpleTokens | undefined;
+  readonly failpoints: FailpointHooks | undefined;
+}
+
+/** The constants of one run. `replicaSettings` in member/replica-settings.ts derives them from the flags and the memory. */
+export interface ReplicaSettings {
   readonly heartbeatIntervalMs: number;
   readonly electionTicks: number;
   /** Whether to fast-forward the first election (`--initial-election-tick-advance`). */
   readonly advancesFirstElection: boolean;
   readonly preVote: boolean;
+  /** The maximum number of learners (`--max-learners`). */
+  readonly learnersMax: number;
+  /** `--compatible-version`: the member advertises this version even while its data has a lower version. */
+  readonly wantedDataVersion: DataVersion;
+
   readonly snapshotCount: number;
   readonly snapshotCatchupEntries: number;
-  /** Byte limits on the Raft log in memory; see SnapshotterOptions. Without them, only the entry count is bounded. */
-  readonly catchupBytesMax?: number;
-  readonly pinnedBytesMax?: number;
+  /**
+   * The maximum size of the Raft entries retained for slow followers. Memory use can reach twice this size before the
+   * next snapshot. A follower that needs older entries gets a snapshot.
+   */
+  readonly catchupBytesMax: number;
+  /**
+   * The maximum size of the retained entries while a snapshot is being sent. Above it the oldest entries are dropped
+   * anyway, and the follower that needs them is sent another snapshot.
+   */
+  readonly pinnedBytesMax: number;
+
+  /** etcd's `--backend-batch-interval`. */
   readonly flushIntervalMs: number;
-  /** See FlusherOptions. */
-  readonly wasBusy?: (() => boolean) | undefined;
-  /** The write buffer is flushed when it reaches this size, even before the flush interval has passed. */
+  /** Whether a flush of few changes waits for more intervals. It does not if the user has set the interval. */
+  readonly defersFlushes: boolean;
+  /** The write buffer size that triggers an early flush. Applying pauses if the buffer gets this large during a flush. */
   readonly flushBytesMax: number;
-  /** Lets flushes store scattered key index updates as sequential batches, to be merged later. Disabled by default. */
-  readonly postponing?: PostponingOptions;
-  /** The most records that one pass of a compaction covers. Unlimited by default. */
-  readonly passRecordsMax?: number;
-  /** The most records that applying may touch per event loop iteration. The default is a few milliseconds of work. */
-  readonly turnRecordsMax?: number;
-  /** The memory limit for one entry's response. Unlimited by default. */
-  readonly responseBytesMax?: number;
+  /** When flushes store scattered key index updates as sequential batches, to be merged later. */
+  readonly postponing: PostponingOptions;
+
   readonly requestBytesMax: number;
-  readonly compactionBatchRecords: number;
-  /** The pause between compaction batches (`--compaction-sleep-interval`). By default, it follows from the budget. */
-  readonly compactionPauseMs: number | undefined;
-  readonly progressNotifyIntervalMs: number;
-  /** `--compatible-version`: the member advertises this version even while its data has a lower version. */
-  readonly wantedDataVersion?: DataVersion | undefined;
-  /** The feature gate PriorityRequest: lease revocations are accepted at twice the usual apply lag. */
-  readonly prioritizesRevocations?: boolean;
-  readonly hasLeaseCheckpoints: boolean;
-  /** The interval between two checkpoints of a lease; 5 minutes by default. */
-  readonly leaseCheckpointIntervalMs?: number;
-  /** Undefined disables automatic compaction. */
-  readonly autoCompaction: AutoCompaction | undefined;
-  /** The backend quota. Without it, the history of a prefix is not limited, and `compactsNearQuota` has no effect. */
-  readonly quotaBytes?: number | undefined;
-  /** `--compact-near-quota`. */
-  readonly compactsNearQuota?: boolean;
-  /** Returns this member's leader priority, which is 0 by default. */
-  readonly leaderPriority?: () => number;
+  /** The memory limit for one entry's response. */
+  readonly responseBytesMax: number;
+  /** The most records that applying may touch per event loop iteration. */
+  readonly turnRecordsMax: number;
   /** A warning is logged when applying one entry takes longer than this. */
   readonly slowApplyMs: number;
-  readonly metrics: Metrics;
-  /** The simple tokens of authenticated users; undefined when another token type is configured. */
-  readonly tokens?: SimpleTokens | undefined;
-  readonly failpoints?: FailpointHooks | undefined;
+  readonly progressNotifyIntervalMs: number;
+
+  /** The feature gate PriorityRequest: lease revocations are accepted at twice the usual apply lag. */
+  readonly prioritizesRevocations: boolean;
+  readonly hasLeaseCheckpoints: boolean;
+  /** The interval between two checkpoints of a lease. */
+  readonly leaseCheckpointIntervalMs: number;
+
+  /** The backend quota; infinity if there is none. */
+  readonly quotaBytes: number;
+  /** `--compact-near-quota`. It has no effect without a quota. */
+  readonly compactsNearQuota: boolean;
+  /** Undefined disables automatic compaction. */
+  readonly autoCompaction: AutoCompaction | undefined;
+  readonly compactionBatchRecords: number;
+  /** The pause between compaction batches (`--compaction-sleep-interval`). Undefined leaves it to the compaction's pace. */
+  readonly compactionPauseMs: number | undefined;
+  /** The most records that one pass of a compaction covers. */
+  readonly passRecordsMax: number;
 }
+
+export type AutoCompaction =
+  /** Keeps the history of the last `retentionMs`. */
+  | { readonly mode: "periodic"; readonly retentionMs: number }
+  /** Keeps the last `retentionRevisions` revisions. */
+  | { readonly mode: "revision"; readonly retentionRevisions: number };
+
+export type ReplicaOptions = ReplicaIdentity & ReplicaPorts & ReplicaSettings;
+
+/** The only calls from a part back to the main loop (loop.ts). */
+export interface Loop {
+  /** False before the start, and once a stop has begun. */
+  readonly isRunning: boolean;
+  /** Proposes the queued requests, and handles Raft's Ready until there is no work left. */
+  drive(): void;
+  /** Drives Raft at the end of this event loop iteration, so that all input of the iteration is handled as one batch. */
+  driveSoon(): void;
+  /** Applies one slice of the committed entries. The rest follows in later event loop iterations. */
+  apply(): void;
+}
+
+type Timing = Pick<ReplicaSettings, "electionTicks" | "heartbeatIntervalMs">;
 
 /** Returns the highest cluster version that this member supports. The cluster uses the lowest among its members. */
 export function offeredDataVersion(
-  { wantedDataVersion }: ReplicaOptions,
+  { wantedDataVersion }: ReplicaSettings,
   dataVersion: DataVersion,
 ): DataVersion {
   return wantedDataVersion === highestDataVersion ? wantedDataVersion : dataVersion;
 }
 
-export function electionTimeoutMs({ electionTicks, heartbeatIntervalMs }: ReplicaOptions): number {
+export function electionTimeoutMs({ electionTicks, heartbeatIntervalMs }: Timing): number {
   return electionTicks * heartbeatIntervalMs;
 }
 
 /** Returns how long a request may take before it fails with a timeout, as in etcd. */
-export function requestTimeoutMs(options: ReplicaOptions): number {
-  return 5000 + 2 * electionTimeoutMs(options);
+export function requestTimeoutMs(timing: Timing): number {
+  return 5000 + 2 * electionTimeoutMs(timing);
 }
 
 /** A lease must outlive an election, so the minimum TTL is 1.5 election timeouts, rounded up to whole seconds. */
-export function minLeaseTtlSeconds(options: ReplicaOptions): number {
-  return Math.ceil((3 * electionTimeoutMs(options)) / 2000);
+export function minLeaseTtlSeconds(timing: Timing): number {
+  return Math.ceil((3 * electionTimeoutMs(timing)) / 2000);
 }

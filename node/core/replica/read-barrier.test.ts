@@ -1,35 +1,45 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ReadBarrier, type ReadOutcome } from "./read-barrier.ts";
+import { nodeId } from "../../lib/ids.ts";
+import { silentLogger } from "../../lib/log.ts";
+import { silentMetrics } from "../../lib/silent-metrics.ts";
+import { RequestIds } from "./proposals/request-ids.ts";
+import { ReadBarrier, type ReadOutcome, waitingReadsMax } from "./read-barrier.ts";
+import { TurnClock } from "./testing/turn-clock.ts";
 
-function setup(appliedIndex = 10, countMax = 100) {
+function setup() {
   const reported: string[] = [];
   const rounds: Uint8Array[] = [];
   const outcomes: ReadOutcome[] = [];
   let nowMs = 0;
-  let id = 0n;
+  const clock = Object.assign(new TurnClock(), { nowMs: () => nowMs });
+  const warn = (message: string, fields = {}) =>
+    reported.push(`${message.slice(0, 21)} ${Object.values(fields)[0]}`);
   const barrier = new ReadBarrier(
     {
-      nextId: () => ++id,
-      startRound: (context) => rounds.push(context),
-      nowMs: () => nowMs,
-      timeoutMs: 7000,
-      retryMs: 500,
-      countMax,
-      reports: {
-        onRetry: (sent) => reported.push(`retry of ${sent}`),
-        onTimeout: () => reported.push("timeout"),
-        onLeaderChanged: () => reported.push("leader changed"),
-        onLateResponse: (received) => reported.push(`late response to ${received}`),
-      },
+      clock,
+      logger: { ...silentLogger, warn },
+      metrics: { ...silentMetrics, readIndexesFailed: { increment: () => reported.push("leader changed") } },
+      heartbeatIntervalMs: 100,
+      electionTicks: 10,
     },
-    appliedIndex,
+    {
+      raft: { rawNode: { readIndex: (context) => void rounds.push(context) } },
+      applied: { index: 10 },
+      requestIds: new RequestIds(nodeId(0n), 0),
+      loop: { isRunning: true, drive() {}, driveSoon() {}, apply() {} },
+    },
   );
   return {
     barrier,
     rounds,
     outcomes,
     reported,
+    /** Ends the event loop iteration, as the replica's loop does. */
+    begin: () => {
+      barrier.beginSoon();
+      clock.endTurn();
+    },
     add: () => barrier.add((outcome) => outcomes.push(outcome)),
     advance: (ms: number) => {
       nowMs += ms;
@@ -40,10 +50,10 @@ function setup(appliedIndex = 10, countMax = 100) {
 }
 
 test("reads that arrive before a ReadIndex round starts share that round", () => {
-  const { barrier, rounds, outcomes, add, round } = setup();
+  const { barrier, begin, rounds, outcomes, add, round } = setup();
   add();
   add();
-  barrier.begin();
+  begin();
   assert.equal(rounds.length, 1);
   barrier.onReadState(round(0), 10);
   assert.deepEqual(outcomes, [{ ok: true }, { ok: true }]);
@@ -51,22 +61,22 @@ test("reads that arrive before a ReadIndex round starts share that round", () =>
 });
 
 test("a read that arrives during a round waits for the next one", () => {
-  const { barrier, rounds, outcomes, add, round } = setup();
+  const { barrier, begin, rounds, outcomes, add, round } = setup();
   add();
-  barrier.begin();
+  begin();
   add();
-  assert.equal(barrier.wantsRound, false);
+  begin();
+  assert.equal(rounds.length, 1);
   barrier.onReadState(round(0), 10);
   assert.equal(outcomes.length, 1);
-  assert.equal(barrier.wantsRound, true);
-  barrier.begin();
+  begin();
   assert.equal(rounds.length, 2);
 });
 
 test("a read is served only when its index is applied", () => {
-  const { barrier, outcomes, add, round } = setup();
+  const { barrier, begin, outcomes, add, round } = setup();
   add();
-  barrier.begin();
+  begin();
   barrier.onReadState(round(0), 12);
   barrier.onApplied(11);
   assert.deepEqual(outcomes, []);
@@ -76,9 +86,9 @@ test("a read is served only when its index is applied", () => {
 
 for (const attempt of [0, 1, 2]) {
   test(`every retry of a ReadIndex request has a new context, and the response to attempt ${attempt} ends the round`, () => {
-    const { barrier, rounds, outcomes, add, advance, round } = setup();
+    const { barrier, begin, rounds, outcomes, add, advance, round } = setup();
     add();
-    barrier.begin();
+    begin();
     advance(500);
     advance(500);
     assert.equal(new Set(rounds.map(String)).size, 3);
@@ -88,14 +98,14 @@ for (const attempt of [0, 1, 2]) {
 }
 
 test("a response to any attempt of an earlier round confirms no later read", () => {
-  const { barrier, outcomes, add, advance, round } = setup();
+  const { barrier, begin, outcomes, add, advance, round } = setup();
   add();
-  barrier.begin();
+  begin();
   advance(500);
   advance(500);
   add();
   barrier.onReadState(round(1), 10);
-  barrier.begin();
+  begin();
   for (const attempt of [0, 1, 2]) barrier.onReadState(round(attempt), 10);
   assert.equal(outcomes.length, 1);
   barrier.onReadState(round(3), 10);
@@ -103,9 +113,9 @@ test("a response to any attempt of an earlier round confirms no later read", () 
 });
 
 test("a leader change fails only the reads of the round in progress", () => {
-  const { barrier, outcomes, add, round } = setup();
+  const { barrier, begin, outcomes, add, round } = setup();
   add();
-  barrier.begin();
+  begin();
   add();
   barrier.onLeaderChanged();
   assert.deepEqual(outcomes, [{ ok: false, reason: "leaderChanged" }]);
@@ -114,9 +124,9 @@ test("a leader change fails only the reads of the round in progress", () => {
 });
 
 test("a read times out while it waits for a round or for its index to be applied", () => {
-  const { barrier, outcomes, add, advance, round } = setup();
+  const { barrier, begin, outcomes, add, advance, round } = setup();
   add();
-  barrier.begin();
+  begin();
   barrier.onReadState(round(0), 99);
   add();
   advance(6999);
@@ -129,29 +139,28 @@ test("a read times out while it waits for a round or for its index to be applied
 });
 
 test("a read is rejected with tooManyRequests when the limit of waiting reads is reached", () => {
-  const { outcomes, add } = setup(10, 1);
-  add();
-  add();
+  const { outcomes, add } = setup();
+  for (let i = 0; i <= waitingReadsMax; i++) add();
   assert.deepEqual(outcomes, [{ ok: false, reason: "tooManyRequests" }]);
 });
 
 test("a slow or failed ReadIndex round is reported once, however many reads wait for it", () => {
-  const { barrier, reported, add, advance, round } = setup();
+  const { barrier, begin, reported, add, advance, round } = setup();
   add();
   add();
-  barrier.begin();
+  begin();
   advance(500);
-  assert.deepEqual(reported.splice(0), ["retry of 1"]);
+  assert.deepEqual(reported.splice(0), ["waiting for ReadIndex 1"]);
   barrier.onReadState(round(1), 10);
   assert.deepEqual(reported, []);
   barrier.onReadState(round(0), 10);
-  assert.deepEqual(reported.splice(0), ["late response to 1"]);
+  assert.deepEqual(reported.splice(0), ["ignored out-of-date r 1"]);
   add();
-  barrier.begin();
+  begin();
   advance(7000);
-  assert.deepEqual(reported.splice(0), ["timeout"]);
+  assert.deepEqual(reported.splice(0), ["timed out waiting for 7s"]);
   add();
-  barrier.begin();
+  begin();
   barrier.onLeaderChanged();
   assert.deepEqual(reported, ["leader changed"]);
 });

@@ -5,7 +5,10 @@
 // its reads arrived before the first attempt. Otherwise no read would finish while responses are slower than retries.
 
 import { assert } from "../../lib/assert.ts";
-import type { ReadReports } from "./read-reports.ts";
+import { formatDuration } from "../../lib/text/duration.ts";
+import type { RawNode } from "../raft/raw-node.ts";
+import { type Loop, type ReplicaOptions, requestTimeoutMs } from "./options.ts";
+import type { RequestIds } from "./proposals/request-ids.ts";
 
 export type ReadOutcome =
   | { readonly ok: true }
@@ -18,23 +21,24 @@ interface Read {
   readonly done: ReadDone;
 }
 
-export interface ReadBarrierOptions {
-  /** Returns an ID that this member has never used, not even before a restart. */
-  readonly nextId: () => bigint;
-  /** Starts a ReadIndex round with this context. The response arrives through `onReadState`, or never. */
-  readonly startRound: (context: Uint8Array) => void;
-  readonly nowMs: () => number;
-  readonly timeoutMs: number;
-  /** How long a ReadIndex round waits for its response before it is retried with a new context. */
-  readonly retryMs: number;
-  readonly countMax: number;
-  readonly reports: ReadReports;
+type Options = Pick<ReplicaOptions, "clock" | "logger" | "metrics" | "electionTicks" | "heartbeatIntervalMs">;
+
+interface Parts {
+  readonly raft: { readonly rawNode: Pick<RawNode, "readIndex"> };
+  readonly applied: { readonly index: number };
+  readonly requestIds: RequestIds;
+  readonly loop: Loop;
 }
 
+/** How long a ReadIndex round waits for its response before it is retried with a new context. */
+const retryMs = 500;
+/** The maximum number of waiting reads. It is far above the number of concurrent requests on a busy member. */
+export const waitingReadsMax = 100_000;
 const okOutcome: ReadOutcome = { ok: true };
 
 export class ReadBarrier {
-  readonly #options: ReadBarrierOptions;
+  readonly #options: Options;
+  readonly #parts: Parts;
   #appliedIndex: number;
   #waiting: Read[] = [];
   #roundReads: Read[] = [];
@@ -44,40 +48,51 @@ export class ReadBarrier {
   /** Confirmed rounds whose read index is not applied yet, in index order. */
   #confirmed: { readonly index: number; readonly reads: Read[] }[] = [];
   #count = 0;
+  #isRoundScheduled = false;
 
-  constructor(options: ReadBarrierOptions, appliedIndex: number) {
+  constructor(options: Options, parts: Parts) {
     this.#options = options;
-    this.#appliedIndex = appliedIndex;
+    this.#parts = parts;
+    this.#appliedIndex = parts.applied.index;
   }
 
   get count(): number {
     return this.#count;
   }
 
-  /** True when reads wait for a round to start. The driver then calls `begin` soon, so that more reads can join. */
-  get wantsRound(): boolean {
-    return this.#waiting.length > 0 && this.#attemptIds.length === 0;
-  }
-
+  /** See `Replica.readBarrier`. */
   add(done: ReadDone): void {
-    if (this.#count >= this.#options.countMax) {
-      done({ ok: false, reason: "tooManyRequests" });
-      return;
+    if (!this.#parts.loop.isRunning) done({ ok: false, reason: "stopped" });
+    else if (this.#count >= waitingReadsMax) done({ ok: false, reason: "tooManyRequests" });
+    else {
+      this.#count++;
+      this.#waiting.push({ deadlineMs: this.#options.clock.nowMs() + requestTimeoutMs(this.#options), done });
+      this.beginSoon();
     }
-    this.#count++;
-    this.#waiting.push({ deadlineMs: this.#options.nowMs() + this.#options.timeoutMs, done });
   }
 
-  begin(): void {
-    if (!this.wantsRound) return;
+  /** Starts one round for all reads of this event loop iteration, unless a round is in progress. */
+  beginSoon(): void {
+    if (this.#isRoundScheduled || this.#waiting.length === 0 || this.#attemptIds.length > 0) return;
+    this.#isRoundScheduled = true;
+    this.#options.clock.defer(this.#begin);
+  }
+
+  readonly #begin = (): void => {
+    this.#isRoundScheduled = false;
+    if (this.#waiting.length === 0) return;
     this.#roundReads = this.#waiting;
     this.#waiting = [];
     this.#startRound();
-  }
+  };
 
   onReadState(context: Uint8Array, index: number): void {
     if (!this.#attemptIds.includes(idOf(context))) {
-      this.#options.reports.onLateResponse(idOf(context));
+      this.#options.metrics.slowReadIndexes.increment();
+      this.#options.logger.warn(
+        "ignored out-of-date read index response; local node read indexes queueing up and waiting to be in sync with leader",
+        { "received-request-id": String(idOf(context)) },
+      );
       return;
     }
     this.#attemptIds = [];
@@ -103,7 +118,7 @@ export class ReadBarrier {
 
   /** Fails the reads of the current round, because a former leader's response cannot be trusted. Clients may retry. */
   onLeaderChanged(): void {
-    if (this.#roundReads.length > 0) this.#options.reports.onLeaderChanged();
+    if (this.#roundReads.length > 0) this.#options.metrics.readIndexesFailed.increment();
     this.#attemptIds = [];
     const reads = this.#roundReads;
     this.#roundReads = [];
@@ -112,7 +127,8 @@ export class ReadBarrier {
 
   /** Called on every Raft tick: retries a lost round, and fails reads that have timed out. */
   onTick(): void {
-    const nowMs = this.#options.nowMs();
+    const { clock, logger, metrics } = this.#options;
+    const nowMs = clock.nowMs();
     const timeout: ReadOutcome = { ok: false, reason: "timeout" };
     this.#roundReads = this.#expire(this.#roundReads, nowMs, timeout);
     this.#waiting = this.#expire(this.#waiting, nowMs, timeout);
@@ -123,9 +139,15 @@ export class ReadBarrier {
     if (lastId === undefined) return;
     if (this.#roundReads.length === 0) {
       this.#attemptIds = [];
-      this.#options.reports.onTimeout();
-    } else if (nowMs - this.#roundStartedMs >= this.#options.retryMs) {
-      this.#options.reports.onRetry(lastId);
+      metrics.slowReadIndexes.increment();
+      logger.warn("timed out waiting for read index response (local node might have slow network)", {
+        timeout: formatDuration(requestTimeoutMs(this.#options)),
+      });
+    } else if (nowMs - this.#roundStartedMs >= retryMs) {
+      logger.warn("waiting for ReadIndex response took too long, retrying", {
+        "sent-request-id": String(lastId),
+        "retry-timeout": formatDuration(retryMs),
+      });
       this.#startRound();
     }
   }
@@ -141,11 +163,13 @@ export class ReadBarrier {
 
   #startRound(): void {
     const context = new Uint8Array(8);
-    const id = this.#options.nextId();
+    const { requestIds, raft, loop } = this.#parts;
+    const id = requestIds.fullId(requestIds.next());
     new DataView(context.buffer).setBigUint64(0, id);
     this.#attemptIds.push(id);
-    this.#roundStartedMs = this.#options.nowMs();
-    this.#options.startRound(context);
+    this.#roundStartedMs = this.#options.clock.nowMs();
+    raft.rawNode.readIndex(context);
+    loop.driveSoon();
   }
 
   #expire(reads: Read[], nowMs: number, outcome: ReadOutcome): Read[] {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { AutoCompaction } from "./leader/auto-compactor.ts";
+import type { AutoCompaction } from "./options.ts";
 import { ManualWal, startSoleLeader } from "./testing/manual-wal.ts";
 import { TurnClock } from "./testing/turn-clock.ts";
 

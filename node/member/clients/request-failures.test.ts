@@ -32,14 +32,14 @@ test("the member exits when a handler finds store corruption", () => {
 
 test("the member exits on a bug in Raft, even if a handler's proposal triggers it", async (t) => {
   const simpleTokens = new SimpleTokens({ ttlMs: 60_000, nowMs: () => 0 });
-  const { api } = await startOneMember({ tokens: noTokens, simpleTokens, usesCertificates: false });
-  t.after(() => new Promise<void>((resolve) => api.replica.stop(resolve)));
+  const { api, stop } = await startOneMember({ tokens: noTokens, simpleTokens, usesCertificates: false });
+  t.after(stop);
   const bug = t.mock.method(RawNode.prototype, "proposeAll", () => {
     throw new TypeError("a bug");
   });
   // This many proposals in one event loop iteration are passed to Raft synchronously.
   const proposeMany = (): void => {
-    for (let i = 0; i < 1000; i++) api.replica.propose({ authStatus: {} }, () => {}, anonymous);
+    for (let i = 0; i < 1000; i++) api.replica.writes.propose({ authStatus: {} }, () => {}, anonymous);
   };
   assert.throws(proposeMany, (error) => effectsOf(error).join() === "exited");
   bug.mock.restore();

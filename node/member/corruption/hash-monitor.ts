@@ -175,7 +175,7 @@ export class HashMonitor {
   #raiseAlarm(memberID: NodeId): void {
     const { api, log } = this.#options;
     const alarm = { action: AlarmAction.ACTIVATE, memberID, alarm: AlarmType.CORRUPT };
-    api.replica.propose({ alarm }, (outcome) => {
+    api.replica.writes.propose({ alarm }, (outcome) => {
       if (!outcome.ok) log.warn("failed to raise the CORRUPT alarm", { error: outcome.rejection });
     });
   }

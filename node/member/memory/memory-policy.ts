@@ -17,6 +17,7 @@
 import type { Clock, Timer } from "../../lib/clock.ts";
 import { fullGcHeapBytesMax } from "../../lib/memory/garbage.ts";
 import { mebibyte } from "../../lib/memory-limit.ts";
+import { Period } from "../thread-load.ts";
 import type { ProcessMemory } from "./process-memory.ts";
 
 /** The memory limit below which the member caps unreferenced buffers itself, because V8's GCs may run too late. */
@@ -86,7 +87,7 @@ export class MemoryPolicy {
   constructor(clock: Clock, memory: ProcessMemory) {
     this.#clock = clock;
     this.#memory = memory;
-    const period = (): Period => new Period(clock, memory);
+    const period = (): Period => new Period(clock, () => memory.busyMs());
     this.#periods = { check: period(), growth: period(), pages: period(), trim: period(), shrink: period() };
     if (this.#hasLowLimit) memory.unmapLargeBuffers();
     // The worker thread of a snapshot or defragmentation needs 10 to 15 MiB, so garbage is collected first.
@@ -191,34 +192,5 @@ export class MemoryPolicy {
     memory.aggressiveGc();
     memory.returnFreedMemory();
     this.#lastShrink = { atMs: this.#clock.nowMs(), bufferBytes: memory.bufferBytes() };
-  }
-}
-
-/** Measures the elapsed time and the event loop utilization since a periodic memory task last ran. */
-class Period {
-  readonly #clock: Clock;
-  readonly #memory: ProcessMemory;
-  #startMs: number;
-  #startBusyMs: number;
-
-  constructor(clock: Clock, memory: ProcessMemory) {
-    this.#clock = clock;
-    this.#memory = memory;
-    this.#startMs = clock.nowMs();
-    this.#startBusyMs = memory.busyMs();
-  }
-
-  /** Says whether `ms` have elapsed, with a tolerance of 1 ms, because a timer may fire slightly early. */
-  hasElapsed(ms: number): boolean {
-    return this.#clock.nowMs() - this.#startMs > ms - 1;
-  }
-
-  /** Starts the next period. Returns the main thread's utilization in the finished period, from 0 to 1. */
-  end(): number {
-    const [nowMs, busyMs] = [this.#clock.nowMs(), this.#memory.busyMs()];
-    const share = (busyMs - this.#startBusyMs) / (nowMs - this.#startMs);
-    this.#startMs = nowMs;
-    this.#startBusyMs = busyMs;
-    return share;
   }
 }

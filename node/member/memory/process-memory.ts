@@ -1,6 +1,5 @@
 // The memory policy's access to V8, the C library and the kernel. All sizes are in bytes.
 
-import { performance } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
 import {
   aggressiveGc,
@@ -12,6 +11,7 @@ import {
   youngGeneration,
 } from "../../lib/memory/garbage.ts";
 import { memoryLimitBytes } from "../../lib/memory-limit.ts";
+import { threadBusyMs } from "../thread-load.ts";
 import { returnFreedMemory, unmapLargeBuffers } from "./allocator.ts";
 import { MappedPages } from "./mapped-pages.ts";
 
@@ -23,8 +23,7 @@ export function processMemory(storePath: () => string) {
   const pages = new MappedPages();
   return {
     limitBytes: memoryLimitBytes(),
-    /** The milliseconds that the main thread has been busy since it started. */
-    busyMs: () => performance.eventLoopUtilization().active,
+    busyMs: threadBusyMs,
     heapBytes: () => getHeapStatistics().used_heap_size,
     bufferBytes,
     young: youngGeneration,

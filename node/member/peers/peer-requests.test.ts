@@ -23,7 +23,7 @@ test("a peer's HashKV request fails if the store is replaced during the hash", a
   const success = Array.from({ length: readSlice.recordsMax + 1 }, (_, i) => ({
     request: { case: "requestPut", value: codecs.PutRequest.create({ key: utf8(`k${i}`) }) } as const,
   }));
-  await new Promise((done) => replica.propose({ txn: { compare: [], success, failure: [] } }, done));
+  await new Promise((done) => replica.writes.propose({ txn: { compare: [], success, failure: [] } }, done));
   const peer = peerHandlers({
     api,
     cluster: undefined as unknown as ClusterService,

@@ -7,10 +7,10 @@ import { openSnapshot } from "../../api/open-snapshot.ts";
 import type { SnapshotFile } from "../../api/snapshot-port.ts";
 import { encodeV2Document } from "../../core/membership/v2-document.ts";
 import { hasPostponedChanges } from "../../core/mvcc/index/postponed-index.ts";
+import type { AppliedState } from "../../core/replica/applied.ts";
 import { readDurableState } from "../../core/replica/durable-state.ts";
-import type { Replica } from "../../core/replica/replica.ts";
+import type { ServingReplica } from "../../core/replica/replica.ts";
 import type { SnapshotSource } from "../../core/replica/snapshot/snapshot-source.ts";
-import type { AppliedState } from "../../core/replica/snapshot/snapshotter.ts";
 import { checkReceivedStore } from "../../datadir/etcd-store.ts";
 import { buildReceivedStore } from "../../datadir/load/received-store.ts";
 import { checkV2Snapshot, type V2Policy } from "../../datadir/v2-content.ts";
@@ -120,7 +120,7 @@ export class PeerSnapshots implements SnapshotPort {
   }
 
   /** Opens a snapshot as LMDB pages. It includes writes made during the transfer, so the Raft log is pinned at its end. */
-  #openPages(replica: Replica, first: Message): OutgoingSnapshot {
+  #openPages(replica: ServingReplica, first: Message): OutgoingSnapshot {
     const { engine, files, metrics } = this.#options;
     const startMs = realClock.nowMs();
     let message = first;

@@ -28,6 +28,8 @@ import type { PeerTls } from "./peer-tls.ts";
 /** The allowance for Raft's overhead: a peer message may be this much larger than --max-request-bytes. */
 const raftOverheadBytes = 1024 * 1024;
 
+type PeerReplica = Pick<Replica, "peers" | "members" | "compatibleVersion">;
+
 export interface PeersOptions {
   readonly config: MemberConfig;
   readonly contents: Pick<LogContents, "nodeId" | "clusterId">;
@@ -47,7 +49,7 @@ export interface PeersOptions {
  * because creating the replica requires the peer transport.
  */
 export interface PeerReceivers {
-  readonly replica: Replica;
+  readonly replica: PeerReplica;
   readonly member: MemberPort;
 }
 
@@ -55,7 +57,7 @@ export class Peers {
   readonly transport: Transport;
   readonly calls: PeerCalls;
   readonly #options: PeersOptions;
-  #replica: Replica | undefined;
+  #replica: PeerReplica | undefined;
   #server: PeerServer | undefined;
   readonly #secureListeners: Server[] = [];
 
@@ -71,15 +73,16 @@ export class Peers {
         version: () => this.#replica?.compatibleVersion,
       },
       raft: {
-        receive: (message) => this.#replica?.receive(message),
+        receive: (message) => this.#replica?.peers.receive(message),
         receiveUnverified: (message) => {
-          if (message.type === "MsgSnap") this.#replica?.receiveSnapshot(message, snapshots.take(message));
-          else this.#replica?.receiveUnverified(message);
+          if (message.type === "MsgSnap")
+            this.#replica?.peers.receiveSnapshot(message, snapshots.take(message));
+          else this.#replica?.peers.receiveUnverified(message);
         },
         isRemoved: (id) => this.#replica?.members.isRemoved(id) ?? false,
-        reportUnreachable: (id) => this.#replica?.reportUnreachable(id),
-        reportGone: (id) => this.#replica?.reportGone(id),
-        reportSnapshot: (id, ok, index) => this.#replica?.reportSnapshot(id, ok, index),
+        reportUnreachable: (id) => this.#replica?.peers.reportUnreachable(id),
+        reportGone: (id) => this.#replica?.peers.reportGone(id),
+        reportSnapshot: (id, ok, index) => this.#replica?.peers.reportSnapshot(id, ok, index),
         onRemoved: () => options.onFatal(removedError(contents)),
       },
       snapshots,

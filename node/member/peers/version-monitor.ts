@@ -10,7 +10,8 @@ import {
   versionOf,
 } from "../../core/membership/cluster-version.ts";
 import type { Member } from "../../core/membership/member.ts";
-import type { Replica } from "../../core/replica/replica.ts";
+import type { Operation } from "../../core/replica/proposals/proposer.ts";
+import type { Replica, ReplicaStatus } from "../../core/replica/replica.ts";
 import { hexId } from "../../lib/ids.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { PeerCalls } from "../../network/peer/peer-calls.ts";
@@ -22,7 +23,7 @@ const intervalMs = 4000;
 const initialIntervalMs = 200;
 
 export interface VersionMonitorOptions {
-  readonly replica: Replica;
+  readonly replica: ReplicaStatus & Pick<Replica, "writes" | "compatibleVersion">;
   readonly calls: Pick<PeerCalls, "versions">;
   readonly log: Logger;
 }
@@ -72,8 +73,8 @@ export class VersionMonitor {
     if (!outcome.ok) log.warn("failed to cancel downgrade", { error: outcome.rejection });
   }
 
-  #propose(request: Parameters<Replica["propose"]>[0]): Promise<Outcome> {
-    return new Promise((resolve) => this.#options.replica.propose(request, resolve));
+  #propose(request: Operation): Promise<Outcome> {
+    return new Promise((resolve) => this.#options.replica.writes.propose(request, resolve));
   }
 
   /** Returns the versions that the members run, with undefined for a member that does not respond. */

@@ -111,7 +111,7 @@ export class Clients {
     const { history } = this.#cluster;
     const { floor } = history;
     const put = codecs.PutRequest.create({ key: utf8(key), value: utf8(value), lease });
-    replica.propose({ put }, (outcome) => {
+    replica.writes.propose({ put }, (outcome) => {
       done();
       if (!outcome.ok) return;
       this.#cluster.note("writes");
@@ -128,7 +128,7 @@ export class Clients {
     const { history } = this.#cluster;
     const { floor } = history;
     const deleteRange = codecs.DeleteRangeRequest.create({ key: utf8(key) });
-    replica.propose({ deleteRange }, (outcome) => {
+    replica.writes.propose({ deleteRange }, (outcome) => {
       done();
       if (!outcome.ok || outcome.applied.case !== "deleteRange") return;
       const { revision } = outcome;
@@ -162,7 +162,7 @@ export class Clients {
       })),
       failure: [],
     });
-    replica.propose({ txn }, (outcome) => {
+    replica.writes.propose({ txn }, (outcome) => {
       done();
       if (!outcome.ok || outcome.applied.case !== "txn" || !outcome.applied.value.succeeded) return;
       this.#cluster.note("swaps");
@@ -211,7 +211,7 @@ export class Clients {
     const deletion = this.#cluster.history.newestDeletion(currentRevision);
     const isNew = deletion !== undefined && deletion > compactRevision;
     const revision = isNew && this.#random.below(2) === 0 ? deletion : recent;
-    replica.propose({ compaction: { revision, physical: false } }, (outcome) => {
+    replica.writes.propose({ compaction: { revision, physical: false } }, (outcome) => {
       done();
       if (outcome.ok) this.#cluster.note("compactions");
     });

@@ -80,7 +80,7 @@ export class SimCluster {
       random: options.networkRandom,
       settings: options.settings.network,
       deliver: (message, store) => this.#deliver(message, store),
-      onUnreachable: (from, to) => this.members.get(from)?.replica?.reportUnreachable(to),
+      onUnreachable: (from, to) => this.members.get(from)?.replica?.peers.reportUnreachable(to),
     });
   }
 
@@ -188,7 +188,7 @@ export class SimCluster {
     for (const other of this.members.values()) {
       if (other === gone || networkRandom.below(100) >= noticePercent) continue;
       this.after(redialMs + networkRandom.below(redialMs), "refused", () => {
-        if (gone.replica === undefined) other.replica?.reportGone(gone.id);
+        if (gone.replica === undefined) other.replica?.peers.reportGone(gone.id);
       });
     }
   }
@@ -226,7 +226,7 @@ export class SimCluster {
     this.note("snapshots sent");
     const sender = this.members.get(message.from);
     const replica = sender?.replica;
-    const run = (): void => replica?.reportSnapshot(message.to, true, message.snapshot?.metadata.index);
+    const run = (): void => replica?.peers.reportSnapshot(message.to, true, message.snapshot?.metadata.index);
     this.scheduler.at(storeReportMs, { incarnation: sender?.incarnation ?? 0, kind: "sent", run });
   }
 
@@ -261,8 +261,8 @@ export class SimCluster {
         this.#options.hooks.onLeaseRevoked(leaseId(request.leaseRevoke.ID));
       },
     });
-    const proposeAsLeader = replica.proposeAsLeader.bind(replica);
-    replica.proposeAsLeader = (operation, done) => {
+    const proposeAsLeader = replica.writes.proposeAsLeader.bind(replica.writes);
+    replica.writes.proposeAsLeader = (operation, done) => {
       const { leaseRevoke } = operation;
       if (leaseRevoke !== undefined) this.#options.hooks.onLeaseExpiring(replica, leaseId(leaseRevoke.ID));
       proposeAsLeader(operation, done);

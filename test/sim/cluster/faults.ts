@@ -148,7 +148,7 @@ export class Faults {
   #misreport({ id }: SimMember): void {
     this.#cluster.note("false exit reports");
     for (const other of this.#cluster.members.values()) {
-      if (other.id !== id && this.#random.below(4) > 0) other.replica?.reportGone(id);
+      if (other.id !== id && this.#random.below(4) > 0) other.replica?.peers.reportGone(id);
     }
   }
 

@@ -46,7 +46,7 @@ export class LeaseClients {
     const ttl = 2 + this.#random.below(4);
     const beganMs = this.#cluster.scheduler.nowMs;
     const leaseGrant = codecs.LeaseGrantRequest.create({ ID: id, TTL: ttl });
-    replica.propose({ leaseGrant }, (outcome) => {
+    replica.writes.propose({ leaseGrant }, (outcome) => {
       if (!outcome.ok || outcome.applied.case !== "leaseGrant") {
         done(undefined);
         return;
@@ -104,7 +104,7 @@ export class LeaseClients {
       return;
     }
     this.#held.delete(id);
-    replica.propose({ leaseRevoke: codecs.LeaseRevokeRequest.create({ ID: id }) }, (outcome) => {
+    replica.writes.propose({ leaseRevoke: codecs.LeaseRevokeRequest.create({ ID: id }) }, (outcome) => {
       done();
       if (!outcome.ok) return;
       this.#cluster.note("revocations");

@@ -32,13 +32,13 @@ export class MemberChanges {
     const change = this.#draw(leader);
     if (change === undefined) return;
     this.isChanging = true;
-    leader.proposeChange(change, (outcome) => {
+    leader.writes.proposeChange(change, (outcome) => {
       this.isChanging = false;
       if (outcome.ok) this.#cluster.note(`members: ${change.kind}`);
     });
     // A second, concurrent change must wait or be dropped.
     const peerUrls = [`http://m${leader.nodeId}:${this.#nextId}`];
-    leader.proposeChange({ kind: "update", id: leader.nodeId, peerUrls }, () => {});
+    leader.writes.proposeChange({ kind: "update", id: leader.nodeId, peerUrls }, () => {});
     this.#cluster.after(timeoutMs, "patience", () => {
       this.isChanging = false;
     });

@@ -8,7 +8,7 @@ import { unlimited } from "../../../node/core/mvcc/range/range.ts";
 import { RecordImport } from "../../../node/core/mvcc/record-import.ts";
 import { writeDurableState } from "../../../node/core/replica/durable-state.ts";
 import type { LogAppend, LogContents, LogSnapshot, LogStore } from "../../../node/core/replica/log-store.ts";
-import { Replica } from "../../../node/core/replica/replica.ts";
+import type { Replica } from "../../../node/core/replica/replica.ts";
 import type { SnapshotSource } from "../../../node/core/replica/snapshot/snapshot-source.ts";
 import { assert, must } from "../../../node/lib/assert.ts";
 import type { BackendReader, Engine } from "../../../node/lib/backend.ts";
@@ -20,6 +20,7 @@ import type { NodeId } from "../../../node/lib/ids.ts";
 import { silentLogger } from "../../../node/lib/log.ts";
 import { type Random, SeededRandom } from "../../../node/lib/random.ts";
 import { silentMetrics } from "../../../node/lib/silent-metrics.ts";
+import { localReplica } from "../../../node/member/testing/local-replica.ts";
 import {
   MemoryEngine,
   MemoryGeneration,
@@ -187,8 +188,7 @@ export class SimMember {
       this.lastIndex = entry.index;
       this.#ports.onAppend(this, entry);
     });
-    const replica = new Replica({
-      nodeId: this.id,
+    const replica = localReplica({
       contents,
       bootstrap: isNew ? bootstrap : [],
       name: `m${this.id}`,
@@ -205,7 +205,7 @@ export class SimMember {
       onRemoved: () => this.#ports.onRemoved(this),
       learnersMax: 2,
       clock,
-      startMs: wallClockStartMs + scheduler.nowMs,
+      wallMs: () => wallClockStartMs + scheduler.nowMs,
       random: new SeededRandom(random.bits32()),
       logger: silentLogger,
       heartbeatIntervalMs,
@@ -224,7 +224,8 @@ export class SimMember {
       progressNotifyIntervalMs: 5_000,
       hasLeaseCheckpoints: settings.hasLeaseCheckpoints,
       autoCompaction: undefined,
-      quotaBytes: settings.quotaBytes,
+      quotaBytes: settings.quotaBytes ?? Infinity,
+      defersFlushes: false,
       compactsNearQuota: true,
       leaderPriority: () => settings.priorityOf?.(this.id) ?? 0,
       slowApplyMs: 100,
@@ -295,14 +296,14 @@ export class SimMember {
   receive(message: Message, store: MemoryImage | undefined): void {
     const replica = this.#replica;
     if (replica === undefined) return;
-    if (message.type !== "MsgSnap") replica.receive(this.#ports.defect?.incoming?.(message) ?? message);
+    if (message.type !== "MsgSnap") replica.peers.receive(this.#ports.defect?.incoming?.(message) ?? message);
     else if (store !== undefined && !replica.isInstalling) {
       // A real member removes a discarded store's INSTALL file some time later; here only the next start does.
       this.#announced = { image: store, index: must(message.snapshot, "it is a snapshot").metadata.index };
       const onInstalled = (): void => {
         this.#announced = undefined;
       };
-      replica.receiveSnapshot(message, new MemoryGeneration(store, onInstalled));
+      replica.peers.receiveSnapshot(message, new MemoryGeneration(store, onInstalled));
     }
   }
 
@@ -341,7 +342,7 @@ export class SimMember {
         replica.flush(() => {
           if (replica.isInstalling) {
             source.close();
-            replica.reportSnapshot(message.to, false);
+            replica.peers.reportSnapshot(message.to, false);
             return;
           }
           const { index, term, confState, members, clusterVersion } = source.state;

@@ -1,24 +1,17 @@
 // Automatic compaction, as in etcd with `--auto-compaction-mode` and `--auto-compaction-retention`. Only the leader
 // proposes compactions. Followers also sample the revision, so that a new leader has the past samples.
 
-import type { Clock, Timer } from "../../../lib/clock.ts";
-import type { Logger } from "../../../lib/log.ts";
+import type { Timer } from "../../../lib/clock.ts";
 import { formatDuration } from "../../../lib/text/duration.ts";
-import type { ProposalDone } from "../proposals/proposals.ts";
+import type { Store } from "../../mvcc/store.ts";
+import type { AutoCompaction, ReplicaPorts, ReplicaSettings } from "../options.ts";
+import type { Proposer } from "../proposals/proposer.ts";
+import type { RaftNode } from "../raft-node.ts";
 
-export type AutoCompaction =
-  /** Keeps the history of the last `retentionMs`. */
-  | { readonly mode: "periodic"; readonly retentionMs: number }
-  /** Keeps the last `retentionRevisions` revisions. */
-  | { readonly mode: "revision"; readonly retentionRevisions: number };
-
-export interface AutoCompactorOptions {
-  readonly policy: AutoCompaction;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly isLeader: () => boolean;
-  readonly currentRevision: () => number;
-  readonly compact: (revision: number, done: ProposalDone) => void;
+interface Parts {
+  readonly store: Store;
+  readonly raft: RaftNode;
+  readonly proposer: Proposer;
 }
 
 const hourMs = 3_600_000;
@@ -27,25 +20,27 @@ const revisionCheckMs = 300_000;
 const stepsPerInterval = 10;
 
 export class AutoCompactor {
-  readonly #options: AutoCompactorOptions;
-  readonly #stepMs: number;
+  readonly #options: ReplicaPorts & ReplicaSettings;
+  readonly #parts: Parts;
   /** The revisions that were sampled during the retention period, oldest first. */
   #sampledRevisions: number[] = [];
   #stepsSinceCompaction = 0;
   #compactedRevision = 0;
   #timer: Timer | undefined;
 
-  constructor(options: AutoCompactorOptions) {
+  constructor(options: ReplicaPorts & ReplicaSettings, parts: Parts) {
     this.#options = options;
-    const { policy } = options;
-    this.#stepMs =
-      policy.mode === "revision" ? revisionCheckMs : Math.min(policy.retentionMs, hourMs) / stepsPerInterval;
+    this.#parts = parts;
   }
 
   start(): void {
-    this.#timer = this.#options.clock.after(this.#stepMs, () => {
+    const { clock, autoCompaction: policy } = this.#options;
+    if (policy === undefined) return;
+    const stepMs =
+      policy.mode === "revision" ? revisionCheckMs : Math.min(policy.retentionMs, hourMs) / stepsPerInterval;
+    this.#timer = clock.after(stepMs, () => {
       this.start();
-      this.#step();
+      this.#step(policy, stepMs);
     });
   }
 
@@ -54,27 +49,27 @@ export class AutoCompactor {
     this.#timer?.cancel();
   }
 
-  #step(): void {
-    const { policy, currentRevision } = this.#options;
+  #step(policy: AutoCompaction, stepMs: number): void {
+    const { currentRevision } = this.#parts.store;
     if (policy.mode === "revision") {
-      this.#compact(currentRevision() - policy.retentionRevisions);
+      this.#compact(policy, currentRevision - policy.retentionRevisions);
       return;
     }
-    this.#sampledRevisions.push(currentRevision());
+    this.#sampledRevisions.push(currentRevision);
     this.#stepsSinceCompaction++;
-    const stepsKept = Math.ceil(policy.retentionMs / this.#stepMs);
+    const stepsKept = Math.ceil(policy.retentionMs / stepMs);
     if (this.#sampledRevisions.length <= stepsKept) return;
     this.#sampledRevisions = this.#sampledRevisions.slice(-stepsKept - 1);
-    if (this.#stepsSinceCompaction >= stepsPerInterval) this.#compact(this.#sampledRevisions[0] ?? 0);
+    if (this.#stepsSinceCompaction >= stepsPerInterval) this.#compact(policy, this.#sampledRevisions[0] ?? 0);
   }
 
-  #compact(revision: number): void {
-    const { policy, clock, logger, isLeader, compact } = this.#options;
-    if (!isLeader() || revision <= this.#compactedRevision || revision <= 0) return;
+  #compact(policy: AutoCompaction, revision: number): void {
+    const { clock, logger } = this.#options;
+    if (!this.#parts.raft.isLeader || revision <= this.#compactedRevision || revision <= 0) return;
     const fields = { revision, ...policyFields(policy) };
     const startedMs = clock.nowMs();
     logger.info(`starting auto ${policy.mode} compaction`, fields);
-    compact(revision, (outcome) => {
+    this.#parts.proposer.propose({ compaction: { revision, physical: false } }, (outcome) => {
       if (!outcome.ok && outcome.rejection !== "compacted") {
         logger.warn(`failed auto ${policy.mode} compaction`, { ...fields, error: outcome.rejection });
         return;

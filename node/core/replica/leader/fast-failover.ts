@@ -4,38 +4,32 @@
 // interval and the others one interval apart, to avoid split votes. After a false report, the follower's pre-vote fails
 // because the others have a leader, and it follows that leader again after the next heartbeat.
 
-import type { Clock } from "../../../lib/clock.ts";
 import { type NodeId, noNode } from "../../../lib/ids.ts";
+import type { AppliedPosition } from "../applied.ts";
+import type { Loop, ReplicaOptions } from "../options.ts";
+import type { RaftNode } from "../raft-node.ts";
 
-export interface FastFailoverOptions {
-  readonly nodeId: NodeId;
-  readonly clock: Clock;
-  readonly heartbeatIntervalMs: number;
-  /** Whether pre-vote is on. Without it, fast failover is disabled, because a campaign could disrupt a healthy leader. */
-  readonly preVote: boolean;
-  readonly voters: () => readonly NodeId[];
-  readonly leader: () => NodeId;
-  readonly term: () => number;
-  readonly forgetLeader: () => void;
-  readonly campaign: () => void;
+export interface FailoverParts {
+  readonly raft: RaftNode;
+  readonly applied: AppliedPosition;
+  readonly loop: Loop;
 }
 
-export class FastFailover {
-  readonly #options: FastFailoverOptions;
-
-  constructor(options: FastFailoverOptions) {
-    this.#options = options;
-  }
-
-  /** Called when the process of member `id` has exited. */
-  onGone(id: NodeId): void {
-    const { nodeId, clock, heartbeatIntervalMs, preVote, voters, leader, term } = this.#options;
-    if (!preVote || id === nodeId || leader() !== id) return;
-    this.#options.forgetLeader();
-    const rank = voters().filter((voter) => voter !== id && voter < nodeId).length;
-    const termOfLeader = term();
-    clock.after((rank + 0.5) * heartbeatIntervalMs, () => {
-      if (leader() === noNode && term() === termOfLeader) this.#options.campaign();
-    });
-  }
+/** Called when the process of member `id` has exited. Without pre-vote, a campaign could disrupt a healthy leader. */
+export function failOverFrom(
+  id: NodeId,
+  options: ReplicaOptions,
+  { raft, applied, loop }: FailoverParts,
+): void {
+  const { nodeId, clock, heartbeatIntervalMs, preVote } = options;
+  if (!preVote || id === nodeId || raft.leader !== id) return;
+  raft.rawNode.forgetLeader();
+  loop.driveSoon();
+  const rank = applied.confState.voters.filter((voter) => voter !== id && voter < nodeId).length;
+  const { term } = raft;
+  clock.after((rank + 0.5) * heartbeatIntervalMs, () => {
+    if (!loop.isRunning || raft.leader !== noNode || raft.term !== term) return;
+    raft.rawNode.campaign();
+    loop.driveSoon();
+  });
 }

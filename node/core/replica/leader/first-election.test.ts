@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Clock } from "../../../lib/clock.ts";
-import { nodeId, noNode } from "../../../lib/ids.ts";
-import { silentLogger } from "../../../lib/log.ts";
+import { type NodeId, nodeId, noNode } from "../../../lib/ids.ts";
+import { localOptions, noNetwork } from "../../../member/testing/local-replica.ts";
 import { advanceFirstElection } from "./first-election.ts";
 
 interface Situation {
@@ -27,15 +27,23 @@ function advanced(situation: Situation): readonly { readonly ticks: number; read
     },
     defer: () => assert.fail("nothing is deferred"),
   };
-  advanceFirstElection({
-    nodeId: nodeId(1n),
-    clock,
-    electionTicks: 10,
-    logger: silentLogger,
-    isRunning: () => poll < stoppedAtPoll,
-    leader: () => (poll < leaderAtPoll ? noNode : nodeId(2n)),
-    activePeerCount: () => (poll < peersAtPoll ? 0 : peers),
-    advance: (ticks) => advances.push({ ticks, poll }),
+  const connectedCount = () => (poll < peersAtPoll ? 0 : peers);
+  const activeSinceMs = (id: NodeId) => (id <= 1 + connectedCount() ? 0 : undefined);
+  let ticks = 0;
+  advanceFirstElection(localOptions({ clock, network: { ...noNetwork, activeSinceMs } }), {
+    raft: {
+      get leader() {
+        return poll < leaderAtPoll ? noNode : nodeId(2n);
+      },
+      rawNode: { tick: () => ticks++ },
+    },
+    members: { list: () => [1n, 2n, 3n].map((id) => ({ id: nodeId(id) })) },
+    loop: {
+      get isRunning() {
+        return poll < stoppedAtPoll;
+      },
+      drive: () => advances.push({ ticks, poll }),
+    },
   });
   for (let fn = due.shift(); fn !== undefined; fn = due.shift()) {
     poll++;

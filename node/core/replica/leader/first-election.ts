@@ -2,20 +2,15 @@
 // otherwise have no leader for a whole election timeout. It waits until peers are connected, so that an existing
 // leader's heartbeat can still arrive first.
 
-import type { Clock } from "../../../lib/clock.ts";
 import { hexId, type NodeId, noNode } from "../../../lib/ids.ts";
-import type { Logger } from "../../../lib/log.ts";
+import type { Loop, ReplicaOptions } from "../options.ts";
 
-export interface FirstElectionOptions {
-  readonly nodeId: NodeId;
-  readonly clock: Clock;
-  readonly electionTicks: number;
-  readonly logger: Logger;
-  readonly isRunning: () => boolean;
-  readonly leader: () => NodeId;
-  readonly activePeerCount: () => number;
-  /** Advances Raft's clock by this many ticks. */
-  readonly advance: (ticks: number) => void;
+type Options = Pick<ReplicaOptions, "nodeId" | "clock" | "electionTicks" | "logger" | "network">;
+
+interface Parts {
+  readonly raft: { readonly leader: NodeId; readonly rawNode: { tick(): void } };
+  readonly members: { list(): readonly { readonly id: NodeId }[] };
+  readonly loop: Pick<Loop, "isRunning" | "drive">;
 }
 
 // The poll interval, poll limit and minimum number of peers are the same as in etcd.
@@ -25,16 +20,15 @@ const activePeersMin = 2;
 /** The ticks left until the election timeout after fast-forwarding. An existing leader sends a heartbeat every tick. */
 const ticksLeft = 2;
 
-export function advanceFirstElection(options: FirstElectionOptions): void {
-  pollLater(options, pollsMax);
-}
-
-function pollLater(options: FirstElectionOptions, polls: number): void {
+export function advanceFirstElection(options: Options, parts: Parts, polls = pollsMax): void {
   if (polls === 0) return;
+  const { raft, members, loop } = parts;
   options.clock.after(pollIntervalMs, () => {
-    if (!options.isRunning() || options.leader() !== noNode) return;
-    const peers = options.activePeerCount();
-    if (peers < activePeersMin) return pollLater(options, polls - 1);
+    if (!loop.isRunning || raft.leader !== noNode) return;
+    const peers = members
+      .list()
+      .filter(({ id }) => id !== options.nodeId && options.network.activeSinceMs(id) !== undefined).length;
+    if (peers < activePeersMin) return advanceFirstElection(options, parts, polls - 1);
     const ticks = options.electionTicks - ticksLeft;
     options.logger.info("initialized peer connections; fast-forwarding election ticks", {
       "local-member-id": hexId(options.nodeId),
@@ -42,6 +36,7 @@ function pollLater(options: FirstElectionOptions, polls: number): void {
       "election-ticks": options.electionTicks,
       "active-remote-members": peers,
     });
-    options.advance(ticks);
+    for (let i = 0; i < ticks; i++) raft.rawNode.tick();
+    loop.drive();
   });
 }

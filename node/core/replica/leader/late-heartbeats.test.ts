@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nodeId } from "../../../lib/ids.ts";
 import { silentLogger } from "../../../lib/log.ts";
+import { silentMetrics } from "../../../lib/silent-metrics.ts";
+import { TurnClock } from "../testing/turn-clock.ts";
 import { HeartbeatMonitor } from "./late-heartbeats.ts";
 
 test("a heartbeat is late when more than twice the interval has passed since the last heartbeat to that member", () => {
@@ -10,9 +12,9 @@ test("a heartbeat is late when more than twice the interval has passed since the
   let failures = 0;
   const heartbeats = new HeartbeatMonitor({
     heartbeatIntervalMs: 100,
-    nowMs: () => nowMs,
+    clock: Object.assign(new TurnClock(), { nowMs: () => nowMs }),
     logger: { ...silentLogger, warn: (_message, fields) => lines.push(fields) },
-    metrics: { heartbeatSendFailures: { increment: () => (failures += 1) } },
+    metrics: { ...silentMetrics, heartbeatSendFailures: { increment: () => (failures += 1) } },
   });
   const sendAt = (ms: number, to: bigint): void => {
     nowMs = ms;

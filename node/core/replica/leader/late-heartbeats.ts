@@ -2,24 +2,18 @@
 // is starved of CPU or disk I/O.
 
 import { hexId, type NodeId } from "../../../lib/ids.ts";
-import type { Logger } from "../../../lib/log.ts";
-import type { Metrics } from "../../../lib/metrics.ts";
 import { formatDuration } from "../../../lib/text/duration.ts";
 import type { Message } from "../../../wire/raft.ts";
+import type { ReplicaOptions } from "../options.ts";
 
-export interface HeartbeatMonitorOptions {
-  readonly heartbeatIntervalMs: number;
-  readonly nowMs: () => number;
-  readonly logger: Logger;
-  readonly metrics: Pick<Metrics, "heartbeatSendFailures">;
-}
+type Options = Pick<ReplicaOptions, "heartbeatIntervalMs" | "clock" | "logger" | "metrics">;
 
 export class HeartbeatMonitor {
-  readonly #options: HeartbeatMonitorOptions;
+  readonly #options: Options;
   /** When each member was last sent a heartbeat. */
   readonly #sentMs = new Map<NodeId, number>();
 
-  constructor(options: HeartbeatMonitorOptions) {
+  constructor(options: Options) {
     this.#options = options;
   }
 
@@ -34,8 +28,8 @@ export class HeartbeatMonitor {
   }
 
   #observe(to: NodeId): void {
-    const { heartbeatIntervalMs, nowMs, logger, metrics } = this.#options;
-    const sentMs = nowMs();
+    const { heartbeatIntervalMs, clock, logger, metrics } = this.#options;
+    const sentMs = clock.nowMs();
     const expectedMs = 2 * heartbeatIntervalMs;
     const exceededMs = sentMs - (this.#sentMs.get(to) ?? sentMs) - expectedMs;
     this.#sentMs.set(to, sentMs);

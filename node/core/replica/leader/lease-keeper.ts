@@ -2,80 +2,75 @@
 // TTL. Both take effect through the Raft log. On a follower it does nothing.
 
 import type { LeaseId } from "../../../lib/ids.ts";
-import type { StateMachines } from "../machines.ts";
-import type { ReplicaOptions } from "../options.ts";
-import type { ProposalDone } from "../proposals/proposals.ts";
-import type { Operation } from "../proposals/proposer.ts";
-import type { RaftLoop } from "../raft-loop.ts";
+import type { Lessor } from "../../lease/lessor.ts";
+import type { Loop, ReplicaPorts, ReplicaSettings } from "../options.ts";
+import type { Proposer } from "../proposals/proposer.ts";
+import type { RaftNode } from "../raft-node.ts";
 
 /** etcd's limits: a scan every 500 ms, at most 1,000 revocations per second, and 16 in flight. */
 const scanIntervalMs = 500;
 const revokesPerScanMax = 500;
 const revokesInFlightMax = 16;
 
-export interface LeaseKeeperDependencies {
-  readonly machines: StateMachines;
-  readonly loop: RaftLoop;
-  readonly replica: { proposeAsLeader(operation: Operation, done: ProposalDone): void };
+interface Parts {
+  readonly lessor: Lessor;
+  readonly raft: RaftNode;
+  readonly proposer: Proposer;
+  readonly loop: Loop;
 }
 
 export class LeaseKeeper {
-  readonly #options: ReplicaOptions;
-  readonly #deps: LeaseKeeperDependencies;
+  readonly #options: ReplicaPorts & ReplicaSettings;
+  readonly #parts: Parts;
   readonly #inFlight = new Set<LeaseId>();
   #revokeQueue: LeaseId[] = [];
-  #isStopped = false;
 
-  constructor(options: ReplicaOptions, deps: LeaseKeeperDependencies) {
+  constructor(options: ReplicaPorts & ReplicaSettings, parts: Parts) {
     this.#options = options;
-    this.#deps = deps;
+    this.#parts = parts;
   }
 
   start(): void {
-    if (this.#isStopped) return;
+    if (!this.#parts.loop.isRunning) return;
     this.#options.clock.after(scanIntervalMs, () => {
       this.#scan();
       this.start();
     });
   }
 
-  stop(): void {
-    this.#isStopped = true;
-  }
-
   #scan(): void {
     const { clock, hasLeaseCheckpoints } = this.#options;
-    const { machines, loop, replica } = this.#deps;
-    if (this.#isStopped || !loop.isLeader) {
+    const { lessor, raft, proposer, loop } = this.#parts;
+    if (!loop.isRunning || !raft.isLeader) {
       this.#revokeQueue = [];
       return;
     }
     // The lessor reports an expired lease only once per retry interval, so the leases still queued are kept.
     const capacity = revokesPerScanMax - this.#revokeQueue.length;
-    for (const id of machines.lessor.expired(clock.nowMs(), capacity))
+    for (const id of lessor.expired(clock.nowMs(), capacity))
       if (!this.#inFlight.has(id)) this.#revokeQueue.push(id);
     this.#revokeNext();
     if (!hasLeaseCheckpoints) return;
-    const due = machines.lessor.checkpointsDue(clock.nowMs());
+    const due = lessor.checkpointsDue(clock.nowMs());
     const checkpoints = due.map(({ id, remainingTtlSeconds }) => ({
       ID: id,
       remainingTTL: remainingTtlSeconds,
     }));
     // A lost checkpoint is proposed again in the next interval.
-    if (due.length > 0) replica.proposeAsLeader({ leaseCheckpoint: { checkpoints } }, () => {});
+    if (due.length > 0) proposer.proposeAsLeader({ leaseCheckpoint: { checkpoints } }, () => {});
   }
 
   #revokeNext(): void {
     const { clock, metrics } = this.#options;
-    const { machines, loop, replica } = this.#deps;
+    const { lessor, raft, proposer } = this.#parts;
     while (this.#inFlight.size < revokesInFlightMax) {
       const id = this.#revokeQueue.shift();
       if (id === undefined) return;
       // A keepalive may have arrived while the lease was queued.
-      if (!loop.isLeader || !machines.lessor.isExpired(id, clock.nowMs())) continue;
+      if (!raft.isLeader || !lessor.isExpired(id, clock.nowMs())) continue;
       this.#inFlight.add(id);
       metrics.leasesExpired.increment();
-      replica.proposeAsLeader({ leaseRevoke: { ID: id } }, () => {
+      proposer.proposeAsLeader({ leaseRevoke: { ID: id } }, () => {
         // The outcome is ignored: if the revocation failed, a later scan reports the expired lease again.
         this.#inFlight.delete(id);
         this.#revokeNext();

@@ -4,6 +4,7 @@
 
 import type { NodeId } from "../../../lib/ids.ts";
 import type { Message } from "../../../wire/raft.ts";
+import type { Members } from "../../membership/members.ts";
 
 /** A wanted defragmentation waits while the quorum depends on its member. 0.3.0 neither sends nor grants that state. */
 export const defragmentationStates = { none: 0, needed: 1, running: 2, wanted: 3 } as const;
@@ -28,12 +29,12 @@ export class MemberReports {
   transferTerm = 0;
   readonly #others = new Map<NodeId, MemberReport & { ageTicks: number }>();
   readonly #ageTicksMax: number;
-  readonly #isMember: (id: NodeId) => boolean;
+  readonly #members: Members;
 
   /** A report is dropped after `ageTicksMax` ticks. */
-  constructor(ageTicksMax: number, isMember: (id: NodeId) => boolean) {
+  constructor(ageTicksMax: number, members: Members) {
     this.#ageTicksMax = ageTicksMax;
-    this.#isMember = isMember;
+    this.#members = members;
   }
 
   /** The recent reports of other members. Only a leader gets any. */
@@ -54,7 +55,7 @@ export class MemberReports {
     if (type === "MsgTimeoutNow") this.transferTerm = term + 1;
     else if (type === "MsgHeartbeat") this.hasTurn = index === 1;
     else if (type !== "MsgHeartbeatResp") return;
-    else if (!this.#isMember(from)) this.#others.delete(from);
+    else if (this.#members.get(from) === undefined) this.#others.delete(from);
     else {
       const report = { priority: rejectHint, watchedRevision: index, defragmentation: logTerm };
       this.#others.set(from, { ...report, ageTicks: 0 });

@@ -5,30 +5,31 @@
 // so its lease clock stops as well. Tested by the simulator (rule `renewedLeases`).
 
 import type { Lessor } from "../../lease/lessor.ts";
-import { electionTimeoutMs, type ReplicaOptions } from "../options.ts";
-import type { ReadDone } from "../read-barrier.ts";
+import { electionTimeoutMs, type ReplicaPorts, type ReplicaSettings } from "../options.ts";
+import type { RaftNode } from "../raft-node.ts";
+import type { ReadBarrier, ReadDone } from "../read-barrier.ts";
 
 /** How late a Raft tick may be before the lease clock pauses. With default timeouts, it is 10% of the minimum TTL. */
 const tickGraceMs = 200;
 
-export interface RenewalsDependencies {
+interface Parts {
   readonly lessor: Lessor;
-  readonly isLeader: () => boolean;
-  readonly readBarrier: (done: ReadDone) => void;
+  readonly raft: RaftNode;
+  readonly reads: ReadBarrier;
 }
 
 export class LeaseRenewals {
-  readonly #options: ReplicaOptions;
-  readonly #deps: RenewalsDependencies;
+  readonly #options: ReplicaPorts & ReplicaSettings;
+  readonly #parts: Parts;
   /** The waiting renewals by sequence number, oldest first. The read barrier limits how many there are. */
   readonly #waiting = new Map<number, ReadDone>();
   #lastSequence = 0;
   /** The sequence number of the last renewal that must finish before a tick lets the lease clock run further. */
   #awaitedSequence = 0;
 
-  constructor(options: ReplicaOptions, deps: RenewalsDependencies) {
+  constructor(options: ReplicaPorts & ReplicaSettings, parts: Parts) {
     this.#options = options;
-    this.#deps = deps;
+    this.#parts = parts;
   }
 
   /**
@@ -36,13 +37,13 @@ export class LeaseRenewals {
    * revocation. The outcome is "leaderChanged" as soon as it does not lead.
    */
   barrier(done: ReadDone): void {
-    if (!this.#deps.isLeader()) {
+    if (!this.#parts.raft.isLeader) {
       done({ ok: false, reason: "leaderChanged" });
       return;
     }
     const number = ++this.#lastSequence;
     this.#waiting.set(number, done);
-    this.#deps.readBarrier((outcome) => {
+    this.#parts.reads.add((outcome) => {
       if (this.#waiting.delete(number)) done(outcome);
     });
   }
@@ -59,8 +60,8 @@ export class LeaseRenewals {
    * applied. A membership change that Raft drops also leaves an empty entry, which must not restart the deadlines.
    */
   onTermBegins(): void {
-    const { lessor, isLeader } = this.#deps;
-    if (!isLeader() || lessor.isPrimary) return;
+    const { lessor, raft } = this.#parts;
+    if (!raft.isLeader || lessor.isPrimary) return;
     // Start the lease clock here, because a single-member cluster elects its leader before the first tick.
     this.#runClock();
     lessor.promote(this.#options.clock.nowMs(), electionTimeoutMs(this.#options));
@@ -68,7 +69,7 @@ export class LeaseRenewals {
 
   /** Fails the waiting renewals immediately, so that they can reach the next leader before their leases expire there. */
   onDemoted(): void {
-    this.#deps.lessor.demote();
+    this.#parts.lessor.demote();
     const waiting = [...this.#waiting.values()];
     this.#waiting.clear();
     for (const done of waiting) done({ ok: false, reason: "leaderChanged" });
@@ -76,6 +77,6 @@ export class LeaseRenewals {
 
   #runClock(): void {
     const { clock, heartbeatIntervalMs } = this.#options;
-    this.#deps.lessor.clock.run(clock.nowMs(), heartbeatIntervalMs + tickGraceMs);
+    this.#parts.lessor.clock.run(clock.nowMs(), heartbeatIntervalMs + tickGraceMs);
   }
 }

@@ -2,39 +2,30 @@
 // it. The others keep committing and this member keeps applying, but only until its write buffer is full, because it
 // cannot flush. etcd's leader goes silent in this case and is voted out (etcd issue 15247). Tested by the simulator.
 
-import { hexId, type NodeId } from "../../../lib/ids.ts";
-import type { Logger } from "../../../lib/log.ts";
-import type { RawNode } from "../../raft/raw-node.ts";
-
-export interface DiskStallMonitorOptions {
-  readonly nodeId: NodeId;
-  readonly rawNode: RawNode;
-  readonly electionTicks: number;
-  readonly logger: Logger;
-}
-
-/** While `committed` is above `synced`, the followers have committed entries that this leader's WAL has not synced. */
-export interface LogIndexes {
-  readonly committed: number;
-  readonly synced: number;
-}
+import { hexId } from "../../../lib/ids.ts";
+import type { ReplicaOptions } from "../options.ts";
+import type { RaftNode } from "../raft-node.ts";
 
 /** The election timeouts for which the WAL may lag before a leader transfer. Followers would campaign after 1 to 2. */
 const stallElectionTimeouts = 2;
 
 export class DiskStallMonitor {
-  readonly #options: DiskStallMonitorOptions;
+  readonly #options: ReplicaOptions;
+  readonly #raft: RaftNode;
   /** The commit index of `#stalledTicks` ticks ago, which the WAL has yet to sync. */
   #awaitedIndex = 0;
   #stalledTicks = 0;
 
-  constructor(options: DiskStallMonitorOptions) {
+  constructor(options: ReplicaOptions, raft: RaftNode) {
     this.#options = options;
+    this.#raft = raft;
   }
 
-  onTick(isLeader: boolean, { committed, synced }: LogIndexes): void {
+  onTick(): void {
+    const { isLeader, committedIndex, storage } = this.#raft;
+    const synced = storage.lastIndex();
     if (!isLeader || synced >= this.#awaitedIndex) {
-      this.#awaitedIndex = committed;
+      this.#awaitedIndex = committedIndex;
       this.#stalledTicks = 0;
       return;
     }
@@ -45,7 +36,8 @@ export class DiskStallMonitor {
   }
 
   #transferLeadership(synced: number): void {
-    const { nodeId, rawNode, logger } = this.#options;
+    const { nodeId, logger } = this.#options;
+    const { rawNode } = this.#raft;
     const others = rawNode.status().progress.filter(({ id, isLearner }) => id !== nodeId && !isLearner);
     const [furthest] = others.sort((a, b) => b.match - a.match);
     if (furthest === undefined) return;

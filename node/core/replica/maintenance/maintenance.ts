@@ -19,7 +19,7 @@ import { Turns } from "./turns.ts";
 export interface MaintenanceParts
   extends Pick<
     SpaceKeeperParts,
-    "store" | "overlay" | "flusher" | "applier" | "reports" | "replica" | "isRunning"
+    "store" | "overlay" | "flusher" | "applier" | "reports" | "raft" | "proposer" | "loop"
   > {
   readonly hub: WatchHub;
   readonly rawNode: RawNode;
@@ -55,8 +55,13 @@ export class Maintenance {
       defragmenter: this.defragmenter,
       turns: this.#turns,
     };
-    const keepsSpace = options.compactsNearQuota === true && options.quotaBytes !== undefined;
+    const keepsSpace = options.compactsNearQuota && options.quotaBytes !== Infinity;
     this.keeper = keepsSpace ? new SpaceKeeper(options, keeperParts) : undefined;
+  }
+
+  /** True while a prefix quota also limits the prefix's history: the store is filling up, and does not compact by itself. */
+  get limitsHistory(): boolean {
+    return this.keeper === undefined && this.space.hasInUse("historyLimitedAt");
   }
 
   /** Takes the steps that are due, and returns this member's part of its report to the leader. */

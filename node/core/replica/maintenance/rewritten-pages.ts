@@ -24,7 +24,7 @@ export class RewrittenPages implements RemovalLimit {
 
   /** Updates the limits, and starts anew after a flush. Call it before each slice. */
   refresh(): void {
-    const { engine, flushBytesMax, quotaBytes = Infinity } = this.#options;
+    const { engine, flushBytesMax, quotaBytes } = this.#options;
     if (this.#layerNumber !== this.#overlay.layerNumber) {
       this.#layerNumber = this.#overlay.layerNumber;
       this.#ordered.clear();

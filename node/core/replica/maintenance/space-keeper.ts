@@ -7,9 +7,9 @@ import { AlarmAction, AlarmType } from "../../../wire/rpc.ts";
 import type { Applier } from "../../apply/applier.ts";
 import { HistoryProfile } from "../../mvcc/usage/history-profile.ts";
 import type { MemberReports } from "../leader/member-reports.ts";
-import type { ReplicaOptions } from "../options.ts";
-import type { ProposalDone } from "../proposals/proposals.ts";
-import type { Operation } from "../proposals/proposer.ts";
+import type { Loop, ReplicaOptions } from "../options.ts";
+import type { Proposer } from "../proposals/proposer.ts";
+import type { RaftNode } from "../raft-node.ts";
 import { sizeFields } from "../size-fields.ts";
 import type { Compactor, CompactorParts } from "./compactor.ts";
 import type { Defragmenter } from "./defragmenter.ts";
@@ -25,8 +25,9 @@ export interface SpaceKeeperParts extends CompactorParts {
   readonly compactor: Compactor;
   readonly defragmenter: Defragmenter;
   readonly turns: Turns;
-  readonly isRunning: () => boolean;
-  readonly replica: { readonly isLeader: boolean; propose(operation: Operation, done: ProposalDone): void };
+  readonly raft: RaftNode;
+  readonly proposer: Proposer;
+  readonly loop: Loop;
 }
 
 export class SpaceKeeper {
@@ -52,11 +53,11 @@ export class SpaceKeeper {
   }
 
   onTick(nowMs: number): void {
-    const { space, replica, compactor, defragmenter } = this.#parts;
+    const { space, raft, compactor, defragmenter } = this.#parts;
     // A follower does not rely on the leader, whose store may be smaller, once its own writes are about to stop.
     const isDue = space.isNearlyFull
       ? space.hasInUse("compactedTo")
-      : replica.isLeader && space.hasInUse("compactAt");
+      : raft.isLeader && space.hasInUse("compactAt");
     if (!isDue || compactor.isPending) this.#fruitless = undefined;
     else if (!this.#isPlanning && this.#mayFindHistory(nowMs)) this.#scan(nowMs);
     this.wantsDefragmentation = nowMs >= this.#defragmented.retryAtMs && this.#isFragmented(nowMs);
@@ -93,7 +94,7 @@ export class SpaceKeeper {
 
   #scan(startedMs: number): void {
     const { clock, engine } = this.#options;
-    const { store, overlay, space, budget, reports, isRunning } = this.#parts;
+    const { store, overlay, space, budget, reports, loop } = this.#parts;
     const { replacements, compactRevision, currentRevision } = store;
     const inUseBytes = engine.size().sizeInUseBytes;
     const profile = new HistoryProfile({ reader: overlay, compactRevision, currentRevision });
@@ -101,7 +102,7 @@ export class SpaceKeeper {
       const sliceStartMs = clock.nowMs();
       // After another compaction, the profile is outdated and its records may be gone.
       this.#isPlanning =
-        isRunning() && store.replacements === replacements && store.compactRevision === compactRevision;
+        loop.isRunning && store.replacements === replacements && store.compactRevision === compactRevision;
       if (!this.#isPlanning) return;
       if (!profile.step(scanSliceEntries)) {
         budget.resume(space.isNearlyFull ? "awaited" : "behind", clock.nowMs() - sliceStartMs, step);
@@ -131,7 +132,7 @@ export class SpaceKeeper {
   #compact({ revision, freedBytes }: ReturnType<HistoryProfile["plan"]>): void {
     const size = this.#options.engine.size();
     this.#fruitless = undefined;
-    this.#parts.replica.propose({ compaction: { revision, physical: false } }, ({ ok }) => {
+    this.#parts.proposer.propose({ compaction: { revision, physical: false } }, ({ ok }) => {
       this.#isPlanning = false;
       if (!ok) {
         const retryAtMs = this.#options.clock.nowMs() + proposalRetryMs;
@@ -173,13 +174,13 @@ export class SpaceKeeper {
 
   /** Each member disarms its own NOSPACE alarm, since only it knows its store. The leader stands in for absent ones. */
   #disarm(): void {
-    const { applier, replica, turns } = this.#parts;
+    const { applier, proposer, turns } = this.#parts;
     const alarm = applier.alarms
       .raised(AlarmType.NOSPACE)
       .find(({ memberID }) => memberID === this.#options.nodeId || turns.isAbsent(memberID as NodeId));
     if (alarm === undefined || this.#isDisarming) return;
     this.#isDisarming = true;
-    replica.propose({ alarm: { ...alarm, action: AlarmAction.DEACTIVATE } }, ({ ok }) => {
+    proposer.propose({ alarm: { ...alarm, action: AlarmAction.DEACTIVATE } }, ({ ok }) => {
       this.#isDisarming = false;
       if (!ok) return;
       this.counts.disarm++;

@@ -17,7 +17,7 @@ export class Space {
   constructor(options: ReplicaOptions, overlay: Overlay) {
     this.#overlay = overlay;
     this.#options = options;
-    this.quotaBytes = options.quotaBytes ?? Infinity;
+    this.quotaBytes = options.quotaBytes;
   }
 
   /**

@@ -13,10 +13,10 @@ import type { InternalRaftRequest } from "../../../wire/rpc.ts";
 import { type Outcome, rejected } from "../../apply/outcome.ts";
 import { anonymous, type Requester, root } from "../../auth/requester.ts";
 import { confChangeOf, type MembershipChange } from "../../membership/change.ts";
-import type { ApplyLoop } from "../apply-loop.ts";
+import type { AppliedPosition } from "../applied.ts";
 import type { StateMachines } from "../machines.ts";
-import { electionTimeoutMs, type ReplicaOptions, requestTimeoutMs } from "../options.ts";
-import type { RaftLoop } from "../raft-loop.ts";
+import { electionTimeoutMs, type Loop, type ReplicaOptions, requestTimeoutMs } from "../options.ts";
+import type { RaftNode } from "../raft-node.ts";
 import { ProposalQueue } from "./proposal-queue.ts";
 import { type ProposalDone, Proposals } from "./proposals.ts";
 import type { RequestIds } from "./request-ids.ts";
@@ -25,12 +25,11 @@ import { timeoutReason } from "./timeout-reason.ts";
 /** A client's request; the proposer adds the header. */
 export type Operation = Partial<Omit<InternalRaftRequest, "header">>;
 
-export interface ProposerDependencies {
+interface Parts extends StateMachines {
   readonly requestIds: RequestIds;
-  readonly loop: RaftLoop;
-  readonly applyLoop: ApplyLoop;
-  readonly machines: StateMachines;
-  readonly isRunning: () => boolean;
+  readonly raft: RaftNode;
+  readonly applied: AppliedPosition;
+  readonly loop: Loop;
 }
 
 /** The most committed entries that may wait to be applied. Above that, new proposals are rejected, as in etcd. */
@@ -46,10 +45,10 @@ const queuedChangesMax = 64;
 
 export class Proposer {
   readonly #options: ReplicaOptions;
-  readonly #deps: ProposerDependencies;
+  readonly #parts: Parts;
   readonly #requestIds: RequestIds;
-  readonly #loop: RaftLoop;
-  readonly #applyLoop: ApplyLoop;
+  readonly #raft: RaftNode;
+  readonly #loop: Loop;
   readonly #proposals = new Proposals(pendingProposalsMax);
   /** Requests not yet passed to Raft. They are proposed as a batch per event loop iteration, once there is a leader. */
   readonly #queue = new ProposalQueue(queuedBytesMax);
@@ -57,28 +56,32 @@ export class Proposer {
   /** Membership changes that are applied, but not yet reported to Raft as applied. */
   #appliedChanges: { readonly request: number; readonly outcome: Outcome }[] = [];
 
-  constructor(options: ReplicaOptions, deps: ProposerDependencies) {
+  constructor(options: ReplicaOptions, parts: Parts) {
     this.#options = options;
-    this.#deps = deps;
-    this.#requestIds = deps.requestIds;
-    this.#loop = deps.loop;
-    this.#applyLoop = deps.applyLoop;
+    this.#parts = parts;
+    this.#requestIds = parts.requestIds;
+    this.#loop = parts.loop;
+    this.#raft = parts.raft;
   }
 
   /** The number of requests that wait for their entry to be applied. */
-  get count(): number {
+  get pendingCount(): number {
     return this.#proposals.count;
   }
 
-  /** See `Replica.propose`. */
-  propose(operation: Operation, done: ProposalDone, requester: Requester): void {
-    if (!this.#deps.isRunning()) {
+  /**
+   * Proposes a request. `done` runs once: when the request was applied on this member, was rejected before it was
+   * proposed, or timed out (in which case it may still be applied later). The requester's permissions are checked when
+   * the request is applied.
+   */
+  propose(operation: Operation, done: ProposalDone, requester: Requester = anonymous): void {
+    if (!this.#loop.isRunning) {
       done(rejected("stopped"));
       return;
     }
-    const hasPriority = operation.leaseRevoke !== undefined && this.#options.prioritizesRevocations === true;
+    const hasPriority = operation.leaseRevoke !== undefined && this.#options.prioritizesRevocations;
     const lagMax = hasPriority ? 2 * applyLagMax : applyLagMax;
-    if (this.#loop.committedIndex - this.#applyLoop.index > lagMax || this.#proposals.isFull) {
+    if (this.#raft.committedIndex - this.#parts.applied.index > lagMax || this.#proposals.isFull) {
       done(rejected("tooManyRequests"));
       return;
     }
@@ -104,8 +107,8 @@ export class Proposer {
    * proposed as root, as in etcd, so that both etcd and etcdlike members apply it.
    */
   proposeAsLeader(operation: Operation, done: ProposalDone): void {
-    const { rawNode } = this.#loop;
-    const isLeader = this.#deps.isRunning() && rawNode.basicStatus().state === "StateLeader";
+    const { rawNode } = this.#raft;
+    const isLeader = this.#loop.isRunning && rawNode.basicStatus().state === "StateLeader";
     const request = this.#requestIds.next();
     if (!isLeader || rawNode.propose(this.#encode(request, operation, this.#root())) !== "accepted") {
       done(rejected("notProposed"));
@@ -115,9 +118,12 @@ export class Proposer {
     this.#loop.driveSoon();
   }
 
-  /** See `Replica.proposeChange`. */
+  /**
+   * Proposes a membership change. `done` runs once, as with `propose`. While another change is in progress, Raft drops
+   * this change, and it times out.
+   */
   proposeChange(change: MembershipChange, done: ProposalDone): void {
-    if (!this.#deps.isRunning()) {
+    if (!this.#loop.isRunning) {
       done(rejected("stopped"));
       return;
     }
@@ -133,11 +139,11 @@ export class Proposer {
 
   /** Passes the queued requests to Raft, if there is a leader. */
   proposeWaiting(): void {
-    if (this.#loop.leader === noNode) return;
+    if (this.#raft.leader === noNode) return;
     this.#proposeChanges();
     if (this.#queue.isEmpty) return;
     // Requests that Raft drops now stay queued, and are retried on a later tick or time out.
-    if (this.#loop.rawNode.proposeAll(this.#queue.entries) === "accepted") this.#queue.clear();
+    if (this.#raft.rawNode.proposeAll(this.#queue.entries) === "accepted") this.#queue.clear();
   }
 
   /** True while a caller on this member waits for the request. The ID is passed as two 32-bit halves. */
@@ -190,7 +196,7 @@ export class Proposer {
       const first = this.#queuedChanges[0];
       if (first === undefined) return;
       const { request, change } = first;
-      if (this.#proposals.has(request) && this.#loop.rawNode.proposeConfChange(change) !== "accepted") return;
+      if (this.#proposals.has(request) && this.#raft.rawNode.proposeConfChange(change) !== "accepted") return;
       this.#queuedChanges.shift();
     }
   }
@@ -201,17 +207,17 @@ export class Proposer {
     const startedMs = deadlineMs - requestTimeoutMs(this.#options);
     const reason = timeoutReason(startedMs, {
       nodeId,
-      leader: this.#loop.leader,
-      leaderElectedMs: this.#loop.leaderElectedMs,
+      leader: this.#raft.leader,
+      leaderElectedMs: this.#raft.leaderElectedMs,
       electionTimeoutMs: electionTimeoutMs(this.#options),
-      memberIds: this.#deps.machines.members.list().map(({ id }) => id),
+      memberIds: this.#parts.members.list().map(({ id }) => id),
       activeSinceMs: (id) => network.activeSinceMs(id),
     });
     return rejected(reason);
   }
 
   #root(): Requester {
-    const { auth } = this.#deps.machines.applier;
+    const { auth } = this.#parts.applier;
     return auth.isEnabled ? { username: root, authRevision: auth.revision } : anonymous;
   }
 

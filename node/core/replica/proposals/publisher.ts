@@ -2,45 +2,39 @@
 // is ready to serve once these are applied.
 
 import { hexId, noNode } from "../../../lib/ids.ts";
-import type { ApplyLoop } from "../apply-loop.ts";
+import type { AppliedPosition } from "../applied.ts";
 import type { StateMachines } from "../machines.ts";
-import { offeredDataVersion, type ReplicaOptions } from "../options.ts";
-import type { RaftLoop } from "../raft-loop.ts";
-import type { ProposalDone } from "./proposals.ts";
-import type { Operation } from "./proposer.ts";
+import { type Loop, offeredDataVersion, type ReplicaOptions } from "../options.ts";
+import type { RaftNode } from "../raft-node.ts";
+import type { Operation, Proposer } from "./proposer.ts";
 
-export interface PublisherDependencies {
-  readonly machines: StateMachines;
-  readonly applyLoop: ApplyLoop;
-  readonly loop: RaftLoop;
-  readonly replica: { propose(operation: Operation, done: ProposalDone): void };
+interface Parts extends StateMachines {
+  readonly applied: AppliedPosition;
+  readonly raft: RaftNode;
+  readonly proposer: Proposer;
+  readonly loop: Loop;
 }
 
 export class Publisher {
   readonly #options: ReplicaOptions;
-  readonly #deps: PublisherDependencies;
+  readonly #parts: Parts;
   #isWaiting = false;
-  #isStopped = false;
   #whenReady: (() => void)[] = [];
 
-  constructor(options: ReplicaOptions, deps: PublisherDependencies) {
+  constructor(options: ReplicaOptions, parts: Parts) {
     this.#options = options;
-    this.#deps = deps;
+    this.#parts = parts;
   }
 
   onReady(fn: () => void): void {
     this.#whenReady.push(fn);
   }
 
-  stop(): void {
-    this.#isStopped = true;
-  }
-
   /** Proposes the next unpublished value (attributes, then cluster version). Called whenever state may have changed. */
   check(): void {
-    if (this.#isWaiting || this.#isStopped || !this.#hasCaughtUp()) return;
+    if (this.#isWaiting || !this.#parts.loop.isRunning || !this.#hasCaughtUp()) return;
     const { nodeId, name, clientUrls, logger } = this.#options;
-    const { members, applier } = this.#deps.machines;
+    const { members, applier } = this.#parts;
     const known = members.get(nodeId);
     if (known === undefined) return;
     if (known.name !== name || !areSame(known.clientUrls, clientUrls)) {
@@ -48,7 +42,7 @@ export class Publisher {
       this.#propose({ clusterMemberAttrSet: { memberID: nodeId, memberAttributes } }, () =>
         logger.info("published local member to cluster through raft", { "local-member-id": hexId(nodeId) }),
       );
-    } else if (this.#deps.loop.isLeader && members.clusterVersion === undefined && members.count === 1) {
+    } else if (this.#parts.raft.isLeader && members.clusterVersion === undefined && members.count === 1) {
       // Only a single-member cluster gets its version here. A larger cluster needs every member's version.
       const ver = offeredDataVersion(this.#options, applier.dataVersion);
       this.#propose({ clusterVersionSet: { ver } }, () =>
@@ -66,14 +60,14 @@ export class Publisher {
    * restart may not even be known as committed, and a read would miss them.
    */
   #hasCaughtUp(): boolean {
-    const { loop, applyLoop } = this.#deps;
-    return loop.leader !== noNode && applyLoop.state.term === loop.term;
+    const { raft, applied } = this.#parts;
+    return raft.leader !== noNode && applied.term === raft.term;
   }
 
   #propose(request: Operation, onDone: () => void): void {
     const { clock, heartbeatIntervalMs: retryMs } = this.#options;
     this.#isWaiting = true;
-    this.#deps.replica.propose(request, (outcome) => {
+    this.#parts.proposer.propose(request, (outcome) => {
       this.#isWaiting = false;
       if (outcome.ok) {
         onDone();

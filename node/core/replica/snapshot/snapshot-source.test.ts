@@ -10,9 +10,9 @@ import { Overlay } from "../../mvcc/overlay/overlay.ts";
 import { unlimited } from "../../mvcc/range/range.ts";
 import { mainOf } from "../../mvcc/revision.ts";
 import { Store } from "../../mvcc/store.ts";
+import type { AppliedState } from "../applied.ts";
 import { readDurableState } from "../durable-state.ts";
 import { SnapshotSource } from "./snapshot-source.ts";
-import type { AppliedState } from "./snapshotter.ts";
 
 const state: AppliedState = {
   index: 77,

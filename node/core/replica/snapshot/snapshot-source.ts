@@ -12,8 +12,8 @@ import type { SliceLimits } from "../../mvcc/range/range.ts";
 import { type Revision, recordKey } from "../../mvcc/revision.ts";
 import { SmallBucketScan } from "../../mvcc/small-buckets.ts";
 import type { Store } from "../../mvcc/store.ts";
+import type { AppliedState } from "../applied.ts";
 import { writeDurableState } from "../durable-state.ts";
-import type { AppliedState } from "./snapshotter.ts";
 
 export class SnapshotSource {
   /** The applied state at the snapshot: index, term, configuration, members. */

@@ -2,11 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nodeId } from "../../../lib/ids.ts";
 import { silentLogger } from "../../../lib/log.ts";
+import { shippedSettings } from "../../../member/testing/local-replica.ts";
 import type { Member } from "../../membership/member.ts";
 import { emptyConfState } from "../../raft/conf-state.ts";
 import { MemoryStorage } from "../../raft/memory-storage.ts";
 import type { LogSnapshot, LogStore } from "../log-store.ts";
-import { Snapshotter, type SnapshotterOptions } from "./snapshotter.ts";
+import type { ReplicaOptions } from "../options.ts";
+import { Snapshotter } from "./snapshotter.ts";
 
 const kilobyte = 1000;
 
@@ -18,7 +20,7 @@ class Fixture {
   members: readonly Member[] = [];
   raftAppliedIndex = Number.MAX_SAFE_INTEGER;
 
-  constructor(options: Partial<SnapshotterOptions> = {}) {
+  constructor(options: Partial<ReplicaOptions & { storage: MemoryStorage; matchIndexes: number[] }> = {}) {
     this.storage = options.storage ?? new MemoryStorage();
     const unused = (): never => assert.fail("only snapshots are saved");
     const log: LogStore = {
@@ -30,20 +32,26 @@ class Fixture {
         this.saving.push(done);
       },
     };
+    const fixture = this;
     this.snapshotter = new Snapshotter(
       {
+        ...shippedSettings(),
         nodeId: nodeId(1),
         log,
-        storage: this.storage,
         logger: silentLogger,
         snapshotCount: 1000,
-        catchupEntries: 500,
+        snapshotCatchupEntries: 500,
         catchupBytesMax: 100 * kilobyte,
         pinnedBytesMax: 2000 * kilobyte,
-        raftAppliedIndex: () => this.raftAppliedIndex,
-        // A follower lacks everything, so only snapshots release entries.
-        matchIndexes: () => [0],
         ...options,
+      },
+      {
+        storage: this.storage,
+        get appliedIndex() {
+          return fixture.raftAppliedIndex;
+        },
+        // A follower lacks everything, so only snapshots release entries.
+        matchIndexes: options.matchIndexes ?? [0],
       },
       0,
     );
@@ -167,11 +175,11 @@ test("Raft log entries stay in memory until Raft knows that they are applied", (
 });
 
 test("between snapshots, entries older than the catch-up window are dropped from memory unless a follower still needs them", () => {
-  let match = 100;
-  const fixture = new Fixture({ matchIndexes: () => [900, match] });
+  const matchIndexes = [900, 100];
+  const fixture = new Fixture({ matchIndexes });
   fixture.grow(900, 10);
   assert.equal(fixture.storage.firstIndex(), 101);
-  match = 900;
+  matchIndexes[1] = 900;
   fixture.grow(901, 10);
   assert.equal(fixture.storage.firstIndex(), 402);
   assert.equal(fixture.storage.snapshot().metadata.index, 901);
@@ -179,7 +187,7 @@ test("between snapshots, entries older than the catch-up window are dropped from
 });
 
 test("entries dropped from memory still count towards the next snapshot's threshold, because a restart reads them from the WAL", () => {
-  const fixture = new Fixture({ matchIndexes: () => [] });
+  const fixture = new Fixture({ matchIndexes: [] });
   for (let index = 1; index <= 110; index++) {
     fixture.grow(index, 10 * kilobyte);
     fixture.finishSaving();
@@ -189,7 +197,7 @@ test("entries dropped from memory still count towards the next snapshot's thresh
 });
 
 test("a single-member cluster retains 4 MiB of Raft log entries", () => {
-  const fixture = new Fixture({ matchIndexes: () => [], catchupBytesMax: 64 << 20 });
+  const fixture = new Fixture({ matchIndexes: [], catchupBytesMax: 64 << 20 });
   fixture.members = [{ id: nodeId(1), name: "a", peerUrls: [], clientUrls: [], isLearner: false }];
   fixture.grow(10, 1 << 20);
   assert.equal(fixture.storage.firstIndex(), 7);

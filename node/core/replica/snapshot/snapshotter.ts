@@ -4,47 +4,14 @@
 // that no follower lacks; etcd 3.6 also compacts its in-memory log between snapshots.
 
 import { utf8 } from "../../../lib/bytes.ts";
-import { hexId, type NodeId } from "../../../lib/ids.ts";
-import type { Logger } from "../../../lib/log.ts";
-import type { Member } from "../../membership/member.ts";
+import { hexId } from "../../../lib/ids.ts";
 import { encodeV2Document } from "../../membership/v2-document.ts";
-import type { MemoryStorage } from "../../raft/memory-storage.ts";
-import type { DurableState } from "../durable-state.ts";
-import type { LogStore } from "../log-store.ts";
+import type { AppliedState } from "../applied.ts";
+import type { ReplicaOptions, ReplicaSettings } from "../options.ts";
+import type { RaftNode } from "../raft-node.ts";
 
-/** The applied index, term and configuration, with the members and cluster version at that index. */
-export interface AppliedState extends DurableState {
-  readonly members: readonly Member[];
-  readonly clusterVersion: string | undefined;
-  /** How often the cluster version was lowered since this member started. Defaults to 0. */
-  readonly downgradeCount?: number;
-}
-
-export interface SnapshotterOptions {
-  readonly nodeId: NodeId;
-  readonly log: LogStore;
-  readonly storage: MemoryStorage;
-  readonly logger: Logger;
-  readonly snapshotCount: number;
-  readonly catchupEntries: number;
-  /**
-   * The maximum size of the Raft entries retained for slow followers. Memory use can reach twice this size before the
-   * next snapshot. A follower that needs older entries gets a snapshot.
-   */
-  readonly catchupBytesMax: number;
-  /**
-   * The maximum size of the retained entries while a snapshot is being sent. Above it the oldest entries are dropped
-   * anyway, and the follower that needs them is sent another snapshot.
-   */
-  readonly pinnedBytesMax: number;
-  /**
-   * Returns the applied index that Raft knows. Raft learns it in batches, so it may be far behind the store, and Raft
-   * still reads the entries in between.
-   */
-  readonly raftAppliedIndex: () => number;
-  /** Returns each member's match index; empty unless this member is the leader. */
-  readonly matchIndexes: () => readonly number[];
-}
+type Options = ReplicaSettings & Pick<ReplicaOptions, "nodeId" | "log" | "logger">;
+type Raft = Pick<RaftNode, "storage" | "appliedIndex" | "matchIndexes">;
 
 /** The most bytes of Raft entries that a single-member cluster retains. A new member that needs more gets a snapshot. */
 const singleMemberLogBytesMax = 4 * 1024 * 1024;
@@ -53,7 +20,8 @@ const singleMemberLogBytesMax = 4 * 1024 * 1024;
 export const savedSnapshot = "saved snapshot to disk";
 
 export class Snapshotter {
-  readonly #options: SnapshotterOptions;
+  readonly #options: Options;
+  readonly #raft: Raft;
   #snapshotIndex: number;
   /**
    * The bytes of the entries that stayed in memory at the last snapshot, minus the bytes released since. So
@@ -65,12 +33,13 @@ export class Snapshotter {
   /** The indexes of the snapshots that are being sent. The entries after each index must stay in memory. */
   readonly #pins = new Set<{ readonly index: number }>();
 
-  constructor(options: SnapshotterOptions, snapshotIndex: number) {
+  constructor(options: Options, raft: Raft, snapshotIndex: number) {
     this.#options = options;
+    this.#raft = raft;
     this.#snapshotIndex = snapshotIndex;
     // Entries after the snapshot that are not in memory were too large to load, so the next snapshot is due
     // immediately.
-    if (options.storage.firstIndex() > snapshotIndex + 1) this.#preSnapshotBytes = Number.NEGATIVE_INFINITY;
+    if (raft.storage.firstIndex() > snapshotIndex + 1) this.#preSnapshotBytes = Number.NEGATIVE_INFINITY;
   }
 
   /** The index of the newest snapshot. */
@@ -88,12 +57,12 @@ export class Snapshotter {
   /** Resets the state after a snapshot at `index` was received. The Raft log now begins after that index. */
   restart(index: number): void {
     this.#snapshotIndex = index;
-    this.#preSnapshotBytes = this.#options.storage.bytes;
+    this.#preSnapshotBytes = this.#raft.storage.bytes;
   }
 
   /** Called when the store holds `state` durably. Saves a snapshot if enough entries have accumulated. */
   onFlushed(state: AppliedState): void {
-    const { nodeId, log, storage, logger, snapshotCount } = this.#options;
+    const { nodeId, log, logger, snapshotCount } = this.#options;
     if (this.#isSaving) return;
     // A downgrade forces a snapshot: an older release exits if it replays the entry that set the higher version.
     const { downgradeCount = 0 } = state;
@@ -118,7 +87,7 @@ export class Snapshotter {
       this.#isSaving = false;
       this.#snapshotIndex = index;
       logger.info(savedSnapshot, { "snapshot-index": index });
-      storage.createSnapshot(index, { confState, data });
+      this.#raft.storage.createSnapshot(index, { confState, data });
       this.#compact(state);
       this.#pack(state);
     });
@@ -126,25 +95,25 @@ export class Snapshotter {
 
   /** Returns true if a flush up to `index` is followed by a snapshot. */
   isDue(index: number): boolean {
-    const { storage, snapshotCount, catchupBytesMax } = this.#options;
+    const { snapshotCount, catchupBytesMax } = this.#options;
     if (index - this.#snapshotIndex > snapshotCount) return true;
-    return index > this.#snapshotIndex && storage.bytes - this.#preSnapshotBytes > catchupBytesMax;
+    return index > this.#snapshotIndex && this.#raft.storage.bytes - this.#preSnapshotBytes > catchupBytesMax;
   }
 
   /** Returns the highest index up to which the Raft log in memory may be compacted once `state` is durable. */
   #compactableIndex({ index, members }: AppliedState): number {
-    const { storage, catchupEntries, catchupBytesMax, raftAppliedIndex } = this.#options;
+    const { snapshotCatchupEntries, catchupBytesMax } = this.#options;
     const pinned = [...this.#pins].map((pin) => pin.index);
     const bytesMax =
       members.length === 1 ? Math.min(catchupBytesMax, singleMemberLogBytesMax) : catchupBytesMax;
-    const wanted = Math.max(index - catchupEntries, storage.compactIndexFor(bytesMax));
+    const wanted = Math.max(index - snapshotCatchupEntries, this.#raft.storage.compactIndexFor(bytesMax));
     // Never release entries beyond the flushed index, even if more were appended meanwhile.
-    return Math.min(wanted, index, raftAppliedIndex(), ...pinned);
+    return Math.min(wanted, index, this.#raft.appliedIndex, ...pinned);
   }
 
   #release(state: AppliedState): void {
-    const { storage, matchIndexes } = this.#options;
-    const lastIndex = Math.min(this.#compactableIndex(state), ...matchIndexes());
+    const { storage, matchIndexes } = this.#raft;
+    const lastIndex = Math.min(this.#compactableIndex(state), ...matchIndexes);
     if (lastIndex < storage.firstIndex()) return;
     const bytesBefore = storage.bytes;
     storage.createSnapshot(state.index, { confState: state.confState, data: snapshotDataOf(state) });
@@ -153,25 +122,25 @@ export class Snapshotter {
   }
 
   #compact(state: AppliedState): void {
-    const { storage, logger, raftAppliedIndex } = this.#options;
+    const { storage } = this.#raft;
     this.#dropPins();
     // The first entry is always compacted, as in etcd, so a member that joins from now on starts from a snapshot.
-    const compactIndex = Math.max(Math.min(1, raftAppliedIndex()), this.#compactableIndex(state));
+    const compactIndex = Math.max(Math.min(1, this.#raft.appliedIndex), this.#compactableIndex(state));
     if (storage.firstIndex() <= compactIndex) {
       storage.compact(compactIndex);
-      logger.debug("compacted Raft logs", { "compact-index": compactIndex });
+      this.#options.logger.debug("compacted Raft logs", { "compact-index": compactIndex });
     }
     this.#preSnapshotBytes = storage.bytes;
   }
 
   /** Packs the retained applied entries into byte blocks, since only a lagging follower needs them again. */
   #pack({ index }: AppliedState): void {
-    const { storage, raftAppliedIndex } = this.#options;
-    storage.pack(Math.min(index, raftAppliedIndex()));
+    this.#raft.storage.pack(Math.min(index, this.#raft.appliedIndex));
   }
 
   #dropPins(): void {
-    const { storage, logger, pinnedBytesMax } = this.#options;
+    const { logger, pinnedBytesMax } = this.#options;
+    const { storage } = this.#raft;
     const keptIndex = storage.compactIndexFor(pinnedBytesMax);
     for (const pin of this.#pins) {
       if (pin.index >= keptIndex) continue;

@@ -1,6 +1,6 @@
 // A Compactor over a store in memory, whose flushes end at once.
 
-import { MemoryEngine } from "../../../storage/testing/memory-engine.ts";
+import { localOptions } from "../../../member/testing/local-replica.ts";
 import { Overlay } from "../../mvcc/overlay/overlay.ts";
 import { Store } from "../../mvcc/store.ts";
 import { Budget } from "../maintenance/budget.ts";
@@ -8,19 +8,12 @@ import { Compactor } from "../maintenance/compactor.ts";
 import { Readers } from "../maintenance/readers.ts";
 import { Space } from "../maintenance/space.ts";
 import type { ReplicaOptions } from "../options.ts";
-import { quietOptions } from "./options.ts";
 
 export function compactorOf(
   given: Partial<ReplicaOptions> & Pick<ReplicaOptions, "clock">,
   endHolds = () => {},
 ) {
-  // The compactor uses neither the WAL nor the network.
-  const options = {
-    ...quietOptions(),
-    compactionPauseMs: undefined,
-    engine: new MemoryEngine(),
-    ...given,
-  } as ReplicaOptions;
+  const options = localOptions(given);
   const overlay = new Overlay(options.engine);
   const store = new Store(overlay);
   const flusher = {

@@ -1,16 +1,11 @@
 // Starts a replica on a WAL that the test syncs manually, either as a single-member leader or as one of several voters.
 
 import assert from "node:assert/strict";
-import { emptyBytes } from "../../../lib/bytes.ts";
-import { type NodeId, nodeId, noNode } from "../../../lib/ids.ts";
-import { MemoryEngine } from "../../../storage/testing/memory-engine.ts";
-import type { Entry } from "../../../wire/raft.ts";
-import { raftCodecs } from "../../../wire/raft-codec.ts";
-import { confChangeOf } from "../../membership/change.ts";
+import { type NodeId, nodeId } from "../../../lib/ids.ts";
+import { localReplica } from "../../../member/testing/local-replica.ts";
 import type { LogAppend, LogStore } from "../log-store.ts";
 import type { ReplicaOptions } from "../options.ts";
-import { Replica } from "../replica.ts";
-import { quietOptions } from "./options.ts";
+import type { Replica } from "../replica.ts";
 import type { TurnClock } from "./turn-clock.ts";
 
 export const self = nodeId(1n);
@@ -55,35 +50,7 @@ export function startReplica(
   log: ManualWal,
   changes: Partial<ReplicaOptions> = {},
 ): Replica {
-  const entries = voters.map((id, i): Entry => {
-    const member = { id, name: "", peerUrls: [`http://m${id}:2380`], clientUrls: [], isLearner: false };
-    const data = raftCodecs.ConfChange.encode(confChangeOf({ kind: "add", member }, BigInt(i + 1)));
-    return { type: "EntryConfChange", term: 1, index: i + 1, data };
-  });
-  const confState = { voters: [], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
-  const replica = new Replica({
-    ...quietOptions(),
-    nodeId: self,
-    contents: {
-      nodeId: self,
-      clusterId: 7n,
-      hardState: { term: 1, vote: noNode, commit: entries.length },
-      snapshot: { index: 0, term: 0, confState, data: emptyBytes },
-      entries,
-    },
-    log,
-    engine: new MemoryEngine(),
-    network: {
-      send() {},
-      addPeer() {},
-      updatePeer() {},
-      removePeer() {},
-      activeSinceMs: () => undefined,
-    },
-    onRemoved: () => assert.fail("this member is never removed"),
-    clock,
-    ...changes,
-  });
+  const replica = localReplica({ voters, clock, log, ...changes });
   replica.start(() => {});
   for (let turn = 0; turn < 10; turn++) {
     log.sync();

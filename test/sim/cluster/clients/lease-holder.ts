@@ -113,7 +113,10 @@ export class LeaseHolder {
     if (renewal.ok) this.#held.add(id);
     else if (renewal.reason === "expired") this.onExpiring(replica, id);
     else if (renewal.reason === "not found") {
-      replica.propose({ leaseGrant: codecs.LeaseGrantRequest.create({ ID: id, TTL: ttlSeconds }) }, () => {});
+      replica.writes.propose(
+        { leaseGrant: codecs.LeaseGrantRequest.create({ ID: id, TTL: ttlSeconds }) },
+        () => {},
+      );
     }
     this.#waiting = undefined;
     if (at + 1 < ids.length) this.#later(0, at + 1);

@@ -81,7 +81,7 @@ for (const [name, inject] of Object.entries(faults)) {
 test("a stopping leader skips a favourite with a CORRUPT alarm", async () => {
   const handover = new Handover();
   const alarm = { action: AlarmAction.ACTIVATE, memberID: favourite, alarm: AlarmType.CORRUPT };
-  handover.cluster.replica(leader).propose({ alarm }, () => {});
+  handover.cluster.replica(leader).writes.propose({ alarm }, () => {});
   handover.cluster.runFor(500);
   assert.deepEqual(await handover.run(), [[second], finished]);
 });

@@ -20,7 +20,10 @@ function withLease(options: ScriptedClusterOptions): {
   const cluster = new ScriptedCluster(options);
   const leader = cluster.awaitLeader();
   cluster.runFor(1_000);
-  leader.propose({ leaseGrant: codecs.LeaseGrantRequest.create({ ID: lease, TTL: ttlSeconds }) }, () => {});
+  leader.writes.propose(
+    { leaseGrant: codecs.LeaseGrantRequest.create({ ID: lease, TTL: ttlSeconds }) },
+    () => {},
+  );
   cluster.runUntil(() => leader.lessor.has(lease), "the grant");
   return { cluster, leader, follower: cluster.running.find((one) => one !== leader) ?? leader };
 }

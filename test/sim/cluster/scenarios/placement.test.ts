@@ -117,7 +117,7 @@ test("nothing is compacted while a client compacts in time, or while live data f
   const cluster = withQuota();
   overwrite(cluster, 350, (revision) => {
     if (revision % 50 === 0)
-      cluster.replica(one).propose({ compaction: { revision, physical: false } }, () => {});
+      cluster.replica(one).writes.propose({ compaction: { revision, physical: false } }, () => {});
   });
   for (let i = 0; i < 200; i++) cluster.write(one, `new ${i}`, value);
   cluster.runFor(5_000);
@@ -144,18 +144,18 @@ test("after deletes, members defragment one at a time and the alarm is disarmed"
   const replica = cluster.replica(two);
   for (let i = 0; i < 280; i++) cluster.write(one, `k${i}`, value);
   cluster.runFor(1_000);
-  replica.propose(
+  replica.writes.propose(
     { alarm: { action: AlarmAction.ACTIVATE, memberID: two, alarm: AlarmType.NOSPACE } },
     () => {},
   );
   cluster.runFor(5_000);
   assert.equal(replica.applier.alarms.isEmpty, false);
-  replica.propose(
+  replica.writes.propose(
     { deleteRange: codecs.DeleteRangeRequest.create({ key: utf8("k"), rangeEnd: utf8("k4") }) },
     () => {},
   );
   cluster.runUntil(() => {
-    assert.ok(cluster.running.filter(({ isDefragmenting }) => isDefragmenting).length <= 1);
+    assert.ok(cluster.running.filter(({ maintenance }) => maintenance.defragmenter.isInProgress).length <= 1);
     return cluster.running.every(({ maintenance }) => maintenance.keeper?.counts.defragmentation === 1);
   }, "three defragmentations");
   cluster.runUntil(() => replica.maintenance.keeper?.counts.disarm === 1, "the alarm is disarmed");
@@ -167,7 +167,7 @@ function fillAndDelete(cluster: ScriptedCluster): void {
   for (let i = 0; i < 280; i++) cluster.write(one, `k${i}`, value);
   cluster.runFor(1_000);
   const deleteRange = codecs.DeleteRangeRequest.create({ key: utf8("k"), rangeEnd: utf8("k4") });
-  cluster.replica(one).propose({ deleteRange }, () => {});
+  cluster.replica(one).writes.propose({ deleteRange }, () => {});
 }
 
 function defragmentationsOf({ running }: ScriptedCluster): string {
@@ -180,7 +180,7 @@ test("while a member is down, its alarm is disarmed, and another defragments onl
   cluster.awaitLeader();
   fillAndDelete(cluster);
   const replica = cluster.replica(one);
-  replica.propose(
+  replica.writes.propose(
     { alarm: { action: AlarmAction.ACTIVATE, memberID: far, alarm: AlarmType.NOSPACE } },
     () => {},
   );
@@ -200,7 +200,7 @@ test("defragmentations that the operator asks for take turns, and are rejected w
   const outcomes: unknown[] = [];
   for (const { maintenance } of cluster.running) maintenance.defragmentInTurn(({ ok }) => outcomes.push(ok));
   cluster.runUntil(() => {
-    assert.ok(cluster.running.filter(({ isDefragmenting }) => isDefragmenting).length <= 1);
+    assert.ok(cluster.running.filter(({ maintenance }) => maintenance.defragmenter.isInProgress).length <= 1);
     return outcomes.length === 3;
   }, "three defragmentations");
   cluster.member(far).crash(false);

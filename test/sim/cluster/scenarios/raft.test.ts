@@ -161,7 +161,7 @@ test("only one of two membership changes by different leaders takes effect, and 
   const old = cluster.awaitLeader();
   cluster.awaitAgreement();
   cluster.isolate(old.nodeId);
-  old.proposeChange({ kind: "add", member: memberOf(nodeId(8n), false) }, () => {});
+  old.writes.proposeChange({ kind: "add", member: memberOf(nodeId(8n), false) }, () => {});
   cluster.runUntil(
     () => cluster.running.some((one) => one.isLeader && one.nodeId !== old.nodeId),
     "a new leader",
@@ -193,7 +193,7 @@ test("a leader that has lost quorum leaves no request pending, and the cluster r
     cluster.runFor(50);
   }
   cluster.runUntil(() => results.every(({ isDone }) => isDone), "a response to every request");
-  assert.equal(leader.pendingProposals, 0);
+  assert.equal(leader.writes.pendingCount, 0);
   for (const other of others) cluster.member(other).start();
   cluster.write(cluster.awaitLeader().nodeId, "k", "goes on");
   cluster.awaitAgreement();
@@ -281,7 +281,7 @@ test("followers that detect the leader's exit elect a new leader before the elec
   cluster.runFor(20);
   const { term } = gone;
   cluster.member(gone.nodeId).crash(false);
-  for (const id of survivors) cluster.replica(id).reportGone(gone.nodeId);
+  for (const id of survivors) cluster.replica(id).peers.reportGone(gone.nodeId);
   const goneMs = cluster.nowMs;
   const next = cluster.awaitLeader();
   assert.ok(cluster.nowMs - goneMs < 500, `${cluster.nowMs - goneMs} ms of the cluster's time`);
@@ -295,17 +295,17 @@ test("one follower's false belief that the leader has exited causes no election,
   const leader = cluster.awaitLeader();
   const [one, two] = othersThan(cluster, leader.nodeId) as [NodeId, NodeId];
   const { term } = leader;
-  cluster.replica(one).reportGone(leader.nodeId);
+  cluster.replica(one).peers.reportGone(leader.nodeId);
   cluster.runFor(2_000);
   assert.ok(leader.isLeader && leader.term === term);
   assert.equal(cluster.replica(one).leader, leader.nodeId);
   // Only a report about the leader to one of its followers has any effect.
-  cluster.replica(one).reportGone(two);
-  leader.reportGone(one);
-  leader.reportGone(leader.nodeId);
+  cluster.replica(one).peers.reportGone(two);
+  leader.peers.reportGone(one);
+  leader.peers.reportGone(leader.nodeId);
   cluster.runFor(2_000);
   assert.ok(leader.isLeader && leader.term === term);
-  for (const id of [one, two]) cluster.replica(id).reportGone(leader.nodeId);
+  for (const id of [one, two]) cluster.replica(id).peers.reportGone(leader.nodeId);
   cluster.runFor(2_000);
   assert.ok(cluster.running.some(({ isLeader }) => isLeader));
   cluster.write(one, "k", "v");

@@ -66,7 +66,7 @@ export class ScriptedCluster {
       random: this.#random,
       settings: { drop: 0, duplicate: options.duplicate ?? 0, delayMsMax: 2, clog: 0, replay: 0 },
       deliver: (message, store) => this.#members.get(message.to)?.receive(message, store),
-      onUnreachable: (from, to) => this.#members.get(from)?.replica?.reportUnreachable(to),
+      onUnreachable: (from, to) => this.#members.get(from)?.replica?.peers.reportUnreachable(to),
     });
     const ids = Array.from({ length: options.voters }, (_, i) => nodeId(BigInt(i + 1)));
     for (const id of ids) this.add(id, firstEntries(ids)).start();
@@ -92,7 +92,9 @@ export class ScriptedCluster {
         else this.after(delayMs, () => this.network.send(message, store));
         const { replica } = this.member(message.from);
         if (store !== undefined)
-          this.after(600, () => replica?.reportSnapshot(message.to, true, message.snapshot?.metadata.index));
+          this.after(600, () =>
+            replica?.peers.reportSnapshot(message.to, true, message.snapshot?.metadata.index),
+          );
       },
       onAppend: (one, entry) => this.history.logMatching(one.id, entry),
       onReplica: (one) => this.#memberByIncarnation.set(one.incarnation, one),
@@ -173,7 +175,7 @@ export class ScriptedCluster {
   ): { revision: number | undefined; isDone: boolean } {
     const result: { revision: number | undefined; isDone: boolean } = { revision: undefined, isDone: false };
     const put = codecs.PutRequest.create({ key: utf8(key), value: utf8(value), lease });
-    this.replica(id).propose({ put }, (outcome) => {
+    this.replica(id).writes.propose({ put }, (outcome) => {
       result.isDone = true;
       if (outcome.ok) result.revision = outcome.revision;
     });
@@ -215,7 +217,7 @@ export class ScriptedCluster {
 
   change(leader: Replica, change: MembershipChange): void {
     let isApplied = false;
-    leader.proposeChange(change, (outcome) => {
+    leader.writes.proposeChange(change, (outcome) => {
       assert(outcome.ok, "the change is made", { change: change.kind });
       isApplied = true;
     });

@@ -104,7 +104,7 @@ test("a member that starts a campaign just as a snapshot arrives sends its vote 
     }
     term = replica.term + 1;
     index = message.snapshot?.metadata.index ?? 0;
-    replica.receive({ ...message, type: "MsgTimeoutNow", snapshot: undefined, term: replica.term });
+    replica.peers.receive({ ...message, type: "MsgTimeoutNow", snapshot: undefined, term: replica.term });
     receive({ ...message, term }, store);
     assert.ok(replica.isInstalling);
   };
@@ -149,7 +149,7 @@ test("a membership change that Raft drops does not reset lease deadlines", () =>
   const replica = cluster.replica(id);
   const { appliedIndex } = replica;
   const update = (port: number): void =>
-    replica.proposeChange({ kind: "update", id, peerUrls: [`http://m${id}:${port}`] }, () => {});
+    replica.writes.proposeChange({ kind: "update", id, peerUrls: [`http://m${id}:${port}`] }, () => {});
   update(1);
   update(2);
   // The first change is not applied yet, so the second becomes an empty entry, like the first entry of a term.
@@ -277,9 +277,13 @@ test("a leader keeps leading when the followers' disks hang as well", () => {
 });
 
 /** Proposes an operation, and waits until it is applied. */
-function propose(cluster: ScriptedCluster, id: NodeId, operation: Parameters<Replica["propose"]>[0]): void {
+function propose(
+  cluster: ScriptedCluster,
+  id: NodeId,
+  operation: Parameters<Replica["writes"]["propose"]>[0],
+): void {
   let isApplied = false;
-  cluster.replica(id).propose(operation, (outcome) => {
+  cluster.replica(id).writes.propose(operation, (outcome) => {
     assert.ok(
       outcome.ok,
       JSON.stringify(operation, (_, value) => `${value}`),
