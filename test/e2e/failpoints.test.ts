@@ -33,7 +33,7 @@ test("a failpoint panic on any thread kills the process immediately, and no ackn
   for (const one of started.reverse()) await one.stop();
 });
 
-test("a member whose WAL sync hangs is live, but neither healthy nor ready", async (t) => {
+test("a member whose WAL worker hangs in a sync is live, but neither healthy nor ready", async (t) => {
   const { client: port } = await freePorts();
   const point = `http://127.0.0.1:${port}/walBeforeSync`;
   const member = await startMember(t, {
@@ -47,7 +47,8 @@ test("a member whose WAL sync hangs is live, but neither healthy nor ready", asy
     );
   assert.deepEqual(await statuses(), [200, 200, 200]);
   await fetch(point, { method: "PUT", body: 'sleep("10m")' });
-  await assert.rejects(call(member, "put", { key: "key" }));
+  // A member without peers would write a small value on its main thread.
+  await assert.rejects(call(member, "put", { key: "key", value: "v".repeat(200_000) }));
   assert.deepEqual(await statuses(), [200, 503, 503]);
 });
 

@@ -3,6 +3,7 @@
 // only writes to preallocated space; all other WAL work, such as creating segments, stays with the worker.
 
 import type { LogAppend } from "../../core/replica/log-store.ts";
+import { failpoints } from "../../lib/failpoints.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import { type Disk, fatalOfDisk } from "../disk.ts";
 import type { WrittenBatch } from "./batch-stats.ts";
@@ -67,9 +68,17 @@ export class SmallAppends {
     if (end.offset + frames.length > end.preallocatedEnd) return undefined;
     const startedAt = performance.now();
     const writtenAt = this.#guard(() => {
+      // The failpoints are timed, so that a sleep counts as a stall of the disk.
+      const points = failpoints.active;
+      points?.reach("raftBeforeSave");
       this.#disk.pwrite(end.file, frames.bytes, end.offset);
       const at = performance.now();
-      if (syncs) this.#disk.fdatasync(end.file);
+      if (syncs) {
+        points?.reach("walBeforeSync");
+        this.#disk.fdatasync(end.file);
+        points?.reach("walAfterSync");
+      }
+      points?.reach("raftAfterSave");
       return at;
     });
     const endedAt = performance.now();

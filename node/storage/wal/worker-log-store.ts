@@ -175,8 +175,6 @@ export class WorkerLogStore implements LogStore {
 
   /** Writes an append on the main thread if the worker is idle. Returns false when the worker has to write it. */
   #tryWriteInline(append: LogAppend, done: (() => void) | undefined): boolean {
-    // With failpoints enabled, the worker does all writes, because the WAL's failpoints exist only there.
-    if (failpoints.active !== undefined) return false;
     // Completions must run in order, and appends that are submitted together share one sync in the worker.
     if (this.#completions.length > 0 || this.#waiting.length > 0) return false;
     if (!this.#isAlone || !this.#smallAppends.qualifies(append) || !this.#queue.tryLock()) return false;
