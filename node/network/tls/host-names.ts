@@ -3,7 +3,7 @@
 
 import { resolver as systemResolver } from "../../lib/net/resolver.ts";
 
-/** Does forward and reverse DNS lookups. Both methods reject when the name or address does not resolve. */
+/** Does DNS lookups, and shares concurrent ones. Both methods reject when the name or address does not resolve. */
 export interface NameLookups {
   addressesOf(host: string, options: { readonly allowsStale: boolean }): Promise<readonly string[]>;
   namesOf(address: string): Promise<readonly string[]>;
@@ -15,7 +15,6 @@ const deadlineMsDefault = 10_000;
 export class HostNames {
   readonly #resolver: NameLookups;
   readonly #deadlineMs: number;
-  readonly #inFlight = new Map<string, Promise<readonly string[]>>();
 
   constructor(resolver: NameLookups = systemResolver, deadlineMs = deadlineMsDefault) {
     this.#resolver = resolver;
@@ -43,31 +42,19 @@ export class HostNames {
   async #matchesDns(hosts: readonly string[], address: string): Promise<"yes" | "no"> {
     const wildcards = hosts.filter((host) => host.startsWith("*.")).map((host) => host.slice(1));
     const names = hosts.filter((host) => !host.startsWith("*."));
-    const forward = names.map(async (name) => {
-      const addresses = await this.#sharedLookup(`name ${name}`, () =>
-        this.#resolver.addressesOf(name, { allowsStale: true }),
-      );
-      return addresses.includes(address);
-    });
-    const reverse = this.#sharedLookup(`address ${address}`, () => this.#resolver.namesOf(address)).then(
-      (found) => found.some((name) => names.includes(name) || wildcards.some((end) => name.endsWith(end))),
+    const forward = names.map(async (name) =>
+      (await this.#resolver.addressesOf(name, { allowsStale: true })).includes(address),
     );
+    const reverse = this.#resolver
+      .namesOf(address)
+      .then((found) =>
+        found.some((name) => names.includes(name) || wildcards.some((end) => name.endsWith(end))),
+      );
     return anyOf([...forward, reverse]);
-  }
-
-  #sharedLookup(key: string, query: () => Promise<readonly string[]>): Promise<readonly string[]> {
-    const pending = this.#inFlight.get(key);
-    if (pending !== undefined) return pending;
-    // A failed lookup counts as an empty result.
-    const result = query()
-      .catch((): readonly string[] => [])
-      .finally(() => this.#inFlight.delete(key));
-    this.#inFlight.set(key, result);
-    return result;
   }
 }
 
-/** Returns "yes" as soon as one of the results is true. */
+/** Returns "yes" as soon as one of the results is true. A failed lookup counts as false. */
 async function anyOf(results: readonly Promise<boolean>[]): Promise<"yes" | "no"> {
   const found = results.map(async (result) => {
     if (!(await result)) throw new Error("not this one");

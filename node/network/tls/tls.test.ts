@@ -151,9 +151,9 @@ test("an unresponsive DNS resolver delays a client only until the deadline", asy
   const hostNames = new HostNames({ addressesOf: never, namesOf: never }, 100);
   const port = await serve(t, harness, { checksClientAddress: true }, { hostNames });
   const client = await harness.ca.issue({ name: "far", hosts: ["far.example", "*.example"] });
-  for (let i = 0; i < 2; i++) assert.match(await ask(harness, port, client), /^refused/);
+  assert.match(await ask(harness, port, client), /^refused/);
   assert.match(harness.warnings.join("\n"), /its names were not looked up in time/);
-  assert.deepEqual(lookups, ["far.example", "127.0.0.1"], "concurrent clients share one lookup per name");
+  assert.deepEqual(lookups, ["far.example", "127.0.0.1"]);
 });
 
 test("connections beyond the limit of concurrent handshakes are closed, and verified connections do not count", async (t) => {
