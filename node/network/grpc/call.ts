@@ -4,15 +4,15 @@
 import type { TrafficPort } from "../../api/call.ts";
 import { ApiError } from "../../api/errors.ts";
 import type { Admission } from "../../api/limits/admission.ts";
-import type { Pieces } from "../../wire/codec.ts";
+import { onePiece, type Pieces } from "../../wire/codec.ts";
 import { deflate, inflate, isKnownEncoding, unknownEncoding } from "./compression.ts";
 import type { Deadlines } from "./deadlines.ts";
-import { framed } from "./frames.ts";
+import { framed, lengthPrefix } from "./frames.ts";
 import type { GrpcHead, Target } from "./head.ts";
 import type { HpackEncoder } from "./http2/hpack-encoder.ts";
-import { frameBytesMax, writeUint32 } from "./http2/protocol.ts";
+import { frameBytesMax } from "./http2/protocol.ts";
 import type { BodySource } from "./http2/stream.ts";
-import { grpcPrefixBytes, type Message } from "./message-queue.ts";
+import type { Message } from "./message-queue.ts";
 import type { EndedCall } from "./request-stats.ts";
 import type { Route } from "./routes.ts";
 import { malformedMessage } from "./status.ts";
@@ -92,32 +92,23 @@ export function withPrefix(head: GrpcHead, response: Uint8Array): Uint8Array {
   return frame;
 }
 
-/** Turns a response that is encoded in chunks into a body source, with gRPC's length prefix as its first chunk. */
-export function framedPieces(pieces: Pieces, onDone: (() => void) | undefined): BodySource {
-  let isBegun = false;
-  return {
-    size: grpcPrefixBytes + pieces.size,
-    onDone,
-    next() {
-      if (isBegun) return pieces.next();
-      isBegun = true;
-      const head = new Uint8Array(grpcPrefixBytes);
-      writeUint32(head, 1, pieces.size);
-      return head;
-    },
-  };
+/** Puts gRPC's length prefix in front of a response that is encoded in pieces. */
+export function framedPieces(pieces: Pieces): Pick<Pieces, "next"> {
+  const prefix = onePiece(lengthPrefix(pieces.size));
+  return { next: () => prefix.next() ?? pieces.next() };
 }
 
 /**
- * Splits a body into chunks of one HTTP/2 frame. The connection then queues only a small part of the body at a time,
- * and `onDone` is not called until nearly the whole body was sent.
+ * With `release`, a memory budget already counts the body. The connection then gets it frame by frame, so that it queues
+ * only a small part at a time, and `release` is not called until nearly the whole body was sent. Other bodies count
+ * against the connection's limit on queued bytes.
  */
-export function splitBody(body: BodySource): BodySource {
+export function bodySource(body: Pick<Pieces, "next">, release: (() => void) | undefined): BodySource {
+  if (release === undefined) return { next: () => body.next(), onDone: undefined };
   let piece: Uint8Array | undefined;
   let at = 0;
   return {
-    size: body.size,
-    onDone: body.onDone,
+    onDone: release,
     next() {
       if (piece === undefined || at >= piece.length) {
         piece = body.next();

@@ -6,6 +6,7 @@ import { ApiError, apiError } from "../../api/errors.ts";
 import { remoteAddressOf } from "../../lib/net/ip-address.ts";
 import { onePiece, type Pieces } from "../../wire/codec.ts";
 import {
+  bodySource,
   type CallHost,
   CancelListeners,
   deadlineExceeded,
@@ -13,7 +14,6 @@ import {
   decompressRequest,
   framedPieces,
   headerBlock,
-  splitBody,
   withPrefix,
 } from "./call.ts";
 import { commonNameOf } from "./common-name.ts";
@@ -24,7 +24,6 @@ import { lengthPrefix } from "./frames.ts";
 import type { GrpcHead, Target } from "./head.ts";
 import type { Connection } from "./http2/connection.ts";
 import { ErrorCode } from "./http2/protocol.ts";
-import { okTrailers } from "./http2/sender.ts";
 import { lowWaterBytes, type Stream, type StreamOwner } from "./http2/stream.ts";
 import { isWholeMessage, type Message, MessageQueue, messageIn } from "./message-queue.ts";
 import { responseBytesMax, responseTooLarge } from "./status.ts";
@@ -136,38 +135,11 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
       release?.();
       return;
     }
-    const { route } = this.#target;
-    const connection = this.#connection;
-    const isPlain = this.#head.encoding !== "gzip";
-    const hasDefaults = this.#head.responseHeaders === undefined;
     let length: number;
     try {
-      const offered = route.encodePieces(response);
-      const pieces = isPlain || offered?.readMore !== undefined ? offered : undefined;
-      if (hasDefaults && pieces === undefined && route.encoding !== undefined) {
-        length = route.encoding.size(response);
-        if (connection.respondEncoded(this.#streamId, this.#stream, route.encoding, response, length)) {
-          release?.();
-          this.#onResponded(response, length);
-          return;
-        }
-      }
-      const bytes = pieces === undefined ? route.encode(response) : noBytes;
-      length = pieces?.size ?? bytes.length;
-      if (length > responseBytesMax) throw responseTooLarge(length);
-      if (pieces?.readMore !== undefined) void this.#sendWhileReading(pieces).finally(release);
-      else if (
-        pieces !== undefined ||
-        !hasDefaults ||
-        !connection.respond(this.#streamId, this.#stream, bytes)
-      ) {
-        if (pieces !== undefined) {
-          this.#queue((stream) => connection.sendBodyFrom(stream, splitBody(framedPieces(pieces, release))));
-        } else if (release !== undefined) {
-          const source = splitBody({ ...onePiece(withPrefix(this.#head, bytes)), onDone: release });
-          this.#queue((stream) => connection.sendBodyFrom(stream, source));
-        } else this.#queue((stream) => connection.sendBody(stream, withPrefix(this.#head, bytes)));
-      } else release?.();
+      const pieces = this.#target.route.encodePieces(response);
+      const sentBytes = pieces === undefined ? this.#sendNow(response, release) : undefined;
+      length = sentBytes ?? this.#queue(response, pieces, release);
     } catch (error) {
       release?.();
       this.fail(error);
@@ -288,12 +260,42 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
     else this.run(message);
   }
 
-  /** Sends an uncompressed response as fast as the client reads it. Trailers cannot follow half a message. */
-  async #sendWhileReading(pieces: Pieces): Promise<void> {
+  /**
+   * The fast path: encodes the response directly into the connection's output, and returns its size. Returns undefined if
+   * it has to be queued, because it does not fit, has no hand-written codec, or needs other headers, as gzip does.
+   */
+  #sendNow(response: unknown, release?: () => void): number | undefined {
+    const { encoding } = this.#target.route;
+    if (encoding === undefined || this.#head.responseHeaders !== undefined) return undefined;
+    const length = encoding.size(response);
+    if (!this.#connection.respond(this.#streamId, this.#stream, encoding, response, length)) return undefined;
+    release?.();
+    return length;
+  }
+
+  /** Sends the response through the stream's queue, and returns its size. Throws ApiError if it is too large. */
+  #queue(response: unknown, offered: Pieces | undefined, release?: () => void): number {
+    // gzip needs the whole message, so a response that is read while it is sent stays uncompressed.
+    const pieces = this.#head.encoding !== "gzip" || offered?.readMore !== undefined ? offered : undefined;
+    const bytes = pieces === undefined ? this.#target.route.encode(response) : noBytes;
+    const length = pieces?.size ?? bytes.length;
+    if (length > responseBytesMax) throw responseTooLarge(length);
     const connection = this.#connection;
     this.#stream ??= connection.open(this.#streamId, this, false);
     const stream = this.#stream;
     connection.sendHead(stream, headerBlock(connection.sender.encoder, this.#head));
+    if (pieces?.readMore !== undefined) void this.#sendWhileReading(stream, pieces).finally(release);
+    else {
+      const body = pieces === undefined ? onePiece(withPrefix(this.#head, bytes)) : framedPieces(pieces);
+      connection.sendBodyFrom(stream, bodySource(body, release));
+      connection.end(stream);
+    }
+    return length;
+  }
+
+  /** Sends a response as fast as the client reads it. Trailers cannot follow half a message. */
+  async #sendWhileReading(stream: Stream, pieces: Pieces): Promise<void> {
+    const connection = this.#connection;
     connection.sendBody(stream, lengthPrefix(pieces.size));
     try {
       for (let leftBytes = pieces.size; leftBytes > 0 && stream.isLocalOpen; ) {
@@ -303,21 +305,12 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
         else if (stream.queuedBytes <= lowWaterBytes) await pieces.readMore?.();
         else await new Promise<void>((resolve) => (this.#resume = resolve));
       }
-      connection.end(stream, okTrailers);
+      connection.end(stream);
     } catch (error) {
       this.#host.asApiError(error);
       // Clients report this code as UNAVAILABLE, and retry.
       connection.reset(stream, ErrorCode.refusedStream);
     }
-  }
-
-  /** Sends a response through a stream's queue, because it has to wait, is compressed, or has non-default headers. */
-  #queue(sendBody: (stream: Stream) => void): void {
-    const connection = this.#connection;
-    this.#stream ??= connection.open(this.#streamId, this, false);
-    connection.sendHead(this.#stream, headerBlock(connection.sender.encoder, this.#head));
-    sendBody(this.#stream);
-    connection.end(this.#stream, okTrailers);
   }
 
   #open(isRemoteOpen: boolean, bodyBytes: number | undefined): void {

@@ -198,19 +198,10 @@ export class Connection implements Flushable {
   }
 
   /**
-   * Sends a complete unary response. `stream` is undefined if the call has no Stream object. Returns false when the
-   * response does not fit in the client's flow-control window; the caller must then queue it on a stream.
+   * Encodes a complete unary response into the output. `stream` is undefined if the call has no Stream object. Returns
+   * false when it cannot be sent immediately; the caller must then queue it on a stream. This runs for most requests.
    */
-  respond(streamId: number, stream: Stream | undefined, message: Uint8Array): boolean {
-    if (!this.isOpen) return true;
-    const window = stream === undefined ? this.sender.initialWindow : stream.sendWindow;
-    if (!this.sender.unary(streamId, window, message)) return false;
-    if (stream !== undefined) this.#onSent(stream);
-    return true;
-  }
-
-  /** Like `respond`, but encodes the message into the output without a copy. This runs for every unary request. */
-  respondEncoded<T>(
+  respond<T>(
     streamId: number,
     stream: Stream | undefined,
     encoding: MessageWriter<T>,

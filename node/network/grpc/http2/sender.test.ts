@@ -56,7 +56,7 @@ test("DATA frames are as large as flow control allows when the body is produced 
   });
   const stream = openStream();
   const left = [...pieces];
-  const source: BodySource = { size: whole.length, next: () => left.shift(), onDone: undefined };
+  const source: BodySource = { next: () => left.shift(), onDone: undefined };
   sender.bodyFrom(stream, source);
   sender.end(stream, []);
   const bodies = dataIn(sender);

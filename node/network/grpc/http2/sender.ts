@@ -98,14 +98,6 @@ export class Sender {
     }
   }
 
-  /** Writes a whole gRPC response with one message. Returns false when it cannot be sent immediately. */
-  unary(streamId: number, streamWindow: number, message: Uint8Array): boolean {
-    const at = this.reserveUnary(streamId, streamWindow, message.length);
-    if (at < 0) return false;
-    this.output.target.set(message, at);
-    return true;
-  }
-
   /**
    * Writes a whole unary response except for the message, and returns the offset in `output.target` where the caller
    * must write the message before anything else is sent. Returns -1 if the response cannot be sent immediately. Almost

@@ -19,8 +19,6 @@ export interface StreamOwner {
 
 /** A body whose pieces are produced on demand, as they are sent. */
 export interface BodySource {
-  /** The size of all pieces together. */
-  readonly size: number;
   next(): Uint8Array | undefined;
   /** Called when all pieces were produced, or when no more are needed. */
   readonly onDone: (() => void) | undefined;
