@@ -1,10 +1,9 @@
 // The operator's entry point: flags, logging, signals and the exit code.
 import { destination, pino } from "pino";
+import { exitProcess, plainLine } from "../node/common/lib.ts";
 import { defaultAccess } from "./kube/access.ts";
 import { createTransport } from "./kube/transport.ts";
-import { exitProcess } from "./lib/exit-process.ts";
 import { describeError, type LogFields, type Logger } from "./lib/log.ts";
-import { plainLine } from "./lib/plain-text.ts";
 import { realClock } from "./lib/real-clock.ts";
 import { runOperator } from "./operator.ts";
 import { removeAll } from "./remove-all.ts";

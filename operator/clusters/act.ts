@@ -1,7 +1,7 @@
 // Performs the action of a decision. An action that an earlier attempt completed, but whose response was lost, counts as done.
 
+import { never } from "../../node/common/lib.ts";
 import { type Rejection, rejectionOf } from "../kube/rejection.ts";
-import { never } from "../lib/assert.ts";
 import { describeError } from "../lib/log.ts";
 import { MemberError } from "../member/port.ts";
 import type { Cluster } from "../model/objects.ts";

@@ -1,6 +1,6 @@
 // Builds the address, TLS settings and credentials for connecting to a member.
 
-import { must } from "../lib/assert.ts";
+import { must } from "../../node/common/lib.ts";
 import type { Endpoint } from "../member/port.ts";
 import { clientPort, hostOf, hostPort, metricsPort } from "../model/names.ts";
 import type { Observation, SourceFact } from "../model/observation.ts";

@@ -1,8 +1,8 @@
 // Reads everything that a decision about one cluster needs into an Observation.
 
+import { must } from "../../node/common/lib.ts";
 import { takeoverRevision } from "../api/group.ts";
 import { kinds } from "../kube/objects.ts";
-import { must } from "../lib/assert.ts";
 import type { Clock } from "../lib/clock.ts";
 import type * as k8s from "../lib/manifests.ts";
 import { definedOf } from "../model/defined.ts";

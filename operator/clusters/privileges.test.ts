@@ -1,7 +1,7 @@
 // The permission to create a cluster grants nothing else. These tests cover Secrets, images and client access.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { must } from "../lib/assert.ts";
+import { must } from "../../node/common/lib.ts";
 import type * as k8s from "../lib/manifests.ts";
 import { wasOpenBeforeAdoption } from "../model/client-access.ts";
 import type { Observation } from "../model/observation.ts";

@@ -10,11 +10,11 @@
 //   status before it is created, and no user or role without a record is changed.
 // - The operator authenticates as its own user, so that it can change root's password, and as root if that fails.
 
+import { must } from "../../node/common/lib.ts";
 import { archiveFinalizer, memberFinalizer } from "../api/group.ts";
 import type { KubeClient } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
 import { isApplied, mergePatch, writeStatus } from "../kube/requests.ts";
-import { must } from "../lib/assert.ts";
 import { describeError } from "../lib/log.ts";
 import { isWithin } from "../lib/time.ts";
 import { definedOf } from "../model/defined.ts";

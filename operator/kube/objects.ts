@@ -1,6 +1,6 @@
 // Kubernetes objects as plain data, with the parts that the operator reads or writes.
 
-import { must } from "../lib/assert.ts";
+import { must } from "../../node/common/lib.ts";
 import type { ObjectMeta, OwnerReference } from "../lib/manifests.ts";
 
 export type { ObjectMeta, OwnerReference };

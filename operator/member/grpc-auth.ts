@@ -8,9 +8,9 @@ import {
   type MessageShape,
 } from "@bufbuild/protobuf";
 import { authFailed, notEnabled } from "../../node/common/etcd-client/session.ts";
+import { never } from "../../node/common/lib.ts";
 import { Permission_Type, PermissionSchema } from "../../proto/gen/authpb/auth_pb.ts";
 import { Auth } from "../../proto/gen/etcdserverpb/rpc_pb.ts";
-import { never } from "../lib/assert.ts";
 import type { AuthChange, AuthState, Permission } from "../model/accounts.ts";
 import { type Endpoint, MemberError } from "./port.ts";
 

@@ -8,6 +8,7 @@ import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } fro
 import { Channel, type Headers, replaceNodeLookup } from "../../node/common/etcd-client/channel.ts";
 import { RequestError } from "../../node/common/etcd-client/request-error.ts";
 import { authFailed, type Login, needsToken, Session } from "../../node/common/etcd-client/session.ts";
+import { must } from "../../node/common/lib.ts";
 import { defragmentInTurn } from "../../node/common/maintenance.ts";
 import { Archive } from "../../proto/gen/etcdlikepb/archive_pb.ts";
 import {
@@ -17,7 +18,6 @@ import {
   Cluster,
   Maintenance,
 } from "../../proto/gen/etcdserverpb/rpc_pb.ts";
-import { must } from "../lib/assert.ts";
 import type { Clock } from "../lib/clock.ts";
 import { realClock } from "../lib/real-clock.ts";
 import type { AuthChange, AuthState } from "../model/accounts.ts";

@@ -1,6 +1,7 @@
 // Parses the archiver's response to /status. The response is untrusted, because users choose the archiver's image.
+
+import { plainLine } from "../../node/common/lib.ts";
 import { type ArchiveRange, type ArchiveStatus, damagedFilesMax, rangesMax } from "../api/backup-spec.ts";
-import { plainLine } from "../lib/plain-text.ts";
 import { secondTime } from "../lib/time.ts";
 import { definedOf } from "./defined.ts";
 

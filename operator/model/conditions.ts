@@ -1,6 +1,7 @@
 // Reads and builds the status conditions of custom resources.
+
+import { plainLine } from "../../node/common/lib.ts";
 import type { Condition } from "../api/conditions.ts";
-import { plainLine } from "../lib/plain-text.ts";
 import { secondTime } from "../lib/time.ts";
 import type { CustomResource } from "./objects.ts";
 

@@ -12,7 +12,7 @@ import {
   type Program,
   readArguments,
 } from "../../node/common/cli/program.ts";
-import { exitProcess } from "../lib/exit-process.ts";
+import { exitProcess } from "../../node/common/lib.ts";
 import { apiServerOf } from "./access/api-server.ts";
 import { Api, explain } from "./api.ts";
 import type { Command } from "./command.ts";

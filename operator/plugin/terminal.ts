@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
-import { plainLine } from "../lib/plain-text.ts";
+import { plainLine } from "../../node/common/lib.ts";
 
 /** Prints lines on standard output, and respects backpressure. A newline within a line is escaped. */
 export async function print(lines: readonly string[]): Promise<void> {

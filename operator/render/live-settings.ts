@@ -1,8 +1,8 @@
 // Settings that members reload while they run. Each is an annotation of the Pod, which the kubelet keeps in a file. None
 // of this is part of the Pod template hash, so a change restarts no member.
 
+import { must } from "../../node/common/lib.ts";
 import { annotations } from "../api/group.ts";
-import { must } from "../lib/assert.ts";
 import type * as k8s from "../lib/manifests.ts";
 import { amountOf } from "../lib/quantity.ts";
 import type { Observation } from "../model/observation.ts";

@@ -1,7 +1,7 @@
 // Settings that members get as environment variables rather than flags. An older image ignores an unknown variable, and
 // spec.template.pod can override a variable, whereas a member rejects a flag and a variable for the same setting.
 
-import { must } from "../lib/assert.ts";
+import { must } from "../../node/common/lib.ts";
 import type * as k8s from "../lib/manifests.ts";
 import { isJoined } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";

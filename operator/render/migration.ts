@@ -1,8 +1,8 @@
 // Renders what a migration from etcd needs: the members' second peer listener, the Pod that checks the peer connections, and the
 // snapshot that precedes the first change.
 
+import { must } from "../../node/common/lib.ts";
 import { annotations, apiVersion, clusterLabels, labels, resources } from "../api/group.ts";
-import { must } from "../lib/assert.ts";
 import type * as k8s from "../lib/manifests.ts";
 import {
   checkPodNameOf,

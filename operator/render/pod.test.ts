@@ -3,9 +3,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { must } from "../../node/common/lib.ts";
 import type { ClusterStatus } from "../api/cluster-status.ts";
 import { observationOf, tlsOf } from "../clusters/decide/testing/situation.ts";
-import { must } from "../lib/assert.ts";
 import { archiverOf } from "./archive.ts";
 import { checkPodOf } from "./migration.ts";
 import { renderedObjects } from "./objects.ts";

@@ -1,9 +1,9 @@
 // Renders a member's Pod. The hashed part depends only on the spec and the member's identity, never on the operator's version, so
 // upgrading the operator restarts no member. A changed template hash triggers a rolling update.
 
+import { must } from "../../node/common/lib.ts";
 import type { RestoreOrigin } from "../api/artifact.ts";
 import { annotations, apiVersion, clusterLabels, labels, resources } from "../api/group.ts";
-import { must } from "../lib/assert.ts";
 import type * as k8s from "../lib/manifests.ts";
 import { isJoined, migrationUrlOf } from "../model/migration.ts";
 import {

@@ -1,5 +1,5 @@
+import { must } from "../../node/common/lib.ts";
 import { annotations, apiVersion, instanceLabel, labels, resources } from "../api/group.ts";
-import { must } from "../lib/assert.ts";
 import type * as k8s from "../lib/manifests.ts";
 import { amountOf } from "../lib/quantity.ts";
 import type { Cluster } from "../model/objects.ts";

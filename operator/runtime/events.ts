@@ -1,12 +1,12 @@
 // Writes Kubernetes Events. A repeated Event only increments its count. Events are informational, so a failure to write one is
 // logged and never stops a reconcile.
 
+import { plainLine } from "../../node/common/lib.ts";
 import { isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
 import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
 import type { Clock } from "../lib/clock.ts";
 import { describeError, type Logger } from "../lib/log.ts";
 import type * as k8s from "../lib/manifests.ts";
-import { plainLine } from "../lib/plain-text.ts";
 import { secondTime } from "../lib/time.ts";
 
 export interface EventRecorderOptions {

@@ -1,10 +1,11 @@
 // Reconciles snapshots, schedules, restores and archives, with its own reflectors and queue. These reconciles change no cluster,
 // so they run concurrently with those of clusters.
+
+import { must } from "../../node/common/lib.ts";
 import type { ArchiveStatus } from "../api/backup-spec.ts";
 import { labels } from "../api/group.ts";
 import type { KubeClient } from "../kube/client.ts";
 import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
-import { must } from "../lib/assert.ts";
 import type { Clock, Random } from "../lib/clock.ts";
 import type { Logger } from "../lib/log.ts";
 import type { Cluster } from "../model/objects.ts";

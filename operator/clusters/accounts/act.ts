@@ -1,8 +1,8 @@
 // Performs the actions on users and roles, and on the Secrets that hold their passwords.
 
+import { must, never } from "../../../node/common/lib.ts";
 import { instanceLabel, operatorUser } from "../../api/group.ts";
 import { kinds } from "../../kube/objects.ts";
-import { must, never } from "../../lib/assert.ts";
 import { MemberError, type Members } from "../../member/port.ts";
 import { type AuthChange, passwordKeyOf, rootUser } from "../../model/accounts.ts";
 import type { Observation } from "../../model/observation.ts";

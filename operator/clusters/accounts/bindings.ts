@@ -1,9 +1,9 @@
 // Reads and writes binding Secrets.
 
+import { must } from "../../../node/common/lib.ts";
 import { annotations, labels } from "../../api/group.ts";
 import type { KubeClient } from "../../kube/client.ts";
 import { kinds, resourcePath } from "../../kube/objects.ts";
-import { must } from "../../lib/assert.ts";
 import type * as k8s from "../../lib/manifests.ts";
 import {
   type BindingRef,

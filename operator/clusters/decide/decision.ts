@@ -1,9 +1,9 @@
 // Declares decisions and steps, with helpers to construct them.
 
+import { plainLine } from "../../../node/common/lib.ts";
 import { type ClusterStatus, type Operation, operationReasonMax } from "../../api/cluster-status.ts";
 import type { MemberObjectStatus } from "../../api/member.ts";
 import type { Migration } from "../../api/migration-status.ts";
-import { plainLine } from "../../lib/plain-text.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { Member } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";

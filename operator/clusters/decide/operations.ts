@@ -1,8 +1,8 @@
 // Decides the next step of the operation in status.operation. Each step follows from the current state alone, so a restarted
 // operator or another replica continues where the last one stopped, and an operation can end at any step for a more urgent one.
 
+import { never } from "../../../node/common/lib.ts";
 import type { Operation } from "../../api/cluster-status.ts";
-import { never } from "../../lib/assert.ts";
 import { migrationOf } from "../../model/migration.ts";
 import { stepOfAdopt } from "../bootstrap/decide/adopt.ts";
 import { stepOfBootstrap } from "../bootstrap/decide/forming.ts";

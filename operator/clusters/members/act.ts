@@ -1,8 +1,8 @@
 // Performs the actions on EtcdLikeMembers, their Pods and the member list.
 
+import { never } from "../../../node/common/lib.ts";
 import { annotations, apiVersion, labels, memberFinalizer, resources } from "../../api/group.ts";
 import { type KubeObject, kinds } from "../../kube/objects.ts";
-import { never } from "../../lib/assert.ts";
 import { MemberError } from "../../member/port.ts";
 import { definedOf } from "../../model/defined.ts";
 import type { Member } from "../../model/objects.ts";

@@ -1,10 +1,10 @@
 // Performs the actions that only a migration needs.
 
+import { must, never } from "../../../node/common/lib.ts";
 import { annotations as annotationNames } from "../../api/group.ts";
 import type { KubeClient } from "../../kube/client.ts";
 import { kinds, resourcePath } from "../../kube/objects.ts";
 import { createIfAbsent } from "../../kube/requests.ts";
-import { must, never } from "../../lib/assert.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { Observation } from "../../model/observation.ts";
 import { ownerOf } from "../../model/owner.ts";

@@ -1,12 +1,12 @@
 // Observes the migration source: its members, its StatefulSet, and the Pod that checks the peer connections.
 
 import type { KeyObject } from "node:crypto";
+import { must } from "../../../node/common/lib.ts";
 import { annotations } from "../../api/group.ts";
 import type { MigrationSpec } from "../../api/migration-spec.ts";
 import { sourceMembersMax } from "../../api/migration-status.ts";
 import { isStatus, type KubeClient } from "../../kube/client.ts";
 import { kinds, resourcePath } from "../../kube/objects.ts";
-import { must } from "../../lib/assert.ts";
 import type * as k8s from "../../lib/manifests.ts";
 import { MemberError, type Members, type ProbeResult } from "../../member/port.ts";
 import { checkPodNameOf, isEndpointUrl, migrationOf, sourceEntriesOf } from "../../model/migration.ts";

@@ -1,5 +1,6 @@
 // Writes Services, PodDisruptionBudgets and NetworkPolicies. The operator only changes objects that it created.
 
+import { must, never } from "../../../node/common/lib.ts";
 import { annotations, labels } from "../../api/group.ts";
 import { fieldManager, isStatus, type KubeClient, patchTypes } from "../../kube/client.ts";
 import {
@@ -12,7 +13,6 @@ import {
 } from "../../kube/objects.ts";
 import { rejectionOf } from "../../kube/rejection.ts";
 import { listByName } from "../../kube/requests.ts";
-import { must, never } from "../../lib/assert.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type * as k8s from "../../lib/manifests.ts";
 import { secondTime } from "../../lib/time.ts";

@@ -1,6 +1,6 @@
 // Stops the old members for a restore, unless the Pod of the restored member would be rejected.
 
-import { must } from "../../lib/assert.ts";
+import { must } from "../../../node/common/lib.ts";
 import type { Observation } from "../../model/observation.ts";
 import type { ActionOn } from "../decide/action-table.ts";
 import { dryRunPod } from "../members/pods.ts";

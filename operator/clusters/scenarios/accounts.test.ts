@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
+import { must } from "../../../node/common/lib.ts";
 import { ApiError } from "../../kube/client.ts";
-import { must } from "../../lib/assert.ts";
 import type { Role, User } from "../../model/objects.ts";
 import { crashPoints } from "../testing/crash-points.ts";
 import type { StoredObject } from "../testing/memory-api.ts";

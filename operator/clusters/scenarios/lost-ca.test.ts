@@ -2,7 +2,7 @@
 // another, including the clients of binding Secrets and of users' certificates.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { must } from "../../lib/assert.ts";
+import { must } from "../../../node/common/lib.ts";
 import { createPki } from "../../pki/issuer.ts";
 import { restoreSecret } from "../testing/certificates.ts";
 import { Run, type RunOptions } from "../testing/run.ts";

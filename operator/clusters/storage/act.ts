@@ -1,8 +1,8 @@
 // Performs the actions on PVCs, and those of a defragmentation.
 
+import { never } from "../../../node/common/lib.ts";
 import { annotations, instanceLabel, labels } from "../../api/group.ts";
 import { kinds } from "../../kube/objects.ts";
-import { never } from "../../lib/assert.ts";
 import { canonical } from "../../lib/canonical.ts";
 import type { Observation } from "../../model/observation.ts";
 import { pvcOf, volumeOwnersOf } from "../../render/volume.ts";

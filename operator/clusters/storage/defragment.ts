@@ -1,10 +1,10 @@
 // Creates and updates EtcdLikeDefrag objects, and sends the defragmentation request to a member.
 
+import { must } from "../../../node/common/lib.ts";
 import type { DefragStatus } from "../../api/defrag.ts";
 import { apiVersion, labels, resources } from "../../api/group.ts";
 import type { KubeClient } from "../../kube/client.ts";
 import { type KubeObject, kinds, resourcePath } from "../../kube/objects.ts";
-import { must } from "../../lib/assert.ts";
 import type { Defrag } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
 import type { Action } from "../decide/action.ts";

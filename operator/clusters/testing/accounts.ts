@@ -1,5 +1,5 @@
 // Simulates etcd's users and roles. It throws a Violation for a change that locks the operator out.
-import { never } from "../../lib/assert.ts";
+import { never } from "../../../node/common/lib.ts";
 import { codes, type Endpoint, MemberError } from "../../member/port.ts";
 import type { AuthChange, AuthState, Permission } from "../../model/accounts.ts";
 import { Violation } from "./violation.ts";

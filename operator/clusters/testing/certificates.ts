@@ -1,6 +1,6 @@
 // Simulates TLS: kubelets that mount Secrets and update them with a delay, members that verify each other with the files that
 // they have, and clients that reload their Secrets periodically.
-import { must } from "../../lib/assert.ts";
+import { must } from "../../../node/common/lib.ts";
 import type { Endpoint } from "../../member/port.ts";
 import type { SecretFact } from "../../model/certificates.ts";
 import { type Secret, secretFactOf } from "../tls/secrets.ts";

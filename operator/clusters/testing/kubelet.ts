@@ -1,6 +1,7 @@
 // Simulates what a kubelet and a storage driver read from objects and write to them.
+
+import { must } from "../../../node/common/lib.ts";
 import { annotations, labels } from "../../api/group.ts";
-import { must } from "../../lib/assert.ts";
 import { amountOf } from "../../lib/quantity.ts";
 import { textOf } from "../tls/secrets.ts";
 import type { MemoryApi, StoredObject } from "./memory-api.ts";

@@ -1,8 +1,9 @@
 // An in-memory API server with the features that reconciles use: optimistic locking, merge patches, finalizers, owner references
 // and UID preconditions. test/k8s uses a real one; this one lets a test intercept every request.
+
+import { must } from "../../../node/common/lib.ts";
 import { ApiError, type ApiRequest, type KubeClient } from "../../kube/client.ts";
 import type { KubeObject } from "../../kube/objects.ts";
-import { must } from "../../lib/assert.ts";
 
 export type StoredObject = KubeObject & {
   readonly kind: string;

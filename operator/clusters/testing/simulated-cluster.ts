@@ -1,9 +1,9 @@
 // A simulated cluster for the operator: members that follow etcd's membership rules, on disks that can be wiped or damaged, in
 // simulated Pods (pods.ts). It throws a Violation from any request that the operator must never send.
 
+import { must } from "../../../node/common/lib.ts";
 import type { ClusterStatus } from "../../api/cluster-status.ts";
 import { annotations, labels } from "../../api/group.ts";
-import { must } from "../../lib/assert.ts";
 import type { Defragmentation, Endpoint, Members, ProbeResult } from "../../member/port.ts";
 import { codes } from "../../member/port.ts";
 import type { ExitReason } from "../../model/exits.ts";

@@ -1,8 +1,8 @@
 // Simulates a Helm-installed etcd cluster: the StatefulSet `old`, the Services `old` and `old-headless`, and a root password. It
 // also simulates the peer check Pod and the snapshot Job.
 
+import { must } from "../../../node/common/lib.ts";
 import type { Migration } from "../../api/migration-status.ts";
-import { must } from "../../lib/assert.ts";
 import type { Snapshot } from "../../model/snapshot-objects.ts";
 import { containerOf } from "./kubelet.ts";
 import type { Source } from "./member-model.ts";

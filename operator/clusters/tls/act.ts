@@ -1,12 +1,12 @@
 // Performs the certificate actions. A CA's private key is only used here, and never enters an observation.
 
+import { must, never } from "../../../node/common/lib.ts";
 import { annotations, labels } from "../../api/group.ts";
 import type { KubeClient } from "../../kube/client.ts";
 import { kinds, type OwnerReference, resourcePath } from "../../kube/objects.ts";
 import { readSecret } from "../../kube/references.ts";
 import { nameTaken } from "../../kube/rejection.ts";
 import { createIfAbsent, isApplied, mergePatch } from "../../kube/requests.ts";
-import { must, never } from "../../lib/assert.ts";
 import type * as k8s from "../../lib/manifests.ts";
 import { secondTime } from "../../lib/time.ts";
 import { namesHashOf } from "../../model/certificates.ts";

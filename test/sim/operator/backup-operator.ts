@@ -1,10 +1,11 @@
 // Runs the real reconcilers as the snapshot controller does: for the keys that a change in a cache concerns, and after the delay
 // that a reconcile asks for. Each cache can lag behind the API server.
+
+import { must } from "../../../node/lib/assert.ts";
 import { labels } from "../../../operator/api/group.ts";
 import type { StoredObject } from "../../../operator/clusters/testing/memory-api.ts";
 import { Violation } from "../../../operator/clusters/testing/violation.ts";
 import { kinds, type Resource } from "../../../operator/kube/objects.ts";
-import { must } from "../../../operator/lib/assert.ts";
 import { objectsOf } from "../../../operator/model/stored.ts";
 import { keysOf, reconcilers } from "../../../operator/snapshots/controller.ts";
 import type { SnapshotPorts } from "../../../operator/snapshots/ports.ts";

@@ -4,9 +4,9 @@
 // A founder's Pod starts with the cluster state "new", in which a member with an empty volume would form the cluster again. So
 // founders get PVCs only before the first Pod exists, and no client is routed to them until all have the state "existing".
 
+import { must } from "../../../../node/common/lib.ts";
 import type { Operation } from "../../../api/cluster-status.ts";
 import { operationFlagsRevision } from "../../../api/group.ts";
-import { must } from "../../../lib/assert.ts";
 import { definedOf } from "../../../model/defined.ts";
 import { foundersOf, peerUrlOf } from "../../../model/names.ts";
 import { isUsable } from "../../../model/volumes.ts";

@@ -1,9 +1,9 @@
 // The operations that add a member: Add, and Replace, which also removes one. Each step first checks that the operation is still
 // wanted and can still succeed, so that nothing waits for the deadline of an obsolete operation.
 
+import { must } from "../../../../node/common/lib.ts";
 import type { Operation } from "../../../api/cluster-status.ts";
 import { operationFlagsRevision } from "../../../api/group.ts";
-import { must } from "../../../lib/assert.ts";
 import { isWithin, secondTime } from "../../../lib/time.ts";
 import { withAdvice } from "../../../model/advice.ts";
 import { isOverdue } from "../../../model/time-limits.ts";
@@ -174,7 +174,8 @@ function stepAfterPromotion(view: View, joiner: MemberView, old: MemberView | un
   if (labeling !== undefined) return labeling;
   if (old?.entry === undefined)
     return stepToCleanUpMember(view, old, "Quarantine", why) ?? { kind: "Finish" };
-  // If another voter has failed in the meantime, the next operation is decided for the members as they are.
+  // Removing the old member is unsafe if another voter has failed since. The operation is then canceled, so that the
+  // next reconcile can choose which member to repair first.
   return mayRemove(view, old) ? stepToRemove(view, old, why) : { kind: "Finish", isUndone: true };
 }
 

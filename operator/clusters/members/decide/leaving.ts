@@ -1,7 +1,8 @@
 // The steps by which a member leaves: it hands over leadership, and is removed from the member list.
+
+import { must } from "../../../../node/common/lib.ts";
 import type { Operation } from "../../../api/cluster-status.ts";
 import { annotations } from "../../../api/group.ts";
-import { must } from "../../../lib/assert.ts";
 import { remedies } from "../../../model/exits.ts";
 import { migrationOf } from "../../../model/migration.ts";
 import { act, type Step, wait } from "../../decide/decision.ts";

@@ -1,8 +1,9 @@
 // The checks that precede the first change to the migration source. Their messages are part of the status, so they must be stable.
+
+import { plainLine } from "../../../../node/common/lib.ts";
 import { annotations } from "../../../api/group.ts";
 import type { MigrationSpec } from "../../../api/migration-spec.ts";
 import { type MigrationCheck, sourceMembersMax } from "../../../api/migration-status.ts";
-import { plainLine } from "../../../lib/plain-text.ts";
 import { amountOf } from "../../../lib/quantity.ts";
 import { credentialsRefOf, passwordKeyOf, rootPasswordRefOf } from "../../../model/accounts.ts";
 import { quotaBytesFor } from "../../../model/disk-space.ts";

@@ -3,10 +3,11 @@
 // operations. migration-start.ts has the steps before the first change. Tested by migration.test.ts and crash-safety.test.ts.
 //
 // Until the phase Removing, only the source's member list and leader are changed, and an abort undoes both.
+
+import { must } from "../../../../node/common/lib.ts";
 import { annotations, resources } from "../../../api/group.ts";
 import type { MigrationSpec } from "../../../api/migration-spec.ts";
 import type { Migration, SourceMember } from "../../../api/migration-status.ts";
-import { must } from "../../../lib/assert.ts";
 import { isWithin, secondTime } from "../../../lib/time.ts";
 import { isInPhase, isJoined, joinedPhases, migrationOf } from "../../../model/migration.ts";
 import { peerUrlOf } from "../../../model/names.ts";

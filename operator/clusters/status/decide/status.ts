@@ -1,9 +1,9 @@
 // Computes the cluster's status for a decision. The status is written before the action runs, so the operation in
 // progress is always recorded. The status also stays accurate while members are down.
 
+import { plainLine } from "../../../../node/common/lib.ts";
 import type { ClusterStatus, MemberStatus } from "../../../api/cluster-status.ts";
 import { labels } from "../../../api/group.ts";
-import { plainLine } from "../../../lib/plain-text.ts";
 import { isWithin, secondTime } from "../../../lib/time.ts";
 import { definedOf } from "../../../model/defined.ts";
 import { isJoined, joinedPhases } from "../../../model/migration.ts";

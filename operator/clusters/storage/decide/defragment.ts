@@ -1,11 +1,10 @@
 // Runs an EtcdLikeDefrag one member at a time, the leader last. It only proceeds while every member is healthy and the others
 // have quorum on their own. Each result is recorded in the run's status, so an interrupted run resumes.
 
+import { must, plainLine } from "../../../../node/common/lib.ts";
 import { quotaShares } from "../../../../node/common/maintenance.ts";
 import type { Operation } from "../../../api/cluster-status.ts";
 import type { DefragOutcome, DefragRule, DefragSpec, DefragStatus } from "../../../api/defrag.ts";
-import { must } from "../../../lib/assert.ts";
-import { plainLine } from "../../../lib/plain-text.ts";
 import { secondTime } from "../../../lib/time.ts";
 import type { Defrag } from "../../../model/objects.ts";
 import { scaledTimeoutOf } from "../../../model/time-limits.ts";

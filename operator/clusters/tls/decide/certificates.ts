@@ -2,9 +2,9 @@
 // certificate is only overwritten when it is due, and an unusable one is reported and left unchanged. A lost CA is replaced by a
 // rotation in whose first phase the old CA cannot sign. Tested by tables (certificates.test.ts) and in ../../scenarios.
 
+import { plainLine } from "../../../../node/common/lib.ts";
 import { annotations } from "../../../api/group.ts";
 import type { CertificateStatus } from "../../../api/tls-status.ts";
-import { plainLine } from "../../../lib/plain-text.ts";
 import { secondTime } from "../../../lib/time.ts";
 import { appliedUsersOf, userNameOf } from "../../../model/accounts.ts";
 import { namesHashOf, type SecretFact, shortHashOf } from "../../../model/certificates.ts";

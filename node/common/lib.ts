@@ -1,0 +1,5 @@
+// The parts of node/lib that the operator uses too.
+
+export { assert, must, never } from "../lib/assert.ts";
+export { exitProcess } from "../lib/exit-process.ts";
+export { plainLine } from "../lib/text/plain-text.ts";
