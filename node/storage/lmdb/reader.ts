@@ -2,8 +2,8 @@
 // returned; a mismatch is reported to `onFatal` and thrown.
 //
 // The reader parses pages itself, and checks them (pages/tree-walk.ts). It calls the `lmdb` package only for a single key
-// that is far from the previous one, and never relies on the package for the absence of a key. No other thread may write
-// while a read transaction begins.
+// that is far from the previous one, and never relies on the package for the absence of a key. Without the package, a get
+// of a random key costs a member about 50% more CPU. No other thread may write while a read transaction begins.
 
 import { assert, must } from "../../lib/assert.ts";
 import { type BackendReader, type Bucket, buckets, type Cursor, type KeyRange } from "../../lib/backend.ts";
