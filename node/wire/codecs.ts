@@ -20,32 +20,11 @@ import * as election from "../../proto/gen/v3electionpb/v3election_pb.ts";
 import * as lock from "../../proto/gen/v3lockpb/v3lock_pb.ts";
 import type { Codec } from "./codec.ts";
 import { codecOf, entryNestingLevelsMax } from "./codec.ts";
+import { encoderOf } from "./fields.ts";
 import { decodeKeyValue, encodeKeyValue } from "./hot-kv.ts";
-import { decodePutRequest, decodeRangeRequest, encodePutRequest } from "./hot-requests.ts";
-import {
-  encodeEvent,
-  encodeLeaseKeepAliveResponse,
-  encodePutResponse,
-  encodeRangeResponse,
-  encodeRangeStreamResponse,
-  encodeWatchResponse,
-  leaseKeepAliveResponseSize,
-  putResponseSize,
-  rangeResponsePieces,
-  rangeResponseSize,
-  watchResponseSize,
-  writeLeaseKeepAliveResponse,
-  writePutResponse,
-  writeRangeResponse,
-  writeWatchResponse,
-} from "./hot-responses.ts";
-import {
-  decodeTxnRequest,
-  encodeTxnRequest,
-  encodeTxnResponse,
-  txnResponseSize,
-  writeTxnResponse,
-} from "./hot-txn.ts";
+import { decodePutRequest, decodeRangeRequest, putRequestSize, writePutRequest } from "./hot-requests.ts";
+import * as responses from "./hot-responses.ts";
+import * as txn from "./hot-txn.ts";
 import type { Outgoing, Plain } from "./plain.ts";
 
 type MessageOf<S> = S extends { readonly kind: "message" }
@@ -95,37 +74,41 @@ export const genericCodecs: Codecs = {
 /** The codec of every message: hand-written for the messages on hot paths, generic for the others. */
 export const codecs: Codecs = {
   ...genericCodecs,
-  Event: { ...genericCodecs.Event, encode: encodeEvent },
+  DeleteRangeResponse: {
+    ...genericCodecs.DeleteRangeResponse,
+    ...encoderOf(responses.deleteRangeResponseSize, responses.writeDeleteRangeResponse),
+  },
+  Event: { ...genericCodecs.Event, encode: responses.encodeEvent },
   KeyValue: { ...genericCodecs.KeyValue, encode: encodeKeyValue, decode: decodeKeyValue },
   LeaseKeepAliveResponse: {
     ...genericCodecs.LeaseKeepAliveResponse,
-    encode: encodeLeaseKeepAliveResponse,
-    encoding: { size: leaseKeepAliveResponseSize, writeTo: writeLeaseKeepAliveResponse },
+    ...encoderOf(responses.leaseKeepAliveResponseSize, responses.writeLeaseKeepAliveResponse),
   },
-  PutRequest: { ...genericCodecs.PutRequest, encode: encodePutRequest, decode: decodePutRequest },
+  PutRequest: {
+    ...genericCodecs.PutRequest,
+    ...encoderOf(putRequestSize, writePutRequest),
+    decode: decodePutRequest,
+  },
   PutResponse: {
     ...genericCodecs.PutResponse,
-    encode: encodePutResponse,
-    encoding: { size: putResponseSize, writeTo: writePutResponse },
+    ...encoderOf(responses.putResponseSize, responses.writePutResponse),
   },
   RangeRequest: { ...genericCodecs.RangeRequest, decode: decodeRangeRequest },
   RangeResponse: {
     ...genericCodecs.RangeResponse,
-    encode: encodeRangeResponse,
-    encoding: { size: rangeResponseSize, writeTo: writeRangeResponse },
-    encodePieces: rangeResponsePieces,
+    ...encoderOf(responses.rangeResponseSize, responses.writeRangeResponse),
+    encodePieces: responses.rangeResponsePieces,
   },
-  RangeStreamResponse: { ...genericCodecs.RangeStreamResponse, encode: encodeRangeStreamResponse },
-  TxnRequest: { ...genericCodecs.TxnRequest, encode: encodeTxnRequest, decode: decodeTxnRequest },
-  TxnResponse: {
-    ...genericCodecs.TxnResponse,
-    encode: encodeTxnResponse,
-    encoding: { size: txnResponseSize, writeTo: writeTxnResponse },
+  RangeStreamResponse: { ...genericCodecs.RangeStreamResponse, encode: responses.encodeRangeStreamResponse },
+  TxnRequest: {
+    ...genericCodecs.TxnRequest,
+    ...encoderOf(txn.txnRequestSize, txn.writeTxnRequest),
+    decode: txn.decodeTxnRequest,
   },
+  TxnResponse: { ...genericCodecs.TxnResponse, ...encoderOf(txn.txnResponseSize, txn.writeTxnResponse) },
   WatchResponse: {
     ...genericCodecs.WatchResponse,
-    encode: encodeWatchResponse,
-    encoding: { size: watchResponseSize, writeTo: writeWatchResponse },
+    ...encoderOf(responses.watchResponseSize, responses.writeWatchResponse),
   },
 };
 

@@ -21,6 +21,19 @@ export function newMessage(size: number): Uint8Array {
   return new Uint8Array(new ArrayBuffer(grpcPrefixBytes + size), grpcPrefixBytes);
 }
 
+/** Returns the encoding half of a hand-written codec. */
+export function encoderOf<T>(
+  size: (message: T) => number,
+  writeTo: (target: Uint8Array, offset: number, message: T) => number,
+) {
+  const encode = (message: T): Uint8Array => {
+    const target = newMessage(size(message));
+    writeTo(target, 0, message);
+    return target;
+  };
+  return { encode, encoding: { size, writeTo } };
+}
+
 /** Returns the buffer of a message from `newMessage`, including the prefix space, or undefined if it has none. */
 export function frameBufferOf(message: Uint8Array): Uint8Array | undefined {
   const { buffer, byteOffset, length } = message;

@@ -5,7 +5,6 @@ import type { LeaseId } from "../lib/ids.ts";
 import { noLease } from "../lib/ids.ts";
 import {
   bytesFieldSizeUnlessEmpty,
-  newMessage,
   numberFieldSizeUnlessZero,
   writeBytesFieldUnlessEmpty,
   writeNumberFieldUnlessZero,
@@ -136,12 +135,6 @@ export function readPutRequest(reader: Reader): PutRequest {
     }
   }
   return { key, value, lease, prevKv, ignoreValue, ignoreLease };
-}
-
-export function encodePutRequest(put: PutRequest): Uint8Array {
-  const target = newMessage(putRequestSize(put));
-  writePutRequest(target, 0, put);
-  return target;
 }
 
 export function putRequestSize(put: PutRequest): number {

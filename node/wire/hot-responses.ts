@@ -7,6 +7,7 @@ import type { NodeId } from "../lib/ids.ts";
 import type { Pieces } from "./codec.ts";
 import {
   bytesFieldSizeUnlessEmpty,
+  encoderOf,
   newMessage,
   numberFieldSizeUnlessZero,
   sizedFieldSize,
@@ -34,12 +35,6 @@ import type {
 type OrEncoded<T> = T | Uint8Array;
 /** A response header. The generic types also allow encoded bytes here, but in practice it is a plain object. */
 type Header = OrEncoded<ResponseHeader> | undefined;
-
-export function encodePutResponse(response: OutgoingPutResponse): Uint8Array {
-  const target = newMessage(putResponseSize(response));
-  writePutResponse(target, 0, response);
-  return target;
-}
 
 export function putResponseSize({ header, prevKv }: OutgoingPutResponse): number {
   return headerFieldSize(header) + (prevKv === undefined ? 0 : sizedFieldSize(kvSize(prevKv)));
@@ -70,11 +65,7 @@ export function writeDeleteRangeResponse(
 /** A RangeResponse, either plain or with already encoded KeyValues that it shares with identical requests. */
 type AnyRangeResponse = OutgoingRangeResponse | SharedRangeResponse;
 
-export function encodeRangeResponse(response: AnyRangeResponse): Uint8Array {
-  const target = newMessage(rangeResponseSize(response));
-  writeRangeResponse(target, 0, response);
-  return target;
-}
+export const encodeRangeResponse = encoderOf(rangeResponseSize, writeRangeResponse).encode;
 
 /** The size from which a SharedRangeResponse is sent in chunks instead of being copied into one buffer. */
 const chunkedResponseBytesMin = 64 * 1024;
@@ -112,12 +103,6 @@ export function encodeRangeStreamResponse(response: OutgoingRangeStreamResponse)
 export function encodeEvent(event: OutgoingEvent): Uint8Array {
   const target = new Uint8Array(eventSize(event));
   writeEvent(target, 0, event);
-  return target;
-}
-
-export function encodeWatchResponse(response: OutgoingWatchResponse): Uint8Array {
-  const target = newMessage(watchResponseSize(response));
-  writeWatchResponse(target, 0, response);
   return target;
 }
 
@@ -198,12 +183,6 @@ function writeEvents(target: Uint8Array, offset: number, events: Events): number
     else at = writeEvent(target, writeFieldStart(target, at, 11, eventSize(event)), event);
   }
   return at;
-}
-
-export function encodeLeaseKeepAliveResponse(response: OutgoingLeaseKeepAliveResponse): Uint8Array {
-  const target = newMessage(leaseKeepAliveResponseSize(response));
-  writeLeaseKeepAliveResponse(target, 0, response);
-  return target;
 }
 
 export function leaseKeepAliveResponseSize({ header, ID, TTL }: OutgoingLeaseKeepAliveResponse): number {

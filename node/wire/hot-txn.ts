@@ -7,7 +7,6 @@ import { nestingLevelsMax } from "./codec.ts";
 import { WireError } from "./error.ts";
 import {
   bytesFieldSizeUnlessEmpty,
-  newMessage,
   numberFieldSizeUnlessZero,
   sizedFieldSize,
   varintTag,
@@ -184,12 +183,6 @@ function readCompare(reader: Reader): Compare {
   return { result, target, key, targetUnion, rangeEnd };
 }
 
-export function encodeTxnRequest(request: TxnRequest): Uint8Array {
-  const target = newMessage(txnRequestSize(request));
-  writeTxnRequest(target, 0, request);
-  return target;
-}
-
 export function txnRequestSize({ compare, success, failure }: TxnRequest): number {
   let size = 0;
   for (const one of compare) size += sizedFieldSize(compareSize(one));
@@ -298,12 +291,6 @@ function writeDeleteRange(target: Uint8Array, offset: number, request: DeleteRan
   let at = writeBytesFieldUnlessEmpty(target, offset, 1, request.key);
   at = writeBytesFieldUnlessEmpty(target, at, 2, request.rangeEnd);
   return writeNumberFieldUnlessZero(target, at, 3, request.prevKv ? 1 : 0);
-}
-
-export function encodeTxnResponse(response: OutgoingTxnResponse): Uint8Array {
-  const target = newMessage(txnResponseSize(response));
-  writeTxnResponse(target, 0, response);
-  return target;
 }
 
 export function txnResponseSize({ header, succeeded, responses }: OutgoingTxnResponse): number {

@@ -10,12 +10,7 @@ import { codecs, genericCodecs } from "./codecs.ts";
 import { WireError } from "./error.ts";
 import { decodeHotEntry, type EntryHead, encodePutEntry, encodeTxnEntry } from "./hot-entry.ts";
 import { encodeKeyValue, KeyValueScan, withoutValue } from "./hot-kv.ts";
-import {
-  encodeEvent,
-  encodeRangeResponse,
-  encodeWatchResponse,
-  rangeResponsePieces,
-} from "./hot-responses.ts";
+import { encodeEvent, encodeRangeResponse, rangeResponsePieces } from "./hot-responses.ts";
 import type {
   Event,
   KeyValue,
@@ -176,8 +171,11 @@ test("a watch response built from pre-encoded events equals the response encoded
       events,
     };
     const expected = hex(genericCodecs.WatchResponse.encode(response));
-    assert.equal(hex(encodeWatchResponse(response)), expected);
-    assert.equal(hex(encodeWatchResponse({ ...response, events: events.map(encodeEvent) })), expected);
+    assert.equal(hex(codecs.WatchResponse.encode(response)), expected);
+    assert.equal(
+      hex(codecs.WatchResponse.encode({ ...response, events: events.map(encodeEvent) })),
+      expected,
+    );
   });
 });
 

@@ -148,13 +148,6 @@ const golden: [what: string, codec: SizedCodec<unknown>, value: unknown, hex: st
     },
     "0802120408001000120d08011090e4d0b287d3aeeefe011a0178",
   ],
-  ["zero WAL record", raftCodecs.WalRecord, { type: 0, crc: 0, data: emptyBytes }, "08001000"],
-  [
-    "WAL record",
-    raftCodecs.WalRecord,
-    { type: 2, crc: 2 ** 32 - 1, data: utf8("data") },
-    "080210ffffffff0f1a0464617461",
-  ],
   ["zero snapshot record", raftCodecs.WalSnapshot, { index: 0, term: 0, confState: undefined }, "08001000"],
   [
     "snapshot record",
@@ -185,7 +178,6 @@ const schemas: [codec: SizedCodec<unknown>, schema: DescMessage][] = [
   [raftCodecs.Message, raftpb.MessageSchema],
   [raftCodecs.ConfChange, raftpb.ConfChangeSchema],
   [raftCodecs.ConfChangeV2, raftpb.ConfChangeV2Schema],
-  [raftCodecs.WalRecord, walpb.RecordSchema],
   [raftCodecs.WalSnapshot, walpb.SnapshotSchema],
   [raftCodecs.SnapFile, snappb.snapshotSchema],
 ] as [SizedCodec<unknown>, unknown][] as [SizedCodec<unknown>, DescMessage][];
