@@ -18,3 +18,17 @@ export const compatibleVersion = compatibleVersions[defaultDataVersion];
 
 /** The version of this program. `npm version` copies it here from package.json. */
 export const buildVersion = "0.5.0";
+
+/** Returns the body of GET /version, which is the same on the client port and the peer port. */
+export function versionsJson(member: {
+  serverVersion(): string;
+  clusterVersion(): string | undefined;
+  storageVersion(): string;
+}): string {
+  return JSON.stringify({
+    etcdserver: member.serverVersion(),
+    etcdcluster: member.clusterVersion() ?? "not_decided",
+    storage: member.storageVersion(),
+    etcdlike: buildVersion,
+  });
+}

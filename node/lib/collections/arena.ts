@@ -7,6 +7,7 @@
 
 import { assert } from "../assert.ts";
 import { type Bucket, buckets, type EngineOperation } from "../backend.ts";
+import { emptyBytes } from "../bytes.ts";
 
 /** The space reserved after every value for the storage adapter's checksum trailer. */
 export const paddingBytes = 6;
@@ -35,7 +36,7 @@ export class Arena {
   readonly #buffers: ArrayBuffer[] = [];
   /** The number of used bytes in each chunk except the last. */
   readonly #usedBytes: number[] = [];
-  #chunk: Uint8Array = noBytes;
+  #chunk: Uint8Array = emptyBytes;
   /** How many bytes of the last chunk are used. */
   #used = 0;
   #bytes = 0;
@@ -250,8 +251,6 @@ export function* packedRecords(bytes: Uint8Array): Generator<readonly [Uint8Arra
     yield [bytes.subarray(reader.keyStart, reader.keyEnd), bytes.subarray(reader.keyEnd, reader.valueEnd)];
   }
 }
-
-const noBytes = new Uint8Array(0);
 
 function offsetOf(position: number): number {
   return position % chunkBytes;

@@ -3,10 +3,10 @@
 // without another copy.
 
 import type { ApiError } from "../../api/errors.ts";
+import { grpcPrefixBytes } from "../../wire/fields.ts";
 import { uint32At } from "./http2/protocol.ts";
 import { messageTooLarge } from "./status.ts";
 
-export const grpcPrefixBytes = 5;
 /** The minimum buffer size, so that small pieces share a buffer. */
 const bufferBytesMin = 1024;
 /**

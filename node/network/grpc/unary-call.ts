@@ -3,6 +3,7 @@
 
 import type { Call, Delivery, Reply } from "../../api/call.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
+import { emptyBytes } from "../../lib/bytes.ts";
 import { remoteAddressOf } from "../../lib/net/ip-address.ts";
 import { onePiece, type Pieces } from "../../wire/codec.ts";
 import {
@@ -277,7 +278,7 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
   #queue(response: unknown, offered: Pieces | undefined, release?: () => void): number {
     // gzip needs the whole message, so a response that is read while it is sent stays uncompressed.
     const pieces = this.#head.encoding !== "gzip" || offered?.readMore !== undefined ? offered : undefined;
-    const bytes = pieces === undefined ? this.#target.route.encode(response) : noBytes;
+    const bytes = pieces === undefined ? this.#target.route.encode(response) : emptyBytes;
     const length = pieces?.size ?? bytes.length;
     if (length > responseBytesMax) throw responseTooLarge(length);
     const connection = this.#connection;
@@ -365,5 +366,3 @@ function deliveryOf(connection: Connection, stream: Stream): Delivery {
     },
   };
 }
-
-const noBytes = new Uint8Array(0);

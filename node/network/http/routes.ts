@@ -2,7 +2,7 @@
 
 import type { Logger } from "../../lib/log.ts";
 import { bufferedResponse, type HttpRequest, type HttpResponse } from "../../lib/net/http-exchange.ts";
-import { buildVersion } from "../../lib/version.ts";
+import { versionsJson } from "../../lib/version.ts";
 import { type CheckType, checkNames, serveChecks, serveHealth } from "./health.ts";
 import { profileRoutes } from "./profile-routes.ts";
 import { decodePath, pathOf } from "./redirect.ts";
@@ -78,13 +78,7 @@ function onlyGet(route: Route, onRejected?: () => void): Route {
 }
 
 function versionResponse(member: HttpStatus): HttpResponse {
-  const versions = {
-    etcdserver: member.serverVersion(),
-    etcdcluster: member.clusterVersion() ?? "not_decided",
-    storage: member.storageVersion(),
-    etcdlike: buildVersion,
-  };
-  return bufferedResponse(200, ["content-type", "application/json"], JSON.stringify(versions));
+  return bufferedResponse(200, ["content-type", "application/json"], versionsJson(member));
 }
 
 /** Writes variables in the form of Go's expvar, one on each line. */

@@ -2,7 +2,7 @@
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { hexId, leaseId, nodeId } from "../../lib/ids.ts";
-import { buildVersion } from "../../lib/version.ts";
+import { versionsJson } from "../../lib/version.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { WireError } from "../../wire/error.ts";
 import { clusterMismatchText, headerOf } from "./compatibility.ts";
@@ -12,6 +12,7 @@ import {
   rejectsMethod,
   sendBytes,
   sendError,
+  sendNotFound,
   sendTooLarge,
   type TextResponse,
 } from "./http-helpers.ts";
@@ -19,19 +20,17 @@ import { batchLeasesMax, batchPath, unwrap, wrap } from "./lease-messages.ts";
 import type { LeaseErrorReason, MemberPort } from "./port.ts";
 import type { PeerSettings } from "./settings.ts";
 
-export const promotePrefix = "/members/promote/";
+const promotePrefix = "/members/promote/";
 
-export interface MemberRoutesOptions {
+export interface MemberRequest {
   readonly settings: PeerSettings;
   readonly member: MemberPort;
+  readonly path: string;
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
 }
 
-/** Serves one peer request. The caller has matched only the path, so the route must check the HTTP method. */
-export type MemberRoute = (
-  options: MemberRoutesOptions,
-  request: IncomingMessage,
-  response: ServerResponse,
-) => Promise<void> | void;
+type Route = readonly [method: "GET" | "POST", serve: (context: MemberRequest) => Promise<void> | void];
 
 const promoteErrors: Readonly<Record<"notFound" | "notLearner" | "notReady", TextResponse>> = {
   notFound: { status: 404, text: errorTexts.notFound },
@@ -45,34 +44,34 @@ const leaseErrors: Readonly<Record<LeaseErrorReason, TextResponse>> = {
   notPrimary: { status: 500, text: errorTexts.notPrimary },
 };
 
-export const memberRoutes: Readonly<Record<string, MemberRoute>> = {
-  "/members": serveMembers,
-  "/members/hashkv": serveHashKv,
-  "/leases": serveRenew,
-  [batchPath]: serveRenewals,
-  "/leases/internal": serveTimeToLive,
-  "/downgrade/enabled": serveDowngrade,
-  "/version": serveVersion,
-};
+const routes: ReadonlyMap<string, Route> = new Map([
+  ["/members", ["GET", serveMembers]],
+  [promotePrefix, ["POST", servePromote]],
+  ["/members/hashkv", ["GET", serveHashKv]],
+  ["/leases", ["POST", serveRenew]],
+  [batchPath, ["POST", serveRenewals]],
+  ["/leases/internal", ["POST", serveTimeToLive]],
+  ["/downgrade/enabled", ["GET", serveDowngrade]],
+  ["/version", ["GET", serveVersion]],
+]);
 
-function serveMembers(
-  { settings, member }: MemberRoutesOptions,
-  request: IncomingMessage,
-  response: ServerResponse,
-): void {
-  if (rejectsMethod(request, response, "GET")) return;
+/** Responds with 404 to an unknown path, and with 405 to a wrong method. */
+export function serveMemberRequest(context: MemberRequest): Promise<void> | void {
+  const { path, request, response } = context;
+  const route = routes.get(path.startsWith(promotePrefix) ? promotePrefix : path);
+  if (route === undefined) return sendNotFound(response);
+  const [method, serve] = route;
+  if (!rejectsMethod(request, response, method)) return serve(context);
+}
+
+function serveMembers({ settings, member, response }: MemberRequest): void {
   setClusterIdHeader(settings, response);
   sendBytes(response, "application/json", `${member.membersJson()}\n`);
 }
 
 /** Serves POST /members/promote/ID, where the id is decimal. */
-export async function servePromote(
-  { settings, member }: MemberRoutesOptions,
-  request: IncomingMessage,
-  response: ServerResponse,
-  idText: string,
-): Promise<void> {
-  if (rejectsMethod(request, response, "POST")) return;
+async function servePromote({ settings, member, path, request, response }: MemberRequest): Promise<void> {
+  const idText = path.slice(promotePrefix.length);
   setClusterIdHeader(settings, response);
   const id = /^\d{1,20}$/.test(idText) ? BigInt(idText) : undefined;
   if (id === undefined || id >= 2n ** 64n) {
@@ -85,18 +84,14 @@ export async function servePromote(
   else sendError(response, promoteErrors[result.reason]);
 }
 
-async function serveHashKv(
-  { settings, member }: MemberRoutesOptions,
-  request: IncomingMessage,
-  response: ServerResponse,
-): Promise<void> {
-  if (rejectsMethod(request, response, "GET")) return;
+async function serveHashKv(context: MemberRequest): Promise<void> {
+  const { settings, member, request, response } = context;
   const clusterId = hexId(settings.local.clusterId);
   if ((headerOf(request.headers, "x-etcd-cluster-id") ?? clusterId) !== clusterId) {
     sendError(response, { status: 412, text: clusterMismatchText });
     return;
   }
-  const body = await readSmallBody(settings, request, response);
+  const body = await readSmallBody(context);
   if (body === undefined) return;
   const asked = hashRequestOf(body);
   if (asked === undefined) {
@@ -121,14 +116,9 @@ async function serveHashKv(
   sendBytes(response, "application/json", JSON.stringify(fields));
 }
 
-async function serveRenew(
-  { settings, member }: MemberRoutesOptions,
-  request: IncomingMessage,
-  response: ServerResponse,
-): Promise<void> {
-  const query = await readLeaseRequest(settings, request, response, (body) =>
-    codecs.LeaseKeepAliveRequest.decode(body),
-  );
+async function serveRenew(context: MemberRequest): Promise<void> {
+  const { member, response } = context;
+  const query = await readLeaseRequest(context, (body) => codecs.LeaseKeepAliveRequest.decode(body));
   if (query === undefined) return;
   const result = await member.renewLease(leaseId(query.ID));
   if (!result.ok) {
@@ -139,12 +129,9 @@ async function serveRenew(
   sendBytes(response, "application/protobuf", codecs.LeaseKeepAliveResponse.encode(renewed));
 }
 
-async function serveRenewals(
-  { settings, member }: MemberRoutesOptions,
-  request: IncomingMessage,
-  response: ServerResponse,
-): Promise<void> {
-  const ids = await readLeaseRequest(settings, request, response, (body) =>
+async function serveRenewals(context: MemberRequest): Promise<void> {
+  const { member, response } = context;
+  const ids = await readLeaseRequest(context, (body) =>
     body.length % 8 === 0 && body.length <= 8 * batchLeasesMax
       ? new BigInt64Array(Uint8Array.from(body).buffer)
       : undefined,
@@ -154,14 +141,9 @@ async function serveRenewals(
   sendBytes(response, "application/json", JSON.stringify({ results }));
 }
 
-async function serveTimeToLive(
-  { settings, member }: MemberRoutesOptions,
-  request: IncomingMessage,
-  response: ServerResponse,
-): Promise<void> {
-  const query = await readLeaseRequest(settings, request, response, (body) =>
-    unwrap(body, codecs.LeaseTimeToLiveRequest),
-  );
+async function serveTimeToLive(context: MemberRequest): Promise<void> {
+  const { member, response } = context;
+  const query = await readLeaseRequest(context, (body) => unwrap(body, codecs.LeaseTimeToLiveRequest));
   if (query === undefined) return;
   const result = await member.leaseTimeToLive(leaseId(query.ID), query.keys);
   if (!result.ok) {
@@ -179,45 +161,26 @@ async function serveTimeToLive(
   sendBytes(response, "application/protobuf", wrap(codecs.LeaseTimeToLiveResponse.encode(found)));
 }
 
-async function serveDowngrade(
-  { settings, member }: MemberRoutesOptions,
-  request: IncomingMessage,
-  response: ServerResponse,
-): Promise<void> {
-  if (rejectsMethod(request, response, "GET")) return;
+async function serveDowngrade({ settings, member, response }: MemberRequest): Promise<void> {
   setClusterIdHeader(settings, response);
   const result = await member.isDowngradeEnabled();
   if (result.ok) sendBytes(response, "text/plain", String(result.isEnabled));
   else sendError(response, { status: 500, text: `failed linearized read: ${result.text}` });
 }
 
-function serveVersion(
-  { member }: MemberRoutesOptions,
-  request: IncomingMessage,
-  response: ServerResponse,
-): void {
-  if (rejectsMethod(request, response, "GET")) return;
-  const versions = {
-    etcdserver: member.serverVersion(),
-    etcdcluster: member.clusterVersion() ?? "not_decided",
-    storage: member.storageVersion(),
-    etcdlike: buildVersion,
-  };
-  sendBytes(response, "application/json", JSON.stringify(versions));
+function serveVersion({ member, response }: MemberRequest): void {
+  sendBytes(response, "application/json", versionsJson(member));
 }
 
 /** Returns the decoded request, or undefined after it has sent an error response. */
 async function readLeaseRequest<T>(
-  settings: PeerSettings,
-  request: IncomingMessage,
-  response: ServerResponse,
+  context: MemberRequest,
   decode: (body: Uint8Array) => T | undefined,
 ): Promise<T | undefined> {
-  if (rejectsMethod(request, response, "POST")) return undefined;
-  const body = await readSmallBody(settings, request, response);
+  const body = await readSmallBody(context);
   if (body === undefined) return undefined;
   const query = decodedOrUndefined(() => decode(body));
-  if (query === undefined) sendError(response, { status: 400, text: "error unmarshalling request" });
+  if (query === undefined) sendError(context.response, { status: 400, text: "error unmarshalling request" });
   return query;
 }
 
@@ -230,11 +193,12 @@ function decodedOrUndefined<T>(decode: () => T | undefined): T | undefined {
   }
 }
 
-async function readSmallBody(
-  { limits }: PeerSettings,
-  request: IncomingMessage,
-  response: ServerResponse,
-): Promise<Uint8Array | undefined> {
+async function readSmallBody({
+  settings,
+  request,
+  response,
+}: MemberRequest): Promise<Uint8Array | undefined> {
+  const { limits } = settings;
   const body = await readBody(request, {
     bytesMax: limits.requestBytesMax,
     timeoutMs: limits.bodyTimeoutMs,

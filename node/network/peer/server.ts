@@ -5,8 +5,7 @@ import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 import type { ListenAddress } from "../../lib/net/ip-address.ts";
 import { createServer } from "../../lib/net/node-http.ts";
-import { sendNotFound } from "./http-helpers.ts";
-import { memberRoutes, promotePrefix, servePromote } from "./member-routes.ts";
+import { serveMemberRequest } from "./member-routes.ts";
 import { nativePath } from "./native-protocol.ts";
 import { NativeReceiver } from "./native-receiver.ts";
 import type { MemberPort } from "./port.ts";
@@ -136,11 +135,6 @@ export class PeerServer {
       return serveSnapshot(transport, request, response, (message) => this.#native.abortFor(message));
     if (path === nativePath) return this.#native.serve(request, response);
     if (path === "/raft/probing") return serveProbe(response);
-    const context = { settings: transport.settings, member };
-    if (path.startsWith(promotePrefix)) {
-      return servePromote(context, request, response, path.slice(promotePrefix.length));
-    }
-    const route = Object.hasOwn(memberRoutes, path) ? memberRoutes[path] : undefined;
-    return route === undefined ? sendNotFound(response) : route(context, request, response);
+    return serveMemberRequest({ settings: transport.settings, member, path, request, response });
   }
 }

@@ -9,25 +9,15 @@
 
 import type { ServerResponse } from "node:http";
 import { assert } from "../../lib/assert.ts";
-import type { Clock } from "../../lib/clock.ts";
 import { hexId, type NodeId, noNode } from "../../lib/ids.ts";
-import type { Logger } from "../../lib/log.ts";
 import type { Message } from "../../wire/raft.ts";
 import { type Connect, Dialer } from "./dialer.ts";
 import { Peer } from "./peer.ts";
-import type { LocalMember, PeerMetrics, RaftPort, SnapshotPort } from "./port.ts";
 import { Remote } from "./remote.ts";
 import { defaultLimits, type PeerLimits, type PeerSettings } from "./settings.ts";
 import type { StreamKind } from "./stream-kind.ts";
 
-export interface TransportOptions {
-  readonly local: LocalMember;
-  readonly raft: RaftPort;
-  /** If undefined, sending a MsgSnap fails immediately, and incoming snapshots are rejected. */
-  readonly snapshots: SnapshotPort | undefined;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly metrics: PeerMetrics;
+export interface TransportOptions extends Omit<PeerSettings, "limits" | "dialer"> {
   readonly limits?: Partial<PeerLimits>;
   /** A custom function that connects to peers. It replaces the plain TCP dial in order to add TLS. */
   readonly connect?: Connect;

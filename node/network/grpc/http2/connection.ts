@@ -2,6 +2,7 @@
 // frames, and the sender writes responses. Connection errors are reported to the client here, with a GOAWAY.
 
 import type { Socket } from "node:net";
+import { emptyBytes } from "../../../lib/bytes.ts";
 import { hostPort, remoteAddressOf } from "../../../lib/net/ip-address.ts";
 import type { Flushable, FlushQueue } from "./flush-queue.ts";
 import { FrameReader } from "./frame-reader.ts";
@@ -140,10 +141,6 @@ export class Connection implements Flushable {
     socket.on("close", () => this.#onClose());
     this.sender.frame(FrameType.settings, 0, 0, ourSettings(options.streamsMax, headerListBytesMax));
     this.windows.open();
-  }
-
-  get streamCount(): number {
-    return this.#streams.size;
   }
 
   get isOpen(): boolean {
@@ -391,7 +388,7 @@ export class Connection implements Flushable {
       headerTableSize: (value) => this.sender.encoder.onTableSize(value),
       initialWindowSize: (value) => this.sender.setInitialWindow(value, this.#streams.all()),
     });
-    this.sender.frame(FrameType.settings, Flag.ack, 0, noBytes);
+    this.sender.frame(FrameType.settings, Flag.ack, 0, emptyBytes);
   }
 
   #onPing(payload: Uint8Array): void {
@@ -445,6 +442,5 @@ export class Connection implements Flushable {
   }
 }
 
-const noBytes = new Uint8Array(0);
 const pingPayload = Buffer.from("etcdlike", "latin1");
 const probePayload = Buffer.from("measured", "latin1");

@@ -1,5 +1,7 @@
 // Writes the frames that a connection sends. Bodies are sent as far as the windows allow, round-robin across streams.
 
+import { emptyBytes } from "../../../lib/bytes.ts";
+import { grpcPrefixBytes } from "../../../wire/fields.ts";
 import { HpackEncoder } from "./hpack-encoder.ts";
 import { Output } from "./output.ts";
 import {
@@ -15,8 +17,6 @@ import {
 } from "./protocol.ts";
 import { type BodySource, lowWaterBytes, type Stream } from "./stream.ts";
 
-/** gRPC prefixes a message with a 1-byte compressed flag and a 4-byte length. */
-const grpcPrefixBytes = 5;
 const frameHeaderBytes = 9;
 /** The limit on body bytes per event loop turn: enough to fill a socket, but not enough to delay other work for long. */
 const turnBytesMax = 256 * 1024;
@@ -308,7 +308,7 @@ export class Sender {
   }
 
   #finish(stream: Stream, trailers: readonly string[]): void {
-    if (trailers.length === 0) this.frame(FrameType.data, Flag.endStream, stream.id, noBytes);
+    if (trailers.length === 0) this.frame(FrameType.data, Flag.endStream, stream.id, emptyBytes);
     else {
       const block = trailers === okTrailers ? this.encoder.okTrailers() : this.encoder.plain(trailers);
       this.headers(stream.id, block, true);
@@ -316,8 +316,6 @@ export class Sender {
     this.#options.onSent(stream);
   }
 }
-
-const noBytes = new Uint8Array(0);
 
 function writeGrpcPrefix(target: Uint8Array, at: number, length: number): number {
   target[at] = 0;
