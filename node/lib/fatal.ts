@@ -40,6 +40,9 @@ export class FatalError extends Error {
   }
 }
 
+/** The fields of a FatalError, for a message between threads. */
+export type FatalFields = Pick<FatalError, "reason" | "message" | "details">;
+
 /** Returns the FatalError for a failed system call on the WAL or the store. A full disk has a separate reason. */
 export function fatalOfSystemError(error: NodeJS.ErrnoException, file: string): FatalError {
   const reason = error.code === "ENOSPC" || error.code === "EDQUOT" ? "DISK_FULL" : "IO_ERROR";

@@ -1,9 +1,7 @@
 // Builds a store from the bbolt file that another member has sent, in a separate thread.
 
-import { Worker } from "node:worker_threads";
 import { FatalError } from "../../lib/fatal.ts";
-import { smallYoungGeneration } from "../../lib/memory/garbage.ts";
-import { siblingModule } from "../../lib/sibling-module.ts";
+import { startWorker } from "../../lib/sibling-module.ts";
 import type { FromReceivedWorker, ReceivedWorkerData } from "./received-worker.ts";
 
 /**
@@ -12,8 +10,7 @@ import type { FromReceivedWorker, ReceivedWorkerData } from "./received-worker.t
  * must not serve, or because the disk has failed. The thread has exited by then.
  */
 export function buildReceivedStore(workerData: ReceivedWorkerData): Promise<void> {
-  const module = siblingModule(import.meta.url, "received-worker");
-  const worker = new Worker(module, { name: "snapshot", resourceLimits: smallYoungGeneration, workerData });
+  const worker = startWorker(import.meta.url, "received", workerData);
   let failure: unknown = new Error("the thread that builds a received store ended without a result");
   worker.on("message", (message: FromReceivedWorker) => {
     if (message.kind === "built") failure = undefined;

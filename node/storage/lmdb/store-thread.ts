@@ -1,11 +1,10 @@
 // The main thread's side of the store worker. Requests are executed in order, so a flush that is submitted after a
 // generation switch is written after CURRENT is durable. The engine has only a few requests in flight at a time.
 
-import { Worker } from "node:worker_threads";
+import type { Worker } from "node:worker_threads";
 import { must } from "../../lib/assert.ts";
 import { FatalError } from "../../lib/fatal.ts";
-import { smallYoungGeneration } from "../../lib/memory/garbage.ts";
-import { siblingModule } from "../../lib/sibling-module.ts";
+import { startWorker } from "../../lib/sibling-module.ts";
 import { ExitLock } from "./exit-lock.ts";
 import type {
   FromStoreWorker,
@@ -37,10 +36,10 @@ export class StoreThread {
   constructor({ memberPath, syncs, onFatal }: StoreThreadOptions) {
     const lock = new ExitLock();
     this.#onFatal = onFatal;
-    this.#worker = new Worker(siblingModule(import.meta.url, "store-worker"), {
-      name: "store",
-      resourceLimits: smallYoungGeneration,
-      workerData: { memberPath, lockMemory: lock.memory, syncs } satisfies StoreWorkerData,
+    this.#worker = startWorker<StoreWorkerData>(import.meta.url, "store", {
+      memberPath,
+      lockMemory: lock.memory,
+      syncs,
     });
     this.#worker.on("message", (message: FromStoreWorker) => this.#onMessage(message));
     // The worker emits "error" only for a bug, since it reports LMDB and disk failures as messages.

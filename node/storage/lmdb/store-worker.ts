@@ -3,7 +3,7 @@
 
 import { parentPort, workerData } from "node:worker_threads";
 import { must, never } from "../../lib/assert.ts";
-import type { FatalDetails, FatalReason } from "../../lib/fatal.ts";
+import type { FatalFields } from "../../lib/fatal.ts";
 import { GarbageLimit } from "../../lib/memory/garbage.ts";
 import { nodeDisk, withoutSyncs } from "../disk.ts";
 import { asyncUnlinkDisk } from "./async-unlink-disk.ts";
@@ -72,12 +72,7 @@ export type ToStoreWorker = { readonly id: number; readonly request: StoreReques
 
 export type FromStoreWorker =
   | { readonly kind: "done"; readonly id: number; readonly result: ResultOf<StoreRequest> | PrepareResult }
-  | {
-      readonly kind: "failed";
-      readonly reason: FatalReason;
-      readonly message: string;
-      readonly details: FatalDetails;
-    };
+  | ({ readonly kind: "failed" } & FatalFields);
 
 interface OpenStore {
   readonly environment: Environment;

@@ -8,7 +8,7 @@ import { assert, must } from "../../lib/assert.ts";
 import { type Bucket, etcdBucketsByName } from "../../lib/backend.ts";
 import { compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { packedRecords } from "../../lib/collections/arena.ts";
-import type { FatalDetails, FatalReason } from "../../lib/fatal.ts";
+import type { FatalFields } from "../../lib/fatal.ts";
 import { GarbageLimit } from "../../lib/memory/garbage.ts";
 import { mebibyte } from "../../lib/memory-limit.ts";
 import { defaultPageBytes } from "../bbolt/format.ts";
@@ -62,12 +62,7 @@ export type FromStoreFileWorker =
   | { readonly kind: "piece"; readonly bytes: Uint8Array<ArrayBuffer> }
   | { readonly kind: "ended"; readonly digest?: Uint8Array }
   /** The store cannot be read, or is damaged. */
-  | {
-      readonly kind: "failed";
-      readonly reason: FatalReason;
-      readonly message: string;
-      readonly details: FatalDetails;
-    };
+  | ({ readonly kind: "failed" } & FatalFields);
 
 const boltChunkBytes = mebibyte;
 /** The last pass starts once a pass has copied fewer bytes than this, or after `passesMax` passes. */

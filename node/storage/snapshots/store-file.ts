@@ -3,12 +3,11 @@
 // forwards them, and pins a read view for the worker while it builds one chunk.
 
 import { close } from "node:fs";
-import { Worker } from "node:worker_threads";
+import type { Worker } from "node:worker_threads";
 import type { SnapshotFile, SnapshotFiles, SpoolableFile } from "../../api/snapshot-port.ts";
 import { must } from "../../lib/assert.ts";
 import { FatalError } from "../../lib/fatal.ts";
-import { smallYoungGeneration } from "../../lib/memory/garbage.ts";
-import { siblingModule } from "../../lib/sibling-module.ts";
+import { startWorker } from "../../lib/sibling-module.ts";
 import { type DiskFile, nodeDisk } from "../disk.ts";
 import type { StorePages } from "../lmdb/engine.ts";
 import type { PinnedView } from "../lmdb/reader.ts";
@@ -138,7 +137,11 @@ class StoreFileThread {
   constructor(pages: StorePages, content: StoreFileWorkerData["content"]) {
     this.#pages = pages;
     const file = nodeDisk.open(pages.path, "readOnly");
-    this.#worker = startWorker({ file, path: pages.path, content });
+    this.#worker = startWorker<StoreFileWorkerData>(import.meta.url, "store-file", {
+      file,
+      path: pages.path,
+      content,
+    });
     this.#worker.on("message", (response: FromStoreFileWorker) => this.#onResponse(response));
     // The worker emits "error" only for a bug, since it reports all other errors as responses.
     this.#worker.on("error", (error) => {
@@ -199,12 +202,4 @@ class StoreFileThread {
     this.#release();
     this.#release = () => {};
   }
-}
-
-function startWorker(workerData: StoreFileWorkerData): Worker {
-  return new Worker(siblingModule(import.meta.url, "store-file-worker"), {
-    name: "snapshot",
-    resourceLimits: smallYoungGeneration,
-    workerData,
-  });
 }

@@ -4,7 +4,7 @@
 import { type MessagePort, parentPort, receiveMessageOnPort } from "node:worker_threads";
 import { assert, must } from "../../lib/assert.ts";
 import { failpoints } from "../../lib/failpoints.ts";
-import { type FatalDetails, FatalError, type FatalReason } from "../../lib/fatal.ts";
+import { FatalError, type FatalFields } from "../../lib/fatal.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import type { Disk } from "../disk.ts";
 import { BatchStats, type WrittenBatch } from "./batch-stats.ts";
@@ -44,12 +44,7 @@ export type LogResponse =
       /** The timings of the batch's `.snap` file; undefined when none was written. */
       readonly snapTimes: SnapTimes | undefined;
     })
-  | {
-      readonly kind: "fatal";
-      readonly reason: FatalReason;
-      readonly message: string;
-      readonly details: FatalDetails;
-    }
+  | ({ readonly kind: "fatal" } & FatalFields)
   /** The first response, unless the WAL cannot be opened. */
   | { readonly kind: "started" };
 

@@ -9,6 +9,7 @@
 import { Worker } from "node:worker_threads";
 import type { LogAppend, LogSnapshot, LogStore } from "../../core/replica/log-store.ts";
 import { assert } from "../../lib/assert.ts";
+import { emptyBytes } from "../../lib/bytes.ts";
 import { failpoints } from "../../lib/failpoints.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { smallYoungGeneration } from "../../lib/memory/garbage.ts";
@@ -129,7 +130,7 @@ export class WorkerLogStore implements LogStore {
     if (append.hardState !== undefined) {
       this.#putEncoded(commandKinds.hardState, 0, raftCodecs.HardState, append.hardState);
     }
-    if (done !== undefined) this.#putRequest(commandKinds.sync, noBytes, done);
+    if (done !== undefined) this.#putRequest(commandKinds.sync, emptyBytes, done);
     if (done === undefined && !this.isFull && !this.#isAlone) this.#queue.publishSoon();
     else this.#queue.publish();
     this.#checkQueueLimit();
@@ -169,7 +170,7 @@ export class WorkerLogStore implements LogStore {
     assert(this.#onClosed === undefined, "the log was closed twice");
     if (this.#hasFailed) return;
     this.#onClosed = done;
-    this.#put(commandKinds.close, 0, noBytes);
+    this.#put(commandKinds.close, 0, emptyBytes);
     this.#queue.publish();
   }
 
@@ -315,8 +316,6 @@ export class WorkerLogStore implements LogStore {
     this.#options.onFatal(error);
   }
 }
-
-const noBytes = new Uint8Array(0);
 
 type Encoder<T> = Pick<SizedCodec<T>, "size" | "writeTo" | "encode">;
 

@@ -4,9 +4,8 @@
 // corrects the records that changed between batches. Flushes are paused during the last round, so that both stores are
 // equal while the engine switches CURRENT. The replica and the state machines are unaware of this.
 
-import { Worker } from "node:worker_threads";
-import { smallYoungGeneration } from "../../../lib/memory/garbage.ts";
-import { siblingModule } from "../../../lib/sibling-module.ts";
+import type { Worker } from "node:worker_threads";
+import { startWorker } from "../../../lib/sibling-module.ts";
 import { ExitLock } from "../exit-lock.ts";
 import type { PinnedView } from "../reader.ts";
 import type { DefragmentWorkerData, FromDefragmentWorker, ToDefragmentWorker } from "./defragment-worker.ts";
@@ -63,7 +62,7 @@ export class Defragmentation {
     const lock = new ExitLock();
     this.#onExit = () => lock.end(exitWaitMs);
     const { source, usedBytes, target } = options;
-    this.#worker = startWorker({
+    this.#worker = startWorker<DefragmentWorkerData>(import.meta.url, "defragment", {
       source,
       usedBytes,
       target,
@@ -168,9 +167,4 @@ export class Defragmentation {
   #post(message: ToDefragmentWorker): void {
     this.#worker.postMessage(message);
   }
-}
-
-function startWorker(workerData: DefragmentWorkerData): Worker {
-  const module = siblingModule(import.meta.url, "defragment-worker");
-  return new Worker(module, { name: "defragment", resourceLimits: smallYoungGeneration, workerData });
 }
