@@ -25,7 +25,7 @@ import type { Admission } from "./limits/admission.ts";
 import { checkQuota, putBytes, txnBytes } from "./limits/quota.ts";
 import { opsOfDelete, opsOfTxn } from "./limits/response-size.ts";
 import { SizeCheck } from "./limits/size-check.ts";
-import { WriteGate } from "./limits/write-gate.ts";
+import { WriteGate, type WriteOperation } from "./limits/write-gate.ts";
 import type { MemberApi } from "./member-api.ts";
 import { needsPrecheck, precheck, withRevisionGuards } from "./mixed-txns.ts";
 import { streamRange } from "./reads/range-stream.ts";
@@ -75,21 +75,38 @@ export class KvService {
   }
 
   put(request: PutRequest, call: Call, reply: Reply<OutgoingPutResponse>): void {
-    const bytes = putBytes(request);
-    const isGated = this.gate.isNeeded;
-    if (!isGated) checkQuota(this.#api, bytes);
-    checkPut(request);
-    if (!isGated) this.#put(request, call, reply);
-    else {
-      const run = (to: typeof reply): void => this.#put(request, call, to);
-      this.gate.admit({ operation: { put: request }, bytes, call, reply, run });
-    }
+    this.#write({ put: request }, call, reply, this.#put);
   }
 
-  #put(request: PutRequest, call: Call, reply: Reply<OutgoingPutResponse>): void {
-    this.#api.proposeAndReply({ put: request }, "put", this.#api.callers.userOf(call), reply, putResponse);
+  txn(request: TxnRequest, call: Call, reply: Reply<OutgoingTxnResponse>): void {
+    this.#write({ txn: request }, call, reply, this.#txn);
   }
 
+  /**
+   * Checks a write in etcd's order: the backend quota, the request itself, and in `run` the user. Before `run`, the gate
+   * lets it wait for space and checks the prefix quotas. This is the hot path: it uses `bind`, because a closure would
+   * allocate a context also for the writes that skip the gate.
+   */
+  #write<Operation extends WriteOperation, Response>(
+    operation: Operation,
+    call: Call,
+    reply: Reply<Response>,
+    run: (this: KvService, operation: Operation, call: Call, reply: Reply<Response>) => void,
+  ): void {
+    const bytes = "put" in operation ? putBytes(operation.put) : txnBytes(operation.txn);
+    const fits = checkQuota(this.#api, bytes);
+    if ("put" in operation) checkPut(operation.put);
+    else checkTxn(operation.txn, this.#api.options.txnOpsMax);
+    const skipsGate = bytes === 0 || (fits && this.#api.replica.store.prefixes.table === undefined);
+    if (skipsGate) run.call(this, operation, call, reply);
+    else this.gate.admit({ operation, bytes, call, reply, run: run.bind(this, operation, call) });
+  }
+
+  #put(operation: { put: PutRequest }, call: Call, reply: Reply<OutgoingPutResponse>): void {
+    this.#api.proposeAndReply(operation, "put", this.#api.callers.userOf(call), reply, putResponse);
+  }
+
+  /** A deletion adds no data, so no quota applies to it. */
   deleteRange(request: DeleteRangeRequest, call: Call, reply: Reply<OutgoingDeleteRangeResponse>): void {
     checkDeleteRange(request);
     const who = this.#api.callers.userOf(call);
@@ -101,19 +118,7 @@ export class KvService {
     else this.#sizeCheck.run({ request: operation, ops, call, propose, bytesOf: deletedBytes }, reply);
   }
 
-  txn(request: TxnRequest, call: Call, reply: Reply<OutgoingTxnResponse>): void {
-    const bytes = txnBytes(request);
-    const isGated = bytes > 0 && this.gate.isNeeded;
-    if (!isGated) checkQuota(this.#api, bytes);
-    checkTxn(request, this.#api.options.txnOpsMax);
-    if (!isGated) this.#txn(request, call, reply);
-    else {
-      const run = (to: typeof reply): void => this.#txn(request, call, to);
-      this.gate.admit({ operation: { txn: request }, bytes, call, reply, run });
-    }
-  }
-
-  #txn(request: TxnRequest, call: Call, reply: Reply<OutgoingTxnResponse>): void {
+  #txn({ txn: request }: { txn: TxnRequest }, call: Call, reply: Reply<OutgoingTxnResponse>): void {
     if (isReadOnly(request)) {
       this.#reads.txn(request, call, reply);
       return;

@@ -94,7 +94,7 @@ export class MaintenanceService {
     const { replica } = this.#api;
     const outcome = await new Promise<DefragmentOutcome>((resolve) =>
       call.metadata.get(defragmentInTurn) === "true"
-        ? replica.maintenance.defragmentInTurn(resolve)
+        ? replica.maintenance.defragmentWithPermit(resolve)
         : replica.defragment(resolve),
     );
     if (!outcome.ok) throw defragmentError(outcome);

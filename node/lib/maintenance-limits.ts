@@ -10,7 +10,10 @@ export const quotaShares = {
   keptHistory: 0.05,
   /** A compaction that would free less is not worth its cost. */
   freedMin: 0.01,
-  /** From here on, writes are about to stop: nothing is spared or postponed any more, and an alarm stays. */
+  /**
+   * From here on, writes are about to stop: nothing is spared or postponed any more, and an alarm stays. etcd's
+   * critical alert begins at a file of this size.
+   */
   nearlyFull: 0.95,
   /** The free pages that do not count against the quota, because maintenance needs them. More is worth a defragmentation. */
   spare: 0.1,
@@ -18,8 +21,10 @@ export const quotaShares = {
   leasesMax: 1.25,
 } as const;
 
-/** How long a write to a full store waits for `--compact-near-quota` to find space, before it raises NOSPACE. */
-export const fullGraceMs = 3_000;
+/** About the time from the writes that make a compaction due until the pages that it frees can be used again. */
+export const growthWindowMs = 2_000;
+/** The least time between two scans of the history that find too little to compact, unless the store grows. */
+export const rescanMs = 1_000;
 export const defragmentationRetryMs = 60_000;
 
 /** The share of the main thread that background work takes while clients write. */
@@ -64,5 +69,5 @@ export const readerDemands = {
 /** A client is a slow reader if it takes less than `share` of a response within `stallMs`. */
 export const slowReader = { stallMs: 60_000, share: 0.01 } as const;
 
-/** The metadata entry whose value `true` makes a Defragment request wait for the member's turn. */
+/** The metadata entry whose value `true` makes a Defragment request wait for the leader's permit. */
 export const defragmentInTurn = "etcdlike-defragment-in-turn";

@@ -24,7 +24,7 @@ export function quotaFamilies(
       ])
       .filter(({ limit }) => limit < Infinity)
       .map((row) => ({ labels: row.labels, value: row[field] }));
-  const steps = maintenance.keeper?.counts ?? {};
+  const steps = maintenance.keeper.isEnabled ? maintenance.keeper.counts : {};
   return [
     gaugeFamily(
       "etcdlike_prefix_quota_used",

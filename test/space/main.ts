@@ -8,7 +8,8 @@ import { parseArgs } from "node:util";
 import { exitProcess } from "../../node/lib/exit-process.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
 import { mutants, mutatedProgram } from "./mutants.ts";
-import { runSeed, stopMembers } from "./run.ts";
+import { runNearQuota } from "./near-quota.ts";
+import { runChurn, stopMembers } from "./run.ts";
 
 const { values } = parseArgs({
   options: {
@@ -23,6 +24,8 @@ const { values } = parseArgs({
 const counts = { passed: 0, failed: 0 };
 const seen = new Map<string, number>();
 const note = (what: string): void => void seen.set(what, (seen.get(what) ?? 0) + 1);
+
+const runSeed: typeof runChurn = async (...run) => (await runChurn(...run)) ?? (await runNearQuota(...run));
 
 async function report(name: string, run: Promise<string | undefined>): Promise<void> {
   const startedMs = performance.now();

@@ -46,6 +46,18 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     symptom: /alarm is disarmed/,
     seeds: [3],
   },
+  "futile-defragmentation-repeats": {
+    after: "function withDefragmentation(trend, before) {",
+    insert: "return { ...trend, growthBytes: 0 };",
+    symptom: /trickleDeletions/,
+    seeds: [2, 12],
+  },
+  "full-store-without-alarm": {
+    after: "function verdictOf(state, isWorkComing) {",
+    insert: "isWorkComing = true; state.requestTimeoutMs = Infinity;",
+    symptom: /too many requests/,
+    seeds: [2],
+  },
 };
 
 /** Returns the `bin.mjs` of a bundle with the bug, which is removed when the process exits. */

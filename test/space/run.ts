@@ -36,7 +36,7 @@ export async function stopMembers(): Promise<void> {
 }
 
 /** Resolves to what went wrong, or to undefined. `note` counts what has happened. */
-export async function runSeed(
+export async function runChurn(
   seed: number,
   program: string | undefined,
   note: Note,

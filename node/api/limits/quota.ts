@@ -1,8 +1,8 @@
 // Enforces the backend quota. Before a request that adds data is proposed, its estimated size is compared with the
-// remaining quota. The estimate is the same as etcd's. The first request that does not fit raises the NOSPACE alarm.
-// From then on, every member rejects new data until the alarm is disarmed.
+// remaining quota. The estimate is the same as etcd's. A request for which no space is coming raises the NOSPACE alarm
+// (maintenance/space-decision.ts). From then on, every member rejects new data until the alarm is disarmed.
 
-import { AlarmAction, AlarmType, type PutRequest, type RequestOp, type TxnRequest } from "../../wire/rpc.ts";
+import type { PutRequest, RequestOp, TxnRequest } from "../../wire/rpc.ts";
 import { apiError } from "../errors.ts";
 import type { MemberApi } from "../member-api.ts";
 
@@ -10,26 +10,17 @@ import type { MemberApi } from "../member-api.ts";
 const putOverheadBytes = 256;
 const leaseBytes = 64;
 
-function fitsQuota({ replica, options: { quotaBytes } }: MemberApi, bytes: number): boolean {
-  return quotaBytes <= 0 || bytes === 0 || replica.maintenance.space.usedBytes + bytes < quotaBytes;
+/** Returns false if a write that adds `bytes` has to wait for space. Throws an ApiError if there will be none. */
+export function checkQuota({ replica }: MemberApi, bytes: number): boolean {
+  const verdict = bytes === 0 ? "fits" : replica.maintenance.keeper.admit(bytes);
+  if (verdict === "noSpace") throw apiError("noSpace");
+  return verdict === "fits";
 }
 
-/** Puts wait while the store is full for a moment (write-gate.ts). Leases are granted meanwhile. */
+/** A lease is small and cannot wait, so it is granted while puts wait, and with `--compact-near-quota` for longer. */
 export function checkLeaseQuota(api: MemberApi): void {
-  if (fitsQuota(api, leaseBytes)) return;
-  const { maintenance } = api.replica;
-  const { space, keeper } = maintenance;
-  const hasMargin = keeper !== undefined && space.usedBytes < space.bytes("leasesMax");
-  if (!hasMargin && !maintenance.expectsSpace(Infinity)) checkQuota(api, leaseBytes);
-}
-
-/** Raises the NOSPACE alarm and throws an ApiError if adding `bytes` to the store would exceed the quota. */
-export function checkQuota(api: MemberApi, bytes: number): void {
-  if (fitsQuota(api, bytes)) return;
-  const alarm = { action: AlarmAction.ACTIVATE, memberID: api.replica.nodeId, alarm: AlarmType.NOSPACE };
-  // The response does not wait for the alarm. If raising it fails, the next request that does not fit tries again.
-  api.replica.writes.propose({ alarm }, () => {});
-  throw apiError("noSpace");
+  const { space, keeper } = api.replica.maintenance;
+  if (!keeper.isEnabled || space.usedBytes >= space.bytes("leasesMax")) checkQuota(api, leaseBytes);
 }
 
 export function putBytes({ key, value }: PutRequest): number {

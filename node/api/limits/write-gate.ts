@@ -25,8 +25,10 @@ const pausedBytesMax = 4 * 1024 * 1024;
 
 class QuotaExceeded extends ApiError {}
 
+export type WriteOperation = { readonly put: PutRequest } | { readonly txn: TxnRequest };
+
 export interface GatedWrite<Response> {
-  readonly operation: { readonly put: PutRequest } | { readonly txn: TxnRequest };
+  readonly operation: WriteOperation;
   /** The request's size, as the backend quota estimates it. */
   readonly bytes: number;
   readonly call: Call;
@@ -63,35 +65,20 @@ export class WriteGate {
     this.#freeBytes = 2 * queueBytesMax;
   }
 
-  /** False if every write would go on at once. */
-  get isNeeded(): boolean {
-    const { maintenance, store } = this.#api.replica;
-    return (
-      maintenance.keeper !== undefined ||
-      maintenance.compactor.isPending ||
-      store.prefixes.table !== undefined
-    );
-  }
-
   /** Calls `run` now or later, or fails the reply. It also checks the backend quota. The request must be valid. */
   admit<Response>(write: GatedWrite<Response>): void {
-    const blocker = this.#attempt(write, undefined, 0);
+    const blocker = this.#attempt(write, undefined);
     if (blocker !== undefined) this.#enqueue(blocker, write, this.#api.options.clock.nowMs());
   }
 
   /** Runs or fails the write, or returns why it has to wait. `at` is the queue that it is the first of. */
-  #attempt<Response>(
-    write: GatedWrite<Response>,
-    at: Blocker | undefined,
-    waitedMs: number,
-  ): Blocker | undefined {
+  #attempt<Response>(write: GatedWrite<Response>, at: Blocker | undefined): Blocker | undefined {
     const { prefixes } = this.#api.replica.store;
     let { reply } = write;
     try {
-      if (this.#expectsSpace(write.bytes, waitedMs)) return "store";
+      if (!checkQuota(this.#api, write.bytes)) return "store";
       const growth = prefixes.table === undefined ? undefined : this.#growthOf(prefixes.table, write, at);
       if (growth !== undefined && !(growth instanceof Map)) return growth;
-      checkQuota(this.#api, write.bytes);
       if (growth !== undefined && growth.size > 0) reply = this.#reserve(growth, reply);
       write.run(reply);
     } catch (error) {
@@ -114,11 +101,6 @@ export class WriteGate {
         reply.fail(error);
       });
     }
-  }
-
-  #expectsSpace(bytes: number, waitedMs: number): boolean {
-    const { maintenance, applier } = this.#api.replica;
-    return !maintenance.space.fits(bytes) && applier.alarms.isEmpty && maintenance.expectsSpace(waitedMs);
   }
 
   /** Returns the growth to reserve, or the prefix to wait for. Throws ApiError if the write exceeds a limit. */
@@ -257,12 +239,12 @@ export class WriteGate {
     for (let first = queue.waiters[0]; first !== undefined; first = queue.waiters[0]) {
       const { write, sinceMs } = first;
       if (write.call.isCancelled) write.reply.fail(apiError("canceled"));
-      else if (nowMs - sinceMs >= this.#api.replica.requestTimeoutMs)
-        write.reply.fail(apiError("tooManyRequests"));
       else {
-        const next = this.#attempt(write, blocker, nowMs - sinceMs);
-        if (next === blocker) return;
-        if (next !== undefined) this.#enqueue(next, write, sinceMs);
+        const next = this.#attempt(write, blocker);
+        const isLate = nowMs - sinceMs >= this.#api.replica.requestTimeoutMs;
+        if (next !== undefined && isLate) write.reply.fail(apiError("tooManyRequests"));
+        else if (next === blocker) return;
+        else if (next !== undefined) this.#enqueue(next, write, sinceMs);
       }
       queue.waiters.shift();
       queue.bytes -= write.bytes + callOverheadBytes;

@@ -122,7 +122,7 @@ export class SimCluster {
     for (const replica of replicas) {
       this.agreement.prefixCounts(replica);
       for (const step of ["compaction", "defragmentation"] as const)
-        if (replica.maintenance.keeper?.counts[step]) this.note(`checks after a ${step} near the quota`);
+        if (replica.maintenance.keeper.counts[step]) this.note(`checks after a ${step} near the quota`);
     }
     for (const member of this.members.values()) this.#feeds.read(member);
   }

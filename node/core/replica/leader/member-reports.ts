@@ -8,6 +8,8 @@ import type { Members } from "../../membership/members.ts";
 
 /** A wanted defragmentation waits while the quorum depends on its member. 0.3.0 neither sends nor grants that state. */
 export const defragmentationStates = { none: 0, needed: 1, running: 2, wanted: 3 } as const;
+/** Who has the permit to defragment, as a heartbeat's `index` tells its receiver. Up to 0.4.0, `taken` is not sent. */
+export const permitStates = { unused: 0, yours: 1, taken: 2 } as const;
 
 export interface MemberReport {
   /** Sent as `rejectHint`. */
@@ -21,10 +23,10 @@ export interface MemberReport {
 export class MemberReports {
   /** This member's report. */
   own: MemberReport = { priority: 0, watchedRevision: 0, defragmentation: 0 };
-  /** On the leader, the member whose turn it is to defragment. Heartbeats to it have `index` 1. */
-  turn: NodeId | undefined;
-  /** On a follower, whether a heartbeat since the last tick gave it the turn. */
-  hasTurn = false;
+  /** On the leader, the member that may defragment. */
+  permitHolder: NodeId | undefined;
+  /** On a follower, the one of `permitStates` that a heartbeat has brought since the last tick, if any. */
+  heardPermit: number | undefined;
   /** The last term in which this member campaigned because of a leadership transfer. */
   transferTerm = 0;
   readonly #others = new Map<NodeId, MemberReport & { ageTicks: number }>();
@@ -45,15 +47,15 @@ export class MemberReports {
   /** Updates this member's report, and ages the others. */
   onTick(own: Partial<MemberReport>): void {
     this.own = { ...this.own, ...own };
-    // A turn is used at the next tick or not at all, because the leader may be gone later.
-    this.hasTurn = false;
+    // A permit is used at the next tick or not at all, because the leader may be gone later.
+    this.heardPermit = undefined;
     for (const [id, report] of this.#others)
       if (++report.ageTicks > this.#ageTicksMax) this.#others.delete(id);
   }
 
   onReceived({ type, from, term, rejectHint, index, logTerm }: Message): void {
     if (type === "MsgTimeoutNow") this.transferTerm = term + 1;
-    else if (type === "MsgHeartbeat") this.hasTurn = index === 1;
+    else if (type === "MsgHeartbeat") this.heardPermit = index;
     else if (type !== "MsgHeartbeatResp") return;
     else if (this.#members.get(from) === undefined) this.#others.delete(from);
     else {
@@ -62,14 +64,19 @@ export class MemberReports {
     }
   }
 
-  /** Returns the outgoing messages with the report and the turn filled in. */
+  /** Returns the outgoing messages with the report and the permit filled in. */
   annotate(messages: readonly Message[]): readonly Message[] {
     const { priority, watchedRevision, defragmentation } = this.own;
-    if (priority + watchedRevision + defragmentation === 0 && this.turn === undefined) return messages;
+    if (priority + watchedRevision + defragmentation === 0 && this.permitHolder === undefined)
+      return messages;
     return messages.map((message) => {
       if (message.type === "MsgHeartbeatResp")
         return { ...message, rejectHint: priority, index: watchedRevision, logTerm: defragmentation };
-      return message.type === "MsgHeartbeat" && message.to === this.turn ? { ...message, index: 1 } : message;
+      if (message.type !== "MsgHeartbeat" || this.permitHolder === undefined) return message;
+      return {
+        ...message,
+        index: message.to === this.permitHolder ? permitStates.yours : permitStates.taken,
+      };
     });
   }
 }

@@ -1,5 +1,5 @@
-// `--compact-near-quota`: keeps anything but live data from filling the store. It compacts the oldest history, asks for
-// defragmentations, and disarms NOSPACE alarms. All changes to the replicated state are ordinary requests.
+// Measures the state for space-decision.ts, and runs the steps that it decides on. All changes to the replicated state are
+// ordinary requests.
 
 import { hexId, type NodeId } from "../../../lib/ids.ts";
 import { defragmentationRetryMs } from "../../../lib/maintenance-limits.ts";
@@ -7,96 +7,157 @@ import { AlarmAction, AlarmType } from "../../../wire/rpc.ts";
 import type { Applier } from "../../apply/applier.ts";
 import { HistoryProfile } from "../../mvcc/usage/history-profile.ts";
 import type { MemberReports } from "../leader/member-reports.ts";
-import type { Loop, ReplicaOptions } from "../options.ts";
+import { type Loop, type ReplicaOptions, requestTimeoutMs } from "../options.ts";
 import type { Proposer } from "../proposals/proposer.ts";
 import type { RaftNode } from "../raft-node.ts";
 import { sizeFields } from "../size-fields.ts";
 import type { Compactor, CompactorParts } from "./compactor.ts";
 import type { Defragmenter } from "./defragmenter.ts";
-import type { Turns } from "./turns.ts";
+import type { Permits } from "./permits.ts";
+import {
+  decideSpace,
+  excessBytesOf,
+  initialTrend,
+  type Scan,
+  type SpaceDecision,
+  type SpaceState,
+  type Trend,
+  type Verdict,
+  withDefragmentation,
+  withMeasurement,
+} from "./space-decision.ts";
 
 const scanSliceEntries = 250;
 const proposalRetryMs = 1_000;
-const sampleIntervalMs = 1_000;
 
 export interface SpaceKeeperParts extends CompactorParts {
   readonly applier: Applier;
   readonly reports: MemberReports;
   readonly compactor: Compactor;
   readonly defragmenter: Defragmenter;
-  readonly turns: Turns;
+  readonly permits: Permits;
   readonly raft: RaftNode;
   readonly proposer: Proposer;
   readonly loop: Loop;
 }
 
 export class SpaceKeeper {
+  /** True with `--compact-near-quota` and a quota. */
+  readonly isEnabled: boolean;
   /** The steps that this member has completed since it started. */
   readonly counts = { compaction: 0, defragmentation: 0, disarm: 0 };
-  /** The last time at which the store had space, or something was left that could free some. */
-  hopefulAtMs: number;
-  wantsDefragmentation = false;
   readonly #options: ReplicaOptions;
   readonly #parts: SpaceKeeperParts;
+  #trend: Trend;
+  #scan: Scan | undefined;
+  /** True during a scan, and while its compaction is being proposed. */
   #isPlanning = false;
   #isDisarming = false;
-  /** The last scan, if it led to no compaction. It is final if it had no watchers to spare. */
-  #fruitless: { revision: number; inUseBytes: number; retryAtMs: number; isFinal: boolean } | undefined;
-  /** The unused space within pages. `baseBytes` of it were also estimated right after a defragmentation. */
-  #sparse = { bytes: 0, baseBytes: 0, sampledAtMs: -Infinity, nextAtMs: 0 };
-  #defragmented = { revision: 0, compactRevision: 0, retryAtMs: 0 };
+  #compactedRevision = 0;
+  #defragmentAtMs = 0;
 
   constructor(options: ReplicaOptions, parts: SpaceKeeperParts) {
     this.#options = options;
     this.#parts = parts;
-    this.hopefulAtMs = options.clock.nowMs();
+    this.#trend = initialTrend(options.engine.size().sizeInUseBytes);
+    this.isEnabled = options.compactsNearQuota && options.quotaBytes !== Infinity;
   }
 
-  onTick(nowMs: number): void {
-    const { space, raft, compactor, defragmenter } = this.#parts;
-    // A follower does not rely on the leader, whose store may be smaller, once its own writes are about to stop.
-    const isDue = space.isNearlyFull
-      ? space.hasInUse("compactedTo")
-      : raft.isLeader && space.hasInUse("compactAt");
-    if (!isDue || compactor.isPending) this.#fruitless = undefined;
-    else if (!this.#isPlanning && this.#mayFindHistory(nowMs)) this.#scan(nowMs);
-    this.wantsDefragmentation = nowMs >= this.#defragmented.retryAtMs && this.#isFragmented(nowMs);
-    const mayCompact = compactor.isPending || (isDue && this.#fruitless?.isFinal !== true);
-    if (!space.isNearlyFull || mayCompact || this.wantsDefragmentation || defragmenter.isInProgress)
-      this.hopefulAtMs = nowMs;
-    if (space.usedBytes < space.bytes("nearlyFull")) this.#disarm();
+  /** Decides about a write that adds `bytes`, and raises NOSPACE if that is the verdict. A waiting write asks again. */
+  admit(bytes: number): Verdict {
+    const { space, proposer } = this.#parts;
+    if (space.blocked !== undefined && space.fits(space.blocked.bytes)) space.blocked = undefined;
+    if (space.fits(bytes)) return "fits";
+    const nowMs = this.#options.clock.nowMs();
+    // The wait counts from the first blocked write, so clients that give up early and retry still lead to the alarm.
+    space.blocked = {
+      bytes,
+      sinceMs: space.blocked?.isWaiting ? space.blocked.sinceMs : nowMs,
+      isWaiting: true,
+    };
+    const { write } = decideSpace(this.#measure());
+    if (write === "fits") space.blocked = undefined;
+    else if (write === "noSpace") {
+      space.blocked = { bytes, sinceMs: nowMs, isWaiting: false };
+      // The response does not wait for the alarm. If raising it fails, the next write that does not fit tries again.
+      const alarm = {
+        action: AlarmAction.ACTIVATE,
+        memberID: this.#options.nodeId,
+        alarm: AlarmType.NOSPACE,
+      };
+      proposer.propose({ alarm }, () => {});
+    }
+    return write;
+  }
+
+  /** Takes the steps that are due, except for a defragmentation, which needs the leader's permit. */
+  onTick(): SpaceDecision["defragmentation"] {
+    const { space } = this.#parts;
+    const { blocked } = space;
+    if (blocked?.isWaiting) this.admit(blocked.bytes);
+    else if (blocked !== undefined) {
+      // A rejected write keeps the alarm for a while, which would otherwise come and go with each retry of a large one.
+      const isOld = this.#options.clock.nowMs() - blocked.sinceMs >= requestTimeoutMs(this.#options);
+      if (isOld || space.fits(blocked.bytes)) space.blocked = undefined;
+    }
+    return this.isEnabled ? this.#advance() : "none";
   }
 
   defragment(): void {
     const { clock, logger } = this.#options;
-    const { store, space, defragmenter, readers } = this.#parts;
-    const { currentRevision: revision, compactRevision } = store;
+    const { space, defragmenter, readers } = this.#parts;
+    const before = this.#trend;
     logger.warn("defragmenting because the file has reached the quota", {
       "quota-size-bytes": space.quotaBytes,
     });
     defragmenter.run((outcome) => {
       if (outcome.ok) {
         this.counts.defragmentation++;
-        this.#defragmented = { revision, compactRevision, retryAtMs: 0 };
+        this.#trend = withDefragmentation(this.#trend, before);
       } else if (outcome.reason !== "interrupted" && !readers.ask("disk"))
-        this.#defragmented.retryAtMs = clock.nowMs() + defragmentationRetryMs;
+        this.#defragmentAtMs = clock.nowMs() + defragmentationRetryMs;
     });
   }
 
-  #mayFindHistory(nowMs: number): boolean {
-    const { store, space } = this.#parts;
-    const last = this.#fruitless;
-    if (last === undefined || (!last.isFinal && space.isNearlyFull)) return true;
-    if (last.isFinal && last.revision === store.currentRevision) return false;
-    const grownBytes = this.#options.engine.size().sizeInUseBytes - last.inUseBytes;
-    return nowMs >= last.retryAtMs || grownBytes >= space.bytes("freedMin") || space.blocksWrites;
+  #advance(): SpaceDecision["defragmentation"] {
+    const state = this.#measure();
+    const { history, defragmentation, disarms } = decideSpace(state);
+    if (history === "scan") this.#startScan(state);
+    else if (history === "compact") this.#compact(this.#scan as Scan);
+    if (disarms) this.#disarm();
+    return defragmentation;
   }
 
-  #scan(startedMs: number): void {
+  #measure(): SpaceState {
     const { clock, engine } = this.#options;
+    const { store, space, raft, applier, compactor, defragmenter, permits, loop } = this.#parts;
+    const nowMs = clock.nowMs();
+    const hold = nowMs < this.#defragmentAtMs ? "failed" : permits.isOverdue ? "unpermitted" : "ready";
+    const measured = {
+      ...engine.size(),
+      nowMs,
+      quotaBytes: space.quotaBytes,
+      usedBytes: space.usedBytes,
+      currentRevision: store.currentRevision,
+      compactRevision: store.compactRevision,
+      compactedLast: store.compactRevision === this.#compactedRevision,
+      compactsNearQuota: this.isEnabled && loop.isRunning,
+      isLeader: raft.isLeader,
+      hasAlarm: !applier.alarms.isEmpty,
+      write: space.blocked,
+      requestTimeoutMs: requestTimeoutMs(this.#options),
+      isCompacting: this.#isPlanning || compactor.isPending,
+      defragmenter: defragmenter.isInProgress ? "running" : hold,
+      scan: this.#scan,
+    } as const;
+    this.#trend = withMeasurement(this.#trend, measured, () => engine.sparseBytes());
+    return { ...measured, trend: this.#trend };
+  }
+
+  #startScan({ nowMs: startedMs, sizeInUseBytes, compactRevision, currentRevision }: SpaceState): void {
+    const { clock } = this.#options;
     const { store, overlay, space, budget, reports, loop } = this.#parts;
-    const { replacements, compactRevision, currentRevision } = store;
-    const inUseBytes = engine.size().sizeInUseBytes;
+    const { replacements } = store;
     const profile = new HistoryProfile({ reader: overlay, compactRevision, currentRevision });
     const step = (): void => {
       const sliceStartMs = clock.nowMs();
@@ -111,36 +172,35 @@ export class SpaceKeeper {
       const watched = [reports.own, ...reports.others.values()].map((one) => one.watchedRevision || Infinity);
       // A watcher with `prev_kv` also reads the revision before its next one.
       const revisionMax = space.isNearlyFull ? Infinity : Math.min(...watched) - 1;
-      const wantedBytes = engine.size().sizeInUseBytes - space.bytes("compactedTo");
-      const plan = profile.plan({ wantedBytes, keptBytes: space.bytes("keptHistory"), revisionMax });
-      this.#isPlanning = plan.freedBytes >= space.bytes("freedMin");
-      if (this.#isPlanning) this.#compact(plan);
-      else {
-        const retryAtMs = clock.nowMs() + budget.pauseAfter("check", clock.nowMs() - startedMs);
-        this.#fruitless = {
-          revision: currentRevision,
-          inUseBytes,
-          retryAtMs,
-          isFinal: revisionMax === Infinity,
-        };
-      }
+      const wantedBytes = excessBytesOf(this.#measure());
+      this.#scan = {
+        plan: profile.plan({ wantedBytes, keptBytes: space.bytes("keptHistory"), revisionMax }),
+        ...{ startedMs, tookMs: clock.nowMs() - startedMs, sizeInUseBytes, compactRevision },
+        coveredRevision: Math.min(currentRevision, revisionMax),
+      };
+      this.#isPlanning = false;
+      this.#advance();
     };
     this.#isPlanning = true;
     clock.defer(step);
   }
 
-  #compact({ revision, freedBytes }: ReturnType<HistoryProfile["plan"]>): void {
-    const size = this.#options.engine.size();
-    this.#fruitless = undefined;
-    this.#parts.proposer.propose({ compaction: { revision, physical: false } }, ({ ok }) => {
+  #compact({ plan: { revision, freedBytes } }: Scan): void {
+    const { clock, engine, logger } = this.#options;
+    const size = engine.size();
+    const end = (): void => {
       this.#isPlanning = false;
+    };
+    this.#isPlanning = true;
+    this.#parts.proposer.propose({ compaction: { revision, physical: false } }, ({ ok }) => {
       if (!ok) {
-        const retryAtMs = this.#options.clock.nowMs() + proposalRetryMs;
-        this.#fruitless = { revision: 0, inUseBytes: size.sizeInUseBytes, retryAtMs, isFinal: true };
+        clock.after(proposalRetryMs, end);
         return;
       }
+      end();
+      this.#compactedRevision = revision;
       this.counts.compaction++;
-      this.#options.logger.warn("compacted the oldest history because the store is near its quota", {
+      logger.warn("compacted the oldest history because the store is near its quota", {
         "compact-revision": revision,
         "expected-freed-bytes": freedBytes,
         "quota-size-bytes": this.#parts.space.quotaBytes,
@@ -149,35 +209,12 @@ export class SpaceKeeper {
     });
   }
 
-  /** A compaction leaves free pages, and pages that are partly empty. New records never go into the latter. */
-  #isFragmented(nowMs: number): boolean {
-    const { engine, clock } = this.#options;
-    const { store, space, budget, defragmenter, applier } = this.#parts;
-    const { sizeBytes, sizeInUseBytes } = engine.size();
-    const isFresh = defragmenter.endedAtMs > this.#sparse.sampledAtMs;
-    const isNear = space.hasInUse("compactAt") || space.isNearlyFull;
-    if (isFresh || (isNear && nowMs >= this.#sparse.nextAtMs)) {
-      const bytes = engine.sparseBytes();
-      const pauseMs = Math.max(sampleIntervalMs, budget.pauseAfter("check", clock.nowMs() - nowMs));
-      const baseBytes = isFresh ? bytes : Math.min(bytes, this.#sparse.baseBytes);
-      this.#sparse = { bytes, baseBytes, sampledAtMs: nowMs, nextAtMs: nowMs + pauseMs };
-    }
-    // The base keeps an error of the estimate from causing endless defragmentations, but must not cause NOSPACE.
-    const { revision, compactRevision } = this.#defragmented;
-    const isLastResort =
-      (space.blocksWrites || !applier.alarms.isEmpty) &&
-      (store.currentRevision > revision || store.compactRevision > compactRevision);
-    const sparseBytes = isNear ? this.#sparse.bytes - (isLastResort ? 0 : this.#sparse.baseBytes) : 0;
-    const freeBytes = sizeBytes >= space.quotaBytes ? sizeBytes - sizeInUseBytes : 0;
-    return Math.max(sparseBytes, freeBytes) >= space.bytes("spare");
-  }
-
   /** Each member disarms its own NOSPACE alarm, since only it knows its store. The leader stands in for absent ones. */
   #disarm(): void {
-    const { applier, proposer, turns } = this.#parts;
+    const { applier, proposer, permits } = this.#parts;
     const alarm = applier.alarms
       .raised(AlarmType.NOSPACE)
-      .find(({ memberID }) => memberID === this.#options.nodeId || turns.isAbsent(memberID as NodeId));
+      .find(({ memberID }) => memberID === this.#options.nodeId || permits.isAbsent(memberID as NodeId));
     if (alarm === undefined || this.#isDisarming) return;
     this.#isDisarming = true;
     proposer.propose({ alarm: { ...alarm, action: AlarmAction.DEACTIVATE } }, ({ ok }) => {

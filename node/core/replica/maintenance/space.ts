@@ -3,16 +3,15 @@
 import { quotaShares } from "../../../lib/maintenance-limits.ts";
 import type { Overlay } from "../../mvcc/overlay/overlay.ts";
 import type { ReplicaOptions } from "../options.ts";
-
-/** How long the store counts as full after a write did not fit. A waiting write tries more often. */
-const blockedMs = 500;
+import { usedBytesOf } from "./space-decision.ts";
 
 export class Space {
   /** Infinity without a quota. */
   readonly quotaBytes: number;
+  /** The last write that did not fit, and since when writes have waited or when it was rejected. SpaceKeeper sets it. */
+  blocked: { readonly bytes: number; readonly sinceMs: number; readonly isWaiting: boolean } | undefined;
   readonly #options: ReplicaOptions;
   readonly #overlay: Overlay;
-  #blockedAtMs = -Infinity;
 
   constructor(options: ReplicaOptions, overlay: Overlay) {
     this.#overlay = overlay;
@@ -20,23 +19,14 @@ export class Space {
     this.quotaBytes = options.quotaBytes;
   }
 
-  /**
-   * The bytes that count against the quota. Free pages are used again, so they count half at most. The file and its
-   * defragmented copy then fit into twice the quota, which is what a volume is sized for.
-   */
+  /** The bytes that count against the quota. */
   get usedBytes(): number {
-    const { engine, flushBytesMax } = this.#options;
-    const { sizeBytes, sizeInUseBytes } = engine.size();
-    // One flush can leave this many free pages behind, which matters with a small quota.
-    const reusableBytes = (sizeBytes - sizeInUseBytes) / 2 + flushBytesMax;
-    return Math.max(sizeInUseBytes, sizeBytes - Math.max(reusableBytes, this.bytes("spare")));
+    return usedBytesOf(this.#options.engine.size(), this.quotaBytes, this.#options.flushBytesMax);
   }
 
   /** Says whether a write fits beside those that are not flushed yet. */
   fits(bytes: number): boolean {
-    const bufferedBytes = this.#overlay.activeBytes + this.#overlay.flushingBytes;
-    const inUseBytes = this.#options.engine.size().sizeInUseBytes + bufferedBytes;
-    return Math.max(inUseBytes, this.usedBytes) + bytes < this.quotaBytes;
+    return this.usedBytes + this.#overlay.activeBytes + this.#overlay.flushingBytes + bytes < this.quotaBytes;
   }
 
   bytes(share: keyof typeof quotaShares): number {
@@ -47,12 +37,8 @@ export class Space {
     return this.#options.engine.size().sizeInUseBytes >= this.bytes(share);
   }
 
-  onWriteBlocked(): void {
-    this.#blockedAtMs = this.#options.clock.nowMs();
-  }
-
   get blocksWrites(): boolean {
-    return this.#options.clock.nowMs() - this.#blockedAtMs < blockedMs;
+    return this.blocked !== undefined;
   }
 
   get isNearlyFull(): boolean {

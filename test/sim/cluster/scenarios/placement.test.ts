@@ -156,9 +156,9 @@ test("after deletes, members defragment one at a time and the alarm is disarmed"
   );
   cluster.runUntil(() => {
     assert.ok(cluster.running.filter(({ maintenance }) => maintenance.defragmenter.isInProgress).length <= 1);
-    return cluster.running.every(({ maintenance }) => maintenance.keeper?.counts.defragmentation === 1);
+    return cluster.running.every(({ maintenance }) => maintenance.keeper.counts.defragmentation === 1);
   }, "three defragmentations");
-  cluster.runUntil(() => replica.maintenance.keeper?.counts.disarm === 1, "the alarm is disarmed");
+  cluster.runUntil(() => replica.maintenance.keeper.counts.disarm === 1, "the alarm is disarmed");
   cluster.write(one, "k", value);
 });
 
@@ -171,7 +171,7 @@ function fillAndDelete(cluster: ScriptedCluster): void {
 }
 
 function defragmentationsOf({ running }: ScriptedCluster): string {
-  return running.map(({ maintenance }) => maintenance.keeper?.counts.defragmentation).join();
+  return running.map(({ maintenance }) => maintenance.keeper.counts.defragmentation).join();
 }
 
 test("while a member is down, its alarm is disarmed, and another defragments only if its writes are waiting", () => {
@@ -185,12 +185,10 @@ test("while a member is down, its alarm is disarmed, and another defragments onl
     () => {},
   );
   cluster.runFor(20_000);
-  assert.equal(cluster.awaitLeader().maintenance.keeper?.counts.disarm, 1);
+  assert.equal(cluster.awaitLeader().maintenance.keeper.counts.disarm, 1);
   assert.equal(defragmentationsOf(cluster), "0,0");
-  cluster.runUntil(() => {
-    assert.ok(replica.maintenance.expectsSpace(Infinity));
-    return defragmentationsOf(cluster) === "1,0";
-  }, "the member whose writes wait defragments");
+  assert.equal(replica.maintenance.keeper.admit(quotaBytes), "waits");
+  cluster.runUntil(() => defragmentationsOf(cluster) === "1,0", "the member whose writes wait defragments");
   cluster.member(far).start();
   cluster.runUntil(() => defragmentationsOf(cluster).startsWith("1,1"), "the other follows");
 });
@@ -198,14 +196,15 @@ test("while a member is down, its alarm is disarmed, and another defragments onl
 test("defragmentations that the operator asks for take turns, and are rejected while the quorum depends on the member", () => {
   const cluster = withQuota();
   const outcomes: unknown[] = [];
-  for (const { maintenance } of cluster.running) maintenance.defragmentInTurn(({ ok }) => outcomes.push(ok));
+  for (const { maintenance } of cluster.running)
+    maintenance.defragmentWithPermit(({ ok }) => outcomes.push(ok));
   cluster.runUntil(() => {
     assert.ok(cluster.running.filter(({ maintenance }) => maintenance.defragmenter.isInProgress).length <= 1);
     return outcomes.length === 3;
   }, "three defragmentations");
   cluster.member(far).crash(false);
   cluster.runFor(5_000);
-  cluster.replica(one).maintenance.defragmentInTurn((outcome) => outcomes.push(outcome));
+  cluster.replica(one).maintenance.defragmentWithPermit((outcome) => outcomes.push(outcome));
   cluster.runFor(10_000);
   assert.deepEqual(outcomes, [true, true, true, { ok: false, reason: "underWay" }]);
 });
