@@ -58,8 +58,8 @@ export class Scheduler {
     for (const event of kept) this.#push(event);
   }
 
-  /** Returns the clock of one incarnation. `jitterMs` returns how late a timer fires. */
-  clock(incarnation: number, jitterMs: () => number): Clock {
+  /** Returns the clock of one incarnation. `lateMs` returns by how much a timer misses its delay. */
+  clock(incarnation: number, lateMs: (delayMs: number) => number): Clock {
     return {
       nowMs: () => this.nowMs,
       after: (delayMs, fn): Timer => {
@@ -67,7 +67,7 @@ export class Scheduler {
         const run = (): void => {
           if (!isCancelled) fn();
         };
-        this.at(delayMs + jitterMs(), { incarnation, kind: "timer", run });
+        this.at(delayMs + lateMs(delayMs), { incarnation, kind: "timer", run });
         return {
           cancel: () => {
             isCancelled = true;

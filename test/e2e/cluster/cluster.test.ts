@@ -1,4 +1,5 @@
 // Three etcdlike members bootstrapped with static flags, as seen by clients and etcdctl while members join and leave.
+// The order of elections, snapshots and membership changes is tested in test/sim/cluster/scenarios.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -6,7 +7,6 @@ import { rm } from "node:fs/promises";
 import { connect } from "node:net";
 import { test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
-import { isFull } from "../../../node/lib/testing/mode.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import { expectAgreement, membersOf, TestCluster } from "../support/clusters.ts";
 import { keyValue, put, succeed } from "../support/kv.ts";
@@ -43,48 +43,6 @@ test("three members form a cluster, and each member serves the writes of the oth
       return (version as { readonly etcdcluster: string }).etcdcluster === "3.6.0";
     });
   }
-  await expectAgreement(cluster);
-});
-
-test("a cluster stays available when its leader is killed, and the old leader rejoins", {
-  timeout,
-}, async (t) => {
-  const cluster = await TestCluster.start(t, { kinds: three });
-  for (let round = 0; round < (isFull ? 3 : 1); round++) {
-    const leader = await cluster.leader();
-    await put(leader.client, `before ${round}`, "1");
-    await leader.kill();
-    const next = await cluster.leader();
-    assert.notEqual(next, leader);
-    await put(next.client, `during ${round}`, "2");
-    await leader.start();
-    await put(leader.client, `after ${round}`, "3");
-    assert.equal(await keyValue(leader.client, `before ${round}`), "1");
-    assert.equal(await keyValue(leader.client, `during ${round}`), "2");
-  }
-  await expectAgreement(cluster);
-});
-
-test("a cluster without a quorum serves no linearizable requests, and recovers when the quorum returns", {
-  timeout,
-}, async (t) => {
-  const cluster = await TestCluster.start(t, { kinds: three });
-  const [one, two] = await cluster.followers();
-  const leader = await cluster.leader();
-  assert.ok(one !== undefined && two !== undefined);
-  await put(leader.client, "key", "old");
-  await Promise.all([one.kill(), two.kill()]);
-  const write = await leader.client.call("Put", { key: "key", value: "new" });
-  assert.ok(!write.ok, "a write without a quorum is not acknowledged");
-  const read = await leader.client.call("Range", { key: "key" });
-  assert.ok(!read.ok, "a linearizable read without a quorum fails");
-  const { kvs } = await succeed(leader.client, "Range", { key: "key", serializable: true });
-  assert.equal((kvs as readonly unknown[]).length, 1, "a serializable read succeeds");
-  await one.start();
-  await cluster.leader();
-  await put(one.client, "key", "newest");
-  assert.equal(await keyValue(leader.client, "key"), "newest");
-  await two.start();
   await expectAgreement(cluster);
 });
 
@@ -128,7 +86,7 @@ test("a member that becomes the leader while it stops transfers leadership again
   assert.match((await stopping.ended()).log, /leadership transfer finished/);
 });
 
-test("a learner is added, promoted, made leader and removed while the cluster serves requests", {
+test("a learner is added and promoted, and exits after its removal", {
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: three });
@@ -143,12 +101,7 @@ test("a learner is added, promoted, made leader and removed while the cluster se
   });
   await cluster.promote(learner, first);
   assert.equal(await keyValue(learner.client, "key 99"), "value");
-  await cluster.moveLeader(learner);
-  assert.equal(await cluster.leader(), learner);
-  await put(first.client, "under the new leader", "value");
   await expectAgreement(cluster);
-
-  // The leader removes itself.
   await cluster.remove(learner, learner);
   const { code, log } = await learner.ended();
   assert.notEqual(code, 0);

@@ -1,53 +1,57 @@
-// The simulated cluster: its members, virtual time, the network, and the history that their actions are checked
-// against. Clients and faults are attached from outside, through hooks.
+// The simulated cluster: its members, virtual time, the network, and the checks that hold in every run. Random clients and
+// faults, or a scripted scenario, are attached from outside, through hooks.
 
-import { encodeMember, type Member } from "../../../node/core/membership/member.ts";
+import type { Member } from "../../../node/core/membership/member.ts";
 import type { Replica } from "../../../node/core/replica/replica.ts";
-import { assert } from "../../../node/lib/assert.ts";
-import { utf8 } from "../../../node/lib/bytes.ts";
+import { assert, must } from "../../../node/lib/assert.ts";
 import { FatalError } from "../../../node/lib/fatal.ts";
-import { type LeaseId, leaseId, type NodeId } from "../../../node/lib/ids.ts";
+import { hexId, type LeaseId, leaseId, type NodeId, nodeId } from "../../../node/lib/ids.ts";
 import type { Random } from "../../../node/lib/random.ts";
+import { additionsOf } from "../../../node/member/testing/local-replica.ts";
 import type { MemoryImage } from "../../../node/storage/testing/memory-engine.ts";
 import type { Entry, Message } from "../../../node/wire/raft.ts";
-import { raftCodecs } from "../../../node/wire/raft-codec.ts";
+import { PowerCut } from "../disk.ts";
 import { Scheduler, type SimEvent } from "../scheduler.ts";
-import { Agreement } from "./checks/agreement.ts";
+import { Agreement, isInsideEntry } from "./checks/agreement.ts";
 import { Feeds } from "./checks/feeds.ts";
+import { Guarantees } from "./checks/guarantees.ts";
 import { History } from "./checks/history.ts";
+import { Oracle, type Step } from "./checks/oracle.ts";
+import type { CoveragePoint } from "./coverage.ts";
+import type { FaultName } from "./faults.ts";
 import { VirtualNetwork } from "./network.ts";
-import { RuleCounter } from "./rules.ts";
 import type { ClusterSettings } from "./settings.ts";
-import { type MemberDefect, SimMember } from "./sim-member.ts";
+import { type MemberDefect, replicaSettingsOf, SimMember } from "./sim-member.ts";
 import { wrapApplier } from "./wrap-applier.ts";
 
 export interface ClusterHooks {
-  /** Called when this member has sent a granted vote. */
-  readonly onVoted: (id: NodeId) => void;
-  /** Called when this leader has sent a heartbeat that confirms a ReadIndex request. */
-  readonly onReadHeartbeat: (id: NodeId) => void;
+  /** Decides when a message enters the network: after this many milliseconds, or never. The default is at once. */
+  readonly onSend?: (message: Message) => number | "drop";
   readonly onFatal: (member: SimMember, error: FatalError) => void;
+  /** Called when an armed power cut has interrupted one of the member's disk operations. */
+  readonly onPowerCut?: (member: SimMember) => void;
+  /** Called when a flush has left a partly applied entry in the store. */
+  readonly onPartialFlush?: (member: SimMember) => void;
   /** Called once per term, when its leader is elected. */
-  readonly onElected: (leader: Replica) => void;
+  readonly onElected?: (leader: Replica) => void;
+  /** Called once per entry, when the first member commits it. */
+  readonly onCommitted?: (step: Step) => void;
   /** A leader proposes to revoke a lease that has expired. */
-  readonly onLeaseExpiring: (leader: Replica, id: LeaseId) => void;
-  readonly onLeaseRevoked: (id: LeaseId) => void;
-  /** Called just before a member stops. `isReadable` is false if its pending responses can no longer be read. */
-  readonly onExit: (replica: Replica, isReadable: boolean) => void;
+  readonly onLeaseExpiring?: (leader: Replica, id: LeaseId) => void;
+  /** Called when a member closes its connections. `isReadable` is false if its pending responses can no longer be read. */
+  readonly onExit?: (replica: Replica, isReadable: boolean) => void;
 }
 
 export interface SimClusterOptions {
   readonly settings: ClusterSettings;
-  readonly defect: MemberDefect | undefined;
-  readonly print: ((line: string) => void) | undefined;
+  readonly defect?: MemberDefect | undefined;
+  readonly print?: ((line: string) => void) | undefined;
   /** Separate random streams for the members and for the network. */
-  readonly faultRandom: Random;
+  readonly memberRandom: Random;
   readonly networkRandom: Random;
   readonly hooks: ClusterHooks;
 }
 
-const clusterId = 0x14f7c3a90bd2e681n;
-const checkEveryEvents = 200;
 /** The delay before peers redial a closed connection; `noticePercent` of them then see it refused. */
 const redialMs = 100;
 const noticePercent = 70;
@@ -56,10 +60,13 @@ const storeReportMs = 600;
 
 export class SimCluster {
   readonly scheduler = new Scheduler();
-  readonly rules = new RuleCounter();
-  readonly history = new History(this.rules);
-  readonly agreement = new Agreement(this.rules);
-  readonly #feeds = new Feeds(this.history, (what) => this.note(what));
+  readonly guarantees = new Guarantees();
+  readonly history = new History(this.guarantees);
+  readonly agreement = new Agreement(this.guarantees);
+  readonly oracle: Oracle;
+  /** Prints a line of the trace; undefined if there is none. */
+  readonly trace: ((text: string) => void) | undefined;
+  readonly #feeds = new Feeds(this);
   readonly settings: ClusterSettings;
   readonly network: VirtualNetwork;
   readonly members = new Map<NodeId, SimMember>();
@@ -68,13 +75,19 @@ export class SimCluster {
   readonly #memberByIncarnation = new Map<number, SimMember>();
   /** The member that has just read a damaged record from its store. */
   #damaged: SimMember | undefined;
-  /** True once fault injection has ended. */
-  isHealed = false;
+  /** The committed index at which each member started, if it was the only voter. */
+  readonly #committedAtStart = new Map<SimMember, number>();
   events = 0;
 
   constructor(options: SimClusterOptions) {
     this.#options = options;
     this.settings = options.settings;
+    const { print, hooks } = options;
+    this.trace = print && ((text) => print(`${this.scheduler.nowMs.toFixed(3)} ${text.slice(0, 300)}`));
+    const shared = replicaSettingsOf(options.settings.member);
+    this.oracle = new Oracle(this.guarantees, this.history, shared, (step) => hooks.onCommitted?.(step));
+    const ids = Array.from({ length: options.settings.voterCount }, (_, i) => nodeId(BigInt(i + 1)));
+    for (const id of ids) this.add(id, additionsOf(ids));
     this.network = new VirtualNetwork({
       scheduler: this.scheduler,
       random: options.networkRandom,
@@ -94,12 +107,22 @@ export class SimCluster {
       return;
     }
     this.events++;
-    this.#options.print?.(`${this.scheduler.nowMs.toFixed(3)} m${member?.id ?? "-"} ${event.kind}`);
-    this.attempt(() => {
-      event.run();
-      if (member?.replica?.isLeader === true) this.#onLeads(member, member.replica);
-      if (this.events % checkEveryEvents === 0) this.check();
-    });
+    this.trace?.(`m${member?.id ?? "-"} ${event.kind}`);
+    try {
+      this.attempt(() => {
+        event.run();
+        if (member?.replica !== undefined) this.#afterEvent(member, member.replica);
+        if (
+          event.kind === "store flush" &&
+          member?.phase === "ready" &&
+          member.replica?.flushedState === undefined
+        )
+          this.#options.hooks.onPartialFlush?.(member);
+      });
+    } catch (error) {
+      if (!(error instanceof PowerCut) || member === undefined) throw error;
+      must(this.#options.hooks.onPowerCut, "only faults cut the power")(member);
+    }
   }
 
   /** Runs code that reads from members. A member that reads a damaged record crashes, as its process would. */
@@ -107,14 +130,14 @@ export class SimCluster {
     try {
       run();
     } catch (error) {
-      if (!(error instanceof FatalError) || error.reason !== "STORE_DAMAGED") throw error;
+      if (!(error instanceof FatalError) || this.#damaged === undefined) throw error;
     }
     const damaged = this.#damaged;
     this.#damaged = undefined;
     if (damaged !== undefined) this.crash(damaged, false);
   }
 
-  /** Throws RuleViolation when members with the same applied index differ. */
+  /** Runs the checks that are too slow for every event. */
   check(): void {
     const replicas = this.running();
     for (const replica of replicas) this.agreement.membershipAgreement(replica);
@@ -137,7 +160,12 @@ export class SimCluster {
     return this.running().find(({ isLeader }) => isLeader);
   }
 
-  note(what: string): void {
+  memberOf({ nodeId: id }: Replica): SimMember {
+    return must(this.members.get(id), "the replica has a member");
+  }
+
+  note(what: CoveragePoint | FaultName): void {
+    this.trace?.(`(${what})`);
     this.happened.set(what, (this.happened.get(what) ?? 0) + 1);
   }
 
@@ -146,19 +174,23 @@ export class SimCluster {
   }
 
   /** Adds a stopped member with an empty disk. */
-  add(id: NodeId, bootstrap: readonly Entry[]): SimMember {
-    const { hooks, defect, faultRandom } = this.#options;
+  add(id: NodeId, bootstrap: readonly Entry[] = []): SimMember {
+    const { hooks, defect, memberRandom } = this.#options;
     const member = new SimMember(id, {
       scheduler: this.scheduler,
-      random: faultRandom,
+      random: memberRandom,
       settings: this.settings.member,
-      clusterId,
+      history: this.history,
+      note: (what) => this.note(what),
       bootstrap,
       defect,
       send: (message, store) => this.#send(message, store),
-      onLogOpened: (one, entries) => this.history.logOpened(one.id, entries),
-      onAppend: (one, entry) => this.#onAppend(one, entry),
-      onReplica: (one, replica) => this.#observe(one, replica),
+      onReplica: (one, replica, loggedCommit) => this.#onStart(one, replica, loggedCommit),
+      onReady: (one) => {
+        const [applied, committed] = [one.replica?.appliedIndex ?? 0, this.#committedAtStart.get(one) ?? 0];
+        const what = () => `${hexId(id)} is ready at index ${applied}, but had committed ${committed}`;
+        this.guarantees.check("readyMeansCaughtUp", applied >= committed, what);
+      },
       onRemoved: (one) => {
         this.note("removals");
         one.isRemoved = true;
@@ -177,9 +209,27 @@ export class SimCluster {
   /** Crashes a member. A power cut may also lose its unsynced writes. */
   crash(member: SimMember, isPowerCut: boolean): void {
     const { replica } = member;
-    if (replica !== undefined) this.#options.hooks.onExit(replica, !member.isLost);
+    if (replica !== undefined) this.#options.hooks.onExit?.(replica, member.flipped !== "store");
     member.crash(isPowerCut);
     if (replica !== undefined && !isPowerCut) this.#reportExit(member);
+  }
+
+  /** Shuts a member down gracefully. Everything that it has applied must be in its store when `done` runs. */
+  stop(member: SimMember, done: () => void): void {
+    const replica = must(member.replica, "the member is up");
+    const { appliedIndex } = replica;
+    this.#options.hooks.onExit?.(replica, member.flipped !== "store");
+    member.phase = "stopping";
+    replica.stop(() => {
+      this.note("graceful stops");
+      // A member that is installing a snapshot drops its write buffer.
+      if (!replica.isInstalling) {
+        const what = () => `the store of ${hexId(member.id)} after a stop`;
+        this.guarantees.equal("stopLosesNothing", member.flushedIndex, appliedIndex, what);
+        if (!isInsideEntry(replica)) this.#compareStore(member, replica);
+      }
+      done();
+    });
   }
 
   /** After a process crash its machine refuses connections, so peers that redial soon enough detect the crash. */
@@ -210,18 +260,17 @@ export class SimCluster {
   }
 
   #send(message: Message, store: MemoryImage | undefined): void {
-    const { type, from, to, term, reject, context } = message;
+    const { type, from, to, term, reject } = message;
     // A candidate has voted for itself.
-    if (type === "MsgVote") this.history.oneVotePerTerm(from, term, from);
-    if (type === "MsgVoteResp" && !reject) {
-      this.history.oneVotePerTerm(from, term, to);
-      this.#options.hooks.onVoted(from);
-    }
+    if (type === "MsgVote") this.history.voted(from, term, from);
+    if (type === "MsgVoteResp" && !reject) this.history.voted(from, term, to);
     const priorityOf = this.settings.member.priorityOf ?? (() => 0);
     if (type === "MsgTimeoutNow" && priorityOf(to) > priorityOf(from))
       this.note("transfers to a higher priority");
-    if (type === "MsgHeartbeat" && context.length > 0) this.#options.hooks.onReadHeartbeat(from);
-    this.network.send(message, store);
+    const delayMs = this.#options.hooks.onSend?.(message) ?? 0;
+    if (delayMs === "drop") return;
+    if (delayMs === 0) this.network.send(message, store);
+    else this.after(delayMs, "send", () => this.network.send(message, store));
     if (store === undefined) return;
     this.note("snapshots sent");
     const sender = this.members.get(message.from);
@@ -235,51 +284,50 @@ export class SimCluster {
     this.scheduler.at(delayMs, { kind, incarnation, run });
   }
 
-  #onLeads(member: SimMember, leader: Replica): void {
-    const { nodeId, term } = leader;
-    if (!this.history.electionSafety(nodeId, term)) return;
-    this.note("elections");
-    this.#options.hooks.onElected(leader);
-    this.history.leaderCompleteness(nodeId, term, member.lastIndex);
+  #afterEvent(member: SimMember, replica: Replica): void {
+    const { nodeId: id, appliedIndex, committedIndex, isLeader } = replica;
+    const { guarantees } = this;
+    if (isLeader && this.history.leads(id, replica.term)) {
+      this.note("elections");
+      this.#options.hooks.onElected?.(replica);
+    }
+    guarantees.check(
+      "appliedIsCommitted",
+      appliedIndex <= committedIndex,
+      () => `${hexId(id)} has applied ${appliedIndex}, and committed ${committedIndex}`,
+    );
+    this.oracle.follow(replica, isLeader ? committedIndex : appliedIndex);
+    if (isInsideEntry(replica)) this.note("entries applied in several turns");
+    guarantees.check(
+      "diskFailureIsFatal",
+      member.disk.failures === member.failuresSeen,
+      () => `a disk operation failed, but ${hexId(id)} keeps running`,
+    );
   }
 
-  #onAppend({ id, replica }: SimMember, entry: Entry): void {
-    this.history.logMatching(id, entry);
-    const isOwn = replica?.isLeader === true && replica.term === entry.term;
-    this.history.oneChangeAtATime(id, entry, isOwn ? replica.appliedIndex : undefined);
-  }
-
-  #observe(member: SimMember, replica: Replica): void {
-    const { history } = this;
+  #onStart(member: SimMember, replica: Replica, loggedCommit: number): void {
+    const { oracle } = this;
     this.#memberByIncarnation.set(member.incarnation, member);
-    const { applier, hub, store } = replica;
-    wrapApplier(applier, {
-      applied: (request, outcome, index) => {
-        const effect = outcome.ok ? `${outcome.applied.case} ${outcome.revision}` : outcome.rejection;
-        history.stateMachineSafety(member.id, index, `${request.idHigh} ${request.idLow}`, effect);
-        if (request.leaseRevoke === undefined || !outcome.ok) return;
-        this.#options.hooks.onLeaseRevoked(leaseId(request.leaseRevoke.ID));
-      },
-    });
+    this.#committedAtStart.set(member, oracle.voters.join() === `${member.id}` ? oracle.committedIndex : 0);
+    this.guarantees.check(
+      "storeIsNotAheadOfTheLog",
+      replica.appliedIndex <= loggedCommit,
+      () =>
+        `the store of ${hexId(member.id)} holds index ${replica.appliedIndex}, its WAL commits ${loggedCommit}`,
+    );
+    this.#compareStore(member, replica);
+    wrapApplier(replica.applier, { applied: (outcome, index) => oracle.applied(replica, index, outcome) });
     const proposeAsLeader = replica.writes.proposeAsLeader.bind(replica.writes);
     replica.writes.proposeAsLeader = (operation, done) => {
       const { leaseRevoke } = operation;
-      if (leaseRevoke !== undefined) this.#options.hooks.onLeaseExpiring(replica, leaseId(leaseRevoke.ID));
+      if (leaseRevoke !== undefined) this.#options.hooks.onLeaseExpiring?.(replica, leaseId(leaseRevoke.ID));
       proposeAsLeader(operation, done);
     };
-    const notify = hub.notify.bind(hub);
-    hub.notify = (revisionEvents) => {
-      history.revision(member.id, revisionEvents);
-      notify(revisionEvents);
-    };
-    // The events of a revision that took several slices are in the store only.
-    const notifyUnbuffered = hub.notifyUnbuffered.bind(hub);
-    hub.notifyUnbuffered = (revision) => {
-      const limits = { revisionsMax: 1, bytesMax: Infinity, eventsMax: Infinity };
-      for (const one of store.history.readEvents(revision, limits).revisions)
-        history.revision(member.id, one);
-      notifyUnbuffered(revision);
-    };
+  }
+
+  /** A flipped bit is left for the member to find. */
+  #compareStore(member: SimMember, replica: Replica): void {
+    if (member.flipped !== "store") this.oracle.compareStores(replica, member.store);
   }
 }
 
@@ -289,13 +337,4 @@ export function newestOf(replicas: readonly Replica[]): Replica {
 
 export function memberOf(id: NodeId, isLearner: boolean): Member {
   return { id, name: "", peerUrls: [`http://m${id}:2380`], clientUrls: [], isLearner };
-}
-
-/** Returns the bootstrap entries of a new cluster, which add each initial member. */
-export function firstEntries(ids: readonly NodeId[]): readonly Entry[] {
-  return ids.map((id, at) => {
-    const context = utf8(encodeMember({ ...memberOf(id, false), name: `m${id}` }));
-    const data = raftCodecs.ConfChange.encode({ id: 0n, type: "ConfChangeAddNode", nodeId: id, context });
-    return { type: "EntryConfChange", term: 1, index: at + 1, data };
-  });
 }

@@ -1,18 +1,79 @@
 // Injects faults into a simulated cluster until the run heals. All choices come from one random stream.
 
-import { assert } from "../../../node/lib/assert.ts";
-import { FatalError } from "../../../node/lib/fatal.ts";
-import type { NodeId } from "../../../node/lib/ids.ts";
+import { FatalError, type FatalReason } from "../../../node/lib/fatal.ts";
+import { hexId, type NodeId } from "../../../node/lib/ids.ts";
 import type { Random } from "../../../node/lib/random.ts";
+import type { Message } from "../../../node/wire/raft.ts";
+import { PowerCut } from "../disk.ts";
 import { newestOf, type SimCluster } from "./cluster.ts";
-import { clockErrorPercent } from "./lease-clients.ts";
 import { MemberChanges } from "./member-changes.ts";
 import type { SimMember } from "./sim-member.ts";
 
+/** The faults that strike at random times, with their weights. */
+const weights = {
+  "power cut": 10,
+  "power cut in a disk operation": 6,
+  kill: 8,
+  stop: 5,
+  blackout: 2,
+  pause: 9,
+  "pause of all members": 1,
+  "clock drift": 4,
+  "disk stall": 3,
+  "WAL stall": 2,
+  "store stall": 2,
+  "disk error": 4,
+  "full disk": 1,
+  "flush error": 1,
+  "membership change": 13,
+  partition: 9,
+  "one-way cut": 6,
+  "random link cuts": 6,
+  "leadership transfer": 5,
+  "false exit report": 4,
+} as const;
+type TimedFault = keyof typeof weights;
+
+/** These faults need several members. */
+const peerFaults: readonly TimedFault[] = [
+  "partition",
+  "one-way cut",
+  "random link cuts",
+  "leadership transfer",
+  "false exit report",
+];
+
+/** The faults that wait for an occasion. */
+const triggeredFaults = [
+  "power cut after a vote",
+  "pause amid a read",
+  "kill inside an entry",
+  "power cut at startup",
+  "disk error at startup",
+  "bit flip in a WAL",
+  "bit flip in a store",
+  "wiped disk",
+] as const;
+
+export type FaultName = TimedFault | (typeof triggeredFaults)[number];
+export const faultNames: readonly FaultName[] = [
+  ...(Object.keys(weights) as TimedFault[]),
+  ...triggeredFaults,
+];
+
+/** The maximum clock drift in either direction, in percent. */
+const clockErrorPercent = 10;
 const pauseMsMax = 4_000;
+/** Longer than the shipped interval of lease checkpoints. */
+const longPauseMs = 310_000;
+/** The most modifying disk operations before an armed fault fires. */
+const diskCallsMax = 12;
+/** The share of faults before which all links are restored. */
+const reconnectPercent = 14;
 /** After a pause, a member reads its queued messages immediately, or takes up to this long for each. */
 const backlogReadMsMax = 3;
-const stallMsMax = 6_000;
+/** Longer than the request timeout. */
+const stallMsMax = 8_000;
 const restartMsMax = 3_000;
 /** A member that crashes right after voting restarts within this time, before the election is over. */
 const quickRestartMsMax = 20;
@@ -21,118 +82,154 @@ export class Faults {
   readonly #cluster: SimCluster;
   readonly #random: Random;
   readonly #changes: MemberChanges;
-  readonly #table: readonly (readonly [weight: number, inject: (member: SimMember) => void])[];
+  readonly #enabled: Set<FaultName>;
+  /** The reason with which each member must exit when its armed disk error fires. */
+  readonly #armed = new Map<SimMember, FatalReason>();
+  /** The speed of the fastest clock so far, relative to virtual time. */
+  clockRateMax = 1;
 
-  constructor(cluster: SimCluster, random: Random) {
+  constructor(cluster: SimCluster, random: Random, enabled: readonly FaultName[]) {
     this.#cluster = cluster;
     this.#random = random;
     this.#changes = new MemberChanges(cluster, random);
-    this.#table = [
-      [13, (member) => this.#crashIfUp(member, true)],
-      [8, (member) => this.#crashIfUp(member, false)],
-      [2, () => this.#blackOut()],
-      [11, (member) => this.#pause(member)],
-      [4, (member) => this.#stallDisk(member)],
-      [9, (member) => this.#partition(member)],
-      [6, (member) => this.#cutOneWay(member)],
-      [6, () => this.#cutRandomLinks()],
-      [14, () => cluster.network.reconnect()],
-      [6, (member) => this.#setClockRate(member)],
-      [3, (member) => this.#failDisk(member)],
-      [5, (member) => this.#transferTo(member)],
-      [4, (member) => this.#misreport(member)],
-      [13, () => this.#changes.begin()],
-    ];
+    this.#enabled = new Set(enabled);
   }
 
+  /** Starts the members, and then the faults. */
   start(): void {
-    this.#cluster.after(200 + this.#random.below(1_500), "fault", () => {
-      if (this.#cluster.isHealed) return;
-      this.#inject();
-      this.start();
-    });
+    for (const member of this.#cluster.members.values()) this.#start(member);
+    this.#injectLater();
   }
 
   /** Removes all faults, and starts every member that can run. */
   heal(): void {
     const { network, members } = this.#cluster;
-    this.#cluster.isHealed = true;
+    this.#enabled.clear();
     network.heal();
     for (const member of members.values()) {
       member.setClockRate(1);
-      member.pausedUntilUs = 0;
-      member.diskStalledUntilMs = 0;
-      member.disk.failAfter(Number.POSITIVE_INFINITY, "EIO");
+      member.recover();
       this.#start(member);
     }
   }
 
-  /** Sometimes crashes a member right after it has sent its vote, and restarts it before the election is over. */
-  onVoted(id: NodeId): void {
-    const member = this.#cluster.members.get(id);
-    if (member === undefined || this.#cluster.isHealed || this.#random.below(4) > 0) return;
-    const run = (): void => {
-      if (member.replica === undefined) return;
-      this.#cluster.note("crashes after a vote");
-      this.#cluster.crash(member, true);
-      this.#startLater(member, quickRestartMsMax);
-    };
-    this.#cluster.scheduler.at(0, { incarnation: member.incarnation, kind: "crash after a vote", run });
+  /** Some faults strike right after a member has sent a certain message. */
+  onSend({ type, from, reject, context }: Message): void {
+    const member = this.#cluster.members.get(from) as SimMember;
+    const soon = (run: () => void) =>
+      this.#cluster.scheduler.at(0, { incarnation: member.incarnation, kind: "fault", run });
+    // The voter restarts before the election is over.
+    if (type === "MsgVoteResp" && !reject && this.#strikes("power cut after a vote", 3)) {
+      soon(() => {
+        this.#cluster.crash(member, true);
+        this.#startLater(member, quickRestartMsMax);
+      });
+    }
+    // The responses to these ReadIndex heartbeats are stale when the leader reads them.
+    if (type === "MsgHeartbeat" && context.length > 0 && this.#strikes("pause amid a read", 75))
+      soon(() => this.#pause(member));
   }
 
-  /** Sometimes pauses a leader after it sends ReadIndex heartbeats, so that the responses are stale when it reads them. */
-  onReadHeartbeat(id: NodeId): void {
-    const member = this.#cluster.members.get(id);
-    if (member === undefined || this.#cluster.isHealed || this.#random.below(100) > 0) return;
-    const run = (): void => {
-      if (member.replica === undefined) return;
-      this.#cluster.note("pauses amid a read");
-      this.#pause(member);
-    };
-    this.#cluster.scheduler.at(0, { incarnation: member.incarnation, kind: "pause amid a read", run });
+  onPartialFlush(member: SimMember): void {
+    if (this.#strikes("kill inside an entry", 2)) this.#crash(member, false);
+  }
+
+  onPowerCut(member: SimMember): void {
+    this.#cluster.note("power cuts inside a disk operation");
+    this.#crash(member, true);
   }
 
   /** After a disk failure, a member exits and restarts. A member that reports a damaged WAL or store stays down. */
-  onFatal(member: SimMember, { reason, message }: FatalError): void {
-    const { flipped, disk } = member;
+  onFatal(member: SimMember, error: FatalError): void {
+    const cluster = this.#cluster;
+    const { flipped, disk, incarnation } = member;
+    const { reason, message } = error;
     const isFound =
       (reason === "WAL_DAMAGED" && flipped === "log") || (reason === "STORE_DAMAGED" && flipped === "store");
     if (isFound) {
-      if (!member.isLost) this.#cluster.note(`damaged ${flipped}s rejected`);
+      if (!member.isLost) cluster.note(`damaged ${flipped}s rejected`);
       member.isLost = true;
       return;
     }
-    const isInjected = disk.failures > member.failuresSeen;
-    assert(
-      isInjected && (reason === "IO_ERROR" || reason === "DISK_FULL"),
-      "a member exited without a fault",
-      {
-        member: member.id,
+    if (error === member.flushError) cluster.note("failed flushes");
+    else {
+      const expected = disk.failures > member.failuresSeen ? this.#armed.get(member) : "no exit";
+      const guarantee =
+        member.phase === "down" && expected === "no exit" ? "bootSucceeds" : "diskFailureIsFatal";
+      cluster.guarantees.equal(
+        guarantee,
         reason,
-        message,
-      },
-    );
-    member.failuresSeen = disk.failures;
-    this.#cluster.note("disk errors");
-    const { incarnation } = member;
-    this.#cluster.after(1, "exit", () => {
-      if (member.incarnation === incarnation) this.#crash(member, this.#random.below(2) === 0);
+        expected,
+        () => `${hexId(member.id)} exits with "${message}"`,
+      );
+      member.failuresSeen = disk.failures;
+      cluster.note(reason === "DISK_FULL" ? "exits on a full disk" : "failed disk operations");
+    }
+    if (member.phase === "down") return;
+    member.hasFailed = true;
+    const run = (): void => this.#crash(member, this.#random.below(2) === 0);
+    cluster.scheduler.at(this.#random.below(20), { incarnation, kind: "exit", run });
+  }
+
+  /** Decides whether a fault that waits for an occasion strikes now, as it does once in `oneIn` times. */
+  #strikes(fault: FaultName, oneIn: number): boolean {
+    if (!this.#enabled.has(fault) || this.#random.below(oneIn) > 0) return false;
+    this.#cluster.note(fault);
+    return true;
+  }
+
+  #injectLater(): void {
+    this.#cluster.after(200 + this.#random.below(1_300), "fault", () => {
+      if (this.#enabled.size === 0) return;
+      const ids = this.#ids();
+      const member = this.#cluster.members.get(ids[this.#random.below(ids.length)] as NodeId) as SimMember;
+      const lots = (Object.keys(weights) as TimedFault[])
+        .filter((name) => this.#enabled.has(name) && (ids.length > 1 || !peerFaults.includes(name)))
+        .flatMap((name) => Array.from({ length: weights[name] }, () => name));
+      const fault = lots[this.#random.below(lots.length)] as TimedFault;
+      if (this.#random.below(100) < reconnectPercent) this.#cluster.network.reconnect();
+      this.#cluster.trace?.(`a fault strikes m${member.id}`);
+      this.#cluster.note(fault);
+      this.#actions[fault](member);
+      this.#injectLater();
     });
   }
 
-  #inject(): void {
-    const alive = [...this.#cluster.members.values()].filter(({ isRemoved }) => !isRemoved);
-    const member = alive[this.#random.below(alive.length)] as SimMember;
-    const sum = this.#table.reduce((total, [weight]) => total + weight, 0);
-    let left = this.#random.below(sum);
-    for (const [weight, inject] of this.#table) {
-      if (left < weight) {
-        inject(member);
-        return;
-      }
-      left -= weight;
-    }
-  }
+  readonly #actions: Record<TimedFault, (member: SimMember) => void> = {
+    "power cut": (member) => this.#crash(member, true),
+    "power cut in a disk operation": ({ disk }) => disk.cutPowerAfter(this.#random.below(diskCallsMax)),
+    kill: (member) => this.#crash(member, false),
+    stop: (member) => this.#stop(member),
+    blackout: () => {
+      for (const member of this.#cluster.members.values()) this.#crash(member, true);
+    },
+    pause: (member) => this.#pause(member),
+    "pause of all members": () => this.#cluster.scheduler.pause(longPauseMs),
+    "clock drift": (member) => this.#setClockRate(member),
+    "disk stall": (member) => {
+      member.diskStalledUntilMs = this.#stallEndMs();
+    },
+    "WAL stall": ({ stalledUntilMs }) => {
+      stalledUntilMs.log = this.#stallEndMs();
+    },
+    "store stall": ({ stalledUntilMs }) => {
+      stalledUntilMs.store = this.#stallEndMs();
+    },
+    "disk error": (member) => this.#failDisk(member, "EIO"),
+    "full disk": (member) => this.#failDisk(member, "ENOSPC"),
+    "flush error": (member) => {
+      member.flushError = new FatalError("IO_ERROR", "EIO: flush of the store");
+    },
+    "membership change": () => this.#changes.begin(),
+    partition: (member) => this.#cluster.network.partition([member.id], this.#othersThan(member)),
+    "one-way cut": (member) => this.#cutOneWay(member),
+    "random link cuts": () => this.#cluster.network.cutRandomLinks(this.#ids()),
+    "leadership transfer": ({ id }) => {
+      const leader = this.#cluster.leader();
+      if (leader?.nodeId !== id) leader?.transferLeadership(id);
+    },
+    "false exit report": (member) => this.#misreport(member),
+  };
 
   #othersThan(member: SimMember): NodeId[] {
     return this.#ids().filter((id) => id !== member.id);
@@ -146,48 +243,37 @@ export class Faults {
 
   /** Tells most other members that this member's process has exited, whether or not it has. */
   #misreport({ id }: SimMember): void {
-    this.#cluster.note("false exit reports");
     for (const other of this.#cluster.members.values()) {
       if (other.id !== id && this.#random.below(4) > 0) other.replica?.peers.reportGone(id);
     }
   }
 
-  #crashIfUp(member: SimMember, isPowerCut: boolean): void {
-    if (member.replica !== undefined) this.#crash(member, isPowerCut);
-  }
-
   #crash(member: SimMember, isPowerCut: boolean): void {
-    this.#cluster.note(isPowerCut ? "power cuts" : "kills");
+    if (member.replica === undefined) return;
     // Decide before the crash, because this may be the only member that knows how few voters are left.
     const mayLoseIt = this.#mayLoseOne();
     this.#cluster.crash(member, isPowerCut);
     if (mayLoseIt) this.#loseDisk(member);
-    this.#startLater(member, restartMsMax);
+    this.#startLater(member, this.#random.below(3) === 0 ? quickRestartMsMax : restartMsMax);
   }
 
-  /** Cuts the power of all members simultaneously. */
-  #blackOut(): void {
-    this.#cluster.note("blackouts");
-    for (const member of this.#cluster.members.values()) this.#crashIfUp(member, true);
+  /** A member that is not ready exits at once on a signal. A power cut after a graceful stop must lose nothing. */
+  #stop(member: SimMember): void {
+    if (member.phase === "starting") this.#crash(member, false);
+    if (member.phase === "ready")
+      this.#cluster.stop(member, () => this.#crash(member, this.#random.below(2) === 0));
   }
 
   #pause(member: SimMember): void {
-    this.#cluster.note("pauses");
     member.backlogCount = 0;
     member.backlogReadMs = this.#random.below(1 + backlogReadMsMax);
     member.pausedUntilUs = this.#cluster.scheduler.nowUs + this.#random.below(pauseMsMax * 1000);
   }
 
   #setClockRate(member: SimMember): void {
-    this.#cluster.note("clock rates");
     const percent = 100 + this.#random.below(2 * clockErrorPercent + 1) - clockErrorPercent;
     member.setClockRate(percent / 100);
-  }
-
-  #transferTo(member: SimMember): void {
-    this.#cluster.note("transfers");
-    const leader = this.#cluster.leader();
-    if (leader !== undefined && leader.nodeId !== member.id) leader.transferLeadership(member.id);
+    this.clockRateMax = Math.max(this.clockRateMax, percent / 100);
   }
 
   #startLater(member: SimMember, withinMs: number): void {
@@ -196,26 +282,28 @@ export class Faults {
 
   #start(member: SimMember): void {
     if (member.isRemoved || member.isLost || member.replica !== undefined) return;
+    const random = this.#random;
+    member.recover();
+    if (this.#strikes("power cut at startup", 4)) member.disk.cutPowerAfter(random.below(diskCallsMax));
+    if (this.#strikes("disk error at startup", 8))
+      this.#failDisk(member, random.below(2) === 0 ? "EIO" : "ENOSPC");
     try {
       member.start();
+      member.recover();
+      this.#cluster.guarantees.check("bootSucceeds", true, String);
     } catch (error) {
-      if (!(error instanceof FatalError)) throw error;
-      // Store damage was already reported where the record was read.
-      if (error.reason !== "STORE_DAMAGED" || !member.isLost) this.onFatal(member, error);
-      if (member.isLost) this.#cluster.crash(member, false);
+      if (error instanceof PowerCut) this.#cluster.note("power cuts at startup");
+      else if (error instanceof FatalError) this.onFatal(member, error);
+      else throw error;
+      this.#cluster.crash(member, error instanceof PowerCut);
+      this.#startLater(member, quickRestartMsMax);
     }
   }
 
   // The network.
 
-  #partition(member: SimMember): void {
-    this.#cluster.note("partitions");
-    this.#cluster.network.partition([member.id], this.#othersThan(member));
-  }
-
   /** Drops messages from the member to some of the others, and sometimes also from some of them to the member. */
   #cutOneWay(member: SimMember): void {
-    this.#cluster.note("one-way cuts");
     const cutsInbound = this.#random.below(2) === 0;
     for (const other of this.#othersThan(member)) {
       if (this.#random.below(2) === 0) this.#cluster.network.cut(member.id, other);
@@ -223,28 +311,18 @@ export class Faults {
     }
   }
 
-  #cutRandomLinks(): void {
-    this.#cluster.note("random link cuts");
-    this.#cluster.network.cutRandomLinks(this.#ids());
-  }
-
   // Disks.
 
-  /** Delays the writes and syncs of the WAL and the store, while the process keeps running. */
-  #stallDisk(member: SimMember): void {
-    this.#cluster.note("disk stalls");
-    member.diskStalledUntilMs = this.#cluster.scheduler.nowMs + this.#random.below(stallMsMax);
+  #stallEndMs(): number {
+    return (
+      this.#cluster.scheduler.nowMs + this.#random.below(this.#random.below(2) === 0 ? stallMsMax : 1_000)
+    );
   }
 
-  /** Fails an upcoming disk operation, and sometimes cuts the power shortly afterwards. */
-  #failDisk(member: SimMember): void {
-    const random = this.#random;
-    member.disk.failAfter(random.below(12), random.below(3) === 0 ? "ENOSPC" : "EIO");
-    const { incarnation } = member;
-    const run = (): void => {
-      if (member.incarnation === incarnation && !this.#cluster.isHealed) this.#crashIfUp(member, true);
-    };
-    if (random.below(2) === 0) this.#cluster.after(random.below(1_000), "power cut", run);
+  /** Fails an upcoming disk operation. */
+  #failDisk(member: SimMember, code: "EIO" | "ENOSPC"): void {
+    member.disk.failAfter(this.#random.below(diskCallsMax), code);
+    this.#armed.set(member, code === "EIO" ? "IO_ERROR" : "DISK_FULL");
   }
 
   /** A quorum must remain, so only one member is lost at a time, and only with at least three voters. */
@@ -252,7 +330,7 @@ export class Faults {
     const isAnyLost = [...this.#cluster.members.values()].some(
       (one) => (one.isLost || one.flipped !== "nothing") && !one.isRemoved,
     );
-    if (isAnyLost || this.#cluster.isHealed || this.#changes.isChanging) return false;
+    if (isAnyLost || this.#changes.isChanging) return false;
     if (this.#random.below(8) > 0) return false;
     const replicas = this.#cluster.running();
     if (replicas.length === 0) return false;
@@ -263,15 +341,9 @@ export class Faults {
   }
 
   #loseDisk(member: SimMember): void {
-    const choice = this.#random.below(3);
-    if (choice === 0) {
-      if (member.flipLogBit()) this.#cluster.note("bit flips in logs");
-    } else if (choice === 1) {
-      if (member.flipStoreBit()) this.#cluster.note("bit flips in stores");
-    } else {
-      // A real member learns this from its peers at startup: it has lost its vote, and must not rejoin.
-      member.isLost = true;
-      this.#cluster.note("wiped disks");
-    }
+    if (this.#strikes("bit flip in a WAL", 3)) member.flipLogBit();
+    else if (this.#strikes("bit flip in a store", 2)) member.flipStoreBit();
+    // A real member learns this from its peers at startup: it has lost its vote, and must not rejoin.
+    else if (this.#strikes("wiped disk", 1)) member.isLost = true;
   }
 }

@@ -1,26 +1,17 @@
 // The command of the cluster simulator:
-//   npm run sim                                  2,000 seeds, the seeds that once failed, and every mutant
+//   npm run sim                                  2,000 seeds and every mutant
 //   npm run sim -- --seed N --seeds M [--events K] [--trace]
 //   npm run sim -- --fresh [--seeds M]           seeds from a random first one on
 //   npm run sim -- --mutants [--mutant NAME] [--seeds M]
-// Exits with 1 when a rule was violated, a mutant survived, or a required event never occurred.
+// Exits with 1 when a guarantee was violated, a mutant survived, or a required event never occurred.
 
 import { randomInt } from "node:crypto";
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
-import { clusterMutants } from "./mutants.ts";
+import { mutants } from "./mutants.ts";
 import { runTasks } from "./pool.ts";
-import { rules } from "./rules.ts";
-import {
-  type Counts,
-  clusterEventsDefault,
-  neverHappened,
-  noCounts,
-  requiredEvents,
-  runClusters,
-  sum,
-  type Task,
-} from "./runs.ts";
+import { addTo, eventsDefault, requiredCounts, runSeeds, type Task } from "./runs.ts";
+import type { Counts } from "./simulation.ts";
 
 const seedsDefault = 2_000;
 const mutantSeedsMax = 1_000;
@@ -35,7 +26,7 @@ const { values } = parseArgs({
     seed: { type: "string" },
     fresh: { type: "boolean", default: false },
     seeds: { type: "string" },
-    events: { type: "string", default: String(clusterEventsDefault) },
+    events: { type: "string", default: String(eventsDefault) },
     workers: { type: "string", default: String(availableParallelism()) },
     trace: { type: "boolean", default: false },
     mutants: { type: "boolean", default: false },
@@ -59,22 +50,18 @@ function seedTasks(first: number, seeds: number, events: number): Task[] {
 }
 
 function mutantTasks(seeds: number, events: number): Task[] {
-  const chosen = clusterMutants.filter(({ name }) => values.mutant === undefined || name === values.mutant);
+  const chosen = mutants.filter(({ name }) => values.mutant === undefined || name === values.mutant);
   if (chosen.length === 0)
-    throw new Error(
-      `--mutant "${values.mutant}" is none of ${clusterMutants.map(({ name }) => name).join("; ")}`,
-    );
+    throw new Error(`--mutant "${values.mutant}" is none of ${mutants.map(({ name }) => name).join("; ")}`);
   return chosen.map(({ name }) => ({ kind: "mutant", name, seeds, events }));
 }
 
 function print(counts: Counts, cpuSeconds: number): void {
-  for (const what of requiredEvents) console.log(`  ${what.padEnd(28)} ${counts.happened.get(what) ?? 0}`);
-  for (const rule of rules) console.log(`  ${`rule ${rule}`.padEnd(28)} ${counts.checked.get(rule) ?? 0}`);
-  const { seeds, events, virtualMs } = counts;
+  for (const what of requiredCounts) console.log(`  ${what.padEnd(46)} ${counts.get(what) ?? 0}`);
+  const [events = 0, virtualMs = 0] = [counts.get("events"), counts.get("virtualMs")];
   console.log(
-    `passed seeds: ${events} events, ${Math.round(virtualMs / 3_600_000)} h of cluster time; on one core ` +
-      `${(seeds / cpuSeconds).toFixed(1)} seeds/s, ${Math.round(events / cpuSeconds)} events/s, ` +
-      `${Math.round(virtualMs / 1000 / cpuSeconds)} times real time`,
+    `passed seeds: ${events} events, ${Math.round(virtualMs / 60_000)} min of cluster time; on one core ` +
+      `${(seeds / cpuSeconds).toFixed(1)} seeds/s, ${Math.round(events / cpuSeconds)} events/s`,
   );
 }
 
@@ -97,7 +84,7 @@ const seeds = number(
 // Print the seed first, so that an interrupted run can be reproduced too.
 if (values.fresh) console.log(`first seed ${first}`);
 if (values.trace) {
-  const { failures } = runClusters({ first, seeds, events, print: (line) => console.log(line) });
+  const { failures } = runSeeds({ first, seeds, events, print: (line) => console.log(line) });
   for (const failure of failures) console.log(failure);
   printSummary(failures.length);
   if (failures.length > 0) process.exitCode = 1;
@@ -107,7 +94,7 @@ if (values.trace) {
     : wantsMutants
       ? mutantTasks(seeds, events)
       : seedTasks(first, seeds, events);
-  let counts = noCounts;
+  const counts: Counts = new Map();
   let badCount = 0;
   let failedCount = 0;
   let killedCount = 0;
@@ -118,7 +105,7 @@ if (values.trace) {
     cpu = process.cpuUsage();
     if (result.kind === "seeds") {
       seedsCpu += (used.user + used.system) / 1e6;
-      counts = sum(counts, result.counts);
+      addTo(counts, result.counts);
       for (const failure of result.failures) console.log(failure);
       failedCount += result.failures.length;
     } else {
@@ -127,13 +114,13 @@ if (values.trace) {
       else badCount++;
     }
   });
-  if (wantsMutants) console.log(`mutants killed: ${killedCount} of ${clusterMutants.length}`);
-  if (counts.seeds > 0) {
-    const zeros = counts.seeds >= 200 ? neverHappened(counts) : [];
-    for (const line of zeros) console.log(line);
-    badCount += zeros.length;
+  if (wantsMutants) console.log(`mutants killed: ${killedCount} of ${mutants.length}`);
+  if (isEverything || !wantsMutants) {
     print(counts, seedsCpu);
+    const gaps = seeds >= 200 ? requiredCounts.filter((what) => !counts.has(what)) : [];
+    for (const what of gaps) console.log(`no run has counted: ${what}`);
+    badCount += gaps.length;
+    printSummary(failedCount);
   }
-  if (counts.seeds + failedCount > 0) printSummary(failedCount);
   if (badCount + failedCount > 0) process.exitCode = 1;
 }

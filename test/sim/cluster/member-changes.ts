@@ -72,7 +72,7 @@ export class MemberChanges {
   #addition(): MembershipChange {
     const id = nodeId(BigInt(this.#nextId++));
     const member = memberOf(id, this.#random.below(4) > 0);
-    this.#cluster.add(id, []).start();
+    this.#cluster.add(id).start();
     return { kind: "add", member };
   }
 }

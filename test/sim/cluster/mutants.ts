@@ -9,27 +9,33 @@ import type { Bucket } from "../../../node/lib/backend.ts";
 import { textOf } from "../../../node/lib/bytes.ts";
 import { noNode } from "../../../node/lib/ids.ts";
 import type { Message } from "../../../node/wire/raft.ts";
+import type { GuaranteeName } from "./checks/guarantees.ts";
 import {
   EagerCompactionEngine,
   EarlyAckLog,
   EngineWrapper,
   IgnoredSyncErrorDisk,
   NoDirectorySyncDisk,
+  NoPartialMarkerEngine,
   NoSyncDisk,
   TwoFlushEngine,
+  UnsyncedCommitLog,
 } from "./defects.ts";
-import type { RuleName } from "./rules.ts";
+import type { FaultName } from "./faults.ts";
+import type { RunSettings } from "./settings.ts";
 import type { MemberDefect } from "./sim-member.ts";
 import { wrapApplier } from "./wrap-applier.ts";
 
-export interface ClusterMutant {
+export interface Mutant {
   readonly name: string;
-  /** One of these rules must be violated; "invariant" means a failed assertion in the member itself. */
-  readonly breaks: readonly (RuleName | "invariant")[];
+  /** One of these guarantees must be violated; "invariant" means a failed assertion in the member itself. */
+  readonly breaks: readonly (GuaranteeName | "invariant")[];
   /** Seeds that are known to find a rare defect. They are tried first, which only saves time. */
   readonly seeds?: readonly number[];
+  /** Seeds whose settings do not pass this cannot find the defect, or rarely do. Skipping them only saves time. */
+  readonly needs?: (settings: RunSettings) => boolean;
   /** Creates a new defect for each run. */
-  readonly create: () => MemberDefect;
+  readonly create?: () => MemberDefect;
   /** Patches code that all members share, and returns a function that undoes the patch. */
   readonly install?: () => () => void;
 }
@@ -90,77 +96,122 @@ function replacing<T extends object, K extends keyof T>(
   };
 }
 
-const losses = [
-  "oneVotePerTerm",
-  "electionSafety",
-  "leaderCompleteness",
-  "acknowledgedWrites",
-  "stateMachineSafety",
-  "logMatching",
-  "equalHashes",
-  "linearizability",
-  "liveness",
-  "invariant",
-] as const;
+function inCluster(...faults: readonly FaultName[]): (settings: RunSettings) => boolean {
+  return (settings) => settings.voterCount > 1 && faults.every((name) => settings.faults.includes(name));
+}
 
-export const clusterMutants: readonly ClusterMutant[] = [
+function withSnapshots(...faults: readonly FaultName[]): (settings: RunSettings) => boolean {
+  return (settings) => {
+    const { snapshotCount = Infinity, snapshotCatchupEntries } = settings.member;
+    return inCluster(...faults)(settings) && snapshotCount <= 20 && snapshotCatchupEntries !== undefined;
+  };
+}
+
+const losses = ["committedEntriesSurvive", "bootSucceeds"] as const;
+const divergence = [
+  "stateMachineSafety",
+  "equalHashes",
+  "storeEqualsAReplay",
+  "eachRevisionIsOneWrite",
+] as const;
+const missedEvents = ["watchReliable", "watchResumable", "watchCompleteOrCanceled"] as const;
+const earlyExpiry = ["leasesAreNotRevokedEarly", "renewedLeases"] as const;
+
+export const mutants: readonly Mutant[] = [
   {
     name: "acknowledges before the WAL is synced",
-    breaks: losses,
+    breaks: ["committedIsDurable"],
     create: () => ({ wrapLog: (log, clock) => new EarlyAckLog(log, clock) }),
   },
-  { name: "does not sync its files", breaks: losses, create: () => ({ createDisk: () => new NoSyncDisk() }) },
+  {
+    name: "does not sync its files",
+    breaks: losses,
+    create: () => ({ createDisk: (observe) => new NoSyncDisk(observe) }),
+  },
   {
     name: "does not sync directories",
     breaks: losses,
-    create: () => ({ createDisk: () => new NoDirectorySyncDisk() }),
+    create: () => ({ createDisk: (observe) => new NoDirectorySyncDisk(observe) }),
   },
   {
     name: "ignores a failed sync",
-    seeds: [11, 17, 73],
-    breaks: losses,
-    create: () => ({ createDisk: () => new IgnoredSyncErrorDisk() }),
+    breaks: ["diskFailureIsFatal"],
+    create: () => ({ createDisk: (observe) => new IgnoredSyncErrorDisk(observe) }),
   },
   {
     name: "writes the applied index in a separate flush",
-    seeds: [4, 30, 31],
-    breaks: ["equalHashes", "stateMachineSafety", "watch", "linearizability", "snapshots", "invariant"],
+    breaks: ["storeEqualsAReplay"],
     create: () => ({ wrapEngine: (engine) => new TwoFlushEngine(engine) }),
   },
   {
+    name: "flushes before the commit is durable",
+    breaks: ["storeIsNotAheadOfTheLog"],
+    create: () => ({ wrapLog: (log, clock) => new UnsyncedCommitLog(log, clock) }),
+  },
+  {
+    name: "treats a partly written revision as complete",
+    breaks: ["storeEqualsAReplay"],
+    needs: ({ member, faults }) =>
+      member.turnRecordsMax !== undefined &&
+      member.flushBytesMax === 1_000 &&
+      faults.includes("kill inside an entry"),
+    create: () => ({ wrapEngine: (engine) => new NoPartialMarkerEngine(engine) }),
+  },
+  {
+    name: "is ready before it has applied its WAL",
+    breaks: ["readyMeansCaughtUp"],
+    needs: ({ voterCount }) => voterCount === 1,
+    create: patched((replica) => {
+      const start = replica.start.bind(replica);
+      replica.start = (onReady) => {
+        start(() => {});
+        onReady();
+      };
+    }),
+  },
+  {
+    name: "deletes keys that were detached from their lease",
+    breaks: ["leasesDeleteOnlyAttachedKeys", "leaseResponsesAreCorrect", ...divergence],
+    create: patched(({ lessor }) => {
+      lessor.detach = () => {};
+    }),
+  },
+  {
     name: "applies an entry again after a restart",
-    breaks: ["stateMachineSafety", "equalHashes", "invariant"],
+    breaks: divergence,
     create: () => ({ wrapEngine: (engine) => new ShiftedIndexEngine(engine, -1) }),
   },
   {
     name: "skips an entry after a restart",
-    breaks: ["stateMachineSafety", "equalHashes", "entryFeed", "invariant"],
+    breaks: ["bootSucceeds", "storeIsNotAheadOfTheLog", ...divergence],
     create: () => ({ wrapEngine: (engine) => new ShiftedIndexEngine(engine, 1) }),
   },
   {
     name: "serves reads without confirming with a quorum",
-    breaks: ["linearizability"],
+    breaks: ["readsAreLinearizable"],
+    needs: inCluster(),
     create: patched((replica) => {
       replica.readBarrier = (done) => done({ ok: true });
     }),
   },
   {
     name: "votes for a candidate whose log is behind",
-    seeds: [8, 10, 16],
-    breaks: losses,
-    create: () => ({}),
+    breaks: ["leaderCompleteness"],
+    needs: inCluster(),
     install: replacing(RaftLog.prototype, "isUpToDate", () => () => true),
   },
   {
     name: "votes twice in a term",
-    breaks: losses,
+    breaks: ["oneVotePerTerm", "electionSafety"],
+    needs: inCluster(),
     create: () => ({
       outgoing: (message) => (message.type === "MsgVoteResp" ? { ...message, reject: false } : message),
     }),
   },
   {
     name: "commits every entry that a leader sends",
-    breaks: losses,
+    breaks: ["committedIsDurable"],
+    needs: inCluster(),
     create: () => ({
       incoming: (message) =>
         message.type === "MsgApp" ? { ...message, commit: message.index + message.entries.length } : message,
@@ -168,7 +219,8 @@ export const clusterMutants: readonly ClusterMutant[] = [
   },
   {
     name: "acknowledges one entry more than it has",
-    breaks: losses,
+    breaks: ["committedIsDurable", "invariant"],
+    needs: inCluster(),
     create: () => ({
       outgoing: (message) =>
         message.type === "MsgAppResp" && !message.reject ? { ...message, index: message.index + 1 } : message,
@@ -176,7 +228,7 @@ export const clusterMutants: readonly ClusterMutant[] = [
   },
   {
     name: "expires leases by a fast clock",
-    breaks: ["leaseExpiry", "renewedLeases"],
+    breaks: earlyExpiry,
     create: () => ({
       wrapClock: (clock) => ({
         nowMs: () => clock.nowMs() * 1.5,
@@ -187,15 +239,15 @@ export const clusterMutants: readonly ClusterMutant[] = [
   },
   {
     name: "renews leases after it was deposed",
-    seeds: [8, 10, 16],
-    breaks: ["leaseExpiry", "renewedLeases"],
+    breaks: earlyExpiry,
+    needs: inCluster(),
     create: patched(({ lessor }) => {
       lessor.demote = () => {};
     }),
   },
   {
     name: "shortens lease deadlines when it becomes leader",
-    breaks: ["leaseExpiry", "renewedLeases"],
+    breaks: earlyExpiry,
     create: patched(({ lessor }) => {
       const promote = lessor.promote.bind(lessor);
       lessor.promote = (nowMs, extendMs) => promote(nowMs - 3_000, extendMs);
@@ -203,7 +255,7 @@ export const clusterMutants: readonly ClusterMutant[] = [
   },
   {
     name: "counts the TTL of a lease from before its grant",
-    breaks: ["leaseExpiry"],
+    breaks: ["leasesAreNotRevokedEarly"],
     create: patched(({ lessor }) => {
       const grant = lessor.grant.bind(lessor);
       lessor.grant = (id, ttlSeconds, nowMs) => grant(id, ttlSeconds, nowMs - 1_000);
@@ -218,8 +270,8 @@ export const clusterMutants: readonly ClusterMutant[] = [
   },
   {
     name: "keeps resetting lease deadlines while it leads",
-    seeds: [16, 32, 48],
-    breaks: ["liveness"],
+    breaks: ["leasesAreRevokedEventually"],
+    needs: ({ awaitsLeases }) => awaitsLeases,
     create: patched(({ lessor }) => {
       const expired = lessor.expired.bind(lessor);
       lessor.expired = (nowMs, max) => {
@@ -230,7 +282,7 @@ export const clusterMutants: readonly ClusterMutant[] = [
   },
   {
     name: "executes only the first operation of a transaction",
-    breaks: ["acknowledgedWrites"],
+    breaks: ["responsesMatchTheLog", "eachRevisionIsOneWrite", "stateMachineSafety"],
     create: patched(({ applier }) => {
       wrapApplier(applier, {
         request: ({ txn, ...rest }) =>
@@ -240,14 +292,13 @@ export const clusterMutants: readonly ClusterMutant[] = [
   },
   {
     name: "sends a watch progress notification before the preceding events",
-    breaks: ["watch"],
-    create: () => ({}),
+    breaks: ["watchBookmark"],
     install: replacing(WatchStream.prototype, "isCurrentAt", () => () => true),
   },
   {
     name: "proposes a second membership change before the first is applied",
     breaks: ["oneChangeAtATime"],
-    create: () => ({}),
+    needs: ({ faults }) => faults.includes("membership change"),
     install: replacing(
       Raft.prototype,
       "appendOwn",
@@ -260,56 +311,59 @@ export const clusterMutants: readonly ClusterMutant[] = [
   },
   {
     name: "skips a revision when a watch catches up",
-    breaks: ["watch"],
+    breaks: missedEvents,
     create: patched(({ store: { history } }) => {
       const readEvents = history.readEvents.bind(history);
       history.readEvents = (from, limits) => {
         const read = readEvents(from, limits);
-        return { ...read, revisions: read.revisions.slice(1) };
+        // The oracle reads one revision at a time.
+        return limits.revisionsMax === 1 ? read : { ...read, revisions: read.revisions.slice(1) };
       };
     }),
   },
   {
     name: "does not reload its leases after installing a snapshot",
-    seeds: [2, 6, 16],
-    breaks: ["equalHashes", "stateMachineSafety", "invariant"],
+    breaks: [...divergence, "leaseResponsesAreCorrect"],
+    needs: withSnapshots(),
     create: patched(({ lessor }) => {
       lessor.restored = () => {};
     }),
   },
   {
     name: "does not reload its members after installing a snapshot",
-    seeds: [2, 6, 18],
-    breaks: ["membershipAgreement", "equalHashes", "invariant"],
+    breaks: ["membershipAgreement", "equalHashes"],
+    needs: withSnapshots("membership change"),
     create: patched(({ members }) => {
       members.restored = () => {};
     }),
   },
   {
     name: "does not store that a learner was promoted",
-    seeds: [27, 35, 49],
-    breaks: ["membershipAgreement"],
+    breaks: ["membershipAgreement", "storeEqualsAReplay"],
+    needs: ({ faults }) => faults.includes("membership change"),
     create: patched(({ members }) => {
       members.promote = () => {};
     }),
   },
   {
     name: "does not store the removal of a member",
-    breaks: ["membershipAgreement", "invariant"],
+    breaks: ["membershipAgreement", "storeEqualsAReplay"],
+    needs: inCluster("membership change"),
     create: patched(({ members }) => {
       members.remove = () => {};
     }),
   },
   {
     name: "does not store the addition of a member",
-    breaks: ["membershipAgreement", "invariant"],
+    breaks: ["membershipAgreement", "storeEqualsAReplay"],
     create: patched(({ members }) => {
       members.add = () => {};
     }),
   },
   {
     name: "applies a put differently depending on its member ID",
-    breaks: ["stateMachineSafety", "equalHashes"],
+    breaks: divergence,
+    needs: inCluster(),
     create: patched(({ applier, nodeId }) => {
       wrapApplier(applier, {
         request: (request) =>
@@ -321,41 +375,40 @@ export const clusterMutants: readonly ClusterMutant[] = [
   },
   {
     name: "leaves out deletions when a watch catches up",
-    breaks: ["watch"],
+    breaks: missedEvents,
     create: patched(({ store: { history } }) => {
       const readEvents = history.readEvents.bind(history);
       history.readEvents = (from, limits) => {
         const read = readEvents(from, limits);
         const revisions = read.revisions.filter(({ events }) => events.every(({ type }) => type === "put"));
-        return { ...read, revisions };
+        return limits.revisionsMax === 1 ? read : { ...read, revisions };
       };
     }),
   },
   {
     name: "forgets its vote when it restarts",
-    seeds: [77, 157, 188],
-    breaks: losses,
+    breaks: ["oneVotePerTerm", "electionSafety"],
+    needs: inCluster("power cut after a vote"),
     create: () => ({
       alterRecovered: (contents) => ({ ...contents, hardState: { ...contents.hardState, vote: noNode } }),
     }),
   },
   {
     name: "removes the tombstone at the compacted revision",
-    seeds: [7, 14, 15],
-    breaks: ["watch", "equalHashes", "snapshots", "stateMachineSafety", "invariant"],
+    breaks: [...divergence, ...missedEvents, "hashEqualsAReplay"],
+    needs: ({ load }) => load.compacts,
     create: () => ({ wrapEngine: (engine) => new EagerCompactionEngine(engine) }),
   },
   {
     name: "uses one ID for all its ReadIndex requests",
-    seeds: [66, 147, 220],
-    breaks: ["linearizability"],
+    breaks: ["readsAreLinearizable"],
+    needs: inCluster(),
     create: reusingReadIds,
   },
   {
     name: "accepts a stale heartbeat response as confirmation of a read",
-    seeds: [78, 134, 159],
-    breaks: ["linearizability"],
-    create: () => ({}),
+    breaks: ["readsAreLinearizable"],
+    needs: inCluster("pause amid a read"),
     install: replacing(
       ReadOnly.prototype,
       "acknowledge",
@@ -367,30 +420,19 @@ export const clusterMutants: readonly ClusterMutant[] = [
   },
   {
     name: "serves reads before an entry of its own term is committed",
-    seeds: [26, 50, 95],
-    breaks: ["linearizability"],
-    create: () => ({}),
+    breaks: ["readsAreLinearizable"],
     install: replacing(Raft.prototype, "hasCommittedInTerm", () => () => true),
   },
   {
     name: "does not verify the checksums of its store",
-    seeds: [3, 9, 94],
-    breaks: [
-      "membershipAgreement",
-      "linearizability",
-      "acknowledgedWrites",
-      "stateMachineSafety",
-      "equalHashes",
-      "watch",
-      "snapshots",
-      "invariant",
-    ],
+    breaks: [...divergence, "membershipAgreement", "readsAreLinearizable", "snapshots", "invariant"],
+    needs: inCluster("bit flip in a store"),
     create: () => ({ skipsChecksums: true }),
   },
   {
     name: "keeps deleting compacted revisions while a snapshot is read",
-    seeds: [6, 16, 18],
-    breaks: ["snapshots", "equalHashes"],
+    breaks: ["snapshots", ...divergence],
+    needs: ({ load }) => load.compacts,
     create: patched(({ store }) => {
       store.holdRemovals = () => () => {};
     }),

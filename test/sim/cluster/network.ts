@@ -36,8 +36,8 @@ export class VirtualNetwork {
   /** The directions that drop all messages, as "from>to". */
   #cut = new Set<string>();
   #isHealed = false;
-  dropped = 0;
-  cutCount = 0;
+  /** True once a forwarded proposal was sent twice, so that its request may be in the Raft log twice. */
+  hasRepeatedProposal = false;
 
   constructor(ports: NetworkPorts) {
     this.#ports = ports;
@@ -49,7 +49,6 @@ export class VirtualNetwork {
     const isLost =
       this.#cut.has(direction(from, to)) || (!this.#isHealed && random.below(100) < settings.drop);
     if (isLost) {
-      this.dropped++;
       scheduler.at(1, { incarnation: 0, kind: "unreachable", run: () => onUnreachable(from, to) });
       return;
     }
@@ -59,16 +58,16 @@ export class VirtualNetwork {
     const kind = `deliver ${message.type}`;
     scheduler.at(this.#delayMs(store !== undefined), { incarnation: 0, kind, run });
     if (this.#isHealed || store !== undefined) return;
-    if (random.below(100) < settings.duplicate)
-      scheduler.at(this.#delayMs(false), { incarnation: 0, kind, run });
-    if (random.below(100) < settings.replay) {
-      scheduler.at(random.below(replayMsMax), { incarnation: 0, kind: `replay ${message.type}`, run });
-    }
+    const repeat = (delayMs: number): void => {
+      this.hasRepeatedProposal ||= message.type === "MsgProp";
+      scheduler.at(delayMs, { incarnation: 0, kind: `repeat ${message.type}`, run });
+    };
+    if (random.below(100) < settings.duplicate) repeat(this.#delayMs(false));
+    if (random.below(100) < settings.replay) repeat(random.below(replayMsMax));
   }
 
   /** Cuts one direction. */
   cut(from: NodeId, to: NodeId): void {
-    this.cutCount++;
     this.#cut.add(direction(from, to));
   }
 

@@ -1,7 +1,7 @@
 // A pool of worker threads, each of which runs one task at a time.
 
-import { Worker } from "node:worker_threads";
-import type { Task, TaskResult } from "./runs.ts";
+import { isMainThread, parentPort, Worker } from "node:worker_threads";
+import { runTask, type Task, type TaskResult } from "./runs.ts";
 
 /** Calls `onResult` as each task finishes. Rejects when a worker fails. */
 export async function runTasks(
@@ -12,7 +12,7 @@ export async function runTasks(
   let next = 0;
   const work = (): Promise<void> =>
     new Promise((resolve, reject) => {
-      const worker = new Worker(new URL("worker.ts", import.meta.url));
+      const worker = new Worker(new URL(import.meta.url));
       const dispatch = (): void => {
         const task = tasks[next++];
         if (task === undefined) void worker.terminate().then(() => resolve());
@@ -27,3 +27,5 @@ export async function runTasks(
     });
   await Promise.all(Array.from({ length: workers }, work));
 }
+
+if (!isMainThread) parentPort?.on("message", (task: Task) => parentPort?.postMessage(runTask(task)));

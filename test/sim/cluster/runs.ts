@@ -1,79 +1,32 @@
 // Runs ranges of seeds against clusters, with or without a mutant. The work is split into tasks for worker threads.
 
-import { type ClusterMutant, clusterMutants } from "./mutants.ts";
-import { type RuleName, RuleViolation, rules } from "./rules.ts";
-import { type ClusterRunResult, runCluster } from "./simulation.ts";
+import { GuaranteeViolation, guaranteeNames } from "./checks/guarantees.ts";
+import { coveragePoints } from "./coverage.ts";
+import { faultNames } from "./faults.ts";
+import { type Mutant, mutants } from "./mutants.ts";
+import { type Counts, runSeed, settingsOf } from "./simulation.ts";
 
-export const clusterEventsDefault = 5_000;
-/** Events that must occur in any long enough range of seeds; otherwise the range has a coverage gap. */
-export const requiredEvents = [
-  "elections",
-  "writes",
-  "swaps",
-  "reads",
-  "reads from a deposed leader",
-  "leases",
-  "renewals",
-  "renewals at a former leader",
-  "revocations",
-  "expiries",
-  "compactions",
-  "checks after a compaction near the quota",
-  "checks after a defragmentation near the quota",
-  "transfers to a higher priority",
-  "client snapshots",
-  "defragmentations",
-  "partitions",
-  "one-way cuts",
-  "random link cuts",
-  "pauses",
-  "pauses amid a read",
-  "clock rates",
-  "kills",
-  "power cuts",
-  "blackouts",
-  "crashes after a vote",
-  "disk errors",
-  "disk stalls",
-  "bit flips in logs",
-  "damaged logs rejected",
-  "bit flips in stores",
-  "damaged stores rejected",
-  "wiped disks",
-  "transfers",
-  "false exit reports",
-  "snapshots sent",
-  "members: add",
-  "members: promote",
-  "members: remove",
-  "members: update",
-  "removals",
-] as const;
+export const eventsDefault = 5_000;
+
+/** A range of seeds has a gap unless it injects every fault, reaches every point and checks every guarantee. */
+export const requiredCounts = [...faultNames, ...coveragePoints, ...guaranteeNames];
 
 export type Task =
   | { readonly kind: "seeds"; readonly first: number; readonly seeds: number; readonly events: number }
   | { readonly kind: "mutant"; readonly name: string; readonly seeds: number; readonly events: number };
-
-export interface Counts {
-  readonly seeds: number;
-  readonly events: number;
-  readonly virtualMs: number;
-  readonly checked: ReadonlyMap<RuleName, number>;
-  readonly happened: ReadonlyMap<string, number>;
-}
 
 export type TaskResult =
   | { readonly kind: "seeds"; readonly counts: Counts; readonly failures: readonly string[] }
   | { readonly kind: "mutant"; readonly line: string; readonly isKilled: boolean };
 
 export function runTask(task: Task): TaskResult {
-  if (task.kind === "seeds") return runClusters(task);
-  const mutant = clusterMutants.find(({ name }) => name === task.name);
+  if (task.kind === "seeds") return runSeeds(task);
+  const mutant = mutants.find(({ name }) => name === task.name);
   if (mutant === undefined) throw new Error(`no mutant is called "${task.name}"`);
-  return killClusterMutant(mutant, task);
+  return killMutant(mutant, task);
 }
 
-export function runClusters(range: {
+export function runSeeds(range: {
   readonly first: number;
   readonly seeds: number;
   readonly events: number;
@@ -81,10 +34,10 @@ export function runClusters(range: {
 }): Extract<TaskResult, { kind: "seeds" }> {
   const { first, seeds, events, print } = range;
   const failures: string[] = [];
-  let counts = noCounts;
+  const counts: Counts = new Map();
   for (let seed = first; seed < first + seeds; seed++) {
     try {
-      counts = sum(counts, countsOf(runCluster({ seed, events, ...(print === undefined ? {} : { print }) })));
+      addTo(counts, runSeed({ seed, events, print }));
     } catch (error) {
       failures.push(failureText(error, seed, events));
     }
@@ -98,71 +51,41 @@ export function runClusters(range: {
  */
 const killsMin = 3;
 
-/** Tries seeds until `killsMin` of them have found the defect through a rule that it is expected to violate. */
-export function killClusterMutant(
-  mutant: ClusterMutant,
+/** Tries seeds until `killsMin` of them have found the defect through a guarantee that it is expected to violate. */
+export function killMutant(
+  mutant: Mutant,
   { seeds, events }: { readonly seeds: number; readonly events: number },
 ): Extract<TaskResult, { kind: "mutant" }> {
   const killers: number[] = [];
+  const others = new Set<string>();
   const known = mutant.seeds?.filter((seed) => seed <= seeds) ?? [];
   for (const seed of new Set([...known, ...Array.from({ length: seeds }, (_, i) => i + 1)])) {
+    if (mutant.needs?.(settingsOf(seed)) === false) continue;
     const undo = mutant.install?.();
     try {
-      runCluster({ seed, events, defect: mutant.create() });
+      runSeed({ seed, events, defect: mutant.create?.() ?? {} });
     } catch (error) {
       if (!(error instanceof Error)) throw error;
-      const rule = error instanceof RuleViolation ? error.rule : "invariant";
-      const what = `${mutant.name} (${rule}: ${error.message.slice(0, 120)})`;
-      if (!mutant.breaks.includes(rule)) {
-        return { kind: "mutant", isKilled: false, line: `FAIL seed ${seed} broke another rule: ${what}` };
-      }
-      if (killers.push(seed) === killsMin) {
-        return { kind: "mutant", isKilled: true, line: `killed by seeds ${killers.join(", ")}: ${what}` };
+      const broken = error instanceof GuaranteeViolation ? error.guarantee : "invariant";
+      if (!mutant.breaks.includes(broken)) others.add(broken);
+      else if (killers.push(seed) === killsMin) {
+        const line = `killed by seeds ${killers.join(", ")}: ${mutant.name} (${error.message.slice(0, 120)})`;
+        return { kind: "mutant", isKilled: true, line };
       }
     } finally {
       undo?.();
     }
   }
-  const line = `FAIL ${killers.length} of ${seeds} seeds found it, expected ${killsMin}: ${mutant.name}`;
-  return { kind: "mutant", isKilled: false, line };
-}
-
-/** Lists the rules and required events that a range of seeds never exercised. */
-export function neverHappened({ checked, happened }: Counts): string[] {
-  return [
-    ...rules
-      .filter((rule) => (checked.get(rule) ?? 0) === 0)
-      .map((rule) => `the rule ${rule} was never checked`),
-    ...requiredEvents.filter((what) => !happened.has(what)).map((what) => `no run has seen: ${what}`),
-  ];
-}
-
-export const noCounts: Counts = {
-  seeds: 0,
-  events: 0,
-  virtualMs: 0,
-  checked: new Map(),
-  happened: new Map(),
-};
-
-export function sum(a: Counts, b: Counts): Counts {
+  const found = `${killers.length} of ${seeds} seeds found it, expected ${killsMin}`;
   return {
-    seeds: a.seeds + b.seeds,
-    events: a.events + b.events,
-    virtualMs: a.virtualMs + b.virtualMs,
-    checked: sumOf(a.checked, b.checked),
-    happened: sumOf(a.happened, b.happened),
+    kind: "mutant",
+    isKilled: false,
+    line: `FAIL ${found}: ${mutant.name} (others broke [${[...others]}])`,
   };
 }
 
-function sumOf<K>(a: ReadonlyMap<K, number>, b: ReadonlyMap<K, number>): Map<K, number> {
-  const total = new Map(a);
-  for (const [key, count] of b) total.set(key, (total.get(key) ?? 0) + count);
-  return total;
-}
-
-function countsOf({ events, virtualMs, checked, happened }: ClusterRunResult): Counts {
-  return { seeds: 1, events, virtualMs, checked, happened };
+export function addTo(total: Counts, counts: Counts): void {
+  for (const [name, count] of counts) total.set(name, (total.get(name) ?? 0) + count);
 }
 
 function failureText(error: unknown, seed: number, events: number): string {

@@ -1,26 +1,26 @@
 // One simulated member: its disk and durable store image, and its current incarnation between two crashes. The replica
-// is constructed in the same way as in a real process.
+// has the settings with which the operator starts a member, unless a seed or a scenario overrides them.
 
 import { Lessor } from "../../../node/core/lease/lessor.ts";
 import { encodeV2Document } from "../../../node/core/membership/v2-document.ts";
 import { Overlay } from "../../../node/core/mvcc/overlay/overlay.ts";
 import { unlimited } from "../../../node/core/mvcc/range/range.ts";
 import { RecordImport } from "../../../node/core/mvcc/record-import.ts";
-import { writeDurableState } from "../../../node/core/replica/durable-state.ts";
+import { readDurableState, writeDurableState } from "../../../node/core/replica/durable-state.ts";
 import type { LogAppend, LogContents, LogSnapshot, LogStore } from "../../../node/core/replica/log-store.ts";
+import type { ReplicaSettings } from "../../../node/core/replica/options.ts";
 import type { Replica } from "../../../node/core/replica/replica.ts";
 import type { SnapshotSource } from "../../../node/core/replica/snapshot/snapshot-source.ts";
 import { assert, must } from "../../../node/lib/assert.ts";
-import type { BackendReader, Engine } from "../../../node/lib/backend.ts";
+import type { Engine } from "../../../node/lib/backend.ts";
 import { utf8 } from "../../../node/lib/bytes.ts";
-import type { Clock, Timer } from "../../../node/lib/clock.ts";
+import type { Clock } from "../../../node/lib/clock.ts";
 import { packedRecords } from "../../../node/lib/collections/arena.ts";
 import type { FatalError } from "../../../node/lib/fatal.ts";
 import type { NodeId } from "../../../node/lib/ids.ts";
-import { silentLogger } from "../../../node/lib/log.ts";
 import { type Random, SeededRandom } from "../../../node/lib/random.ts";
-import { silentMetrics } from "../../../node/lib/silent-metrics.ts";
-import { localReplica } from "../../../node/member/testing/local-replica.ts";
+import { isBootstrapped } from "../../../node/member/peers/bootstrap.ts";
+import { localReplica, noNetwork, shippedSettings } from "../../../node/member/testing/local-replica.ts";
 import {
   MemoryEngine,
   MemoryGeneration,
@@ -29,37 +29,45 @@ import {
 import { createLog, logExists, openLog } from "../../../node/storage/wal/open-log.ts";
 import { SteppedLogStore } from "../../../node/storage/wal/testing/stepped-log-store.ts";
 import type { Entry, HardState, Message } from "../../../node/wire/raft.ts";
-import { SimDisk } from "../disk.ts";
+import { type DiskCall, type DiskLosses, SimDisk } from "../disk.ts";
 import type { Scheduler } from "../scheduler.ts";
+import type { History } from "./checks/history.ts";
 import { ChecksumEngine, withFlippedBit } from "./checksum-engine.ts";
+import type { CoveragePoint } from "./coverage.ts";
+import { LogWrapper } from "./defects.ts";
 import { SnapshotRecords } from "./snapshot-records.ts";
 
-const heartbeatIntervalMs = 100;
 export const memberDir = "/data/member";
+const clusterId = 0x14f7c3a90bd2e681n;
 const wallClockStartMs = 1_900_000_000_000;
+const operatorSettings = shippedSettings("--compact-near-quota");
 
-export interface MemberSettings {
-  readonly snapshotCount: number;
-  readonly snapshotCatchupEntries: number;
+/** A `flushIntervalMs` turns deferred flushes off, as the flag does. With a `quotaBytes`, the prefix "k" is counted. */
+export interface ReplicaOverrides extends Partial<ReplicaSettings> {
+  readonly priorityOf?: (id: NodeId) => number;
+}
+
+/** The overrides, and the machine that the member runs on. */
+export interface MemberSettings extends ReplicaOverrides {
   readonly segmentBytes: number;
-  readonly flushIntervalMs: number;
-  /** With a small value, applying pauses while the disk stalls. */
-  readonly flushBytesMax: number;
-  /** The number of heartbeat intervals without a heartbeat before a member campaigns. */
-  readonly electionTicks: number;
-  readonly advancesFirstElection: boolean;
-  readonly preVote: boolean;
-  readonly hasLeaseCheckpoints: boolean;
+  /** The longest time that a write or sync of the WAL takes; `flushMsMax` is that of a flush of the store. */
   readonly logStepMsMax: number;
   readonly flushMsMax: number;
-  /** Turns on `--compact-near-quota` with this quota, and counts the prefix "k". */
-  readonly quotaBytes?: number;
-  readonly priorityOf?: (id: NodeId) => number;
+  /** How often the main thread reports that it was busy. */
+  readonly busyPercent: number;
+  /** How long a member keeps the entries after a snapshot that it has sent. A real member keeps them for 30 s. */
+  readonly logRetentionMs: number;
+  /** What a power cut may lose. */
+  readonly losses: DiskLosses;
+}
+
+export function replicaSettingsOf(overrides: ReplicaOverrides): ReplicaSettings {
+  return { ...operatorSettings, ...(overrides.flushIntervalMs && { defersFlushes: false }), ...overrides };
 }
 
 /** Hooks between the replica and its dependencies, for injecting a defect. */
 export interface MemberDefect {
-  readonly createDisk?: () => SimDisk;
+  readonly createDisk?: (observe: (call: DiskCall) => void) => SimDisk;
   readonly wrapLog?: (log: LogStore, clock: Clock) => LogStore;
   readonly wrapEngine?: (engine: Engine) => Engine;
   readonly wrapClock?: (clock: Clock) => Clock;
@@ -77,14 +85,15 @@ export interface SimMemberPorts {
   readonly scheduler: Scheduler;
   readonly random: Random;
   readonly settings: MemberSettings;
-  readonly clusterId: bigint;
+  readonly history: History;
+  readonly note: (what: CoveragePoint) => void;
   /** The bootstrap entries of a new cluster; empty for a member that joins an existing cluster. */
   readonly bootstrap: readonly Entry[];
   readonly defect: MemberDefect | undefined;
   readonly send: (message: Message, store: MemoryImage | undefined) => void;
-  readonly onLogOpened?: (member: SimMember, entries: readonly Entry[]) => void;
-  readonly onAppend: (member: SimMember, entry: Entry) => void;
-  readonly onReplica: (member: SimMember, replica: Replica) => void;
+  /** Called before the replica starts, with the commit index that its WAL holds. */
+  readonly onReplica: (member: SimMember, replica: Replica, loggedCommit: number) => void;
+  readonly onReady: (member: SimMember) => void;
   readonly onRemoved: (member: SimMember) => void;
   readonly onFatal: (member: SimMember, error: FatalError) => void;
 }
@@ -98,7 +107,7 @@ export class SimMember {
   #image: MemoryImage | undefined;
   #announced: { readonly image: MemoryImage; readonly index: number } | undefined;
   #engine: MemoryEngine | undefined;
-  #store: BackendReader | undefined;
+  #store: Engine | undefined;
   #replica: Replica | undefined;
   /** The clock's speed relative to virtual time. The clock does not jump when the rate changes. */
   #clockRate = 1;
@@ -111,8 +120,14 @@ export class SimMember {
   backlogReadMs = 0;
   /** No write or sync of the WAL or the store completes before this time. */
   diskStalledUntilMs = 0;
+  /** The same for only one of the two. */
+  readonly stalledUntilMs = { log: 0, store: 0 };
+  /** The error with which the next flush fails. */
+  flushError: FatalError | undefined;
   incarnation = 0;
-  lastIndex = 0;
+  phase: "down" | "starting" | "ready" | "stopping" = "down";
+  /** True after a fatal error. The member runs on for a moment, as a real process does. */
+  hasFailed = false;
   isRemoved = false;
   /** True if the member's disk is damaged or wiped, so that it never restarts under this ID. */
   isLost = false;
@@ -124,7 +139,11 @@ export class SimMember {
   constructor(id: NodeId, ports: SimMemberPorts) {
     this.id = id;
     this.#ports = ports;
-    this.disk = ports.defect?.createDisk?.() ?? new SimDisk();
+    const observe = ({ kind, path }: DiskCall): void => {
+      if (kind === "rename") ports.note(path.endsWith(".snap") ? "snapshots saved" : "segments begun");
+      if (kind === "unlink" && path.endsWith(".wal")) ports.note("segments released");
+    };
+    this.disk = ports.defect?.createDisk?.(observe) ?? new SimDisk(observe);
   }
 
   /** Undefined while the member is down. */
@@ -133,125 +152,136 @@ export class SimMember {
   }
 
   /** The flushed store of a running member. */
-  get store(): BackendReader {
+  get store(): Engine {
     return must(this.#store, "the member is up");
   }
 
-  get #stalledMs(): number {
-    return Math.max(0, this.diskStalledUntilMs - this.#ports.scheduler.nowMs);
+  /** The applied index that the store holds durably. */
+  get flushedIndex(): number {
+    return readDurableState(new Overlay(this.store))?.index ?? 0;
   }
 
-  /** Opens the data on the disk and starts the replica. */
+  /** Opens the data on the disk and starts the replica. Throws PowerCut or FatalError. */
   start(): void {
     assert(this.#replica === undefined, "a member that is down starts");
-    const { scheduler, random, settings, clusterId, bootstrap, defect } = this.#ports;
-    const { disk } = this;
-    const location = { disk, memberDir, segmentBytes: settings.segmentBytes };
-    const opened = logExists(location)
-      ? openLog(location)
-      : createLog(location, { nodeId: this.id, clusterId });
-    this.#finishInstall(opened.contents);
-    this.incarnation = ++incarnations;
-    const { incarnation } = this;
-    const steady = this.clockOf(incarnation);
+    const { scheduler, random, settings, bootstrap, defect, note } = this.#ports;
+    const { contents: logged, log } = this.#openLog();
+    const contents = defect?.alterRecovered?.(logged) ?? logged;
+    const steady = this.clockOf(this.incarnation);
     const clock = defect?.wrapClock?.(steady) ?? steady;
-    const memory = new MemoryEngine({
-      ...(this.#image === undefined ? {} : { image: this.#image }),
-      complete: (finish) => {
-        scheduler.at(this.#stalledMs + random.below(settings.flushMsMax), {
-          incarnation,
-          kind: "flush",
-          run: finish,
-        });
-      },
-    });
-    this.#engine = memory;
-    const engine = this.#sealed(memory);
-    this.#store = engine;
-    const stepped = new SteppedLogStore({
-      disk,
-      memberDir,
-      segmentBytes: settings.segmentBytes,
-      position: opened.position,
-      schedule: (step, run) => {
-        const delayMs = this.#stalledMs + random.below(settings.logStepMsMax);
-        scheduler.at(delayMs, { incarnation, kind: `log ${step}`, run });
-      },
-      onFatal: (error) => this.#ports.onFatal(this, error),
-    });
-    const contents = defect?.alterRecovered?.(opened.contents) ?? opened.contents;
-    const { snapshot, entries, hardState } = contents;
-    this.lastIndex = snapshot.index + entries.length;
-    this.#ports.onLogOpened?.(this, entries);
-    const isNew = hardState.term === 0 && this.lastIndex === 0;
-    const log = new ObservedLog(stepped, (entry) => {
-      this.lastIndex = entry.index;
-      this.#ports.onAppend(this, entry);
-    });
+    const engine = this.#openStore();
     const replica = localReplica({
+      ...replicaSettingsOf(settings),
       contents,
-      bootstrap: isNew ? bootstrap : [],
+      bootstrap: isBootstrapped(contents) ? [] : bootstrap,
       name: `m${this.id}`,
       clientUrls: [`http://m${this.id}:2379`],
       log: defect?.wrapLog?.(log, clock) ?? log,
       engine: defect?.wrapEngine?.(engine) ?? engine,
-      network: {
-        send: (messages) => this.#send(messages),
-        addPeer() {},
-        updatePeer() {},
-        removePeer() {},
-        activeSinceMs: () => 0,
-      },
+      network: { ...noNetwork, send: (messages) => this.#send(messages), activeSinceMs: () => 0 },
       onRemoved: () => this.#ports.onRemoved(this),
-      learnersMax: 2,
       clock,
       wallMs: () => wallClockStartMs + scheduler.nowMs,
       random: new SeededRandom(random.bits32()),
-      logger: silentLogger,
-      heartbeatIntervalMs,
-      electionTicks: settings.electionTicks,
-      advancesFirstElection: settings.advancesFirstElection,
-      preVote: settings.preVote,
-      snapshotCount: settings.snapshotCount,
-      snapshotCatchupEntries: settings.snapshotCatchupEntries,
-      flushIntervalMs: settings.flushIntervalMs,
-      flushBytesMax: settings.flushBytesMax,
-      postponing: { changesMin: 2, roundBytes: 2_000 },
-      passRecordsMax: 25,
-      requestBytesMax: 1_572_864,
-      compactionBatchRecords: 10,
-      compactionPauseMs: 10,
-      progressNotifyIntervalMs: 5_000,
-      hasLeaseCheckpoints: settings.hasLeaseCheckpoints,
-      autoCompaction: undefined,
-      quotaBytes: settings.quotaBytes ?? Infinity,
-      defersFlushes: false,
-      compactsNearQuota: true,
+      wasBusy: () => random.below(100) < settings.busyPercent,
       leaderPriority: () => settings.priorityOf?.(this.id) ?? 0,
-      slowApplyMs: 100,
-      metrics: silentMetrics,
     });
     if (settings.quotaBytes !== undefined)
       replica.store.prefixes.configure([{ prefix: utf8("k"), suffix: undefined, bytesMax: 1, keysMax: 1 }]);
+    if (replica.appliedIndex < logged.hardState.commit) note("starts with a WAL to replay");
+    if (replica.store.isInterrupted) note("entries cut short by a crash");
     this.#replica = replica;
+    this.phase = "starting";
     defect?.patch?.(replica);
-    this.#ports.onReplica(this, replica);
-    replica.start(() => {});
+    this.#ports.onReplica(this, replica, logged.hardState.commit);
+    replica.start(() => {
+      if (this.phase === "starting") this.phase = "ready";
+      this.#ports.onReady(this);
+    });
+  }
+
+  /** Opens or creates the WAL, and begins a new incarnation. */
+  #openLog(): { readonly contents: LogContents; readonly log: LogStore } {
+    const { settings, history, note, onFatal } = this.#ports;
+    const location = { disk: this.disk, memberDir, segmentBytes: settings.segmentBytes };
+    const { contents, position, repaired } = logExists(location)
+      ? openLog(location)
+      : createLog(location, { nodeId: this.id, clusterId });
+    if (repaired !== undefined) note("torn tails repaired");
+    history.opened(this.id, contents.snapshot.index, contents.entries);
+    if (contents.snapshot.index === this.#announced?.index) this.#image = this.#announced.image;
+    this.#announced = undefined;
+    this.incarnation = ++incarnations;
+    const stepped = new SteppedLogStore({
+      ...location,
+      position,
+      schedule: (step, run) => this.#afterDisk("log", step, settings.logStepMsMax, run),
+      onFatal: (error) => onFatal(this, error),
+    });
+    return { contents, log: new ObservedLog(stepped, this, history) };
+  }
+
+  #openStore(): Engine {
+    const { settings, defect, onFatal } = this.#ports;
+    this.#engine = new MemoryEngine({
+      ...(this.#image && { image: this.#image }),
+      complete: (finish) =>
+        this.#afterDisk("store", "flush", settings.flushMsMax, () =>
+          this.flushError === undefined ? finish() : onFatal(this, this.flushError),
+        ),
+    });
+    this.#store = new ChecksumEngine(this.#engine, {
+      onDamaged: (error) => onFatal(this, error),
+      skipsChecksums: defect?.skipsChecksums ?? false,
+    });
+    return this.#store;
+  }
+
+  #afterDisk(part: "log" | "store", step: string, msMax: number, run: () => void): void {
+    const { scheduler, random } = this.#ports;
+    const stalledMs = Math.max(
+      0,
+      Math.max(this.diskStalledUntilMs, this.stalledUntilMs[part]) - scheduler.nowMs,
+    );
+    scheduler.at(stalledMs + random.below(msMax), {
+      incarnation: this.incarnation,
+      kind: `${part} ${step}`,
+      run,
+    });
   }
 
   /** Kills the process. A power cut may also lose its unsynced writes. */
   crash(isPowerCut: boolean): void {
-    const { scheduler, random } = this.#ports;
+    const { scheduler, random, settings, note } = this.#ports;
     scheduler.endIncarnation(this.incarnation);
     if (this.#engine !== undefined) {
-      this.#image = random.below(2) === 0 ? this.#engine.image() : this.#engine.imageWithFlushUnderWay();
+      const losesFlush = this.#engine.isFlushing && random.below(2) === 0;
+      if (losesFlush) note("flushes lost");
+      this.#image = losesFlush ? this.#engine.image() : this.#engine.imageWithFlushUnderWay();
     }
     this.#engine = undefined;
     this.#replica = undefined;
+    this.phase = "down";
+    this.hasFailed = false;
+    this.recover();
+    if (!isPowerCut) {
+      this.disk.kill();
+      return;
+    }
+    const { writes, torn, names } = this.disk.crash(random, settings.losses);
+    if (writes > 0) note("writes lost");
+    if (torn > 0) note("writes torn");
+    if (names > 0) note("directory entries lost");
+  }
+
+  /** Ends a pause and stalls, and disarms the failures that have not happened yet. */
+  recover(): void {
     this.pausedUntilUs = 0;
     this.diskStalledUntilMs = 0;
-    if (isPowerCut) this.disk.crash(random);
-    else this.disk.crash(random, { writes: false, torn: false, names: false });
+    Object.assign(this.stalledUntilMs, { log: 0, store: 0 });
+    this.flushError = undefined;
+    this.disk.failAfter(Infinity, "EIO");
+    this.disk.cutPowerAfter(Infinity);
   }
 
   /** Flips one bit in the store of a stopped member. Returns false if the store is still empty. */
@@ -307,19 +337,6 @@ export class SimMember {
     }
   }
 
-  #sealed(memory: MemoryEngine): ChecksumEngine {
-    return new ChecksumEngine(memory, {
-      onDamaged: (error) => this.#ports.onFatal(this, error),
-      skipsChecksums: this.#ports.defect?.skipsChecksums ?? false,
-    });
-  }
-
-  #finishInstall({ snapshot }: LogContents): void {
-    const announced = this.#announced;
-    this.#announced = undefined;
-    if (snapshot.index === announced?.index) this.#image = announced.image;
-  }
-
   #send(messages: readonly Message[]): void {
     for (const message of messages) {
       const sent = this.#ports.defect?.outgoing?.(message) ?? message;
@@ -331,54 +348,37 @@ export class SimMember {
   /** Sends the current store and its applied index as the snapshot, as a real member does. */
   #sendStore(message: Message): void {
     const { scheduler } = this.#ports;
+    const replica = must(this.#replica, "the member is up");
     // Defer the work, because the replica sends MsgSnap in the middle of its own processing.
     scheduler.at(1, {
       incarnation: this.incarnation,
       kind: "snapshot",
-      run: () => {
-        const replica = this.#replica;
-        if (replica === undefined) return;
-        const source = replica.openSnapshot();
-        replica.flush(() => {
-          if (replica.isInstalling) {
+      run: () =>
+        replica.betweenEntries(() => {
+          const unpin = replica.pinLog(replica.appliedIndex);
+          this.clockOf(this.incarnation).after(this.#ports.settings.logRetentionMs, unpin);
+          const source = replica.openSnapshot();
+          replica.flush(() => {
+            if (replica.isInstalling) {
+              source.close();
+              replica.peers.reportSnapshot(message.to, false);
+              return;
+            }
+            const { index, term, confState, members, clusterVersion } = source.state;
+            const data = utf8(encodeV2Document(members, clusterVersion));
+            const store = storeOf(source, new SnapshotRecords(this.store, source));
             source.close();
-            replica.peers.reportSnapshot(message.to, false);
-            return;
-          }
-          const { index, term, confState, members, clusterVersion } = source.state;
-          const data = utf8(encodeV2Document(members, clusterVersion));
-          const store = storeOf(source, new SnapshotRecords(this.store, source));
-          source.close();
-          this.#ports.send({ ...message, snapshot: { data, metadata: { index, term, confState } } }, store);
-        });
-      },
+            this.#ports.send({ ...message, snapshot: { data, metadata: { index, term, confState } } }, store);
+          });
+        }),
     });
   }
 
   clockOf(incarnation: number): Clock {
     const { scheduler, random } = this.#ports;
-    return {
-      nowMs: () => this.nowMs(),
-      after: (delayMs, fn): Timer => {
-        let isCancelled = false;
-        const run = (): void => {
-          if (!isCancelled) fn();
-        };
-        scheduler.at(delayMs / this.#clockRate + random.below(1000) / 1000, {
-          incarnation,
-          kind: "timer",
-          run,
-        });
-        return {
-          cancel: () => {
-            isCancelled = true;
-          },
-        };
-      },
-      defer: (fn) => {
-        scheduler.at(0, { incarnation, kind: "defer", run: fn });
-      },
-    };
+    const lateMs = (delayMs: number): number =>
+      delayMs / this.#clockRate - delayMs + random.below(1000) / 1000;
+    return { ...scheduler.clock(incarnation, lateMs), nowMs: () => this.nowMs() };
   }
 }
 
@@ -397,29 +397,53 @@ function storeOf(source: SnapshotSource, keys: SnapshotRecords): MemoryImage {
   return engine.image();
 }
 
-class ObservedLog implements LogStore {
-  readonly #inner: LogStore;
-  readonly #onAppend: (entry: Entry) => void;
+/** Wraps the WAL below any mutant, and so observes the real appends and their real completions. */
+class ObservedLog extends LogWrapper {
+  readonly #member: SimMember;
+  readonly #history: History;
+  #unsynced: Entry[] = [];
+  #isClosed = false;
 
-  constructor(inner: LogStore, onAppend: (entry: Entry) => void) {
-    this.#inner = inner;
-    this.#onAppend = onAppend;
+  constructor(inner: LogStore, member: SimMember, history: History) {
+    super(inner);
+    this.#member = member;
+    this.#history = history;
   }
 
-  append(append: LogAppend, done?: () => void): void {
-    for (const entry of append.entries) this.#onAppend(entry);
-    this.#inner.append(append, done);
+  override append(append: LogAppend, done?: () => void): void {
+    this.#assertOpen();
+    const { id, replica } = this.#member;
+    for (const entry of append.entries) {
+      const isOwn = replica?.isLeader === true && replica.term === entry.term;
+      this.#history.appended(id, entry, isOwn ? replica.appliedIndex : undefined);
+      this.#unsynced.push(entry);
+    }
+    const entries = done === undefined ? [] : this.#unsynced.splice(0);
+    const onSynced = (): void => {
+      for (const entry of entries) this.#history.synced(id, entry);
+      done?.();
+    };
+    super.append(append, done && onSynced);
   }
 
-  saveSnapshot(snapshot: LogSnapshot, releaseIndex: number, done: () => void): void {
-    this.#inner.saveSnapshot(snapshot, releaseIndex, done);
+  override saveSnapshot(snapshot: LogSnapshot, releaseIndex: number, done: () => void): void {
+    this.#assertOpen();
+    super.saveSnapshot(snapshot, releaseIndex, done);
   }
 
-  installSnapshot(snapshot: LogSnapshot, hardState: HardState, done: () => void): void {
-    this.#inner.installSnapshot(snapshot, hardState, done);
+  override installSnapshot(snapshot: LogSnapshot, hardState: HardState, done: () => void): void {
+    this.#assertOpen();
+    this.#history.installed(this.#member.id, snapshot.index);
+    super.installSnapshot(snapshot, hardState, done);
   }
 
-  close(done: () => void): void {
-    this.#inner.close(done);
+  override close(done: () => void): void {
+    this.#assertOpen();
+    this.#isClosed = true;
+    super.close(done);
+  }
+
+  #assertOpen(): void {
+    assert(!this.#isClosed, "the WAL was used after it was closed");
   }
 }

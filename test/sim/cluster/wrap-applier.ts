@@ -10,7 +10,7 @@ export interface ApplierWrap {
   /** Returns the request to apply instead of the original. */
   readonly request?: (request: Request) => Request;
   /** Called once the entry at `index` is completely applied, however many batches that took. */
-  readonly applied?: (request: Request, outcome: Outcome, index: number) => void;
+  readonly applied?: (outcome: Outcome, index: number) => void;
 }
 
 export function wrapApplier(
@@ -21,7 +21,7 @@ export function wrapApplier(
   applier.begin = (request, index, isAwaited) => {
     const begun = begin(replaced(request), index, isAwaited);
     const report = (outcome: Outcome): Outcome => {
-      applied?.(request, outcome, index);
+      applied?.(outcome, index);
       return outcome;
     };
     return "ok" in begun ? report(begun) : reporting(begun, report);

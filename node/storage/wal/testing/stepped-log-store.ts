@@ -108,7 +108,8 @@ export class SteppedLogStore implements LogStore {
     switch (command.kind) {
       case "close":
         this.#wal.close();
-        break;
+        command.done();
+        return;
       case "snapshot":
         saveSnapshot(this.#wal, this.#options, command.snapshot, command.releaseIndex);
         break;

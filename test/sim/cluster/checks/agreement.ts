@@ -4,31 +4,26 @@ import type { Replica } from "../../../../node/core/replica/replica.ts";
 import { prefixEnd } from "../../../../node/lib/bytes.ts";
 import { hexId, type NodeId } from "../../../../node/lib/ids.ts";
 import { codecs } from "../../../../node/wire/codecs.ts";
-import { type RuleCounter, RuleViolation } from "../rules.ts";
+import { type Guarantees, GuaranteeViolation } from "./guarantees.ts";
 
 export class Agreement {
-  readonly #rules: RuleCounter;
+  readonly #guarantees: Guarantees;
 
-  constructor(rules: RuleCounter) {
-    this.#rules = rules;
+  constructor(guarantees: Guarantees) {
+    this.#guarantees = guarantees;
   }
 
   /** Members with the same applied index must have the same data. */
   equalHashes(replicas: readonly Replica[]): void {
     const byIndex = new Map<number, { readonly id: NodeId; readonly digest: string }>();
     for (const replica of replicas) {
-      if (replica.isInstalling) continue;
+      if (replica.isInstalling || replica.store.isInterrupted || isInsideEntry(replica)) continue;
       const digest = digestOf(replica);
       const known = byIndex.get(replica.appliedIndex);
       if (known === undefined) byIndex.set(replica.appliedIndex, { id: replica.nodeId, digest });
       else {
-        this.#rules.record("equalHashes");
-        if (known.digest !== digest) {
-          throw new RuleViolation(
-            "equalHashes",
-            `at index ${replica.appliedIndex} ${hexId(replica.nodeId)} holds ${digest}, ${hexId(known.id)} ${known.digest}`,
-          );
-        }
+        const what = () => `${hexId(replica.nodeId)} and ${hexId(known.id)} at index ${replica.appliedIndex}`;
+        this.#guarantees.equal("equalHashes", digest, known.digest, what);
       }
     }
   }
@@ -42,12 +37,7 @@ export class Agreement {
       const stored = found.ok
         ? `${found.kvs.length}/${found.kvs.reduce((sum, kv) => sum + kv.length, 0)}`
         : "";
-      this.#rules.record("prefixCounts");
-      if (stored !== `${keys}/${bytes}`)
-        throw new RuleViolation(
-          "prefixCounts",
-          `${hexId(nodeId)} counts ${keys}/${bytes}, and stores ${stored}`,
-        );
+      this.#guarantees.equal("prefixCounts", `${keys}/${bytes}`, stored, () => `the use on ${hexId(nodeId)}`);
     }
   }
 
@@ -55,7 +45,6 @@ export class Agreement {
   membershipAgreement(replica: Replica): void {
     // Raft has already adopted the snapshot's configuration, but the store with its members is not installed yet.
     if (replica.isInstalling) return;
-    this.#rules.record("membershipAgreement");
     const { config } = replica.raftStatus;
     const members = replica.members.list();
     const stored = [
@@ -63,19 +52,25 @@ export class Agreement {
       members.filter(({ isLearner }) => isLearner).map(({ id }) => hexId(id)),
     ].map((ids) => ids.sort().join());
     const raft = [config.voters.map(hexId), config.learners.map(hexId)].map((ids) => ids.sort().join());
-    if (stored.join(";") === raft.join(";")) return;
-    throw new RuleViolation(
-      "membershipAgreement",
-      `${hexId(replica.nodeId)} stores ${stored.join(";")}, its Raft has ${raft.join(";")}`,
-    );
+    const what = () => `the stored voters and learners of ${hexId(replica.nodeId)}`;
+    this.#guarantees.equal("membershipAgreement", stored.join(";"), raft.join(";"), what);
   }
+}
+
+/** Says whether an entry is partly applied, and continues in a later event loop iteration. */
+export function isInsideEntry(replica: Replica): boolean {
+  let isWhole = false;
+  replica.betweenEntries(() => {
+    isWhole = true;
+  });
+  return !isWhole;
 }
 
 const everything = { recordsMax: Number.POSITIVE_INFINITY, bytesMax: Number.POSITIVE_INFINITY };
 
 function digestOf(replica: Replica): string {
   const started = replica.store.startHashKv(0);
-  if (!started.ok) throw new RuleViolation("equalHashes", `HashKV fails with ${started.reason}`);
+  if (!started.ok) throw new GuaranteeViolation("equalHashes", `HashKV fails with ${started.reason}`);
   let hash: number;
   if ("known" in started) ({ hash } = started.known);
   else {

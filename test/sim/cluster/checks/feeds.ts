@@ -1,29 +1,25 @@
 // Reads the entries of every member as an archiver does: one feed keeps up, and another starts far back, where it needs
 // the WAL. Each feed must deliver exactly the committed entries, in order and without gaps.
 
-import { readEntry } from "../../../../node/core/apply/entry.ts";
 import { EntryFeed } from "../../../../node/core/replica/entry-feed.ts";
 import type { Replica } from "../../../../node/core/replica/replica.ts";
+import { equalBytes } from "../../../../node/lib/bytes.ts";
 import { hexId } from "../../../../node/lib/ids.ts";
 import { readCommitted } from "../../../../node/storage/wal/committed.ts";
 import type { Entry } from "../../../../node/wire/raft.ts";
-import { RuleViolation } from "../rules.ts";
+import type { SimCluster } from "../cluster.ts";
 import { memberDir, type SimMember } from "../sim-member.ts";
-import type { History } from "./history.ts";
 
 /** The late feed is slow, so that compactions, snapshots and crashes happen while it reads. */
 const lateStepsMax = 3;
 
 export class Feeds {
-  readonly #history: History;
-  readonly #note: (what: string) => void;
+  readonly #cluster: SimCluster;
   readonly #feeds = new WeakMap<Replica, { current: EntryFeed | undefined; late: EntryFeed | undefined }>();
-  readonly #terms = new Map<number, number>();
   #lateCount = 0;
 
-  constructor(history: History, note: (what: string) => void) {
-    this.#history = history;
-    this.#note = note;
+  constructor(cluster: SimCluster) {
+    this.#cluster = cluster;
   }
 
   read(member: SimMember): void {
@@ -50,7 +46,8 @@ export class Feeds {
       const start = feed.nextIndex;
       const step = feed.step();
       if (step.kind !== "entries") return step.kind;
-      if (step.entries.length > 0 && start < replica.appliedLog.firstIndex) this.#note("feeds from the WAL");
+      if (step.entries.length > 0 && start < replica.appliedLog.firstIndex)
+        this.#cluster.note("feeds from the WAL");
       for (const [offset, entry] of step.entries.entries()) this.#check(replica, entry, start + offset);
     }
     return "entries";
@@ -58,18 +55,13 @@ export class Feeds {
 
   #check({ nodeId, appliedIndex }: Replica, entry: Entry, wantedIndex: number): void {
     const { index, term, type, data } = entry;
-    const broken = (what: string) =>
-      new RuleViolation("entryFeed", `${hexId(nodeId)} feeds entry ${index} ${what}`);
-    this.#history.rules.record("entryFeed");
-    if (index !== wantedIndex) throw broken(`instead of ${wantedIndex}`);
-    if (index > appliedIndex) throw broken(`but has applied only ${appliedIndex}`);
-    const known = this.#terms.get(index) ?? term;
-    if (known !== term) throw broken(`with term ${term}, others with ${known}`);
-    this.#terms.set(index, term);
-    this.#history.logMatching(nodeId, entry);
-    const request = type === "EntryNormal" && data.length > 0 ? readEntry(entry) : undefined;
-    const id = request && `${request.idHigh} ${request.idLow}`;
-    const applied = this.#history.requestAt(index);
-    if (id !== applied) throw broken(`with the request ${id}, but ${applied} was applied`);
+    const committed = this.#cluster.history.committed.get(wantedIndex);
+    const isSame = index === wantedIndex && term === committed?.term && type === committed.type;
+    this.#cluster.guarantees.check(
+      "entryFeed",
+      index <= appliedIndex && isSame && equalBytes(data, committed.data),
+      () =>
+        `${hexId(nodeId)} has applied ${appliedIndex}, and feeds ${index}/${term} as entry ${wantedIndex}`,
+    );
   }
 }

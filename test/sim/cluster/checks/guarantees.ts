@@ -2,28 +2,39 @@
 // proves nothing.
 
 export const guaranteeNames = [
-  "acknowledgedWritesSurvive",
-  "appliedEntriesSurvive",
-  "eachEntryIsOneRequest",
-  "eachRevisionIsOneWrite",
-  "revisionsNeverGoBack",
-  "responsesMatchTheLog",
-  "readsAreLinearizable",
-  "serializableReadsAreConsistent",
+  "electionSafety",
+  "oneVotePerTerm",
+  "logMatching",
+  "leaderCompleteness",
+  "stateMachineSafety",
+  "oneChangeAtATime",
+  "membershipAgreement",
   "appliedIsCommitted",
   "committedIsDurable",
+  "committedEntriesSurvive",
   "storeIsNotAheadOfTheLog",
   "storeEqualsAReplay",
   "hashEqualsAReplay",
+  "equalHashes",
+  "prefixCounts",
+  "snapshots",
+  "entryFeed",
+  "eachEntryIsOneRequest",
+  "eachRevisionIsOneWrite",
+  "responsesMatchTheLog",
+  "writesAreLinearizable",
+  "readsAreLinearizable",
+  "serializableReadsAreConsistent",
   "bootSucceeds",
+  "readyMeansCaughtUp",
   "diskFailureIsFatal",
-  "nothingIsAcknowledgedAfterAFailure",
   "stopLosesNothing",
+  "progressAfterFaults",
   "leasesAreNotRevokedEarly",
+  "renewedLeases",
   "leasesAreRevokedEventually",
   "leasesDeleteOnlyAttachedKeys",
   "leaseResponsesAreCorrect",
-  "progressAfterFaults",
   "watchFilter",
   "watchOrdered",
   "watchUnique",
@@ -54,7 +65,7 @@ export class GuaranteeViolation extends Error {
 }
 
 export class Guarantees {
-  readonly checked = new Map<GuaranteeName, number>(guaranteeNames.map((name) => [name, 0]));
+  readonly checked = new Map<GuaranteeName, number>();
 
   /** Counts one check, and throws GuaranteeViolation if it fails. */
   check(guarantee: GuaranteeName, isSatisfied: boolean, message: () => string): void {

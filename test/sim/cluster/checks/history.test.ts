@@ -1,80 +1,71 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { utf8 } from "../../../../node/lib/bytes.ts";
-import { nodeId, noLease } from "../../../../node/lib/ids.ts";
-import { encodeKeyValue } from "../../../../node/wire/hot-kv.ts";
+import { type NodeId, nodeId } from "../../../../node/lib/ids.ts";
 import type { Entry } from "../../../../node/wire/raft.ts";
-import { RuleCounter } from "../rules.ts";
+import { Guarantees } from "./guarantees.ts";
 import { History } from "./history.ts";
 
-const [one, two, three] = [nodeId(1n), nodeId(2n), nodeId(3n)];
+const voters = [1n, 2n, 3n].map(nodeId);
+const [one, two, three] = voters as [NodeId, NodeId, NodeId];
 
-function historyOf(): {
-  readonly history: History;
-  /** Elects a leader, whose log ends at `lastIndex`. */
-  readonly lead: (id: typeof one, term: number, lastIndex: number) => void;
-  /** Acknowledges the write of the entry at `index`. */
-  readonly acknowledge: (index: number) => void;
-} {
-  const history = new History(new RuleCounter());
-  const lead = (id: typeof one, term: number, lastIndex: number): void => {
-    assert.ok(history.electionSafety(id, term));
-    history.leaderCompleteness(id, term, lastIndex);
-  };
-  const acknowledge = (index: number): void => {
-    const key = utf8("k");
-    const revision = history.newest + 1;
-    const numbers = { createRevision: revision, modRevision: revision, version: 1, lease: noLease };
-    const kv = encodeKeyValue({ key, value: utf8("v"), ...numbers });
-    history.revision(one, { revision, events: [{ type: "put", key, modRevision: revision, kv }] });
-    history.acknowledgedWrite({ key: "k", value: "v", revision, floor: 0, index });
-  };
-  return { history, lead, acknowledge };
+/** All members start with a snapshot at index 4. */
+function historyOf(): History {
+  const history = new History(new Guarantees());
+  for (const id of voters) history.opened(id, 4, []);
+  return history;
 }
 
-test("a leader's log must contain all writes acknowledged before its term", () => {
-  const { lead, acknowledge } = historyOf();
-  lead(one, 2, 5);
-  acknowledge(8);
-  assert.throws(() => lead(two, 3, 7), /leaderCompleteness/);
-});
-
-test("a leader whose election completes after a later term has begun needs only the writes acknowledged before its own term", () => {
-  const { lead, acknowledge } = historyOf();
-  lead(one, 2, 5);
-  acknowledge(8);
-  lead(two, 5, 8);
-  acknowledge(20);
-  lead(three, 4, 8);
-  assert.throws(() => lead(three, 3, 7), /leaderCompleteness/);
-});
-
-function entry(index: number, type: Entry["type"]): Entry {
-  return { index, term: 1, type, data: utf8("x") };
+function entry(index: number, term: number, type: Entry["type"] = "EntryNormal"): Entry {
+  return { index, term, type, data: utf8("x") };
 }
+
+function commit(history: History, committed: Entry, holders: readonly NodeId[]): void {
+  for (const id of holders) {
+    history.appended(id, committed);
+    history.synced(id, committed);
+  }
+  history.commit(one, committed.index, [voters]);
+}
+
+test("an entry is committed only when a quorum has synced it", () => {
+  const history = historyOf();
+  history.appended(two, entry(5, 2));
+  assert.throws(() => commit(history, entry(5, 2), [one]), /committedIsDurable/);
+  commit(history, entry(5, 2), [one, two]);
+});
+
+test("a crash may lose a synced entry only if it is not committed", () => {
+  const history = historyOf();
+  commit(history, entry(5, 2), [one, two]);
+  history.appended(one, entry(6, 2));
+  history.synced(one, entry(6, 2));
+  history.opened(one, 4, [entry(5, 2)]);
+  assert.throws(() => history.opened(two, 4, []), /committedEntriesSurvive/);
+});
+
+test("a leader's log must contain all entries committed before its term, but not those of later terms", () => {
+  const history = historyOf();
+  history.leads(one, 2);
+  commit(history, entry(5, 2), [one, two]);
+  assert.throws(() => history.leads(three, 3), /leaderCompleteness/);
+  history.leads(one, 5);
+  commit(history, entry(6, 5), [one, three]);
+  history.leads(two, 4);
+});
 
 test("a leader must not append a membership change while its log has one that is not applied", () => {
-  const { history } = historyOf();
-  history.logOpened(one, []);
-  history.oneChangeAtATime(one, entry(5, "EntryConfChange"), undefined);
-  history.oneChangeAtATime(one, entry(6, "EntryNormal"), 4);
-  assert.throws(() => history.oneChangeAtATime(one, entry(7, "EntryConfChange"), 4), /oneChangeAtATime/);
+  const history = historyOf();
+  history.appended(one, entry(5, 2, "EntryConfChange"));
+  history.appended(one, entry(6, 3), 4);
+  assert.throws(() => history.appended(one, entry(7, 3, "EntryConfChange"), 4), /oneChangeAtATime/);
 });
 
-test("a membership change that was overwritten by another entry is not pending", () => {
-  const { history } = historyOf();
-  history.logOpened(one, [entry(5, "EntryConfChange")]);
-  history.oneChangeAtATime(one, entry(5, "EntryNormal"), undefined);
-  history.oneChangeAtATime(one, entry(6, "EntryConfChange"), 4);
-});
-
-test("after a crash, the pending membership changes are those in the recovered log", () => {
-  const { history } = historyOf();
-  history.logOpened(one, []);
-  history.oneChangeAtATime(one, entry(5, "EntryConfChange"), undefined);
-  history.logOpened(one, [entry(5, "EntryNormal")]);
-  history.oneChangeAtATime(one, entry(6, "EntryConfChange"), 4);
-  history.oneChangeAtATime(one, entry(6, "EntryNormal"), undefined);
-  history.logOpened(one, [entry(5, "EntryNormal"), entry(6, "EntryConfChange")]);
-  assert.throws(() => history.oneChangeAtATime(one, entry(7, "EntryConfChange"), 4), /oneChangeAtATime/);
+test("a membership change that was overwritten is not pending, unless a crash has restored it", () => {
+  const history = historyOf();
+  history.appended(one, entry(5, 2, "EntryConfChange"));
+  history.appended(one, entry(5, 3));
+  history.appended(one, entry(6, 3, "EntryConfChange"), 4);
+  history.opened(one, 4, [entry(5, 2, "EntryConfChange")]);
+  assert.throws(() => history.appended(one, entry(6, 4, "EntryConfChange"), 4), /oneChangeAtATime/);
 });

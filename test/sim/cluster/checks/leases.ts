@@ -2,45 +2,43 @@
 // acknowledged keepalive.
 
 import type { Guarantees } from "./guarantees.ts";
+import type { Lease } from "./model.ts";
 
-interface LeaseGrant {
-  readonly ttlSeconds: number;
-  sinceMs: number;
-}
-
-/** Allows for timer jitter and truncated fractions. */
+/** Allows for truncated fractions. */
 const toleranceMs = 1;
 
 export class LeaseLedger {
   readonly #guarantees: Guarantees;
-  readonly #grants = new Map<bigint, LeaseGrant>();
-  constructor(guarantees: Guarantees) {
+  /** The speed of the fastest clock that a member has had, relative to virtual time. */
+  readonly #clockRateMax: () => number;
+  readonly #sinceMs = new Map<Lease, number>();
+  /** The leases that a leader has found to be expired. */
+  readonly #expired = new Set<Lease>();
+
+  constructor(guarantees: Guarantees, clockRateMax: () => number) {
     this.#guarantees = guarantees;
+    this.#clockRateMax = clockRateMax;
   }
 
-  granted(id: bigint, ttlSeconds: number, nowMs: number): void {
-    this.#grants.set(id, { ttlSeconds, sinceMs: nowMs });
+  /** Records a grant, or an acknowledged keepalive, that took effect at `atMs`. */
+  renewed(lease: Lease, atMs: number): void {
+    this.#sinceMs.set(lease, Math.max(this.#sinceMs.get(lease) ?? 0, atMs));
   }
 
-  /** Records an acknowledged keepalive that renewed the lease at `renewedMs`. */
-  renewed(id: bigint, renewedMs: number): void {
-    const grant = this.#grants.get(id);
-    if (grant !== undefined) grant.sinceMs = Math.max(grant.sinceMs, renewedMs);
+  /** A leader proposes to revoke an expired lease. A deposed leader may be wrong, but then its proposal must be lost. */
+  expiring(lease: Lease, nowMs: number, isDeposed: boolean): void {
+    this.#expired.add(lease);
+    if (!isDeposed) this.revoked(lease, nowMs);
   }
 
-  revoked(id: bigint): void {
-    this.#grants.delete(id);
-  }
-
-  /** Called when the member proposes to revoke an expired lease. */
-  expiring(id: bigint, nowMs: number): void {
-    const grant = this.#grants.get(id);
-    if (grant === undefined) return;
-    const livedMs = nowMs - grant.sinceMs;
+  /** A revocation that no client has sent takes effect. It may be meant for an earlier lease with this ID, as in etcd. */
+  revoked(lease: Lease, nowMs: number): void {
+    if (!this.#expired.has(lease)) return;
+    const livedMs = nowMs - (this.#sinceMs.get(lease) ?? 0);
     this.#guarantees.check(
       "leasesAreNotRevokedEarly",
-      livedMs + toleranceMs >= grant.ttlSeconds * 1000,
-      () => `lease ${id} of ${grant.ttlSeconds} s is revoked after ${livedMs} ms`,
+      livedMs * this.#clockRateMax() + toleranceMs >= lease.ttlSeconds * 1000,
+      () => `a lease of ${lease.ttlSeconds} s is revoked after ${livedMs} ms`,
     );
   }
 }

@@ -33,7 +33,17 @@ export interface Version {
   readonly lease: bigint;
 }
 
-const ttlSecondsMin = 2;
+export interface Lease {
+  readonly ttlSeconds: number;
+}
+
+/** The part of the model that only grows, and that all of its views share. */
+interface Past {
+  readonly keys: Map<string, Version[]>;
+  readonly changes: Map<number, readonly Version[]>;
+  readonly compactions: Set<number>;
+}
+
 const ttlSecondsMax = 9_000_000_000;
 
 class Rejected extends Error {}
@@ -41,22 +51,48 @@ class Rejected extends Error {}
 export class Model {
   revision = 1;
   compactRevision = -1;
-  /** The TTL in seconds, by lease ID. */
-  readonly leases = new Map<bigint, number>();
-  /** The changes of each revision, in order. Compaction does not remove any. */
-  readonly changes = new Map<number, readonly Version[]>();
-  /** The revisions of all compactions. */
-  readonly compactions = new Set<number>();
-  /** The members that have raised the NOSPACE alarm. */
-  readonly #full = new Set<bigint>();
-  readonly #keys = new Map<string, Version[]>();
+  /** Each grant has its own object. The map is replaced on every change, because views share it. */
+  leases: ReadonlyMap<bigint, Lease> = new Map();
+  /** The members that have raised each type of alarm. */
+  readonly #alarms = new Map<number, Set<bigint>>();
+  readonly #ttlSecondsMin: number;
+  readonly #past: Past;
   #open: Version[] = [];
+
+  constructor(
+    ttlSecondsMin: number,
+    past: Past = { keys: new Map(), changes: new Map(), compactions: new Set() },
+  ) {
+    this.#ttlSecondsMin = ttlSecondsMin;
+    this.#past = past;
+  }
+
+  /** Returns a model for reads that stays at the current state, as a member that lags does. */
+  view(): Model {
+    const { revision, compactRevision, leases } = this;
+    return Object.assign(new Model(this.#ttlSecondsMin, this.#past), { revision, compactRevision, leases });
+  }
+
+  /** The changes of each revision, in order. Compaction does not remove any. */
+  get changes(): ReadonlyMap<number, readonly Version[]> {
+    return this.#past.changes;
+  }
+
+  /** The revisions of all compactions. */
+  get compactions(): ReadonlySet<number> {
+    return this.#past.compactions;
+  }
+
+  /** The revision at which a transaction reads, which includes its own changes. */
+  get #readRevision(): number {
+    return this.#open.length > 0 ? this.revision + 1 : this.revision;
+  }
 
   /** Applies a request and returns its expected response as text. */
   apply(request: InternalRaftRequest): string {
     try {
       const text = this.#run(request);
-      if (this.#open.length > 0) this.changes.set(++this.revision, this.#open);
+      if (this.#open.length > 0) this.#past.changes.set(++this.revision, this.#open);
       return okText(this.revision, text);
     } catch (error) {
       if (!(error instanceof Rejected)) throw error;
@@ -85,7 +121,7 @@ export class Model {
 
   /** Returns the key as of a revision; undefined if it did not exist then. */
   at(key: string, revision: number): Version | undefined {
-    const versions = this.#keys.get(key) ?? [];
+    const versions = this.#past.keys.get(key) ?? [];
     for (let i = versions.length - 1; i >= 0; i--) {
       const version = versions[i] as Version;
       if (version.modRevision <= revision) return version.version === 0 ? undefined : version;
@@ -93,15 +129,21 @@ export class Model {
     return undefined;
   }
 
+  /** Returns the existing keys in order. */
+  all(): Version[] {
+    return this.#live("", undefined, this.revision);
+  }
+
   /** Returns the sorted keys that are attached to a lease. */
   keysOf(lease: bigint): string[] {
-    return this.#live("", undefined, this.revision)
+    return this.all()
       .filter((version) => version.lease === lease)
       .map(({ key }) => key);
   }
 
   #run(request: InternalRaftRequest): string {
-    if (this.#full.size > 0 && addsData(request)) throw new Rejected("noSpace");
+    if (this.#alarms.get(AlarmType.CORRUPT)?.size && isWrite(request)) throw new Rejected("corrupt");
+    if (this.#alarms.get(AlarmType.NOSPACE)?.size && addsData(request)) throw new Rejected("noSpace");
     if (request.alarm !== undefined) return this.#alarm(request.alarm);
     if (request.put !== undefined) {
       this.#checkLease(request.put);
@@ -118,8 +160,10 @@ export class Model {
   }
 
   #alarm({ action, memberID, alarm }: AlarmRequest): string {
-    if (alarm === AlarmType.NOSPACE && action === AlarmAction.ACTIVATE) this.#full.add(memberID);
-    if (alarm === AlarmType.NOSPACE && action === AlarmAction.DEACTIVATE) this.#full.delete(memberID);
+    const members = this.#alarms.get(alarm) ?? new Set();
+    this.#alarms.set(alarm, members);
+    if (action === AlarmAction.ACTIVATE) members.add(memberID);
+    if (action === AlarmAction.DEACTIVATE) members.delete(memberID);
     return "alarm";
   }
 
@@ -127,15 +171,15 @@ export class Model {
     if (ID === 0n) throw new Rejected("leaseNotFound");
     if (TTL > ttlSecondsMax) throw new Rejected("leaseTtlTooLarge");
     if (this.leases.has(ID)) throw new Rejected("leaseExists");
-    const ttl = Math.max(TTL, ttlSecondsMin);
-    this.leases.set(ID, ttl);
+    const ttl = Math.max(TTL, this.#ttlSecondsMin);
+    this.leases = new Map([...this.leases, [ID, { ttlSeconds: ttl }]]);
     return `leaseGrant ${ID} ${ttl}`;
   }
 
   #revoke(id: bigint): string {
     if (!this.leases.has(id)) throw new Rejected("leaseNotFound");
     for (const key of this.keysOf(id)) this.#change(key, undefined);
-    this.leases.delete(id);
+    this.leases = new Map([...this.leases].filter(([other]) => other !== id));
     return "leaseRevoke";
   }
 
@@ -143,7 +187,7 @@ export class Model {
     if (revision <= this.compactRevision) throw new Rejected("compacted");
     if (revision > this.revision) throw new Rejected("futureRevision");
     this.compactRevision = revision;
-    this.compactions.add(revision);
+    this.#past.compactions.add(revision);
     return `compaction ${revision}`;
   }
 
@@ -231,15 +275,15 @@ export class Model {
       modRevision,
       version: to === undefined ? 0 : (before?.version ?? 0) + 1,
     };
-    const versions = this.#keys.get(key);
-    if (versions === undefined) this.#keys.set(key, [version]);
+    const versions = this.#past.keys.get(key);
+    if (versions === undefined) this.#past.keys.set(key, [version]);
     else versions.push(version);
     this.#open.push(version);
   }
 
   #live(start: string, end: string | undefined, revision: number): Version[] {
     const found: Version[] = [];
-    for (const key of this.#keys.keys()) {
+    for (const key of this.#past.keys.keys()) {
       if (key < start || (end !== undefined && key >= end)) continue;
       const version = this.at(key, revision);
       if (version !== undefined) found.push(version);
@@ -248,7 +292,7 @@ export class Model {
   }
 
   #range(request: RangeRequest): string {
-    const revision = request.revision > 0 ? request.revision : this.revision + 1;
+    const revision = request.revision > 0 ? request.revision : this.#readRevision;
     const all = this.#live(textOf(request.key), endOf(request), revision);
     const count = all.length;
     if (request.countOnly) return rangeText({ kvs: [], count, more: false });
@@ -277,6 +321,17 @@ export class Model {
     const absent = { key: "", value: "", createRevision: 0, modRevision: 0, version: 0, lease: 0n };
     return compare.target !== CompareTarget.VALUE && fits(compare, absent);
   }
+}
+
+function isWrite({
+  put,
+  txn,
+  deleteRange,
+  compaction,
+  leaseGrant,
+  leaseRevoke,
+}: InternalRaftRequest): boolean {
+  return (put ?? txn ?? deleteRange ?? compaction ?? leaseGrant ?? leaseRevoke) !== undefined;
 }
 
 function addsData({ put, txn, leaseGrant }: InternalRaftRequest): boolean {

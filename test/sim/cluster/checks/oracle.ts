@@ -1,21 +1,22 @@
-// Derives the expected state from the Raft log alone. The oracle keeps every entry that the member appends, and replays
-// the entries into the model and into a fresh store, exactly as far as the member has applied. After a crash it learns
-// which entries survived, and restarts at the store's applied index.
+// Derives the expected state from the committed entries alone, and compares the members with it. Each entry is applied
+// to the model once, when the first member commits it. Stores are also compared with a replay of the entries through the
+// real state machines, without faults.
 
 import { Applier } from "../../../../node/core/apply/applier.ts";
+import type { Outcome } from "../../../../node/core/apply/outcome.ts";
 import { applyNow } from "../../../../node/core/apply/testing/apply-now.ts";
 import { Lessor } from "../../../../node/core/lease/lessor.ts";
-import { decodeMember } from "../../../../node/core/membership/member.ts";
+import { changeOf, validateChange } from "../../../../node/core/membership/change.ts";
 import { Members } from "../../../../node/core/membership/members.ts";
 import { Overlay } from "../../../../node/core/mvcc/overlay/overlay.ts";
 import { unlimited } from "../../../../node/core/mvcc/range/range.ts";
 import { Store } from "../../../../node/core/mvcc/store.ts";
-import type { LogContents } from "../../../../node/core/replica/log-store.ts";
+import { minLeaseTtlSeconds, type ReplicaSettings } from "../../../../node/core/replica/options.ts";
 import type { Replica } from "../../../../node/core/replica/replica.ts";
 import { WatchHub } from "../../../../node/core/watch/watch-hub.ts";
 import { must } from "../../../../node/lib/assert.ts";
 import type { BackendReader, Bucket, Engine } from "../../../../node/lib/backend.ts";
-import { equalBytes, textOf } from "../../../../node/lib/bytes.ts";
+import { hexId, type NodeId } from "../../../../node/lib/ids.ts";
 import { SeededRandom } from "../../../../node/lib/random.ts";
 import { silentMetrics } from "../../../../node/lib/silent-metrics.ts";
 import { MemoryEngine } from "../../../../node/storage/testing/memory-engine.ts";
@@ -24,7 +25,9 @@ import type { Entry } from "../../../../node/wire/raft.ts";
 import { raftCodecs } from "../../../../node/wire/raft-codec.ts";
 import type { InternalRaftRequest } from "../../../../node/wire/rpc.ts";
 import type { Guarantees } from "./guarantees.ts";
+import type { History } from "./history.ts";
 import { Model, type Version } from "./model.ts";
+import { keyText, rejectedText, textOfKeyValue } from "./text.ts";
 
 /** The expected result of applying one entry. */
 export interface Step {
@@ -32,149 +35,158 @@ export interface Step {
   readonly request: InternalRaftRequest | undefined;
   readonly response: string | undefined;
   readonly changes: readonly Version[];
+  /** The state after the entry. */
+  readonly model: Model;
 }
+
+/** A replay only goes forward, so a few are kept for members that lag or restart. */
+const replaysMax = 4;
 
 /** `meta` depends on the timing of flushes, so only its compaction state is compared, through the store. */
 const comparedBuckets: readonly Bucket[] = ["key", "lease", "lease_keys", "alarm", "cluster", "members"];
 
 export class Oracle {
   readonly #guarantees: Guarantees;
-  readonly #minTtlSeconds: number;
-  /** The entry with index N is at position N - 1. */
-  #entries: Entry[] = [];
-  #steps = new Map<number, Step>();
-  #appliedIndex = 0;
-  #model = new Model();
-  #replay: Replay;
+  readonly #history: History;
+  readonly #settings: ReplicaSettings;
+  readonly #onCommitted: (step: Step) => void;
+  readonly #model: Model;
+  readonly #members = new Members(new Overlay(new MemoryEngine()));
+  /** The voters now, and before the last membership change, which a new leader may not have applied yet. */
+  #configurations: readonly (readonly NodeId[])[] = [[]];
+  /** The step of the entry with index N is at position N. */
+  readonly #steps: Step[];
+  readonly #replays: Replay[] = [];
+  /** The voters and learners after all committed entries. */
+  memberIds: readonly NodeId[] = [];
 
-  constructor(guarantees: Guarantees, minTtlSeconds: number) {
+  constructor(
+    guarantees: Guarantees,
+    history: History,
+    settings: ReplicaSettings,
+    onCommitted: (step: Step) => void,
+  ) {
     this.#guarantees = guarantees;
-    this.#minTtlSeconds = minTtlSeconds;
-    this.#replay = new Replay(minTtlSeconds);
+    this.#history = history;
+    this.#settings = settings;
+    this.#onCommitted = onCommitted;
+    this.#model = new Model(minLeaseTtlSeconds(settings));
+    this.#steps = [
+      { index: 0, request: undefined, response: undefined, changes: [], model: this.#model.view() },
+    ];
   }
 
-  get lastIndex(): number {
-    return this.#entries.length;
+  /** The highest index that any member has committed. A linearizable request that starts now must see it. */
+  get committedIndex(): number {
+    return this.#steps.length - 1;
   }
 
-  get appliedIndex(): number {
-    return this.#appliedIndex;
-  }
-
-  /** The model at the member's applied index. */
-  get model(): Model {
-    return this.#model;
-  }
-
-  /** Records an appended entry, which may overwrite an uncommitted entry. */
-  append(entry: Entry): void {
-    this.#entries.length = entry.index - 1;
-    this.#entries.push({ ...entry, data: entry.data.slice() });
-  }
-
-  /** The member has applied everything up to `index`. */
-  advanceTo(index: number, onStep: (step: Step) => void = () => {}): void {
-    while (this.#appliedIndex < index) {
-      const entry = must(this.#entries[this.#appliedIndex], "only what was appended is applied", { index });
-      const step = this.#apply(entry);
-      this.#steps.set(entry.index, step);
-      this.#appliedIndex = entry.index;
-      onStep(step);
-    }
+  get voters(): readonly NodeId[] {
+    return must(this.#configurations[0], "there is a configuration");
   }
 
   stepAt(index: number): Step {
-    return must(this.#steps.get(index), "the entry was applied", { index });
+    return must(this.#steps[index], "the entry is committed", { index });
   }
 
-  /** Checks the WAL that survived a crash against the appended entries. `promised.index` was seen by a client. */
-  survived(contents: LogContents, promised: { readonly index: number; readonly applied: number }): void {
-    const { snapshot, entries } = contents;
-    const last = snapshot.index + entries.length;
-    this.#guarantees.check(
-      "acknowledgedWritesSurvive",
-      last >= promised.index,
-      () => `the log ends at index ${last}, but a client saw index ${promised.index}`,
-    );
-    this.#guarantees.check(
-      "appliedEntriesSurvive",
-      last >= promised.applied,
-      () => `the log ends at index ${last}, index ${promised.applied} was applied`,
-    );
-    for (const entry of entries) {
-      const known = this.#entries[entry.index - 1];
-      this.#guarantees.check(
-        "eachEntryIsOneRequest",
-        known !== undefined && known.term === entry.term && equalBytes(known.data, entry.data),
-        () => `entry ${entry.index} of term ${entry.term} is not the one appended last at its index`,
-      );
+  /** Learns of the entries that the member has committed up to `index`, and returns the step of the last one. */
+  follow({ nodeId }: Replica, index: number): Step {
+    while (this.committedIndex < index) {
+      const step = this.#apply(this.#history.commit(nodeId, this.#steps.length, this.#configurations));
+      this.#steps.push(step);
+      this.#onCommitted(step);
     }
-    this.#entries.length = last;
+    this.#history.applied(nodeId, index);
+    return this.stepAt(index);
   }
 
-  /** The member starts again with a store that holds everything up to `index`. */
-  restart(index: number, onStep: (step: Step) => void): void {
-    this.#appliedIndex = 0;
-    this.#steps = new Map();
-    this.#model = new Model();
-    this.#replay = new Replay(this.#minTtlSeconds);
-    this.advanceTo(index, onStep);
+  /** Returns the model at the member's applied index. */
+  modelOf(replica: Replica): Model {
+    return this.follow(replica, replica.appliedIndex).model;
   }
 
-  /** Compares the member's store with the replay. Both have applied the same entries, and all of them are flushed. */
+  /** Checks an entry's result on any member: its revision or rejection, and the events that the store has recorded. */
+  applied(replica: Replica, index: number, outcome: Outcome): void {
+    const { request, response, changes } = this.follow(replica, index);
+    const what = (): string => `entry ${index} on ${hexId(replica.nodeId)}`;
+    const result = outcome.ok ? `@${outcome.revision} ` : rejectedText(outcome.rejection);
+    this.#guarantees.equal("stateMachineSafety", result, response?.slice(0, result.length), what);
+    const revision = changes[0]?.modRevision;
+    if (revision === undefined) return;
+    const limits = { revisionsMax: 1, bytesMax: 1, eventsMax: Infinity };
+    const [found] = replica.store.history.readEvents(revision, limits).revisions;
+    const actual = found?.events.map(({ type, kv }) => `${type} ${textOfKeyValue(kv)}`);
+    const expected = changes.map((change) => `${change.version > 0 ? "put" : "delete"} ${keyText(change)}`);
+    this.#guarantees.equal(
+      request?.leaseRevoke === undefined ? "eachRevisionIsOneWrite" : "leasesDeleteOnlyAttachedKeys",
+      `${found?.revision} ${actual?.join(" ")}`,
+      `${revision} ${expected.join(" ")}`,
+      what,
+    );
+  }
+
+  /** Compares the member's store with a replay. All that the member has applied must be flushed. */
   compareStores(replica: Replica, engine: Engine): void {
-    const { store, lessor } = replica;
+    const { store, lessor, appliedIndex, nodeId } = replica;
+    const model = this.modelOf(replica);
     const equal = (actual: unknown, expected: unknown, what: string): void =>
       this.#guarantees.equal(
         "storeEqualsAReplay",
         actual,
         expected,
-        () => `${what} at index ${this.#appliedIndex}`,
+        () => `${what} of ${hexId(nodeId)} at index ${appliedIndex}`,
       );
-    const replayed = this.#replay;
+    const replayed = this.#replayAt(appliedIndex);
     equal(store.currentRevision, replayed.store.currentRevision, "revision");
     equal(store.compactRevision, replayed.store.compactRevision, "compact revision");
-    equal(store.currentRevision, this.#model.revision, "revision of the model");
+    equal(store.currentRevision, model.revision, "revision of the model");
     const hash = hashKv(store, store.currentRevision);
     if (hash !== undefined) equal(hash, hashKv(replayed.store, store.currentRevision), "HashKV");
     equal([...lessor.leases()].sort().join(), [...replayed.lessor.leases()].sort().join(), "leases");
-    equal(
-      [...lessor.leases()].sort().join(),
-      [...this.#model.leases.keys()].sort().join(),
-      "leases of the model",
-    );
+    equal([...lessor.leases()].sort().join(), [...model.leases.keys()].sort().join(), "leases of the model");
     // The records may differ until a compaction's deletions are complete and flushed, and while the next entry is
     // partly applied.
     const { compaction, isInterrupted } = new Store(new Overlay(engine));
     if (isInterrupted || compaction.finishedRevision < compaction.revision) return;
     for (const bucket of comparedBuckets) {
-      const expected = dump(replayed.overlay, bucket);
-      for (const [i, record] of dump(engine, bucket).entries())
-        equal(record, expected[i], `${bucket} record ${i}`);
-      equal(dump(engine, bucket).length, expected.length, `records of ${bucket}`);
+      const [actual, expected] = [dump(engine, bucket), dump(replayed.overlay, bucket)];
+      equal(actual.join("\n"), expected.join("\n"), `the bucket ${bucket}`);
     }
   }
 
-  /** Returns the replay's HashKV; undefined if the revision is compacted. */
-  hashKv(revision: number): number | undefined {
-    return hashKv(this.#replay.store, revision);
+  /** Returns the HashKV of a replay up to `index`; undefined if the revision is compacted there. */
+  hashKv(index: number, revision: number): number | undefined {
+    return hashKv(this.#replayAt(index).store, revision);
+  }
+
+  #replayAt(index: number): Replay {
+    const replays = this.#replays.sort((a, b) => b.index - a.index);
+    let replay = replays.find((one) => one.index <= index);
+    if (replay === undefined) {
+      replay = new Replay(this.#settings);
+      if (replays.push(replay) > replaysMax) replays.shift();
+    }
+    while (replay.index < index) {
+      const entry = must(this.#history.committed.get(replay.index + 1), "the entry is committed");
+      replay.apply(entry, this.stepAt(entry.index).request);
+    }
+    return replay;
   }
 
   #apply(entry: Entry): Step {
-    const { index } = entry;
-    const nothing: Step = { index, request: undefined, response: undefined, changes: [] };
+    const model = this.#model;
+    const before = model.revision;
     if (entry.type === "EntryConfChange") {
-      this.#replay.addMember(entry);
-      return nothing;
+      changeMembers(this.#members, entry, this.#settings);
+      const voters = this.#members.list().filter(({ isLearner }) => !isLearner);
+      this.memberIds = this.#members.list().map(({ id }) => id);
+      this.#configurations = [voters.map(({ id }) => id), this.voters];
     }
-    if (entry.data.length === 0) return nothing;
-    const request = codecs.InternalRaftRequest.decode(entry.data);
-    const before = this.#model.revision;
-    const response = this.#model.apply(request);
-    this.#replay.apply(request);
-    const changes =
-      this.#model.revision > before ? (this.#model.changes.get(this.#model.revision) ?? []) : [];
-    return { index, request, response, changes };
+    const isRequest = entry.type === "EntryNormal" && entry.data.length > 0;
+    const request = isRequest ? codecs.InternalRaftRequest.decode(entry.data) : undefined;
+    const response = request && model.apply(request);
+    const changes = model.revision > before ? (model.changes.get(model.revision) ?? []) : [];
+    return { index: entry.index, request, response, changes, model: model.view() };
   }
 }
 
@@ -185,9 +197,12 @@ class Replay {
   readonly lessor: Lessor;
   readonly store: Store;
   readonly #applier: Applier;
+  readonly #settings: ReplicaSettings;
+  index = 0;
 
-  constructor(minTtlSeconds: number) {
-    this.lessor = new Lessor(this.overlay, { minTtlSeconds });
+  constructor(settings: ReplicaSettings) {
+    this.#settings = settings;
+    this.lessor = new Lessor(this.overlay, { minTtlSeconds: minLeaseTtlSeconds(settings) });
     this.store = new Store(this.overlay, { leases: this.lessor, hashesCompaction: () => false });
     this.#applier = new Applier({
       store: this.store,
@@ -200,14 +215,21 @@ class Replay {
     });
   }
 
-  apply(request: InternalRaftRequest): void {
+  apply(entry: Entry, request: InternalRaftRequest | undefined): void {
+    this.index = entry.index;
+    if (entry.type === "EntryConfChange") changeMembers(this.members, entry, this.#settings);
+    if (request === undefined) return;
     applyNow(this.#applier, request);
     if (request.compaction !== undefined) while (this.store.compaction.step(unlimited) !== "idle");
   }
+}
 
-  addMember(entry: Entry): void {
-    this.members.add(decodeMember(textOf(raftCodecs.ConfChange.decode(entry.data).context)));
-  }
+function changeMembers(members: Members, entry: Entry, { learnersMax }: ReplicaSettings): void {
+  const change = changeOf(raftCodecs.ConfChange.decode(entry.data));
+  if (validateChange(members, change, learnersMax) !== undefined) return;
+  if (change.kind === "add") members.add(change.member);
+  else if (change.kind === "update") members.updatePeerUrls(change.id, change.peerUrls);
+  else members[change.kind](change.id);
 }
 
 /** Returns undefined if the revision is compacted, or if the hash was cached by a compaction, which a restart forgets. */

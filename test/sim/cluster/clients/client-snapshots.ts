@@ -1,5 +1,5 @@
 // Snapshots taken by clients: read in batches during writes, compactions and restarts, and then checked against the
-// history. A snapshot must hold every key as of its revision, and no later changes.
+// model. A snapshot must hold every key as of its revision, and no later changes.
 
 import { isTombstoneKey, mainOf } from "../../../../node/core/mvcc/revision.ts";
 import type { Replica } from "../../../../node/core/replica/replica.ts";
@@ -9,6 +9,7 @@ import { textOf } from "../../../../node/lib/bytes.ts";
 import { hexId } from "../../../../node/lib/ids.ts";
 import type { Random } from "../../../../node/lib/random.ts";
 import { KeyValueScan } from "../../../../node/wire/hot-kv.ts";
+import type { Model } from "../checks/model.ts";
 import type { SimCluster } from "../cluster.ts";
 import { SnapshotRecords } from "../snapshot-records.ts";
 
@@ -20,6 +21,7 @@ interface Reading {
   readonly replica: Replica;
   readonly source: SnapshotSource;
   readonly records: SnapshotRecords;
+  readonly model: Model;
   /** How often the member's store had been replaced when the snapshot began. */
   readonly replacements: number;
   /** The newest value of each key; undefined for a tombstone. */
@@ -38,6 +40,7 @@ export class ClientSnapshots {
     this.#random = random;
   }
 
+  /** Call this between two entries. */
   take(replica: Replica, done: () => void): void {
     if (replica.isInstalling) {
       done();
@@ -50,6 +53,7 @@ export class ClientSnapshots {
       replica,
       source,
       records: new SnapshotRecords(member.store, source),
+      model: this.#cluster.oracle.modelOf(replica),
       replacements,
       values: new Map(),
       newestRevision: 0,
@@ -95,9 +99,24 @@ export class ClientSnapshots {
     reading.done();
   }
 
-  #checkSnapshot({ replica, source, values, newestRevision }: Reading): void {
-    const { revision } = source;
+  #checkSnapshot({ replica, source, model, values, newestRevision }: Reading): void {
+    const { guarantees } = this.#cluster;
+    const what = (): string => `a snapshot of ${hexId(replica.nodeId)} at revision ${source.revision}`;
     this.#cluster.note("client snapshots");
-    this.#cluster.history.snapshot(hexId(replica.nodeId), { revision, newestRevision, values });
+    guarantees.check(
+      "snapshots",
+      newestRevision <= model.revision,
+      () => `${what()} holds ${newestRevision}`,
+    );
+    const held = [...values]
+      .filter(([, value]) => value !== undefined)
+      .map(([key, value]) => `${key}=${value}`);
+    const expected = model.all().map(({ key, value }) => `${key}=${value}`);
+    guarantees.equal(
+      "snapshots",
+      `${source.revision} ${held.sort()}`,
+      `${model.revision} ${expected.sort()}`,
+      what,
+    );
   }
 }

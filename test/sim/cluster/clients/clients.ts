@@ -1,18 +1,18 @@
-// Clients that read and write. Each request calls the replica as the gRPC services do, and each response is checked
-// against the result that the Raft log implies.
+// The simulated clients. Each sends one request at a time to a random member, as the gRPC services would, and continues
+// after a response, the member's exit or a timeout. Every response is checked against the model.
 
 import type { Outcome } from "../../../../node/core/apply/outcome.ts";
 import { isReadOnly, isSerializable } from "../../../../node/core/apply/txn.ts";
-import { textOf, utf8 } from "../../../../node/lib/bytes.ts";
-import { type LeaseId, leaseId } from "../../../../node/lib/ids.ts";
+import type { SliceLimits } from "../../../../node/core/mvcc/range/range.ts";
+import type { Operation } from "../../../../node/core/replica/proposals/proposer.ts";
+import type { Replica } from "../../../../node/core/replica/replica.ts";
+import { textOf } from "../../../../node/lib/bytes.ts";
+import { hexId, type LeaseId, leaseId } from "../../../../node/lib/ids.ts";
+import type { Random } from "../../../../node/lib/random.ts";
 import { codecs } from "../../../../node/wire/codecs.ts";
 import type { InternalRaftRequest, RangeRequest, TxnRequest } from "../../../../node/wire/rpc.ts";
-import type { Incarnation, Operation } from "../../incarnation.ts";
-import type { Scheduler } from "../../scheduler.ts";
-import type { Trace } from "../../trace.ts";
-import type { Guarantees } from "../checks/guarantees.ts";
-import type { LeaseLedger } from "../checks/leases.ts";
-import type { Oracle } from "../checks/oracle.ts";
+import { LeaseLedger } from "../checks/leases.ts";
+import type { Step } from "../checks/oracle.ts";
 import {
   okText,
   rangeText,
@@ -22,187 +22,257 @@ import {
   textOfRange,
   textOfTxn,
 } from "../checks/text.ts";
-import type { Load } from "./load.ts";
+import type { SimCluster } from "../cluster.ts";
+import { ClientSnapshots } from "./client-snapshots.ts";
+import { Load, type LoadSettings, leaseIdsCount } from "./load.ts";
+import { WatchClient } from "./watchers.ts";
 
-export interface ClientPorts {
-  readonly load: Load;
-  readonly scheduler: Scheduler;
-  readonly trace: Trace;
-  readonly guarantees: Guarantees;
-  readonly oracle: Oracle;
-  readonly ledger: LeaseLedger;
-  /** Advances the oracle to the member's applied index. */
-  readonly syncOracle: () => void;
-  readonly reach: (
-    point: "writes acknowledged" | "writes rejected" | "writes of unknown outcome" | "reads",
-  ) => void;
-}
+type Done = () => void;
 
-/** The newest index and revision that clients had seen when a request was sent. */
-interface Sent {
-  readonly index: number;
-  readonly revision: number;
-}
+/** The possible client timeouts. After a timeout, the request's outcome is unknown. */
+const timeoutsMs = [250, 1_000, 9_000] as const;
+const allDownRetryMs = 200;
+/** A former leader gets renewals this long after an election, when its lease state has diverged from the new leader's. */
+const staleRenewalDelayMs = 2_000;
 
 /** Errors that do not come from applying an entry, so the request may or may not be in the Raft log. */
-const unapplied: ReadonlySet<string> = new Set([
-  "requestTooLarge",
-  "stopped",
-  "timeout",
-  "timeoutLeaderFailure",
-  "tooManyRequests",
-]);
+const unapplied = /^(notProposed|requestTooLarge|stopped|timeout.*|tooManyRequests)$/;
 
 export class Clients {
-  readonly #ports: ClientPorts;
-  /** The newest index that any client has seen. Everything up to it must survive a crash. */
-  #seenIndex = 0;
-  #seenRevision = 0;
-  readonly #acknowledged = new Set<number>();
+  readonly watchers: readonly WatchClient[];
+  readonly #cluster: SimCluster;
+  readonly #settings: LoadSettings;
+  readonly #load: Load;
+  readonly #ledger: LeaseLedger;
+  readonly #snapshots: ClientSnapshots;
+  /** The clients that wait for a response, with the member that they wait for. */
+  readonly #waiting = new Map<Done, Replica>();
   /** Counts the requests that were sent but not yet found in the Raft log, keyed by their encoding. */
   readonly #sent = new Map<string, number>();
+  readonly #requestIds = new Set<bigint>();
+  readonly #acknowledged = new Set<number>();
+  readonly #indexChecks = new WeakMap<Replica, Generator<void, unknown>>();
+  #leader: Replica | undefined;
+  #isStopped = false;
 
-  constructor(ports: ClientPorts) {
-    this.#ports = ports;
+  constructor(cluster: SimCluster, random: Random, settings: LoadSettings, clockRateMax: () => number) {
+    this.#cluster = cluster;
+    this.#settings = settings;
+    this.#load = new Load(random, settings);
+    this.#ledger = new LeaseLedger(cluster.guarantees, clockRateMax);
+    this.#snapshots = new ClientSnapshots(cluster, random);
+    this.watchers = Array.from({ length: settings.clients }, () => new WatchClient(cluster, this.#load));
   }
 
-  get seenIndex(): number {
-    return this.#seenIndex;
+  start(): void {
+    for (let i = 0; i < this.#settings.clients; i++) this.#later();
   }
 
-  /** Records that a client has seen the state at this index. */
-  saw(index: number, revision: number): void {
-    this.#seenIndex = Math.max(this.#seenIndex, index);
-    this.#seenRevision = Math.max(this.#seenRevision, revision);
+  /** Sends no more random requests. */
+  stop(): void {
+    this.#isStopped = true;
   }
 
-  /** Reports whether a client sent this request, and consumes that record so that a duplicate is detected. */
-  takeSent(request: InternalRaftRequest): boolean {
-    const key = contentOf(request);
-    const count = this.#sent.get(key) ?? 0;
-    if (count === 0) return false;
-    this.#sent.set(key, count - 1);
-    return true;
+  /** Breaks the connections to a member. Responses already sent can be read, unless its store was damaged. */
+  forget(replica: Replica, isReadable: boolean): void {
+    for (const watcher of this.watchers) watcher.forget(replica, isReadable);
+    this.#snapshots.forget(replica);
+    for (const [done, asked] of this.#waiting) if (asked === replica) done();
   }
 
-  /** Sends a random request. Returns its text for the trace. */
-  act(incarnation: Incarnation): string {
-    const { load, oracle } = this.#ports;
-    const { model } = oracle;
-    const kind = load.below(100);
-    if (kind < 32) return this.propose(incarnation, { put: load.put(model) });
-    if (kind < 40) return this.propose(incarnation, { deleteRange: load.delete() });
-    if (kind < 56) return this.#txn(incarnation, load.txn(model));
-    if (kind < 60) {
-      const compaction = { revision: load.compactRevision(model), physical: false };
-      return this.propose(incarnation, { compaction });
-    }
-    if (kind < 66) {
-      return this.propose(incarnation, { leaseGrant: { ID: load.leaseId(), TTL: load.ttlSeconds() } });
-    }
-    if (kind < 68) {
-      return this.propose(incarnation, { leaseRevoke: { ID: load.leaseId() } });
-    }
-    if (kind < 76) return this.#keepAlive(incarnation, load.leaseId());
-    if (kind < 80) return this.#timeToLive(incarnation, load.leaseId());
-    if (kind < 83) return this.propose(incarnation, { alarm: load.alarm() });
-    if (kind < 85) return this.#hash(incarnation);
-    const request = load.range(model);
-    return load.chance(50)
-      ? this.#serializableRange(incarnation, request)
-      : this.#range(incarnation, request);
-  }
-
-  /** Proposes a write. `done` runs when the write is acknowledged. */
-  propose(incarnation: Incarnation, operation: Operation, done: () => void = () => {}): string {
+  /** Proposes a write. `done` runs after its response was checked. */
+  propose(replica: Replica, operation: Operation, done: (outcome: Outcome) => void = () => {}): void {
+    const cluster = this.#cluster;
+    const { guarantees, oracle } = cluster;
     const content = contentOf(operation);
     this.#sent.set(content, (this.#sent.get(content) ?? 0) + 1);
-    const sent = this.#seenSoFar();
-    incarnation.propose(operation, (outcome) => {
-      this.#ports.trace.note("response", textOfOutcome(outcome));
-      if (!outcome.ok && unapplied.has(outcome.rejection)) {
-        this.#ports.reach("writes of unknown outcome");
-        return;
+    const { committedIndex } = oracle;
+    cluster.trace?.(`m${replica.nodeId} is sent ${Object.keys(operation)} ${JSON.stringify(content)}`);
+    replica.writes.propose(operation, (outcome) => {
+      cluster.trace?.(`m${replica.nodeId} responds ${textOfOutcome(outcome)}`);
+      if (!outcome.ok && unapplied.test(outcome.rejection)) cluster.note("writes of unknown outcome");
+      else {
+        const { index, request, response } = oracle.stepAt(replica.appliedIndex);
+        const what = (): string => `the response of entry ${index} from ${hexId(replica.nodeId)}`;
+        const isOwn =
+          request !== undefined && contentOf(request) === content && !this.#acknowledged.has(index);
+        guarantees.check("eachEntryIsOneRequest", isOwn, () => `${what()} went to a different request`);
+        this.#acknowledged.add(index);
+        guarantees.equal("responsesMatchTheLog", textOfOutcome(outcome), response, what);
+        guarantees.check("writesAreLinearizable", index > committedIndex, () => `${what()} is too old`);
+        cluster.note(outcome.ok ? "writes acknowledged" : "writes rejected");
       }
-      this.#acknowledge(incarnation, { operation: content, sent, outcome });
-      done();
+      done(outcome);
     });
-    return textOfOperation(operation);
   }
 
-  #acknowledge(
-    incarnation: Incarnation,
-    write: { readonly operation: string; readonly sent: Sent; readonly outcome: Outcome },
-  ): void {
-    const { guarantees, oracle, syncOracle } = this.#ports;
-    const { operation, sent, outcome } = write;
-    syncOracle();
-    const index = incarnation.replica.appliedIndex;
-    const step = oracle.stepAt(index);
-    guarantees.check(
+  /** Checks that a committed entry is a request that was sent, and not one that is in the log already. */
+  onCommitted({ index, request, response, model }: Step): void {
+    if (request?.header === undefined) return;
+    const cluster = this.#cluster;
+    const { put, txn, deleteRange, leaseGrant, leaseRevoke } = request;
+    const content = contentOf(request);
+    const isRepeated = this.#requestIds.has(request.header.ID);
+    this.#requestIds.add(request.header.ID);
+    const sentCount = this.#sent.get(content) ?? 0;
+    if (sentCount > 0 && !isRepeated) this.#sent.set(content, sentCount - 1);
+    const isMembers = (put ?? txn ?? deleteRange ?? leaseGrant) === undefined;
+    cluster.guarantees.check(
       "eachEntryIsOneRequest",
-      step.request !== undefined && contentOf(step.request) === operation && !this.#acknowledged.has(index),
-      () => `a request got the response of entry ${index}, which is a different request`,
+      isRepeated ? cluster.network.hasRepeatedProposal : sentCount > 0 || isMembers,
+      () => `entry ${index} is of no request, or of one that was there before`,
     );
-    this.#acknowledged.add(index);
-    guarantees.equal("responsesMatchTheLog", textOfOutcome(outcome), step.response, () => `entry ${index}`);
-    if (incarnation.hasFailed) {
-      guarantees.check(
-        "nothingIsAcknowledgedAfterAFailure",
-        index <= incarnation.syncedIndex,
-        () => `entry ${index} was acknowledged, but the WAL was synced only up to ${incarnation.syncedIndex}`,
-      );
-    }
-    this.#ports.reach(outcome.ok ? "writes acknowledged" : "writes rejected");
-    if (outcome.ok) this.#checkMonotonic(outcome.revision, sent);
-    this.saw(index, outcome.ok ? outcome.revision : 0);
+    if (!response?.startsWith("@")) return;
+    if (request.leaseCheckpoint !== undefined) cluster.note("lease checkpoints");
+    if (request.compaction !== undefined) cluster.note("compactions");
+    const granted = leaseGrant && model.leases.get(leaseGrant.ID);
+    if (granted !== undefined) this.#ledger.renewed(granted, cluster.scheduler.nowMs);
+    const revoked = leaseRevoke && cluster.oracle.stepAt(index - 1).model.leases.get(leaseRevoke.ID);
+    if (revoked === undefined) return;
+    const isRequested = sentCount > 0 || isRepeated;
+    cluster.note(isRequested ? "leases revoked" : "leases expired");
+    if (!isRequested) this.#ledger.revoked(revoked, cluster.scheduler.nowMs);
   }
 
-  #txn(incarnation: Incarnation, request: TxnRequest): string {
-    if (!isReadOnly(request)) return this.propose(incarnation, { txn: request });
+  onExpiring(leader: Replica, id: LeaseId): void {
+    const { oracle, scheduler, history } = this.#cluster;
+    const lease = oracle.modelOf(leader).leases.get(id);
+    if (lease !== undefined) this.#ledger.expiring(lease, scheduler.nowMs, leader.term < history.newestTerm);
+  }
+
+  /** After an election, schedules renewals at the former leader, as a client unaware of the change would send. */
+  onElected(leader: Replica): void {
+    const cluster = this.#cluster;
+    const former = this.#leader;
+    this.#leader = leader;
+    if (former === undefined || former === leader) return;
+    cluster.after(staleRenewalDelayMs, "renewals", () => {
+      if (this.#isStopped || former.isLeader || !this.#serving().includes(former)) return;
+      cluster.note("renewals at a former leader");
+      for (const id of cluster.oracle.modelOf(former).leases.keys())
+        if (id <= leaseIdsCount) this.#keepAlive(former, leaseId(id), () => {});
+    });
+  }
+
+  /** Returns the members that accept requests. */
+  #serving(): Replica[] {
+    const cluster = this.#cluster;
+    return cluster.running().filter((one) => cluster.memberOf(one).phase === "ready");
+  }
+
+  #later(): void {
+    const load = this.#load;
+    // Occasionally a client idles, so that leases expire and the members become quiet.
+    const restMs = load.chance(1) ? load.below(4_000) : 0;
+    this.#cluster.after(1 + restMs + load.below(2 * this.#settings.thinkMs), "client", () => this.#act());
+  }
+
+  #act(): void {
+    if (this.#isStopped) return;
+    const replicas = this.#serving();
+    if (replicas.length === 0) {
+      this.#cluster.after(allDownRetryMs, "patience", () => this.#later());
+      return;
+    }
+    const replica = this.#load.pick(replicas);
+    const done = (): void => {
+      if (this.#waiting.delete(done)) this.#later();
+    };
+    this.#waiting.set(done, replica);
+    this.#checkIndex(replica);
+    this.#send(replica, done);
+    if (this.#waiting.has(done)) this.#cluster.after(this.#load.pick(timeoutsMs), "patience", done);
+  }
+
+  #send(replica: Replica, done: Done): void {
+    const cluster = this.#cluster;
+    const load = this.#load;
+    const model = cluster.oracle.modelOf(replica);
+    const kind = load.below(100);
+    if (kind < 27) this.#write(replica, { put: load.put(model) }, done);
+    else if (kind < 33) this.#write(replica, { deleteRange: load.delete() }, done);
+    else if (kind < 46) this.#txn(replica, load.txn(model), done);
+    else if (kind < 49 && this.#settings.compacts)
+      this.#write(replica, { compaction: { revision: load.compactRevision(model), physical: false } }, done);
+    else if (kind < 54)
+      this.#write(replica, { leaseGrant: { ID: load.leaseId(), TTL: load.ttlSeconds() } }, done);
+    else if (kind < 56) this.#write(replica, { leaseRevoke: { ID: load.knownLeaseId(model) } }, done);
+    else if (kind < 62) {
+      const leader = this.#serving().find(({ isLeader }) => isLeader);
+      this.#keepAlive(leader ?? replica, load.knownLeaseId(model), done);
+    } else if (kind < 65) this.#timeToLive(replica, load.knownLeaseId(model), done);
+    else if (kind < 68) this.#write(replica, { alarm: load.alarm() }, done);
+    else if (kind < 69) this.#hash(replica, done);
+    else if (kind < 71) replica.betweenEntries(() => this.#snapshots.take(replica, done));
+    else if (kind < 72) {
+      replica.defragment(({ ok }) => {
+        if (ok) cluster.note("defragmentations");
+        done();
+      });
+    } else if (kind < 83) this.#range(replica, load.range(model), done);
+    else if (kind < 88) this.#readRange(replica, load.range(model), "serializableReadsAreConsistent", done);
+    else {
+      const action = load.pick(this.watchers).act(replica);
+      cluster.trace?.(action);
+      done();
+    }
+  }
+
+  /** Takes one step of the store's own checker, which must find nothing in any state, also inside a compaction. */
+  #checkIndex(replica: Replica): void {
+    const check = this.#indexChecks.get(replica) ?? replica.maintenance.checkIndex();
+    this.#indexChecks.set(replica, check);
+    if (replica.isInstalling || check.next().done === true) this.#indexChecks.delete(replica);
+  }
+
+  /** After a write, reads from a leader that has not noticed its successor yet. That read must not miss the write. */
+  #write(replica: Replica, operation: Operation, done: Done): void {
+    this.propose(replica, operation, ({ ok }) => {
+      done();
+      const deposed = this.#serving().find(({ isLeader, term }) => isLeader && term < replica.term);
+      if (!ok || deposed === undefined) return;
+      this.#cluster.note("reads from a deposed leader");
+      this.#range(deposed, this.#load.range(this.#cluster.oracle.modelOf(deposed)), () => {});
+    });
+  }
+
+  #txn(replica: Replica, request: TxnRequest, done: Done): void {
     const read = (): void => {
-      const { replica } = incarnation;
-      this.#ports.syncOracle();
       const outcome = replica.applier.readTxn(request);
       const actual = outcome.ok
         ? okText(replica.store.currentRevision, textOfTxn(outcome.value))
         : rejectedText(outcome.rejection);
       const guarantee = isSerializable(request) ? "serializableReadsAreConsistent" : "readsAreLinearizable";
-      const expected = this.#ports.oracle.model.readTxn(request);
-      this.#ports.guarantees.equal(guarantee, actual, expected, () => "a read-only transaction");
-      this.#readDone(incarnation, actual);
+      const expected = this.#cluster.oracle.modelOf(replica).readTxn(request);
+      this.#cluster.guarantees.equal(guarantee, actual, expected, () => "a read-only transaction");
+      done();
     };
-    if (isSerializable(request)) read();
-    else this.#afterBarrier(incarnation, read);
-    return "read-only txn";
+    if (!isReadOnly(request)) this.#write(replica, { txn: request }, done);
+    else if (isSerializable(request)) read();
+    else this.#afterBarrier(replica, read, done);
   }
 
-  #range(incarnation: Incarnation, request: RangeRequest): string {
-    this.#afterBarrier(incarnation, () => this.#readRange(incarnation, request, "readsAreLinearizable"));
-    return `range ${textOf(request.key)}`;
+  #range(replica: Replica, request: RangeRequest, done: Done): void {
+    this.#afterBarrier(replica, () => this.#readRange(replica, request, "readsAreLinearizable", done), done);
   }
 
-  #serializableRange(incarnation: Incarnation, request: RangeRequest): string {
-    this.#readRange(incarnation, request, "serializableReadsAreConsistent");
-    return `serializable range ${textOf(request.key)}`;
-  }
-
-  /** Reads in one step or in batches. The response must reflect the state at the start of the read. */
+  /** Reads in one step, in batches, or as a stream. The response must reflect the state at the start of the read. */
   #readRange(
-    incarnation: Incarnation,
+    replica: Replica,
     request: RangeRequest,
     guarantee: "readsAreLinearizable" | "serializableReadsAreConsistent",
+    done: Done,
   ): void {
-    const { guarantees, oracle, syncOracle, load, scheduler } = this.#ports;
-    const { store, appliedIndex } = incarnation.replica;
-    syncOracle();
-    const expected = oracle.model.range(request);
+    const [cluster, load] = [this.#cluster, this.#load];
+    const { store, appliedIndex } = replica;
+    const expected = cluster.oracle.modelOf(replica).range(request);
     const finish = (actual: string): void => {
-      guarantees.equal(guarantee, actual, expected, () => `a range at index ${appliedIndex}`);
-      this.#readDone(incarnation, actual);
+      cluster.guarantees.equal(guarantee, actual, expected, () => `a range at index ${appliedIndex}`);
+      cluster.note("reads");
+      done();
     };
     if (request.rangeEnd.length > 0 && load.chance(30) && isStreamable(request)) {
-      this.#readStream(incarnation, request, finish);
+      this.#readStream(replica, request, finish);
       return;
     }
     const started = request.rangeEnd.length === 0 || load.chance(30) ? undefined : store.startRange(request);
@@ -210,141 +280,133 @@ export class Clients {
       finish(textOfRange(store.range(request)));
       return;
     }
-    const limits = { recordsMax: 1 + load.below(5), bytesMax: 10_000 };
-    const slice = (): void => {
-      if (started.job.step(limits)) finish(textOfRange(started.job.result()));
-      else scheduler.at(load.below(20), { incarnation: incarnation.number, kind: "slice", run: slice });
-    };
-    slice();
+    const { job } = started;
+    this.#inSlices(
+      replica,
+      job,
+      (limits) => job.step(limits),
+      () => finish(textOfRange(job.result())),
+    );
   }
 
-  /** Reads the range as a stream of chunks. */
-  #readStream(incarnation: Incarnation, request: RangeRequest, finish: (actual: string) => void): void {
-    const { load, scheduler } = this.#ports;
-    const started = incarnation.replica.store.startRangeStream(request, 1 + load.below(500));
+  #readStream(replica: Replica, request: RangeRequest, finish: (actual: string) => void): void {
+    const started = replica.store.startRangeStream(request, 1 + this.#load.below(500));
     if (!started.ok) {
       finish(rejectedText(started.reason));
       return;
     }
-    const limits = { recordsMax: 1 + load.below(5), bytesMax: 10_000 };
     const kvs: string[] = [];
-    const slice = (): void => {
+    let text = "";
+    const step = (limits: SliceLimits): boolean => {
       const progress = started.job.step(limits);
-      if (progress.kind === "chunk") {
-        kvs.push(...progress.chunk.kvs.map(textOfKeyValue));
-        const { end } = progress.chunk;
-        if (end !== undefined) {
-          finish(okText(end.revision, rangeText({ kvs, count: end.count, more: end.more })));
-          return;
-        }
-      }
-      scheduler.at(load.below(20), { incarnation: incarnation.number, kind: "slice", run: slice });
+      if (progress.kind !== "chunk") return false;
+      kvs.push(...progress.chunk.kvs.map(textOfKeyValue));
+      const { end } = progress.chunk;
+      if (end !== undefined)
+        text = okText(end.revision, rangeText({ kvs, count: end.count, more: end.more }));
+      return end !== undefined;
     };
-    slice();
+    this.#inSlices(replica, started.job, step, () => finish(text));
   }
 
   /** Computes HashKV at a random revision, concurrently with writes and compactions. */
-  #hash(incarnation: Incarnation): string {
-    const { load, oracle, guarantees, scheduler, syncOracle } = this.#ports;
-    syncOracle();
-    const revision = Math.max(1, oracle.model.revision - load.below(20));
-    const expected = oracle.hashKv(revision);
-    const started = incarnation.replica.store.startHashKv(revision);
+  #hash(replica: Replica, done: Done): void {
+    const { oracle, guarantees } = this.#cluster;
+    const revision = Math.max(1, oracle.modelOf(replica).revision - this.#load.below(20));
+    const expected = oracle.hashKv(replica.appliedIndex, revision);
+    const started = replica.store.startHashKv(revision);
     const finish = (hash: number | undefined): void => {
       guarantees.equal("hashEqualsAReplay", hash, expected, () => `HashKV at revision ${revision}`);
-      this.#readDone(incarnation, `hash ${hash}`);
+      done();
     };
     if (!started.ok) finish(undefined);
     // A hash that was cached by a compaction is not compared, because it is specific to this process.
-    else if ("job" in started) {
+    else if ("known" in started) done();
+    else {
       const { job } = started;
-      const slice = (): void => {
-        if (job.step({ recordsMax: 1 + load.below(20), bytesMax: 10_000 })) finish(job.result().hash);
-        else scheduler.at(load.below(20), { incarnation: incarnation.number, kind: "slice", run: slice });
-      };
-      slice();
+      this.#inSlices(
+        replica,
+        job,
+        (limits) => job.step(limits),
+        () => finish(job.result().hash),
+      );
     }
-    return `hash ${revision}`;
   }
 
-  #keepAlive(incarnation: Incarnation, id: LeaseId): string {
-    const { ledger, guarantees, oracle, scheduler } = this.#ports;
-    this.#afterBarrier(incarnation, () => {
-      const renewedMs = scheduler.nowMs;
-      const outcome = incarnation.replica.lessor.renew(id, incarnation.nowMs());
-      const isKnown = oracle.model.leases.has(id);
-      guarantees.equal(
-        "leaseResponsesAreCorrect",
-        outcome.ok || outcome.reason !== "not found",
-        isKnown,
-        () => `keepalive of lease ${id}`,
-      );
-      if (!outcome.ok) return;
-      const onRenewed = (): void => {
-        ledger.renewed(id, renewedMs);
-        this.#readDone(incarnation, `keepalive ${outcome.ttlSeconds}`);
-      };
-      if (!outcome.hasCheckpoint) onRenewed();
-      else
-        this.propose(
-          incarnation,
-          { leaseCheckpoint: { checkpoints: [{ ID: id, remainingTTL: 0 }] } },
-          onRenewed,
-        );
-    });
-    return `keepalive ${id}`;
-  }
-
-  #timeToLive(incarnation: Incarnation, id: LeaseId): string {
-    const { guarantees, oracle } = this.#ports;
-    const read = (): void => {
-      this.#ports.syncOracle();
-      const { lessor } = incarnation.replica;
-      const status = lessor.status(id, incarnation.nowMs());
-      const actual =
-        status === undefined ? "gone" : `${status.ttlSeconds} ${lessor.keysOf(id).map(textOf).sort().join()}`;
-      const ttl = oracle.model.leases.get(id);
-      const expected = ttl === undefined ? "gone" : `${ttl} ${oracle.model.keysOf(id).join()}`;
-      guarantees.equal("leaseResponsesAreCorrect", actual, expected, () => `lease ${id}`);
-      this.#readDone(incarnation, actual);
+  /** Runs a read in small steps with pauses between them. As in a real member, it is dropped if the store is replaced. */
+  #inSlices(
+    replica: Replica,
+    job: { close(): void },
+    step: (limits: SliceLimits) => boolean,
+    finish: Done,
+  ): void {
+    const { replacements } = replica.store;
+    const { incarnation } = this.#cluster.memberOf(replica);
+    const run = (): void => {
+      if (replica.store.replacements !== replacements) job.close();
+      else if (step({ recordsMax: 1 + this.#load.below(8), bytesMax: 10_000 })) finish();
+      else this.#cluster.scheduler.at(this.#load.below(20), { incarnation, kind: "slice", run });
     };
-    this.#afterBarrier(incarnation, () => incarnation.replica.betweenEntries(read));
-    return `ttl ${id}`;
+    run();
   }
 
-  #afterBarrier(incarnation: Incarnation, read: () => void): void {
-    const sent = this.#seenSoFar();
-    incarnation.replica.readBarrier((outcome) => {
-      this.#ports.trace.note("barrier", outcome.ok ? "ok" : outcome.reason);
-      if (!outcome.ok) return;
-      this.#ports.syncOracle();
-      const { appliedIndex, store } = incarnation.replica;
-      this.#ports.guarantees.check(
-        "readsAreLinearizable",
-        appliedIndex >= sent.index,
-        () => `a read at index ${appliedIndex} began after index ${sent.index} was seen`,
-      );
-      this.#checkMonotonic(store.currentRevision, sent);
-      read();
+  #keepAlive(replica: Replica, id: LeaseId, done: Done): void {
+    const cluster = this.#cluster;
+    const renew = (): void => {
+      const renewedMs = cluster.scheduler.nowMs;
+      const outcome = replica.lessor.renew(id, cluster.memberOf(replica).nowMs());
+      const lease = cluster.oracle.modelOf(replica).leases.get(id);
+      if (outcome.ok || outcome.reason !== "not primary") {
+        const isFound = outcome.ok || outcome.reason !== "not found";
+        cluster.guarantees.equal(
+          "leaseResponsesAreCorrect",
+          isFound,
+          lease !== undefined,
+          () => `lease ${id}`,
+        );
+      }
+      const finish = ({ ok }: { readonly ok: boolean }): void => {
+        done();
+        if (!ok || lease === undefined) return;
+        cluster.note("renewals");
+        this.#ledger.renewed(lease, renewedMs);
+      };
+      if (!outcome.ok || !outcome.hasCheckpoint) finish(outcome);
+      else this.propose(replica, { leaseCheckpoint: { checkpoints: [{ ID: id, remainingTTL: 0 }] } }, finish);
+    };
+    this.#afterBarrier(replica, renew, done);
+  }
+
+  #timeToLive(replica: Replica, id: LeaseId, done: Done): void {
+    const cluster = this.#cluster;
+    const read = (): void => {
+      const { lessor } = replica;
+      const model = cluster.oracle.modelOf(replica);
+      const status = lessor.status(id, cluster.memberOf(replica).nowMs());
+      const actual = status && `${status.ttlSeconds} ${lessor.keysOf(id).map(textOf).sort()}`;
+      const lease = model.leases.get(id);
+      const expected = lease && `${lease.ttlSeconds} ${model.keysOf(id)}`;
+      cluster.guarantees.equal("leaseResponsesAreCorrect", actual, expected, () => `lease ${id}`);
+      done();
+    };
+    this.#afterBarrier(replica, () => replica.betweenEntries(read), done);
+  }
+
+  /** Retries immediately on a leader change, as client libraries do. */
+  #afterBarrier(replica: Replica, read: () => void, onFailure: Done): void {
+    const { oracle, guarantees } = this.#cluster;
+    const { committedIndex } = oracle;
+    replica.readBarrier((outcome) => {
+      if (outcome.ok) {
+        guarantees.check(
+          "readsAreLinearizable",
+          replica.appliedIndex >= committedIndex,
+          () => `a read at index ${replica.appliedIndex} began after index ${committedIndex} was committed`,
+        );
+        read();
+      } else if (outcome.reason === "leaderChanged") this.#afterBarrier(replica, read, onFailure);
+      else onFailure();
     });
-  }
-
-  #readDone(incarnation: Incarnation, text: string): void {
-    this.#ports.reach("reads");
-    this.#ports.trace.note("read", text);
-    this.saw(incarnation.replica.appliedIndex, incarnation.replica.store.currentRevision);
-  }
-
-  #checkMonotonic(revision: number, sent: Sent): void {
-    this.#ports.guarantees.check(
-      "revisionsNeverGoBack",
-      revision >= sent.revision,
-      () => `revision ${revision} after ${sent.revision}`,
-    );
-  }
-
-  #seenSoFar(): Sent {
-    return { index: this.#seenIndex, revision: this.#seenRevision };
   }
 }
 
@@ -368,13 +430,4 @@ function contentOf(operation: Operation): string {
   const { header: _header, ...rest } = operation as Partial<InternalRaftRequest>;
   const bytes = codecs.InternalRaftRequest.encode(codecs.InternalRaftRequest.create(rest));
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
-}
-
-function textOfOperation(operation: Operation): string {
-  const kind = Object.keys(operation).join();
-  return `${kind} ${Buffer.from(contentOf(operation), "latin1").toString("base64")}`;
-}
-
-export function putOperation(key: string, value: string): Operation {
-  return { put: codecs.PutRequest.create({ key: utf8(key), value: utf8(value), lease: leaseId(0) }) };
 }

@@ -4,9 +4,8 @@
 
 import type { Replica } from "../../../../node/core/replica/replica.ts";
 import { hexId, type LeaseId, leaseId } from "../../../../node/lib/ids.ts";
-import { codecs } from "../../../../node/wire/codecs.ts";
 import type { SimCluster } from "../cluster.ts";
-import { RuleViolation } from "../rules.ts";
+import type { Clients } from "./clients.ts";
 
 const ttlSeconds = 2;
 const roundMs = (ttlSeconds * 1000) / 3;
@@ -16,6 +15,7 @@ const ids = [leaseId(2_000_001n), leaseId(2_000_002n)];
 
 export class LeaseHolder {
   readonly #cluster: SimCluster;
+  readonly #clients: Clients;
   /** The leases that were renewed since their grant, and so must not expire. */
   readonly #held = new Set<LeaseId>();
   #leader: Replica | undefined;
@@ -25,7 +25,8 @@ export class LeaseHolder {
   #roundStartMs = 0;
   #isStopped = false;
 
-  constructor(cluster: SimCluster) {
+  constructor(cluster: SimCluster, clients: Clients) {
+    this.#clients = clients;
     this.#cluster = cluster;
   }
 
@@ -57,13 +58,14 @@ export class LeaseHolder {
   /** A leader has decided that a lease has expired. */
   onExpiring(replica: Replica, id: LeaseId): void {
     if (replica !== this.#leader || replica.term !== this.#leaderTerm || !this.#held.has(id)) return;
-    throw new RuleViolation(
+    this.#cluster.guarantees.check(
       "renewedLeases",
-      `${hexId(replica.nodeId)} expires lease ${id}, which is renewed on time`,
+      false,
+      () => `${hexId(replica.nodeId)} expires lease ${id}`,
     );
   }
 
-  /** A revocation was applied. An earlier leader may have proposed it while the client was connected to another member. */
+  /** A revocation was committed. An earlier leader may have proposed it while the client was connected to another member. */
   onRevoked(id: LeaseId): void {
     this.#held.delete(id);
   }
@@ -109,14 +111,11 @@ export class LeaseHolder {
   #renewNow(replica: Replica, at: number, nowMs: number): void {
     const id = ids[at] as LeaseId;
     const renewal = replica.lessor.renew(id, nowMs);
-    if (this.#held.has(id)) this.#cluster.rules.record("renewedLeases");
+    if (this.#held.has(id)) this.#cluster.guarantees.check("renewedLeases", true, String);
     if (renewal.ok) this.#held.add(id);
     else if (renewal.reason === "expired") this.onExpiring(replica, id);
     else if (renewal.reason === "not found") {
-      replica.writes.propose(
-        { leaseGrant: codecs.LeaseGrantRequest.create({ ID: id, TTL: ttlSeconds }) },
-        () => {},
-      );
+      this.#clients.propose(replica, { leaseGrant: { ID: id, TTL: ttlSeconds } });
     }
     this.#waiting = undefined;
     if (at + 1 < ids.length) this.#later(0, at + 1);

@@ -24,19 +24,29 @@ import {
   SortTarget,
   type TxnRequest,
 } from "../../../../node/wire/rpc.ts";
-import type { Settings } from "../../settings.ts";
 import type { Model } from "../checks/model.ts";
+
+export interface LoadSettings {
+  readonly clients: number;
+  /** The average time between a response and the client's next request. */
+  readonly thinkMs: number;
+  readonly keys: number;
+  readonly valueBytesMax: number;
+  /** False if the clients leave compactions to the members. */
+  readonly compacts: boolean;
+}
 
 const txnOpsMax = 16;
 const nestingMax = 2;
-const leaseIds = 12;
+/** Lease IDs are few, so that they are granted again after a revocation. */
+export const leaseIdsCount = 24;
 
 export class Load {
   readonly #random: Random;
-  readonly #settings: Settings;
+  readonly #settings: LoadSettings;
   #values = 0;
 
-  constructor(random: Random, settings: Settings) {
+  constructor(random: Random, settings: LoadSettings) {
     this.#random = random;
     this.#settings = settings;
   }
@@ -60,19 +70,23 @@ export class Load {
   }
 
   leaseId(): LeaseId {
-    const id = BigInt(1 + this.below(leaseIds));
+    const id = BigInt(1 + this.below(leaseIdsCount));
     return leaseId(id === 1n ? -1n : id);
+  }
+
+  /** Returns a lease that usually exists. */
+  knownLeaseId(model: Model): LeaseId {
+    const known = [...model.leases.keys()].filter((id) => id <= leaseIdsCount);
+    return known.length > 0 && this.chance(90) ? leaseId(this.pick(known)) : this.leaseId();
   }
 
   put(model: Model): PutRequest {
     const ignoreValue = this.chance(5);
     const ignoreLease = this.chance(5);
-    const known = [...model.leases.keys()];
-    const lease = known.length > 0 && this.chance(90) ? leaseId(this.pick(known)) : this.leaseId();
     return codecs.PutRequest.create({
       key: utf8(this.key()),
       value: ignoreValue ? emptyBytes : utf8(this.#value()),
-      lease: ignoreLease || this.chance(70) ? noLease : lease,
+      lease: ignoreLease || this.chance(70) ? noLease : this.knownLeaseId(model),
       prevKv: this.chance(40),
       ignoreValue,
       ignoreLease,
@@ -113,10 +127,13 @@ export class Load {
     }
   }
 
-  /** Returns a revision that is usually at or above the last compaction, and rarely in the future. */
+  /** Returns a revision that is usually above the last compaction, often a deletion's, and rarely in the future. */
   compactRevision(model: Model): number {
     const last = Math.max(model.compactRevision, 0);
-    return this.chance(90) ? last + this.below(model.revision - last + 1) : this.#revision(model);
+    const revision = last + this.below(model.revision - last + 1);
+    for (let at = this.chance(40) ? model.revision : 0; at > last; at--)
+      if (model.changes.get(at)?.some(({ version }) => version === 0)) return at;
+    return this.chance(90) ? revision : this.#revision(model);
   }
 
   /** Rarely activates the NOSPACE alarm, and usually disarms it. */

@@ -1,32 +1,25 @@
-// Watch clients: they create and cancel watches, request progress, read slowly, and resume after their member restarts.
+// Watch clients: they create and cancel watches, request progress, read slowly, and resume on any member after a crash.
 // The events of each watch are checked against the guarantees when it ends.
 
 import type { Replica } from "../../../../node/core/replica/replica.ts";
+import { describe } from "../../../../node/core/watch/testing/watch-testing.ts";
 import type { WatchResponse } from "../../../../node/core/watch/watch-response.ts";
 import type { WatchCreateRequest, WatchStream } from "../../../../node/core/watch/watch-stream.ts";
 import { must } from "../../../../node/lib/assert.ts";
 import { textOf } from "../../../../node/lib/bytes.ts";
 import { codecs } from "../../../../node/wire/codecs.ts";
-import type { Guarantees } from "../checks/guarantees.ts";
-import type { Model } from "../checks/model.ts";
 import { textOfKeyValue } from "../checks/text.ts";
 import { checkWatch, firstRevision, type SeenEvent, type Watch } from "../checks/watch-guarantees.ts";
+import type { SimCluster } from "../cluster.ts";
 import type { Load } from "./load.ts";
 
 const watchesMax = 6;
 
-export interface WatchClientPorts {
-  readonly load: Load;
-  readonly guarantees: Guarantees;
-  /** Runs `read` some time later, unless the member exits first. */
-  readonly readLater: (read: () => void) => void;
-  /** A response has reached the client. */
-  readonly onResponse: (response: WatchResponse) => void;
-  readonly reach: (point: "watches resumed" | "watches caught up") => void;
-}
-
 export class WatchClient {
-  readonly #ports: WatchClientPorts;
+  readonly #cluster: SimCluster;
+  readonly #load: Load;
+  /** The member that has the stream. */
+  #replica: Replica | undefined;
   #stream: WatchStream | undefined;
   /** The create requests whose response has not been read. */
   #pending: { readonly request: WatchCreateRequest; readonly createdAt: number }[] = [];
@@ -38,22 +31,33 @@ export class WatchClient {
   /** The create requests that will resume interrupted watches. */
   #resumes: WatchCreateRequest[] = [];
 
-  constructor(ports: WatchClientPorts) {
-    this.#ports = ports;
+  constructor(cluster: SimCluster, load: Load) {
+    this.#cluster = cluster;
+    this.#load = load;
   }
 
-  /** Performs a random action, and returns its text for the trace. */
-  act(replica: Replica, model: Model, nowMs: number): string {
-    const { load } = this.#ports;
-    const stream = this.#connect(replica, nowMs);
+  /** True if the member has no events left to look up for this client. */
+  get isCaughtUp(): boolean {
+    return (this.#replica?.hub.laggingCount ?? 0) === 0;
+  }
+
+  /** Performs a random action, and returns its text for the trace. A client without a stream opens one on `offered`. */
+  act(offered: Replica): string {
+    const load = this.#load;
+    this.#replica ??= offered;
+    const replica = this.#replica;
+    this.#stream ??= replica.hub.openStream(() => this.#readLater(), this.#cluster.memberOf(replica).nowMs());
+    const stream = this.#stream;
     const action = load.below(10);
     if (stream.isCongested) return "watch waits";
     if (action < 6 && this.#live.size + this.#pending.length < watchesMax) {
       const resumed = this.#resumes.pop();
-      if (resumed !== undefined) this.#ports.reach("watches resumed");
-      const request = resumed ?? load.watch(model);
+      if (resumed !== undefined) this.#cluster.note("watches resumed");
+      const request = resumed ?? load.watch(this.#cluster.oracle.modelOf(replica));
       this.#pending.push({ request, createdAt: replica.store.currentRevision });
       stream.create(request);
+      // The member responds immediately if no watcher lags, and otherwise not at all.
+      if (load.chance(30)) stream.requestProgress();
       return `watch ${textOf(request.key)}..${textOf(request.rangeEnd)} from ${request.startRevision}`;
     }
     if (action < 8) {
@@ -67,14 +71,17 @@ export class WatchClient {
       return "progress";
     }
     stream.close();
-    this.#cut();
+    this.forget(replica, false);
     return "close";
   }
 
-  /** Handles a lost connection: checks the received events, and queues some watches to be resumed. */
-  disconnect(model: Model): void {
+  /** Ends the stream if it is on this member: checks the received events, and queues some watches to be resumed. */
+  forget(replica: Replica, isReadable: boolean): void {
+    if (replica !== this.#replica) return;
+    if (isReadable) this.drain();
     this.#cut();
-    this.check(model, false);
+    this.check(false);
+    this.#replica = undefined;
   }
 
   /** Reads all pending responses. */
@@ -84,14 +91,16 @@ export class WatchClient {
   }
 
   /** Checks the received events against the model. Ended watches are checked once. */
-  check(model: Model, isDrained: boolean): void {
+  check(isDrained: boolean): void {
+    if (this.#replica === undefined) return;
+    const model = this.#cluster.oracle.modelOf(this.#replica);
     for (const watch of [...this.#ended, ...this.#live.values()]) {
-      checkWatch(this.#ports.guarantees, watch, model, isDrained);
+      checkWatch(this.#cluster.guarantees, watch, model, isDrained);
     }
     this.#ended = [];
     if (isDrained) {
       const isDone = this.#pending.length === 0;
-      this.#ports.guarantees.check(
+      this.#cluster.guarantees.check(
         "watchCompleteOrCanceled",
         isDone,
         () => "a create request has no response",
@@ -99,9 +108,12 @@ export class WatchClient {
     }
   }
 
-  #connect(replica: Replica, nowMs: number): WatchStream {
-    this.#stream ??= replica.hub.openStream(() => this.#ports.readLater(() => this.#read()), nowMs);
-    return this.#stream;
+  #readLater(): void {
+    const stream = this.#stream;
+    const delayMs = this.#load.below(this.#load.chance(5) ? 3_000 : 30);
+    this.#cluster.after(delayMs, "watch", () => {
+      if (stream === this.#stream) this.#read();
+    });
   }
 
   #cut(): void {
@@ -119,7 +131,7 @@ export class WatchClient {
 
   /** Resumes after the last seen revision, so that the two watches together miss nothing. */
   #resume(watch: Watch): void {
-    if (this.#ports.load.chance(40)) return;
+    if (this.#load.chance(40)) return;
     const seen = watch.events.at(-1)?.revision ?? 0;
     const progress = watch.bookmarks.at(-1)?.revision ?? 0;
     const next = Math.max(firstRevision(watch), seen + 1, progress + 1);
@@ -129,17 +141,17 @@ export class WatchClient {
   #read(): void {
     const stream = this.#stream;
     if (stream === undefined) return;
-    for (let left = 1 + this.#ports.load.below(8); left > 0; left--) {
+    for (let left = 1 + this.#load.below(8); left > 0; left--) {
       const response = stream.next();
       if (response === undefined) return;
       this.#take(response);
     }
-    this.#ports.readLater(() => this.#read());
+    this.#readLater();
   }
 
   #take(response: WatchResponse): void {
-    this.#ports.onResponse(response);
-    const { guarantees } = this.#ports;
+    this.#cluster.trace?.(`watch ${describe(response)}`);
+    const { guarantees } = this.#cluster;
     // Clients reassemble a response from consecutive fragments, so no other response may come between them.
     const isBetween = [...this.#live].some(([id, watch]) => watch.isInFragments && id !== response.watchId);
     guarantees.check("watchAtomic", !isBetween, () => `a response of ${response.watchId} between fragments`);
@@ -179,7 +191,7 @@ export class WatchClient {
       if (!watch.isInFragments) watch.batch++;
       watch.isInFragments = response.fragment;
       for (const bytes of response.events) watch.events.push(decode(bytes, watch.batch));
-      if ((watch.events[0]?.revision ?? 0) <= watch.createdAt) this.#ports.reach("watches caught up");
+      if ((watch.events[0]?.revision ?? 0) <= watch.createdAt) this.#cluster.note("watches caught up");
       const last = watch.events.at(-1)?.revision ?? 0;
       guarantees.check("watchBookmark", last <= response.revision, () => "a header is behind its events");
     }

@@ -105,6 +105,30 @@ test("a lease in a single-member cluster survives a process pause that is longer
   assert.ok(!leader.lessor.has(lease));
 });
 
+test("a lease survives a pause between the election of a single member and its first tick", () => {
+  const { cluster, leader } = withLease({ voters: 1 });
+  cluster.stop(leader.nodeId);
+  cluster.member(leader.nodeId).start();
+  const { lessor } = cluster.replica(leader.nodeId);
+  cluster.runUntil(() => lessor.isPrimary, "the term begins");
+  cluster.pause(leader.nodeId, 9_000);
+  cluster.runFor(9_000 + 1_500);
+  assert.ok(lessor.has(lease));
+});
+
+test("a lease that expires during a leadership transfer is not revoked at the next leader, which renews it", () => {
+  const { cluster, leader, follower } = withLease({
+    voters: 3,
+    delayMs: ({ type }) => (type === "MsgTimeoutNow" ? 750 : 0),
+  });
+  cluster.runFor(ttlSeconds * 1_000 - 50);
+  leader.transferLeadership(follower.nodeId);
+  cluster.runUntil(() => follower.lessor.isPrimary, "the next term begins");
+  const renewal = renew(cluster, follower);
+  cluster.runFor(1_500);
+  assert.deepEqual([renewal.isRenewed, follower.lessor.has(lease)], [true, true]);
+});
+
 test("an unrenewed lease expires on time while the leader's disk stalls", () => {
   const { cluster, leader, follower } = withLease({ voters: 3 });
   cluster.runFor(1_500);

@@ -182,20 +182,31 @@ test("only one of two membership changes by different leaders takes effect, and 
   }
 });
 
-test("a leader that has lost quorum leaves no request pending, and the cluster recovers when quorum returns", () => {
+test("a leader that has lost quorum fails every write and linearizable read, and the cluster recovers when quorum returns", () => {
   const cluster = new ScriptedCluster({ voters: 3 });
   const leader = cluster.awaitLeader();
   const others = othersThan(cluster, leader.nodeId);
+  cluster.write(leader.nodeId, "k", "old");
   for (const other of others) cluster.member(other).crash(false);
   const results: ReturnType<ScriptedCluster["put"]>[] = [];
   for (let i = 0; i < 200; i++) {
     results.push(cluster.put(leader.nodeId, "k", `lost${i}`));
     cluster.runFor(50);
   }
-  cluster.runUntil(() => results.every(({ isDone }) => isDone), "a response to every request");
+  const read = cluster.read(leader.nodeId, "k");
+  cluster.runUntil(
+    () => results.every(({ isDone }) => isDone) && read.outcome !== undefined,
+    "all responses",
+  );
+  assert.ok(results.every(({ revision }) => revision === undefined));
+  assert.deepEqual([read.outcome?.ok, valueIn(leader, "k")], [false, "old"]);
   assert.equal(leader.writes.pendingCount, 0);
-  for (const other of others) cluster.member(other).start();
-  cluster.write(cluster.awaitLeader().nodeId, "k", "goes on");
+  for (const other of others) {
+    cluster.member(other).start();
+    cluster.awaitLeader();
+    cluster.write(other, "k", `from ${other}`);
+    assert.equal(cluster.readServed(leader.nodeId, "k"), `from ${other}`);
+  }
   cluster.awaitAgreement();
 });
 

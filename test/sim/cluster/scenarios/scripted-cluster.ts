@@ -6,32 +6,23 @@ import type { ReadOutcome } from "../../../../node/core/replica/read-barrier.ts"
 import type { Replica } from "../../../../node/core/replica/replica.ts";
 import { assert } from "../../../../node/lib/assert.ts";
 import { textOf, utf8 } from "../../../../node/lib/bytes.ts";
-import type { FatalError } from "../../../../node/lib/fatal.ts";
-import { type NodeId, nodeId, noLease } from "../../../../node/lib/ids.ts";
+import { type NodeId, noLease } from "../../../../node/lib/ids.ts";
 import { SeededRandom } from "../../../../node/lib/random.ts";
 import { codecs } from "../../../../node/wire/codecs.ts";
 import { KeyValueScan } from "../../../../node/wire/hot-kv.ts";
-import type { Entry, Message } from "../../../../node/wire/raft.ts";
-import { Scheduler } from "../../scheduler.ts";
-import { Agreement } from "../checks/agreement.ts";
-import { History } from "../checks/history.ts";
-import { firstEntries } from "../cluster.ts";
-import { VirtualNetwork } from "../network.ts";
-import { RuleCounter } from "../rules.ts";
-import { type MemberSettings, SimMember } from "../sim-member.ts";
+import type { Message } from "../../../../node/wire/raft.ts";
+import type { Agreement } from "../checks/agreement.ts";
+import { SimCluster } from "../cluster.ts";
+import type { VirtualNetwork } from "../network.ts";
+import type { MemberSettings, SimMember } from "../sim-member.ts";
 
-const settings: MemberSettings = {
-  snapshotCount: 10_000,
-  snapshotCatchupEntries: 5_000,
+const machine: MemberSettings = {
   segmentBytes: 65_536,
-  flushIntervalMs: 100,
-  flushBytesMax: 32 << 20,
-  electionTicks: 10,
-  advancesFirstElection: false,
-  preVote: true,
-  hasLeaseCheckpoints: false,
   logStepMsMax: 2,
   flushMsMax: 5,
+  busyPercent: 0,
+  logRetentionMs: 0,
+  losses: { writes: true, torn: true, names: true },
 };
 
 export interface ScriptedClusterOptions {
@@ -46,70 +37,47 @@ export interface ScriptedClusterOptions {
 }
 
 export class ScriptedCluster {
-  readonly rules = new RuleCounter();
-  readonly history = new History(this.rules);
-  readonly agreement = new Agreement(this.rules);
+  readonly agreement: Agreement;
   readonly network: VirtualNetwork;
   /** All messages that were sent, whether or not they arrived. */
   readonly sent: Message[] = [];
-  readonly fatal: { readonly id: NodeId; readonly error: FatalError }[] = [];
-  readonly #scheduler = new Scheduler();
-  readonly #random = new SeededRandom(1);
-  readonly #options: ScriptedClusterOptions;
-  readonly #members = new Map<NodeId, SimMember>();
-  readonly #memberByIncarnation = new Map<number, SimMember>();
+  readonly #cluster: SimCluster;
 
-  constructor(options: ScriptedClusterOptions) {
-    this.#options = options;
-    this.network = new VirtualNetwork({
-      scheduler: this.#scheduler,
-      random: this.#random,
-      settings: { drop: 0, duplicate: options.duplicate ?? 0, delayMsMax: 2, clog: 0, replay: 0 },
-      deliver: (message, store) => this.#members.get(message.to)?.receive(message, store),
-      onUnreachable: (from, to) => this.#members.get(from)?.replica?.peers.reportUnreachable(to),
+  constructor({ voters, settings, duplicate = 0, passes, delayMs }: ScriptedClusterOptions) {
+    this.#cluster = new SimCluster({
+      settings: {
+        voterCount: voters,
+        member: { ...machine, ...settings },
+        network: { drop: 0, duplicate, delayMsMax: 2, clog: 0, replay: 0 },
+      },
+      memberRandom: new SeededRandom(1),
+      networkRandom: new SeededRandom(2),
+      hooks: {
+        onSend: (message) => {
+          this.sent.push(message);
+          return passes?.(message) === false ? "drop" : (delayMs?.(message) ?? 0);
+        },
+        onFatal: (_member, error) => {
+          throw error;
+        },
+      },
     });
-    const ids = Array.from({ length: options.voters }, (_, i) => nodeId(BigInt(i + 1)));
-    for (const id of ids) this.add(id, firstEntries(ids)).start();
+    this.agreement = this.#cluster.agreement;
+    this.network = this.#cluster.network;
+    for (const member of this.#cluster.members.values()) member.start();
   }
 
   get nowMs(): number {
-    return this.#scheduler.nowMs;
+    return this.#cluster.scheduler.nowMs;
   }
 
-  add(id: NodeId, bootstrap: readonly Entry[] = []): SimMember {
-    const member = new SimMember(id, {
-      scheduler: this.#scheduler,
-      random: this.#random,
-      settings: { ...settings, ...this.#options.settings },
-      clusterId: 7n,
-      bootstrap,
-      defect: undefined,
-      send: (message, store) => {
-        this.sent.push(message);
-        if (this.#options.passes?.(message) === false) return;
-        const delayMs = this.#options.delayMs?.(message) ?? 0;
-        if (delayMs === 0) this.network.send(message, store);
-        else this.after(delayMs, () => this.network.send(message, store));
-        const { replica } = this.member(message.from);
-        if (store !== undefined)
-          this.after(600, () =>
-            replica?.peers.reportSnapshot(message.to, true, message.snapshot?.metadata.index),
-          );
-      },
-      onAppend: (one, entry) => this.history.logMatching(one.id, entry),
-      onReplica: (one) => this.#memberByIncarnation.set(one.incarnation, one),
-      onRemoved: (one) => {
-        one.isRemoved = true;
-        one.crash(false);
-      },
-      onFatal: (one, error) => this.fatal.push({ id: one.id, error }),
-    });
-    this.#members.set(id, member);
-    return member;
+  /** Adds a stopped member with an empty disk. */
+  add(id: NodeId): SimMember {
+    return this.#cluster.add(id);
   }
 
   member(id: NodeId): SimMember {
-    const member = this.#members.get(id);
+    const member = this.#cluster.members.get(id);
     assert(member !== undefined, "there is such a member", { id });
     return member;
   }
@@ -121,29 +89,36 @@ export class ScriptedCluster {
   }
 
   get running(): Replica[] {
-    return [...this.#members.values()].map(({ replica }) => replica).filter((one) => one !== undefined);
+    return this.#cluster.running();
   }
 
   after(delayMs: number, run: () => void): void {
-    this.#scheduler.at(delayMs, { incarnation: 0, kind: "stage", run });
+    this.#cluster.after(delayMs, "stage", run);
   }
 
   /** Partitions a member from all the others. */
   isolate(id: NodeId): void {
     this.network.partition(
       [id],
-      [...this.#members.keys()].filter((other) => other !== id),
+      [...this.#cluster.members.keys()].filter((other) => other !== id),
     );
   }
 
+  /** Shuts a member down gracefully, and waits until it has exited. */
+  stop(id: NodeId): void {
+    const member = this.member(id);
+    this.#cluster.stop(member, () => member.crash(false));
+    this.runUntil(() => member.replica === undefined, "the member has stopped");
+  }
+
   pause(id: NodeId, ms: number): void {
-    this.member(id).pausedUntilUs = this.#scheduler.nowUs + ms * 1000;
+    this.member(id).pausedUntilUs = this.#cluster.scheduler.nowUs + ms * 1000;
   }
 
   runFor(ms: number): void {
     const untilMs = this.nowMs + ms;
     this.after(ms, () => {});
-    while (this.nowMs < untilMs) this.#step();
+    while (this.nowMs < untilMs) this.#cluster.step();
   }
 
   /** Runs until the condition holds; fails after one minute of virtual time. */
@@ -151,7 +126,7 @@ export class ScriptedCluster {
     const untilMs = this.nowMs + 60_000;
     while (!condition()) {
       assert(this.nowMs < untilMs, "the condition holds in time", { what });
-      this.#step();
+      this.#cluster.step();
     }
   }
 
@@ -232,20 +207,6 @@ export class ScriptedCluster {
     );
     this.agreement.equalHashes(this.running);
     for (const replica of this.running) this.agreement.membershipAgreement(replica);
-  }
-
-  #step(): void {
-    const event = this.#scheduler.next();
-    assert(event !== undefined, "an event is always scheduled");
-    const member = this.#memberByIncarnation.get(event.incarnation);
-    if (member !== undefined && member.pausedUntilUs > event.timeUs) {
-      const { incarnation, kind, run } = event;
-      this.#scheduler.at((member.pausedUntilUs - this.#scheduler.nowUs) / 1000, { incarnation, kind, run });
-      return;
-    }
-    event.run();
-    const replica = member?.replica;
-    if (replica?.isLeader === true) this.history.electionSafety(replica.nodeId, replica.term);
   }
 }
 

@@ -74,10 +74,10 @@ test("a member keeps the entries that it acknowledged while a received snapshot 
     member.start();
     cluster.runUntil(() => cluster.replica(lagging).isInstalling, "a store is installed");
     for (let i = 0; cluster.replica(lagging).isInstalling; i++) {
-      const { lastIndex } = member;
+      const { index } = cluster.replica(lagging).lastLogEntry;
       cluster.write(leader.nodeId, "meanwhile", `${round}/${i}`);
       cluster.runFor(150);
-      if (member.lastIndex > lastIndex) appended++;
+      if (cluster.replica(lagging).lastLogEntry.index > index) appended++;
     }
     cluster.awaitAgreement();
   }
