@@ -311,6 +311,20 @@ test("every package that the product imports is a production dependency, and so 
   );
 });
 
+test("in the member, a method named step belongs to a job, unless it is Raft's", () => {
+  const isOwn = (path: string) => /^node\/(api|core\/(?!raft\/)|member|lib\/job)/.test(path);
+  const methods = sources
+    .filter(({ path }) => isOwn(path))
+    .flatMap(({ path, text }) =>
+      [...text.matchAll(/^ {2}step(\(.*)/gm)].map(([, rest]) => `${path}: ${rest}`),
+    );
+  assert.ok(methods.length > 10);
+  assert.deepEqual(
+    methods.filter((method) => !/: \((.*: SliceLimits)?\): boolean( \{|;)$/.test(method)),
+    [],
+  );
+});
+
 test("the table of allowed imports has no cycle", () => {
   assert.deepEqual(findCycle(new Map(Object.entries(mayImport))), undefined);
 });

@@ -158,7 +158,7 @@ export class ArchiveService {
       if (timeMarks.resetCount !== first.resetCount)
         throw new ApiError("Aborted", "etcdlike: the member's clock has jumped");
       const startIndex = feed.nextIndex;
-      const step = feed.step();
+      const step = feed.read();
       if (step.kind === "lost") {
         throw new ApiError(
           "OutOfRange",
@@ -185,7 +185,7 @@ export class ArchiveService {
         yield* this.#send({ startIndex, completeMs, greeting, totals }, entries, call);
         sentMs = clock.nowMs();
       }
-      await (isUpToDate ? api.delay(pollMs) : api.yieldToLoop());
+      await (isUpToDate ? api.delay(pollMs) : api.takeTurn());
     }
   }
 

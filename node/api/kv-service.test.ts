@@ -9,8 +9,8 @@ test("aborts a RangeStream whose client reads nothing for 60 s", async () => {
   const clock = new ManualClock();
   let isClosed = false;
   const job = {
-    isDone: false,
-    step: () => ({ kind: "chunk", chunk: { kvs: [], end: undefined } }),
+    step: () => false,
+    takeChunk: () => ({ kvs: [], end: undefined }),
     close: () => {
       isClosed = true;
     },

@@ -128,14 +128,15 @@ export class LeaseService {
     callers.requireUser(call);
     if (callers.isAuthEnabled) {
       let checked = 0;
-      await this.#api.inSlices(() => {
+      const step = (): boolean => {
         for (const end = Math.min(ids.length, checked + leasesPerSlice); checked < end; checked++) {
           const id = ids[checked] as LeaseId;
           if (!callers.prepareLease(id, "read", call)) return false;
           callers.requireLease(id, "read", call);
         }
         return checked === ids.length;
-      }, call);
+      };
+      await this.#api.run({ step }, call);
     }
     const leases = ids.map((ID) => ({ ID }));
     return { header: this.#api.header(this.#api.currentRevision), leases };
@@ -145,7 +146,7 @@ export class LeaseService {
   async #requireLease(id: LeaseId, action: "read" | "write", call: Call): Promise<Requester> {
     const { callers } = this.#api;
     if (callers.isAuthEnabled) {
-      await this.#api.inSlices(() => callers.prepareLease(id, action, call), call);
+      await this.#api.run({ step: () => callers.prepareLease(id, action, call) }, call);
     }
     return callers.requireLease(id, action, call);
   }
@@ -163,13 +164,14 @@ export class LeaseService {
     await new Promise<void>((done) => replica.betweenEntries(done));
     const all: Uint8Array[] = [];
     let next: Uint8Array | undefined;
-    await this.#api.inSlices(() => {
+    const step = (): boolean => {
       const batch = replica.lessor.keysFrom(id, next, keysPerSlice);
       check(batch.keys);
       for (const key of batch.keys) all.push(key);
       next = batch.next;
       return batch.isLast;
-    }, call);
+    };
+    await this.#api.run({ step }, call);
     if (all.length < keysPerSlice) return all;
     if (all.some(({ length }) => length > hashedKeyBytesMax))
       return all.sort(compareBytes).filter((key, i) => i === 0 || !equalBytes(key, all[i - 1] as Uint8Array));

@@ -1,9 +1,10 @@
 // The Maintenance service: status, hashes, alarms, defragmentation and leadership transfer.
 
-import type { HashKv, HashKvJob, HashPart } from "../core/mvcc/hash-kv.ts";
-import type { Pace } from "../core/replica/maintenance/budget.ts";
+import type { HashPart } from "../core/mvcc/hash-kv.ts";
+import type { Pace } from "../core/replica/scheduler.ts";
 import type { DefragmentOutcome } from "../lib/backend.ts";
 import { nodeId, noNode } from "../lib/ids.ts";
+import type { SliceLimits } from "../lib/job.ts";
 import { defragmentInTurn } from "../lib/maintenance-limits.ts";
 import {
   AlarmAction,
@@ -24,7 +25,7 @@ import { alarmText } from "./alarm-text.ts";
 import type { Call } from "./call.ts";
 import { ApiError, apiError, apiErrors, revisionError } from "./errors.ts";
 import { moveLeadership } from "./leadership.ts";
-import { type MemberApi, readSlice } from "./member-api.ts";
+import type { MemberApi } from "./member-api.ts";
 
 export class MaintenanceService {
   readonly #api: MemberApi;
@@ -62,13 +63,9 @@ export class MaintenanceService {
     const startedMs = clock.nowMs();
     await this.#api.finishHeldCompaction(call);
     const job = this.#api.replica.store.startHashAll();
-    try {
-      await this.#api.inSlices(() => job.step(readSlice), call);
-      metrics.hashSeconds.observe((clock.nowMs() - startedMs) / 1000);
-      return { header: this.#api.header(this.#api.currentRevision), hash: job.result() };
-    } finally {
-      job.close();
-    }
+    await this.#api.run(job, call);
+    metrics.hashSeconds.observe((clock.nowMs() - startedMs) / 1000);
+    return { header: this.#api.header(this.#api.currentRevision), hash: job.result() };
   }
 
   async hashKV({ revision }: HashKVRequest, call: Call, pace?: Pace): Promise<HashKVResponse> {
@@ -76,7 +73,8 @@ export class MaintenanceService {
     const startedMs = clock.nowMs();
     const started = this.#api.replica.store.startHashKv(revision);
     if (!started.ok) throw revisionError(started);
-    const hash = "known" in started ? started.known : await this.#hashInSlices(started.job, call, { pace });
+    if ("job" in started) await this.#api.run(started.job, call, { pace });
+    const hash = "known" in started ? started.known : started.job.result();
     metrics.hashRevSeconds.observe((clock.nowMs() - startedMs) / 1000);
     return { header: this.#api.header(this.#api.currentRevision), ...hash };
   }
@@ -85,8 +83,14 @@ export class MaintenanceService {
   async hashPart(part: HashPart, call: Call, slicesMax = Infinity): Promise<HashKVResponse> {
     const started = this.#api.replica.store.startHashPart(part);
     if (!started.ok) throw revisionError(started);
-    const hash = await this.#hashInSlices(started.job, call, { slicesMax });
-    return { header: this.#api.header(this.#api.currentRevision), ...hash };
+    const { job } = started;
+    let sliceCount = 0;
+    const step = (limits: SliceLimits): boolean => {
+      if (sliceCount++ === slicesMax) job.shortenPart();
+      return job.step(limits);
+    };
+    await this.#api.run({ step }, call);
+    return { header: this.#api.header(this.#api.currentRevision), ...job.result() };
   }
 
   /** Defragments the store of this member only. The member keeps serving requests meanwhile. */
@@ -122,27 +126,6 @@ export class MaintenanceService {
     if (target === undefined || target.isLearner) throw apiError("badLeaderTransferee");
     await moveLeadership(this.#api, target.id, call);
     return { header: undefined };
-  }
-
-  async #hashInSlices(
-    job: HashKvJob,
-    call: Call,
-    { slicesMax, pace }: { slicesMax?: number; pace?: Pace | undefined },
-  ): Promise<HashKv> {
-    let sliceCount = 0;
-    try {
-      await this.#api.inSlices(
-        () => {
-          if (sliceCount++ === slicesMax) job.shortenPart();
-          return job.step(readSlice);
-        },
-        call,
-        pace,
-      );
-      return job.result();
-    } finally {
-      job.close();
-    }
   }
 
   #errors(): readonly string[] {

@@ -6,7 +6,7 @@ import { FakeCall, memberApiOf, TurnClock } from "./testing/member.ts";
 
 function setUp(): { readonly api: MemberApi; readonly clock: TurnClock } {
   const clock = new TurnClock();
-  return { clock, api: memberApiOf({ store: { replacements: 0 } }, clock) };
+  return { clock, api: memberApiOf({}, clock) };
 }
 
 test("concurrent long reads run round-robin, one slice per event loop iteration", async () => {
@@ -15,10 +15,11 @@ test("concurrent long reads run round-robin, one slice per event loop iteration"
   const steps: string[] = [];
   const read = (name: string): Promise<void> => {
     let left = 3;
-    return api.inSlices(() => {
+    const step = (): boolean => {
       steps.push(name);
       return --left === 0;
-    }, call);
+    };
+    return api.run({ step }, call);
   };
   const reads = Promise.all(["a", "b", "c"].map(read));
   assert.deepEqual(steps, ["a", "b", "c"]);
@@ -34,10 +35,7 @@ test("a long read stops when its client cancels", async () => {
   const { api, clock } = setUp();
   const call = new FakeCall();
   let count = 0;
-  const read = api.inSlices(() => {
-    count++;
-    return false;
-  }, call);
+  const read = api.run({ step: () => ++count < 0 }, call);
   const ended = assert.rejects(read, (error) => error instanceof ApiError && error.code === "Canceled");
   await clock.turn();
   call.cancel();

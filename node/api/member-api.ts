@@ -3,19 +3,19 @@
 
 import { type Applied, type Outcome, rejected } from "../core/apply/outcome.ts";
 import type { Requester } from "../core/auth/requester.ts";
-import type { SliceLimits } from "../core/mvcc/range/range.ts";
-import type { Pace } from "../core/replica/maintenance/budget.ts";
 import type { ReadOutcome } from "../core/replica/read-barrier.ts";
 import type { ServingReplica } from "../core/replica/replica.ts";
-import type { RecordJob } from "../lib/backend.ts";
+import type { JobEnd, JobOptions } from "../core/replica/scheduler.ts";
 import type { Clock } from "../lib/clock.ts";
+import type { Job } from "../lib/job.ts";
 import type { Logger } from "../lib/log.ts";
 import type { Metrics } from "../lib/metrics.ts";
 import type { InternalRaftRequest, ResponseHeader } from "../wire/rpc.ts";
 import { Callers } from "./auth/callers.ts";
 import type { Tokens } from "./auth/tokens.ts";
 import type { Call, Reply } from "./call.ts";
-import { apiError, endedForSpace, responseDropped } from "./errors.ts";
+import { apiError, responseDropped } from "./errors.ts";
+import { jobError } from "./jobs.ts";
 
 const walPollMs = 5;
 
@@ -37,9 +37,6 @@ export interface MemberApiOptions {
   readonly usesCertificates: boolean;
 }
 
-/** The limits of one batch (slice) of a long read. A batch takes much less time than the heartbeat interval. */
-export const readSlice = { recordsMax: 1000, bytesMax: 1024 * 1024 } as const;
-
 type Case = Applied["case"];
 type AppliedOf<C extends Case> = Extract<Applied, { readonly case: C }>;
 
@@ -47,7 +44,6 @@ export class MemberApi {
   readonly options: MemberApiOptions;
   readonly replica: ServingReplica;
   readonly callers: Callers;
-  readonly #yieldWaiters: (() => void)[] = [];
   #fencedUntilMs: number | undefined;
 
   constructor(options: MemberApiOptions) {
@@ -193,45 +189,12 @@ export class MemberApi {
     });
   }
 
-  /**
-   * Runs `step` until it returns true, and yields to the event loop between calls. Rejects with an ApiError if the
-   * client cancels. Work that no client waits for gives its `pace`.
-   */
-  async inSlices(step: () => boolean, call: Pick<Call, "isCancelled">, pace?: Pace): Promise<void> {
-    const checkStore = this.createStoreCheck();
-    const { clock } = this.options;
-    for (let startedMs = clock.nowMs(); !step(); startedMs = clock.nowMs()) {
-      if (pace === undefined) await this.yieldToLoop();
-      else await this.delay(this.replica.maintenance.budget.pauseAfter(pace, clock.nowMs() - startedMs));
-      checkStore();
-      if (call.isCancelled) throw apiError("canceled");
-    }
-  }
-
-  /**
-   * Waits for the turn of a job's next slice, and until its records are in the page cache. Resolves to `usual`, reduced to
-   * those records. The store may have been replaced meanwhile, or the job closed.
-   */
-  async nextSlice(job: RecordJob, usual: SliceLimits): Promise<SliceLimits> {
-    const { replica } = this;
-    const loaded = replica.isCold
-      ? await new Promise<number>((done) => replica.maintenance.budget.readAhead(job, done))
-      : Infinity;
-    await this.yieldToLoop();
-    return loaded < usual.recordsMax ? { ...usual, recordsMax: loaded } : usual;
-  }
-
-  /**
-   * Returns a function that throws a retryable ApiError if a Raft snapshot has replaced the store since this call, or a
-   * later compaction cannot wait any longer. Long reads call that function between their batches.
-   */
-  createStoreCheck(): () => void {
-    const { store, maintenance } = this.replica;
-    const { replacements, compactRevision } = store;
-    return () => {
-      if (store.replacements !== replacements) throw apiError("leaderChanged");
-      if (compactRevision < maintenance.readers.endedBelow) throw endedForSpace();
-    };
+  /** Runs a job for a request, and closes it. Rejects with the job's error, or with an ApiError if it is interrupted. */
+  run(job: Job, signal: Pick<Call, "isCancelled">, options: JobOptions = {}): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const done = (end: JobEnd) => (end === "finished" ? resolve() : reject(jobError(end)));
+      this.replica.scheduler.run(job, { ...options, signal }, done, reject);
+    });
   }
 
   /** Resolves when a compaction's removals are durable, and speeds it up. Rejects if the member stops or `call` is cancelled. */
@@ -255,22 +218,9 @@ export class MemberApi {
     if (heldRevision !== undefined) await this.finishCompaction(heldRevision, call);
   }
 
-  /**
-   * Yields to all other work that is ready. When several callers wait here, only one resumes per event loop iteration.
-   * So iterations stay short, and writes and heartbeats are not delayed, however many long reads there are.
-   */
-  yieldToLoop(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#yieldWaiters.push(resolve);
-      if (this.#yieldWaiters.length === 1) this.#resumeNext();
-    });
-  }
-
-  #resumeNext(): void {
-    this.options.clock.defer(() => {
-      this.#yieldWaiters.shift()?.();
-      if (this.#yieldWaiters.length > 0) this.#resumeNext();
-    });
+  /** See `Scheduler.takeTurn`. */
+  takeTurn(): Promise<void> {
+    return new Promise((resolve) => this.replica.scheduler.takeTurn(resolve));
   }
 
   delay(ms: number): Promise<void> {

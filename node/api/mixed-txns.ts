@@ -38,7 +38,7 @@ export async function precheck(api: MemberApi, txn: TxnRequest, who: Requester, 
   const { applier } = api.replica;
   if (codecs.TxnRequest.encode(txn).length > api.options.requestBytesMax) throw apiError("requestTooLarge");
   await api.readBarrier();
-  await api.inSlices(() => applier.access.prepare({ txn }, who), call);
+  await api.run({ step: () => applier.access.prepare({ txn }, who) }, call);
   throwIf(applier.precheckTxn(txn, who));
 }
 

@@ -3,7 +3,8 @@
 import type { AppliedState } from "../core/replica/applied.ts";
 import type { SnapshotSource } from "../core/replica/snapshot/snapshot-source.ts";
 import { apiError, endedForSpace } from "./errors.ts";
-import { type MemberApi, readSlice } from "./member-api.ts";
+import { checkTask, nextSlice } from "./jobs.ts";
+import type { MemberApi } from "./member-api.ts";
 import type { SnapshotFile, SpoolableFile } from "./snapshot-port.ts";
 
 export interface OpenSnapshot {
@@ -15,39 +16,75 @@ export interface OpenSnapshot {
 }
 
 /**
- * Flushes the store, and opens the file with `openFile`. Resolves with undefined if the caller cancels. Rejects with an
+ * Flushes the store, and opens the file with `openFile`, which calls `check` after it has waited. Resolves with undefined if the caller cancels. Rejects with an
  * ApiError when the store is being replaced.
  */
 export async function openSnapshot(
   api: MemberApi,
-  openFile: (source: SnapshotSource) => Promise<SpoolableFile | undefined>,
+  openFile: (source: SnapshotSource, check: () => void) => Promise<SpoolableFile | undefined>,
   isCancelled: () => boolean,
   onStart?: (source: SnapshotSource) => void,
 ): Promise<OpenSnapshot | undefined> {
   const { replica } = api;
-  const { clock, metrics } = api.options;
+  const { clock, metrics, log } = api.options;
+  const { scheduler } = replica;
   const startMs = clock.nowMs();
-  const checkStore = api.createStoreCheck();
   const source = replica.openSnapshot();
-  onStart?.(source);
   let file: SpoolableFile | undefined;
+  let state: "reading" | "spooling" | "closed" = "reading";
+  const close = (reason?: Error): void => {
+    state = "closed";
+    scheduler.diskUsers.delete(end);
+    file?.close(reason);
+    task.close();
+  };
+  const end = (): void => {
+    log.warn("ended a snapshot download because the member needs its space");
+    close(endedForSpace());
+  };
+  /** Moves the snapshot to a temporary file, so that it needs its pin no longer. */
+  const spool = (): void => {
+    if (file === undefined || state !== "reading") return;
+    state = "spooling";
+    scheduler.diskUsers.add(end);
+    const { space } = replica.maintenance;
+    const growthBytes = space.quotaBytes + space.bytes("spare") - replica.sizes.sizeBytes;
+    file.spool(growthBytes === Infinity ? 0 : Math.max(0, growthBytes), end).then(
+      () => {
+        task.close();
+        log.info("moved a snapshot download to a temporary file, so that a compaction can go on");
+      },
+      (error: unknown) => {
+        if (state !== "closed") log.warn("a snapshot download keeps delaying a compaction", { error });
+      },
+    );
+  };
+  const task = scheduler.open(source, {
+    givesWay(demand) {
+      if (demand !== "critical") spool();
+      else if (file !== undefined) end();
+      return false;
+    },
+  });
   try {
-    while (!source.step(readSlice)) {
-      await api.yieldToLoop();
-      checkStore();
-      if (isCancelled()) return undefined;
-    }
+    onStart?.(source);
+    while (!(await nextSlice(task))) if (isCancelled()) break;
     // The file is built from the on-disk state, so the write buffer is flushed first.
-    await new Promise<void>((done) => replica.flush(done));
-    checkStore();
+    if (!isCancelled()) await new Promise<void>((done) => replica.flush(done));
+    checkTask(task);
     // The flush has no effect while a snapshot is being installed.
     if (replica.isInstalling) throw apiError("leaderChanged");
-    file = await openFile(source);
-  } finally {
-    if (file === undefined) source.close();
+    if (!isCancelled()) file = await openFile(source, () => checkTask(task));
+    // A compaction that could not wait may have removed records while the file was opened.
+    if (task.interruption() === "gaveWay") throw endedForSpace();
+  } catch (error) {
+    close();
+    throw error;
   }
-  if (file === undefined) return undefined;
-  const close = giveWayOnDemand(api, source, file);
+  if (file === undefined) {
+    close();
+    return undefined;
+  }
   return {
     file,
     state: source.state,
@@ -56,43 +93,4 @@ export async function openSnapshot(
       metrics.backendSnapshotSeconds.observe((clock.nowMs() - startMs) / 1000);
     },
   };
-}
-
-/**
- * Moves the snapshot to a temporary file when a compaction cannot wait for it, and ends it if that does not help. Returns
- * the function that closes both the source and the file.
- */
-function giveWayOnDemand(
-  { replica, options }: MemberApi,
-  source: SnapshotSource,
-  file: SpoolableFile,
-): () => void {
-  const { readers, space } = replica.maintenance;
-  const close = (reason?: Error): void => {
-    for (const leave of registrations.splice(0)) leave();
-    file.close(reason);
-    source.close();
-  };
-  const end = (): void => {
-    options.log.warn("ended a snapshot download because the member needs its space");
-    close(endedForSpace());
-  };
-  const spool = (): void => {
-    registrations.push(readers.add("disk", end));
-    const growthBytes = space.quotaBytes + space.bytes("spare") - replica.sizes.sizeBytes;
-    file.spool(growthBytes === Infinity ? 0 : Math.max(0, growthBytes), end).then(
-      () => {
-        leaveStore();
-        source.close();
-        options.log.info("moved a snapshot download to a temporary file, so that a compaction can go on");
-      },
-      (error: unknown) => {
-        if (registrations.length > 0)
-          options.log.warn("a snapshot download keeps delaying a compaction", { error });
-      },
-    );
-  };
-  const leaveStore = readers.add("critical", end);
-  const registrations = [leaveStore, readers.add("wanted", spool)];
-  return close;
 }

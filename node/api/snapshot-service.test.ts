@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
-import { Readers } from "../core/replica/maintenance/readers.ts";
+import { Overlay } from "../core/mvcc/overlay/overlay.ts";
+import { Store } from "../core/mvcc/store.ts";
+import { Scheduler } from "../core/replica/scheduler.ts";
 import { concatBytes } from "../lib/bytes.ts";
+import { MemoryEngine } from "../storage/testing/memory-engine.ts";
 import type { SnapshotFiles } from "./snapshot-port.ts";
 import { chunkBytes, SnapshotService } from "./snapshot-service.ts";
 import { FakeCall, ManualClock, memberApiOf } from "./testing/member.ts";
@@ -11,7 +14,8 @@ interface Setup {
   readonly service: SnapshotService;
   readonly clock: ManualClock;
   readonly compaction: { heldRevision: number | undefined; finish?: (isFinished: boolean) => void };
-  readonly readers: Readers;
+  readonly pins: Store["pins"];
+  readonly scheduler: Scheduler;
   /** The number of open replica snapshots and of open snapshot files. */
   readonly open: { snapshots: number; files: number };
 }
@@ -23,20 +27,28 @@ function setUp({
 } = {}): Setup {
   const open = { snapshots: 0, files: 0 };
   const compaction: Setup["compaction"] = { heldRevision: undefined };
-  const readers = new Readers();
+  const [clock, engine] = [new ManualClock(), new MemoryEngine()];
+  const store = new Store(new Overlay(engine));
+  const scheduler = new Scheduler({ clock, engine }, store);
   const finish = (_: number, done: (isFinished: boolean) => void): void => {
     compaction.finish = done;
   };
   const replica = {
-    maintenance: { readers, compactor: { finish }, space: { quotaBytes: 0, bytes: () => 0 } },
+    scheduler,
+    maintenance: { compactor: { finish }, space: { quotaBytes: 0, bytes: () => 0 } },
     sizes: { sizeBytes: 0 },
-    store: { replacements: 0, compaction },
+    store: { compaction },
     applier: { storageVersion: "3.6.0" },
     isInstalling,
     flush: (done: () => void) => done(),
     openSnapshot() {
       open.snapshots++;
-      return { step: () => true, close: () => void open.snapshots-- };
+      let isOpen = true;
+      const close = (): void => {
+        if (isOpen) open.snapshots--;
+        isOpen = false;
+      };
+      return { oldestRevision: -Infinity, step: () => true, close };
     },
   };
   const files: SnapshotFiles = {
@@ -54,9 +66,8 @@ function setUp({
       };
     },
   };
-  const clock = new ManualClock();
   const service = new SnapshotService(memberApiOf(replica, clock), files);
-  return { service, clock, compaction, readers, open };
+  return { service, clock, compaction, pins: store.pins, scheduler, open };
 }
 
 test("sends the file in chunks with decreasing remainingBytes, followed by its SHA-256", async () => {
@@ -178,13 +189,14 @@ test("cancelled Snapshot requests leave the queue", async () => {
 
 for (const canSpool of [true, false]) {
   test(`a snapshot that ${canSpool ? "has" : "has not"} moved to a temporary file ends only for ${canSpool ? "disk space" : "a full store"}`, async () => {
-    const { service, readers, open } = setUp({ canSpool });
+    const { service, pins, scheduler, open } = setUp({ canSpool });
     await service.snapshot({}, new FakeCall())[Symbol.asyncIterator]().next();
-    readers.ask("wanted");
+    pins.demand("wanted", 1);
     await new Promise((resolve) => setImmediate(resolve));
-    readers.ask(canSpool ? "critical" : "needed");
+    pins.demand(canSpool ? "critical" : "needed", 1);
     assert.deepEqual(open, { snapshots: canSpool ? 0 : 1, files: 1 });
-    readers.ask(canSpool ? "disk" : "critical");
+    if (canSpool) scheduler.freeDisk();
+    else pins.demand("critical", 1);
     assert.equal(open.files, 0);
   });
 }

@@ -138,11 +138,6 @@ export interface UpcomingRecords {
   readonly valueBytesMax?: number;
 }
 
-/** A job that works on records in slices, and knows which ones come next. */
-export interface RecordJob {
-  upcoming(countMax: number): UpcomingRecords | undefined;
-}
-
 /** Loads records into the page cache on other threads, so that using them does not wait for the disk. */
 export interface ReadAhead {
   /** False while all reads hit the page cache. Loading ahead would then only copy every record twice. */

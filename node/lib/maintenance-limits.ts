@@ -66,6 +66,8 @@ export const readerDemands = {
   critical: { callerMs: Infinity, spaceShare: 3 / 4, graceMs: 3_000 },
 } as const;
 
+export type Demand = keyof typeof readerDemands;
+
 /** A client is a slow reader if it takes less than `share` of a response within `stallMs`. */
 export const slowReader = { stallMs: 60_000, share: 0.01 } as const;
 

@@ -31,7 +31,7 @@ export function statusReading(replica: ServingReplica, checker: StoreChecker): S
     quotaBackendBytes: quotaBytes === Infinity ? 0 : quotaBytes,
     dbSizeBytes: sizeBytes,
     dbSizeInUseBytes: sizeInUseBytes,
-    openReadTransactions: store.pinCount,
+    openReadTransactions: store.pins.count,
     storeCheck: checker.last,
     currentRevision: store.currentRevision,
     compactRevision: store.compactRevision,

@@ -10,8 +10,6 @@ import {
   writeNumberFieldUnlessZero,
 } from "./fields.ts";
 
-/** The size of the largest range response that is cached for identical requests. */
-const cacheableBytesMax = 8 * 1024 * 1024;
 const pieceBytes = 128 * 1024;
 
 /**
@@ -74,11 +72,6 @@ export class SharedRange {
     writeNumberFieldUnlessZero(tail, writeNumberFieldUnlessZero(tail, 0, 3, more ? 1 : 0), 4, count);
     this.size = kvs.bytes + tail.length;
     this.#pieces = [...kvs.pieces, tail];
-  }
-
-  /** True when the response is small enough to be cached. */
-  get isCacheable(): boolean {
-    return this.size <= cacheableBytesMax;
   }
 
   /** Returns the encoded fields as chunks. The chunks are shared, so callers must not modify them. */

@@ -3,11 +3,11 @@
 import { closeSync, mkdirSync, openSync, rmSync, writeFileSync, writeSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
-import { unlimited } from "../../node/core/mvcc/range/range.ts";
 import { buckets } from "../../node/lib/backend.ts";
 import { emptyBytes } from "../../node/lib/bytes.ts";
 import { FatalError } from "../../node/lib/fatal.ts";
 import { leaseId } from "../../node/lib/ids.ts";
+import { unlimited } from "../../node/lib/job.ts";
 import { nodeDisk } from "../../node/storage/disk.ts";
 import { checkRecordCounts, copyRecords } from "../../node/storage/lmdb/defragment/record-copy.ts";
 import { Environment } from "../../node/storage/lmdb/environment.ts";

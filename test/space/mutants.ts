@@ -22,8 +22,8 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     symptom: /grew the file/,
     seeds: [43, 31, 10],
   },
-  "range-stream-stays": {
-    after: "const giveWay = () => {",
+  "readers-stay": {
+    after: "const giveWay = (demand) => {",
     insert: "return;",
     symptom: failedWrite,
     seeds: [1, 40],

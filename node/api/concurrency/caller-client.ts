@@ -20,7 +20,7 @@ import type { Call, Reply } from "../call.ts";
 import { ApiError, revisionError } from "../errors.ts";
 import type { KvService } from "../kv-service.ts";
 import type { LeaseService } from "../lease-service.ts";
-import { type MemberApi, readSlice } from "../member-api.ts";
+import type { MemberApi } from "../member-api.ts";
 
 export interface CallerClientOptions {
   readonly api: MemberApi;
@@ -92,12 +92,7 @@ export class CallerClient {
     const started = api.replica.store.startRange(request);
     if (!started.ok) throw revisionError(started);
     const { job } = started;
-    try {
-      await api.inSlices(() => job.step(readSlice), this.#call);
-    } catch (error) {
-      job.close();
-      throw error;
-    }
+    await api.run(job, this.#call);
     api.callers.requireSameAuthRevision(who);
     const { revision, kvs } = job.result();
     return { header: api.header(revision), kvs: kvs.map((kv) => codecs.KeyValue.decode(kv.slice())) };

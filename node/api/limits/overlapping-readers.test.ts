@@ -4,9 +4,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Overlay } from "../../core/mvcc/overlay/overlay.ts";
 import { Store } from "../../core/mvcc/store.ts";
+import { allRecords, pin } from "../../core/mvcc/testing/pin.ts";
 import { compactorOf } from "../../core/replica/testing/compactor.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { noLease } from "../../lib/ids.ts";
+import type { Job } from "../../lib/job.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { MaintenanceService } from "../maintenance-service.ts";
@@ -25,29 +27,29 @@ function newStore(store = new Store(new Overlay(new MemoryEngine()))): Store {
   return store;
 }
 
-function jobOf(started: { readonly ok: boolean; readonly job?: { close(): void } }): { close(): void } {
+function jobOf(started: { readonly ok: boolean; readonly job?: Job }): Job {
   return started.job ?? assert.fail("the job did not start");
 }
 
-for (const [name, open] of Object.entries<(store: Store) => { close(): void }>({
-  transactions: (store) => store.openView(),
+for (const [name, open] of Object.entries<(store: Store) => Partial<Job>>({
+  transactions: () => ({}),
   ranges: (store) => jobOf(store.startRange(all)),
   "range streams": (store) => jobOf(store.startRangeStream(all, 1000)),
   "KV hashes": (store) => jobOf(store.startHashKv(0)),
 })) {
   test(`a compaction waits only for the ${name} that started before it`, () => {
     const store = newStore();
-    let reader = open(store);
+    let unpin = pin(store, open(store));
     const txn = store.beginWrite();
     txn.put({ key: utf8("x"), value: utf8(""), lease: noLease });
     store.compact(txn.end().revision);
-    for (let i = 0; i < 50; i++) store.compaction.step(limits);
+    for (let i = 0; i < 50; i++) store.compaction.runBatch(limits);
     assert.equal(store.compaction.removed, 0);
     for (let i = 0; i < 50; i++) {
-      const next = open(store);
-      reader.close();
-      reader = next;
-      store.compaction.step(limits);
+      const next = pin(store, open(store));
+      unpin();
+      unpin = next;
+      store.compaction.runBatch(limits);
     }
     assert.equal(store.compaction.finishedRevision, store.currentRevision);
   });
@@ -58,12 +60,13 @@ test("a read view opened during a compaction can still read at the compact revis
   const revision = store.currentRevision - 1;
   store.compact(revision);
   const view = store.openView();
+  pin(store);
   do {
     const found = view.range({ ...all, revision });
     assert.ok(found.ok);
     const values = found.kvs.map((kv) => codecs.KeyValue.decode(kv).value[0]);
     assert.deepEqual(values, Array(1000).fill(utf8("2")[0]));
-  } while (store.compaction.step(limits) !== "idle");
+  } while (store.compaction.runBatch(limits) !== "idle");
   assert.equal(store.compaction.removed, 1000);
 });
 
@@ -77,7 +80,7 @@ test("a continuous series of overlapping Hash requests does not starve a compact
   for (let i = 0; i < 300; i++) {
     if (store.compaction.finishedRevision < store.currentRevision)
       hashes.push(service.hash({}, new FakeCall()));
-    store.compaction.step(limits);
+    store.compaction.runBatch(limits);
     await clock.turn();
   }
   assert.equal(store.compaction.finishedRevision, store.currentRevision);
@@ -85,16 +88,16 @@ test("a continuous series of overlapping Hash requests does not starve a compact
   await clock.turn();
   await clock.settle();
   await Promise.all(hashes);
-  assert.equal(store.pinCount, 0);
+  assert.equal(store.pins.count, 0);
 });
 
 test("a request that is waiting for a paused compaction fails when the client cancels the request", async () => {
   const clock = new TurnClock();
   const maintenance = compactorOf({ clock });
   const store = newStore(maintenance.store);
-  store.holdRemovals();
+  pin(store, allRecords);
   store.compact(store.currentRevision);
-  while (store.compaction.step(limits) !== "waiting for readers");
+  while (store.compaction.runBatch(limits) !== "waiting for readers");
   const call = new FakeCall();
   const turn = memberApiOf({ store, maintenance }, clock).finishHeldCompaction(call);
   call.cancel();

@@ -2,9 +2,10 @@
 // results and sort buffers. It runs the write's reads in advance, and discards the results. Other writes may change the
 // size before the entry is applied, so the apply loop enforces a separate limit.
 
-import { endOf, type RangeJob, recordOverheadBytes, type SliceLimits } from "../../core/mvcc/range/range.ts";
+import { endOf, type RangeJob, recordOverheadBytes } from "../../core/mvcc/range/range.ts";
 import type { RevisionView } from "../../core/mvcc/range/revision-view.ts";
 import { compareBytes } from "../../lib/bytes.ts";
+import type { SliceLimits } from "../../lib/job.ts";
 import { codecs } from "../../wire/codecs.ts";
 import type { DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest } from "../../wire/rpc.ts";
 

@@ -1,11 +1,12 @@
 // Reserves memory for the response to a write before the write is proposed, because an applied write can no longer wait
 // or fail.
 
+import type { SliceLimits } from "../../lib/job.ts";
 import { codecs } from "../../wire/codecs.ts";
 import type { Callers } from "../auth/callers.ts";
 import type { Call, Reply } from "../call.ts";
 import { responseDropped } from "../errors.ts";
-import { type MemberApi, readSlice } from "../member-api.ts";
+import type { MemberApi } from "../member-api.ts";
 import type { Admission } from "./admission.ts";
 import { type Reservation, responseTooLarge } from "./response-budget.ts";
 import { type ResponseOperation, ResponseSizeEstimator } from "./response-size.ts";
@@ -50,11 +51,10 @@ export class SizeCheck {
     reply: Reply<Reservation>,
   ): Promise<void> {
     const { poolBytes, responseBytesMax } = this.#admission.budgets.objects.limits;
-    const view = this.#api.replica.store.openView();
-    const size = new ResponseSizeEstimator(view, ops);
+    const size = new ResponseSizeEstimator(this.#api.replica.store.openView(), ops);
     const reservation = this.#admission.reserve("objects", [call]);
-    const step = (): boolean => {
-      const isDone = size.step(readSlice);
+    const step = (limits: SliceLimits): boolean => {
+      const isDone = size.step(limits);
       if (size.bytes > poolBytes || size.peakBytes > responseBytesMax) {
         // The error reveals the size of the data, so the caller's read permission is checked first.
         this.#api.callers.require(request, call);
@@ -64,13 +64,11 @@ export class SizeCheck {
       return isDone;
     };
     try {
-      await this.#api.inSlices(step, call);
+      await this.#api.run({ step }, call);
     } catch (error) {
       reservation.release();
       reply.fail(error);
       return;
-    } finally {
-      view.close();
     }
     reply.succeed(reservation);
   }

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Overlay } from "../../core/mvcc/overlay/overlay.ts";
-import { unlimited } from "../../core/mvcc/range/range.ts";
 import { Store } from "../../core/mvcc/store.ts";
 import { noLease } from "../../lib/ids.ts";
+import { unlimited } from "../../lib/job.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import type { Pieces } from "../../wire/codec.ts";
 import { codecs } from "../../wire/codecs.ts";
@@ -97,12 +97,6 @@ class Harness {
     assert.equal(Buffer.concat(parts).length, pieces.size);
     return codecs.RangeResponse.decode(Buffer.concat(parts));
   }
-
-  /** Expires the cached response. */
-  expire(): void {
-    for (const { fn } of this.clock.timers) fn();
-    this.clock.timers.clear();
-  }
 }
 
 function expectAll({ outcome }: PendingRange, revision: number): void {
@@ -132,19 +126,7 @@ test("identical concurrent ranges share one read and one response, whose memory 
   assert.equal(harness.encoded.bytes, bytes);
   requests[0]?.release();
   assert.equal(harness.encoded.bytes, 0);
-  // The last response stays cached until it expires.
-  const soon = harness.send();
-  expectAll(soon, revision);
-  assert.equal(harness.encoded.bytes, bytes);
-  soon.release();
-  harness.expire();
-  const afterExpiry = harness.send();
-  assert.equal(afterExpiry.outcome.response, undefined);
-  await harness.clock.settle();
-  expectAll(afterExpiry, revision);
-  afterExpiry.release();
-  assert.equal(harness.encoded.bytes, 0);
-  assert.equal(harness.store.pinCount, 0);
+  assert.equal(harness.store.pins.count, 0);
 });
 
 test("a range request fails with Unavailable if the store is replaced while the range is being read", async () => {
@@ -183,7 +165,7 @@ test("ranges with different revisions or options do not share a response", async
   assert.ok(limited.outcome.response.more);
   for (const one of [first, newer, older, keysOnly, limited]) one.release();
   assert.equal(harness.encoded.bytes, 0);
-  assert.equal(harness.store.pinCount, 0);
+  assert.equal(harness.store.pins.count, 0);
 });
 
 test("a shared read continues while any client waits, and stops when the last client cancels", async () => {
@@ -194,21 +176,20 @@ test("a shared read continues while any client waits, and stops when the last cl
   assert.equal(one.outcome.response, undefined);
   expectAll(two, harness.store.currentRevision);
   two.release();
-  harness.expire();
 
   const [three, four] = [harness.send(), harness.send()];
   await harness.clock.turn();
   three.cancel();
   four.cancel();
   assert.equal(harness.encoded.bytes, 0);
-  assert.equal(harness.store.pinCount, 0);
+  assert.equal(harness.store.pins.count, 0);
   // A new request does not join the abandoned read.
   const five = harness.send();
   await harness.clock.settle();
   expectAll(five, harness.store.currentRevision);
   assert.equal(four.outcome.response, undefined);
   five.release();
-  assert.equal(harness.store.pinCount, 0);
+  assert.equal(harness.store.pins.count, 0);
 });
 
 test("ranges over the memory budget wait until earlier responses are released, and are served in order", async () => {
@@ -222,7 +203,7 @@ test("ranges over the memory budget wait until earlier responses are released, a
   for (const [i, one] of later.entries()) {
     await harness.clock.settle();
     assert.deepEqual(one.outcome, {});
-    assert.equal(harness.store.pinCount, 0, "a call that waits holds no view of the store");
+    assert.equal(harness.store.pins.count, 0, "a call that waits holds no view of the store");
     before.release();
     await harness.clock.settle();
     assert.equal(one.outcome.response?.kvs.length, limits[i]);
@@ -233,7 +214,7 @@ test("ranges over the memory budget wait until earlier responses are released, a
   await harness.clock.settle();
   assert.equal(cancelled.outcome.response, undefined);
   assert.equal(harness.encoded.bytes, 0);
-  assert.equal(harness.store.pinCount, 0);
+  assert.equal(harness.store.pins.count, 0);
 });
 
 test("concurrent ranges all succeed within a budget that fits only one response", async () => {
@@ -302,7 +283,7 @@ test("rejects a sorted range above the limit for a single response, even if no o
   assert.equal((await harness.receive(keysOnly)).kvs.length, keyCount);
   keysOnly.release();
   assert.equal(harness.encoded.bytes + harness.objects.bytes, 0);
-  assert.equal(harness.store.pinCount, 0);
+  assert.equal(harness.store.pins.count, 0);
 });
 
 for (const fields of [{}, { limit: 3000 }, { minModRevision: 1000, limit: 2000 }]) {
@@ -315,7 +296,7 @@ for (const fields of [{}, { limit: 3000 }, { minModRevision: 1000, limit: 2000 }
       assert.ok(small.encoded.bytes <= 100_000);
       small.put(`k${String(--next - 500).padStart(6, "0")}`, 7);
       small.store.compact(small.store.currentRevision);
-      assert.equal(small.store.compaction.step(unlimited) === "removing", false);
+      assert.equal(small.store.compaction.runBatch(unlimited) === "removing", false);
     });
     assert.ok(next < keyCount - 1);
     assert.equal(
@@ -323,7 +304,7 @@ for (const fields of [{}, { limit: 3000 }, { minModRevision: 1000, limit: 2000 }
       codecs.RangeResponse.encode(buffered.outcome.response as RangeResponse).join(),
     );
     streamed.release();
-    assert.deepEqual([small.encoded.bytes, small.store.pinCount], [0, 0]);
+    assert.deepEqual([small.encoded.bytes, small.store.pins.count], [0, 0]);
   });
 }
 

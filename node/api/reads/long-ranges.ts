@@ -1,20 +1,19 @@
 // Reads ranges that are too long for one batch (slice). Requests for the same range at the same revision share one
-// response while it is being read or sent, so a prefix that many clients list concurrently is in memory only once. The
-// last response is also cached briefly, unless it is large, for identical requests that arrive slightly later.
+// response while it is being read or sent, so a prefix that many clients list concurrently is in memory only once.
 //
 // An unsorted range that outgrows the memory pool is only measured, because a message begins with its length. Each
 // request then reads it again while the response is sent (reread-range.ts).
 
-import { needsSort, type RangeJob, type SliceLimits } from "../../core/mvcc/range/range.ts";
+import { needsSort, type RangeJob } from "../../core/mvcc/range/range.ts";
 import { equalBytes } from "../../lib/bytes.ts";
-import type { Timer } from "../../lib/clock.ts";
+import { type Job, type SliceLimits, usualSlice } from "../../lib/job.ts";
 import type { RangeRequest } from "../../wire/rpc.ts";
 import { PackedKvs, type RangeBody, SharedRange } from "../../wire/shared-range.ts";
 import type { Call } from "../call.ts";
-import { apiError } from "../errors.ts";
+import { jobError } from "../jobs.ts";
 import type { Admission } from "../limits/admission.ts";
 import type { Reservation } from "../limits/response-budget.ts";
-import { type MemberApi, readSlice } from "../member-api.ts";
+import type { MemberApi } from "../member-api.ts";
 import { rereadRange } from "./reread-range.ts";
 
 export interface Subscriber {
@@ -23,24 +22,17 @@ export interface Subscriber {
   fail(error: unknown): void;
 }
 
-const cacheTtlMs = 1000;
 const smallSlice: SliceLimits = { recordsMax: 100, bytesMax: 64 * 1024 };
 /** The smaller batch size used during writes. A write waits for one batch in each of its 2 or 3 event loop iterations. */
 const sliceDuringWrites: SliceLimits = { recordsMax: 400, bytesMax: 384 * 1024 };
 /** The number of consecutive batches without a write after which a read returns to the full batch size. */
 const quietSlicesMin = 16;
 
-interface CachedRange {
-  readonly range: LongRange;
-  readonly timer: Timer;
-}
-
 export class LongRanges {
   readonly #api: MemberApi;
   readonly #admission: Admission;
   /** The ranges that are being read or sent. There is at most one per open request. */
   readonly #activeRanges = new Set<LongRange>();
-  #cached: CachedRange | undefined;
   #usedFullSlice = false;
 
   constructor(api: MemberApi, admission: Admission) {
@@ -48,11 +40,10 @@ export class LongRanges {
     this.#admission = admission;
   }
 
-  /** Returns the range that is being read, sent or cached for the same request at `revision`, if any. */
+  /** Returns the range that is being read or sent for the same request at `revision`, if any. */
   find(request: RangeRequest, revision: number): LongRange | undefined {
     for (const range of this.#activeRanges) if (range.isFor(request, revision)) return range;
-    const range = this.#cached?.range;
-    return range?.isFor(request, revision) === true ? range : undefined;
+    return undefined;
   }
 
   /**
@@ -61,7 +52,7 @@ export class LongRanges {
    * still enough for most ranges.
    */
   get firstSlice(): SliceLimits {
-    return this.#usedFullSlice || this.#api.replica.isCold ? smallSlice : readSlice;
+    return this.#usedFullSlice || this.#api.replica.scheduler.isCold ? smallSlice : usualSlice;
   }
 
   /** Reads the rest of a range in the background. The caller must synchronously `join` the returned range. */
@@ -72,26 +63,7 @@ export class LongRanges {
         this.#usedFullSlice = false;
       });
     }
-    const range = new LongRange(this.#api, {
-      job,
-      request,
-      admission: this.#admission,
-      onUsed: () => this.#activeRanges.add(range),
-      onUnused: () => {
-        this.#activeRanges.delete(range);
-        if (range.shared?.isCacheable === true) this.#cache(range);
-      },
-    });
-    return range;
-  }
-
-  /** Caches a range briefly, replacing the previously cached range. */
-  #cache(range: LongRange): void {
-    this.#cached?.timer.cancel();
-    const timer = this.#api.options.clock.after(cacheTtlMs, () => {
-      this.#cached = undefined;
-    });
-    this.#cached = { range, timer };
+    return new LongRange(this.#api, { job, request, admission: this.#admission, active: this.#activeRanges });
   }
 }
 
@@ -104,10 +76,8 @@ interface LongRangeOptions {
   readonly job: RangeJob;
   readonly request: RangeRequest;
   readonly admission: Admission;
-  /** Called when the first subscriber joins. */
-  readonly onUsed: () => void;
-  /** Called when the last subscriber has left. */
-  readonly onUnused: () => void;
+  /** The range is in this set while it has subscribers. */
+  readonly active: Set<LongRange>;
 }
 
 interface WaitingSubscriber extends Subscriber {
@@ -122,20 +92,34 @@ export class LongRange {
   readonly #waiting = new Set<WaitingSubscriber>();
   /** The RPCs that wait for this range's response, or are still sending it to their clients. */
   readonly #calls = new Set<Call>();
-  /** The memory reserved for the response; undefined while the range has no subscribers. */
+  /** The memory reserved for the response; undefined until the first subscriber joins. */
   #reservations: Reservations | undefined;
   readonly #kvs = new PackedKvs();
   #shared: SharedRange | undefined;
-  /** Keeps the revision readable for a second pass. It is never stepped. */
-  readonly #pinned: RangeJob;
+  readonly #cancel: () => void;
+  /** The store's revision at the last slice, and the number of slices since it changed. */
+  #quiet: { revision: number; slices: number };
 
   constructor(api: MemberApi, options: LongRangeOptions) {
+    const { store, scheduler } = api.replica;
+    const { job } = options;
     this.#api = api;
     this.#options = options;
-    this.#storeReplacements = api.replica.store.replacements;
-    this.#pinned = api.replica.store.restartRange(options.request, options.job);
-    this.#read().then(
-      () => this.#succeed(),
+    this.#storeReplacements = store.replacements;
+    this.#quiet = { revision: store.currentRevision, slices: quietSlicesMin };
+    const reading: Job = {
+      oldestRevision: job.oldestRevision,
+      upcoming: (countMax) => job.upcoming(countMax),
+      step: (limits) => {
+        const isDone = job.step(limits);
+        this.#storeRecords();
+        return isDone;
+      },
+    };
+    this.#cancel = scheduler.run(
+      reading,
+      { waitsFirst: true, limits: () => this.#nextLimits() },
+      (end) => (end === "finished" ? this.#succeed() : this.#fail(jobError(end))),
       (error) => this.#fail(error),
     );
   }
@@ -144,17 +128,7 @@ export class LongRange {
   isFor(request: RangeRequest, revision: number): boolean {
     const { job, request: own } = this.#options;
     const isSameStore = this.#api.replica.store.replacements === this.#storeReplacements;
-    return isSameStore && job.revision === revision && isSameRange(own, request);
-  }
-
-  /** True when the range has no subscribers. */
-  get isCancelled(): boolean {
-    return this.#calls.size === 0;
-  }
-
-  /** The response, or undefined while the range is still being read. */
-  get shared(): SharedRange | undefined {
-    return this.#shared;
+    return isSameStore && job.oldestRevision === revision && isSameRange(own, request);
   }
 
   /** Passes the response to the subscriber when it is complete. A subscriber whose call is cancelled is removed. */
@@ -166,6 +140,7 @@ export class LongRange {
         this.#options.admission.checkSharing(call, this.#reservations.encoded);
     } catch (error) {
       this.#calls.delete(call);
+      if (this.#calls.size === 0) this.#end();
       subscriber.fail(error);
       return;
     }
@@ -189,24 +164,10 @@ export class LongRange {
     return this.#kvs.bytes > admission.budgets.encoded.limits.poolBytes && !needsSort(request);
   }
 
-  /** Reads the rest of the range in batches. Rejects if it exceeds the memory budget, or if no subscriber is left. */
-  async #read(): Promise<void> {
-    const { job } = this.#options;
-    let revision = this.#api.currentRevision;
-    let quietSlices = quietSlicesMin;
-    const checkStore = this.#api.createStoreCheck();
-    while (!job.isDone) {
-      const limits = await this.#api.nextSlice(
-        job,
-        quietSlices < quietSlicesMin ? sliceDuringWrites : readSlice,
-      );
-      checkStore();
-      if (this.isCancelled) throw apiError("canceled");
-      quietSlices = revision === this.#api.currentRevision ? quietSlices + 1 : 0;
-      revision = this.#api.currentRevision;
-      job.step(limits);
-      this.#storeRecords();
-    }
+  #nextLimits(): SliceLimits {
+    const { currentRevision: revision } = this.#api;
+    if (revision !== this.#quiet.revision) this.#quiet = { revision, slices: 0 };
+    return this.#quiet.slices++ < quietSlicesMin ? sliceDuringWrites : usualSlice;
   }
 
   #succeed(): void {
@@ -218,13 +179,12 @@ export class LongRange {
       else subscriber.succeed(shared, subscriber.leave);
     }
     this.#waiting.clear();
-    this.#pinned.close();
   }
 
   #reread(subscriber: WaitingSubscriber, measured: SharedRange): void {
-    const { request, admission } = this.#options;
+    const { request, admission, job } = this.#options;
     try {
-      const range = { call: subscriber.call, request, measured, pinned: this.#pinned };
+      const range = { call: subscriber.call, request, measured, first: job };
       const { body, close } = rereadRange(this.#api, admission, range);
       subscriber.succeed(body, close);
     } catch (error) {
@@ -248,13 +208,8 @@ export class LongRange {
       encoded: admission.reserve("encoded", this.#calls),
       objects: admission.reserve("objects", this.#calls),
     };
-    try {
-      this.#storeRecords();
-    } catch (error) {
-      this.#release();
-      throw error;
-    }
-    this.#options.onUsed();
+    this.#storeRecords();
+    this.#options.active.add(this);
   }
 
   /** Adds the last batch of records to the response. Throws an ApiError if they exceed the memory budget. */
@@ -267,17 +222,11 @@ export class LongRange {
     this.#reservations?.objects.resize(job.sortedBytes);
   }
 
-  #release(): void {
-    this.#options.job.close();
-    this.#pinned.close();
+  #end(): void {
+    this.#cancel();
     this.#reservations?.encoded.release();
     this.#reservations?.objects.release();
-    this.#reservations = undefined;
-  }
-
-  #end(): void {
-    this.#release();
-    this.#options.onUnused();
+    this.#options.active.delete(this);
   }
 }
 

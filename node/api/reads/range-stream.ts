@@ -1,6 +1,6 @@
 // Serves RangeStream: a range in chunks, of which only one is in memory at a time.
 
-import type { RangeStreamJob } from "../../core/mvcc/range/range-stream.ts";
+import type { RangeChunk } from "../../core/mvcc/range/range-stream.ts";
 import { encodeRangeResponse, rangeResponseSize } from "../../wire/hot-responses.ts";
 import {
   type OutgoingRangeResponse,
@@ -12,9 +12,10 @@ import {
 } from "../../wire/rpc.ts";
 import type { Call } from "../call.ts";
 import { ApiError, apiError, revisionError } from "../errors.ts";
+import { nextSlice } from "../jobs.ts";
 import { checkRange } from "../kv-checks.ts";
 import { ReadDeadline, stallText } from "../limits/read-deadline.ts";
-import { type MemberApi, readSlice } from "../member-api.ts";
+import type { MemberApi } from "../member-api.ts";
 import type { Reads } from "./reads.ts";
 
 /** A minor GC runs after this many streamed bytes. */
@@ -49,32 +50,25 @@ export async function* streamRange(
   if (!request.serializable) await api.readBarrier();
   const { callers } = api;
   const who = callers.require({ range: request }, call);
-  const { store, maintenance } = api.replica;
+  const { store, scheduler } = api.replica;
   const started = store.startRangeStream(request, api.options.requestBytesMax);
   if (!started.ok) throw revisionError(started);
   const { job } = started;
-  const checkReplaced = api.createStoreCheck();
-  let isCompacted = false;
-  const giveWay = (): void => {
-    isCompacted = !job.isDone;
-    job.close();
-  };
-  const checkStore = (): void => {
-    if (isCompacted) throw apiError("compacted");
-    checkReplaced();
-  };
-  const leave = maintenance.readers.add(
-    "wanted",
-    giveWay,
-    request.revision > 0 ? request.revision : store.currentRevision,
-  );
+  // As in etcd, a stream fails with "compacted" rather than delay a compaction for long.
+  const task = scheduler.open(job, { givesWay: () => true });
   const onStalled = () =>
     call.abort(new ApiError("Aborted", `etcdserver: the client took nothing of the range ${stallText}`));
   const deadline = new ReadDeadline(api.options.clock, { onStalled });
   try {
     let garbageBytes = 0;
-    while ((isCompacted || !job.isDone) && !call.isCancelled) {
-      const chunk = await nextChunk(api, job, checkStore);
+    for (let isDone = false; !isDone && !call.isCancelled; ) {
+      isDone = await nextSlice(task).catch((error: unknown) => {
+        throw task.interruption() === "gaveWay" ? apiError("compacted") : error;
+      });
+      if (isDone) task.close();
+      const taken = job.takeChunk();
+      if (taken === undefined) continue;
+      const chunk = responseOf(api, taken);
       callers.requireSameAuthRevision(who);
       garbageBytes += chunkBytes(chunk);
       yield* deadline.send(chunk);
@@ -85,8 +79,7 @@ export async function* streamRange(
       minorGc();
     }
   } finally {
-    leave();
-    job.close();
+    task.close();
   }
 }
 
@@ -109,19 +102,7 @@ function sortedChunk(
   });
 }
 
-async function nextChunk(
-  api: MemberApi,
-  job: RangeStreamJob,
-  checkStore: () => void,
-): Promise<OutgoingRangeStreamResponse> {
-  checkStore();
-  let progress = api.replica.isCold ? undefined : job.step(readSlice);
-  while (progress?.kind !== "chunk") {
-    const limits = await api.nextSlice(job, readSlice);
-    checkStore();
-    progress = job.step(limits);
-  }
-  const { kvs, end } = progress.chunk;
+function responseOf(api: MemberApi, { kvs, end }: RangeChunk): OutgoingRangeStreamResponse {
   if (end === undefined) {
     return { rangeResponse: { header: undefined, kvs, more: false, count: 0 } };
   }

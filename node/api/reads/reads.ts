@@ -2,14 +2,15 @@
 // permission check and admission control, in that order. Long reads run in slices, so that heartbeats are sent on time.
 // This file is tested through the KV service.
 
-import { type ReadTxnOutcome, readLongTxn } from "../../core/apply/long-reads.ts";
 import { hasLongOps } from "../../core/apply/long-requests.ts";
 import { recordsBytes, returnsFewRecords, txnRecordsBytes } from "../../core/apply/response-records.ts";
+import { readLongTxn } from "../../core/apply/sliced-txn.ts";
 import { isSerializable, rangeResponse } from "../../core/apply/txn.ts";
 import type { Requester } from "../../core/auth/requester.ts";
 import type { RangeResult } from "../../core/mvcc/range/range.ts";
 import type { ReadOutcome } from "../../core/replica/read-barrier.ts";
 import { must } from "../../lib/assert.ts";
+import { GeneratorJob } from "../../lib/job.ts";
 import { codecs } from "../../wire/codecs.ts";
 import type {
   OutgoingRangeResponse,
@@ -123,25 +124,18 @@ export class Reads {
     const view = this.#api.replica.store.openView();
     const reservation = this.#admission.reserve("objects", [call]);
     const { metrics } = this.#api.options;
-    const reading = readLongTxn(request, { view, metrics, hold: reservation.resize });
-    let outcome: ReadTxnOutcome | undefined;
-    const step = (): boolean => {
-      const { done, value } = reading.next();
-      if (done === true) outcome = value;
-      return done === true;
-    };
+    const job = new GeneratorJob(readLongTxn(request, { view, metrics, hold: reservation.resize }));
     try {
-      await this.#api.inSlices(step, call);
+      await this.#api.run(job, call);
       this.#api.callers.requireSameAuthRevision(who);
-      if (outcome?.ok !== true) throw apiError(must(outcome, "the last slice has the outcome").rejection);
+      const outcome = must(job.result, "a finished transaction has an outcome");
+      if (!outcome.ok) throw apiError(outcome.rejection);
       const { succeeded, responses } = outcome.value;
       const release = this.#admission.track(call, reservation.bytes, reservation.release);
       reply.succeed({ header, succeeded, responses }, release);
     } catch (error) {
       reservation.release();
       reply.fail(error);
-    } finally {
-      view.close();
     }
   }
 
@@ -215,22 +209,11 @@ export class Reads {
       throw revisionError(started);
     }
     const { job } = started;
-    const sharedRange = this.#longRanges.find(request, job.revision);
-    if (sharedRange !== undefined) {
-      job.close();
-      this.#respondShared(sharedRange, read, who);
-      return;
-    }
-    try {
-      if (job.step(this.#longRanges.firstSlice)) {
-        this.#measureRange(startedMs, true);
-        this.#respond(read, job.result());
-      }
-    } catch (error) {
-      job.close();
-      throw error;
-    }
-    if (!job.isDone) this.#respondShared(this.#longRanges.read(job, request), read, who);
+    const sharedRange = this.#longRanges.find(request, job.oldestRevision);
+    if (sharedRange === undefined && job.step(this.#longRanges.firstSlice)) {
+      this.#measureRange(startedMs, true);
+      this.#respond(read, job.result());
+    } else this.#respondShared(sharedRange ?? this.#longRanges.read(job, request), read, who);
   }
 
   /** Reserves memory for a response. Rejected responses trigger minor GCs, because V8 would free them too late. */

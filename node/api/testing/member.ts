@@ -1,10 +1,13 @@
 // Helpers for service tests: a stub replica, manual clocks and fake calls.
 
-import { Readers } from "../../core/replica/maintenance/readers.ts";
+import { Overlay } from "../../core/mvcc/overlay/overlay.ts";
+import { Store } from "../../core/mvcc/store.ts";
 import type { Replica } from "../../core/replica/replica.ts";
+import { Scheduler } from "../../core/replica/scheduler.ts";
 import type { Clock, Timer } from "../../lib/clock.ts";
 import { silentLogger } from "../../lib/log.ts";
 import { silentMetrics } from "../../lib/silent-metrics.ts";
+import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import type { Tokens } from "../auth/tokens.ts";
 import type { Call, Reply } from "../call.ts";
 import type { ApiError } from "../errors.ts";
@@ -17,10 +20,12 @@ import { MemberApi } from "../member-api.ts";
 export function memberApiOf(replica: object, clock: Clock): MemberApi {
   const hasApplier = "applier" in replica;
   const whole = hasApplier ? replica : Object.assign(replica, { applier: { auth: { isEnabled: false } } });
+  const engine = new MemoryEngine();
+  const store =
+    "store" in replica && replica.store instanceof Store ? replica.store : new Store(new Overlay(engine));
+  const scheduler = "scheduler" in replica ? replica.scheduler : new Scheduler({ clock, engine }, store);
   return new MemberApi({
-    replica: ("maintenance" in whole
-      ? whole
-      : Object.assign(whole, { maintenance: { readers: new Readers() } })) as Replica,
+    replica: Object.assign(whole, { scheduler }) as Replica,
     clock,
     txnOpsMax: 1,
     requestBytesMax: 1,

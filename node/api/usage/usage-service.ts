@@ -9,7 +9,9 @@ import { fullestFirst } from "../../core/mvcc/usage/prefix-table.ts";
 import type { Parent, Scan, ScanOptions } from "../../core/mvcc/usage/scan.ts";
 import { searchKeys } from "../../core/mvcc/usage/search.ts";
 import { bytesPerVersion } from "../../core/mvcc/usage/version-batch.ts";
+import { must } from "../../lib/assert.ts";
 import { compareBytes, emptyBytes, equalBytes, prefixEnd } from "../../lib/bytes.ts";
+import { GeneratorJob, usualSlice } from "../../lib/job.ts";
 import {
   type ChildrenRequest,
   type ChildrenResponse,
@@ -23,9 +25,9 @@ import {
 } from "../../wire/rpc.ts";
 import { topLimits } from "../../wire/top-lists.ts";
 import type { Call } from "../call.ts";
-import { ApiError, apiError } from "../errors.ts";
+import { ApiError } from "../errors.ts";
 import { Slots } from "../limits/slots.ts";
-import { type MemberApi, readSlice } from "../member-api.ts";
+import type { MemberApi } from "../member-api.ts";
 import { buildTopLists } from "./top.ts";
 
 const pageLimits = { usual: 100, max: 1000 };
@@ -38,8 +40,6 @@ const searchEntriesMax = 250_000;
 const pageVersionsMax = 25_000;
 /** The maximum length of a search pattern. Matching such a pattern against a 1 MB key takes tens of milliseconds. */
 const patternBytesMax = 256;
-/** How long a scan runs before it yields to the event loop. */
-const yieldAfterMs = 2;
 const otherRequestsMax = 16;
 const waitingMax = 64;
 const slash = 0x2f;
@@ -114,7 +114,7 @@ export class UsageService {
     // Merging the usage counters can take a few milliseconds, so concurrent requests are limited and yield first.
     const release = await this.#otherSlots.take(call);
     try {
-      await this.#api.yieldToLoop();
+      await this.#api.takeTurn();
       const { who, readable } = callers.requireReader(call);
       const isRoot = replica.applier.auth.authorizeRoot(who) === undefined;
       replica.usage.noteWatchers(replica.hub.streams, this.#api.currentRevision);
@@ -152,7 +152,7 @@ export class UsageService {
   ): Promise<Result & { readonly header: ResponseHeader }> {
     const { prefix, startKey } = request;
     const limit = limitOf(request.limit, pageLimits);
-    const { callers, replica } = this.#api;
+    const { callers, replica, options } = this.#api;
     const release = await slots.take(call);
     const view = replica.store.openView();
     try {
@@ -162,29 +162,14 @@ export class UsageService {
         prefixEnd(prefix),
       );
       const header = this.#api.header(view.currentRevision);
-      const sliceEntries = readSlice.recordsMax;
-      const result = await this.#finish(start({ view, spans, sliceEntries, limit, keyBytesMax }), call);
+      const scan = start({ view, spans, sliceEntries: usualSlice.recordsMax, limit, keyBytesMax });
+      const job = new GeneratorJob(scan, () => options.clock.nowMs());
+      // Even the first slice waits, so that many requests from one socket read do not block the event loop.
+      await this.#api.run(job, call, { waitsFirst: true });
       callers.requireSameAuthRevision(who);
-      return { ...result, header };
+      return { ...must(job.result, "a finished scan has a result"), header };
     } finally {
-      view.close();
       release();
-    }
-  }
-
-  async #finish<Result>(scan: Scan<Result>, call: Call): Promise<Result> {
-    const { clock } = this.#api.options;
-    const checkStore = this.#api.createStoreCheck();
-    for (;;) {
-      // Yield even before the first slice, so that many requests from one socket read do not block the event loop.
-      await this.#api.yieldToLoop();
-      checkStore();
-      if (call.isCancelled) throw apiError("canceled");
-      const endMs = clock.nowMs() + yieldAfterMs;
-      do {
-        const slice = scan.next();
-        if (slice.done === true) return slice.value;
-      } while (clock.nowMs() < endMs);
     }
   }
 }

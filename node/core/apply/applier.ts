@@ -40,10 +40,10 @@ import type { WriteTxn } from "../mvcc/write-txn.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
 import { Access, authChanges, keysPerCheckMax } from "./access.ts";
 import { Alarms } from "./alarms.ts";
-import type { ReadTxnOutcome } from "./long-reads.ts";
 import { type ApplySteps, hasLongChecks, isLongTxn, LongRequests } from "./long-requests.ts";
 import { countDeletes, countOps, countPut } from "./op-counts.ts";
 import { type Applied, type Outcome, type Rejection, rejected } from "./outcome.ts";
+import type { ReadTxnOutcome } from "./sliced-txn.ts";
 import { defaultRecordsPerTurn, TurnBudget } from "./turn-budget.ts";
 import {
   deleteRange,

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { type Bucket, buckets } from "../../lib/backend.ts";
 import { emptyBytes, textOf, utf8 } from "../../lib/bytes.ts";
 import { leaseId } from "../../lib/ids.ts";
+import { unlimited } from "../../lib/job.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { silentMetrics } from "../../lib/silent-metrics.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
@@ -19,7 +20,6 @@ import {
 import { Lessor } from "../lease/lessor.ts";
 import { Members } from "../membership/members.ts";
 import { Overlay } from "../mvcc/overlay/overlay.ts";
-import { unlimited } from "../mvcc/range/range.ts";
 import { mainOf } from "../mvcc/revision.ts";
 import { Store } from "../mvcc/store.ts";
 import { completeRecords } from "../mvcc/unfinished.ts";

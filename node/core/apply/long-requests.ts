@@ -11,10 +11,9 @@
 
 import { emptyBytes } from "../../lib/bytes.ts";
 import type { LeaseId } from "../../lib/ids.ts";
+import type { SliceLimits } from "../../lib/job.ts";
 import type { Metrics } from "../../lib/metrics.ts";
-import { decodeKeyValue } from "../../wire/hot-kv.ts";
 import type {
-  Compare,
   DeleteRangeRequest,
   OutgoingDeleteRangeResponse,
   OutgoingResponseOp,
@@ -32,24 +31,12 @@ import type { WatchHub } from "../watch/watch-hub.ts";
 import { countDeletes, countOps } from "./op-counts.ts";
 import { type Applied, type Outcome, rejected } from "./outcome.ts";
 import { opRecordsBytes, returnsFewRecords } from "./response-records.ts";
+import { choosePath, meteredRange, runWithin, type Steps } from "./sliced-txn.ts";
 import type { TurnBudget } from "./turn-budget.ts";
-import {
-  checkOps,
-  deleteRangeResponse,
-  evaluateCompare,
-  evaluateForMissingKey,
-  matches,
-  opsTaken,
-  pathOf,
-  rangeOp,
-  runSingleOp,
-  type TxnRejection,
-  type TxnView,
-  txnResponse,
-} from "./txn.ts";
+import { deleteRangeResponse, opsTaken, rangeOp, runSingleOp, type TxnView, txnResponse } from "./txn.ts";
 
 /** A request that is applied in slices. It yields whenever the TurnBudget is spent, and returns the outcome. */
-export type ApplySteps = Generator<undefined, Outcome, undefined>;
+export type ApplySteps = Steps<Outcome>;
 
 export interface LongRequestsDependencies {
   readonly store: Store;
@@ -116,15 +103,6 @@ function shortOpsLeft({ compare, success, failure }: TxnRequest, opsMax: number,
   return left;
 }
 
-/** A range read, delete or compare that runs in slices (bounded batches). */
-interface SlicedJob {
-  /** The number of index entries and records that the last slice visited. */
-  readonly visitedCount: number;
-  /** The total size of the records that the last slice read. */
-  readonly readBytes: number;
-  step(limits: TurnBudget["slice"]): boolean;
-}
-
 /** Tracks the memory of the records that one request keeps for its response. */
 class ResponseMeter {
   readonly #isAwaited: () => boolean;
@@ -148,10 +126,11 @@ class ResponseMeter {
     this.#bytesLeft -= bytes;
   }
 
-  /** Drops the response if `bytes` of temporary memory would exceed the rest of its memory limit. */
-  check(bytes: number): void {
+  /** Drops the response, and returns false, if `bytes` of temporary memory would exceed the rest of its memory limit. */
+  readonly fits = (bytes: number): boolean => {
     if (bytes > this.#bytesLeft) this.add(bytes);
-  }
+    return !this.isDropped;
+  };
 }
 
 const droppedResponse: Applied = { case: "responseDropped" };
@@ -177,14 +156,10 @@ export class LongRequests {
   }
 
   *txn(request: TxnRequest, isAwaited: () => boolean): ApplySteps {
-    const { metrics, view, commit } = this.#deps;
-    const compared = new Map<Compare, boolean>();
-    for (const compare of comparesOf(request)) compared.set(compare, yield* this.#compare(compare));
-    const compareView: TxnView = { ...view, compared };
-    const path = pathOf(request, compareView);
+    const { metrics, view, store, budget, commit } = this.#deps;
+    const path = yield* choosePath(request, view, store, budget);
+    if (typeof path === "string") return rejected(path);
     const ops = opsTaken(request, path);
-    const rejection = yield* this.#validateOps(ops, compareView);
-    if (rejection !== undefined) return rejected(rejection);
     const txn = this.#begin();
     const meter = new ResponseMeter(isAwaited, this.#deps.responseBytesMax);
     const responses: OutgoingResponseOp[] = [];
@@ -210,7 +185,7 @@ export class LongRequests {
   }
 
   /** Returns the number of deleted keys. */
-  *#deleteKeysOf(txn: WriteTxn, id: LeaseId): Generator<undefined, number, undefined> {
+  *#deleteKeysOf(txn: WriteTxn, id: LeaseId): Steps<number> {
     const { lessor, budget } = this.#deps;
     for (let deleted = 0; ; ) {
       const lowest = yield* this.#lowestKeysOf(txn, id);
@@ -219,7 +194,7 @@ export class LongRequests {
         const deletion = txn.startDeleteRange({ key: emptyBytes, rangeEnd: allKeys }, [], (version) => {
           return version.lease === id && lessor.isAttached(id, recordKey(version.main, version.sub, false));
         });
-        yield* this.#runJob(txn, 0, deletion);
+        yield* runWithin(budget, deletion, () => this.#pause(txn, 0));
         return deleted + deletion.deleted;
       }
       for (const key of keys) {
@@ -232,7 +207,7 @@ export class LongRequests {
     }
   }
 
-  *#lowestKeysOf(txn: WriteTxn, id: LeaseId): Generator<undefined, LowestKeys, undefined> {
+  *#lowestKeysOf(txn: WriteTxn, id: LeaseId): Steps<LowestKeys> {
     const { lessor, budget } = this.#deps;
     const lowest = new LowestKeys({
       countMax: sortBatchFactor * budget.recordsMax,
@@ -257,12 +232,7 @@ export class LongRequests {
     return txn;
   }
 
-  *#run(
-    txn: WriteTxn,
-    step: number,
-    op: RequestOp,
-    meter: ResponseMeter,
-  ): Generator<undefined, OutgoingResponseOp, undefined> {
+  *#run(txn: WriteTxn, step: number, op: RequestOp, meter: ResponseMeter): Steps<OutgoingResponseOp> {
     const { budget } = this.#deps;
     const { request } = op;
     if (request?.case === "requestDeleteRange" && request.value.rangeEnd.length > 0) {
@@ -287,25 +257,26 @@ export class LongRequests {
     step: number,
     request: DeleteRangeRequest,
     meter: ResponseMeter,
-  ): Generator<undefined, OutgoingDeleteRangeResponse, undefined> {
+  ): Steps<OutgoingDeleteRangeResponse> {
     const previous: Uint8Array[] = [];
     const { key, rangeEnd, prevKv } = request;
     const deletion = txn.startDeleteRange({ key, rangeEnd, prevKv: prevKv && meter.isWanted }, previous);
-    yield* this.#runJob(txn, step, {
+    const metered = {
       get visitedCount() {
         return deletion.visitedCount;
       },
       get readBytes() {
         return deletion.readBytes;
       },
-      step(limits) {
+      step(limits: SliceLimits) {
         const countBefore = previous.length;
         const isDone = deletion.step(limits);
         meter.add(deletion.readBytes + (previous.length - countBefore) * recordOverheadBytes);
         if (meter.isDropped) previous.length = 0;
         return isDone;
       },
-    });
+    };
+    yield* runWithin(this.#deps.budget, metered, () => this.#pause(txn, step));
     return deleteRangeResponse(txn.revision, deletion.deleted, previous);
   }
 
@@ -314,72 +285,19 @@ export class LongRequests {
     step: number,
     request: RangeRequest,
     meter: ResponseMeter,
-  ): Generator<undefined, OutgoingResponseOp, undefined> {
+  ): Steps<OutgoingResponseOp> {
     const job = txn.startRange(request);
-    yield* this.#runJob(txn, step, {
-      // The cost of a batch is unknown, because a range read also counts and sorts keys that it does not return. So
-      // every batch but the last is charged the whole budget.
-      get visitedCount() {
-        return job.isDone ? job.result().kvs.length : Number.POSITIVE_INFINITY;
-      },
-      get readBytes() {
-        return job.isDone ? job.heldBytes : 0;
-      },
-      step(limits) {
-        const isDone = job.step(limits);
-        meter.check(job.heldBytes + job.sortedBytes);
-        return isDone || meter.isDropped;
-      },
-    });
+    yield* runWithin(this.#deps.budget, meteredRange(job, meter.fits), () => this.#pause(txn, step));
     job.close();
     if (meter.isDropped) return emptyResponse;
     meter.add(job.heldBytes);
     return rangeOp(job.result());
   }
 
-  *#compare(compare: Compare): Generator<undefined, boolean, undefined> {
-    if (compare.rangeEnd.length === 0) {
-      yield* this.#spend();
-      return evaluateCompare(compare, this.#deps.view);
-    }
-    const check = this.#deps.store.startCheck(compare, (record) => matches(compare, decodeKeyValue(record)));
-    yield* this.#runJob(undefined, 0, check);
-    return check.result === "empty" ? evaluateForMissingKey(compare) : check.result === "passed";
-  }
-
-  *#validateOps(
-    ops: readonly RequestOp[],
-    view: TxnView,
-  ): Generator<undefined, TxnRejection | undefined, undefined> {
-    const check = checkOps(ops, view);
-    for (;;) {
-      const { done, value } = check.next();
-      if (done === true) return value;
-      yield* this.#spend();
-    }
-  }
-
-  /** Charges the budget for reading one record, and yields first if it is spent. Only for use before the first write. */
-  *#spend(): Generator<undefined, void, undefined> {
-    const { budget } = this.#deps;
-    if (budget.isSpent) yield;
-    budget.spend(1);
-  }
-
-  *#runJob(txn: WriteTxn | undefined, step: number, job: SlicedJob): Generator<undefined, void, undefined> {
-    const { budget } = this.#deps;
-    for (;;) {
-      if (budget.isSpent) yield this.#pause(txn, step);
-      const isDone = job.step(budget.slice);
-      budget.spend(job.visitedCount + 1, job.readBytes);
-      if (isDone) return;
-    }
-  }
-
   /** Prepares to yield: stores the transaction's progress and, after a few yields, drops its buffered watch events. */
-  #pause(txn: WriteTxn | undefined, steps: number): undefined {
+  #pause(txn: WriteTxn, steps: number): undefined {
     // Watchers are only notified of a request that creates a revision.
-    if (txn === undefined || txn.changes === 0) return;
+    if (txn.changes === 0) return;
     txn.pause(steps);
     if (++this.#yieldCount > bufferedTurnsMax || txn.isPartial) this.#deps.hub.touch(txn.takeEvents());
   }
@@ -390,11 +308,3 @@ const allKeys = new Uint8Array(1);
 
 /** A placeholder for a response that no client of this member waits for. */
 const emptyResponse: OutgoingResponseOp = { response: undefined };
-
-/** Yields the compares of all branches, because it is not known yet which branches will run. */
-export function* comparesOf({ compare, success, failure }: TxnRequest): Generator<Compare> {
-  yield* compare;
-  for (const ops of [success, failure]) {
-    for (const { request } of ops) if (request?.case === "requestTxn") yield* comparesOf(request.value);
-  }
-}

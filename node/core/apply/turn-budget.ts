@@ -2,7 +2,7 @@
 // served. One budget covers both the entries and the records that they touch, because 1,000 entries that touch 1,000
 // records each take as long as one entry that touches a million.
 
-import type { SliceLimits } from "../mvcc/range/range.ts";
+import type { SliceLimits } from "../../lib/job.ts";
 
 /** The default number of records per event loop iteration. Applying that many takes a few milliseconds. */
 export const defaultRecordsPerTurn = 1000;

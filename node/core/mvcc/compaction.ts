@@ -7,10 +7,10 @@
 import { assert } from "../../lib/assert.ts";
 import type { Backend, BackendReader, UpcomingRecords } from "../../lib/backend.ts";
 import { utf8 } from "../../lib/bytes.ts";
+import type { SliceLimits } from "../../lib/job.ts";
 import { type HashKv, HashKvJob } from "./hash-kv.ts";
 import type { KeyIndex } from "./index/key-index.ts";
 import type { Pins } from "./pins.ts";
-import type { SliceLimits } from "./range/range.ts";
 import { assertRecordKey, mainOf, type Revision, revisionValue } from "./revision.ts";
 import { type RemovalLimit, Sweep } from "./sweep.ts";
 
@@ -46,7 +46,7 @@ interface CompactionRun {
   /** The computed KV hash, which is published after all removals. No later compaction computes a hash before that. */
   finishedHash: HashKv | undefined;
   readonly sweep: Sweep;
-  /** True once `hold` has paused the removals. */
+  /** True once a pin at negative infinity has paused the removals. */
   wasHeld: boolean;
 }
 
@@ -61,7 +61,6 @@ export class Compaction {
   #pending: { readonly target: Revision; readonly hashFrom: Revision | undefined } | undefined;
   #hashes: HashKv[] = [];
   #removed = 0;
-  #holdCount = 0;
 
   constructor(backend: Backend, options: CompactionOptions) {
     this.#backend = backend;
@@ -103,24 +102,9 @@ export class Compaction {
     return this.#hashes;
   }
 
-  /** The number of `hold` calls that have not been released yet. */
-  get holdCount(): number {
-    return this.#holdCount;
-  }
-
-  /** The running compaction's revision, if `hold` ever paused it. Callers should let it finish before the next `hold`. */
+  /** The running compaction's revision, if a reader of raw records ever paused it. The next such reader waits for it. */
   get heldRevision(): Revision | undefined {
     return this.#running?.wasHeld === true ? this.#running.target : undefined;
-  }
-
-  /** Pauses all removals until the returned function is called. That function is idempotent. */
-  hold(): () => void {
-    this.#holdCount++;
-    let isHeld = true;
-    return () => {
-      if (isHeld) this.#holdCount--;
-      isHeld = false;
-    };
   }
 
   /** Returns the hash of this revision, if a compaction computed one. */
@@ -150,7 +134,7 @@ export class Compaction {
   }
 
   /** Runs one bounded batch of the compaction. */
-  step(limits: SliceLimits, removals?: RemovalLimit): CompactionProgress {
+  runBatch(limits: SliceLimits, removals?: RemovalLimit): CompactionProgress {
     this.#running ??= this.#begin();
     const run = this.#running;
     if (run === undefined) return "idle";
@@ -161,9 +145,9 @@ export class Compaction {
       }
       return "reading";
     }
-    if (this.#holdCount > 0) run.wasHeld = true;
+    if (this.#options.pins.lowest() === -Infinity) run.wasHeld = true;
     if (this.#hasReaders(run)) return "waiting for readers";
-    if (run.sweep.step(limits.recordsMax, removals)) this.#finish(run);
+    if (run.sweep.runBatch(limits.recordsMax, removals)) this.#finish(run);
     return run.sweep.isBatch ? "removing" : "reading";
   }
 
@@ -173,7 +157,7 @@ export class Compaction {
   }
 
   #hasReaders({ target }: CompactionRun): boolean {
-    return this.#holdCount > 0 || this.#options.pins.lowest() < target;
+    return this.#options.pins.lowest() < target;
   }
 
   #begin(): CompactionRun | undefined {

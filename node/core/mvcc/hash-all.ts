@@ -8,7 +8,7 @@ import { assert, must } from "../../lib/assert.ts";
 import { type Backend, type Bucket, etcdBucketsByName } from "../../lib/backend.ts";
 import { emptyBytes, equalBytes, utf8 } from "../../lib/bytes.ts";
 import { joinCrc32c, updateCrc32c } from "../../lib/crc32c.ts";
-import type { SliceLimits } from "./range/range.ts";
+import type { Job, SliceLimits } from "../../lib/job.ts";
 import { mainOf, type Revision, recordKey, subOf } from "./revision.ts";
 import { SmallBucketScan } from "./small-buckets.ts";
 
@@ -34,10 +34,11 @@ class BucketChecksum {
   }
 }
 
-export class HashAllJob {
+export class HashAllJob implements Job {
+  /** Otherwise the job could see a put without the deletion that follows it. */
+  readonly oldestRevision = -Infinity;
   readonly #backend: Backend;
   readonly #end: Uint8Array;
-  readonly #release: () => void;
   readonly #sums: ReadonlyMap<Bucket, BucketChecksum> = new Map(
     etcdBucketsByName.map((bucket) => [bucket, new BucketChecksum(bucket)]),
   );
@@ -45,10 +46,9 @@ export class HashAllJob {
   #next: Uint8Array = emptyBytes;
   #isDone = false;
 
-  /** `revision` is the current revision; later records are not hashed. `release` lets compaction remove records again. */
-  constructor(backend: Backend, revision: Revision, release: () => void) {
+  /** `revision` is the current revision; later records are not hashed. */
+  constructor(backend: Backend, revision: Revision) {
     this.#backend = backend;
-    this.#release = release;
     this.#end = recordKey(revision + 1, 0, false);
     this.#smallBuckets = new SmallBucketScan(backend, (bucket, key, value) => {
       if (bucket === "meta" && skippedMetaKeys.some((skipped) => equalBytes(skipped, key))) return;
@@ -67,7 +67,6 @@ export class HashAllJob {
     return crc;
   }
 
-  /** Hashes one bounded batch of records. Returns true when the job is finished. */
   step(limits: SliceLimits): boolean {
     assert(!this.#isDone, "a slice ran after the hash was finished");
     if (!this.#smallBuckets.isDone) this.#smallBuckets.step(limits);
@@ -76,10 +75,8 @@ export class HashAllJob {
     return this.#isDone;
   }
 
-  /** Lets compactions remove records again. The caller must call this if it abandons the job. */
   close(): void {
     this.#smallBuckets.close();
-    this.#release();
   }
 
   #stepKeys({ recordsMax, bytesMax }: SliceLimits): boolean {

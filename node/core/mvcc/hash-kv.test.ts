@@ -24,7 +24,7 @@ class Harness {
 
   compact(revision: number): void {
     assert.deepEqual(this.store.compact(revision), { ok: true });
-    while (this.store.compaction.step(limits) !== "idle");
+    while (this.store.compaction.runBatch(limits) !== "idle");
   }
 
   hash(revision: number): HashKv {
@@ -106,9 +106,9 @@ test("HashKV does not depend on the progress of the running compaction", () => {
   for (let i = 0; i < 40; i++) harness.txn(i % 5 === 4 ? del(`k${i % 3}`) : put(`k${i % 7}`, `${i}`));
   harness.store.compact(30);
   // The compaction's own hash comes first.
-  while (harness.store.compaction.removed === 0) harness.store.compaction.step(limits);
+  while (harness.store.compaction.removed === 0) harness.store.compaction.runBatch(limits);
   const early = harness.hash(35);
-  while (harness.store.compaction.step(limits) !== "idle");
+  while (harness.store.compaction.runBatch(limits) !== "idle");
   assert.deepEqual(harness.hash(35), early);
 });
 
@@ -134,7 +134,7 @@ function withPendingCompaction(changedKey?: number): Harness {
 test("the hash of a shortened part does not depend on the progress of the compaction, and covers every live key", () => {
   const differingParts = (peer: Harness): number => {
     const leader = withPendingCompaction();
-    while (peer.store.compaction.step(limits) !== "idle");
+    while (peer.store.compaction.runBatch(limits) !== "idle");
     const last = leader.store.compactRevision - 1;
     let [partCount, differingCount] = [0, 0];
     for (let first = 0; first <= last; partCount++) {
@@ -143,7 +143,6 @@ test("the hash of a shortened part does not depend on the progress of the compac
       first = own.hashRevision + 1;
     }
     assert.ok(partCount > 5);
-    assert.equal(leader.store.pinCount, 0);
     return differingCount;
   };
   assert.equal(differingParts(withPendingCompaction()), 0);
@@ -215,5 +214,4 @@ test("Hash covers etcd's buckets in name order, except for the member-specific m
     job.result(),
     parts.reduce((crc, part) => updateCrc32c(crc, part), 0),
   );
-  assert.equal(harness.store.pinCount, 0);
 });

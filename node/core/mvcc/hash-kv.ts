@@ -12,9 +12,9 @@ import type { BackendReader } from "../../lib/backend.ts";
 import { emptyBytes, successor, utf8 } from "../../lib/bytes.ts";
 import { updateCrc32c, updateCrc32cWith } from "../../lib/crc32c.ts";
 import { mustBeStored } from "../../lib/fatal.ts";
+import type { Job, SliceLimits } from "../../lib/job.ts";
 import { findLocation, isSuperseded, versionAt } from "./index/key-index.ts";
 import { VersionWalk } from "./index/version-walk.ts";
-import type { SliceLimits } from "./range/range.ts";
 import { keyOfRecord } from "./records.ts";
 import { assertRecordKey, isTombstoneKey, mainOf, type Revision, recordKey, subOf } from "./revision.ts";
 
@@ -47,10 +47,9 @@ export interface HashPart {
 /** The hash of a bucket without records. */
 export const emptyBucketCrc = updateCrc32c(0, utf8("key"));
 
-export class HashKvJob {
+export class HashKvJob implements Job {
   readonly #reader: BackendReader;
   readonly #span: HashKvSpan;
-  readonly #release: (() => void) | undefined;
   /** Searches for any key that exists at the hashed revision. Undefined when the search is finished or not needed. */
   #keySearch: VersionWalk | undefined;
   #hasLiveKey = false;
@@ -59,14 +58,9 @@ export class HashKvJob {
   #lastRevision: Revision;
   #isDone = false;
 
-  /**
-   * All records at and above the compact revision must stay until the job is done. The caller pins them, and `release`
-   * removes the pin. A compaction needs no pin, because it computes the hash before it removes records.
-   */
-  constructor(reader: BackendReader, span: HashKvSpan, release?: () => void) {
+  constructor(reader: BackendReader, span: HashKvSpan) {
     this.#reader = reader;
     this.#span = span;
-    this.#release = release;
     this.#next = recordKey(span.part?.first ?? 0, 0, false);
     this.#lastRevision = span.part?.last ?? span.revision;
     // If the store was never compacted, all records are hashed.
@@ -95,7 +89,6 @@ export class HashKvJob {
     this.#lastRevision = Math.min(this.#lastRevision, mainOf(this.#next));
   }
 
-  /** Runs one bounded batch of the hash computation. Returns true when the job is finished. */
   step(limits: SliceLimits): boolean {
     assert(!this.#isDone, "a slice ran after the hash was finished");
     if (this.#keySearch !== undefined) this.#stepSearch(this.#keySearch, limits);
@@ -104,10 +97,8 @@ export class HashKvJob {
     return this.#isDone;
   }
 
-  /** Unpins the revision. The caller must call this if it abandons the job. */
   close(): void {
     this.#keySearch?.finish();
-    this.#release?.();
   }
 
   #stepSearch(search: VersionWalk, { recordsMax }: SliceLimits): void {

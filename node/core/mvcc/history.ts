@@ -1,6 +1,7 @@
 // Reads past changes for the watch hub: the events of whole revisions from the bucket `key`, and a key's past values.
 
 import type { BackendReader } from "../../lib/backend.ts";
+import type { Demand } from "../../lib/maintenance-limits.ts";
 import type { NumberedEvent, RevisionEvents, WatchEvent, WatchHistory } from "../watch/watch-event.ts";
 import { liveVersionAt } from "./index/key-index.ts";
 import type { RecordId } from "./index/version.ts";
@@ -116,8 +117,8 @@ export class StoreHistory implements WatchHistory {
     return version === undefined ? undefined : recordAt(this.#reader, version);
   }
 
-  hold(revision: Revision): () => void {
-    const releases = [this.#pins.pin(revision), this.#watchPins.pin(revision)];
+  hold(revision: Revision, giveWay: (demand: Demand) => void): () => void {
+    const releases = [this.#pins, this.#watchPins].map((pins) => pins.add(revision, giveWay));
     return () => {
       for (const release of releases) release();
     };

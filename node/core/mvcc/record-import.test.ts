@@ -3,11 +3,11 @@ import { test } from "node:test";
 import { type Backend, type Bucket, buckets } from "../../lib/backend.ts";
 import { emptyBytes, textOf, utf8 } from "../../lib/bytes.ts";
 import { leaseId, noLease } from "../../lib/ids.ts";
+import { unlimited } from "../../lib/job.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import { Lessor } from "../lease/lessor.ts";
 import { Overlay } from "./overlay/overlay.ts";
-import { unlimited } from "./range/range.ts";
 import { RecordImport } from "./record-import.ts";
 import { recordKey } from "./revision.ts";
 import { Store } from "./store.ts";
@@ -63,7 +63,7 @@ function randomHistory({ store, lessor }: Parts): void {
     txn.end();
     if (i !== 200) continue;
     assert.ok(store.compact(150).ok);
-    while (store.compaction.step(unlimited) !== "idle");
+    while (store.compaction.runBatch(unlimited) !== "idle");
   }
 }
 

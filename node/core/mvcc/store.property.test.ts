@@ -9,8 +9,10 @@ import type { WatchEvent } from "../watch/watch-event.ts";
 import { chunkBytesMax } from "./index/index-key.ts";
 import { Overlay } from "./overlay/overlay.ts";
 import { endOf, type RangeOutcome, type RangeRequest } from "./range/range.ts";
+import type { RangeChunk } from "./range/range-stream.ts";
 import { recordKey } from "./revision.ts";
 import { Store } from "./store.ts";
+import { pin } from "./testing/pin.ts";
 import { encoded, StoreModel } from "./testing/store-model.ts";
 import type { WriteTxn } from "./write-txn.ts";
 
@@ -217,11 +219,13 @@ function rangeInSlices(harness: Harness): void {
     return;
   }
   const expected = harness.model.range(request, endOf(request.key, request.rangeEnd), newest);
+  const unpin = pin(harness.store, started.job);
   while (
     !started.job.step({ recordsMax: 1 + harness.random.below(4), bytesMax: 1 + harness.random.below(4000) })
   ) {
     interfere(harness);
   }
+  unpin();
   assert.deepEqual(started.job.result(), expected);
   harness.note("range in slices");
 }
@@ -245,19 +249,19 @@ function streamInChunks(harness: Harness): void {
   }
   const expected = harness.model.range(request, endOf(request.key, request.rangeEnd), newest);
   const kvs: Uint8Array[] = [];
-  while (!started.job.isDone) {
-    const progress = started.job.step({
+  const unpin = pin(harness.store, started.job);
+  for (let isDone = false; !isDone; ) {
+    isDone = started.job.step({
       recordsMax: 1 + harness.random.below(9),
       bytesMax: 1 + harness.random.below(4000),
     });
-    if (progress.kind === "chunk") {
-      assert.ok(
-        progress.chunk.kvs.length > 0 || kvs.length === 0,
-        "only an empty response has an empty chunk",
-      );
-      kvs.push(...progress.chunk.kvs);
-      if (progress.chunk.end !== undefined) {
-        assert.deepEqual({ ok: true, kvs, ...progress.chunk.end }, expected);
+    if (isDone) unpin();
+    const chunk: RangeChunk | undefined = started.job.takeChunk();
+    if (chunk !== undefined) {
+      assert.ok(chunk.kvs.length > 0 || kvs.length === 0, "only an empty response has an empty chunk");
+      kvs.push(...chunk.kvs);
+      if (chunk.end !== undefined) {
+        assert.deepEqual({ ok: true, kvs, ...chunk.end }, expected);
         harness.note("stream");
       }
     }
@@ -294,7 +298,7 @@ function compact(harness: Harness): void {
 
 function stepCompaction(harness: Harness): void {
   const recordsMax = harness.chance(2) ? 1000 : 1 + harness.random.below(8);
-  const progress = harness.store.compaction.step({ recordsMax, bytesMax: 100 * recordsMax });
+  const progress = harness.store.compaction.runBatch({ recordsMax, bytesMax: 100 * recordsMax });
   harness.note(`scrub ${progress}`);
   if (progress === "removing") checkNoGaps(harness);
 }
@@ -312,9 +316,9 @@ function checkNoGaps({ overlay, model }: Harness): void {
 /** Finishes the compaction and compares the stored records with the model. */
 function checkStored(harness: Harness): void {
   const whole = { recordsMax: 100, bytesMax: 100_000 };
-  while (harness.store.compaction.step(whole) !== "idle");
+  while (harness.store.compaction.runBatch(whole) !== "idle");
   assert.equal(harness.store.compaction.finishedRevision, harness.model.compactRevision);
-  assert.equal(harness.store.pinCount, 0);
+  assert.equal(harness.store.pins.count, 0);
   const stored: [Uint8Array, Uint8Array][] = [];
   const cursor = harness.overlay.cursor("key", { start: new Uint8Array(0) });
   while (cursor.next()) stored.push([cursor.key, cursor.value]);

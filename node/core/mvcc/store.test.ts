@@ -3,12 +3,14 @@ import { test } from "node:test";
 import type { Backend, Bucket, Cursor, FrozenReader, KeyRange } from "../../lib/backend.ts";
 import { emptyBytes, textOf, utf8 } from "../../lib/bytes.ts";
 import { noLease } from "../../lib/ids.ts";
+import type { Job } from "../../lib/job.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import { decodeKeyValue } from "../../wire/hot-kv.ts";
 import { Overlay } from "./overlay/overlay.ts";
 import { type RangeRequest, sortOrders, sortTargets } from "./range/range.ts";
 import { recordKey } from "./revision.ts";
 import { Store } from "./store.ts";
+import { allRecords, pin } from "./testing/pin.ts";
 import type { WriteTxn } from "./write-txn.ts";
 
 const limits = { recordsMax: 10, bytesMax: 10_000 };
@@ -97,8 +99,8 @@ class Harness {
 
   finishCompaction(): void {
     const { compaction } = this.store;
-    for (let at = compaction.step(limits); at === "reading" || at === "removing"; )
-      at = compaction.step(limits);
+    for (let at = compaction.runBatch(limits); at === "reading" || at === "removing"; )
+      at = compaction.runBatch(limits);
   }
 
   events(from: number): string[] {
@@ -266,17 +268,20 @@ test("ranges, hashes and compactions read a bounded number of records in each ba
   const hash = harness.store.startHashKv(0);
   assert.ok(started.ok && stream.ok && hash.ok && "job" in hash);
   const everything = harness.store.startHashAll();
-  harness.store.compact(300);
+  const runner = (job: Job) => {
+    const unpin = pin(harness.store, job);
+    return (): boolean => {
+      const isDone = job.step(limits);
+      stream.job.takeChunk();
+      if (isDone) unpin();
+      return isDone;
+    };
+  };
   const jobs = [
-    () => started.job.isDone || started.job.step(limits),
-    () => {
-      if (!stream.job.isDone) stream.job.step(limits);
-      return stream.job.isDone;
-    },
-    () => hash.job.isDone || hash.job.step(limits),
-    () => everything.isDone || everything.step(limits),
-    () => harness.store.compaction.step(limits) === "idle",
+    ...[started.job, stream.job, hash.job, everything].map(runner),
+    () => harness.store.compaction.runBatch(limits) === "idle",
   ];
+  harness.store.compact(300);
   for (let open = jobs; open.length > 0; ) {
     open = open.filter((step) => {
       harness.backend.take();
@@ -295,22 +300,23 @@ test("a compaction waits to remove records while a range is still reading an old
   for (const value of ["1", "2", "3"]) harness.txn(put("a", value));
   const started = harness.store.startRange({ ...allKeys, revision: 3 });
   assert.ok(started.ok);
+  const unpin = pin(harness.store, started.job);
   assert.deepEqual(harness.store.compact(3), { ok: true });
   harness.finishCompaction();
   assert.equal(harness.store.compaction.finishedRevision, 3);
   assert.deepEqual(harness.store.compact(4), { ok: true });
   harness.finishCompaction();
-  assert.equal(harness.store.compaction.step(limits), "waiting for readers");
+  assert.equal(harness.store.compaction.runBatch(limits), "waiting for readers");
   assert.deepEqual(harness.store.range({ ...allKeys, revision: 3 }), {
     ok: false,
     reason: "compacted",
     compactRevision: 4,
   });
-  started.job.close();
-  started.job.close();
+  unpin();
+  unpin();
   harness.finishCompaction();
   assert.equal(harness.store.compaction.finishedRevision, 4);
-  assert.equal(harness.store.pinCount, 0);
+  assert.equal(harness.store.pins.count, 0);
 });
 
 test("a tombstone at the compact revision stays visible to watches until the next compaction", () => {
@@ -339,7 +345,7 @@ test("a compaction that a restart interrupted is resumed", () => {
   const harness = new Harness();
   for (let i = 0; i < 50; i++) harness.txn(put(`k${i % 5}`));
   harness.store.compact(40);
-  while (harness.store.compaction.removed === 0) harness.store.compaction.step(limits);
+  while (harness.store.compaction.removed === 0) harness.store.compaction.runBatch(limits);
   harness.reopen();
   assert.equal(harness.store.compactRevision, 40);
   assert.equal(harness.store.compaction.finishedRevision, -1);
@@ -363,7 +369,7 @@ test("a compaction removes versions that an earlier compaction left behind", () 
 test("a later compaction replaces a pending compaction", () => {
   const harness = new Harness();
   for (let i = 0; i < 9; i++) harness.txn(put("a"));
-  const release = harness.store.holdRemovals();
+  const release = pin(harness.store, allRecords);
   for (const revision of [3, 5, 7]) {
     harness.store.compact(revision);
     harness.finishCompaction();

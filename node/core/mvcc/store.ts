@@ -1,13 +1,14 @@
 // The MVCC store: all keys, with all their versions since the last compaction, in a backend of byte records.
 //
 // The store is synchronous and deterministic. To open it, it reads two records, and it keeps nothing in memory for each
-// key. It returns long work as jobs, which the driver steps in bounded slices. The revision that a job reads is pinned,
-// so its records stay. The store does not know Raft, transports, clocks or how responses are encoded. It is tested
+// key. It returns long work as jobs. Whoever runs one across compactions pins its `oldestRevision`, as the replica's
+// scheduler does. The store does not know Raft, transports, clocks or how responses are encoded. It is tested
 // against an array of versions with random requests, compactions and restarts.
 
 import { assert, must } from "../../lib/assert.ts";
 import type { Backend } from "../../lib/backend.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
+import { unlimited } from "../../lib/job.ts";
 import { KeyValueScan } from "../../wire/hot-kv.ts";
 import type { WatchHistory } from "../watch/watch-event.ts";
 import { Compaction } from "./compaction.ts";
@@ -27,7 +28,6 @@ import {
   type RangeRequest,
   type RangeView,
   type RevisionFailure,
-  unlimited,
 } from "./range/range.ts";
 import { RangeCheck } from "./range/range-check.ts";
 import { RangeCount } from "./range/range-count.ts";
@@ -74,7 +74,6 @@ const uncachedKeysMax = 2_000;
 export class Store {
   readonly #backend: Backend;
   readonly #host: TxnHost;
-  readonly #pins = new Pins();
   readonly #counts: KeyCounts;
   readonly #total: KeyTotal;
   // Invariant: compaction.revision <= currentRevision.
@@ -83,6 +82,7 @@ export class Store {
   #isInterrupted = false;
   #replacements = 0;
 
+  readonly pins = new Pins();
   readonly compaction: Compaction;
   readonly prefixes: PrefixCounter;
   /** The past changes that the watch hub reads. */
@@ -112,18 +112,18 @@ export class Store {
       leases,
       writes,
       rangeAt: (request, revision) => this.#rangeAt(request, revision),
-      startRangeAt: (request, revision) => new RangeJob(this.#viewOf(request, revision, undefined), request),
+      startRangeAt: (request, revision) => new RangeJob(this.#viewOf(request, revision), request),
       end: (revision, counts) => this.#endWrite(revision, counts),
     };
-    this.compaction = new Compaction(backend, { index, pins: this.#pins, computesHash, passRecordsMax });
+    this.compaction = new Compaction(backend, { index, pins: this.pins, computesHash, passRecordsMax });
     this.#currentRevision = this.#storedRevision();
     this.#total.open(this.#currentRevision, this.#isInterrupted);
-    this.history = new StoreHistory(backend, this, this.#pins);
+    this.history = new StoreHistory(backend, this, this.pins);
   }
 
   /**
    * Resets the state after a snapshot of the same cluster replaced the backend's content. Jobs that were started before
-   * would read records of the wrong history, so their owners check whether `replacements` has changed. A paused
+   * would read records of the wrong history, so the scheduler ends them when `replacements` changes. A paused
    * transaction is dropped.
    */
   restored(): void {
@@ -158,11 +158,6 @@ export class Store {
   /** Saves the key count, so that the next flush stores it together with the changes. */
   beforeFlush(): void {
     if (!this.isInTransaction) this.#total.save(this.#currentRevision);
-  }
-
-  /** The number of pinned revisions and holds that currently keep compactions from removing records. */
-  get pinCount(): number {
-    return this.#pins.count + this.compaction.holdCount;
   }
 
   /** True while a transaction has begun and not ended, also across a crash. */
@@ -202,16 +197,16 @@ export class Store {
     return version && new KeyValueScan(recordAt(this.#backend, version)).value.length;
   }
 
-  /** Starts to read a range in slices. Its revision stays readable until the job is done or closed. */
+  /** Starts to read a range in slices. */
   startRange(request: RangeRequest): { readonly ok: true; readonly job: RangeJob } | RevisionFailure {
-    const view = this.#pinnedView(request);
-    if (!view.ok) return view;
-    return { ok: true, job: new RangeJob(view.view, request) };
+    return (
+      this.#startRead(request) ?? { ok: true, job: this.#host.startRangeAt(request, this.#currentRevision) }
+    );
   }
 
-  /** Starts another read at the revision of a job that is neither done nor closed, even if that was compacted since. */
-  restartRange(request: RangeRequest, { revision }: RangeJob): RangeJob {
-    return new RangeJob(this.#viewOf({ ...request, revision }, revision, this.#pins.pin(revision)), request);
+  /** Starts another read at the revision of a job that is still pinned, even if that revision was compacted since. */
+  restartRange(request: RangeRequest, { oldestRevision: revision }: RangeJob): RangeJob {
+    return this.#host.startRangeAt({ ...request, revision }, revision);
   }
 
   /** Starts to read a range in chunks that grow up to `chunkBytes`. The API has already rejected sorting and filters. */
@@ -219,9 +214,8 @@ export class Store {
     request: RangeRequest,
     chunkBytes: number,
   ): { readonly ok: true; readonly job: RangeStreamJob } | RevisionFailure {
-    const view = this.#pinnedView(request);
-    if (!view.ok) return view;
-    return { ok: true, job: new RangeStreamJob(view.view, request, chunkBytes) };
+    const view = this.#viewOf(request, this.#currentRevision);
+    return this.#startRead(request) ?? { ok: true, job: new RangeStreamJob(view, request, chunkBytes) };
   }
 
   /**
@@ -231,7 +225,7 @@ export class Store {
   stepCounts(): boolean {
     if (this.isInTransaction) return false;
     const job = [this.#total, this.#counts].find(({ hasWork }) => hasWork);
-    job?.step(this.#currentRevision);
+    job?.countMore(this.#currentRevision);
     if ((this.#total.count ?? 0) > uncachedKeysMax) this.#counts.enable();
     return this.#counts.hasWork || this.#total.hasWork;
   }
@@ -248,29 +242,17 @@ export class Store {
     return new RangeCheck(this.#backend, range, passes);
   }
 
-  /**
-   * Opens a view of the store as it is now. The caller must close it, because later compactions remove no records until
-   * then. An already scheduled compaction continues, since the view reads nothing below its revision.
-   */
+  /** Returns a view of the store as it is now. */
   openView(): RevisionView {
     return new RevisionView({
       reader: this.#backend,
       currentRevision: this.#currentRevision,
       compactRevision: this.compactRevision,
       startCount: this.#startCount,
-      release: this.#pins.pin(this.compactRevision),
     });
   }
 
-  /**
-   * Keeps every existing record until the returned function is called. Compactions that are already scheduled or
-   * running pause too. Otherwise a reader of the raw records could see a put without the deletion that follows it.
-   */
-  holdRemovals(): () => void {
-    return this.compaction.hold();
-  }
-
-  /** Schedules a compaction. `compaction.step` then removes the records. */
+  /** Schedules a compaction. `compaction.runBatch` then removes the records. */
   compact(revision: Revision): { readonly ok: true } | RevisionFailure {
     if (revision <= this.compactRevision) return this.#compacted();
     if (revision > this.#currentRevision) return this.#future();
@@ -301,7 +283,7 @@ export class Store {
       revision: revision === 0 ? this.#currentRevision : revision,
       isForCompaction: false,
     };
-    return { ok: true, job: new HashKvJob(this.#backend, span, this.#pins.pin(compactRevision)) };
+    return { ok: true, job: new HashKvJob(this.#backend, span) };
   }
 
   /** Starts the hash of the records that the last compaction keeps in a part. Fails unless the part precedes its revision. */
@@ -309,12 +291,12 @@ export class Store {
     const { compactRevision } = this;
     if (part.last >= compactRevision) return this.#future();
     const span = { compactRevision, revision: compactRevision, isForCompaction: false, part };
-    return { ok: true, job: new HashKvJob(this.#backend, span, this.#pins.pin(compactRevision)) };
+    return { ok: true, job: new HashKvJob(this.#backend, span) };
   }
 
   /** Starts a checksum of everything in etcd's buckets as it is now. */
   startHashAll(): HashAllJob {
-    return new HashAllJob(this.#backend, this.#currentRevision, this.holdRemovals());
+    return new HashAllJob(this.#backend, this.#currentRevision);
   }
 
   #endWrite(revision: Revision, { puts, deletes }: TxnCounts): void {
@@ -356,10 +338,9 @@ export class Store {
   }
 
   #rangeAt(request: RangeRequest, newest: Revision): RangeOutcome {
-    const failure = this.#failureOf(request, newest);
+    const failure = this.#startRead(request, newest);
     if (failure !== undefined) return failure;
-    this.counters.ranges++;
-    const view = this.#viewOf(request, newest, undefined);
+    const view = this.#viewOf(request, newest);
     if (request.rangeEnd.length === 0) return readSingleKey(view, request);
     const job = new RangeJob(view, request);
     while (!job.step(unlimited));
@@ -372,29 +353,18 @@ export class Store {
     return span === undefined ? undefined : new RangeCount(this.#backend, range, span);
   };
 
-  #pinnedView(request: RangeRequest): { readonly ok: true; readonly view: RangeView } | RevisionFailure {
-    const failure = this.#failureOf(request, this.#currentRevision);
-    if (failure !== undefined) return failure;
-    this.counters.ranges++;
-    const revision = request.revision > 0 ? request.revision : this.#currentRevision;
-    return { ok: true, view: this.#viewOf(request, this.#currentRevision, this.#pins.pin(revision)) };
-  }
-
-  #viewOf(request: RangeRequest, newest: Revision, release: (() => void) | undefined): RangeView {
+  #viewOf(request: RangeRequest, newest: Revision): RangeView {
     const revision = request.revision > 0 ? request.revision : newest;
-    return {
-      reader: this.#backend,
-      revision,
-      currentRevision: newest,
-      startCount: this.#startCount,
-      release,
-    };
+    return { reader: this.#backend, revision, currentRevision: newest, startCount: this.#startCount };
   }
 
-  #failureOf(request: RangeRequest, newest: Revision): RevisionFailure | undefined {
+  /** Counts a read, or returns why its revision cannot be read. */
+  #startRead(request: RangeRequest, newest = this.#currentRevision): RevisionFailure | undefined {
     if (request.revision > newest) return { ok: false, reason: "future", currentRevision: newest };
     const revision = request.revision > 0 ? request.revision : newest;
-    return revision < this.compactRevision ? this.#compacted() : undefined;
+    if (revision < this.compactRevision) return this.#compacted();
+    this.counters.ranges++;
+    return undefined;
   }
 
   #compacted(): RevisionFailure {

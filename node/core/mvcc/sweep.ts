@@ -71,7 +71,7 @@ export class Sweep {
   }
 
   /** Reads or removes about `entriesMax` entries. Returns true when the sweep is finished. */
-  step(entriesMax: number, limit?: RemovalLimit): boolean {
+  runBatch(entriesMax: number, limit?: RemovalLimit): boolean {
     this.#limit = limit;
     this.#budget = entriesMax;
     this.isBatch = false;

@@ -8,6 +8,7 @@ import { Store } from "../mvcc/store.ts";
 import { RecentUsage } from "../usage/recent-usage.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
 import { Background } from "./background.ts";
+import { Scheduler } from "./scheduler.ts";
 
 test("unsynced watchers are synced at most once per event loop iteration, however often a sync is requested", () => {
   let timers: (() => void)[] = [];
@@ -29,11 +30,14 @@ test("unsynced watchers are synced at most once per event loop iteration, howeve
       return true;
     },
   };
+  const engine = new MemoryEngine();
+  const store = new Store(new Overlay(engine));
   const background = new Background(
     { clock, metrics: silentMetrics },
     {
       usage: new RecentUsage(0),
-      store: new Store(new Overlay(new MemoryEngine())),
+      store,
+      scheduler: new Scheduler({ clock, engine }, store),
       hub: hub as unknown as WatchHub,
       maintenance: { limitsHistory: false },
       loop: { isRunning: true },

@@ -1,11 +1,14 @@
 // Runs the periodic work for clients: catching up unsynced watchers, progress notifications, and counting keys and usage.
 
+import { type Job, shortSlice } from "../../lib/job.ts";
 import type { StateMachines } from "./machines.ts";
 import type { Maintenance } from "./maintenance/maintenance.ts";
 import type { Loop, ReplicaPorts } from "./options.ts";
+import type { Pace, Scheduler } from "./scheduler.ts";
 
 interface Parts extends Pick<StateMachines, "store" | "hub" | "usage"> {
   readonly maintenance: Pick<Maintenance, "limitsHistory">;
+  readonly scheduler: Scheduler;
   readonly loop: Pick<Loop, "isRunning">;
 }
 
@@ -16,8 +19,7 @@ const watchSyncDelayMs = 10;
 export class Background {
   readonly #ports: Pick<ReplicaPorts, "clock" | "metrics">;
   readonly #parts: Parts;
-  #isCounting = false;
-  #isSyncing = false;
+  readonly #running = new Set<"watchers" | "keys">();
   /** The watch hub's event count when the metrics were last updated. */
   #eventsReported = 0;
 
@@ -51,25 +53,24 @@ export class Background {
     });
   }
 
-  /** Counts the store's keys and prefixes in batches, unless a count is running. After a transaction, the next tick resumes it. */
+  /** Counts the store's keys and prefixes, if that is due. After a transaction, the next tick resumes the count. */
   #countKeys(): void {
     const { store, maintenance } = this.#parts;
-    if (!this.#parts.loop.isRunning || this.#isCounting) return;
-    if (!store.prefixes.step(maintenance.limitsHistory) && !store.stepCounts()) return;
-    this.#isCounting = true;
-    this.#ports.clock.defer(() => {
-      this.#isCounting = false;
-      this.#countKeys();
-    });
+    this.#run("keys", "behind", { oldestRevision: Infinity, step: () => !store.stepCounts() });
+    const count = store.prefixes.startCount(maintenance.limitsHistory);
+    if (count !== undefined)
+      this.#parts.scheduler.run(count, { pace: "behind", limits: () => shortSlice }, () => {});
   }
 
-  /** Catches up unsynced watchers, unless a catch-up is already running. A catch-up may last for many ticks. */
+  /** Catches up unsynced watchers, which pin what they need themselves. A catch-up may last for many ticks. */
   #syncWatchers(): void {
-    if (!this.#parts.loop.isRunning || this.#isSyncing || !this.#parts.hub.syncStep()) return;
-    this.#isSyncing = true;
-    this.#ports.clock.defer(() => {
-      this.#isSyncing = false;
-      this.#syncWatchers();
-    });
+    this.#run("watchers", "awaited", { oldestRevision: Infinity, step: () => !this.#parts.hub.syncStep() });
+  }
+
+  /** Runs a job, unless one of that name is running. */
+  #run(name: "watchers" | "keys", pace: Pace, job: Job): void {
+    if (this.#running.has(name)) return;
+    this.#running.add(name);
+    this.#parts.scheduler.run(job, { pace }, () => this.#running.delete(name));
   }
 }

@@ -41,7 +41,7 @@ export class EntryFeed {
   }
 
   /** Returns the next batch of entries, or the reason why there is none. Each call does a bounded amount of work. */
-  step(): FeedStep {
+  read(): FeedStep {
     if (this.#wal !== undefined) return this.#stepWal(this.#wal);
     const log = this.#log();
     const start = this.#nextIndex;

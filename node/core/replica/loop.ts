@@ -38,6 +38,7 @@ import { RequestIds } from "./proposals/request-ids.ts";
 import { RaftNode } from "./raft-node.ts";
 import { ReadBarrier } from "./read-barrier.ts";
 import { recover } from "./recover.ts";
+import { Scheduler } from "./scheduler.ts";
 import { Snapshotter } from "./snapshot/snapshotter.ts";
 import { SnapshotInstaller } from "./snapshot/store-installation.ts";
 import { TimeMarks } from "./time-marks.ts";
@@ -47,6 +48,7 @@ export class ReplicaLoop implements Loop {
   readonly machines: StateMachines;
   readonly applied: AppliedPosition;
   readonly raft: RaftNode;
+  readonly scheduler: Scheduler;
   readonly reports: MemberReports;
   readonly proposer: Proposer;
   readonly reads: ReadBarrier;
@@ -78,11 +80,12 @@ export class ReplicaLoop implements Loop {
     this.machines = createStateMachines(this.overlay, options, () => this.#background.onSyncWanted());
     this.applied = new AppliedPosition(recovered.applied, this.machines.members);
     this.raft = new RaftNode(options, recovered, this);
+    this.scheduler = new Scheduler(options, this.machines.store);
     this.reports = new MemberReports(options.electionTicks, this.machines.members);
 
-    const { overlay, applied, raft, reports } = this;
+    const { overlay, applied, raft, scheduler, reports } = this;
     const requestIds = new RequestIds(options.nodeId, options.wallMs());
-    const state = { ...this.machines, overlay, applied, raft, reports, requestIds, loop: this };
+    const state = { ...this.machines, overlay, applied, raft, scheduler, reports, requestIds, loop: this };
     this.proposer = new Proposer(options, state);
     this.reads = new ReadBarrier(options, state);
     this.renewals = new LeaseRenewals(options, { ...state, reads: this.reads });
@@ -225,6 +228,7 @@ export class ReplicaLoop implements Loop {
     assert(this.isRunning, "a running replica is stopped", { lifecycle: this.#lifecycle });
     this.#lifecycle = "stopping";
     this.#autoCompactor.stop();
+    this.scheduler.stop();
     this.maintenance.stop();
     this.proposer.stop();
     this.reads.failAll({ ok: false, reason: "stopped" });

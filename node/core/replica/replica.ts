@@ -31,6 +31,7 @@ import {
 } from "./options.ts";
 import type { Proposer } from "./proposals/proposer.ts";
 import type { ReadDone } from "./read-barrier.ts";
+import type { Scheduler } from "./scheduler.ts";
 import { SnapshotSource } from "./snapshot/snapshot-source.ts";
 import type { TimeMarks } from "./time-marks.ts";
 
@@ -57,6 +58,7 @@ export class Replica {
   readonly hub: WatchHub;
   readonly applier: Applier;
   readonly usage: RecentUsage;
+  readonly scheduler: Scheduler;
   readonly maintenance: Maintenance;
   readonly timeMarks: Omit<TimeMarks, "note" | "reset">;
   readonly #options: ReplicaOptions;
@@ -70,6 +72,7 @@ export class Replica {
     this.writes = loop.proposer;
     this.peers = loop.inbox;
     this.renewals = loop.renewals;
+    this.scheduler = loop.scheduler;
     this.maintenance = loop.maintenance;
     this.timeMarks = loop.timeMarks;
     this.members = loop.machines.members;
@@ -114,7 +117,7 @@ export class Replica {
     else done({ ok: false, reason: "interrupted" });
   }
 
-  /** Opens a snapshot of the current state. The caller must close it, because it pauses compaction. */
+  /** Returns a job that copies the current state. Its pin pauses compaction. */
   openSnapshot(): SnapshotSource {
     return new SnapshotSource(this.#loop.overlay, this.store, this.#loop.applied.state());
   }
@@ -230,10 +233,5 @@ export class Replica {
 
   get sizes(): { readonly sizeBytes: number; readonly sizeInUseBytes: number } {
     return this.#options.engine.size();
-  }
-
-  /** True while reads are likely to wait for the disk. */
-  get isCold(): boolean {
-    return this.#options.engine.readAhead?.isNeeded === true;
   }
 }

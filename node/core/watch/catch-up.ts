@@ -84,7 +84,7 @@ export class CatchUp {
   }
 
   /** Does one bounded round of catching up. */
-  step(): void {
+  runRound(): void {
     this.#isSyncWanted = false;
     if (this.#ports.history.compactRevision() !== this.#handledCompaction) this.cancelAllCompacted();
     this.largeRevisions.stepPass();
@@ -95,7 +95,7 @@ export class CatchUp {
 
   /** Cancels the watchers whose next revision was compacted, except on streams for which CompactionHolds keeps history. */
   compacted(): void {
-    this.holds.compacted(this.#handledCompaction);
+    this.holds.compacted(this.#handledCompaction, () => this.cancelAllCompacted());
     this.cancelAllCompacted();
   }
 

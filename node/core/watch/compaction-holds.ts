@@ -58,13 +58,19 @@ export class CompactionHolds {
   /**
    * Pins the history that protected streams need. It must be called before the compaction has removed anything. A new
    * hold is never below the previous compact revision, so overlapping holds cannot delay one compaction forever.
+   * `onDropped` is called after a stream has lost its hold to a compaction that needs the space.
    */
-  compacted(previousCompactRevision: number): void {
+  compacted(previousCompactRevision: number, onDropped: () => void): void {
     for (const [stream, protection] of this.#streams) {
       if (protection.hold !== undefined || protection.idleMs >= this.#limits.holdIdleMsMax) continue;
       const revision = Math.max(previousCompactRevision, this.#oldestNeeded(stream));
       if (revision >= this.#history.compactRevision()) continue;
-      protection.hold = { revision, release: this.#history.hold(revision), heldMs: 0 };
+      const release = this.#history.hold(revision, (demand) => {
+        if (demand === "wanted") return;
+        this.drop(stream);
+        onDropped();
+      });
+      protection.hold = { revision, release, heldMs: 0 };
     }
   }
 
@@ -91,13 +97,6 @@ export class CompactionHolds {
       }
     }
     return hasExpired;
-  }
-
-  /** Drops the streams that delay a compaction now. Returns true if there was one. */
-  dropHolding(): boolean {
-    const holding = [...this.#streams].filter(([, { hold }]) => hold !== undefined);
-    for (const [stream] of holding) this.drop(stream);
-    return holding.length > 0;
   }
 
   /** Stops delaying compactions for a stream, and releases any history that it has pinned. */

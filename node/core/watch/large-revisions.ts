@@ -2,16 +2,18 @@
 // RevisionPass reads the revision once for all watchers that need it next. Then each watcher that matches a large part
 // of it gets its own RevisionReader. Watchers that match the same events share the parts that are read.
 
+import type { SliceLimits } from "../../lib/job.ts";
 import type { CompactionHolds } from "./compaction-holds.ts";
 import type { EventChain } from "./event-chain.ts";
 import { type BufferLimits, RevisionPass } from "./revision-pass.ts";
-import { type PartLimits, type ReadFailure, type ReadPart, RevisionReader } from "./revision-reader.ts";
+import { type ReadFailure, type ReadPart, RevisionReader } from "./revision-reader.ts";
 import type { WatchHistory } from "./watch-event.ts";
 import type { Watcher } from "./watch-stream.ts";
 
 export interface LargeRevisionsOptions {
   readonly history: WatchHistory;
-  readonly partLimits: PartLimits;
+  /** The limits of one read from history. `bytesMax` also limits a part's size, unless the part has a single event. */
+  readonly partLimits: SliceLimits;
   readonly bufferLimits: BufferLimits;
   readonly messageBytesMax: number;
   readonly holds: CompactionHolds;

@@ -3,8 +3,8 @@
 // RevisionReader. When the pass reaches its total memory limit, some watchers wait for the next pass, which begins at
 // their first event.
 
+import type { SliceLimits } from "../../lib/job.ts";
 import type { EventChain } from "./event-chain.ts";
-import type { PartLimits } from "./revision-reader.ts";
 import { SharedEvent, type WatchHistory } from "./watch-event.ts";
 import { WatchIndex } from "./watch-index.ts";
 import { wantsType } from "./watch-spec.ts";
@@ -56,7 +56,7 @@ export class RevisionPass {
   }
 
   /** Reads one bounded batch of the revision's events. Returns true when there is nothing more to read. */
-  step(limits: PartLimits): boolean {
+  step(limits: SliceLimits): boolean {
     const { events, nextSub } = this.#history.readPart(
       { revision: this.revision, sub: this.#nextSub },
       limits,

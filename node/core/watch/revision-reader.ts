@@ -6,18 +6,12 @@
 // message. A gRPC message begins with its length, so the revision is read twice: first to measure it, then to send it.
 
 import { must } from "../../lib/assert.ts";
+import type { SliceLimits } from "../../lib/job.ts";
 import type { EventBytes, EventChain } from "./event-chain.ts";
 import { SharedEvent, type WatchHistory } from "./watch-event.ts";
 import { WatchIndex } from "./watch-index.ts";
 import { eventsResponse, eventsSize, type WatchResponse } from "./watch-response.ts";
 import { isSameWatchSpec, type WatchSpec, wantsType } from "./watch-spec.ts";
-
-export interface PartLimits {
-  /** The maximum number of records that one read from history returns. */
-  readonly recordsMax: number;
-  /** The maximum bytes of one read from history. It also limits a part's size, unless the part has a single event. */
-  readonly bytesMax: number;
-}
 
 /** A batch of a large revision's events, read for one watcher. Other watchers that match the same events share it. */
 export interface ReadPart {
@@ -108,7 +102,7 @@ export class RevisionReader {
   }
 
   /** Reads one batch of events, and returns the part if it is now complete. Must not be called while a part is ready. */
-  fill(limits: PartLimits): ReadPart | undefined {
+  fill(limits: SliceLimits): ReadPart | undefined {
     const spec = this.#spec;
     const recordsMax = Math.min(this.#recordsMax, limits.recordsMax);
     const { events, nextSub } = this.#history.readPart(

@@ -1,6 +1,7 @@
 // One change of one key. It is encoded as an mvccpb.Event at most once with and once without prev_kv, and all its
 // watchers share the bytes. The stored KeyValue is copied into the event unchanged.
 
+import type { Demand } from "../../lib/maintenance-limits.ts";
 import { numberSize, writeNumber } from "../../wire/int64.ts";
 import { Reader } from "../../wire/reader.ts";
 import { type EventBytes, EventChain } from "./event-chain.ts";
@@ -73,7 +74,7 @@ export interface WatchHistory {
    * Keeps history readable from `revision` on, in spite of compactions, until the returned function is called. Nothing
    * from that revision on may have been removed yet.
    */
-  hold(revision: number): () => void;
+  hold(revision: number, giveWay: (demand: Demand) => void): () => void;
 }
 
 const tagType = 0x08;

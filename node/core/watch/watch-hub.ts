@@ -186,14 +186,9 @@ export class WatchHub {
    * time after onSyncWanted, and again as long as it returns true.
    */
   syncStep(): boolean {
-    this.#catchUp.step();
+    this.#catchUp.runRound();
     this.#notifyConsumers();
     return this.#catchUp.hasWork;
-  }
-
-  /** Cancels the watchers that delay a compaction, as compacted. */
-  endHolds(): void {
-    if (this.#catchUp.holds.dropHolding()) this.#catchUp.cancelAllCompacted();
   }
 
   /** Sends the periodic progress responses that are due, and releases the compaction holds that have expired. */

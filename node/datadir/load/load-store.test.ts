@@ -3,12 +3,12 @@ import { readdirSync } from "node:fs";
 import { test } from "node:test";
 import { Lessor } from "../../core/lease/lessor.ts";
 import { Overlay } from "../../core/mvcc/overlay/overlay.ts";
-import { unlimited } from "../../core/mvcc/range/range.ts";
 import { recordKey } from "../../core/mvcc/revision.ts";
 import { Store } from "../../core/mvcc/store.ts";
 import { type BackendReader, type Bucket, buckets, smallBucketsByName } from "../../lib/backend.ts";
 import { emptyBytes, utf8 } from "../../lib/bytes.ts";
 import { leaseId, noLease } from "../../lib/ids.ts";
+import { unlimited } from "../../lib/job.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { scratchDir } from "../../lib/testing/scratch.ts";
 import { buildGeneration } from "../../storage/lmdb/build-generation.ts";
@@ -63,7 +63,7 @@ function applyHistory(store: Store, random: SeededRandom, txnCount: number): voi
     txn.end();
     if (i !== 300) continue;
     assert.ok(store.compact(200).ok);
-    while (store.compaction.step(unlimited) !== "idle");
+    while (store.compaction.runBatch(unlimited) !== "idle");
   }
 }
 

@@ -7,7 +7,7 @@ import type { MemberApi } from "../../api/member-api.ts";
 import type { MemberConfig } from "../../config/member-config.ts";
 import type { Member } from "../../core/membership/member.ts";
 import type { HashPart } from "../../core/mvcc/hash-kv.ts";
-import type { Pace } from "../../core/replica/maintenance/budget.ts";
+import type { Pace } from "../../core/replica/scheduler.ts";
 import { hexId, type NodeId } from "../../lib/ids.ts";
 import type { Logger } from "../../lib/log.ts";
 import { formatDuration } from "../../lib/text/duration.ts";
@@ -89,8 +89,7 @@ export class HashMonitor {
     if (!api.replica.isLeader) throw apiError("leaderChanged");
     const startedMs = clock.nowMs();
     const hash = await localHash(maintenance, last, { first, slicesMax: slicesPerPart, signal });
-    this.#nextPartAtMs =
-      clock.nowMs() + api.replica.maintenance.budget.pauseAfter("check", clock.nowMs() - startedMs);
+    this.#nextPartAtMs = clock.nowMs() + api.replica.scheduler.pauseAfter("check", clock.nowMs() - startedMs);
     return hash;
   }
 

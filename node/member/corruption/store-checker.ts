@@ -2,25 +2,25 @@
 // lost writes, without the help of another member. Damage makes the member exit.
 
 import type { Replica } from "../../core/replica/replica.ts";
-import type { Clock, Timer } from "../../lib/clock.ts";
+import type { Clock } from "../../lib/clock.ts";
+import { GeneratorJob } from "../../lib/job.ts";
 import type { Logger } from "../../lib/log.ts";
 import { storeCheck } from "../../lib/maintenance-limits.ts";
 import type { LmdbEngine } from "../../storage/lmdb/engine.ts";
 
 export interface StoreCheckerOptions {
-  readonly replica: Pick<Replica, "isInstalling" | "maintenance">;
+  readonly replica: Pick<Replica, "isInstalling" | "maintenance" | "scheduler">;
   readonly engine: Pick<LmdbEngine, "checkPages" | "size" | "isChecked">;
   readonly clock: Clock;
   readonly log: Logger;
 }
 
-const sliceMs = 2;
 const pollIntervalMs = 1000;
 
 export class StoreChecker {
   readonly #options: StoreCheckerOptions;
-  #pass: Generator<void, void> | undefined;
-  #timer: Timer | undefined;
+  /** Cancels the timer or the pass, of which there is always one. */
+  #cancel = (): void => {};
   #dueMs = 0;
   #last = { endedUnixMs: 0, tookMs: 0 };
 
@@ -32,11 +32,11 @@ export class StoreChecker {
   start(): void {
     if (this.#options.engine.size().sizeInUseBytes <= storeCheck.atStartBytesMax)
       for (const _ of this.#check());
-    this.#runAfter(pollIntervalMs);
+    this.#pollLater();
   }
 
   stop(): void {
-    this.#timer?.cancel();
+    this.#cancel();
   }
 
   /** The last complete pass. */
@@ -44,20 +44,24 @@ export class StoreChecker {
     return this.#last;
   }
 
-  #runAfter(delayMs: number): void {
-    this.#timer = this.#options.clock.after(delayMs, () => this.#runAfter(this.#slice()));
+  #pollLater(): void {
+    const { clock, engine } = this.#options;
+    const timer = clock.after(pollIntervalMs, () => {
+      if (clock.nowMs() >= this.#dueMs || !engine.isChecked) this.#runPass();
+      else this.#pollLater();
+    });
+    this.#cancel = () => timer.cancel();
   }
 
-  /** Returns the time until the next slice. */
-  #slice(): number {
-    const { clock, engine, replica } = this.#options;
-    const startedMs = clock.nowMs();
-    if (startedMs >= this.#dueMs || !engine.isChecked) this.#pass ??= this.#check();
-    if (this.#pass === undefined || replica.isInstalling) return pollIntervalMs;
-    do {
-      if (this.#pass.next().done === true) this.#pass = undefined;
-    } while (this.#pass !== undefined && clock.nowMs() - startedMs < sliceMs);
-    return replica.maintenance.budget.pauseAfter("check", clock.nowMs() - startedMs);
+  /** The pass holds no transaction and pins nothing. It starts again if a snapshot replaces the store. */
+  #runPass(): void {
+    const { clock, replica } = this.#options;
+    const pass = new GeneratorJob(this.#check(), () => clock.nowMs());
+    const job = { oldestRevision: Infinity, step: () => !replica.isInstalling && pass.step() };
+    const pace = () => (replica.isInstalling ? pollIntervalMs : "check");
+    this.#cancel = replica.scheduler.run(job, { pace, waitsFirst: true }, (end) => {
+      if (end === "finished" || end === "storeReplaced") this.#pollLater();
+    });
   }
 
   *#check(): Generator<void, void> {

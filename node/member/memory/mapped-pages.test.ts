@@ -26,7 +26,7 @@ test("drops store pages from the RSS, and reads the same data from them afterwar
     for (const [i, key] of keys.slice(0, count).entries())
       assert.equal(database.getBinaryFast(key, { transaction })?.[2_999], i % 256);
     const before = residentFileBytes();
-    const steps = Array.from({ length: 100 }, () => pages.step(`${dir}/${dataFileName}`, load));
+    const steps = Array.from({ length: 100 }, () => pages.dropSome(`${dir}/${dataFileName}`, load));
     return { droppedMib: (before - residentFileBytes()) / mebibyte, urgent: [steps[0], steps.at(-1)] };
   };
   assert.ok(after(10_000, "busy").droppedMib < 10, "a busy member keeps some tens of megabytes");

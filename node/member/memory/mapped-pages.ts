@@ -37,7 +37,7 @@ export class MappedPages {
    * step should follow soon. This thread must have the store at `path` open: LMDB then keeps all its mappings, so their
    * addresses cannot be reused for other memory meanwhile.
    */
-  step(path: string, load: keyof typeof rssGrowthBytesMax): boolean {
+  dropSome(path: string, load: keyof typeof rssGrowthBytesMax): boolean {
     if (this.#offset === 0) {
       const bytes = residentFileBytes();
       this.#baselineRssBytes = Math.min(this.#baselineRssBytes, bytes);

@@ -41,6 +41,6 @@ export function processMemory(storePath: () => string) {
       return () => process.off("worker", listener);
     },
     /** Drops some store pages from the RSS. Returns true if the RSS grows so fast that the next call should follow soon. */
-    dropStorePages: (load: "busy" | "idle") => pages.step(storePath(), load),
+    dropStorePages: (load: "busy" | "idle") => pages.dropSome(storePath(), load),
   };
 }

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterService } from "../../api/cluster-service.ts";
 import { MaintenanceService } from "../../api/maintenance-service.ts";
-import { readSlice } from "../../api/member-api.ts";
 import { SimpleTokens } from "../../core/auth/simple-tokens.ts";
 import { utf8 } from "../../lib/bytes.ts";
+import { usualSlice } from "../../lib/job.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { SimpleTokenProvider } from "../auth/simple-token-provider.ts";
 import { callerParts } from "../testing/caller-parts.ts";
@@ -20,7 +20,7 @@ test("a peer's HashKV request fails if the store is replaced during the hash", a
   });
   t.after(stop);
   const { replica } = api;
-  const success = Array.from({ length: readSlice.recordsMax + 1 }, (_, i) => ({
+  const success = Array.from({ length: usualSlice.recordsMax + 1 }, (_, i) => ({
     request: { case: "requestPut", value: codecs.PutRequest.create({ key: utf8(`k${i}`) }) } as const,
   }));
   await new Promise((done) => replica.writes.propose({ txn: { compare: [], success, failure: [] } }, done));

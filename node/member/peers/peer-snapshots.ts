@@ -91,12 +91,11 @@ export class PeerSnapshots implements SnapshotPort {
   async open(message: Message, format: Promise<SnapshotFormat>): Promise<OutgoingSnapshot> {
     const api = must(this.#api, "a snapshot was requested before the member had started");
     const { replica } = api;
-    const checkStore = api.createStoreCheck();
     let first: AppliedState | undefined;
-    const openFile = async (source: SnapshotSource) => {
+    const openFile = async (source: SnapshotSource, check: () => void) => {
       first = source.state;
       const isBolt = (await format) === "bbolt";
-      checkStore();
+      check();
       return isBolt ? this.#options.files.open(source, () => false) : undefined;
     };
     const unpin = replica.pinLog(replica.appliedIndex);

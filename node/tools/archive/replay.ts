@@ -257,7 +257,7 @@ export class Replay {
   }
 
   async #finishCompaction(): Promise<void> {
-    while (this.store.compaction.step(compactionSlice) !== "idle") {
+    while (this.store.compaction.runBatch(compactionSlice) !== "idle") {
       await this.flushIfLarge();
     }
   }

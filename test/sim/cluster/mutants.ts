@@ -434,7 +434,8 @@ export const mutants: readonly Mutant[] = [
     breaks: ["snapshots", ...divergence],
     needs: ({ load }) => load.compacts,
     create: patched(({ store }) => {
-      store.holdRemovals = () => () => {};
+      const add = store.pins.add.bind(store.pins);
+      store.pins.add = (revision, giveWay) => add(revision === -Infinity ? Infinity : revision, giveWay);
     }),
   },
   {

@@ -4,7 +4,6 @@
 import { Lessor } from "../../../node/core/lease/lessor.ts";
 import { encodeV2Document } from "../../../node/core/membership/v2-document.ts";
 import { Overlay } from "../../../node/core/mvcc/overlay/overlay.ts";
-import { unlimited } from "../../../node/core/mvcc/range/range.ts";
 import { RecordImport } from "../../../node/core/mvcc/record-import.ts";
 import { readDurableState, writeDurableState } from "../../../node/core/replica/durable-state.ts";
 import type { LogAppend, LogContents, LogSnapshot, LogStore } from "../../../node/core/replica/log-store.ts";
@@ -18,6 +17,7 @@ import type { Clock } from "../../../node/lib/clock.ts";
 import { packedRecords } from "../../../node/lib/collections/arena.ts";
 import type { FatalError } from "../../../node/lib/fatal.ts";
 import type { NodeId } from "../../../node/lib/ids.ts";
+import { unlimited } from "../../../node/lib/job.ts";
 import { type Random, SeededRandom } from "../../../node/lib/random.ts";
 import { isBootstrapped } from "../../../node/member/peers/bootstrap.ts";
 import { localReplica, noNetwork, shippedSettings } from "../../../node/member/testing/local-replica.ts";
@@ -358,16 +358,17 @@ export class SimMember {
           const unpin = replica.pinLog(replica.appliedIndex);
           this.clockOf(this.incarnation).after(this.#ports.settings.logRetentionMs, unpin);
           const source = replica.openSnapshot();
+          const task = replica.scheduler.open(source, {});
           replica.flush(() => {
-            if (replica.isInstalling) {
-              source.close();
+            if (replica.isInstalling || task.interruption() === "gaveWay") {
+              task.close();
               replica.peers.reportSnapshot(message.to, false);
               return;
             }
             const { index, term, confState, members, clusterVersion } = source.state;
             const data = utf8(encodeV2Document(members, clusterVersion));
             const store = storeOf(source, new SnapshotRecords(this.store, source));
-            source.close();
+            task.close();
             this.#ports.send({ ...message, snapshot: { data, metadata: { index, term, confState } } }, store);
           });
         }),

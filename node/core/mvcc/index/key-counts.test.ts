@@ -40,7 +40,7 @@ test("key counts of ranges match a reference model at current and past revisions
         txn.end();
         counts.publish();
         history.set(store.currentRevision, [...live]);
-      } else if (action < 8) counts.step(store.currentRevision);
+      } else if (action < 8) counts.countMore(store.currentRevision);
       else {
         const [start, end] = [name(random.below(150)), name(150 + random.below(170))];
         const isOpen = random.below(4) === 0;
@@ -50,8 +50,8 @@ test("key counts of ranges match a reference model at current and past revisions
         checked++;
         const revision = Math.max(1, store.currentRevision - random.below(6));
         const job = new RangeCount(backend, { ...range, revision }, span);
-        let count: number | undefined;
-        while (count === undefined) count = job.step(random.below(20));
+        while (!job.step({ recordsMax: random.below(20), bytesMax: Infinity }));
+        const { count } = job;
         const expected = history.get(revision)?.filter((key) => key >= start && (isOpen || key < end)).length;
         assert.equal(count, expected, `seed ${seed}, step ${step}`);
       }
@@ -73,7 +73,7 @@ test("the number of key space segments stays bounded while keys are continually 
       counts.change(utf8(name(i - 40)), -1);
     }
     counts.publish();
-    while (counts.hasWork) counts.step(store.currentRevision);
+    while (counts.hasWork) counts.countMore(store.currentRevision);
   }
   assert.ok(counts.segmentCount < 40, `${counts.segmentCount} segments`);
 });
@@ -104,13 +104,9 @@ function assertQuickCount(store: Store, options: Partial<RangeRequest>, count: n
     for (let i = 1; !job.step(slice); i++) assert.ok(i < slicesMax, "the range visits too many keys");
     assert.deepEqual([job.result().count, job.result().more], [count, !request.countOnly]);
   }
-  view.close();
-  let progress = stream.job.step(slice);
-  for (let i = 1; !stream.job.isDone; i++) {
+  for (let i = 1; !stream.job.step(slice); i++, stream.job.takeChunk())
     assert.ok(i < slicesMax, "the stream visits too many keys");
-    progress = stream.job.step(slice);
-  }
-  assert.equal(progress.kind === "chunk" && progress.chunk.end?.count, count);
+  assert.equal(stream.job.takeChunk()?.end?.count, count);
 }
 
 test("a range with a limit gets its total key count without a full scan, even at an older revision or after many inserts", () => {

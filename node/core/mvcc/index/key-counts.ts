@@ -120,7 +120,7 @@ export class KeyCounts {
   }
 
   /** Builds or splits one segment. This must not run while a transaction is in progress. */
-  step(revision: Revision): void {
+  countMore(revision: Revision): void {
     assert(this.#dirtySegments.length === 0, "keys were counted during a write transaction");
     if (this.#next !== undefined) {
       const start = this.#next;

@@ -53,13 +53,13 @@ export class KeyTotal {
     this.#savedRevision = revision;
   }
 
-  /** True while keys remain to be counted by `step`. */
+  /** True while keys remain to be counted by `countMore`. */
   get hasWork(): boolean {
     return this.#next !== undefined;
   }
 
   /** Counts the next batch of keys. This must not run while a transaction is in progress. */
-  step(revision: Revision): void {
+  countMore(revision: Revision): void {
     const start = bytesOfSortKey(this.#next ?? "");
     const walk = new VersionWalk(this.#backend, ofClientKeys({ start, end: undefined, revision }));
     walk.allow(entriesPerStep);

@@ -1,9 +1,9 @@
 // Checks whether every key of a range satisfies a predicate. It runs in slices (bounded batches), one record at a time.
 
 import type { BackendReader } from "../../../lib/backend.ts";
+import type { SliceLimits } from "../../../lib/job.ts";
 import { VersionWalk, type WalkRange } from "../index/version-walk.ts";
 import { recordAt } from "../records.ts";
-import type { SliceLimits } from "./range.ts";
 
 export class RangeCheck {
   readonly #reader: BackendReader;

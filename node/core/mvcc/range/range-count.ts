@@ -4,6 +4,7 @@
 
 import type { BackendReader } from "../../../lib/backend.ts";
 import { compareBytes, successor } from "../../../lib/bytes.ts";
+import type { Job, SliceLimits } from "../../../lib/job.ts";
 import { KeyValueScan } from "../../../wire/hot-kv.ts";
 import type { CountedSpan } from "../index/key-counts.ts";
 import { VersionWalk, type WalkRange } from "../index/version-walk.ts";
@@ -13,7 +14,7 @@ import { isTombstoneKey, recordKey } from "../revision.ts";
 const changeCostInKeys = 2;
 const bytesPerCostUnit = 512;
 
-export class RangeCount {
+export class RangeCount implements Job {
   readonly #reader: BackendReader;
   readonly #range: WalkRange;
   readonly #span: CountedSpan;
@@ -38,19 +39,23 @@ export class RangeCount {
     else if (range.revision < span.revision) this.#nextChange = recordKey(range.revision + 1, 0, false);
   }
 
-  /** Runs one batch that costs about `keysMax` key visits. Returns the count when finished, and undefined before. */
-  step(keysMax: number): number | undefined {
+  /** The number of keys, once the job is finished. */
+  get count(): number {
+    return this.#spanCount + this.#visitedCount;
+  }
+
+  step({ recordsMax: keysMax }: SliceLimits): boolean {
     let keysLeft = keysMax;
     if (this.#nextChange !== undefined) keysLeft -= this.#undoChanges(this.#nextChange, keysMax);
-    if (this.#nextChange !== undefined) return undefined;
+    if (this.#nextChange !== undefined) return false;
     for (let walk = this.#walks[0]; walk !== undefined; walk = this.#walks[0]) {
       walk.allow(keysLeft);
       while (walk.next()) this.#visitedCount++;
-      if (!walk.isDone) return undefined;
+      if (!walk.isDone) return false;
       keysLeft = walk.entriesLeft;
       this.#walks.shift();
     }
-    return this.#spanCount + this.#visitedCount;
+    return true;
   }
 
   /** Reverts the effect of one batch of creations and deletions on the count, and returns the cost. */

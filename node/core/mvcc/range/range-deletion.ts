@@ -2,9 +2,9 @@
 // interrupted deletion can restart from the beginning, because deleted keys are not visited again.
 
 import type { BackendReader } from "../../../lib/backend.ts";
+import type { SliceLimits } from "../../../lib/job.ts";
 import type { Version } from "../index/version.ts";
 import { VersionWalk, type WalkRange } from "../index/version-walk.ts";
-import type { SliceLimits } from "./range.ts";
 
 export interface RangeDeletionOptions {
   readonly reader: BackendReader;

@@ -2,11 +2,12 @@
 
 import { assert } from "../../../lib/assert.ts";
 import type { UpcomingRecords } from "../../../lib/backend.ts";
+import type { Job, SliceLimits } from "../../../lib/job.ts";
 import { withoutValue } from "../../../wire/hot-kv.ts";
 import { VersionWalk } from "../index/version-walk.ts";
 import { recordAt, upcomingOf } from "../records.ts";
 import type { Revision } from "../revision.ts";
-import { endOf, passesFilters, type RangeRequest, type RangeView, type SliceLimits } from "./range.ts";
+import { endOf, passesFilters, type RangeRequest, type RangeView } from "./range.ts";
 import type { RangeCount } from "./range-count.ts";
 
 const firstChunkKeys = 10;
@@ -18,12 +19,8 @@ export interface RangeChunk {
   readonly end: { readonly revision: Revision; readonly count: number; readonly more: boolean } | undefined;
 }
 
-export type StreamProgress =
-  /** "working" means that no chunk is complete yet, and the caller must call `step` again. */
-  { readonly kind: "working" } | { readonly kind: "chunk"; readonly chunk: RangeChunk };
-
 /** Streams a range in key order. The API has already rejected requests with sort orders or filters. */
-export class RangeStreamJob {
+export class RangeStreamJob implements Job {
   readonly #view: RangeView;
   readonly #request: RangeRequest;
   readonly #chunkBytes: number;
@@ -35,6 +32,7 @@ export class RangeStreamJob {
   #count = 0;
   /** Counts the keys beyond the limit, so that the walk need not visit them. */
   #tailCount: RangeCount | undefined;
+  #chunk: RangeChunk | undefined;
   #isDone = false;
 
   /** Chunks grow up to `chunkBytes`, but a single record may be larger. */
@@ -50,41 +48,47 @@ export class RangeStreamJob {
     });
   }
 
-  /** True when the last chunk was returned. */
-  get isDone(): boolean {
-    return this.#isDone;
+  get oldestRevision(): Revision {
+    return this.#view.revision;
+  }
+
+  /** Removes and returns the chunk that the last slice has completed, if any. Call it after every slice. */
+  takeChunk(): RangeChunk | undefined {
+    const chunk = this.#chunk;
+    this.#chunk = undefined;
+    return chunk;
   }
 
   upcoming(countMax: number): UpcomingRecords | undefined {
     return this.#count < this.#limit ? upcomingOf(this.#walk, countMax) : undefined;
   }
 
-  /** Reads until a chunk is full or the limits are reached. Writes may happen between calls. */
-  step({ recordsMax, bytesMax }: SliceLimits): StreamProgress {
-    assert(!this.#isDone, "a slice ran after the stream was finished");
+  /** Reads until a chunk is full or the limits are reached. */
+  step(limits: SliceLimits): boolean {
+    assert(
+      !this.#isDone && this.#chunk === undefined,
+      "a slice ran after the last chunk, or before one was taken",
+    );
     const walk = this.#walk;
     if (this.#count >= this.#limit) this.#tailCount ??= this.#startTailCount();
-    if (this.#tailCount !== undefined) return this.#countRest(this.#tailCount, recordsMax);
-    walk.allow(recordsMax);
-    let bytesLeft = bytesMax;
-    let full: RangeChunk | undefined;
-    while (bytesLeft > 0 && full === undefined && walk.next()) {
+    if (this.#tailCount !== undefined) return this.#tailCount.step(limits) && this.#finish();
+    walk.allow(limits.recordsMax);
+    let bytesLeft = limits.bytesMax;
+    while (bytesLeft > 0 && this.#chunk === undefined && walk.next()) {
       if (++this.#count > this.#limit) continue;
       // A full chunk is only sent once another key follows. As in etcd, the last chunk must not be empty.
-      if (this.#isChunkFull()) full = this.#nextChunk();
+      if (this.#isChunkFull()) this.#chunk = this.#nextChunk();
       bytesLeft -= this.#collect(walk);
       // Stop at the limit, because the next step may be able to count the remaining keys without visiting them.
       if (this.#count === this.#limit) break;
     }
-    if (walk.isDone) return { kind: "chunk", chunk: this.#lastChunk() };
+    if (walk.isDone) return this.#finish();
     walk.pause();
-    return full === undefined ? { kind: "working" } : { kind: "chunk", chunk: full };
+    return false;
   }
 
-  /** Unpins the revision. The caller must call this if it abandons the stream. */
   close(): void {
     this.#walk.finish();
-    this.#view.release?.();
   }
 
   #startTailCount(): RangeCount | undefined {
@@ -92,13 +96,6 @@ export class RangeStreamJob {
     if (start === undefined) return undefined;
     const { key, rangeEnd } = this.#request;
     return this.#view.startCount({ start, end: endOf(key, rangeEnd), revision: this.#view.revision });
-  }
-
-  #countRest(rest: RangeCount, recordsMax: number): StreamProgress {
-    const count = rest.step(recordsMax);
-    if (count === undefined) return { kind: "working" };
-    this.#count += count;
-    return { kind: "chunk", chunk: this.#lastChunk() };
   }
 
   #collect(walk: VersionWalk): number {
@@ -125,12 +122,13 @@ export class RangeStreamJob {
     return { kvs: this.#takeKvs(), end: undefined };
   }
 
-  #lastChunk(): RangeChunk {
+  #finish(): true {
     this.#isDone = true;
     this.close();
-    const kvs = this.#takeKvs();
-    const more = !this.#request.countOnly && this.#count > this.#limit;
-    return { kvs, end: { revision: this.#view.currentRevision, count: this.#count, more } };
+    const count = this.#count + (this.#tailCount?.count ?? 0);
+    const more = !this.#request.countOnly && count > this.#limit;
+    this.#chunk = { kvs: this.#takeKvs(), end: { revision: this.#view.currentRevision, count, more } };
+    return true;
   }
 
   #takeKvs(): readonly Uint8Array[] {

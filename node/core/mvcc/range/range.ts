@@ -8,6 +8,7 @@ import { assert } from "../../../lib/assert.ts";
 import type { BackendReader, UpcomingRecords } from "../../../lib/backend.ts";
 import { compareBytes, successor } from "../../../lib/bytes.ts";
 import { GoSort } from "../../../lib/collections/go-sort.ts";
+import type { Job, SliceLimits } from "../../../lib/job.ts";
 import { decodeKeyValue, withoutValue } from "../../../wire/hot-kv.ts";
 import type { Version } from "../index/version.ts";
 import { VersionWalk, type WalkRange } from "../index/version-walk.ts";
@@ -55,17 +56,6 @@ export type RevisionFailure =
 
 export type RangeOutcome = RangeResult | RevisionFailure;
 
-/** The limits of one slice (a bounded batch of a long job): index entries and records visited, and bytes read. */
-export interface SliceLimits {
-  readonly recordsMax: number;
-  readonly bytesMax: number;
-}
-
-export const unlimited: SliceLimits = {
-  recordsMax: Number.POSITIVE_INFINITY,
-  bytesMax: Number.POSITIVE_INFINITY,
-};
-
 /** The store state that one range request reads. It stays the same until the request is finished. */
 export interface RangeView {
   readonly reader: BackendReader;
@@ -75,8 +65,6 @@ export interface RangeView {
   readonly currentRevision: Revision;
   /** Returns a job that counts a range from cached key counts, or undefined if the keys must be visited one by one. */
   readonly startCount: (range: WalkRange) => RangeCount | undefined;
-  /** Unpins the revision when the read is finished, and may be called twice. Undefined for a synchronous read. */
-  readonly release: (() => void) | undefined;
 }
 
 /** The memory overhead of a record in a response: its Uint8Array view and its array slots. */
@@ -99,7 +87,7 @@ export function endOf(key: Uint8Array, rangeEnd: Uint8Array): Uint8Array | undef
   return rangeEnd.length === 1 && rangeEnd[0] === 0 ? undefined : rangeEnd;
 }
 
-export class RangeJob {
+export class RangeJob implements Job {
   readonly #view: RangeView;
   readonly #request: RangeRequest;
   readonly #walk: VersionWalk;
@@ -150,7 +138,7 @@ export class RangeJob {
   }
 
   /** The revision that the range is read at. */
-  get revision(): Revision {
+  get oldestRevision(): Revision {
     return this.#view.revision;
   }
 
@@ -194,11 +182,11 @@ export class RangeJob {
     return upcomingOf(this.#walk, countMax);
   }
 
-  /** Runs one bounded batch of the read. Returns true when the job is finished. Writes may happen between calls. */
-  step({ recordsMax, bytesMax }: SliceLimits): boolean {
+  step(limits: SliceLimits): boolean {
+    const { recordsMax, bytesMax } = limits;
     assert(!this.#isDone, "a slice ran after the range was finished");
     this.#bytesLeft = bytesMax;
-    if (this.#tailCount !== undefined) this.#countRest(this.#tailCount, recordsMax);
+    if (this.#tailCount !== undefined) this.#countRest(this.#tailCount, limits);
     else if (this.#isSorted) this.#fetchSorted(recordsMax);
     else if (this.#sort !== undefined)
       this.#isSorted = this.#sort.step(recordsMax * this.#comparisonsPerRecord);
@@ -207,10 +195,8 @@ export class RangeJob {
     return this.#isDone;
   }
 
-  /** Unpins the revision. The caller must call this if it abandons the job. */
   close(): void {
     this.#walk.finish();
-    this.#view.release?.();
   }
 
   get #comparisonsPerRecord(): number {
@@ -234,7 +220,7 @@ export class RangeJob {
       return;
     }
     if (this.#tailCount !== undefined) {
-      this.#countRest(this.#tailCount, walk.entriesLeft);
+      this.#countRest(this.#tailCount, { recordsMax: walk.entriesLeft, bytesMax: this.#bytesLeft });
       return;
     }
     if (this.#candidates === undefined) this.#isDone = true;
@@ -245,11 +231,10 @@ export class RangeJob {
     } else this.#sort = new GoSort(this.#candidates, orderOf(this.#request));
   }
 
-  #countRest(rest: RangeCount, recordsMax: number): void {
-    const count = rest.step(recordsMax);
-    if (count === undefined) return;
-    this.#count += count;
-    this.#matches += count;
+  #countRest(rest: RangeCount, limits: SliceLimits): void {
+    if (!rest.step(limits)) return;
+    this.#count += rest.count;
+    this.#matches += rest.count;
     this.#isDone = true;
   }
 

@@ -1,11 +1,12 @@
-// A point-in-time view of the store, for related reads that span several event loop iterations. Later compactions do
-// not affect the view, because they remove no records until it is closed.
+// A point-in-time view of the store, for related reads that span several event loop iterations. The job that reads it
+// has the default pin, so later compactions do not affect the view.
 
 import type { BackendReader } from "../../../lib/backend.ts";
+import { unlimited } from "../../../lib/job.ts";
 import { liveVersionAt } from "../index/key-index.ts";
 import type { Version } from "../index/version.ts";
 import type { Revision } from "../revision.ts";
-import { endOf, RangeJob, type RangeOutcome, type RangeRequest, type RangeView, unlimited } from "./range.ts";
+import { endOf, RangeJob, type RangeOutcome, type RangeRequest, type RangeView } from "./range.ts";
 import { RangeCheck } from "./range-check.ts";
 
 export interface RevisionViewOptions {
@@ -13,7 +14,6 @@ export interface RevisionViewOptions {
   readonly currentRevision: Revision;
   readonly compactRevision: Revision;
   readonly startCount: RangeView["startCount"];
-  readonly release: () => void;
 }
 
 export class RevisionView {
@@ -56,7 +56,7 @@ export class RevisionView {
   startRange(request: RangeRequest): RangeJob {
     const { reader, currentRevision, startCount } = this.#options;
     const revision = request.revision > 0 ? request.revision : currentRevision;
-    return new RangeJob({ reader, revision, currentRevision, startCount, release: undefined }, request);
+    return new RangeJob({ reader, revision, currentRevision, startCount }, request);
   }
 
   /** Starts a job that checks whether every key of a range satisfies the predicate `passes`. */
@@ -66,9 +66,5 @@ export class RevisionView {
   ): RangeCheck {
     const { reader, currentRevision: revision } = this.#options;
     return new RangeCheck(reader, { start: key, end: endOf(key, rangeEnd), revision }, passes);
-  }
-
-  close(): void {
-    this.#options.release();
   }
 }

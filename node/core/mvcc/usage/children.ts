@@ -1,6 +1,7 @@
 // Sums the sizes of the versions below each child of a prefix. It collects versions from the index until a batch is full,
 // measures the batch, and adds it to the sums. So its memory depends on neither the number of keys nor that of children.
 
+import { unlimited } from "../../../lib/job.ts";
 import type { RecordId } from "../index/version.ts";
 import { keyOfRecord, recordAt } from "../records.ts";
 import { type Child, childOf, KeyPage, type Parent, type Scan, type ScanOptions } from "./scan.ts";
@@ -100,7 +101,7 @@ function* sum(parent: Parent, options: SizeScanOptions, receiver: SumReceiver): 
   for (const span of spans) {
     const versions = new StoredVersions(view, span, collector);
     for (let isDone = false; !isDone; yield) {
-      isDone = versions.step(sliceEntries);
+      isDone = versions.step({ ...unlimited, recordsMax: sliceEntries });
       // One `step` adds at most `sliceEntries + 2` versions to the batch.
       if (batch.count + sliceEntries + 2 > batchVersionsMax) yield* sumBatch();
     }

@@ -3,6 +3,7 @@
 
 import { emptyBytes, successor } from "../../../lib/bytes.ts";
 import { mustBeStored } from "../../../lib/fatal.ts";
+import type { Job, SliceLimits } from "../../../lib/job.ts";
 import { isHistoryOf, type KeyLocation, locationOf } from "../index/index-key.ts";
 import { headOf } from "../index/key-index.ts";
 import { decodeVersion, type RecordId } from "../index/version.ts";
@@ -21,7 +22,7 @@ export interface CompactionGoal {
   readonly revisionMax: number;
 }
 
-export class HistoryProfile {
+export class HistoryProfile implements Job {
   readonly #view: ScanView;
   readonly #stepRevisions: number;
   /** The bytes that each step of `#stepRevisions` revisions frees, oldest first. */
@@ -41,8 +42,7 @@ export class HistoryProfile {
     this.#stepRevisions = Math.ceil((view.currentRevision - view.compactRevision) / stepsMax);
   }
 
-  /** Visits up to `entriesMax` versions. Returns true when the profile is complete. */
-  step(entriesMax: number): boolean {
+  step({ recordsMax: entriesMax }: SliceLimits): boolean {
     if (this.#keptStart !== undefined) {
       this.#keptStart = this.#addKeptTombstones(this.#keptStart, entriesMax);
       return false;

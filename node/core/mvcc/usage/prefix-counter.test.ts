@@ -1,13 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { must } from "../../../lib/assert.ts";
 import { emptyBytes, prefixEnd, textOf, utf8 } from "../../../lib/bytes.ts";
 import { noLease } from "../../../lib/ids.ts";
+import { shortSlice, unlimited } from "../../../lib/job.ts";
 import type { PrefixQuota } from "../../../lib/prefix-quota.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { MemoryEngine } from "../../../storage/testing/memory-engine.ts";
 import { codecs } from "../../../wire/codecs.ts";
 import { Overlay } from "../overlay/overlay.ts";
-import { unlimited } from "../range/range.ts";
 import { Store } from "../store.ts";
 import { scanBySize } from "./children.ts";
 import { HistoryProfile } from "./history-profile.ts";
@@ -35,7 +36,7 @@ function put(store: Store, key: string, valueBytes: number): void {
 
 function compact(store: Store, revision: number): void {
   store.compact(revision);
-  while (store.compaction.step(unlimited) !== "idle");
+  while (store.compaction.runBatch(unlimited) !== "idle");
 }
 
 /** Measures a prefix as `etcdlike usage` does. */
@@ -46,7 +47,6 @@ function measured(store: Store, prefix: Uint8Array) {
   const scan = scanBySize({ prefix, separator: 0x2f }, { view, spans, ...limits });
   let slice = scan.next();
   while (slice.done !== true) slice = scan.next();
-  view.close();
   return slice.value.total;
 }
 
@@ -100,7 +100,8 @@ test("the counts equal a scan, whatever is written, compacted or reconfigured wh
       if (round % 2 === 0) store.prefixes.configure(quotas);
       else compact(store, store.currentRevision - random.below(50));
       let slices = 0;
-      for (; store.prefixes.step(true); slices++) for (let i = 0; i < 20; i++) change();
+      const count = must(store.prefixes.startCount(true), "a count is due");
+      for (; !count.step(shortSlice); slices++) for (let i = 0; i < 20; i++) change();
       for (let i = 0; i < 200; i++) change();
       assert.ok(slices > 0 && store.prefixes.uses.length > 8, `seed ${seed} counts in several slices`);
       for (const { prefix, keys, bytes, historyBytes } of store.prefixes.uses) {
@@ -116,12 +117,34 @@ test("earlier quotas stay in effect while new ones are counted, and no quotas ta
   for (let i = 0; i < 1_000; i++) put(store, `/a/${i}`, 1);
   const limits = () => store.prefixes.uses.map((use) => [use.keys, use.quota.bytesMax]);
   store.prefixes.configure([quota("/a/", 1)]);
-  assert.deepEqual([store.prefixes.step(false), limits()], [true, []]);
-  while (store.prefixes.step(false));
+  const count = must(store.prefixes.startCount(false), "a count is due");
+  assert.deepEqual([count.step(shortSlice), limits()], [false, []]);
+  while (!count.step(shortSlice));
   store.prefixes.configure([quota("/a/", 2)]);
-  assert.deepEqual([store.prefixes.step(false), limits()], [true, [[1_000, 1]]]);
+  const recount = store.prefixes.startCount(false);
+  assert.deepEqual([recount?.step(shortSlice), limits()], [false, [[1_000, 1]]]);
   store.prefixes.configure([]);
-  assert.deepEqual([store.prefixes.table, store.pinCount], [undefined, 0]);
+  assert.deepEqual([store.prefixes.table, recount?.step(shortSlice)], [undefined, true]);
+});
+
+test("a count that is closed early starts again, and loses no write", () => {
+  const store = newStore();
+  for (let i = 0; i < 1_000; i++) put(store, `/a/${i}`, 1);
+  for (const bytesMax of [1, 2]) {
+    store.prefixes.configure([quota("/a/", bytesMax)]);
+    const first = store.prefixes.startCount(false);
+    first?.step(shortSlice);
+    put(store, `/a/new ${bytesMax}`, 1);
+    assert.equal(store.prefixes.startCount(false), undefined);
+    first?.close?.();
+    const second = must(store.prefixes.startCount(false), "the count is due again");
+    while (!second.step(shortSlice));
+    assert.deepEqual(
+      store.prefixes.uses.map((use) => [use.keys, use.quota.bytesMax]),
+      [[1_000 + bytesMax, bytesMax]],
+    );
+    assert.equal(store.prefixes.startCount(false), undefined);
+  }
 });
 
 test("a history profile plans the lowest revision that frees enough, within the kept history and the watchers' revision", () => {
@@ -131,8 +154,7 @@ test("a history profile plans the lowest revision that frees enough, within the 
   for (let i = 0; i < 100; i++) put(store, "hot", 886);
   const view = store.openView();
   const profile = new HistoryProfile(view);
-  while (!profile.step(50));
-  view.close();
+  while (!profile.step({ ...shortSlice, recordsMax: 50 }));
   const plan = (wantedBytes: number, keptBytes = 0, revisionMax = Infinity) =>
     profile.plan({ wantedBytes, keptBytes, revisionMax }).revision;
   assert.deepEqual(

@@ -4,6 +4,7 @@
 
 import type { BackendReader } from "../../../lib/backend.ts";
 import { compareBytes, prefixEnd } from "../../../lib/bytes.ts";
+import type { Job, SliceLimits } from "../../../lib/job.ts";
 import type { PrefixQuota } from "../../../lib/prefix-quota.ts";
 import type { RecordId } from "../index/version.ts";
 import type { RevisionView } from "../range/revision-view.ts";
@@ -22,15 +23,6 @@ interface Store {
 
 type Totals = Pick<PrefixUse, "bytes" | "keys" | "historyBytes">;
 
-interface Count {
-  /** Holds the changes since the view's revision. */
-  readonly table: PrefixTable;
-  readonly view: RevisionView;
-  readonly scans: StoredVersions[];
-  readonly scanned: Map<PrefixUse, Totals>;
-}
-
-const sliceEntries = 250;
 /** The number of recent revisions whose record sizes are kept. They take 2 MiB. */
 const recentRevisions = 1 << 17;
 
@@ -41,7 +33,8 @@ export class PrefixCounter {
   #isOutdated = false;
   #table: PrefixTable | undefined;
   #isComplete = false;
-  #count: Count | undefined;
+  /** The table of the running count, which holds the changes since that count began. */
+  #counting: PrefixTable | undefined;
   /** The state of the store when the last count began. */
   #counted = { compactRevision: 0, replacements: 0 };
   /** A ring of pairs: a revision, and the size of its first record. Replacing such a record needs no read of the store. */
@@ -69,12 +62,12 @@ export class PrefixCounter {
 
   /** False while `historyBytes` still include versions that were compacted. */
   get isHistoryCurrent(): boolean {
-    return this.#count === undefined && this.#counted.compactRevision === this.#store.compactRevision;
+    return this.#counting === undefined && this.#counted.compactRevision === this.#store.compactRevision;
   }
 
   /** Replaces the quotas. Earlier ones stay in effect until the new ones are counted. */
   configure(quotas: readonly PrefixQuota[]): void {
-    this.#endCount();
+    this.#counting = undefined;
     this.#quotas = quotas;
     this.#isOutdated = true;
     if (quotas.length > 0 && this.#table !== undefined && this.#isComplete) return;
@@ -86,7 +79,7 @@ export class PrefixCounter {
   noteChange(key: Uint8Array, written: RecordId, bytes: number, replaced: RecordId | undefined): void {
     if (this.#table === undefined) return;
     const uses = this.#table.usesOf(key);
-    const next = this.#count?.table;
+    const next = this.#counting;
     if (next !== undefined && next !== this.#table) uses.push(...next.usesOf(key));
     if (uses.length === 0) return;
     const { isTombstone } = written;
@@ -112,40 +105,20 @@ export class PrefixCounter {
     return id.sub === 0 && sizes?.[at] === id.main ? (sizes[at + 1] as number) : recordSize(this.#reader, id);
   }
 
-  /** Does one slice of counting, and returns whether there is more to do now. `needsHistory` asks for current history sizes. */
-  step(needsHistory: boolean): boolean {
-    if (this.#table === undefined) return false;
+  /** Returns a job that counts the prefixes, if a count is due and can begin. `needsHistory` asks for current history sizes. */
+  startCount(needsHistory: boolean): Job | undefined {
     const store = this.#store;
-    if (this.#counted.replacements !== store.replacements) {
-      this.#endCount();
-      this.#isComplete = false;
-      this.#isOutdated = true;
-    }
-    if (this.#count === undefined) {
-      // A recount also drops the children that have no versions any more.
-      const isStale = (needsHistory || this.#table.isFull) && !this.isHistoryCurrent;
-      if (!(this.#isOutdated || isStale) || store.isInTransaction) return false;
-      this.#count = this.#beginCount();
-    }
-    const { table, scans, scanned } = this.#count;
-    if (scans[0]?.step(sliceEntries) === true) scans.shift();
-    if (scans.length > 0) return true;
-    for (const [use, { bytes, keys, historyBytes }] of scanned) {
-      use.bytes += bytes;
-      use.keys += keys;
-      use.historyBytes += historyBytes;
-    }
-    this.#table = table;
-    this.#isComplete = true;
-    this.#endCount();
-    return false;
-  }
-
-  #beginCount(): Count {
+    if (this.#table === undefined || this.#counting !== undefined || store.isInTransaction) return undefined;
+    if (this.#counted.replacements !== store.replacements) this.#isComplete = false;
+    // A recount also drops the children that have no versions any more.
+    const isStale = (needsHistory || this.#table.isFull) && !this.isHistoryCurrent;
+    if (this.#isComplete && !this.#isOutdated && !isStale) return undefined;
     const view = this.#store.openView();
     const table = new PrefixTable(this.#quotas);
     const scanned = new Map<PrefixUse, Totals>();
-    this.#isOutdated = false;
+    this.#counting = table;
+    // An interrupted count starts again.
+    this.#isOutdated = true;
     this.#counted = { compactRevision: view.compactRevision, replacements: this.#store.replacements };
     if (!this.#isComplete) this.#table = table;
     let totals: Totals[] = [];
@@ -167,12 +140,26 @@ export class PrefixCounter {
       },
     };
     const scans = spansOf(this.#quotas).map((span) => new StoredVersions(view, span, visitor));
-    return { table, view, scans, scanned };
-  }
-
-  #endCount(): void {
-    this.#count?.view.close();
-    this.#count = undefined;
+    const close = (): void => {
+      if (this.#counting === table) this.#counting = undefined;
+    };
+    const step = (limits: SliceLimits): boolean => {
+      // New quotas replace this count.
+      if (this.#counting !== table) return true;
+      if (scans[0]?.step(limits) === true) scans.shift();
+      if (scans.length > 0) return false;
+      for (const [use, { bytes, keys, historyBytes }] of scanned) {
+        use.bytes += bytes;
+        use.keys += keys;
+        use.historyBytes += historyBytes;
+      }
+      this.#table = table;
+      this.#isComplete = true;
+      this.#isOutdated = false;
+      close();
+      return true;
+    };
+    return { step, close };
   }
 }
 

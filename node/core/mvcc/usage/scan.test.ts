@@ -11,6 +11,7 @@ import { chunkBytesMax } from "../index/index-key.ts";
 import { Overlay } from "../overlay/overlay.ts";
 import { endOf } from "../range/range.ts";
 import { Store } from "../store.ts";
+import { pin } from "../testing/pin.ts";
 import { encoded, StoreModel } from "../testing/store-model.ts";
 import { type Footprint, scanByKey, scanBySize } from "./children.ts";
 import { KeyPattern } from "./key-pattern.ts";
@@ -68,7 +69,7 @@ class Harness {
       const revision = store.currentRevision - random.below(20);
       if (revision > 0 && store.compact(revision).ok) model.compactRevision = revision;
     }
-    if (this.chance(3)) store.compaction.step({ recordsMax: 1 + random.below(20), bytesMax: 1 << 20 });
+    if (this.chance(3)) store.compaction.runBatch({ recordsMax: 1 + random.below(20), bytesMax: 1 << 20 });
     if (this.chance(8)) this.overlay.flush(() => {});
   }
 
@@ -94,11 +95,12 @@ class Harness {
     start: (options: ScanOptions & { readonly batchVersionsMax: number }) => Scan<Result>,
   ): Result {
     const view = this.store.openView();
+    const unpin = pin(this.store);
     const sizes = { sliceEntries: 1 + this.random.below(12), batchVersionsMax: 1 + this.random.below(60) };
     const scan = start({ ...request, ...sizes, view, keyBytesMax: 1 << 20 });
     for (let slice = scan.next(); ; slice = scan.next()) {
       if (slice.done === true) {
-        view.close();
+        unpin();
         return slice.value;
       }
       if (request.hasWrites && this.chance(10)) this.change();
@@ -145,7 +147,7 @@ function forRandomStores(check: (harness: Harness, parent: Parent, readable: Key
       const { parent, readable } = harness.query();
       check(harness, parent, readable);
     }
-    assert.equal(harness.store.pinCount, 0);
+    assert.equal(harness.store.pins.count, 0);
   }
   assert.ok(postponedCount > seedCount, "some scans ran while index changes were postponed");
 }

@@ -7,6 +7,7 @@
 
 import type { Cursor } from "../../../lib/backend.ts";
 import { successor } from "../../../lib/bytes.ts";
+import type { Job, SliceLimits } from "../../../lib/job.ts";
 import { historyKey, isHistoryOf, type KeyLocation, type Table } from "../index/index-key.ts";
 import { decodeVersion, type RecordId } from "../index/version.ts";
 import { ofClientKeys, VersionWalk } from "../index/version-walk.ts";
@@ -19,7 +20,7 @@ export interface VersionVisitor {
   version(version: RecordId, isLive: boolean): void;
 }
 
-export class StoredVersions {
+export class StoredVersions implements Job {
   readonly #view: ScanView;
   readonly #visitor: VersionVisitor;
   readonly #walk: VersionWalk;
@@ -44,10 +45,10 @@ export class StoredVersions {
     this.#walk = new VersionWalk(view.reader, ofClientKeys({ ...span, revision: "any" as const }));
   }
 
-  /** Visits about `entriesMax` index entries, and at least one. Returns true when the scan is finished. */
-  step(entriesMax: number): boolean {
+  /** A slice visits at least one index entry. */
+  step({ recordsMax }: SliceLimits): boolean {
     const walk = this.#walk;
-    walk.allow(entriesMax);
+    walk.allow(recordsMax);
     if (this.#resumePoint !== undefined) {
       const { location, start } = this.#resumePoint;
       this.#resumePoint = undefined;

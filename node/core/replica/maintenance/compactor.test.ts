@@ -34,10 +34,8 @@ function setUp(options: Partial<ReplicaOptions> = {}) {
     time.nowMs += sliceMs;
   };
   const failpoints = { beforeCompactionSlice } as FailpointHooks;
-  const parts = compactorOf({ clock, compactionBatchRecords: 10, failpoints, ...options }, () => {
-    if (!asked.includes("watchers")) asked.push("watchers");
-  });
-  const { store, compactor, flusher, readers } = parts;
+  const parts = compactorOf({ clock, compactionBatchRecords: 10, failpoints, ...options });
+  const { store, compactor, flusher } = parts;
   const write = (bytes = 10): void => {
     const txn = store.beginWrite();
     txn.put({ key: Uint8Array.of(1), value: new Uint8Array(bytes), lease: noLease });
@@ -45,19 +43,19 @@ function setUp(options: Partial<ReplicaOptions> = {}) {
     flusher.flushIfIdle();
   };
   for (let i = 0; i < 50; i++) write();
-  parts.budget.pauseAfter("usual", 0);
+  parts.scheduler.pauseAfter("usual", 0);
   time.nowMs = 1000;
   store.compact(store.currentRevision);
   compactor.run();
-  for (const demand of ["wanted", "needed", "critical"] as const)
-    readers.add(demand, () => asked.push(demand));
+  /** Delays the compaction, and records the demands. */
+  const hold = () => store.pins.add(-Infinity, (demand) => asked.includes(demand) || asked.push(demand));
   /** Returns the distinct pauses. */
   const run = ({ ms = 10_000, hasWrites = false } = {}): number[] => {
     for (const endMs = time.nowMs + ms; due.length > 0 && time.nowMs < endMs; due.shift()?.())
       if (hasWrites) write();
     return [...new Set(pauses.splice(0))];
   };
-  return { ...parts, time, asked, write, run };
+  return { ...parts, time, asked, hold, write, run };
 }
 
 test("a compaction takes a quarter of the time under writes, half once the next one is queued, and most without writes", () => {
@@ -149,7 +147,7 @@ test("a long compaction takes half of the time, unless reads miss the page cache
 test("a compaction reads the index in shorter slices while reads miss the page cache", (t) => {
   const firstSlices = [false, true].map((isNeeded) => {
     const { store, run } = setUp({ engine: engineWithReadAhead(isNeeded), compactionBatchRecords: 1000 });
-    const step = t.mock.method(store.compaction, "step");
+    const step = t.mock.method(store.compaction, "runBatch");
     run();
     assert.equal(store.compaction.removed, 49);
     return step.mock.calls[0]?.arguments[0].recordsMax;
@@ -158,17 +156,17 @@ test("a compaction reads the index in shorter slices while reads miss the page c
 });
 
 test("jobs share one budget", () => {
-  const { budget, time, write } = setUp();
+  const { scheduler, time, write } = setUp();
   write();
-  assert.equal(budget.pauseAfter("check", 10), 150);
+  assert.equal(scheduler.pauseAfter("check", 10), 150);
   time.nowMs += 10;
-  assert.equal(budget.pauseAfter("usual", 10), 60);
+  assert.equal(scheduler.pauseAfter("usual", 10), 60);
 });
 
 test("readers give way step by step as writes take the space that was left, and not for time alone", () => {
-  const { store, readers, asked, write, run } = setUp({ quotaBytes: 1_000_000 });
-  store.holdRemovals();
-  readers.add("wanted", () => assert.fail("this reader does not delay the compaction"), 51);
+  const { store, hold, asked, write, run } = setUp({ quotaBytes: 1_000_000 });
+  hold();
+  store.pins.add(51, () => assert.fail("this reader does not delay the compaction"));
   const after = (bytes: number, ms: number): string => {
     write(bytes);
     run({ ms });
@@ -176,16 +174,14 @@ test("readers give way step by step as writes take the space that was left, and 
   };
   assert.equal(after(200_000, 600_000), "");
   assert.equal(after(100_000, 100), "wanted");
-  assert.equal(after(500_000, 2_900), "wanted,needed,watchers");
-  assert.equal(readers.endedBelow, -1);
-  assert.equal(after(0, 200), "wanted,needed,watchers,critical");
-  assert.equal(readers.endedBelow, 51);
+  assert.equal(after(500_000, 2_900), "wanted,needed");
+  assert.equal(after(0, 200), "wanted,needed,critical");
 });
 
 test("a waiting caller makes readers give way, but never ends a snapshot", () => {
-  const { store, compactor, asked, run } = setUp();
-  store.holdRemovals();
+  const { hold, compactor, asked, run } = setUp();
+  hold();
   compactor.finish(51, () => {});
   const steps = [900, 200, 600_000].map((ms) => run({ ms }) && asked.join());
-  assert.deepEqual(steps, ["", "wanted", "wanted,needed,watchers"]);
+  assert.deepEqual(steps, ["", "wanted", "wanted,needed"]);
 });

@@ -1,27 +1,24 @@
 // Removes the records of scheduled compactions in slices, at the pace that the situation calls for, and decides how long
 // readers may delay that.
 
-import { compactionBehindMs, readerDemands } from "../../../lib/maintenance-limits.ts";
+import type { Job, SliceLimits } from "../../../lib/job.ts";
+import { compactionBehindMs, type Demand, readerDemands } from "../../../lib/maintenance-limits.ts";
 import { formatDuration } from "../../../lib/text/duration.ts";
 import type { Overlay } from "../../mvcc/overlay/overlay.ts";
 import type { Store } from "../../mvcc/store.ts";
-import type { WatchHub } from "../../watch/watch-hub.ts";
 import type { Flusher } from "../flusher.ts";
 import type { ReplicaOptions } from "../options.ts";
+import type { Pace, Scheduler } from "../scheduler.ts";
 import { sizeFields } from "../size-fields.ts";
-import type { Budget, Pace } from "./budget.ts";
-import type { Demand, Readers } from "./readers.ts";
 import { RewrittenPages } from "./rewritten-pages.ts";
 import type { Space } from "./space.ts";
 
 export interface CompactorParts {
   readonly store: Store;
   readonly overlay: Overlay;
-  readonly hub: Pick<WatchHub, "endHolds">;
   readonly flusher: Pick<Flusher, "isFull" | "flushAll" | "flushIfIdle">;
-  readonly budget: Budget;
+  readonly scheduler: Scheduler;
   readonly space: Space;
-  readonly readers: Readers;
 }
 
 const batchBytesMax = 4 * 1024 * 1024;
@@ -37,6 +34,8 @@ export class Compactor {
   #isStopped = false;
   #isRunning = false;
   #isFlushing = false;
+  /** The fixed pause after the last slice, if there is one instead of the pace. */
+  #pauseMs: number | undefined;
   /** The compact revision whose removals are durable, and show in the store's size. */
   #flushedRevision: number;
   #callers: { revision: number; sinceMs: number; done: (isFinished: boolean) => void }[] = [];
@@ -62,7 +61,7 @@ export class Compactor {
 
   /** Starts removing compacted records, including any left over from before a restart, unless that is under way. */
   run(): void {
-    const { store, space } = this.#parts;
+    const { store, space, scheduler } = this.#parts;
     if (this.#isStopped) return;
     this.#flushFinished();
     if (this.#isRunning || store.compaction.finishedRevision >= store.compactRevision) return;
@@ -70,7 +69,23 @@ export class Compactor {
     this.#progressAtMs = this.#options.clock.nowMs();
     this.#start = { atMs: this.#progressAtMs, revision: store.compactRevision };
     this.#usedBytesAtStart = space.usedBytes;
-    this.#options.clock.defer(this.#prepareSlice);
+    this.#pauseMs = undefined;
+    const job: Job = {
+      oldestRevision: Infinity,
+      upcoming: (countMax) => (this.#awaitsFlush() ? undefined : store.compaction.upcoming(countMax)),
+      step: (limits) => this.#slice(limits),
+    };
+    const pace = () => this.#pauseMs ?? this.#pace;
+    const limits = (): SliceLimits => ({
+      recordsMax: Math.min(
+        this.#options.compactionBatchRecords,
+        scheduler.isCold ? coldEntriesMax : Infinity,
+      ),
+      bytesMax: batchBytesMax,
+    });
+    scheduler.run(job, { pace, limits, waitsFirst: true }, () => {
+      this.#isRunning = false;
+    });
   }
 
   /**
@@ -91,43 +106,39 @@ export class Compactor {
   }
 
   get #pace(): Pace {
-    const { store, space } = this.#parts;
+    const { store, space, scheduler } = this.#parts;
     if (this.#callers.length > 0 || space.isNearlyFull) return "awaited";
-    const { clock, engine } = this.#options;
     // Faster reads from the disk would push the key index, which every write needs, out of the page cache.
-    const isLate = clock.nowMs() - this.#start.atMs > compactionBehindMs && !engine.readAhead?.isNeeded;
+    const isLate = this.#options.clock.nowMs() - this.#start.atMs > compactionBehindMs && !scheduler.isCold;
     return isLate || store.compactRevision > this.#start.revision || space.hasInUse("compactAt")
       ? "behind"
       : "usual";
   }
 
-  readonly #prepareSlice = (): void => {
-    const { store, budget, flusher } = this.#parts;
-    if (this.#isStopped) return;
+  #awaitsFlush(): boolean {
     this.#pages.refresh();
-    if (flusher.isFull || this.#pages.isReached) {
-      flusher.flushIfIdle();
-      this.#options.clock.after(flushPollMs, this.#prepareSlice);
-    } else budget.readAhead(store.compaction, (count) => this.#slice(count), this.#pace);
-  };
+    return this.#parts.flusher.isFull || this.#pages.isReached;
+  }
 
-  #slice(loadedCount: number): void {
-    if (this.#isStopped) return;
-    const { clock, engine, metrics, compactionBatchRecords, compactionPauseMs, failpoints } = this.#options;
-    const { compaction } = this.#parts.store;
-    const coldMax = engine.readAhead?.isNeeded === true ? coldEntriesMax : Infinity;
-    const recordsMax = Math.min(compactionBatchRecords, loadedCount, coldMax);
+  /** Returns true when no compaction is left. */
+  #slice(limits: SliceLimits): boolean {
+    const { clock, metrics, compactionPauseMs, failpoints } = this.#options;
+    const { store, flusher } = this.#parts;
+    const { compaction } = store;
+    if (this.#awaitsFlush()) {
+      flusher.flushIfIdle();
+      this.#pauseMs = flushPollMs;
+      return false;
+    }
     const { removed, finishedRevision } = compaction;
     const startedMs = clock.nowMs();
     failpoints?.beforeCompactionSlice();
-    this.#pages.refresh();
-    const progress = compaction.step({ recordsMax, bytesMax: batchBytesMax }, this.#pages);
-    this.#isRunning = progress !== "idle";
-    if (progress === "idle") return;
+    const progress = compaction.runBatch(limits, this.#pages);
+    if (progress === "idle") return true;
     if (progress === "waiting for readers") {
       this.#pressReaders(startedMs);
-      clock.after(readerPollMs, this.#prepareSlice);
-      return;
+      this.#pauseMs = readerPollMs;
+      return false;
     }
     this.#progressAtMs = clock.nowMs();
     const tookMs = this.#progressAtMs - startedMs;
@@ -135,16 +146,13 @@ export class Compactor {
     metrics.compactionPauseMs.observe(tookMs);
     this.#longestSliceMs = Math.max(this.#longestSliceMs, tookMs);
     if (compaction.finishedRevision > finishedRevision) this.#onFinished();
-    this.#isRunning = compaction.finishedRevision < compaction.revision;
-    if (!this.#isRunning) return;
     // A configured pause applies in full after work on records, because it is meant to limit disk load.
-    if (progress === "removing" && compactionPauseMs !== undefined)
-      clock.after(compactionPauseMs, this.#prepareSlice);
-    else this.#parts.budget.resume(this.#pace, tookMs, this.#prepareSlice);
+    this.#pauseMs = progress === "removing" ? compactionPauseMs : undefined;
+    return compaction.finishedRevision >= compaction.revision;
   }
 
   #pressReaders(nowMs: number): void {
-    const { store, space, readers, hub } = this.#parts;
+    const { store, space } = this.#parts;
     const leftBytes = space.quotaBytes - this.#usedBytesAtStart;
     const delayedMsSince = (ms: number) => nowMs - Math.max(ms, this.#progressAtMs);
     for (const demand of ["wanted", "needed", "critical"] as const) {
@@ -153,8 +161,7 @@ export class Compactor {
         this.#hadSpaceAtMs.set(demand, nowMs);
       const needsSpace = delayedMsSince(this.#hadSpaceAtMs.get(demand) ?? 0) > graceMs;
       if (!needsSpace && delayedMsSince(this.#callers[0]?.sinceMs ?? nowMs) < callerMs) continue;
-      readers.ask(demand, store.compactRevision);
-      if (demand === "needed") hub.endHolds();
+      store.pins.demand(demand, store.compactRevision);
     }
   }
 

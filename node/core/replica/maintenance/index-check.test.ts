@@ -3,10 +3,10 @@ import { test } from "node:test";
 import type { Bucket } from "../../../lib/backend.ts";
 import { emptyBytes, utf8 } from "../../../lib/bytes.ts";
 import { leaseId, noLease } from "../../../lib/ids.ts";
+import { unlimited } from "../../../lib/job.ts";
 import { MemoryEngine } from "../../../storage/testing/memory-engine.ts";
 import { Lessor } from "../../lease/lessor.ts";
 import { Overlay } from "../../mvcc/overlay/overlay.ts";
-import { unlimited } from "../../mvcc/range/range.ts";
 import { Store } from "../../mvcc/store.ts";
 import { checkIndex } from "./index-check.ts";
 
@@ -81,7 +81,7 @@ test("finds nothing while a compaction and writes run between its steps", () => 
   const { backend, store, put } = filled();
   store.compact(store.currentRevision);
   let steps = checkIndex(backend);
-  for (let n = 0; store.compaction.step({ ...unlimited, recordsMax: 5 }) !== "idle"; n++) {
+  for (let n = 0; store.compaction.runBatch({ ...unlimited, recordsMax: 5 }) !== "idle"; n++) {
     put(`k${n % 60}`);
     assert.deepEqual(check(backend), []);
     if (steps.next().done === true) steps = checkIndex(backend);

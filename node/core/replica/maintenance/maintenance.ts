@@ -1,17 +1,15 @@
-// Owns the work that keeps the store small: compactions, defragmentations and `--compact-near-quota`, with one budget
-// (budget.ts) and one table of thresholds (lib/maintenance-limits.ts). It must not know files or clients. Its rules
+// Owns the work that keeps the store small: compactions, defragmentations and `--compact-near-quota`, with
+// one table of thresholds (lib/maintenance-limits.ts). It must not know files or clients. Its rules
 // (docs/internals/maintenance.md) are tested by the cluster simulator, and by seeded workloads on real members in test/space.
 
 import type { RawNode } from "../../raft/raw-node.ts";
 import type { WatchHub } from "../../watch/watch-hub.ts";
 import { defragmentationStates, type MemberReport } from "../leader/member-reports.ts";
 import { electionTimeoutMs, type ReplicaOptions, requestTimeoutMs } from "../options.ts";
-import { Budget } from "./budget.ts";
 import { Compactor } from "./compactor.ts";
 import { type DefragmentDone, Defragmenter } from "./defragmenter.ts";
 import { checkIndex } from "./index-check.ts";
 import { Permits } from "./permits.ts";
-import { Readers } from "./readers.ts";
 import { Space } from "./space.ts";
 import type { SpaceDecision } from "./space-decision.ts";
 import { SpaceKeeper, type SpaceKeeperParts } from "./space-keeper.ts";
@@ -19,16 +17,14 @@ import { SpaceKeeper, type SpaceKeeperParts } from "./space-keeper.ts";
 export interface MaintenanceParts
   extends Pick<
     SpaceKeeperParts,
-    "store" | "overlay" | "flusher" | "applier" | "reports" | "raft" | "proposer" | "loop"
+    "store" | "overlay" | "flusher" | "applier" | "reports" | "scheduler" | "raft" | "proposer" | "loop"
   > {
   readonly hub: WatchHub;
   readonly rawNode: RawNode;
 }
 
 export class Maintenance {
-  readonly readers = new Readers();
   readonly space: Space;
-  readonly budget: Budget;
   readonly compactor: Compactor;
   readonly defragmenter: Defragmenter;
   readonly keeper: SpaceKeeper;
@@ -43,8 +39,7 @@ export class Maintenance {
     this.#hub = given.hub;
     this.#overlay = given.overlay;
     this.space = new Space(options, given.overlay);
-    this.budget = new Budget(options, given.store);
-    const parts = { ...given, space: this.space, budget: this.budget, readers: this.readers };
+    const parts = { ...given, space: this.space };
     this.compactor = new Compactor(options, parts);
     this.defragmenter = new Defragmenter(options, given.store, this.compactor);
     this.#permits = new Permits(options, given.rawNode, given.reports);

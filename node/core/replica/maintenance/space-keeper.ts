@@ -2,6 +2,7 @@
 // ordinary requests.
 
 import { hexId, type NodeId } from "../../../lib/ids.ts";
+import { type Job, shortSlice } from "../../../lib/job.ts";
 import { defragmentationRetryMs } from "../../../lib/maintenance-limits.ts";
 import { AlarmAction, AlarmType } from "../../../wire/rpc.ts";
 import type { Applier } from "../../apply/applier.ts";
@@ -10,6 +11,7 @@ import type { MemberReports } from "../leader/member-reports.ts";
 import { type Loop, type ReplicaOptions, requestTimeoutMs } from "../options.ts";
 import type { Proposer } from "../proposals/proposer.ts";
 import type { RaftNode } from "../raft-node.ts";
+import type { JobEnd } from "../scheduler.ts";
 import { sizeFields } from "../size-fields.ts";
 import type { Compactor, CompactorParts } from "./compactor.ts";
 import type { Defragmenter } from "./defragmenter.ts";
@@ -27,7 +29,6 @@ import {
   withMeasurement,
 } from "./space-decision.ts";
 
-const scanSliceEntries = 250;
 const proposalRetryMs = 1_000;
 
 export interface SpaceKeeperParts extends CompactorParts {
@@ -105,7 +106,7 @@ export class SpaceKeeper {
 
   defragment(): void {
     const { clock, logger } = this.#options;
-    const { space, defragmenter, readers } = this.#parts;
+    const { space, defragmenter, scheduler } = this.#parts;
     const before = this.#trend;
     logger.warn("defragmenting because the file has reached the quota", {
       "quota-size-bytes": space.quotaBytes,
@@ -114,7 +115,7 @@ export class SpaceKeeper {
       if (outcome.ok) {
         this.counts.defragmentation++;
         this.#trend = withDefragmentation(this.#trend, before);
-      } else if (outcome.reason !== "interrupted" && !readers.ask("disk"))
+      } else if (outcome.reason !== "interrupted" && !scheduler.freeDisk())
         this.#defragmentAtMs = clock.nowMs() + defragmentationRetryMs;
     });
   }
@@ -156,19 +157,14 @@ export class SpaceKeeper {
 
   #startScan({ nowMs: startedMs, sizeInUseBytes, compactRevision, currentRevision }: SpaceState): void {
     const { clock } = this.#options;
-    const { store, overlay, space, budget, reports, loop } = this.#parts;
-    const { replacements } = store;
+    const { store, overlay, space, scheduler, reports } = this.#parts;
     const profile = new HistoryProfile({ reader: overlay, compactRevision, currentRevision });
-    const step = (): void => {
-      const sliceStartMs = clock.nowMs();
-      // After another compaction, the profile is outdated and its records may be gone.
-      this.#isPlanning =
-        loop.isRunning && store.replacements === replacements && store.compactRevision === compactRevision;
+    // After another compaction, the profile is outdated. So the scan ends, and need not delay that compaction.
+    const isOutdated = () => store.compactRevision !== compactRevision;
+    const job: Job = { oldestRevision: Infinity, step: (limits) => isOutdated() || profile.step(limits) };
+    const onEnd = (end: JobEnd): void => {
+      this.#isPlanning = end === "finished" && !isOutdated();
       if (!this.#isPlanning) return;
-      if (!profile.step(scanSliceEntries)) {
-        budget.resume(space.isNearlyFull ? "awaited" : "behind", clock.nowMs() - sliceStartMs, step);
-        return;
-      }
       const watched = [reports.own, ...reports.others.values()].map((one) => one.watchedRevision || Infinity);
       // A watcher with `prev_kv` also reads the revision before its next one.
       const revisionMax = space.isNearlyFull ? Infinity : Math.min(...watched) - 1;
@@ -182,7 +178,8 @@ export class SpaceKeeper {
       this.#advance();
     };
     this.#isPlanning = true;
-    clock.defer(step);
+    const pace = () => (space.isNearlyFull ? "awaited" : "behind");
+    scheduler.run(job, { pace, limits: () => shortSlice, waitsFirst: true }, onEnd);
   }
 
   #compact({ plan: { revision, freedBytes } }: Scan): void {

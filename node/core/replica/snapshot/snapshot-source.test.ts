@@ -4,12 +4,13 @@ import { type Backend, type Bucket, smallBucketsByName } from "../../../lib/back
 import { emptyBytes, textOf, utf8 } from "../../../lib/bytes.ts";
 import { packedRecords } from "../../../lib/collections/arena.ts";
 import { leaseId, nodeId, noLease } from "../../../lib/ids.ts";
+import { unlimited } from "../../../lib/job.ts";
 import { MemoryEngine } from "../../../storage/testing/memory-engine.ts";
 import { Lessor } from "../../lease/lessor.ts";
 import { Overlay } from "../../mvcc/overlay/overlay.ts";
-import { unlimited } from "../../mvcc/range/range.ts";
 import { mainOf } from "../../mvcc/revision.ts";
 import { Store } from "../../mvcc/store.ts";
+import { pin } from "../../mvcc/testing/pin.ts";
 import type { AppliedState } from "../applied.ts";
 import { readDurableState } from "../durable-state.ts";
 import { SnapshotSource } from "./snapshot-source.ts";
@@ -80,12 +81,13 @@ test("a snapshot holds the state from when it was opened, despite writes and com
   const { store, backend, lessor } = newStore();
   for (let i = 0; i < 30; i++) put(store, `key${i % 7}`, `value${i}`);
   assert.ok(store.compact(10).ok);
-  while (store.compaction.step(unlimited) !== "idle");
+  while (store.compaction.runBatch(unlimited) !== "idle");
   for (let i = 1n; i <= 20n; i++) lessor.grant(leaseId(i), 100, 0);
   const keys = contentOf(backend, "key");
   const leases = contentOf(backend, "lease");
 
   const source = new SnapshotSource(backend, store, state);
+  const unpin = pin(store, source);
   const found: string[] = [];
   let isCopied = false;
   for (const records of keyRecords(backend, source)) {
@@ -97,7 +99,7 @@ test("a snapshot holds the state from when it was opened, despite writes and com
     lessor.grant(leaseId(BigInt(30 + found.length)), 100, 0);
     lessor.grant(leaseId(7n), 50, 0);
     if (store.compactRevision < store.currentRevision) assert.ok(store.compact(store.currentRevision).ok);
-    for (let steps = 0; steps < 10; steps++) store.compaction.step(unlimited);
+    for (let steps = 0; steps < 10; steps++) store.compaction.runBatch(unlimited);
   }
   assert.deepEqual(found, keys);
   assert.ok(isCopied);
@@ -109,7 +111,8 @@ test("a snapshot holds the state from when it was opened, despite writes and com
 
   assert.equal(store.compaction.finishedRevision, 10);
   source.close();
-  while (store.compaction.step(unlimited) !== "idle");
+  unpin();
+  while (store.compaction.runBatch(unlimited) !== "idle");
   assert.equal(store.compaction.finishedRevision, store.compactRevision);
 });
 
@@ -121,17 +124,19 @@ test("a snapshot opened during a compaction never holds a put without its later 
     put(store, "last", "value");
     assert.ok(store.compact(store.currentRevision).ok);
     for (let steps = 0; steps < completedSteps; steps++)
-      store.compaction.step({ recordsMax: 1, bytesMax: 1 << 20 });
+      store.compaction.runBatch({ recordsMax: 1, bytesMax: 1 << 20 });
     const before = contentOf(backend, "key");
     const source = new SnapshotSource(backend, store, state);
+    const unpin = pin(store, source);
     const found: string[] = [];
     for (const records of keyRecords(backend, source)) {
       found.push(...records);
-      for (let steps = 0; steps < 100; steps++) store.compaction.step(unlimited);
+      for (let steps = 0; steps < 100; steps++) store.compaction.runBatch(unlimited);
     }
     assert.deepEqual(found, before, `opened after ${completedSteps} steps`);
     source.close();
-    while (store.compaction.step(unlimited) !== "idle");
+    unpin();
+    while (store.compaction.runBatch(unlimited) !== "idle");
     assert.equal(contentOf(backend, "key").length, 1);
   }
 });

@@ -7,15 +7,17 @@ import { must } from "../../../lib/assert.ts";
 import { type Backend, type BackendReader, type Bucket, smallBucketsByName } from "../../../lib/backend.ts";
 import { emptyBytes, textOf, utf8 } from "../../../lib/bytes.ts";
 import { Arena } from "../../../lib/collections/arena.ts";
+import type { Job, SliceLimits } from "../../../lib/job.ts";
 import { dataVersionOf, hasStorageVersion } from "../../membership/cluster-version.ts";
-import type { SliceLimits } from "../../mvcc/range/range.ts";
 import { type Revision, recordKey } from "../../mvcc/revision.ts";
 import { SmallBucketScan } from "../../mvcc/small-buckets.ts";
 import type { Store } from "../../mvcc/store.ts";
 import type { AppliedState } from "../applied.ts";
 import { writeDurableState } from "../durable-state.ts";
 
-export class SnapshotSource {
+export class SnapshotSource implements Job {
+  /** Otherwise the file could have a put without the deletion that follows it. */
+  readonly oldestRevision = -Infinity;
   /** The applied state at the snapshot: index, term, configuration, members. */
   readonly state: AppliedState;
   readonly revision: Revision;
@@ -25,14 +27,12 @@ export class SnapshotSource {
     smallBucketsByName.map((bucket) => [bucket, new Arena(bucket)]),
   );
   readonly #buckets: SmallBucketScan;
-  readonly #release: () => void;
 
   /** Opens a snapshot. This must not be called while a Raft entry is partly applied. */
   constructor(backend: Backend, store: Store, state: AppliedState) {
     this.state = state;
     this.revision = store.currentRevision;
     this.keyEnd = recordKey(this.revision + 1, 0, false);
-    this.#release = store.holdRemovals();
     for (const [key, value] of metaOf(backend, state)) this.#put("meta", utf8(key), value);
     this.#buckets = new SmallBucketScan(backend, (bucket, key, value) => {
       if (bucket !== "meta") this.#put(bucket, key, value);
@@ -49,10 +49,8 @@ export class SnapshotSource {
     return new Map([...this.#arenas].map(([bucket, arena]) => [bucket, arena.packed()]));
   }
 
-  /** Lets compaction resume. */
   close(): void {
     this.#buckets.close();
-    this.#release();
   }
 
   #put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {

@@ -3,16 +3,12 @@
 import { localOptions } from "../../../member/testing/local-replica.ts";
 import { Overlay } from "../../mvcc/overlay/overlay.ts";
 import { Store } from "../../mvcc/store.ts";
-import { Budget } from "../maintenance/budget.ts";
 import { Compactor } from "../maintenance/compactor.ts";
-import { Readers } from "../maintenance/readers.ts";
 import { Space } from "../maintenance/space.ts";
 import type { ReplicaOptions } from "../options.ts";
+import { Scheduler } from "../scheduler.ts";
 
-export function compactorOf(
-  given: Partial<ReplicaOptions> & Pick<ReplicaOptions, "clock">,
-  endHolds = () => {},
-) {
+export function compactorOf(given: Partial<ReplicaOptions> & Pick<ReplicaOptions, "clock">) {
   const options = localOptions(given);
   const overlay = new Overlay(options.engine);
   const store = new Store(overlay);
@@ -25,9 +21,7 @@ export function compactorOf(
     store,
     overlay,
     flusher,
-    hub: { endHolds },
-    readers: new Readers(),
-    budget: new Budget(options, store),
+    scheduler: new Scheduler(options, store),
     space: new Space(options, overlay),
   };
   return { ...parts, options, compactor: new Compactor(options, parts) };

@@ -2,6 +2,7 @@
 
 import { assert } from "../../../lib/assert.ts";
 import { textOf, utf8 } from "../../../lib/bytes.ts";
+import type { Demand } from "../../../lib/maintenance-limits.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { codecs } from "../../../wire/codecs.ts";
 import { Pins } from "../../mvcc/pins.ts";
@@ -62,8 +63,8 @@ export class PlainHistory implements WatchHistory {
     return revision < this.#readableFrom ? undefined : this.stateAt(textOf(key), revision)?.kv;
   }
 
-  hold(revision: number): () => void {
-    return this.holds.pin(revision);
+  hold(revision: number, giveWay: (demand: Demand) => void): () => void {
+    return this.holds.add(revision, giveWay);
   }
 
   get #readableFrom(): number {

@@ -5,10 +5,11 @@ import { type TestContext, test } from "node:test";
 import { Overlay } from "../../../core/mvcc/overlay/overlay.ts";
 import { mainOf } from "../../../core/mvcc/revision.ts";
 import { Store } from "../../../core/mvcc/store.ts";
+import { allRecords, pin } from "../../../core/mvcc/testing/pin.ts";
 import { must } from "../../../lib/assert.ts";
-import type { RecordJob } from "../../../lib/backend.ts";
 import { utf8 } from "../../../lib/bytes.ts";
 import { noLease } from "../../../lib/ids.ts";
+import type { Job } from "../../../lib/job.ts";
 import { codecs } from "../../../wire/codecs.ts";
 import { closed, newMemberPath, openEngine, walkAndRemove } from "../testing/test-store.ts";
 import { pageBytes } from "./page-size.ts";
@@ -29,7 +30,7 @@ async function open(t: TestContext, valueBytes: number, keyOf = (i: number) => i
     txn.end();
   }
   await new Promise<void>((resolve) => overlay.flush(resolve));
-  const load = (job: RecordJob) =>
+  const load = (job: Required<Pick<Job, "upcoming">>) =>
     new Promise<number>((resolve) => engine.readAhead.load(must(job.upcoming(100), "records"), resolve));
   return { store, load };
 }
@@ -70,18 +71,18 @@ test("a compaction announces the records that it removes next, unless it waits f
   const { store, load } = await open(t, 15_000);
   const { compaction } = store;
   store.compact(store.currentRevision);
-  compaction.step({ recordsMax: 10_000, bytesMax: 1 });
+  compaction.runBatch({ recordsMax: 10_000, bytesMax: 1 });
   assert.equal(compaction.removed, 0);
   assert.deepEqual(compaction.upcoming(3)?.keys.map(mainOf), [2, 3, 4]);
   assert.equal(await load(compaction), 100);
-  store.holdRemovals();
+  pin(store, allRecords);
   assert.equal(compaction.upcoming(3), undefined);
 });
 
 test("a compaction loads the whole first page of each large value, which its flush checks", async (t) => {
   const { store, load } = await open(t, 15_000);
   store.compact(store.currentRevision);
-  store.compaction.step({ recordsMax: 10_000, bytesMax: 1 });
+  store.compaction.runBatch({ recordsMax: 10_000, bytesMax: 1 });
   const read = t.mock.method(fs, "read");
   syncBuiltinESMExports();
   t.after(() => {

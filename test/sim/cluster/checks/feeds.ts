@@ -44,7 +44,7 @@ export class Feeds {
   #advance(replica: Replica, feed: EntryFeed, stepsMax: number): "entries" | "upToDate" | "lost" {
     for (let i = 0; i < stepsMax; i++) {
       const start = feed.nextIndex;
-      const step = feed.step();
+      const step = feed.read();
       if (step.kind !== "entries") return step.kind;
       if (step.entries.length > 0 && start < replica.appliedLog.firstIndex)
         this.#cluster.note("feeds from the WAL");

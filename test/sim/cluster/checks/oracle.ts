@@ -9,7 +9,6 @@ import { Lessor } from "../../../../node/core/lease/lessor.ts";
 import { changeOf, validateChange } from "../../../../node/core/membership/change.ts";
 import { Members } from "../../../../node/core/membership/members.ts";
 import { Overlay } from "../../../../node/core/mvcc/overlay/overlay.ts";
-import { unlimited } from "../../../../node/core/mvcc/range/range.ts";
 import { Store } from "../../../../node/core/mvcc/store.ts";
 import { minLeaseTtlSeconds, type ReplicaSettings } from "../../../../node/core/replica/options.ts";
 import type { Replica } from "../../../../node/core/replica/replica.ts";
@@ -17,6 +16,7 @@ import { WatchHub } from "../../../../node/core/watch/watch-hub.ts";
 import { must } from "../../../../node/lib/assert.ts";
 import type { BackendReader, Bucket, Engine } from "../../../../node/lib/backend.ts";
 import { hexId, type NodeId } from "../../../../node/lib/ids.ts";
+import { unlimited } from "../../../../node/lib/job.ts";
 import { SeededRandom } from "../../../../node/lib/random.ts";
 import { silentMetrics } from "../../../../node/lib/silent-metrics.ts";
 import { MemoryEngine } from "../../../../node/storage/testing/memory-engine.ts";
@@ -220,7 +220,7 @@ class Replay {
     if (entry.type === "EntryConfChange") changeMembers(this.members, entry, this.#settings);
     if (request === undefined) return;
     applyNow(this.#applier, request);
-    if (request.compaction !== undefined) while (this.store.compaction.step(unlimited) !== "idle");
+    if (request.compaction !== undefined) while (this.store.compaction.runBatch(unlimited) !== "idle");
   }
 }
 

@@ -2,6 +2,7 @@
 // model. A snapshot must hold every key as of its revision, and no later changes.
 
 import { isTombstoneKey, mainOf } from "../../../../node/core/mvcc/revision.ts";
+import { pin } from "../../../../node/core/mvcc/testing/pin.ts";
 import type { Replica } from "../../../../node/core/replica/replica.ts";
 import type { SnapshotSource } from "../../../../node/core/replica/snapshot/snapshot-source.ts";
 import { must } from "../../../../node/lib/assert.ts";
@@ -20,6 +21,7 @@ const pauseMsMax = 200;
 interface Reading {
   readonly replica: Replica;
   readonly source: SnapshotSource;
+  readonly unpin: () => void;
   readonly records: SnapshotRecords;
   readonly model: Model;
   /** How often the member's store had been replaced when the snapshot began. */
@@ -52,6 +54,7 @@ export class ClientSnapshots {
     const reading: Reading = {
       replica,
       source,
+      unpin: pin(replica.store, source),
       records: new SnapshotRecords(member.store, source),
       model: this.#cluster.oracle.modelOf(replica),
       replacements,
@@ -96,6 +99,7 @@ export class ClientSnapshots {
   #end(reading: Reading): void {
     if (!this.#open.delete(reading)) return;
     reading.source.close();
+    reading.unpin();
     reading.done();
   }
 

@@ -3,11 +3,11 @@
 
 import type { Outcome } from "../../../../node/core/apply/outcome.ts";
 import { isReadOnly, isSerializable } from "../../../../node/core/apply/txn.ts";
-import type { SliceLimits } from "../../../../node/core/mvcc/range/range.ts";
 import type { Operation } from "../../../../node/core/replica/proposals/proposer.ts";
 import type { Replica } from "../../../../node/core/replica/replica.ts";
 import { textOf } from "../../../../node/lib/bytes.ts";
 import { hexId, type LeaseId, leaseId } from "../../../../node/lib/ids.ts";
+import type { Job } from "../../../../node/lib/job.ts";
 import type { Random } from "../../../../node/lib/random.ts";
 import { codecs } from "../../../../node/wire/codecs.ts";
 import type { InternalRaftRequest, RangeRequest, TxnRequest } from "../../../../node/wire/rpc.ts";
@@ -281,12 +281,7 @@ export class Clients {
       return;
     }
     const { job } = started;
-    this.#inSlices(
-      replica,
-      job,
-      (limits) => job.step(limits),
-      () => finish(textOfRange(job.result())),
-    );
+    this.#inSlices(replica, job, () => finish(textOfRange(job.result())));
   }
 
   #readStream(replica: Replica, request: RangeRequest, finish: (actual: string) => void): void {
@@ -297,16 +292,14 @@ export class Clients {
     }
     const kvs: string[] = [];
     let text = "";
-    const step = (limits: SliceLimits): boolean => {
-      const progress = started.job.step(limits);
-      if (progress.kind !== "chunk") return false;
-      kvs.push(...progress.chunk.kvs.map(textOfKeyValue));
-      const { end } = progress.chunk;
+    const takeChunk = (): void => {
+      const chunk = started.job.takeChunk();
+      kvs.push(...(chunk?.kvs ?? []).map(textOfKeyValue));
+      const end = chunk?.end;
       if (end !== undefined)
         text = okText(end.revision, rangeText({ kvs, count: end.count, more: end.more }));
-      return end !== undefined;
     };
-    this.#inSlices(replica, started.job, step, () => finish(text));
+    this.#inSlices(replica, started.job, () => finish(text), takeChunk);
   }
 
   /** Computes HashKV at a random revision, concurrently with writes and compactions. */
@@ -324,29 +317,22 @@ export class Clients {
     else if ("known" in started) done();
     else {
       const { job } = started;
-      this.#inSlices(
-        replica,
-        job,
-        (limits) => job.step(limits),
-        () => finish(job.result().hash),
-      );
+      this.#inSlices(replica, job, () => finish(job.result().hash));
     }
   }
 
-  /** Runs a read in small steps with pauses between them. As in a real member, it is dropped if the store is replaced. */
-  #inSlices(
-    replica: Replica,
-    job: { close(): void },
-    step: (limits: SliceLimits) => boolean,
-    finish: Done,
-  ): void {
-    const { replacements } = replica.store;
+  /** Runs a read on the member's scheduler, in small slices with pauses between them. An interrupted read is dropped. */
+  #inSlices(replica: Replica, job: Job, finish: Done, afterSlice = () => {}): void {
     const { incarnation } = this.#cluster.memberOf(replica);
-    const run = (): void => {
-      if (replica.store.replacements !== replacements) job.close();
-      else if (step({ recordsMax: 1 + this.#load.below(8), bytesMax: 10_000 })) finish();
-      else this.#cluster.scheduler.at(this.#load.below(20), { incarnation, kind: "slice", run });
-    };
+    const limits = () => ({ recordsMax: 1 + this.#load.below(8), bytesMax: 10_000 });
+    const task = replica.scheduler.open(job, { limits });
+    const run = (): void =>
+      task.slice((end) => {
+        afterSlice();
+        if (end !== undefined) task.close();
+        else this.#cluster.scheduler.at(this.#load.below(20), { incarnation, kind: "slice", run });
+        if (end === "finished") finish();
+      });
     run();
   }
 
