@@ -1,11 +1,12 @@
 // The CPU time per request of two or more programs, precisely enough to judge a change of a hot path.
 //
 //   npm run bench -- cost --kinds OTHER_CHECKOUT,built [--only put,get,list] [--rounds 8] [--in-flight 16] [--size 1]
-//                         [--keys 20000]
+//                         [--keys 20000] [--quick]
 //
 // `--kinds` takes the names in contenders.ts, and the ratios are relative to the first. `built,built` shows the noise.
-// Each round starts new members, because two processes of one program differ a little for as long as they live. The
-// members are warmed up, and then take turns (turns.ts). Requests go to the leader without TLS, and reads are linearizable.
+// The members are warmed up, and then take turns (turns.ts). They are replaced after every second round, because two
+// processes of one program differ a little for as long as they live. Requests go to the leader without TLS, and reads are
+// linearizable. `--quick` shortens the warm-up to a tenth, which is too little for a comparison.
 import { parseArgs } from "node:util";
 import { must } from "../../node/lib/assert.ts";
 import { TestClient } from "../conformance/client.ts";
@@ -26,16 +27,20 @@ const { values: args } = parseArgs({
     "in-flight": { type: "string", default: "16" },
     size: { type: "string", default: "1" },
     keys: { type: "string", default: "20000" },
+    quick: { type: "boolean", default: false },
   },
 });
 const keyCount = Number(args.keys);
-const turns = { turnMs: 100, warmUpTurns: 12, measuredTurns: 24 };
+const roundCount = Number(args.rounds);
+const roundsPerStart = 2;
 /** A prime, so that consecutive requests go to distant keys. */
 const keyStride = 7_919;
 
 interface Workload {
   readonly name: string;
   readonly method: "Put" | "Range";
+  /** V8 needs about 25,000 requests to compile a path, and fewer if an earlier workload shares most of it. */
+  readonly warmUp: number;
   readonly request: (keyIndex: number) => InputMessage;
 }
 
@@ -44,27 +49,32 @@ const list = (count: number) => (i: number) => ({ key: bulkKey(i), range_end: bu
 
 /** They run in this order on one store. Large puts are last, because they leave the most background work. */
 const workloads: readonly Workload[] = [
-  { name: "put of 256 B", method: "Put", request: put(256) },
-  { name: "get of an existing key", method: "Range", request: (i) => ({ key: bulkKey(i) }) },
-  { name: "get of a missing key", method: "Range", request: (i) => ({ key: `${bulkKey(i)}x` }) },
-  { name: "list of 10 keys", method: "Range", request: list(10) },
-  { name: "list of 500 keys", method: "Range", request: list(500) },
+  { name: "put of 256 B", method: "Put", warmUp: 25_000, request: put(256) },
+  { name: "get of an existing key", method: "Range", warmUp: 25_000, request: (i) => ({ key: bulkKey(i) }) },
+  {
+    name: "get of a missing key",
+    method: "Range",
+    warmUp: 15_000,
+    request: (i) => ({ key: `${bulkKey(i)}x` }),
+  },
+  { name: "list of 10 keys", method: "Range", warmUp: 25_000, request: list(10) },
+  { name: "list of 500 keys", method: "Range", warmUp: 2_000, request: list(500) },
   {
     name: "list that counts 1,000 keys",
     method: "Range",
+    warmUp: 4_000,
     request: (i) => ({ ...list(1_000)(i), count_only: true }),
   },
-  { name: "put of 4 kB", method: "Put", request: put(4_096) },
+  { name: "put of 4 kB", method: "Put", warmUp: 10_000, request: put(4_096) },
 ];
 
 const contenders = contendersOf(args.kinds);
 const rows = workloads
   .filter(({ name }) => args.only.split(",").some((part) => name.includes(part)))
-  .map(({ name, method, request }) => ({
-    name,
-    method,
+  .map(({ request, ...workload }) => ({
+    ...workload,
     requests: Array.from({ length: keyCount }, (_, i) =>
-      encode(`${method}Request`, request((i * keyStride) % keyCount)),
+      encode(`${workload.method}Request`, request((i * keyStride) % keyCount)),
     ),
     /** The cost of each contender in each round. */
     rounds: [] as Cost[][],
@@ -72,7 +82,11 @@ const rows = workloads
 if (rows.length === 0) throw new Error(`--only is "${args.only}", which is part of no workload's name`);
 type Row = (typeof rows)[number];
 
-async function measure(clusters: readonly Cluster[], { method, requests }: Row): Promise<Cost[]> {
+async function measure(
+  clusters: readonly Cluster[],
+  { method, warmUp, requests }: Row,
+  rounds: number,
+): Promise<Cost[][]> {
   const clients: CallClient[] = [];
   const players: Player[] = [];
   for (const cluster of clusters) {
@@ -83,14 +97,14 @@ async function measure(clusters: readonly Cluster[], { method, requests }: Row):
     const next = () => must(requests[sent++ % keyCount], "there is a request for each key");
     players.push({ cluster, send: (count) => client.run(count, Number(args["in-flight"]), next) });
   }
-  return takeTurns(players, turns).finally(() => {
+  return takeTurns(players, { warmUpRequests: warmUp / (args.quick ? 10 : 1), rounds }).finally(() => {
     for (const client of clients) client.close();
   });
 }
 
-async function runRound(round: number): Promise<void> {
-  // Every other round reverses the order in which the contenders start and play.
-  const inOrder = <T>(all: readonly T[]) => (round % 2 === 0 ? all.toReversed() : [...all]);
+/** Measures every row on new members. `isReversed` reverses the order in which the contenders start and play. */
+async function startAndMeasure(rounds: number, isReversed: boolean): Promise<void> {
+  const inOrder = <T>(all: readonly T[]) => (isReversed ? all.toReversed() : [...all]);
   const clusters: Cluster[] = [];
   try {
     for (const contender of inOrder(contenders)) {
@@ -100,7 +114,7 @@ async function runRound(round: number): Promise<void> {
       await fill(client, keyCount, 256).finally(() => client.close());
       suspend(cluster);
     }
-    for (const row of rows) row.rounds.push(inOrder(await measure(clusters, row)));
+    for (const row of rows) row.rounds.push(...(await measure(clusters, row, rounds)).map(inOrder));
   } finally {
     for (const cluster of clusters) await cluster.stop();
   }
@@ -123,9 +137,9 @@ function print({ name, rounds }: Row): void {
 
 // A suspended member cannot react to Ctrl-C, but an exit of this process kills it.
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(130));
-for (let round = 1; round <= Number(args.rounds); round++) {
-  console.log(`round ${round} of ${args.rounds}`);
-  await runRound(round);
+for (let done = 0; done < roundCount; done += roundsPerStart) {
+  console.log(`${done} of ${roundCount} rounds`);
+  await startAndMeasure(Math.min(roundsPerStart, roundCount - done), (done / roundsPerStart) % 2 === 1);
 }
 console.log(
   "\nMedians of the rounds, with the lowest and highest. A ratio is the median of the rounds' ratios.",
