@@ -4,7 +4,7 @@ import type { ReadAhead } from "../../../lib/backend.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { noLease } from "../../../lib/ids.ts";
 import { silentLogger } from "../../../lib/log.ts";
-import { compactionBehindMs } from "../../../lib/maintenance-limits.ts";
+import { compactionBehindMs, compactionQuickMs } from "../../../lib/maintenance-limits.ts";
 import { silentMetrics } from "../../../lib/silent-metrics.ts";
 import { MemoryEngine } from "../../../storage/testing/memory-engine.ts";
 import { mainOf } from "../../mvcc/revision.ts";
@@ -14,8 +14,8 @@ import { Defragmenter } from "./defragmenter.ts";
 
 const sliceMs = 4;
 
-/** A scheduled compaction of 49 versions, in slices of 10 that take `sliceMs` each. */
-function setUp(options: Partial<ReplicaOptions> = {}) {
+/** A scheduled compaction of 49 versions, in slices of 10 that take `sliceMs` each. It began `ageMs` ago. */
+function setUp(options: Partial<ReplicaOptions> = {}, ageMs = compactionQuickMs) {
   const time = { nowMs: 0 };
   const pauses: number[] = [];
   const asked: string[] = [];
@@ -47,6 +47,7 @@ function setUp(options: Partial<ReplicaOptions> = {}) {
   time.nowMs = 1000;
   store.compact(store.currentRevision);
   compactor.run();
+  time.nowMs += ageMs;
   /** Delays the compaction, and records the demands. */
   const hold = () => store.pins.add(-Infinity, (demand) => asked.includes(demand) || asked.push(demand));
   /** Returns the distinct pauses. */
@@ -65,6 +66,13 @@ test("a compaction takes a quarter of the time under writes, half once the next 
   write();
   store.compact(store.currentRevision);
   assert.deepEqual(run({ ms: 50, hasWrites: true }), [sliceMs]);
+});
+
+test("a small compaction does not pause under writes, unless reads miss the page cache", () => {
+  const { store, run } = setUp({}, 0);
+  assert.deepEqual(run({ hasWrites: true }), []);
+  assert.equal(store.compaction.removed, 49);
+  assert.deepEqual(setUp({ engine: engineWithReadAhead(true) }, 0).run({ hasWrites: true }), [3 * sliceMs]);
 });
 
 test("a compaction that a caller waits for does not pause under writes, and is logged and durable before the response", () => {

@@ -2,7 +2,12 @@
 // readers may delay that.
 
 import type { Job, SliceLimits } from "../../../lib/job.ts";
-import { compactionBehindMs, type Demand, readerDemands } from "../../../lib/maintenance-limits.ts";
+import {
+  compactionBehindMs,
+  compactionQuickMs,
+  type Demand,
+  readerDemands,
+} from "../../../lib/maintenance-limits.ts";
 import { formatDuration } from "../../../lib/text/duration.ts";
 import type { Overlay } from "../../mvcc/overlay/overlay.ts";
 import type { Store } from "../../mvcc/store.ts";
@@ -107,9 +112,11 @@ export class Compactor {
 
   get #pace(): Pace {
     const { store, space, scheduler } = this.#parts;
-    if (this.#callers.length > 0 || space.isNearlyFull) return "awaited";
     // Faster reads from the disk would push the key index, which every write needs, out of the page cache.
-    const isLate = this.#options.clock.nowMs() - this.#start.atMs > compactionBehindMs && !scheduler.isCold;
+    const ageMs = scheduler.isCold ? undefined : this.#options.clock.nowMs() - this.#start.atMs;
+    const isNew = ageMs !== undefined && ageMs < compactionQuickMs;
+    if (isNew || this.#callers.length > 0 || space.isNearlyFull) return "awaited";
+    const isLate = ageMs !== undefined && ageMs > compactionBehindMs;
     return isLate || store.compactRevision > this.#start.revision || space.hasInUse("compactAt")
       ? "behind"
       : "usual";
