@@ -193,11 +193,12 @@ export class Scheduler {
     engine.readAhead?.load(records, (count) => {
       // A range also spends its slice on deleted keys, which have no record.
       const next = (): void => step(count < records.keys.length ? count : upcomingCountMax);
-      // The WAL's syncs wait behind these reads, so writes get the disk for as long, unless the work is urgent.
+      // The WAL's syncs wait behind these reads, so writes get the disk for as long. Urgent work does not pause, and a fixed
+      // pause replaces this one.
       const pauseMs = Math.min(clock.nowMs() - startedMs, pauseMsMax);
-      const isUrgent = pace === "awaited" || pace === "behind";
+      const yieldsDisk = pace === "read" || pace === "usual" || pace === "check";
       const resume = pace === "read" ? () => this.takeTurn(next) : next;
-      if (isUrgent || this.#store.currentRevision === revision || pauseMs < 1) resume();
+      if (!yieldsDisk || this.#store.currentRevision === revision || pauseMs < 1) resume();
       else clock.after(pauseMs, resume);
     });
   }
