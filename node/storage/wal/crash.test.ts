@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { PowerCut, SimDisk } from "../../../test/sim/disk.ts";
 import { must } from "../../lib/assert.ts";
 import { equalBytes } from "../../lib/bytes.ts";
+import { FatalError } from "../../lib/fatal.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { isFull } from "../../lib/testing/mode.ts";
 import type { Entry } from "../../wire/raft.ts";
@@ -63,6 +64,24 @@ function noteSynced(model: Model, wal: Wal): void {
     else versions.splice(0, versions.length - 1);
   }
 }
+
+test("an error at any disk operation during creation is fatal, and the next start leaves a durable WAL", () => {
+  const intact = new SimDisk();
+  createLog(logOptions(intact), metadata);
+  for (let call = 0; call < intact.calls; call++) {
+    for (let seed = 0; seed < 8; seed++) {
+      const disk = new SimDisk();
+      const options = logOptions(disk);
+      disk.failAfter(call, "EIO");
+      assert.throws(() => createLog(options, metadata), FatalError);
+      disk.kill();
+      if (logExists(options)) openLog(options);
+      else createLog(options, metadata);
+      disk.crash(new SeededRandom(seed));
+      assert.ok(logExists(options), `an error at operation ${call}`);
+    }
+  }
+});
 
 test("a power cut at any disk operation during creation leaves no WAL or a complete WAL", () => {
   const random = new SeededRandom(3);
