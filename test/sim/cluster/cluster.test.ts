@@ -7,16 +7,13 @@ import { eventsDefault as events, requiredCounts, runSeeds } from "./runs.ts";
 import { runSeed } from "./simulation.ts";
 
 // `npm run sim` runs many more, and the mutants.
-test("seeded simulations check every guarantee and violate none", () => {
+test("the first seeds check every guarantee, and neither they nor the regression seeds violate any", () => {
   const { counts, failures } = runSeeds({ first: 1, seeds: isFull ? 200 : 24, events });
   assert.deepEqual(failures, []);
   assert.deepEqual(
     (isFull ? requiredCounts : guaranteeNames).filter((name) => !counts.has(name)),
     [],
   );
-});
-
-test("the regression seeds pass", () => {
   const text = readFileSync(new URL("../seeds.txt", import.meta.url), "utf8");
   for (const [, seed, count] of text.matchAll(/^(\d+) (\d+) /gm))
     assert.deepEqual(runSeeds({ first: Number(seed), seeds: 1, events: Number(count) }).failures, []);

@@ -30,8 +30,8 @@ export interface ClusterHooks {
   readonly onFatal: (member: SimMember, error: FatalError) => void;
   /** Called when an armed power cut has interrupted one of the member's disk operations. */
   readonly onPowerCut?: (member: SimMember) => void;
-  /** Called when a flush has left a partly applied entry in the store. */
-  readonly onPartialFlush?: (member: SimMember) => void;
+  /** Called when a flush of the store has finished. */
+  readonly onFlushed?: (member: SimMember) => void;
   /** Called once per term, when its leader is elected. */
   readonly onElected?: (leader: Replica) => void;
   /** Called once per entry, when the first member commits it. */
@@ -97,6 +97,11 @@ export class SimCluster {
     });
   }
 
+  /** The guarantees must find a defect without the help of the member's own checker. */
+  get hasDefect(): boolean {
+    return this.#options.defect !== undefined;
+  }
+
   /** Runs the next scheduled event. */
   step(): void {
     const event = this.scheduler.next();
@@ -112,12 +117,8 @@ export class SimCluster {
       this.attempt(() => {
         event.run();
         if (member?.replica !== undefined) this.#afterEvent(member, member.replica);
-        if (
-          event.kind === "store flush" &&
-          member?.phase === "ready" &&
-          member.replica?.flushedState === undefined
-        )
-          this.#options.hooks.onPartialFlush?.(member);
+        if (event.kind === "store flush" && member?.phase === "ready")
+          this.#options.hooks.onFlushed?.(member);
       });
     } catch (error) {
       if (!(error instanceof PowerCut) || member === undefined) throw error;
@@ -226,7 +227,7 @@ export class SimCluster {
       if (!replica.isInstalling) {
         const what = () => `the store of ${hexId(member.id)} after a stop`;
         this.guarantees.equal("stopLosesNothing", member.flushedIndex, appliedIndex, what);
-        if (!isInsideEntry(replica)) this.#compareStore(member, replica);
+        if (!isInsideEntry(replica)) this.oracle.compareStores(replica, member.store);
       }
       done();
     });
@@ -315,7 +316,8 @@ export class SimCluster {
       () =>
         `the store of ${hexId(member.id)} holds index ${replica.appliedIndex}, its WAL commits ${loggedCommit}`,
     );
-    this.#compareStore(member, replica);
+    // A flipped bit is left for the member to find while it runs.
+    if (member.flipped !== "store") oracle.compareStores(replica, member.store);
     wrapApplier(replica.applier, { applied: (outcome, index) => oracle.applied(replica, index, outcome) });
     const proposeAsLeader = replica.writes.proposeAsLeader.bind(replica.writes);
     replica.writes.proposeAsLeader = (operation, done) => {
@@ -323,11 +325,6 @@ export class SimCluster {
       if (leaseRevoke !== undefined) this.#options.hooks.onLeaseExpiring?.(replica, leaseId(leaseRevoke.ID));
       proposeAsLeader(operation, done);
     };
-  }
-
-  /** A flipped bit is left for the member to find. */
-  #compareStore(member: SimMember, replica: Replica): void {
-    if (member.flipped !== "store") this.oracle.compareStores(replica, member.store);
   }
 }
 

@@ -26,7 +26,8 @@ const weights = {
   "full disk": 1,
   "flush error": 1,
   "membership change": 13,
-  partition: 9,
+  partition: 7,
+  "isolated leader": 6,
   "one-way cut": 6,
   "random link cuts": 6,
   "leadership transfer": 5,
@@ -37,6 +38,7 @@ type TimedFault = keyof typeof weights;
 /** These faults need several members. */
 const peerFaults: readonly TimedFault[] = [
   "partition",
+  "isolated leader",
   "one-way cut",
   "random link cuts",
   "leadership transfer",
@@ -46,8 +48,11 @@ const peerFaults: readonly TimedFault[] = [
 /** The faults that wait for an occasion. */
 const triggeredFaults = [
   "power cut after a vote",
+  "rival candidate",
   "pause amid a read",
+  "stale response to a read",
   "kill inside an entry",
+  "power cut after a flush",
   "power cut at startup",
   "disk error at startup",
   "bit flip in a WAL",
@@ -85,6 +90,8 @@ export class Faults {
   readonly #enabled: Set<FaultName>;
   /** The reason with which each member must exit when its armed disk error fires. */
   readonly #armed = new Map<SimMember, FatalReason>();
+  /** The latest message of each type between two members, which may arrive again. */
+  readonly #latest = new Map<string, Message>();
   /** The speed of the fastest clock so far, relative to virtual time. */
   clockRateMax = 1;
 
@@ -114,24 +121,46 @@ export class Faults {
   }
 
   /** Some faults strike right after a member has sent a certain message. */
-  onSend({ type, from, reject, context }: Message): void {
+  onSend(message: Message): void {
+    const { type, from, to, reject, context } = message;
     const member = this.#cluster.members.get(from) as SimMember;
     const soon = (run: () => void) =>
       this.#cluster.scheduler.at(0, { incarnation: member.incarnation, kind: "fault", run });
-    // The voter restarts before the election is over.
-    if (type === "MsgVoteResp" && !reject && this.#strikes("power cut after a vote", 3)) {
+    const repeat = (oldType: Message["type"]): void => {
+      const old = this.#latest.get(`${oldType} ${to} ${from}`);
+      if (old !== undefined) member.receive(old, undefined);
+    };
+    const confirmsRead = type === "MsgHeartbeat" && context.length > 0;
+    if (
+      type === "MsgVote" ||
+      type === "MsgReadIndexResp" ||
+      (type === "MsgHeartbeatResp" && context.length > 0)
+    )
+      this.#latest.set(`${type} ${from} ${to}`, message);
+    // Another member campaigns in the same term, as after a delayed leadership transfer.
+    if (type === "MsgVote" && this.#strikes("rival candidate", 8)) {
+      const order = { ...message, type: "MsgTimeoutNow", term: message.term - 1 } as const;
+      soon(() => this.#cluster.members.get(to)?.receive(order, undefined));
+    }
+    // The voter restarts before the election is over, and gets the request again.
+    if (type === "MsgVoteResp" && this.#strikes("power cut after a vote", reject ? 2 : 4)) {
       soon(() => {
         this.#cluster.crash(member, true);
         this.#startLater(member, quickRestartMsMax);
+        this.#cluster.after(quickRestartMsMax, "repeat MsgVote", () => repeat("MsgVote"));
       });
     }
-    // The responses to these ReadIndex heartbeats are stale when the leader reads them.
-    if (type === "MsgHeartbeat" && context.length > 0 && this.#strikes("pause amid a read", 75))
-      soon(() => this.#pause(member));
+    if ((confirmsRead || type === "MsgReadIndex") && this.#strikes("stale response to a read", 3))
+      soon(() => repeat(confirmsRead ? "MsgHeartbeatResp" : "MsgReadIndexResp"));
+    // The responses to these heartbeats are stale when the leader reads them.
+    if (confirmsRead && this.#strikes("pause amid a read", 60))
+      soon(() => this.#pause(member, pauseMsMax / 2));
   }
 
-  onPartialFlush(member: SimMember): void {
-    if (this.#strikes("kill inside an entry", 2)) this.#crash(member, false);
+  onFlushed(member: SimMember): void {
+    const isPartial = member.replica?.flushedState === undefined;
+    if (isPartial && this.#strikes("kill inside an entry", 2)) this.#crash(member, false);
+    else if (this.#strikes("power cut after a flush", 80)) this.#crash(member, true);
   }
 
   onPowerCut(member: SimMember): void {
@@ -220,8 +249,16 @@ export class Faults {
     "flush error": (member) => {
       member.flushError = new FatalError("IO_ERROR", "EIO: flush of the store");
     },
-    "membership change": () => this.#changes.begin(),
+    "membership change": () => this.#changeMembers(),
     partition: (member) => this.#cluster.network.partition([member.id], this.#othersThan(member)),
+    // The others take the leader for dead, and replace it long before it steps down.
+    "isolated leader": () => {
+      const leader = this.#cluster.leader();
+      if (leader === undefined) return;
+      this.#actions.partition(this.#cluster.memberOf(leader));
+      this.#misreport(this.#cluster.memberOf(leader));
+      this.#cluster.after(pauseMsMax / 2, "reconnect", () => this.#cluster.network.reconnect());
+    },
     "one-way cut": (member) => this.#cutOneWay(member),
     "random link cuts": () => this.#cluster.network.cutRandomLinks(this.#ids()),
     "leadership transfer": ({ id }) => {
@@ -230,6 +267,14 @@ export class Faults {
     },
     "false exit report": (member) => this.#misreport(member),
   };
+
+  /** Changes often come in series, as when a member is added and then promoted. */
+  #changeMembers(): void {
+    this.#changes.begin();
+    this.#cluster.after(this.#random.below(2_000), "fault", () => {
+      if (this.#strikes("membership change", 2)) this.#changeMembers();
+    });
+  }
 
   #othersThan(member: SimMember): NodeId[] {
     return this.#ids().filter((id) => id !== member.id);
@@ -264,10 +309,11 @@ export class Faults {
       this.#cluster.stop(member, () => this.#crash(member, this.#random.below(2) === 0));
   }
 
-  #pause(member: SimMember): void {
+  #pause(member: SimMember, msMin = 0): void {
     member.backlogCount = 0;
     member.backlogReadMs = this.#random.below(1 + backlogReadMsMax);
-    member.pausedUntilUs = this.#cluster.scheduler.nowUs + this.#random.below(pauseMsMax * 1000);
+    member.pausedUntilUs =
+      this.#cluster.scheduler.nowUs + 1000 * (msMin + this.#random.below(pauseMsMax - msMin));
   }
 
   #setClockRate(member: SimMember): void {
@@ -331,7 +377,7 @@ export class Faults {
       (one) => (one.isLost || one.flipped !== "nothing") && !one.isRemoved,
     );
     if (isAnyLost || this.#changes.isChanging) return false;
-    if (this.#random.below(8) > 0) return false;
+    if (this.#random.below(4) > 0) return false;
     const replicas = this.#cluster.running();
     if (replicas.length === 0) return false;
     const voters = newestOf(replicas)

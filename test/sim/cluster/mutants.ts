@@ -30,8 +30,6 @@ export interface Mutant {
   readonly name: string;
   /** One of these guarantees must be violated; "invariant" means a failed assertion in the member itself. */
   readonly breaks: readonly (GuaranteeName | "invariant")[];
-  /** Seeds that are known to find a rare defect. They are tried first, which only saves time. */
-  readonly seeds?: readonly number[];
   /** Seeds whose settings do not pass this cannot find the defect, or rarely do. Skipping them only saves time. */
   readonly needs?: (settings: RunSettings) => boolean;
   /** Creates a new defect for each run. */
@@ -136,6 +134,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "ignores a failed sync",
     breaks: ["diskFailureIsFatal"],
+    needs: ({ faults, voterCount }) => voterCount === 1 && faults.includes("disk error"),
     create: () => ({ createDisk: (observe) => new IgnoredSyncErrorDisk(observe) }),
   },
   {
@@ -146,6 +145,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "flushes before the commit is durable",
     breaks: ["storeIsNotAheadOfTheLog"],
+    needs: ({ faults }) => faults.includes("power cut after a flush"),
     create: () => ({ wrapLog: (log, clock) => new UnsyncedCommitLog(log, clock) }),
   },
   {
@@ -388,7 +388,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "forgets its vote when it restarts",
     breaks: ["oneVotePerTerm", "electionSafety"],
-    needs: inCluster("power cut after a vote"),
+    needs: inCluster("power cut after a vote", "rival candidate"),
     create: () => ({
       alterRecovered: (contents) => ({ ...contents, hardState: { ...contents.hardState, vote: noNode } }),
     }),
@@ -402,13 +402,13 @@ export const mutants: readonly Mutant[] = [
   {
     name: "uses one ID for all its ReadIndex requests",
     breaks: ["readsAreLinearizable"],
-    needs: inCluster(),
+    needs: inCluster("stale response to a read"),
     create: reusingReadIds,
   },
   {
     name: "accepts a stale heartbeat response as confirmation of a read",
     breaks: ["readsAreLinearizable"],
-    needs: inCluster("pause amid a read"),
+    needs: inCluster("stale response to a read", "isolated leader"),
     install: replacing(
       ReadOnly.prototype,
       "acknowledge",
@@ -421,6 +421,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "serves reads before an entry of its own term is committed",
     breaks: ["readsAreLinearizable"],
+    needs: inCluster(),
     install: replacing(Raft.prototype, "hasCommittedInTerm", () => () => true),
   },
   {

@@ -58,8 +58,7 @@ export function killMutant(
 ): Extract<TaskResult, { kind: "mutant" }> {
   const killers: number[] = [];
   const others = new Set<string>();
-  const known = mutant.seeds?.filter((seed) => seed <= seeds) ?? [];
-  for (const seed of new Set([...known, ...Array.from({ length: seeds }, (_, i) => i + 1)])) {
+  for (let seed = 1; seed <= seeds; seed++) {
     if (mutant.needs?.(settingsOf(seed)) === false) continue;
     const undo = mutant.install?.();
     try {

@@ -74,7 +74,7 @@ class Simulation {
         },
         onFatal: (member, error) => this.#faults.onFatal(member, error),
         onPowerCut: (member) => this.#faults.onPowerCut(member),
-        onPartialFlush: (member) => this.#faults.onPartialFlush(member),
+        onFlushed: (member) => this.#faults.onFlushed(member),
         onElected: (leader) => {
           this.#clients.onElected(leader);
           this.#holder.onElected(leader);

@@ -14,7 +14,7 @@ import type { Model } from "../checks/model.ts";
 import type { SimCluster } from "../cluster.ts";
 import { SnapshotRecords } from "../snapshot-records.ts";
 
-const recordsPerBatch = 20;
+const recordsPerBatch = 3;
 const pauseMsMax = 200;
 
 /** A snapshot that is being read, with the records received so far. */

@@ -140,11 +140,12 @@ export class Clients {
     if (lease !== undefined) this.#ledger.expiring(lease, scheduler.nowMs, leader.term < history.newestTerm);
   }
 
-  /** After an election, schedules renewals at the former leader, as a client unaware of the change would send. */
+  /** Reads from a new leader at once. Later renews at the former leader, as a client unaware of the change would. */
   onElected(leader: Replica): void {
     const cluster = this.#cluster;
     const former = this.#leader;
     this.#leader = leader;
+    cluster.after(0, "read", () => this.#probe(leader));
     if (former === undefined || former === leader) return;
     cluster.after(staleRenewalDelayMs, "renewals", () => {
       if (this.#isStopped || former.isLeader || !this.#serving().includes(former)) return;
@@ -179,7 +180,7 @@ export class Clients {
       if (this.#waiting.delete(done)) this.#later();
     };
     this.#waiting.set(done, replica);
-    this.#checkIndex(replica);
+    if (!this.#cluster.hasDefect) this.#checkIndex(replica);
     this.#send(replica, done);
     if (this.#waiting.has(done)) this.#cluster.after(this.#load.pick(timeoutsMs), "patience", done);
   }
@@ -225,15 +226,21 @@ export class Clients {
     if (replica.isInstalling || check.next().done === true) this.#indexChecks.delete(replica);
   }
 
-  /** After a write, reads from a leader that has not noticed its successor yet. That read must not miss the write. */
+  /** A read right after a write must not miss it, even on a leader that has not noticed its successor yet. */
   #write(replica: Replica, operation: Operation, done: Done): void {
     this.propose(replica, operation, ({ ok }) => {
       done();
-      const deposed = this.#serving().find(({ isLeader, term }) => isLeader && term < replica.term);
-      if (!ok || deposed === undefined) return;
-      this.#cluster.note("reads from a deposed leader");
-      this.#range(deposed, this.#load.range(this.#cluster.oracle.modelOf(deposed)), () => {});
+      const replicas = this.#serving();
+      if (!ok || replicas.length < 2) return;
+      const deposed = replicas.find(({ isLeader, term }) => isLeader && term < replica.term);
+      if (deposed !== undefined) this.#cluster.note("reads from a deposed leader");
+      if (deposed !== undefined || this.#load.chance(20)) this.#probe(deposed ?? this.#load.pick(replicas));
     });
+  }
+
+  #probe(replica: Replica): void {
+    if (this.#isStopped || !this.#serving().includes(replica)) return;
+    this.#range(replica, this.#load.range(this.#cluster.oracle.modelOf(replica)), () => {});
   }
 
   #txn(replica: Replica, request: TxnRequest, done: Done): void {
