@@ -21,7 +21,6 @@ import { FatalError } from "../../lib/fatal.ts";
 import { withoutSyncs } from "../disk.ts";
 import { asyncUnlinkDisk } from "./async-unlink-disk.ts";
 import { Defragmentation, type DefragmentResult } from "./defragment/defragmentation.ts";
-import { MaintenanceOverhead } from "./defragment/maintenance-overhead.ts";
 import { reserveBytes } from "./defragment/recorded-flushes.ts";
 import { dataFileName, Environment } from "./environment.ts";
 import { availableBytesAt, fatalOfFailedWrite } from "./errors.ts";
@@ -88,7 +87,7 @@ export class LmdbEngine implements Engine {
   /** The store's worker thread; undefined until the engine first needs to write. */
   #thread: StoreThread | undefined;
   #store: OpenStore;
-  #overhead: MaintenanceOverhead;
+  #size: EngineSize;
   #onFlushed: (() => void) | undefined;
   #onClosed: (() => void) | undefined;
   /** A flush that waits for the end of a defragmentation. */
@@ -115,7 +114,7 @@ export class LmdbEngine implements Engine {
     const dir =
       generation ?? orFatal(memberPath, () => liveGeneration(new StoreDir(memberPath, disk), disk, syncs));
     this.#store = this.#openStore(dir);
-    this.#overhead = new MaintenanceOverhead(reportedSize(usageOf(disk, this.#store), this.#countsPadding));
+    this.#size = reportedSize(usageOf(disk, this.#store), this.#countsPadding);
   }
 
   /** Starts the worker ahead of the first flush. Resolves when it has opened the store. */
@@ -165,8 +164,7 @@ export class LmdbEngine implements Engine {
       "a flush ended that was not running on the live store",
     );
     this.#onFlushed = undefined;
-    const size = reportedSize(usage, this.#countsPadding);
-    this.#overhead.onFlushed(size, { isDefragmenting: this.#defragmentation !== undefined });
+    this.#size = reportedSize(usage, this.#countsPadding);
     this.#spareBuffer = spare.byteLength <= reusedBufferBytesMax ? spare : undefined;
     this.#onPhases?.({ orderMs: this.#serializeMs, ...phases });
     store.reader.renew();
@@ -176,7 +174,7 @@ export class LmdbEngine implements Engine {
   }
 
   size(): EngineSize {
-    return this.#overhead.size;
+    return this.#size;
   }
 
   sparseBytes(): number {
@@ -193,8 +191,7 @@ export class LmdbEngine implements Engine {
    */
   get pages(): StorePages {
     const { file, reader } = this.#store;
-    const overhead = this.#overhead;
-    return { path: file, pin: () => overhead.watch(reader.pin()), fail: (error) => this.#fail(error) };
+    return { path: file, pin: () => reader.pin(), fail: (error) => this.#fail(error) };
   }
 
   /** False until `checkPages` has finished on the live store. */
@@ -293,7 +290,7 @@ export class LmdbEngine implements Engine {
     this.#defragmentation = undefined;
     if (end.kind === "complete") {
       this.#worker().send({ kind: "replaceLive", dir: target }, () => done({ ok: true }));
-      this.#switchTo(target, this.size());
+      this.#switchTo(target);
       return;
     }
     if (end.kind === "damaged") {
@@ -323,11 +320,10 @@ export class LmdbEngine implements Engine {
   }
 
   /** Opens the store in a directory that the worker is making live, and closes the previous store. */
-  #switchTo(dir: string, defragmented?: EngineSize): void {
+  #switchTo(dir: string): void {
     const before = this.#store;
     this.#store = this.#openStore(dir);
-    const size = reportedSize(usageOf(this.#disk, this.#store), this.#countsPadding);
-    this.#overhead = new MaintenanceOverhead(size, defragmented);
+    this.#size = reportedSize(usageOf(this.#disk, this.#store), this.#countsPadding);
     this.#closingCount++;
     this.#closeStore(before, () => {
       this.#worker().send({ kind: "removeDead", dir: before.dir });
