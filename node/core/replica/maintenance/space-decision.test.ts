@@ -56,7 +56,7 @@ const rules: Readonly<Record<string, Rule>> = {
         ...decideSpace(state),
         ...(!state.isLeader && { history: "none" }),
       }),
-      "sparse pages are not seen": forgetting({ sample: initialTrend(0).sample }),
+      "sparse pages are not seen": forgetting({ sample: initialTrend.sample }),
       "a write does not wait": blindTo(() => ({ requestTimeoutMs: 0 })),
     },
   },
@@ -230,7 +230,7 @@ const full: SpaceState = {
   ...{ nowMs: 0, quotaBytes, sizeBytes: quotaBytes, sizeInUseBytes: quotaBytes, usedBytes: quotaBytes },
   ...{ currentRevision: 9, compactRevision: 0, compactedLast: false, compactsNearQuota: false },
   ...{ write: { bytes: 1, sinceMs: 0 }, requestTimeoutMs, isCompacting: false, defragmenter: "ready" },
-  ...{ isLeader: true, hasAlarm: false, scan: undefined, trend: initialTrend(0) },
+  ...{ isLeader: true, hasAlarm: false, scan: undefined, trend: initialTrend },
 };
 
 // A compaction may have thinned out the pages while the last defragmentation copied them.

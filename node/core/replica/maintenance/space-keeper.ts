@@ -23,7 +23,6 @@ import {
   type Scan,
   type SpaceDecision,
   type SpaceState,
-  type Trend,
   type Verdict,
   withDefragmentation,
   withMeasurement,
@@ -49,18 +48,19 @@ export class SpaceKeeper {
   readonly counts = { compaction: 0, defragmentation: 0, disarm: 0 };
   readonly #options: ReplicaOptions;
   readonly #parts: SpaceKeeperParts;
-  #trend: Trend;
+  #trend = initialTrend;
   #scan: Scan | undefined;
   /** True during a scan, and while its compaction is being proposed. */
   #isPlanning = false;
   #isDisarming = false;
+  /** The revision of the last compaction that this member proposed. */
   #compactedRevision = 0;
-  #defragmentAtMs = 0;
+  /** The time from which a defragmentation that has failed may be repeated. */
+  #retryAtMs = 0;
 
   constructor(options: ReplicaOptions, parts: SpaceKeeperParts) {
     this.#options = options;
     this.#parts = parts;
-    this.#trend = initialTrend(options.engine.size().sizeInUseBytes);
     this.isEnabled = options.compactsNearQuota && options.quotaBytes !== Infinity;
   }
 
@@ -69,24 +69,19 @@ export class SpaceKeeper {
     const { space, proposer } = this.#parts;
     if (space.blocked !== undefined && space.fits(space.blocked.bytes)) space.blocked = undefined;
     if (space.fits(bytes)) return "fits";
-    const nowMs = this.#options.clock.nowMs();
+    const { clock, nodeId: memberID } = this.#options;
     // The wait counts from the first blocked write, so clients that give up early and retry still lead to the alarm.
-    space.blocked = {
-      bytes,
-      sinceMs: space.blocked?.isWaiting ? space.blocked.sinceMs : nowMs,
-      isWaiting: true,
-    };
+    const sinceMs = space.blocked?.isWaiting ? space.blocked.sinceMs : clock.nowMs();
+    space.blocked = { bytes, sinceMs, isWaiting: true };
     const { write } = decideSpace(this.#measure());
     if (write === "fits") space.blocked = undefined;
     else if (write === "noSpace") {
-      space.blocked = { bytes, sinceMs: nowMs, isWaiting: false };
+      space.blocked = { bytes, sinceMs: clock.nowMs(), isWaiting: false };
       // The response does not wait for the alarm. If raising it fails, the next write that does not fit tries again.
-      const alarm = {
-        action: AlarmAction.ACTIVATE,
-        memberID: this.#options.nodeId,
-        alarm: AlarmType.NOSPACE,
-      };
-      proposer.propose({ alarm }, () => {});
+      proposer.propose(
+        { alarm: { action: AlarmAction.ACTIVATE, memberID, alarm: AlarmType.NOSPACE } },
+        () => {},
+      );
     }
     return write;
   }
@@ -116,7 +111,7 @@ export class SpaceKeeper {
         this.counts.defragmentation++;
         this.#trend = withDefragmentation(this.#trend, before);
       } else if (outcome.reason !== "interrupted" && !scheduler.freeDisk())
-        this.#defragmentAtMs = clock.nowMs() + defragmentationRetryMs;
+        this.#retryAtMs = clock.nowMs() + defragmentationRetryMs;
     });
   }
 
@@ -133,7 +128,7 @@ export class SpaceKeeper {
     const { clock, engine } = this.#options;
     const { store, space, raft, applier, compactor, defragmenter, permits, loop } = this.#parts;
     const nowMs = clock.nowMs();
-    const hold = nowMs < this.#defragmentAtMs ? "failed" : permits.isOverdue ? "unpermitted" : "ready";
+    const hold = nowMs < this.#retryAtMs ? "failed" : permits.isOverdue ? "unpermitted" : "ready";
     const measured = {
       ...engine.size(),
       nowMs,
@@ -163,8 +158,8 @@ export class SpaceKeeper {
     const isOutdated = () => store.compactRevision !== compactRevision;
     const job: Job = { oldestRevision: Infinity, step: (limits) => isOutdated() || profile.step(limits) };
     const onEnd = (end: JobEnd): void => {
-      this.#isPlanning = end === "finished" && !isOutdated();
-      if (!this.#isPlanning) return;
+      this.#isPlanning = false;
+      if (end !== "finished" || isOutdated()) return;
       const watched = [reports.own, ...reports.others.values()].map((one) => one.watchedRevision || Infinity);
       // A watcher with `prev_kv` also reads the revision before its next one.
       const revisionMax = space.isNearlyFull ? Infinity : Math.min(...watched) - 1;
@@ -174,7 +169,6 @@ export class SpaceKeeper {
         ...{ startedMs, tookMs: clock.nowMs() - startedMs, sizeInUseBytes, compactRevision },
         coveredRevision: Math.min(currentRevision, revisionMax),
       };
-      this.#isPlanning = false;
       this.#advance();
     };
     this.#isPlanning = true;

@@ -56,7 +56,7 @@ export class SpaceModel {
   #heldBytes = [0, 0];
   #revision = 1;
   #compactRevision = 0;
-  #trend = initialTrend(0);
+  #trend = initialTrend;
   #scan: Scan | undefined;
   #write: SpaceState["write"];
   #idleWaitMs = 0;
