@@ -92,8 +92,18 @@ async function trickleDeletions({ member, client, pick }: Setting): Promise<stri
   return "full stores with trickling deletions";
 }
 
-/** The file has settled once a whole quota has been written without a defragmentation, and with a size below 95 %. */
+/**
+ * The file begins above 95 % of the quota, as data that has since been deleted leaves it. It has settled once a whole
+ * quota has been written below that size, and without a defragmentation.
+ */
 async function overwriteSteadily({ member, client, quotaBytes, pick }: Setting): Promise<string> {
+  const fileShare = async () => Number((await succeed(client, "Status", {}))["dbSize"]) / quotaBytes;
+  for (let i = 0; (await fileShare()) < 0.95; i++) {
+    await succeed(client, "Put", { key: `old/${i}`, value: new Uint8Array(Math.round(quotaBytes / 100)) });
+    if (i >= 85) await eventually("a flush", async () => (await fileShare()) > (i + 0.5) / 100);
+  }
+  await succeed(client, "DeleteRange", { key: "old/", range_end: "old0" });
+
   const value = new Uint8Array(pick(900, 2_500, 20_000));
   const putCount = Math.round(quotaBytes / 200 / value.length);
   const sizes: number[] = [];
@@ -105,12 +115,12 @@ async function overwriteSteadily({ member, client, quotaBytes, pick }: Setting):
     }));
     await succeed(client, "Txn", { success });
     await delay(100);
-    const share = Number((await succeed(client, "Status", {}))["dbSize"]) / quotaBytes;
+    const share = await fileShare();
     const before = defragmentations;
     defragmentations = await defragmentationsOf(member);
     if (i % 50 === 0) sizes.push(Math.round(100 * share));
-    // The first compaction comes when the file has reached four fifths of the quota.
-    calmCount = i >= 160 && share < 0.95 && defragmentations === before ? calmCount + 1 : 0;
+    // A file that was just defragmented has yet to grow.
+    calmCount = i >= 100 && share < 0.95 && defragmentations === before ? calmCount + 1 : 0;
   }
   return "files that settled below 95 % of the quota";
 }
