@@ -38,7 +38,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     after: "function sparseBytesOf(file) {",
     insert: "return 0;",
     symptom: failedWrite,
-    seeds: [76, 34, 59, 40],
+    seeds: [4, 14],
   },
   "absent-alarm-stays": {
     after: "\tisAbsent(id) {",

@@ -1,4 +1,4 @@
-// Seeded workloads that keep one member with `--compact-near-quota` at its quota: full of live data, or of history.
+// Seeded workloads that keep one member with `--compact-near-quota` at its quota: full of live data, of history, or of gaps.
 
 import assert from "node:assert/strict";
 import { setTimeout as delay } from "node:timers/promises";
@@ -19,6 +19,7 @@ interface Setting {
 /** One seed in ten runs each of these, by its last digit. */
 const workloads: Readonly<Record<number, (setting: Setting) => Promise<string>>> = {
   2: trickleDeletions,
+  4: thinOutPages,
   7: overwriteSteadily,
 };
 
@@ -90,6 +91,18 @@ async function trickleDeletions({ member, client, pick }: Setting): Promise<stri
   const count = (await defragmentationsOf(member)) - before;
   assert.ok(count <= 1, `deletions of single bytes started ${count} defragmentations`);
   return "full stores with trickling deletions";
+}
+
+/** Every third put creates a key, so compactions free space within pages but hardly any page. No write may fail. */
+async function thinOutPages({ client, quotaBytes, pick }: Setting): Promise<string> {
+  const value = new Uint8Array(pick(500, 900));
+  for (let i = 0; i * 24 * value.length < 0.45 * quotaBytes; i++) {
+    const keys = Array.from({ length: 72 }, (_, j) => (j % 3 === 0 ? `cold/${1e6 + i}/${j}` : `hot/${j}`));
+    await succeed(client, "Txn", { success: keys.map((key) => ({ request_put: { key, value } })) });
+    // Large flushes would leave enough free pages to cause a defragmentation by themselves.
+    await delay(50);
+  }
+  return "stores whose pages were thinned out";
 }
 
 /**
