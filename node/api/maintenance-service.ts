@@ -35,7 +35,7 @@ export class MaintenanceService {
   }
 
   status(_request: StatusRequest): StatusResponse {
-    const { replica, options } = this.#api;
+    const { replica } = this.#api;
     const { sizeBytes, sizeInUseBytes } = replica.sizes;
     const { downgrade } = replica.members;
     return {
@@ -50,7 +50,7 @@ export class MaintenanceService {
       dbSizeInUse: sizeInUseBytes,
       isLearner: replica.isLearner,
       storageVersion: replica.applier.storageVersion,
-      dbSizeQuota: options.quotaBytes,
+      dbSizeQuota: replica.maintenance.space.reportedQuotaBytes,
       downgradeInfo: {
         enabled: downgrade.isEnabled,
         targetVersion: downgrade.isEnabled ? downgrade.target : "",

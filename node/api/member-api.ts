@@ -26,8 +26,6 @@ export interface MemberApiOptions {
   readonly txnOpsMax: number;
   /** The value of `--max-request-bytes`. */
   readonly requestBytesMax: number;
-  /** The backend quota: writes that add data are rejected when the store is larger. Zero or less means no quota. */
-  readonly quotaBytes: number;
   readonly metrics: Metrics;
   readonly log: Logger;
   /** The value of `--warning-apply-duration`. */

@@ -211,7 +211,6 @@ async function joinPeers({ config, log, metrics, files, stops }: Startup, storag
     clock: realClock,
     txnOpsMax: config.maxTxnOps,
     requestBytesMax: config.maxRequestBytes,
-    quotaBytes: config.quotaBackendBytes ?? 0,
     metrics: metrics.core,
     log,
     slowApplyMs: config.warningApplyDurationMs,

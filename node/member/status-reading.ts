@@ -9,7 +9,6 @@ import type { StoreChecker } from "./corruption/store-checker.ts";
 export function statusReading(replica: ServingReplica, checker: StoreChecker): StatusReading {
   const { store, hub } = replica;
   const { sizeBytes, sizeInUseBytes } = replica.sizes;
-  const { quotaBytes } = replica.settings;
   return {
     memberId: replica.nodeId,
     memberIds: replica.members.list().map(({ id }) => id),
@@ -28,7 +27,7 @@ export function statusReading(replica: ServingReplica, checker: StoreChecker): S
     appliedIndex: replica.appliedIndex,
     lastLogEntry: replica.lastLogEntry,
     pendingProposals: replica.writes.pendingCount,
-    quotaBackendBytes: quotaBytes === Infinity ? 0 : quotaBytes,
+    quotaBackendBytes: replica.maintenance.space.reportedQuotaBytes,
     dbSizeBytes: sizeBytes,
     dbSizeInUseBytes: sizeInUseBytes,
     openReadTransactions: store.pins.count,

@@ -29,7 +29,6 @@ export function memberApiOf(replica: object, clock: Clock): MemberApi {
     clock,
     txnOpsMax: 1,
     requestBytesMax: 1,
-    quotaBytes: 0,
     metrics: silentMetrics,
     log: silentLogger,
     slowApplyMs: 100,

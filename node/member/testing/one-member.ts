@@ -22,7 +22,6 @@ export async function startOneMember(
     clock: realClock,
     txnOpsMax: 128,
     requestBytesMax: 1024 * 1024,
-    quotaBytes: 0,
     log: silentLogger,
     slowApplyMs: 100,
     metrics: silentMetrics,

@@ -19,6 +19,11 @@ export class Space {
     this.quotaBytes = options.quotaBytes;
   }
 
+  /** The quota as Status and the metrics show it: 0 without one. */
+  get reportedQuotaBytes(): number {
+    return this.quotaBytes === Infinity ? 0 : this.quotaBytes;
+  }
+
   /** The bytes that count against the quota. */
   get usedBytes(): number {
     return usedBytesOf(this.#options.engine.size(), this.quotaBytes, this.#options.flushBytesMax);

@@ -10,7 +10,7 @@ import type { ScriptedCluster } from "./scripted-cluster.ts";
 export function apiOf(cluster: ScriptedCluster, member: SimMember): MemberApi {
   const [replica, clock] = [cluster.replica(member.id), member.clockOf(member.incarnation)];
   return new MemberApi({
-    ...{ replica, clock, txnOpsMax: 128, requestBytesMax: 1_000, quotaBytes: 0, slowApplyMs: 100 },
+    ...{ replica, clock, txnOpsMax: 128, requestBytesMax: 1_000, slowApplyMs: 100 },
     ...{ metrics: silentMetrics, log: silentLogger, tokens: {} as Tokens, usesCertificates: false },
   });
 }
