@@ -47,7 +47,7 @@ export const storeCheck = { intervalMs: 3_600_000, atStartBytesMax: 2 * 1024 * 1
  * A compaction runs at full speed for this long, unless reads miss the page cache. A small one then ends about as soon as
  * etcd's, which matters because the members' KV hashes differ until all have finished it.
  */
-export const compactionQuickMs = 500;
+export const compactionQuickMs = 1_000;
 /** A compaction is behind when the next one is queued, near the quota, or after this time if reads hit the page cache. */
 export const compactionBehindMs = 30_000;
 
