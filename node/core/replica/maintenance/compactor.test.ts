@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ReadAhead } from "../../../lib/backend.ts";
+import type { Engine, ReadAhead } from "../../../lib/backend.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { noLease } from "../../../lib/ids.ts";
 import { silentLogger } from "../../../lib/log.ts";
@@ -96,14 +96,30 @@ test("a compaction that a caller waits for does not pause under writes, and is l
 });
 
 test("a defragmentation first finishes a pending compaction, at full speed", () => {
-  const { options, store, compactor, run } = setUp();
+  const { options, store, space, compactor, run } = setUp();
   const before = options.engine.size().sizeBytes;
   let after = Infinity;
-  new Defragmenter(options, store, compactor).run(() => {
+  new Defragmenter(options, { store, space, compactor }).run(() => {
     after = options.engine.size().sizeBytes;
   });
   assert.deepEqual(run(), []);
   assert.ok(after < before / 10, `${after} of ${before} bytes are left`);
+});
+
+test("the free pages that a file gains during a defragmentation do not count against the quota, but new data does", () => {
+  let size = { sizeBytes: 900e6, sizeInUseBytes: 900e6 };
+  let end = (): void => assert.fail("the defragmentation has not begun");
+  const defragment: Engine["defragment"] = (done) => {
+    end = () => done({ ok: false, reason: "interrupted" });
+  };
+  const engine = Object.assign(new MemoryEngine(), { size: () => size, defragment });
+  const { options, store, space, compactor, run } = setUp({ engine, quotaBytes: 1e9 });
+  new Defragmenter(options, { store, space, compactor }).run(() => {});
+  run();
+  size = { sizeBytes: 1_500e6, sizeInUseBytes: 950e6 };
+  assert.equal(space.usedBytes, 950e6);
+  end();
+  assert.equal(space.usedBytes, 1_175e6);
 });
 
 test("a caller that has left is not called, and the others are told when the member stops", () => {

@@ -6,26 +6,32 @@ import type { Store } from "../../mvcc/store.ts";
 import type { ReplicaOptions } from "../options.ts";
 import { sizeFields } from "../size-fields.ts";
 import type { Compactor } from "./compactor.ts";
+import type { Space } from "./space.ts";
 
 export type DefragmentDone = (outcome: DefragmentOutcome) => void;
+
+interface Parts {
+  readonly store: Store;
+  readonly space: Space;
+  readonly compactor: Compactor;
+}
 
 export class Defragmenter {
   isInProgress = false;
   /** The time at which the last defragmentation ended. */
   endedAtMs = -Infinity;
   readonly #options: ReplicaOptions;
-  readonly #store: Store;
-  readonly #compactor: Compactor;
+  readonly #parts: Parts;
 
-  constructor(options: ReplicaOptions, store: Store, compactor: Compactor) {
+  constructor(options: ReplicaOptions, parts: Parts) {
     this.#options = options;
-    this.#store = store;
-    this.#compactor = compactor;
+    this.#parts = parts;
   }
 
   /** Finishes a pending compaction, and defragments. The member keeps serving meanwhile. `done` runs once. */
   run(done: DefragmentDone): void {
     const { engine, logger, clock, metrics } = this.#options;
+    const { store, space, compactor } = this.#parts;
     if (this.isInProgress) {
       done({ ok: false, reason: "underWay" });
       return;
@@ -33,9 +39,11 @@ export class Defragmenter {
     const before = engine.size();
     const startedMs = clock.nowMs();
     this.isInProgress = true;
+    space.defragmentedBytes = before.sizeBytes;
     logger.info("defragmenting", sizeFields(before));
     const end: DefragmentDone = (outcome) => {
       this.isInProgress = false;
+      space.defragmentedBytes = Infinity;
       this.endedAtMs = clock.nowMs();
       const tookMs = this.endedAtMs - startedMs;
       if (outcome.ok) {
@@ -50,7 +58,7 @@ export class Defragmenter {
       } else logger.warn("failed to defragment", outcome);
       done(outcome);
     };
-    this.#compactor.finish(this.#store.compactRevision, (isFinished) =>
+    compactor.finish(store.compactRevision, (isFinished) =>
       isFinished ? engine.defragment(end) : end({ ok: false, reason: "interrupted" }),
     );
   }

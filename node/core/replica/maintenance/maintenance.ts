@@ -41,7 +41,7 @@ export class Maintenance {
     this.space = new Space(options, given.overlay);
     const parts = { ...given, space: this.space };
     this.compactor = new Compactor(options, parts);
-    this.defragmenter = new Defragmenter(options, given.store, this.compactor);
+    this.defragmenter = new Defragmenter(options, { ...parts, compactor: this.compactor });
     this.#permits = new Permits(options, given.rawNode, given.reports);
     const { compactor, defragmenter } = this;
     this.keeper = new SpaceKeeper(options, { ...parts, compactor, defragmenter, permits: this.#permits });

@@ -10,6 +10,8 @@ export class Space {
   readonly quotaBytes: number;
   /** The last write that did not fit, and since when writes have waited or when it was rejected. SpaceKeeper sets it. */
   blocked: { readonly bytes: number; readonly sinceMs: number; readonly isWaiting: boolean } | undefined;
+  /** The size of the file when the running defragmentation began, or infinity. Defragmenter sets it. */
+  defragmentedBytes = Infinity;
   readonly #options: ReplicaOptions;
   readonly #overlay: Overlay;
 
@@ -24,9 +26,12 @@ export class Space {
     return this.quotaBytes === Infinity ? 0 : this.quotaBytes;
   }
 
-  /** The bytes that count against the quota. */
+  /** The bytes that count against the quota. A defragmentation keeps free pages from being used, so its growth is left out. */
   get usedBytes(): number {
-    return usedBytesOf(this.#options.engine.size(), this.quotaBytes, this.#options.flushBytesMax);
+    const size = this.#options.engine.size();
+    const counted =
+      size.sizeBytes > this.defragmentedBytes ? { ...size, sizeBytes: this.defragmentedBytes } : size;
+    return usedBytesOf(counted, this.quotaBytes, this.#options.flushBytesMax);
   }
 
   /** Says whether a write fits beside those that are not flushed yet. */

@@ -80,20 +80,21 @@ test("the defragmentation copy holds a read view for only one batch, and its rec
   for (const path of [memberPath, targetPath]) await walkAndRemove(path);
 });
 
-test("the reported database size excludes file growth caused by a long-lived read view, but includes new data", async () => {
+test("the file growth caused by a long-lived read view is reported as free pages, and new data as in use", async () => {
   const memberPath = newMemberPath();
   const engine = openEngine(memberPath);
   const { change } = await filled(engine, 4000);
   for (let i = 0; i < 5; i++) await change();
-  const [before, fileBefore] = [engine.size().sizeBytes, statSync(engine.pages.path).size];
+  const [before, fileBefore] = [engine.size(), statSync(engine.pages.path).size];
   const held = engine.pages.pin();
   for (let i = 0; i < 30; i++) await change();
   held.release();
   await change();
   assert.ok(statSync(engine.pages.path).size > 2 * fileBefore);
-  assert.equal(engine.size().sizeBytes, before);
-  await flushed(engine, [put("key", "large", "v".repeat(before))]);
-  assert.ok(engine.size().sizeBytes > 1.5 * before);
+  assert.ok(engine.size().sizeBytes > 2 * before.sizeBytes);
+  assert.ok(engine.size().sizeInUseBytes < 1.2 * before.sizeInUseBytes);
+  await flushed(engine, [put("key", "large", "v".repeat(before.sizeInUseBytes))]);
+  assert.ok(engine.size().sizeInUseBytes > 1.5 * before.sizeInUseBytes);
   await closed(engine);
   await walkAndRemove(memberPath);
 });
