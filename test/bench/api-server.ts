@@ -81,6 +81,11 @@ export function measurePodsBehindApiServer(contender: Contender, divisor: number
       const figures = await measure(members, "create Pods of 15 kB", load, (i) =>
         client.call("POST", pods, podNamed(`pod-${i}`)),
       );
+      figures.push(
+        ...(await measure(members, "create as many more", load, (i) =>
+          client.call("POST", pods, podNamed(`pod-${count + i}`)),
+        )),
+      );
       await run(load, (i) => label(i, 1));
       figures.push(...(await measure(members, "update Pods of 15 kB", load, (i) => label(i, 2))));
       return figures;

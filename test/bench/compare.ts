@@ -28,7 +28,7 @@ import { measureLargeValues, measurePods } from "./kubernetes.ts";
 import { measureLarge } from "./large.ts";
 import { timedDivisor, warmUpDivisor } from "./load.ts";
 import { measureLongRange } from "./long-range.ts";
-import { measureDeviceWrites, measureOrdinaryCluster } from "./ordinary-day.ts";
+import { measureOrdinaryCluster, measureOrdinaryMember } from "./ordinary-day.ts";
 import { writePages } from "./page.ts";
 import { isOnPage } from "./page-rows.ts";
 import { cpuSecondsOfExitedChildren, usageOf } from "./process.ts";
@@ -65,17 +65,18 @@ interface Scenario {
   readonly run: (contender: Contender) => Promise<readonly Figure[]>;
 }
 
-const ordinaryDay: readonly Scenario[] = [
-  { name: "ordinary, three members", run: (one) => measureOrdinaryCluster(one, divisor) },
-  { name: "ordinary, device", isOnce: true, run: (one) => measureDeviceWrites(one, 4_096, divisor) },
-  { name: "ordinary, device", isOnce: true, run: (one) => measureDeviceWrites(one, 500, divisor) },
-];
+/** These measure all contenders together, and return the figures of each for all rounds. Eight resolve a step of 5 %. */
+const turnRounds = Number(args.rounds ?? (args.quick ? 2 : 8));
+const ordinaryDay: Readonly<Record<string, (all: readonly Contender[]) => Promise<Figure[][]>>> = {
+  "ordinary, three members": (all) => measureOrdinaryCluster(all, turnRounds),
+  "ordinary, one member, 4 kB": (all) => measureOrdinaryMember(all, turnRounds, 4_096),
+  "ordinary, one member, 500 B": (all) => measureOrdinaryMember(all, turnRounds, 500),
+};
 
 /**
  * Every time on the page has a spread, so these are measured in every round, and some are scaled down for that.
  */
 const pageScenarios: readonly Scenario[] = [
-  ...ordinaryDay,
   { name: "pods", hasSecondPeer: true, run: (one) => measurePods(one, 60) },
   { name: "real-pods", run: (one) => measurePodsBehindApiServer(one, 1) },
   { name: "large-values", run: (one) => measureLargeValues(one, 1) },
@@ -92,7 +93,6 @@ const pageScenarios: readonly Scenario[] = [
 ];
 
 const scenarios: readonly Scenario[] = [
-  ...ordinaryDay,
   { name: "pods", run: (one) => measurePods(one, 60 / divisor) },
   { name: "large-values", run: (one) => measureLargeValues(one, divisor) },
   { name: "cold-reads", run: (one) => measureColdReads(one, 0) },
@@ -201,6 +201,17 @@ for (let round = 1; round <= rounds && chosen.length > 0; round++)
     await member.stop();
     await secure.remove();
   }
+
+// A suspended member cannot react to Ctrl-C, but an exit of this process kills it.
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(130));
+for (const [name, run] of Object.entries(ordinaryDay).filter(([name]) => isChosen(name))) {
+  console.log(name);
+  const all = contendersFor();
+  const results = await run(all).catch((error: Error) => fail(`${name}: ${error.message}`));
+  for (const [i, contender] of all.entries())
+    for (const { workload, measure, value } of results?.[i] ?? [])
+      table.add(workload, measure, contender.name, value);
+}
 
 for (const scenario of (args.write ? pageScenarios : scenarios).filter(
   ({ name, isNamedOnly }) => isChosen(name) && !(isNamedOnly && args.only === ""),

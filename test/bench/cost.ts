@@ -1,6 +1,6 @@
 // The CPU time per request of two or more programs, precisely enough to judge a change of a hot path.
 //
-//   npm run bench -- cost --kinds OTHER_CHECKOUT,built [--only put,get,list] [--rounds 8] [--in-flight 16] [--size 1]
+//   npm run bench -- cost --kinds OTHER_CHECKOUT,built [--only put,get,list,txn] [--rounds 8] [--in-flight 16] [--size 1]
 //                         [--keys 20000] [--quick]
 //
 // `--kinds` takes the names in contenders.ts, and the ratios are relative to the first. `built,built` shows the noise.
@@ -38,7 +38,7 @@ const keyStride = 7_919;
 
 interface Workload {
   readonly name: string;
-  readonly method: "Put" | "Range";
+  readonly method: "Put" | "Range" | "Txn";
   /** V8 needs about 25,000 requests to compile a path, and fewer if an earlier workload shares most of it. */
   readonly warmUp: number;
   readonly request: (keyIndex: number) => InputMessage;
@@ -64,6 +64,14 @@ const workloads: readonly Workload[] = [
     method: "Range",
     warmUp: 4_000,
     request: (i) => ({ ...list(1_000)(i), count_only: true }),
+  },
+  {
+    name: "txn of 10 keys",
+    method: "Txn",
+    warmUp: 8_000,
+    request: (i) => ({
+      success: Array.from({ length: 10 }, (_, n) => ({ request_put: put(256)((i * 10 + n) % keyCount) })),
+    }),
   },
   { name: "put of 4 kB", method: "Put", warmUp: 10_000, request: put(4_096) },
 ];

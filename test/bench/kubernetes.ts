@@ -24,6 +24,8 @@ export interface LoadReport {
 export interface RunningLoad {
   /** Waits for the end of the next period. Rejects if the client has failed. */
   next(): Promise<LoadReport>;
+  /** With `--value-bytes`, sends this many puts, and resolves with their latencies in milliseconds. */
+  put(count: number): Promise<number[]>;
   /** Waits for the client to exit. Rejects if a request has failed or a watch has missed a revision. */
   end(): Promise<void>;
 }
@@ -40,6 +42,10 @@ export async function startLoad(members: readonly Member[], flags: readonly stri
   await next();
   return {
     next,
+    put(count) {
+      child.stdin.write(`${count}\n`);
+      return next();
+    },
     async end() {
       child.stdin.end();
       const [code] = await closed;

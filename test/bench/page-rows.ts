@@ -50,10 +50,12 @@ const failover = "3 members, first write after kill -9 of the leader, 5 kills";
 export const sections: readonly { title: string; text: string; rows: readonly Row[] }[] = [
   {
     title: "An ordinary day",
-    text: `Most clusters are idle, or take about 100 writes a second. The store has 20,000 keys, and after a warm-up, puts update random ones at that rate for
-40 s. The three members have mTLS, a \`prev_kv\` watcher each, and no memory limit, which is the operator's default. The idle time is measured 30 s
-after the last put. The single member has no TLS, and its writes are counted at the block device in one round, with the file system's journal.`,
+    text: `Most clusters are idle, or take about 100 writes a second. The store has 20,000 keys, and puts update random ones at that rate. After a warm-up,
+the two programs take turns of a few seconds, with the other one suspended, for eight rounds of 500 puts. The three members have mTLS, a \`prev_kv\` watcher
+each, and no memory limit, which is the operator's default. The single member has no TLS, and its writes are counted at the block device, with the file
+system's journal. From 30 s after the last put, both programs are idle side by side for eight rounds of 5 s.`,
     rows: [
+      row("ordinary day, 1 member, idle", "One member, idle", "CPU ms/s"),
       row("ordinary day, 3 members, idle", "Three members, idle", "CPU ms/s"),
       row(ordinaryPuts, "Three members, puts of 4 kB", "CPU us/call", "median ms", "p99 ms", "private MiB"),
       row("ordinary day, 1 member, 100 puts/s of 4096 bytes", "One member, puts of 4 kB", ...atDevice),
@@ -83,8 +85,9 @@ as requests. There is no warm-up. The steady state is the second minute.`,
     text: `A real kube-apiserver creates and updates Pods of 15 kB on three members with mTLS, and compacts every 20 s. It shares the CPUs with
 the members, so they get far fewer requests than from the synthetic client.`,
     rows: [
-      row(realPods, "Create Pods", ...usual),
-      row("kube-apiserver, 3 members: update Pods of 15 kB", "Update them", ...usual),
+      row(realPods, "Create the first 2,000 Pods", ...usual),
+      row("kube-apiserver, 3 members: create as many more", "Create the next 2,000", ...usual),
+      row("kube-apiserver, 3 members: update Pods of 15 kB", "Update 2,000", ...usual),
     ],
   },
   {

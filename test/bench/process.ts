@@ -1,5 +1,6 @@
 // Resource usage of a running member, from /proc and from the member's metrics.
-import { readdir, readFile } from "node:fs/promises";
+import { readdirSync, readFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Cluster } from "../tools/cluster.ts";
 import type { Member } from "../tools/member.ts";
@@ -27,13 +28,15 @@ export async function metricOf({ clientUrl }: Member, series: string): Promise<n
   return lines.length === 0 ? Number.NaN : lines.reduce((sum, [, value]) => sum + Number(value), 0);
 }
 
-/** CPU seconds of a process's current threads, with finer resolution than clock ticks. */
+/** CPU seconds of a process's current threads, with finer resolution than clock ticks. It reads them all at once. */
 export async function preciseCpuSecondsOf(pid: number): Promise<number> {
   let nanoseconds = 0;
-  for (const id of await readdir(`/proc/${pid}/task`)) {
-    // A thread may exit meanwhile.
-    const schedule = await readFile(`/proc/${pid}/task/${id}/schedstat`, "utf8").catch(() => "");
-    nanoseconds += Number(schedule.split(" ")[0]);
+  for (const id of readdirSync(`/proc/${pid}/task`)) {
+    try {
+      nanoseconds += Number(readFileSync(`/proc/${pid}/task/${id}/schedstat`, "utf8").split(" ")[0]);
+    } catch {
+      // The thread has exited meanwhile.
+    }
   }
   return nanoseconds / 1e9;
 }

@@ -33,9 +33,13 @@ export function suspend(cluster: Cluster): void {
   for (const { pid } of cluster.processes) process.kill(pid, "SIGSTOP");
 }
 
+export function resume(cluster: Cluster): void {
+  for (const { pid } of cluster.processes) process.kill(pid, "SIGCONT");
+}
+
 /** Resumes a suspended cluster until `work` has settled. */
 export async function whileResumed<T>(cluster: Cluster, work: () => Promise<T>): Promise<T> {
-  for (const { pid } of cluster.processes) process.kill(pid, "SIGCONT");
+  resume(cluster);
   return work().finally(() => suspend(cluster));
 }
 

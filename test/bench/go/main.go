@@ -32,6 +32,7 @@ var (
 	periodCount  = flag.Int("periods", 2, "the number of periods")
 	compactEvery = flag.Duration("compact-every", 20*time.Second, "the compaction interval")
 	rate         = flag.Int("rate", 0, "if set, it first creates all Pods, and then only updates this many a second and compacts")
+	valueBytes   = flag.Int("value-bytes", 0, "if set, it only sends puts of this size, in turns that its input asks for")
 	listEvery    = flag.Duration("list-every", 20*time.Second, "the interval of paged lists of all Pods")
 )
 
@@ -41,13 +42,17 @@ var ctx = context.Background()
 func main() {
 	flag.Parse()
 	members := connect()
+	output := json.NewEncoder(os.Stdout)
+	if *valueBytes > 0 {
+		putInTurns(members, output)
+		return
+	}
 	var watchers []*watcher
 	for _, member := range members {
 		if *rate == 0 {
 			watchers = append(watchers, startWatcher(member))
 		}
 	}
-	output := json.NewEncoder(os.Stdout)
 	check(output.Encode("started"))
 	if *inFlight == 0 {
 		must(io.Copy(io.Discard, os.Stdin))
