@@ -12,6 +12,8 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 
 const required = [24, 18, 1];
 
+const poolThreads = 20;
+
 const supported = "Linux on x64 or arm64 with glibc 2.34 or newer (Debian 12, Ubuntu 22.04, RHEL 9)";
 
 /** kubectl-bin.mjs imports this file with a query. */
@@ -69,6 +71,8 @@ if (isAtLeast(process.versions.node, required)) {
         `a git URL, unless scripts are switched off (--ignore-scripts). Allow them, or install a packed file (npm pack).`,
     );
   }
+  // libuv reads this at the first use of its pool. lib/thread-pool.ts divides the threads, and keeps one for the WAL.
+  if (!(Number(process.env.UV_THREADPOOL_SIZE) > poolThreads)) process.env.UV_THREADPOOL_SIZE = poolThreads;
   disableHugePages();
   if (program.endsWith(".ts")) confineTypeStripping();
   if (process.env.ETCDLIKE_NODE_FOUND !== undefined && process.channel !== undefined) {

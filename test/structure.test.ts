@@ -6,6 +6,7 @@ import { globSync, readFileSync } from "node:fs";
 import { dirname, join, normalize, relative } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { poolShares } from "../node/lib/thread-pool.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 
@@ -277,6 +278,36 @@ test("a member imports nothing from tools/, and main.ts imports only the command
   const others = main.targets.filter((path) => !isTool(path));
   assert.match(main.text, /await import\("\.\/tools\/commands\.ts"\)/);
   assert.deepEqual(reachedFrom(others).filter(isTool), []);
+});
+
+test("only the users with a share of libuv's pool make asynchronous file or zlib calls in a member", () => {
+  const asynchronous =
+    /^(?:open|close|read|write|fdatasync|fsync|stat|unlink|rm|rmdir|rename|gzip|gunzip|promises|(?:read|write)File|create\w+)$/;
+  const users = reachedFrom(["node/member/start-member.ts", "node/observe/rotating-file.ts"]).filter(
+    (path) => {
+      if (!path.startsWith("node/")) return false;
+      const imports = [
+        ...read(path).text.matchAll(/^import (?!type )([^;]*) from "node:(fs|fs\/promises|zlib)";/gm),
+      ];
+      return imports.some(
+        ([, names = "", module]) =>
+          module === "fs/promises" ||
+          !names.startsWith("{") ||
+          names.split(/\W+/).some((name) => asynchronous.test(name)),
+      );
+    },
+  );
+  assert.deepEqual(users.sort(), [
+    "node/datadir/load/revision-load.ts",
+    "node/lib/thread-pool.ts",
+    "node/observe/rotating-file.ts",
+    "node/storage/async-disk.ts",
+    "node/storage/lmdb/async-unlink-disk.ts",
+    "node/storage/lmdb/pages/read-ahead.ts",
+    "node/storage/snapshots/store-file.ts",
+  ]);
+  const threads = Object.values(poolShares).reduce((sum, share) => sum + share, 0);
+  assert.ok(readFileSync(join(root, "node/bin.mjs"), "utf8").includes(`const poolThreads = ${threads};`));
 });
 
 test("the operator imports only common/ from node/, and no member code transitively", () => {

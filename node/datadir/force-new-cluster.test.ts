@@ -7,8 +7,8 @@ import { type NodeId, nodeId } from "../lib/ids.ts";
 import { silentLogger } from "../lib/log.ts";
 import { scratchDir } from "../lib/testing/scratch.ts";
 import { nodeDisk } from "../storage/disk.ts";
-import { createLog, type LogOptions, openLog, saveSnapshot, walOptions } from "../storage/wal/open-log.ts";
-import { Wal } from "../storage/wal/wal.ts";
+import { createLog, type LogOptions, openLog } from "../storage/wal/open-log.ts";
+import { SyncWal } from "../storage/wal/testing/sync-wal.ts";
 import type { ConfState, Entry } from "../wire/raft.ts";
 import { raftCodecs } from "../wire/raft-codec.ts";
 import { forceNewCluster } from "./force-new-cluster.ts";
@@ -36,7 +36,7 @@ function confStateOf(voters: readonly NodeId[], learners: readonly NodeId[] = []
 function logWith(t: TestContext, { changes, commit, snapshot }: Given): LogOptions {
   const memberDir = scratchDir(t);
   const options: LogOptions = { disk: nodeDisk, memberDir };
-  const wal = new Wal(walOptions(options), createLog(options, { nodeId: self, clusterId: 9n }).position);
+  const wal = new SyncWal(options, createLog(options, { nodeId: self, clusterId: 9n }).position);
   changes.forEach((change, i) => {
     const data = raftCodecs.ConfChange.encode(confChangeOf(change, 0n));
     wal.appendEntry({ type: "EntryConfChange", term, index: i + 1, data });
@@ -44,8 +44,7 @@ function logWith(t: TestContext, { changes, commit, snapshot }: Given): LogOptio
   wal.appendEntry({ type: "EntryNormal", term, index: changes.length + 1, data: utf8("tail") });
   wal.appendHardState({ term, vote: self, commit });
   wal.write();
-  wal.sync();
-  if (snapshot !== undefined) saveSnapshot(wal, options, { ...snapshot, term, data: utf8('{"Root":{}}') }, 0);
+  if (snapshot !== undefined) wal.saveSnapshot({ ...snapshot, term, data: utf8('{"Root":{}}') }, 0);
   wal.close();
   return options;
 }

@@ -9,6 +9,7 @@ import type { LogContents } from "../core/replica/log-store.ts";
 import { emptyBytes } from "../lib/bytes.ts";
 import { hexId, type NodeId, noNode } from "../lib/ids.ts";
 import type { Logger } from "../lib/log.ts";
+import { runSteps } from "../storage/disk-steps.ts";
 import { type LogOptions, type OpenedLog, openLog, walOptions } from "../storage/wal/open-log.ts";
 import { Wal } from "../storage/wal/wal.ts";
 import type { Entry } from "../wire/raft.ts";
@@ -48,9 +49,7 @@ export function forceNewCluster(
   for (const entry of entries) wal.appendEntry(entry);
   const vote = term === contents.hardState.term ? contents.hardState.vote : noNode;
   wal.appendHardState({ term, vote, commit: commit + entries.length });
-  wal.write();
-  wal.sync();
-  wal.close();
+  runSteps(location.disk, wal.close());
   return openLog(location, contents.omittedIndex);
 }
 

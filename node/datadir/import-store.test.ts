@@ -15,8 +15,8 @@ import { BoltWriter } from "../storage/bbolt/writer.ts";
 import { nodeDisk, withoutSyncs } from "../storage/disk.ts";
 import { LmdbEngine } from "../storage/lmdb/engine.ts";
 import { StoreDir } from "../storage/lmdb/store-dir.ts";
-import { createLog, saveSnapshot, walOptions } from "../storage/wal/open-log.ts";
-import { Wal } from "../storage/wal/wal.ts";
+import { createLog } from "../storage/wal/open-log.ts";
+import { SyncWal } from "../storage/wal/testing/sync-wal.ts";
 import { codecs } from "../wire/codecs.ts";
 import type { ConfState, Entry } from "../wire/raft.ts";
 import { raftCodecs } from "../wire/raft-codec.ts";
@@ -81,7 +81,7 @@ function logOf(count: number, term: number): Log {
 function writeLog(memberDir: string, { count, term, last = [], snapshot }: Log): void {
   rmSync(`${memberDir}/wal`, { recursive: true, force: true });
   const options = { disk: withoutSyncs(nodeDisk), memberDir, segmentBytes: 65_536 };
-  const wal = new Wal(walOptions(options), createLog(options, { nodeId: first, clusterId: 9n }).position);
+  const wal = new SyncWal(options, createLog(options, { nodeId: first, clusterId: 9n }).position);
   for (let index = 1; index <= count; index++) {
     wal.appendEntry({
       type: "EntryNormal",
@@ -92,9 +92,8 @@ function writeLog(memberDir: string, { count, term, last = [], snapshot }: Log):
     });
   }
   wal.appendHardState({ term, vote: first, commit: count });
-  if (snapshot !== undefined) saveSnapshot(wal, options, snapshot, 0);
+  if (snapshot !== undefined) wal.saveSnapshot(snapshot, 0);
   wal.write();
-  wal.sync();
   wal.close();
 }
 

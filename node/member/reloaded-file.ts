@@ -1,10 +1,10 @@
 // Applies a settings file when a member starts, and again whenever its content changes.
 
 import { readFileSync } from "node:fs";
-import { readFile } from "node:fs/promises";
 import { ConfigError } from "../config/sources.ts";
 import type { Logger } from "../lib/log.ts";
 import { describeSystemError } from "../lib/text/system-errors.ts";
+import { readFile } from "../lib/thread-pool.ts";
 
 const pollIntervalMs = 1000;
 const warningsMax = 20;

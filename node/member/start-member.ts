@@ -18,10 +18,12 @@ import { openTls } from "../network/tls/open.ts";
 import { descriptorLimit } from "../observe/descriptors.ts";
 import { realClock } from "../observe/real-clock.ts";
 import { createMetrics, type MemberMetrics } from "../observe/registry.ts";
+import { nodeAsyncDisk } from "../storage/async-disk.ts";
 import { openDataDir } from "../storage/data-dir.ts";
+import { nodeDisk, withoutSyncs } from "../storage/disk.ts";
 import { LmdbEngine } from "../storage/lmdb/engine.ts";
 import { StoreFiles } from "../storage/snapshots/store-file.ts";
-import { WorkerLogStore } from "../storage/wal/worker-log-store.ts";
+import { WalWriter } from "../storage/wal/wal-writer.ts";
 import { openTokens } from "./auth/open-tokens.ts";
 import { BcryptPasswords } from "./auth/passwords.ts";
 import { openClientServers } from "./clients/client-servers.ts";
@@ -136,18 +138,18 @@ function createReplica(startup: Startup, storage: Storage) {
   const { config, log, metrics, files, onFatal, stops } = startup;
   const { dataDir, engine, opened } = storage;
   const { contents } = opened;
-  const logStore: WorkerLogStore = new WorkerLogStore({
-    isAlone: () => replica.isLeader && replica.members.count === 1,
+  const logStore = new WalWriter({
+    disk: config.syncs ? nodeDisk : withoutSyncs(nodeDisk),
+    asyncDisk: nodeAsyncDisk(config.syncs),
     memberDir: dataDir.member,
     walDir: config.walDir,
     segmentBytes: config.walSegmentBytes,
-    syncs: config.syncs,
     position: opened.position,
     metrics: walWriteReporter(metrics.core, log),
     onFatal,
   });
-  // Threads start early, because starting one under load delays requests, by seconds on a busy host.
-  const threadsStarted = Promise.all([logStore.started, engine.start()]);
+  // The store's thread starts early, because starting it under load delays requests, by seconds on a busy host.
+  const engineStarted = engine.start();
   const snapshots = new PeerSnapshots({
     engine,
     snapPath: dataDir.snap,
@@ -200,7 +202,7 @@ function createReplica(startup: Startup, storage: Storage) {
     "cluster-id": hexId(replica.clusterId),
     ...configLogFields(config),
   });
-  return { replica, peers, snapshots, checker, tokens: login.tokens, threadsStarted };
+  return { replica, peers, snapshots, checker, tokens: login.tokens, engineStarted };
 }
 
 /** Creates the services, which peers call too, listens for peers, and runs the replica until it has caught up. */
@@ -241,7 +243,7 @@ async function joinPeers({ config, log, metrics, files, stops }: Startup, storag
   await new Promise<void>((resolve) => replica.start(resolve));
   stops.defer(() => new Promise((resolve) => replica.stop(resolve)));
   stops.defer(() => memory.stop());
-  await core.threadsStarted;
+  await core.engineStarted;
   return { api, services, hashes };
 }
 

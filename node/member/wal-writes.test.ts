@@ -8,8 +8,6 @@ test("logs a warning for a WAL sync that takes more than 1 s", () => {
   const lines: unknown[] = [];
   const warn = (message: string, fields?: LogFields) => lines.push([message, fields]);
   const reports = walWriteReporter(silentMetrics, { ...silentLogger, warn });
-  for (const syncSeconds of [undefined, 0.9, 1.25]) {
-    reports.onWrite({ bytes: 1, writeSeconds: 2, syncSeconds, snapTimes: undefined });
-  }
+  for (const seconds of [0.9, 1.25]) reports.onWrite(1, seconds);
   assert.deepEqual(lines, [["slow fdatasync", { took: "1.25s", "expected-duration": "1s" }]]);
 });

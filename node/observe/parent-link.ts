@@ -12,7 +12,7 @@ export const readyPrefix = "ready at ";
 /** Kills this process when its standard input closes, which happens however the parent exits. */
 export function exitWithParent(tempDir: string): void {
   process.stdin.resume().on("close", () => {
-    // The WAL and store threads may still be creating files.
+    // The WAL and the store may still be creating files.
     if (tempDir !== "") rmSync(tempDir, { recursive: true, force: true, maxRetries: 3 });
     process.kill(process.pid, "SIGKILL");
   });

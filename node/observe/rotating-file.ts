@@ -16,6 +16,7 @@ import {
 import { basename, dirname, extname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
+import { poolQueue } from "../lib/thread-pool.ts";
 import type { LogOutput } from "./log-output.ts";
 
 export interface Rotation {
@@ -104,7 +105,7 @@ export class RotatingFile implements LogOutput {
       const path = join(dir, name);
       if ((keepFiles > 0 && at >= keepFiles) || (keepDays > 0 && time < oldest))
         rmSync(path, { force: true });
-      else if (compresses && !name.endsWith(gzipSuffix)) await compress(path);
+      else if (compresses && !name.endsWith(gzipSuffix)) await oneAtATime(() => compress(path));
     }
   }
 
@@ -132,6 +133,9 @@ function timeText(at: Date, isLocal: boolean): string {
   const shifted = isLocal ? new Date(at.getTime() - at.getTimezoneOffset() * 60_000) : at;
   return shifted.toISOString().slice(0, -1).replaceAll(":", "-");
 }
+
+/** All log files together have the threads of one pipeline (`poolShares.logCompression`). */
+const oneAtATime = poolQueue(1);
 
 /** Compresses a file, and overwrites the output of an interrupted compression. */
 async function compress(path: string): Promise<void> {

@@ -1,6 +1,6 @@
-// The disk interface, with the synchronous operations that the WAL needs. The WAL worker calls it from its own thread.
-// The simulator provides a disk that loses everything that was not synced. Errors are those of node:fs, with a `code`.
-// Written data is durable only after `fdatasync` of the file, and directory entries only after `fsyncDir`.
+// The disk interface, with synchronous operations. The simulator provides a disk that loses everything that was not
+// synced. Errors are those of node:fs, with a `code`. Written data is durable only after `fdatasync` of the file, unless
+// the file was opened as "synchronous" (O_DSYNC). Directory entries are durable only after `fsyncDir`.
 
 import {
   closeSync,
@@ -30,9 +30,9 @@ export interface DiskStat {
 
 export interface Disk {
   /** Opens an existing file. */
-  open(path: string, mode: "readOnly" | "readWrite"): DiskFile;
+  open(path: string, mode: "readOnly" | "readWrite" | "synchronous"): DiskFile;
   /** Creates a file for reading and writing, or empties an existing one. */
-  create(path: string): DiskFile;
+  create(path: string, mode?: "synchronous"): DiskFile;
   close(file: DiskFile): void;
   /** Reads into `target` from `position`, and returns the number of bytes read, which is lower at the end of the file. */
   pread(file: DiskFile, target: Uint8Array, position: number): number;
@@ -51,13 +51,30 @@ export interface Disk {
   fsyncDir(path: string): void;
 }
 
+const openFlags = {
+  readOnly: constants.O_RDONLY,
+  readWrite: constants.O_RDWR,
+  synchronous: constants.O_RDWR | constants.O_DSYNC,
+} as const;
+
+export const directoryFlags = constants.O_RDONLY | constants.O_DIRECTORY;
+
+export function createFlags(mode: "synchronous" | undefined): number {
+  return openFlags[mode ?? "readWrite"] | constants.O_CREAT | constants.O_TRUNC;
+}
+
+/** Some file systems, such as SMB shares and VM shared mounts, cannot sync a directory. */
+export function cannotSyncDirectory(error: unknown): boolean {
+  return hasCode(error, ["EINVAL", "ENOTSUP", "ENOSYS"]);
+}
+
 /** The machine's file system. */
 export const nodeDisk: Disk = {
   open(path, mode) {
-    return openSync(path, mode === "readOnly" ? constants.O_RDONLY : constants.O_RDWR);
+    return openSync(path, openFlags[mode]);
   },
-  create(path) {
-    return openSync(path, constants.O_RDWR | constants.O_CREAT | constants.O_TRUNC, 0o600);
+  create(path, mode) {
+    return openSync(path, createFlags(mode), 0o600);
   },
   close(file) {
     closeSync(file);
@@ -100,12 +117,11 @@ export const nodeDisk: Disk = {
     return stat === undefined ? undefined : { bytes: stat.size, isDirectory: stat.isDirectory() };
   },
   fsyncDir(path) {
-    const directory = openSync(path, constants.O_RDONLY | constants.O_DIRECTORY);
+    const directory = openSync(path, directoryFlags);
     try {
       fsyncSync(directory);
     } catch (error) {
-      // Some file systems, such as SMB shares and VM shared mounts, cannot sync a directory.
-      if (!hasCode(error, ["EINVAL", "ENOTSUP", "ENOSYS"])) throw error;
+      if (!cannotSyncDirectory(error)) throw error;
     } finally {
       closeSync(directory);
     }
@@ -114,7 +130,13 @@ export const nodeDisk: Disk = {
 
 /** Returns the same disk with syncs disabled. A power failure can then lose or corrupt data. */
 export function withoutSyncs<T extends Disk>(disk: T): T {
-  return { ...disk, fdatasync() {}, fsyncDir() {} };
+  return {
+    ...disk,
+    open: (path, mode) => disk.open(path, mode === "synchronous" ? "readWrite" : mode),
+    create: (path) => disk.create(path),
+    fdatasync() {},
+    fsyncDir() {},
+  };
 }
 
 /** Returns the FatalError for a failed disk operation. Rethrows any other error. */

@@ -1,6 +1,6 @@
 // Checks the free disk space for snapshot files. They may fill the disk except for a reserve for the WAL.
 
-import { statfs } from "node:fs/promises";
+import { statfs } from "../lib/thread-pool.ts";
 
 /** The disk space that must stay free. It covers a store file's page overhead, and WAL growth during the write. */
 export const diskReserveBytes = 64 * 1024 * 1024;

@@ -2,8 +2,8 @@
 // IDs. A restore writes it; otherwise the first request from an archiver or an undo creates it. The member does not use it.
 
 import { randomBytes } from "node:crypto";
-import { readFile, writeFile } from "node:fs/promises";
 import type { Logger } from "../lib/log.ts";
+import { readFile, writeFile } from "../lib/thread-pool.ts";
 import { codecs } from "../wire/codecs.ts";
 import type { Backup, Origin } from "../wire/rpc.ts";
 

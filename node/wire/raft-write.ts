@@ -28,17 +28,13 @@ export function entrySize(entry: Entry): number {
 }
 
 export function writeEntry(target: Uint8Array, offset: number, entry: Entry): number {
-  const at = writeEntryHead(target, offset, entry);
-  target.set(entry.data, at);
-  return at + entry.data.length;
-}
-
-/** Writes an entry except for its data bytes, which belong at the returned offset. */
-export function writeEntryHead(target: Uint8Array, offset: number, entry: Entry): number {
   let at = writeNumberField(target, offset, 1, entryTypeNumber[entry.type]);
   at = writeNumberField(target, at, 2, entry.term);
   at = writeNumberField(target, at, 3, entry.index);
-  return entry.data.length === 0 ? at : writeFieldStart(target, at, 4, entry.data.length);
+  if (entry.data.length === 0) return at;
+  at = writeFieldStart(target, at, 4, entry.data.length);
+  target.set(entry.data, at);
+  return at + entry.data.length;
 }
 
 export function hardStateSize(state: HardState): number {

@@ -17,7 +17,9 @@ export async function measureProduction(
   divisor: number,
   syncDelayMs = 0,
 ): Promise<Figure[]> {
-  const prefix = syncDelayMs === 0 ? [] : [await toolPath("slow-sync"), `${syncDelayMs}ms`];
+  // etcd opens no file with O_DSYNC, so its writes need no detour.
+  const writes = `SLOW_SYNC_WRITES=${Number(contender.kind === "etcdlike")}`;
+  const prefix = syncDelayMs === 0 ? [] : ["env", writes, await toolPath("slow-sync"), `${syncDelayMs}ms`];
   const hosts = Array.from({ length: 3 }, () => ({ address: loopback, prefix }));
   const shape = `3 members, mTLS${syncDelayMs === 0 ? "" : `, syncs delayed by ${syncDelayMs} ms`}`;
   return withCluster(contender, { isSecure: true, hosts }, async (cluster) => {

@@ -11,11 +11,12 @@ import { nodeId } from "../../node/lib/ids.ts";
 import { silentLogger } from "../../node/lib/log.ts";
 import { additionsOf, localReplica } from "../../node/member/testing/local-replica.ts";
 import { realClock } from "../../node/observe/real-clock.ts";
+import { nodeAsyncDisk } from "../../node/storage/async-disk.ts";
 import { openDataDir } from "../../node/storage/data-dir.ts";
 import { nodeDisk } from "../../node/storage/disk.ts";
 import { LmdbEngine } from "../../node/storage/lmdb/engine.ts";
 import { createLog } from "../../node/storage/wal/open-log.ts";
-import { WorkerLogStore } from "../../node/storage/wal/worker-log-store.ts";
+import { WalWriter } from "../../node/storage/wal/wal-writer.ts";
 import { history, operationOf } from "./requests.ts";
 
 /** The contents of a data directory, by relative path. */
@@ -55,12 +56,7 @@ export async function createFixture(dir: string, format: 1 | 2): Promise<Fixture
   const replica = localReplica({
     contents,
     bootstrap: additionsOf([id]),
-    log: new WorkerLogStore({
-      memberDir: dataDir.member,
-      segmentBytes: location.segmentBytes,
-      position,
-      onFatal,
-    }),
+    log: new WalWriter({ ...location, asyncDisk: nodeAsyncDisk(true), position, onFatal }),
     engine: new LmdbEngine({ memberPath: dataDir.member, onFatal, syncs: false }),
     clock: realClock,
     snapshotCount: 20,

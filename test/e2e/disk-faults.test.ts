@@ -79,10 +79,12 @@ test("a member whose store is truncated while it runs exits, and rejects the sto
   await first.stop();
 
   const member = await startMember(t, { kind: "etcdlike", dataDir });
+  const reader = clientOf(t, member);
+  // This waits for the first flush, which would otherwise extend the truncated file again.
+  assert.ok((await reader.call("Compact", { revision: 2, physical: true })).ok);
   const file = join(dataDir, "member", "store-1", "data.mdb");
   const bytes = Math.floor((await stat(file)).size / 4);
   await truncate(file, bytes);
-  const reader = clientOf(t, member);
   for (let i = 0; i < 200; i++) {
     const outcome = await reader.call("Range", { key: `key ${i}` });
     if (!outcome.ok) break;

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { type Member, start, startMember } from "../tools/member.ts";
 import { freePorts } from "../tools/ports.ts";
 
-/** Failpoints on the main thread, the WAL thread and the store thread. */
+/** Failpoints on the main thread, in the WAL and on the store thread. */
 const points = ["raftBeforeLeaderSend", "beforeWritebackBuf", "raftAfterSave", "beforeCommit"] as const;
 const readyTimeoutMs = 90_000;
 
@@ -33,7 +33,7 @@ test("a failpoint panic on any thread kills the process immediately, and no ackn
   for (const one of started.reverse()) await one.stop();
 });
 
-test("a member whose WAL worker hangs in a sync is live, but neither healthy nor ready", async (t) => {
+test("a member whose WAL hangs in a sync is live, but neither healthy nor ready", async (t) => {
   const { client: port } = await freePorts();
   const point = `http://127.0.0.1:${port}/walBeforeSync`;
   const member = await startMember(t, {
@@ -47,8 +47,7 @@ test("a member whose WAL worker hangs in a sync is live, but neither healthy nor
     );
   assert.deepEqual(await statuses(), [200, 200, 200]);
   await fetch(point, { method: "PUT", body: 'sleep("10m")' });
-  // A member without peers would write a small value on its main thread.
-  await assert.rejects(call(member, "put", { key: "key", value: "v".repeat(200_000) }));
+  await assert.rejects(call(member, "put", { key: "key", value: "value" }));
   assert.deepEqual(await statuses(), [200, 503, 503]);
 });
 

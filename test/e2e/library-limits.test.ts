@@ -2,24 +2,19 @@
 // change. Each input goes to etcdlike and to a real etcd.
 
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, openSync } from "node:fs";
 import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:net";
-import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { WebSocket } from "ws";
 import { utf8 } from "../../node/lib/bytes.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
-import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import { message } from "../../node/network/grpc/testing/raw-client.ts";
 import { codecs } from "../../node/wire/codecs.ts";
 import { TestClient } from "../conformance/client.ts";
 import { encode } from "../conformance/messages.ts";
 import { loopback, type Member, start } from "../tools/member.ts";
-import { TestCluster } from "./support/clusters.ts";
-import { keyValue, put, succeed } from "./support/kv.ts";
+import { succeed } from "./support/kv.ts";
 
 const waitMs = 60_000;
 const manyOps = 150_000;
@@ -164,55 +159,4 @@ test("the kernel queues 800 new connections for a member that is paused, as it d
       process.kill(pid, "SIGCONT");
     }
   }
-});
-
-test("writes, watches, leases, probes and elections work while a blocked libuv pool delays password hashes", async (t) => {
-  const fifo = join(scratchDir(t), "fifo");
-  execFileSync("mkfifo", [fifo]);
-  const preload = join(import.meta.dirname, "support", "fill-pool.ts");
-  const host = {
-    address: loopback,
-    prefix: ["env", `POOL_FIFO=${fifo}`, `NODE_OPTIONS=--import=${preload}`],
-  };
-  const cluster = await TestCluster.start(t, {
-    kinds: ["etcdlike", "etcdlike", "etcdlike"],
-    hosts: [host, host, host],
-  });
-  for (const member of cluster.members) {
-    process.kill(member.process.pid, "SIGWINCH");
-    await eventually(
-      "the pool is blocked",
-      async () => (await member.log()).includes("the pool is blocked"),
-      waitMs,
-    );
-  }
-  await (await cluster.leader()).kill();
-  const [follower] = await cluster.followers();
-  assert.ok(follower !== undefined);
-  const { client } = follower;
-  const patient = new TestClient(follower.endpoint, 10 * waitMs);
-  t.after(() => patient.close());
-  let isHashed = false;
-  const added = succeed(patient, "UserAdd", { name: "ada", password: "secret" }).then(() => {
-    isHashed = true;
-  });
-
-  const watch = client.watch();
-  watch.send({ create_request: { key: "k", start_revision: 1 } });
-  await put(client, "k", "v");
-  assert.equal(await keyValue(client, "k"), "v");
-  assert.ok(await watch.until((received) => received.length === 2, waitMs));
-  await succeed(client, "LeaseGrant", { ID: 1, TTL: 600 });
-  const renewals = client.keepAlive();
-  renewals.send({ ID: 1 });
-  assert.ok(await renewals.until((received) => received.length === 1, waitMs));
-  for (const path of ["/livez", "/readyz", "/metrics"])
-    assert.equal((await fetch(follower.process.clientUrl + path)).status, 200, path);
-
-  assert.equal(isHashed, false);
-  const writer = openSync(fifo, "r+");
-  await added;
-  closeSync(writer);
-  watch.cancel();
-  renewals.cancel();
 });

@@ -3,7 +3,7 @@
 // A member runs under load while every write, sync, rename and truncate in its data directory is recorded, with a
 // marker for each acknowledged write. From the trace, 1,000 disk images (250 in the quick run) are built, each as a
 // power cut at a random point could have left it. The member must open each image and serve exactly the history up to
-// some revision at or above the last acknowledged revision. The same check must catch three mutants.
+// some revision at or above the last acknowledged revision. The same check must catch four mutants.
 //
 // Options: --states N, --writes N, --seed N, --only real|MUTANT.
 

@@ -1,5 +1,5 @@
 // The member process to record: the real member, or a mutant that is injected through the hooks of `startMember`. The
-// third mutant, which skips directory syncs, is injected by without-directory-sync.ts.
+// mutants that omit syncs are injected by without-syncs.ts.
 
 import type { LogStore } from "../../node/core/replica/log-store.ts";
 import type { Engine, EngineOperation } from "../../node/lib/backend.ts";

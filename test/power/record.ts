@@ -12,7 +12,12 @@ import { preloadLibrary } from "../tools/preload.ts";
 import { completeHistory, type Operation } from "./history.ts";
 import { markAcknowledged, readTrace, type TraceEvent } from "./trace.ts";
 
-export const mutants = ["answer-before-sync", "no-directory-sync", "index-in-own-transaction"] as const;
+export const mutants = [
+  "answer-before-sync",
+  "no-wal-sync",
+  "no-directory-sync",
+  "index-in-own-transaction",
+] as const;
 export type Mutant = (typeof mutants)[number];
 
 export interface Recording {
@@ -46,8 +51,8 @@ export async function recordMember(root: string, writes: number, mutant?: Mutant
       ...(mutant === undefined ? {} : { POWER_MUTANT: mutant }),
     };
     const before =
-      mutant === "no-directory-sync"
-        ? ["--import", join(import.meta.dirname, "without-directory-sync.ts")]
+      mutant === "no-directory-sync" || mutant === "no-wal-sync"
+        ? ["--import", join(import.meta.dirname, "without-syncs.ts")]
         : [];
     const argv = [...before, join(import.meta.dirname, "member.ts"), ...flags];
     const member = spawn(process.execPath, argv, { env, cwd: checkout, stdio: ["ignore", "ignore", "pipe"] });

@@ -29,6 +29,12 @@ interface Inode {
   changes: FileChange[];
 }
 
+interface OpenFile {
+  readonly path: string;
+  readonly inode: Inode;
+  readonly isSynchronous: boolean;
+}
+
 type Names = Map<string, Inode>;
 
 interface NameChange {
@@ -66,7 +72,7 @@ export class SimDisk implements Disk {
   #live: Names = new Map();
   #durable: Names = new Map();
   #nameChanges: NameChange[] = [];
-  readonly #open = new Map<DiskFile, { readonly path: string; readonly inode: Inode }>();
+  readonly #open = new Map<DiskFile, OpenFile>();
   #nextFile = 3;
   #calls = 0;
   #failures = 0;
@@ -151,23 +157,23 @@ export class SimDisk implements Disk {
     for (const names of [this.#live, this.#durable]) names.set(path, inode);
   }
 
-  open(path: string, mode: "readOnly" | "readWrite"): DiskFile {
+  open(path: string, mode: "readOnly" | "readWrite" | "synchronous"): DiskFile {
     if (this.#isOff) throw new PowerCut(`no power to open ${path} ${mode}`);
     const inode = this.#live.get(path);
     if (inode === undefined) throw systemError("ENOENT", `open ${path}`);
-    return this.#openInode(path, inode);
+    return this.#openInode(path, inode, mode);
   }
 
-  create(path: string): DiskFile {
+  create(path: string, mode?: "synchronous"): DiskFile {
     this.#change({ kind: "create", path });
     const known = this.#live.get(path);
     if (known !== undefined) {
       this.#resize(known, 0);
-      return this.#openInode(path, known);
+      return this.#openInode(path, known, mode);
     }
     const inode = emptyInode(false);
     this.#rename(path, (names) => names.set(path, inode));
-    return this.#openInode(path, inode);
+    return this.#openInode(path, inode, mode);
   }
 
   close(file: DiskFile): void {
@@ -182,6 +188,16 @@ export class SimDisk implements Disk {
   }
 
   pwrite(file: DiskFile, bytes: Uint8Array, position: number): void {
+    this.startWrite(file, bytes, position);
+    this.finishWrite(file);
+  }
+
+  /** Ends a write. For a synchronous file, the power can be cut between `startWrite` and this call. */
+  finishWrite(file: DiskFile): void {
+    if (this.#file(file).isSynchronous) this.fdatasync(file);
+  }
+
+  startWrite(file: DiskFile, bytes: Uint8Array, position: number): void {
     const { path, inode } = this.#file(file);
     this.#change({ kind: "write", path, bytes });
     const change = { kind: "write", position, bytes: bytes.slice() } as const;
@@ -278,13 +294,13 @@ export class SimDisk implements Disk {
     inode.changes.push(change);
   }
 
-  #openInode(path: string, inode: Inode): DiskFile {
+  #openInode(path: string, inode: Inode, mode: string | undefined): DiskFile {
     const file = this.#nextFile++;
-    this.#open.set(file, { path, inode });
+    this.#open.set(file, { path, inode, isSynchronous: mode === "synchronous" });
     return file;
   }
 
-  #file(file: DiskFile): { readonly path: string; readonly inode: Inode } {
+  #file(file: DiskFile): OpenFile {
     if (this.#isOff) throw new PowerCut("no power");
     return must(this.#open.get(file), "the file is open", { file });
   }

@@ -20,8 +20,8 @@ export interface LogSnapshot {
 export interface LogStore {
   /**
    * Appends to the WAL. With `done` it requests a sync, and `done` runs when this append and all earlier appends are
-   * durable; completions run in submission order. Without `done` the bytes are written within milliseconds, and become
-   * durable with a later sync.
+   * durable; completions run in submission order. Without `done` nothing is written until a later request
+   * needs a sync.
    */
   append(append: LogAppend, done?: () => void): void;
   /**

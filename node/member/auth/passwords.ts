@@ -8,14 +8,15 @@ import { ApiError, apiError } from "../../api/errors.ts";
 import { Slots } from "../../api/limits/slots.ts";
 import type { Logger } from "../../lib/log.ts";
 import { bytesOfString } from "../../lib/text/go-string.ts";
+import { poolShares } from "../../lib/thread-pool.ts";
 
 /** The maximum password length. bcrypt ignores further bytes, so longer passwords could have the same hash. */
 const passwordBytesMax = 72;
 const costDefault = 10;
 const costMin = 4;
 const costMax = 31;
-/** The limit on concurrent hashes. One of libuv's 4 pool threads stays free for file reads. */
-const runningMax = Math.max(1, Math.min(3, availableParallelism() - 1));
+/** The limit on concurrent hashes. One CPU stays free for the main thread. */
+const runningMax = Math.max(1, Math.min(poolShares.passwords, availableParallelism() - 1));
 /**
  * The limit of queued requests; further requests are rejected. At the default bcrypt cost, a full queue is about a
  * minute of work, which is longer than any client waits.

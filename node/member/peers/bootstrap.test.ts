@@ -7,8 +7,8 @@ import { bootstrapClusterId, bootstrapMemberId } from "../../core/membership/ide
 import { silentLogger } from "../../lib/log.ts";
 import { scratchDir } from "../../lib/testing/scratch.ts";
 import { nodeDisk } from "../../storage/disk.ts";
-import { createLog, openLog, walOptions } from "../../storage/wal/open-log.ts";
-import { Wal } from "../../storage/wal/wal.ts";
+import { createLog, openLog } from "../../storage/wal/open-log.ts";
+import { SyncWal } from "../../storage/wal/testing/sync-wal.ts";
 import { startMember } from "../start-member.ts";
 import { firstEntries } from "./bootstrap.ts";
 
@@ -26,7 +26,7 @@ test("a member starts from a WAL that has its bootstrap entries but no commit in
   });
   const entries = firstEntries(config, contents);
   assert.equal(entries.length, 1);
-  const wal = new Wal(walOptions(location), position);
+  const wal = new SyncWal(location, position);
   for (const entry of entries) wal.appendEntry(entry);
   wal.close();
   assert.equal(openLog(location).contents.entries.length, 1);

@@ -2,9 +2,9 @@
 // which happens when a third of the send buffer is free. That buffer may hold megabytes, so on a slow link this takes
 // longer than any timeout. This module therefore asks the kernel how many bytes the remote host has acknowledged.
 
-import { readFile } from "node:fs/promises";
 import type { ClientRequest, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
+import { readFile } from "../../lib/thread-pool.ts";
 
 /**
  * Returns the interval between checks. A connection is checked when Node has seen no activity for half the timeout, and

@@ -1,4 +1,5 @@
 import { close, openSync, rmdir, unlinkSync } from "node:fs";
+import { inFileShare } from "../../lib/thread-pool.ts";
 import { nodeStoreDisk, type StoreDisk } from "./store-dir.ts";
 
 /**
@@ -14,8 +15,8 @@ export const asyncUnlinkDisk: StoreDisk = {
     try {
       unlinkSync(path);
     } finally {
-      close(file, () => {});
+      void inFileShare(() => new Promise((done) => close(file, done)));
     }
   },
-  rmdir: (path) => rmdir(path, () => {}),
+  rmdir: (path) => void inFileShare(() => new Promise((done) => rmdir(path, done))),
 };

@@ -1,7 +1,7 @@
 // The file in which a snapshot from another member is saved while it arrives. Writing fails before it uses up the disk
 // space reserved for the WAL, even if the sender did not declare the snapshot's size.
 
-import { type FileHandle, open, unlink } from "node:fs/promises";
+import { type FileHandle, open, unlink } from "../../lib/thread-pool.ts";
 import { checkFreeSpace, freeDiskBytes, type GetFreeBytes } from "../free-space.ts";
 
 /**

@@ -2,8 +2,8 @@
 // stream contains only whole pages, split into pieces at any offset. Each page begins with its number, but of a large
 // value's overflow pages only the first does, and it holds their count. A page that is sent again is overwritten.
 
-import { type FileHandle, open } from "node:fs/promises";
 import { mebibyte } from "../../lib/memory-limit.ts";
+import { type FileHandle, open } from "../../lib/thread-pool.ts";
 import { nodeDisk } from "../disk.ts";
 import { checkFreeSpace } from "../free-space.ts";
 import { dataFileName } from "../lmdb/environment.ts";

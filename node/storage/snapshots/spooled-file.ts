@@ -1,9 +1,9 @@
 // Moves the unsent part of a snapshot into a temporary file, so that a slow download no longer delays compactions. The
 // file has no name, so it is gone when it is closed or the process ends.
 
-import { type FileHandle, open, unlink } from "node:fs/promises";
 import type { SnapshotFile, SpoolableFile } from "../../api/snapshot-port.ts";
 import { mebibyte } from "../../lib/memory-limit.ts";
+import { type FileHandle, open, unlink } from "../../lib/thread-pool.ts";
 import { checkFreeSpace, diskReserveBytes } from "../free-space.ts";
 
 const what = "the temporary file of a slow snapshot download";

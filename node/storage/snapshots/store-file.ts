@@ -8,6 +8,7 @@ import type { SnapshotFile, SnapshotFiles, SpoolableFile } from "../../api/snaps
 import { must } from "../../lib/assert.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { startWorker } from "../../lib/sibling-module.ts";
+import { inFileShare } from "../../lib/thread-pool.ts";
 import { type DiskFile, nodeDisk } from "../disk.ts";
 import type { StorePages } from "../lmdb/engine.ts";
 import type { PinnedView } from "../lmdb/reader.ts";
@@ -194,7 +195,7 @@ class StoreFileThread {
     this.#releaseView();
     this.#finalView?.release();
     // Close asynchronously: if the store was replaced meanwhile, this close frees its blocks, which is slow.
-    close(file, () => {});
+    void inFileShare(() => new Promise((done) => close(file, done)));
     this.#reject(new Error(endedMessage));
   }
 

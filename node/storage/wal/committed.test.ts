@@ -29,7 +29,7 @@ test("skips overwritten entries, across segments and from any start index", () =
       for (let count = 1 + random.below(20); count > 0; count--) {
         log.push(entry(log.length + 1, random.below(400), term));
         appendSynced(wal, log.slice(-1));
-        while (wal.prepare());
+        wal.prepare();
       }
     }
     const { index: lastIndex, term: lastTerm } = must(log[random.below(log.length)], "the log has entries");
@@ -47,7 +47,7 @@ test("reads an entry larger than a block, even if its segment is deleted during 
   const log = [entry(1), entry(2, 700_000), entry(3), entry(4)];
   for (const one of log) {
     appendSynced(wal, [one]);
-    while (wal.prepare());
+    wal.prepare();
   }
   const span = { start: 1, lastIndex: 4, lastTerm: 1 };
   assert.deepEqual(

@@ -7,9 +7,9 @@ import { FatalError } from "../../lib/fatal.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { isFull } from "../../lib/testing/mode.ts";
 import type { Entry } from "../../wire/raft.ts";
-import { createLog, type LogOptions, logExists, openLog, saveSnapshot, walOptions } from "./open-log.ts";
+import { createLog, type LogOptions, logExists, openLog } from "./open-log.ts";
 import { entry, hardState, logOptions, metadata, snapshotAt } from "./testing/log.ts";
-import { Wal } from "./wal.ts";
+import { SyncWal } from "./testing/sync-wal.ts";
 
 /** The state that must survive a crash, and the entries that may survive it. */
 interface Model {
@@ -56,7 +56,7 @@ function noteAppended(model: Model, each: Entry): void {
 }
 
 /** Everything appended is durable now: only the last entry at each index may ever be seen again. */
-function noteSynced(model: Model, wal: Wal): void {
+function noteSynced(model: Model, wal: SyncWal): void {
   model.syncedIndex = wal.lastIndex;
   model.syncedCommit = wal.hardState.commit;
   for (const [index, versions] of model.appended) {
@@ -100,18 +100,17 @@ test("a power cut at any disk operation during creation leaves no WAL or a compl
 
 /** Cuts a segment, saves a snapshot and releases old segments, with appends in between. */
 function scenario(options: LogOptions, model: Model): void {
-  const wal = new Wal(walOptions(options), createLog(options, metadata).position);
-  for (let index = 1; index <= 16; index++) {
+  const wal = new SyncWal(options, createLog(options, metadata).position);
+  for (let index = 1; index <= 20; index++) {
     const each = entry(index, 700);
     wal.appendEntry(each);
     noteAppended(model, each);
     wal.appendHardState(hardState(index - 1));
     wal.write();
-    wal.sync();
     noteSynced(model, wal);
-    while (wal.prepare());
+    wal.prepare();
     if (index % 6 !== 0) continue;
-    saveSnapshot(wal, options, snapshotAt(index - 1), index - 2);
+    wal.saveSnapshot(snapshotAt(index - 1), index - 2);
     model.snapshotIndex = index - 1;
   }
 }
@@ -132,7 +131,7 @@ test("synced data survives a power cut at any disk operation of appends, segment
         continue;
       }
       const log = expectKept(options, model, `call ${call} round ${round}`);
-      const wal = new Wal(walOptions(options), log.position);
+      const wal = new SyncWal(options, log.position);
       const next = entry(log.position.lastIndex + 1, 100, 2);
       noteAppended(model, next);
       wal.appendEntry(next);
@@ -153,9 +152,9 @@ test("random appends, overwrites, syncs, snapshots, kills and power cuts lose no
     let { position } = createLog(options, metadata);
     let term = 1;
     for (let run = 0; run < 8; run++) {
-      const wal = new Wal(walOptions(options), position);
+      const wal = new SyncWal(options, position);
       disk.cutPowerAfter(random.below(60));
-      runsToPowerCut(() => runProcess(wal, { random, options, model, term }));
+      runsToPowerCut(() => runProcess(wal, { random, model, term }));
       if (random.below(4) === 0) disk.kill();
       else disk.crash(random);
       const log = expectKept(options, model, `seed ${seed} life ${run}`);
@@ -173,13 +172,12 @@ test("random appends, overwrites, syncs, snapshots, kills and power cuts lose no
 
 interface ProcessRun {
   readonly random: SeededRandom;
-  readonly options: LogOptions;
   readonly model: Model;
   readonly term: number;
 }
 
 /** Simulates one process: random steps until the power is cut. */
-function runProcess(wal: Wal, { random, options, model, term }: ProcessRun): void {
+function runProcess(wal: SyncWal, { random, model, term }: ProcessRun): void {
   let commit = Math.max(wal.hardState.commit, model.syncedCommit);
   for (let step = 0; step < 200; step++) {
     const kind = random.below(10);
@@ -196,19 +194,16 @@ function runProcess(wal: Wal, { random, options, model, term }: ProcessRun): voi
         index++;
       }
       wal.appendHardState(hardState(commit, term));
-    } else if (kind < 7) {
-      wal.write();
     } else if (kind < 9) {
       wal.write();
-      wal.sync();
       noteSynced(model, wal);
       commit = Math.max(commit, wal.lastIndex - random.below(3));
-      while (wal.prepare());
+      wal.prepare();
     } else if (model.syncedCommit > model.snapshotIndex) {
       wal.appendHardState(hardState(commit, term));
       const index = model.syncedCommit;
       const snapshot = snapshotAt(index, must(model.appended.get(index)?.at(-1), "it was appended").term);
-      saveSnapshot(wal, options, snapshot, Math.max(0, index - random.below(10)));
+      wal.saveSnapshot(snapshot, Math.max(0, index - random.below(10)));
       model.snapshotIndex = index;
       noteSynced(model, wal);
     }

@@ -14,8 +14,6 @@ const reusedBufferBytesMax = 8 << 20;
  */
 const placeholderCrc = 0xffff_ffff;
 
-const { copy } = Buffer.prototype;
-
 export class FrameBuffer {
   /** The running CRC-32C after the last frame. */
   crc: number;
@@ -44,13 +42,6 @@ export class FrameBuffer {
     const start = this.#reserve(type, data.length);
     this.#buffer.set(data, start);
     this.#checksumAndFrame(type, start, data.length);
-  }
-
-  /** Does the same as `add` for a part of shared memory, which `set` would copy byte by byte. This runs for every entry. */
-  addFrom(type: number, source: Uint8Array, start: number, end: number): void {
-    const dataStart = this.#reserve(type, end - start);
-    copy.call(source, this.#buffer, dataStart, start, end);
-    this.#checksumAndFrame(type, dataStart, end - start);
   }
 
   addEncoded<T>(type: number, codec: SizedCodec<T>, value: T): void {

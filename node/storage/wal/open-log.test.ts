@@ -4,18 +4,17 @@ import { nodeId } from "../../lib/ids.ts";
 import { mebibyte } from "../../lib/memory-limit.ts";
 import { scratchDir } from "../../lib/testing/scratch.ts";
 import { nodeDisk, withoutSyncs } from "../disk.ts";
-import { createLog, openLog, walOptions } from "./open-log.ts";
-import { Wal } from "./wal.ts";
+import { createLog, openLog } from "./open-log.ts";
+import { SyncWal } from "./testing/sync-wal.ts";
 
 test("loads only the entries that the store has not applied when the WAL is long", (t) => {
   const location = { disk: withoutSyncs(nodeDisk), memberDir: scratchDir(t), segmentBytes: 8 * mebibyte };
   const { position } = createLog(location, { nodeId: nodeId(1), clusterId: 7n });
-  const wal = new Wal(walOptions(location), position);
+  const wal = new SyncWal(location, position);
   for (let index = 1; index <= 80; index++) {
     wal.appendEntry({ type: "EntryNormal", term: index, index, data: new Uint8Array(mebibyte).fill(index) });
     wal.appendHardState({ term: index, vote: nodeId(1), commit: index });
     wal.write();
-    wal.sync();
   }
   wal.close();
   for (const [appliedIndex, omittedIndex] of [

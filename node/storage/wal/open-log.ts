@@ -4,12 +4,12 @@
 import type { LogContents, LogSnapshot } from "../../core/replica/log-store.ts";
 import { assert, must } from "../../lib/assert.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
-import { failpoints } from "../../lib/failpoints.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
 import type { HardState } from "../../wire/raft.ts";
 import type { WalMetadata } from "../../wire/raft-codec.ts";
 import { type Disk, ensureDir, fatalOfDisk } from "../disk.ts";
+import type { DiskSteps } from "../disk-steps.ts";
 import { type ParsedWal, readWal, walExists } from "./read.ts";
 import { repairWal } from "./repair.ts";
 import {
@@ -164,25 +164,24 @@ function newestSnapshot(disk: Disk, memberDir: string, reading: ParsedWal): LogS
  * Makes a snapshot durable, in the only order that is safe at every crash: first the file, then the record with the
  * newest HardState, then the removal of older segments. Everything that was appended before is durable afterwards, too.
  */
-export function saveSnapshot(
+export function* saveSnapshot(
   wal: Wal,
-  { disk, memberDir }: LogOptions,
+  { memberDir }: LogOptions,
   snapshot: LogSnapshot,
   releaseIndex: number,
-): SnapTimes {
+): DiskSteps<SnapTimes> {
   const { index, term, confState } = snapshot;
   assert(wal.hardState.commit >= index, "a snapshot contains entries that are not committed", {
     index,
     commit: wal.hardState.commit,
   });
-  const times = writeSnapFile(disk, snapDirectory(memberDir), snapshot);
-  failpoints.active?.reach("raftBeforeWALSaveSnaphot");
+  const times = yield* writeSnapFile(snapDirectory(memberDir), snapshot);
+  yield "raftBeforeWALSaveSnaphot";
   wal.appendSnapshot({ index, term, confState });
   wal.appendHardState(wal.hardState);
-  wal.write();
-  wal.sync();
-  wal.release(Math.min(releaseIndex, index));
-  purgeSnapFiles(disk, snapDirectory(memberDir));
+  yield* wal.write();
+  yield* wal.release(Math.min(releaseIndex, index));
+  yield* purgeSnapFiles(snapDirectory(memberDir));
   return times;
 }
 
@@ -190,26 +189,24 @@ export function saveSnapshot(
  * Durably saves a snapshot that was received from a leader and replaces the whole log. The HardState that commits it
  * must follow its record, because the record is valid only from then on.
  */
-export function installSnapshot(
+export function* installSnapshot(
   wal: Wal,
-  { disk, memberDir }: LogOptions,
+  { memberDir }: LogOptions,
   snapshot: LogSnapshot,
   hardState: HardState,
-): SnapTimes {
+): DiskSteps<SnapTimes> {
   const { index, term, confState } = snapshot;
   assert(hardState.commit >= index, "a snapshot was installed that is not committed", { index });
-  const points = failpoints.active;
-  points?.reach("raftBeforeSaveSnap");
-  const times = writeSnapFile(disk, snapDirectory(memberDir), snapshot);
-  points?.reach("raftBeforeWALSaveSnaphot");
+  yield "raftBeforeSaveSnap";
+  const times = yield* writeSnapFile(snapDirectory(memberDir), snapshot);
+  yield "raftBeforeWALSaveSnaphot";
   wal.appendSnapshot({ index, term, confState });
   wal.appendHardState(hardState);
-  wal.write();
-  wal.sync();
-  points?.reach("raftAfterSaveSnap");
-  wal.release(index);
-  points?.reach("raftAfterWALRelease");
-  purgeSnapFiles(disk, snapDirectory(memberDir));
+  yield* wal.write();
+  yield "raftAfterSaveSnap";
+  yield* wal.release(index);
+  yield "raftAfterWALRelease";
+  yield* purgeSnapFiles(snapDirectory(memberDir));
   return times;
 }
 

@@ -10,9 +10,9 @@ test("rewrites the data that a failed sync left in the page cache before treatin
   appendSynced(wal, [entry(1), entry(2)]);
   wal.appendEntry(entry(3));
   wal.appendHardState(hardState(2));
-  wal.write();
-  disk.failAfter(0, "EIO");
-  assert.throws(() => wal.sync(), FatalError);
+  // The bytes reach the page cache, and their sync fails.
+  disk.failAfter(1, "EIO");
+  assert.throws(() => wal.write(), FatalError);
   disk.kill();
 
   const { wal: again, log } = reopened(options);

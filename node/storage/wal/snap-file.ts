@@ -6,7 +6,8 @@ import type { LogSnapshot } from "../../core/replica/log-store.ts";
 import { updateCrc32c } from "../../lib/crc32c.ts";
 import { WireError } from "../../wire/error.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
-import { type Disk, fatalOfDisk, readWhole, writeAtomically } from "../disk.ts";
+import { type Disk, fatalOfDisk, readWhole } from "../disk.ts";
+import { call, type DiskSteps } from "../disk-steps.ts";
 import { hex16 } from "./segments.ts";
 
 /** The number of `.snap` files to keep, the same as in etcd. */
@@ -34,15 +35,23 @@ export interface SnapTimes {
   readonly totalSeconds: number;
 }
 
-/** Writes the file durably. Throws FatalError. */
-export function writeSnapFile(disk: Disk, directory: string, snapshot: LogSnapshot): SnapTimes {
+/** Writes the file durably, so that after a crash it is either complete or missing. Throws FatalError. */
+export function* writeSnapFile(directory: string, snapshot: LogSnapshot): DiskSteps<SnapTimes> {
   const { index, term, confState } = snapshot;
   const startMs = performance.now();
   const data = raftCodecs.Snapshot.encode({ data: snapshot.data, metadata: { index, term, confState } });
   const bytes = raftCodecs.SnapFile.encode({ crc: updateCrc32c(0, data), data });
-  const name = snapName(snapshot);
+  const path = `${directory}/${snapName(snapshot)}`;
   const encodedMs = performance.now();
-  guard(`${directory}/${name}`, () => writeAtomically(disk, directory, name, bytes));
+  try {
+    const file = yield* call("create", `${path}.tmp`, "synchronous");
+    yield* call("pwrite", file, bytes, 0);
+    yield* call("close", file);
+    yield* call("rename", `${path}.tmp`, path);
+    yield* call("fsyncDir", directory);
+  } catch (error) {
+    throw fatalOfDisk(error, path);
+  }
   const endMs = performance.now();
   return {
     marshallingSeconds: (encodedMs - startMs) / 1000,
@@ -75,13 +84,13 @@ export function readSnapFile(disk: Disk, directory: string, id: SnapId): SnapRea
 }
 
 /** Deletes all files except the newest ones. Throws FatalError. */
-export function purgeSnapFiles(disk: Disk, directory: string): void {
-  guard(directory, () => {
-    const names = disk.readdir(directory).filter((name) => pattern.test(name));
-    for (const name of names.slice(0, Math.max(0, names.length - keptSnapFiles))) {
-      disk.unlink(`${directory}/${name}`);
-    }
-  });
+export function* purgeSnapFiles(directory: string): DiskSteps {
+  try {
+    const names = (yield* call("readdir", directory)).filter((name) => pattern.test(name));
+    for (const name of names.slice(0, -keptSnapFiles)) yield* call("unlink", `${directory}/${name}`);
+  } catch (error) {
+    throw fatalOfDisk(error, directory);
+  }
 }
 
 /** Removes files that an interrupted write has left. Throws FatalError. */

@@ -5,7 +5,7 @@ import { must } from "../../lib/assert.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { nodeId } from "../../lib/ids.ts";
 import type { DiskFile } from "../disk.ts";
-import { contentsOf, createLog, openLog, saveSnapshot, walOptions } from "./open-log.ts";
+import { contentsOf, createLog, openLog } from "./open-log.ts";
 import { readWal } from "./read.ts";
 import { countSegmentsBelow, segmentName } from "./segments.ts";
 import {
@@ -19,7 +19,7 @@ import {
   reopened,
   snapshotAt,
 } from "./testing/log.ts";
-import { Wal } from "./wal.ts";
+import { SyncWal } from "./testing/sync-wal.ts";
 
 test("a new WAL starts with the bytes that etcd 3.6 writes", () => {
   const { disk, wal } = newLog();
@@ -85,9 +85,9 @@ test("reading a WAL verifies every segment once, and rereads only the segments w
     }
   }
   const options = logOptions(new WatchedDisk());
-  const wal = new Wal(walOptions(options), createLog(options, metadata).position);
+  const wal = new SyncWal(options, createLog(options, metadata).position);
   for (let index = 1; index <= 60; index++) appendSynced(wal, [entry(index, 400)]);
-  saveSnapshot(wal, options, snapshotAt(35), 1);
+  wal.saveSnapshot(snapshotAt(35), 1);
   read.length = 0;
   const directory = "/data/member/wal";
   const { entries } = contentsOf(options.disk, options.memberDir, readWal(options.disk, directory));
@@ -110,7 +110,7 @@ test("preallocated space and preallocated segment files do not affect the entrie
   const { options, wal, disk } = newLog(3 << 20);
   for (let index = 1; index <= 12; index++) {
     appendSynced(wal, [entry(index, 600_000)]);
-    while (wal.prepare());
+    wal.prepare();
   }
   assert.ok(wal.segments.length >= 2);
   assert.equal(openLog(options).contents.entries.length, 12);
@@ -173,7 +173,7 @@ test("after a snapshot is saved, older segments are released and reopening retur
   const { disk, options, wal } = newLog();
   for (let index = 1; index <= 40; index++) appendSynced(wal, [entry(index, 400)]);
   const segmentsBefore = wal.segments.length;
-  saveSnapshot(wal, options, snapshotAt(30), 25);
+  wal.saveSnapshot(snapshotAt(30), 25);
   assert.ok(wal.segments.length < segmentsBefore);
   const { contents } = openLog(options);
   assert.deepEqual(contents.snapshot, snapshotAt(30));
@@ -186,11 +186,11 @@ test("after a snapshot is saved, older segments are released and reopening retur
 });
 
 test("five snapshot files are kept", () => {
-  const { disk, options, wal } = newLog();
+  const { disk, wal } = newLog();
   for (let index = 1; index <= 9; index++) {
     appendSynced(wal, [entry(index)]);
     wal.appendHardState(hardState(index));
-    saveSnapshot(wal, options, snapshotAt(index), index);
+    wal.saveSnapshot(snapshotAt(index), index);
   }
   const kept = disk.readdir("/data/member/snap").map((name) => Number.parseInt(name.slice(17, 33), 16));
   assert.deepEqual(kept, [5, 6, 7, 8, 9]);
@@ -199,7 +199,7 @@ test("five snapshot files are kept", () => {
 test("skips a damaged snapshot file if the WAL reaches back to an older snapshot", () => {
   const { disk, options, wal } = newLog(1 << 16);
   for (const index of [1, 2, 3]) appendSynced(wal, [entry(index)]);
-  for (const index of [1, 2]) saveSnapshot(wal, options, snapshotAt(index), 1);
+  for (const index of [1, 2]) wal.saveSnapshot(snapshotAt(index), 1);
   const path = "/data/member/snap/0000000000000001-0000000000000002.snap";
   const bytes = must(disk.files().get(path), "the file is there");
   disk.plant(path, bytes.with(bytes.length - 1, 0xff));
@@ -211,7 +211,7 @@ test("skips a damaged snapshot file if the WAL reaches back to an older snapshot
 test("opening a WAL fails with an error that names the file when its snapshot file is missing", () => {
   const { disk, options, wal } = newLog();
   for (let index = 1; index <= 30; index++) appendSynced(wal, [entry(index, 400)]);
-  saveSnapshot(wal, options, snapshotAt(29), 29);
+  wal.saveSnapshot(snapshotAt(29), 29);
   const path = "/data/member/snap/0000000000000001-000000000000001d.snap";
   disk.unlink(path);
   assert.throws(() => openLog(options), fatal("WAL_DAMAGED", /000000000000001d\.snap: the file is missing/));
@@ -221,7 +221,7 @@ test("a snapshot whose term differs from that of the entry at its index discards
   const { options, wal } = newLog();
   appendSynced(wal, [entry(1), entry(2), entry(3), entry(4)]);
   wal.appendHardState(hardState(3, 5));
-  saveSnapshot(wal, options, snapshotAt(3, 5), 3);
+  wal.saveSnapshot(snapshotAt(3, 5), 3);
   assert.deepEqual(openLog(options).contents.entries, []);
   appendSynced(wal, [entry(4, 20, 5)]);
   assert.deepEqual(openLog(options).contents.entries, [entry(4, 20, 5)]);
@@ -239,10 +239,10 @@ test("ignores a snapshot record above the commit index", () => {
 });
 
 test("saving a snapshot of uncommitted entries fails an assertion", () => {
-  const { options, wal } = newLog();
+  const { wal } = newLog();
   appendSynced(wal, [entry(1), entry(2)]);
   assert.throws(
-    () => saveSnapshot(wal, options, snapshotAt(2), 0),
+    () => wal.saveSnapshot(snapshotAt(2), 0),
     /a snapshot contains entries that are not committed/,
   );
 });
@@ -270,8 +270,8 @@ for (const [code, reason] of [
         for (let index = 2; index <= 12; index++) {
           appendSynced(wal, [entry(index, 300)]);
           synced = index;
-          while (wal.prepare());
-          if (index % 4 === 0) saveSnapshot(wal, options, snapshotAt(index - 1), index - 2);
+          wal.prepare();
+          if (index % 4 === 0) wal.saveSnapshot(snapshotAt(index - 1), index - 2);
         }
         assert.ok(call > 50, "the scenario makes many calls");
         return;
@@ -284,14 +284,14 @@ for (const [code, reason] of [
   });
 }
 
-test("the WAL rejects appends and syncs after a failure", () => {
+test("the WAL rejects appends and writes after a failure", () => {
   const { disk, options, wal } = newLog();
   wal.appendEntry(entry(1));
   disk.failAfter(0, "EIO");
   assert.throws(() => wal.write(), fatal("IO_ERROR"));
   assert.throws(() => wal.appendEntry(entry(2)), /a write to a log that has failed/);
-  assert.throws(() => wal.sync(), /a sync of a log that has failed/);
-  assert.ok(new Wal(walOptions(options), openLog(options).position));
+  assert.throws(() => wal.write(), /a disk call of a log that has failed/);
+  assert.ok(new SyncWal(options, openLog(options).position));
 });
 
 function fatal(reason: string, message = /./): (error: unknown) => true {

@@ -1,21 +1,21 @@
-// The write-ahead log. It writes etcd's segments and records synchronously through a Disk.
+// The write-ahead log. It encodes etcd's records into batches, and writes them to etcd's segments. The segments are opened
+// with O_DSYNC, so a write that has returned is durable, and a batch costs one system call.
 //
-// It knows nothing of threads, queues or completions. A driver calls append..., write and sync, and notifies the
-// waiting callers when sync has returned. In production the WAL worker is the driver (log-worker.ts). The simulator
-// lets time pass between the steps. Tests run the WAL on a disk that loses everything that was not synced.
+// It knows nothing of queues or completions (wal-writer.ts). Its disk operations are steps (disk-steps.ts), of which one
+// may run at a time. Tests run them on a disk that loses everything that was not synced.
 //
-// Any failed disk operation permanently fails the WAL with a FatalError, because after a failed sync it is unknown
+// Any failed disk operation permanently fails the WAL with a FatalError, because after a failed write it is unknown
 // which data is durable.
 
 import { assert, must } from "../../lib/assert.ts";
 import type { Entry, HardState } from "../../wire/raft.ts";
 import { raftCodecs, type WalMetadata, type WalSnapshot } from "../../wire/raft-codec.ts";
 import { type Disk, type DiskFile, ensureDir, fatalOfDisk } from "../disk.ts";
+import { call, type DiskSteps, runSteps } from "../disk-steps.ts";
 import { recordTypes } from "./frame.ts";
 import { FrameBuffer } from "./frame-buffer.ts";
 import { emptyHardState } from "./replay.ts";
 import { countSegmentsBelow, defaultSegmentBytes, type Segment, segmentName } from "./segments.ts";
-import type { WalEnd } from "./wal-end.ts";
 
 export interface WalOptions {
   readonly disk: Disk;
@@ -25,7 +25,7 @@ export interface WalOptions {
   readonly segmentBytes?: number;
 }
 
-/** The position at which writing continues. It is plain data, since one thread opens a WAL and another writes it. */
+/** The position at which writing continues. */
 export interface WalPosition {
   readonly metadata: WalMetadata;
   readonly segments: readonly Segment[];
@@ -36,14 +36,12 @@ export interface WalPosition {
   readonly hardState: HardState;
 }
 
-/** How far ahead of the records the segment is preallocated with zeros, so that a sync need not allocate blocks. */
-const preallocateAheadBytes = 4 << 20;
-const preallocateStepBytes = 1 << 20;
 /**
- * The buffer for preallocating with zeros. It is small because Linux tries to cache one write in one block of memory,
- * and later scans all pages of that block for each small record in it (measured: 20 us per record with 1 MiB writes).
+ * The segment is filled with zeros ahead of the records, so that writing a record need not allocate blocks, which costs a
+ * write to the file system's journal. A step is small because Linux tries to cache one write in one block of memory, and
+ * later scans all pages of that block for each small record in it (measured: 20 us per record with 1 MiB writes).
  */
-const zeros = new Uint8Array(64 << 10);
+const zeros = new Uint8Array(256 << 10);
 
 /** The name of the next segment's file until it is in use. etcd treats files with this suffix as leftovers. */
 const nextSegmentName = "next.tmp";
@@ -60,8 +58,8 @@ export function createWal(options: WalOptions, metadata: WalMetadata): WalPositi
   head.addSyncMark(segment.sequence, head.length);
   try {
     ensureDir(disk, directory);
-    const file = preallocate(disk, directory, options.segmentBytes ?? defaultSegmentBytes);
-    activate(disk, directory, segment, file, head.bytes);
+    const file = runSteps(disk, preallocate(directory, options.segmentBytes ?? defaultSegmentBytes));
+    runSteps(disk, activate(directory, segment, file, head.bytes));
     disk.close(file);
   } catch (error) {
     throw fatalOfDisk(error, `${directory}/${segmentName(segment)}`);
@@ -77,7 +75,6 @@ export function createWal(options: WalOptions, metadata: WalMetadata): WalPositi
 }
 
 export class Wal {
-  readonly #disk: Disk;
   readonly #directory: string;
   readonly #segmentBytes: number;
   readonly #metadata: WalMetadata;
@@ -90,16 +87,11 @@ export class Wal {
   #preallocatedEnd: number;
   /** The frames that are not written yet. */
   readonly #pending: FrameBuffer;
-  /** True from a write until the next sync. */
-  #isDirty = false;
   #lastIndex: number;
   #hardState: HardState;
-  /** The prepared file of the next segment. */
-  #nextFile: DiskFile | undefined;
   #hasFailed = false;
 
   constructor(options: WalOptions, position: WalPosition) {
-    this.#disk = options.disk;
     this.#directory = options.directory;
     this.#segmentBytes = options.segmentBytes ?? defaultSegmentBytes;
     this.#metadata = position.metadata;
@@ -109,7 +101,11 @@ export class Wal {
     this.#pending = new FrameBuffer(position.crc);
     this.#lastIndex = position.lastIndex;
     this.#hardState = position.hardState;
-    this.#file = this.#guard(() => this.#disk.open(this.#path(this.#segment), "readWrite"));
+    try {
+      this.#file = options.disk.open(this.#path(this.#segment), "synchronous");
+    } catch (error) {
+      throw fatalOfDisk(error, this.#path(this.#segment));
+    }
   }
 
   /** The last HardState that was appended. */
@@ -131,124 +127,65 @@ export class Wal {
   }
 
   appendEntry(entry: Entry): void {
-    this.#beginBatch();
+    this.beginBatch();
     this.#pending.addEncoded(recordTypes.entry, raftCodecs.Entry, entry);
     this.#lastIndex = entry.index;
   }
 
-  /** Does the same as `appendEntry` for an encoded raftpb.Entry. The bytes are copied. */
-  appendEncodedEntry(index: number, bytes: Uint8Array): void {
-    this.#beginBatch();
-    this.#pending.add(recordTypes.entry, bytes);
-    this.#lastIndex = index;
-  }
-
-  /** Like `appendEncodedEntry`, for the bytes of `source` from `start` to `end`. */
-  appendEntryFrom(index: number, source: Uint8Array, start: number, end: number): void {
-    this.#beginBatch();
-    this.#pending.addFrom(recordTypes.entry, source, start, end);
-    this.#lastIndex = index;
-  }
-
   appendHardState(hardState: HardState): void {
-    this.#beginBatch();
+    this.beginBatch();
     this.#pending.addEncoded(recordTypes.state, raftCodecs.HardState, hardState);
     this.#hardState = hardState;
   }
 
   /** Appends a snapshot record. The `.snap` file of the same index and term must be durable before. */
   appendSnapshot(snapshot: WalSnapshot): void {
-    this.#beginBatch();
+    this.beginBatch();
     this.#pending.addEncoded(recordTypes.snapshot, raftCodecs.WalSnapshot, snapshot);
     this.#lastIndex = Math.max(this.#lastIndex, snapshot.index);
   }
 
-  /** Writes everything that was appended with one system call. */
-  write(): void {
+  /** Starts a batch, unless one is pending. Its sync mark asserts that everything before it is durable. */
+  beginBatch(): void {
     assert(!this.#hasFailed, "a write to a log that has failed");
-    if (this.#pending.length === 0) return;
-    this.#guard(() => this.#disk.pwrite(this.#file, this.#pending.bytes, this.#offset));
-    this.#offset += this.#pending.length;
+    if (this.#pending.length === 0) this.#pending.addSyncMark(this.#segment.sequence, this.#offset);
+  }
+
+  /** Makes everything that was appended durable, with one system call. Nothing may be appended meanwhile. */
+  *write(): DiskSteps {
+    const { bytes } = this.#pending;
+    if (bytes.length === 0) return;
+    yield* this.#guard(call("pwrite", this.#file, bytes, this.#offset));
+    this.#offset += bytes.length;
     this.#pending.clear();
-    this.#isDirty = true;
   }
 
-  /** Makes all written records durable. */
-  sync(): void {
-    assert(!this.#hasFailed, "a sync of a log that has failed");
-    if (!this.#isDirty) return;
-    this.#guard(() => this.#disk.fdatasync(this.#file));
-    this.#isDirty = false;
-  }
-
-  /**
-   * Does one step of work in advance: writing zeros ahead of the records, creating the next segment's file, or
-   * switching to it. It is best called while no append is waiting. These calls are optional, but the WAL is slower
-   * without them. Returns whether there may be more to do.
-   */
-  prepare(): boolean {
-    if (this.#offset >= this.#segmentBytes && this.#pending.length === 0) {
-      this.#rotateSegment();
-      return true;
-    }
-    if (this.#preallocatedEnd < Math.min(this.#offset + preallocateAheadBytes, this.#segmentBytes)) {
-      this.#writeZeros();
-      return true;
-    }
-    if (this.#nextFile === undefined && this.#offset > this.#segmentBytes / 2) {
-      this.#nextFile = this.#guard(() => preallocate(this.#disk, this.#directory, this.#segmentBytes));
-      return true;
-    }
-    return false;
-  }
-
-  /** Hands the write position to another thread, which may append until `takeOver`. No frames may be buffered. */
-  handOver(end: WalEnd): void {
-    assert(this.#pending.length === 0, "the log was handed over within a batch");
-    end.file = this.#file;
-    end.segment = this.#segment;
-    end.offset = this.#offset;
-    end.preallocatedEnd = this.#preallocatedEnd;
-    end.crc = this.#pending.crc;
-    end.isDirty = this.#isDirty;
-    end.lastIndex = this.#lastIndex;
-    end.hardState = this.#hardState;
-    end.save();
-  }
-
-  /** Resumes after the records that another thread has written. */
-  takeOver(end: WalEnd): void {
-    end.load();
-    this.#offset = end.offset;
-    this.#pending.crc = end.crc;
-    this.#isDirty = end.isDirty;
-    this.#lastIndex = end.lastIndex;
-    this.#hardState = end.hardState;
+  /** Prepares for the next batch: switches to a new segment if the last one is full, or writes more zeros if few are left. */
+  *prepare(): DiskSteps {
+    assert(this.#pending.length === 0, "the log was prepared within a batch");
+    if (this.#offset >= this.#segmentBytes) return yield* this.#guard(this.#rotateSegment());
+    const start = Math.max(this.#preallocatedEnd, this.#offset);
+    if (start >= Math.min(this.#offset + zeros.length, this.#segmentBytes)) return;
+    const end = Math.min(this.#segmentBytes, start - (start % zeros.length) + zeros.length);
+    yield* this.#guard(call("pwrite", this.#file, zeros.subarray(0, end - start), start));
+    this.#preallocatedEnd = end;
   }
 
   /** Deletes the oldest segments that have no entry at or above `index`, and returns their number. */
-  release(index: number): number {
+  *release(index: number): DiskSteps<number> {
     const count = countSegmentsBelow(this.#segments, index);
     for (const segment of this.#segments.splice(0, count)) {
       // Each deletion is synced separately. Otherwise a power cut could keep an older segment and lose a newer one.
-      this.#guard(() => {
-        this.#disk.unlink(this.#path(segment));
-        this.#disk.fsyncDir(this.#directory);
-      });
+      yield* this.#guard(call("unlink", this.#path(segment)));
+      yield* this.#guard(call("fsyncDir", this.#directory));
     }
     return count;
   }
 
-  /** Writes and syncs everything that is left, and closes the files. */
-  close(): void {
-    this.write();
-    this.sync();
-    this.#guard(() => {
-      this.#disk.close(this.#file);
-      if (this.#nextFile === undefined) return;
-      this.#disk.close(this.#nextFile);
-      this.#disk.unlink(`${this.#directory}/${nextSegmentName}`);
-    });
+  /** Writes everything that is left, and closes the file. */
+  *close(): DiskSteps {
+    yield* this.write();
+    yield* this.#guard(call("close", this.#file));
   }
 
   get #segment(): Segment {
@@ -259,21 +196,8 @@ export class Wal {
     return `${this.#directory}/${segmentName(segment)}`;
   }
 
-  /**
-   * Starts a batch with a sync mark, unless a batch is pending. The mark asserts that everything before it is durable,
-   * so it is omitted while there are unsynced writes.
-   */
-  #beginBatch(): void {
-    assert(!this.#hasFailed, "a write to a log that has failed");
-    if (this.#pending.length > 0) return;
-    if (this.#offset >= this.#segmentBytes) this.#rotateSegment();
-    if (!this.#isDirty) this.#pending.addSyncMark(this.#segment.sequence, this.#offset);
-  }
-
   /** Switches to a new segment, which gets its name only when its first records and all earlier data are durable. */
-  #rotateSegment(): void {
-    assert(this.#pending.length === 0, "a new segment was begun within a batch");
-    this.sync();
+  *#rotateSegment(): DiskSteps {
     const segment = { sequence: this.#segment.sequence + 1, firstIndex: this.#lastIndex + 1 };
     const head = new FrameBuffer(this.#pending.crc);
     head.addCrc();
@@ -282,35 +206,21 @@ export class Wal {
       head.addEncoded(recordTypes.state, raftCodecs.HardState, this.#hardState);
     }
     head.addSyncMark(segment.sequence, head.length);
-    this.#guard(() => {
-      const next = this.#nextFile ?? preallocate(this.#disk, this.#directory, this.#segmentBytes);
-      activate(this.#disk, this.#directory, segment, next, head.bytes);
-      this.#disk.close(this.#file);
-      this.#file = next;
-    });
-    this.#nextFile = undefined;
+    const next = yield* preallocate(this.#directory, this.#segmentBytes);
+    yield* activate(this.#directory, segment, next, head.bytes);
+    yield* call("close", this.#file);
+    this.#file = next;
     this.#segments.push(segment);
     this.#pending.crc = head.crc;
     this.#offset = head.length;
-    this.#preallocatedEnd = Math.min(preallocateStepBytes, this.#segmentBytes);
-  }
-
-  #writeZeros(): void {
-    const start = Math.max(this.#preallocatedEnd, this.#offset);
-    const end = Math.min(this.#segmentBytes, start - (start % preallocateStepBytes) + preallocateStepBytes);
-    this.#guard(() => {
-      writeZeros(this.#disk, this.#file, start, end);
-      this.#disk.fdatasync(this.#file);
-    });
-    this.#isDirty = false;
-    this.#preallocatedEnd = end;
+    this.#preallocatedEnd = head.length;
   }
 
   /** Runs disk operations. Any error fails the WAL permanently. */
-  #guard<T>(run: () => T): T {
+  *#guard(steps: DiskSteps): DiskSteps {
     assert(!this.#hasFailed, "a disk call of a log that has failed");
     try {
-      return run();
+      yield* steps;
     } catch (error) {
       this.#hasFailed = true;
       throw fatalOfDisk(error, this.#path(this.#segment));
@@ -318,25 +228,16 @@ export class Wal {
   }
 }
 
-/** Creates the next segment's file under a temporary name, at full size and with its first part zero-filled. */
-function preallocate(disk: Disk, directory: string, segmentBytes: number): DiskFile {
-  const file = disk.create(`${directory}/${nextSegmentName}`);
-  disk.truncate(file, segmentBytes);
-  writeZeros(disk, file, 0, Math.min(preallocateStepBytes, segmentBytes));
-  disk.fdatasync(file);
+/** Creates the next segment's file under a temporary name, at full size. */
+function* preallocate(directory: string, segmentBytes: number): DiskSteps<DiskFile> {
+  const file = yield* call("create", `${directory}/${nextSegmentName}`, "synchronous");
+  yield* call("truncate", file, segmentBytes);
   return file;
 }
 
-function writeZeros(disk: Disk, file: DiskFile, start: number, end: number): void {
-  for (let at = start; at < end; at += zeros.length) {
-    disk.pwrite(file, zeros.subarray(0, Math.min(zeros.length, end - at)), at);
-  }
-}
-
 /** Writes the first records of a segment and gives the file its final name, durably. */
-function activate(disk: Disk, directory: string, segment: Segment, file: DiskFile, head: Uint8Array): void {
-  disk.pwrite(file, head, 0);
-  disk.fdatasync(file);
-  disk.rename(`${directory}/${nextSegmentName}`, `${directory}/${segmentName(segment)}`);
-  disk.fsyncDir(directory);
+function* activate(directory: string, segment: Segment, file: DiskFile, head: Uint8Array): DiskSteps {
+  yield* call("pwrite", file, head, 0);
+  yield* call("rename", `${directory}/${nextSegmentName}`, `${directory}/${segmentName(segment)}`);
+  yield* call("fsyncDir", directory);
 }

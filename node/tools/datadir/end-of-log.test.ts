@@ -14,8 +14,8 @@ import { type TestContext, test } from "node:test";
 import { utf8 } from "../../lib/bytes.ts";
 import { nodeId } from "../../lib/ids.ts";
 import { nodeDisk } from "../../storage/disk.ts";
-import { createLog, type LogOptions, walOptions } from "../../storage/wal/open-log.ts";
-import { Wal } from "../../storage/wal/wal.ts";
+import { createLog, type LogOptions } from "../../storage/wal/open-log.ts";
+import { SyncWal } from "../../storage/wal/testing/sync-wal.ts";
 import { runInProcess } from "../testing/run.ts";
 import { endOfLog } from "./end-of-log.ts";
 
@@ -31,15 +31,11 @@ function dataDirFor(t: TestContext): string {
   const memberDir = join(dataDir, "member");
   mkdirSync(memberDir);
   const options: LogOptions = { disk: nodeDisk, memberDir };
-  const wal = new Wal(
-    walOptions(options),
-    createLog(options, { nodeId: nodeId(1n), clusterId: 9n }).position,
-  );
+  const wal = new SyncWal(options, createLog(options, { nodeId: nodeId(1n), clusterId: 9n }).position);
   for (const [i, term] of [1, 1, 4].entries())
     wal.appendEntry({ type: "EntryNormal", term, index: i + 1, data: utf8("x") });
   wal.appendHardState({ term: 6, vote: nodeId(1n), commit: 2 });
   wal.write();
-  wal.sync();
   wal.close();
   return dataDir;
 }

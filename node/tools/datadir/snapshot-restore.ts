@@ -28,6 +28,7 @@ import { BoltReader } from "../../storage/bbolt/reader.ts";
 import type { StoredSnapshot } from "../../storage/bbolt/snapshot-file.ts";
 import { restoringPath } from "../../storage/data-dir.ts";
 import { ensureDir, nodeDisk } from "../../storage/disk.ts";
+import { runSteps } from "../../storage/disk-steps.ts";
 import { buildGeneration } from "../../storage/lmdb/build-generation.ts";
 import { writeOrigin } from "../../storage/origin.ts";
 import { createLog, saveSnapshot, walOptions } from "../../storage/wal/open-log.ts";
@@ -268,8 +269,8 @@ function buildWal(options: Parameters<typeof createLog>[0], cluster: NewCluster)
   const commit = entries.length;
   wal.appendHardState({ term: firstTerm, vote: (members[0] as Member).id, commit });
   const data = utf8(encodeV2Document(members, undefined));
-  saveSnapshot(wal, options, { index: commit, term: firstTerm, confState, data }, 0);
-  wal.close();
+  runSteps(options.disk, saveSnapshot(wal, options, { index: commit, term: firstTerm, confState, data }, 0));
+  runSteps(options.disk, wal.close());
 }
 
 function addMemberEntry(member: Member, index: number): Entry {

@@ -103,11 +103,11 @@ test("no member writes or syncs on its main thread, also for snapshots and defra
   assert.equal(mainThreadCalls(), "");
 });
 
-test("the WAL thread and the store thread are running before a member serves requests", {
+test("libuv's threads and the store thread are running before a member serves requests", {
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcdlike"] });
   const tasks = `/proc/${cluster.member(0).process.pid}/task`;
   const names = readdirSync(tasks).map((id) => readFileSync(`${tasks}/${id}/comm`, "utf8").trim());
-  assert.ok(names.includes("log") && names.includes("store"), names.join());
+  assert.ok(names.includes("libuv-worker") && names.includes("store"), names.join());
 });

@@ -3,11 +3,13 @@
  *
  * FAULT_PATH is a substring of the affected paths, FAULT_CALL is "write" or "sync", and FAULT_ERRNO is the error
  * number. Nothing fails until the file FAULT_TRIGGER exists, and the failing call removes that file. With
- * FAULT_DELAY_MS, the call is delayed instead of failing.
+ * FAULT_DELAY_MS, the call is delayed instead of failing. A write to a file that was opened with O_DSYNC ends with a
+ * sync, so it can also fail after its bytes have reached the file.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -54,16 +56,20 @@ static int must_fail(int fd, const char *call) {
   return 0;
 }
 
+static ssize_t after_sync(int fd, ssize_t written) {
+  return written >= 0 && (fcntl(fd, F_GETFL) & O_DSYNC) != 0 && must_fail(fd, "sync") ? -1 : written;
+}
+
 ssize_t write(int fd, const void *data, size_t size) {
   return must_fail(fd, "write") ? -1 : NEXT(write)(fd, data, size);
 }
 
 ssize_t pwrite(int fd, const void *data, size_t size, off_t offset) {
-  return must_fail(fd, "write") ? -1 : NEXT(pwrite)(fd, data, size, offset);
+  return must_fail(fd, "write") ? -1 : after_sync(fd, NEXT(pwrite)(fd, data, size, offset));
 }
 
 ssize_t pwrite64(int fd, const void *data, size_t size, off64_t offset) {
-  return must_fail(fd, "write") ? -1 : NEXT(pwrite64)(fd, data, size, offset);
+  return must_fail(fd, "write") ? -1 : after_sync(fd, NEXT(pwrite64)(fd, data, size, offset));
 }
 
 ssize_t pwritev(int fd, const struct iovec *parts, int count, off_t offset) {

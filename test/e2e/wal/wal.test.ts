@@ -7,14 +7,8 @@ import { utf8 } from "../../../node/lib/bytes.ts";
 import { hexId, nodeId } from "../../../node/lib/ids.ts";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { nodeDisk } from "../../../node/storage/disk.ts";
-import {
-  createLog,
-  type LogOptions,
-  openLog,
-  saveSnapshot,
-  walOptions,
-} from "../../../node/storage/wal/open-log.ts";
-import { Wal } from "../../../node/storage/wal/wal.ts";
+import { createLog, type LogOptions, openLog } from "../../../node/storage/wal/open-log.ts";
+import { SyncWal } from "../../../node/storage/wal/testing/sync-wal.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
 import type { Entry } from "../../../node/wire/raft.ts";
 import { etcdctl, tool } from "../../tools/etcdctl.ts";
@@ -46,12 +40,11 @@ function range(start: number, end: number): number[] {
 test("etcd-dump-logs reads our WAL, also after segments were released", async (t) => {
   const dataDir = scratchDir(t);
   const options: LogOptions = { disk: nodeDisk, memberDir: join(dataDir, "member"), segmentBytes: 16_384 };
-  const wal = new Wal(walOptions(options), createLog(options, { nodeId: self, clusterId }).position);
+  const wal = new SyncWal(options, createLog(options, { nodeId: self, clusterId }).position);
   const append = (index: number, term: number) => {
     wal.appendEntry(putEntry(index, term));
     wal.appendHardState({ term, vote: self, commit: index - 1 });
     wal.write();
-    wal.sync();
     wal.prepare();
   };
   for (let index = 1; index <= 200; index++) append(index, 2);
@@ -64,7 +57,7 @@ test("etcd-dump-logs reads our WAL, also after segments were released", async (t
 
   const segments = wal.segments.length;
   const confState = { voters: [self], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
-  saveSnapshot(wal, options, { index: 120, term: 2, confState, data: utf8('{"Root":{}}') }, 120);
+  wal.saveSnapshot({ index: 120, term: 2, confState, data: utf8('{"Root":{}}') }, 120);
   for (let index = 181; index <= 200; index++) append(index, 3);
   wal.close();
   assert.ok(wal.segments.length < segments);
@@ -94,12 +87,11 @@ for (const ending of ["stop", "kill"] as const) {
     const puts = contents.entries.map(({ data }) => codecs.InternalRaftRequest.decode(data).put?.value);
     assert.ok(puts.some((value) => value !== undefined && Buffer.from(value).toString() === "value49"));
 
-    const wal = new Wal(walOptions(options), position);
+    const wal = new SyncWal(options, position);
     const next = position.lastIndex + 1;
     for (let index = next; index < next + 5; index++) {
       wal.appendEntry(putEntry(index, contents.hardState.term));
       wal.write();
-      wal.sync();
     }
     wal.close();
     const after = await dump(dataDir);

@@ -27,8 +27,9 @@ import {
   type MemoryImage,
 } from "../../../node/storage/testing/memory-engine.ts";
 import { createLog, logExists, openLog } from "../../../node/storage/wal/open-log.ts";
-import { SteppedLogStore } from "../../../node/storage/wal/testing/stepped-log-store.ts";
+import { WalWriter } from "../../../node/storage/wal/wal-writer.ts";
 import type { Entry, HardState, Message } from "../../../node/wire/raft.ts";
+import { delayedDisk } from "../delayed-disk.ts";
 import { type DiskCall, type DiskLosses, SimDisk } from "../disk.ts";
 import type { Scheduler } from "../scheduler.ts";
 import type { History } from "./checks/history.ts";
@@ -212,13 +213,15 @@ export class SimMember {
     if (contents.snapshot.index === this.#announced?.index) this.#image = this.#announced.image;
     this.#announced = undefined;
     this.incarnation = ++incarnations;
-    const stepped = new SteppedLogStore({
+    const writer = new WalWriter({
       ...location,
       position,
-      schedule: (step, run) => this.#afterDisk("log", step, settings.logStepMsMax, run),
+      asyncDisk: delayedDisk(this.disk, (step, run) =>
+        this.#afterDisk("log", step, settings.logStepMsMax, run),
+      ),
       onFatal: (error) => onFatal(this, error),
     });
-    return { contents, log: new ObservedLog(stepped, this, history) };
+    return { contents, log: new ObservedLog(writer, this, history) };
   }
 
   #openStore(): Engine {

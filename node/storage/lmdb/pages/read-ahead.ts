@@ -4,6 +4,7 @@
 
 import { closeSync, openSync, read } from "node:fs";
 import type { ReadAhead, UpcomingRecords } from "../../../lib/backend.ts";
+import { poolQueue, poolShares } from "../../../lib/thread-pool.ts";
 import { headerBytes, Page, pageBuffer } from "./page.ts";
 import { pageBytes } from "./page-size.ts";
 
@@ -28,7 +29,8 @@ export class PageReadAhead implements ReadAhead {
   #checkedMs = performance.now();
   #coldUntilMs = 0;
   #discarded: Uint8Array | undefined;
-  /** Loads run one at a time, because password checks need the same threads. */
+  readonly #inPool = poolQueue(poolShares.readAhead);
+  /** Loads run one at a time, so that the oldest ends first. */
   #queue: Promise<unknown> = Promise.resolve();
 
   constructor(store: Store) {
@@ -64,8 +66,11 @@ export class PageReadAhead implements ReadAhead {
     const file = openSync(path, "r");
     // No read rejects, so all of them are awaited before the file is closed.
     const readInto = (bytes: Uint8Array, page: number): Promise<[number, Uint8Array]> =>
-      new Promise((resolve) =>
-        read(file, bytes, 0, bytes.length, page * pageBytes, () => resolve([page, bytes])),
+      this.#inPool(
+        () =>
+          new Promise((resolve) =>
+            read(file, bytes, 0, bytes.length, page * pageBytes, () => resolve([page, bytes])),
+          ),
       );
     try {
       const numbers = [...new Set(records.map(({ leaf }) => leaf))];

@@ -5,9 +5,9 @@ import type { LogSnapshot } from "../../../core/replica/log-store.ts";
 import { must } from "../../../lib/assert.ts";
 import { nodeId } from "../../../lib/ids.ts";
 import type { Entry, HardState } from "../../../wire/raft.ts";
-import { createLog, type LogOptions, openLog, walOptions } from "../open-log.ts";
+import { createLog, type LogOptions, openLog } from "../open-log.ts";
 import { segmentName } from "../segments.ts";
-import { Wal } from "../wal.ts";
+import { SyncWal } from "./sync-wal.ts";
 
 export const metadata = { nodeId: nodeId(0xcc4ac920d46ff089n), clusterId: 0xa511a62ef3d4eb6an };
 
@@ -36,26 +36,25 @@ export function logOptions(disk: SimDisk, segmentBytes = 4096): LogOptions {
   return { disk, memberDir: "/data/member", segmentBytes };
 }
 
-export function newLog(segmentBytes?: number): { disk: SimDisk; options: LogOptions; wal: Wal } {
+export function newLog(segmentBytes?: number): { disk: SimDisk; options: LogOptions; wal: SyncWal } {
   const disk = new SimDisk();
   const options = logOptions(disk, segmentBytes);
-  return { disk, options, wal: new Wal(walOptions(options), createLog(options, metadata).position) };
+  return { disk, options, wal: new SyncWal(options, createLog(options, metadata).position) };
 }
 
 /** Appends entries together with the HardState that commits the entries before them, and makes all of this durable. */
-export function appendSynced(wal: Wal, entries: readonly Entry[]): void {
+export function appendSynced(wal: SyncWal, entries: readonly Entry[]): void {
   for (const each of entries) wal.appendEntry(each);
   wal.appendHardState(hardState(must(entries[0], "there is an entry").index - 1));
   wal.write();
-  wal.sync();
 }
 
-export function reopened(options: LogOptions): { wal: Wal; log: ReturnType<typeof openLog> } {
+export function reopened(options: LogOptions): { wal: SyncWal; log: ReturnType<typeof openLog> } {
   const log = openLog(options);
-  return { wal: new Wal(walOptions(options), log.position), log };
+  return { wal: new SyncWal(options, log.position), log };
 }
 
 /** Returns the path of the newest segment. */
-export function lastSegment(wal: Wal): string {
+export function lastSegment(wal: SyncWal): string {
   return `/data/member/wal/${segmentName(must(wal.segments.at(-1), "a log has a segment"))}`;
 }

@@ -10,8 +10,8 @@ import { emptyBytes, textOf, utf8 } from "../../../lib/bytes.ts";
 import { leaseId, nodeId } from "../../../lib/ids.ts";
 import { nodeDisk, withoutSyncs } from "../../../storage/disk.ts";
 import { LmdbEngine } from "../../../storage/lmdb/engine.ts";
-import { createLog, walOptions } from "../../../storage/wal/open-log.ts";
-import { Wal } from "../../../storage/wal/wal.ts";
+import { createLog } from "../../../storage/wal/open-log.ts";
+import { SyncWal } from "../../../storage/wal/testing/sync-wal.ts";
 import { codecs } from "../../../wire/codecs.ts";
 import { KeyValueScan } from "../../../wire/hot-kv.ts";
 import type { InternalRaftRequest, TxnRequest } from "../../../wire/rpc.ts";
@@ -90,10 +90,7 @@ export async function writeMember(dir: string, steps: readonly Step[], restored 
   const memberDir = join(from, "member");
   mkdirSync(memberDir, { recursive: true });
   const options = { disk: withoutSyncs(nodeDisk), memberDir, segmentBytes: 1 << 20 };
-  const wal = new Wal(
-    walOptions(options),
-    createLog(options, { nodeId: nodeId(1n), clusterId: 9n }).position,
-  );
+  const wal = new SyncWal(options, createLog(options, { nodeId: nodeId(1n), clusterId: 9n }).position);
   const engine = new LmdbEngine({ memberPath: memberDir, syncs: false, onFatal: assert.ifError });
   const replay = new Replay(engine, 0);
   let index = 1;
@@ -115,7 +112,6 @@ export async function writeMember(dir: string, steps: readonly Step[], restored 
     wal.appendEntry(entry);
     wal.appendHardState({ term: 2, vote: nodeId(1n), commit: index - 1 });
     wal.write();
-    wal.sync();
   }
   wal.write();
   wal.close();

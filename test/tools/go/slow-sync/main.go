@@ -1,7 +1,9 @@
-// slow-sync DELAY PROGRAM [ARGUMENT...] becomes the program, and delays each of its fsync and fdatasync calls.
+// slow-sync DELAY PROGRAM [ARGUMENT...] becomes the program, and delays each of its fsync and fdatasync calls. With
+// SLOW_SYNC_WRITES=1, it also delays each pwrite to a file that was opened with O_DSYNC.
 //
-// A seccomp filter hands only these two calls to a child process, which waits and then lets the kernel run them. So Go
-// and Node programs are treated alike, and all other system calls and signals keep their speed. It needs Linux 5.19.
+// A seccomp filter hands only these calls to a child process, which waits and then lets the kernel run them. So Go and
+// Node programs are treated alike, and other system calls and signals keep their speed. A filter cannot see a file's
+// flags, so with SLOW_SYNC_WRITES every pwrite takes that detour. It needs Linux 5.19.
 package main
 
 import (
@@ -33,7 +35,11 @@ const supervisorFlag = "--supervisor"
 
 type notification struct {
 	id   uint64
-	rest [72]byte
+	pid  uint32
+	_    uint32
+	call int32
+	_    [12]byte
+	args [6]uint64
 }
 
 type response struct {
@@ -70,8 +76,13 @@ func main() {
 // installFilter returns the descriptor from which the calls are read.
 func installFilter() int {
 	const jumpIfEqual = syscall.BPF_JMP | syscall.BPF_JEQ | syscall.BPF_K
+	write := uint32(syscall.SYS_FSYNC)
+	if os.Getenv("SLOW_SYNC_WRITES") == "1" {
+		write = syscall.SYS_PWRITE64
+	}
 	filter := []syscall.SockFilter{
 		{Code: syscall.BPF_LD | syscall.BPF_W | syscall.BPF_ABS},
+		{Code: jumpIfEqual, K: write, Jt: 3},
 		{Code: jumpIfEqual, K: syscall.SYS_FDATASYNC, Jt: 2},
 		{Code: jumpIfEqual, K: syscall.SYS_FSYNC, Jt: 1},
 		{Code: syscall.BPF_RET, K: returnAllow},
@@ -107,17 +118,34 @@ func supervise(delay time.Duration) {
 				left := syscall.NsecToTimespec(delay.Nanoseconds())
 				for syscall.Nanosleep(&left, &left) == syscall.EINTR {
 				}
-				answer := response{id: id, flags: flagContinue}
-				syscall.Syscall(syscall.SYS_IOCTL, listener, ioctlSend, uintptr(unsafe.Pointer(&answer)))
+				resume(listener, id)
 			}
 		}()
 	}
 	for {
 		var call notification
-		if _, _, errno := syscall.Syscall(syscall.SYS_IOCTL, listener, ioctlReceive, uintptr(unsafe.Pointer(&call))); errno == 0 {
+		if _, _, errno := syscall.Syscall(syscall.SYS_IOCTL, listener, ioctlReceive, uintptr(unsafe.Pointer(&call))); errno != 0 {
+			continue
+		}
+		if call.call == syscall.SYS_PWRITE64 && !isSynchronous(call.pid, call.args[0]) {
+			resume(listener, call.id)
+		} else {
 			calls <- call.id
 		}
 	}
+}
+
+func resume(listener uintptr, id uint64) {
+	answer := response{id: id, flags: flagContinue}
+	syscall.Syscall(syscall.SYS_IOCTL, listener, ioctlSend, uintptr(unsafe.Pointer(&answer)))
+}
+
+// isSynchronous is false if the program has exited meanwhile.
+func isSynchronous(pid uint32, descriptor uint64) bool {
+	info, _ := os.ReadFile(fmt.Sprintf("/proc/%d/fdinfo/%d", pid, descriptor))
+	var position, flags int
+	fmt.Sscanf(string(info), "pos:\t%d\nflags:\t%o", &position, &flags)
+	return flags&syscall.O_DSYNC != 0
 }
 
 func check(err error) {

@@ -1,0 +1,53 @@
+// Makes the calls of a Disk on libuv's threads. Its only user is the WAL, which makes one call at a time, and for which
+// the pool keeps a thread (lib/thread-pool.ts).
+
+import fs from "node:fs";
+import { cannotSyncDirectory, createFlags, type Disk, directoryFlags } from "./disk.ts";
+import type { DiskCall, DiskCallName } from "./disk-steps.ts";
+
+type Done<T = void> = (error: unknown, result?: T) => void;
+
+/** Starts a call. `done` runs later, never during this function, with a null error or with the error of node:fs. */
+export type AsyncDisk = (call: DiskCall, done: Done<unknown>) => void;
+
+type Calls = {
+  readonly [Name in DiskCallName]: (
+    done: Done<ReturnType<Disk[Name]>>,
+    ...args: Parameters<Disk[Name]>
+  ) => void;
+};
+
+const calls: Calls = {
+  create: (done, path, mode) => fs.open(path, createFlags(mode), 0o600, done),
+  close: (done, file) => fs.close(file, done),
+  pwrite(done, file, bytes, position) {
+    fs.write(file, bytes, 0, bytes.length, position, (error, count) => {
+      if (error !== null || count === bytes.length) done(error);
+      else calls.pwrite(done, file, bytes.subarray(count), position + count);
+    });
+  },
+  truncate: (done, file, bytes) => fs.ftruncate(file, bytes, done),
+  rename: (done, from, to) => fs.rename(from, to, done),
+  unlink: (done, path) => fs.unlink(path, done),
+  readdir: (done, path) => fs.readdir(path, (error, names) => done(error, names?.sort())),
+  fsyncDir(done, path) {
+    fs.open(path, directoryFlags, (openError, directory) => {
+      if (openError !== null) return done(openError);
+      fs.fsync(directory, (error) =>
+        fs.close(directory, () => done(error === null || cannotSyncDirectory(error) ? null : error)),
+      );
+    });
+  },
+};
+
+const callsWithoutSyncs: Calls = {
+  ...calls,
+  create: (done, path) => calls.create(done, path),
+  fsyncDir: (done) => setImmediate(done, null),
+};
+
+/** The machine's file system. Without `syncs`, a power failure can lose or corrupt data. */
+export function nodeAsyncDisk(syncs: boolean): AsyncDisk {
+  const chosen = syncs ? calls : callsWithoutSyncs;
+  return ({ name, args }, done) => Reflect.apply(chosen[name], undefined, [done, ...args]);
+}

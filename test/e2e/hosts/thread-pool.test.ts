@@ -1,0 +1,92 @@
+// A member whose libuv pool is blocked by all of its other users at once. Needs root, for a mount namespace and port 53.
+
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { eventually } from "../../../node/lib/testing/eventually.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
+import { poolShares } from "../../../node/lib/thread-pool.ts";
+import { TestClient } from "../../conformance/client.ts";
+import { startMember } from "../../tools/member.ts";
+import { preloadLibrary } from "../../tools/preload.ts";
+import { bulkValue, fill, wholeBulk } from "../support/bulk.ts";
+import { keyValue, put, succeed } from "../support/kv.ts";
+import { startPrivateDns } from "../support/private-dns.ts";
+
+const waitMs = 60_000;
+const floodCount = 40;
+
+test("the WAL rotates and saves snapshots while password hashes, dead names, cold reads and a settings file all hang", async (t) => {
+  const dir = scratchDir(t);
+  const [reads, settings, fifo] = ["reads", "priority", "fifo"].map((name) => join(dir, name)) as [
+    string,
+    string,
+    string,
+  ];
+  writeFileSync(settings, "0\n");
+  const dns = await startPrivateDns(t);
+  dns.write("resolv.conf", "options timeout:30 attempts:5");
+  dns.server.faults.set("*", "silent");
+  const library = preloadLibrary(join(import.meta.dirname, "..", "support", "hung-reads.c"));
+  const member = await startMember(t, {
+    kind: "etcdlike",
+    prefix: [...dns.prefix, "env", `LD_PRELOAD=${library}`, `HUNG_READS=${reads}`],
+    // One hash of this cost takes days.
+    flags: ["--bcrypt-cost=31", "--snapshot-count=10", `--leader-priority-file=${settings}`],
+  });
+  try {
+    const [client, patient] = [
+      new TestClient(member.endpoint, waitMs),
+      new TestClient(member.endpoint, 10 * waitMs),
+    ];
+    t.after(() => [client, patient].map((one) => one.close()));
+    await fill(client, 5_000, 4_000);
+    const peerURLs = Array.from({ length: floodCount }, (_, i) => `http://dead${i}.test:2380`);
+    await succeed(client, "MemberAdd", { peerURLs, isLearner: true });
+    await succeed(client, "Defragment", {});
+
+    let endedCount = 0;
+    const flood = (request: Promise<unknown>): void =>
+      void request.finally(() => endedCount++).catch(() => {});
+    execFileSync("mkfifo", [fifo]);
+    renameSync(fifo, settings);
+    writeFileSync(reads, "");
+    for (let i = 0; i < floodCount; i++)
+      flood(succeed(patient, "UserAdd", { name: `user${i}`, password: "secret" }));
+    await eventually(
+      "the reads fill their share",
+      () => {
+        flood(succeed(patient, "Range", wholeBulk));
+        return readFileSync(reads).length === poolShares.readAhead;
+      },
+      waitMs,
+    );
+    const endedBefore = endedCount;
+
+    const watch = client.watch();
+    watch.send({ create_request: { key: "k" } });
+    await watch.until((received) => received.length === 1, waitMs);
+    for (let i = 0; i < 70; i++)
+      await succeed(client, "Put", { key: "large", value: bulkValue(i, 1_000_000) });
+    await put(client, "k", "v");
+    assert.equal(await keyValue(client, "k"), "v");
+    assert.ok(await watch.until((received) => received.length === 2, waitMs));
+    watch.cancel();
+    await succeed(client, "LeaseGrant", { ID: 1, TTL: 600 });
+    const renewals = client.keepAlive();
+    renewals.send({ ID: 1 });
+    assert.ok(await renewals.until((received) => received.length === 1, waitMs));
+    renewals.cancel();
+    for (const path of ["/livez", "/readyz", "/metrics"])
+      assert.equal((await fetch(member.clientUrl + path)).status, 200, path);
+
+    assert.equal(readFileSync(reads).length, poolShares.readAhead);
+    assert.equal(endedCount, endedBefore);
+    assert.ok(dns.server.queried.some((name) => name.startsWith("dead")));
+  } finally {
+    rmSync(reads, { force: true });
+    await member.kill();
+  }
+});
