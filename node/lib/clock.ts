@@ -11,8 +11,19 @@ export interface Timer {
 export interface Clock {
   /** Monotonic time in milliseconds from an arbitrary start, maybe with a fraction. Never write it to disk. */
   nowMs(): number;
-  /** Runs `fn` once, `delayMs` from now at the earliest. A delay above `timerMsMax` is lowered to that. */
-  after(delayMs: number, fn: () => void): Timer;
+  /**
+   * Runs `fn` once, `delayMs` from now at the earliest. A delay above `timerMsMax` is lowered to that. A periodic timer
+   * runs at `nextTickMs` instead, so that timers which restart themselves wake the process together.
+   */
+  after(delayMs: number, fn: () => void, kind?: "periodic"): Timer;
   /** Runs `fn` once, after the callbacks that are already due. A long task calls this to yield to the event loop. */
   defer(fn: () => void): void;
+}
+
+/** Node may run a timer up to a millisecond early, which must not give it the same tick again. */
+const tickGapMsMin = 2;
+
+/** Returns the next multiple of `periodMs`. */
+export function nextTickMs(nowMs: number, periodMs: number): number {
+  return (Math.floor((nowMs + Math.min(tickGapMsMin, periodMs / 2)) / periodMs) + 1) * periodMs;
 }

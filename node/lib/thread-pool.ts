@@ -43,6 +43,7 @@ function limited<F extends (...args: never[]) => Promise<unknown>>(method: F, se
 
 export const readFile = limited(fs.readFile);
 export const writeFile = limited(fs.writeFile);
+export const stat = limited(fs.stat);
 export const statfs = limited(fs.statfs);
 export const unlink = limited(fs.unlink);
 

@@ -1,10 +1,12 @@
 // Applies a settings file when a member starts, and again whenever its content changes.
 
-import { readFileSync } from "node:fs";
+import { readFileSync, type Stats } from "node:fs";
 import { ConfigError } from "../config/sources.ts";
+import type { Timer } from "../lib/clock.ts";
 import type { Logger } from "../lib/log.ts";
 import { describeSystemError } from "../lib/text/system-errors.ts";
-import { readFile } from "../lib/thread-pool.ts";
+import { readFile, stat } from "../lib/thread-pool.ts";
+import { realClock } from "../observe/real-clock.ts";
 
 const pollIntervalMs = 1000;
 const warningsMax = 20;
@@ -37,13 +39,30 @@ export class ReloadedFile<T> {
     }
   }
 
-  /** Logs the warnings of the start. Then it polls the file for as long as the process runs, without keeping it alive. */
-  watch(log: Logger, onChange: (value: T) => void = () => {}): void {
+  /** Logs the warnings of the start, and then polls the file. Returns a function that ends the polling. */
+  watch(log: Logger, onChange: (value: T) => void = () => {}): () => void {
     this.#warn(log, this.#startProblems.splice(0));
-    const poll = (previous: Buffer | undefined): void => {
-      setTimeout(async () => poll(await this.#reload(previous, log, onChange)), pollIntervalMs).unref();
+    let previous: Buffer | undefined;
+    /** The file's version at the last poll, if two reads in a row agreed. Reading takes four times as many calls. */
+    let settled: string | undefined;
+    let timer: Timer | undefined;
+    let lastVersion: string | undefined;
+    const poll = async (): Promise<void> => {
+      const version = await stat(this.#path).then(versionOf, () => undefined);
+      if (version === undefined || version !== settled) {
+        const bytes = await this.#reload(previous, log, onChange);
+        // The second read of a version also sees a change that its timestamp is too coarse for.
+        settled =
+          version === lastVersion && bytes !== undefined && previous?.equals(bytes) ? version : undefined;
+        [previous, lastVersion] = [bytes, version];
+      }
+      if (timer !== undefined) timer = realClock.after(pollIntervalMs, () => void poll(), "periodic");
     };
-    poll(undefined);
+    timer = realClock.after(pollIntervalMs, () => void poll(), "periodic");
+    return () => {
+      timer?.cancel();
+      timer = undefined;
+    };
   }
 
   /** Returns the content. A change counts once two polls agree, because a file that is being written can be empty or cut off. */
@@ -93,4 +112,8 @@ export class ReloadedFile<T> {
         problem,
       });
   }
+}
+
+function versionOf({ dev, ino, size, mtimeMs, ctimeMs }: Stats): string {
+  return `${dev} ${ino} ${size} ${mtimeMs} ${ctimeMs}`;
 }

@@ -48,7 +48,7 @@ import { createServices } from "./services.ts";
 import { openSettingsFiles } from "./settings-files.ts";
 import { defragmentAtStartup } from "./startup-defragmentation.ts";
 import { statusReading } from "./status-reading.ts";
-import { Period, threadBusyMs } from "./thread-load.ts";
+import { ThreadLoad, threadBusyMs } from "./thread-load.ts";
 import { walWriteReporter } from "./wal-writes.ts";
 
 export interface MemberOptions {
@@ -168,7 +168,8 @@ function createReplica(startup: Startup, storage: Storage) {
   });
   stops.defer(() => peers.stop());
   const login = openTokens(config, log);
-  const load = new Period(realClock, threadBusyMs);
+  const load = new ThreadLoad(realClock, threadBusyMs);
+  stops.defer(() => load.stop());
   const replica: Replica = new Replica({
     ...replicaSettings(config),
     nodeId: contents.nodeId,
@@ -181,7 +182,8 @@ function createReplica(startup: Startup, storage: Storage) {
     network: peers.transport,
     clock: realClock,
     wallMs: Date.now,
-    wasBusy: () => load.wasBusy(),
+    wasBusy: load.wasBusy,
+    afterInput: load.afterInput,
     leaderPriority: () => files.priority?.value ?? config.leaderPriority,
     onRemoved: () => onFatal(removedError(contents)),
     random: new SeededRandom(randomBytes(4).readUInt32LE()),
@@ -194,8 +196,9 @@ function createReplica(startup: Startup, storage: Storage) {
   checker.start();
   metrics.attachStatus(() => statusReading(replica, checker));
   replica.store.prefixes.configure(files.quotas?.value ?? []);
-  files.quotas?.watch(log, (quotas) => replica.store.prefixes.configure(quotas));
-  files.priority?.watch(log);
+  if (files.quotas)
+    stops.defer(files.quotas.watch(log, (quotas) => replica.store.prefixes.configure(quotas)));
+  if (files.priority) stops.defer(files.priority.watch(log));
   log.info("starting an etcd server", {
     "etcd-version": replica.compatibleVersion,
     "local-member-id": hexId(replica.nodeId),

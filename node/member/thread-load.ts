@@ -1,6 +1,6 @@
-// Measures how busy the main thread is, for the flush policy and the memory policy.
+// Measures how busy the main thread is, for batching, the flush policy and the memory policy.
 
-import type { Clock } from "../lib/clock.ts";
+import type { Clock, Timer } from "../lib/clock.ts";
 
 /** Returns the milliseconds that the main thread has been busy since it started. */
 export function threadBusyMs(): number {
@@ -13,7 +13,6 @@ export class Period {
   readonly #busyMs: () => number;
   #startMs: number;
   #startBusyMs: number;
-  #average = 0;
 
   constructor(clock: Clock, busyMs: () => number) {
     this.#clock = clock;
@@ -35,10 +34,34 @@ export class Period {
     this.#startBusyMs = busyMs;
     return share;
   }
+}
 
-  /** Starts the next period. Says whether the main thread was busy for half of the time over the last few. */
-  wasBusy(): boolean {
-    this.#average += (Math.min(1, this.end()) - this.#average) / 4;
-    return this.#average >= 0.5;
+const loadPeriodMs = 100;
+
+/** The replica's ports that depend on the load. */
+export class ThreadLoad {
+  #average = 0;
+  #timer: Timer;
+
+  constructor(clock: Clock, busyMs: () => number) {
+    const period = new Period(clock, busyMs);
+    const measure = (): void => {
+      this.#average += (Math.min(1, period.end()) - this.#average) / 4;
+      this.#timer = clock.after(loadPeriodMs, measure, "periodic");
+    };
+    this.#timer = clock.after(loadPeriodMs, measure, "periodic");
   }
+
+  stop(): void {
+    this.#timer.cancel();
+  }
+
+  /** Says whether the main thread was busy for half of the time over the last few periods. */
+  readonly wasBusy = (): boolean => this.#average >= 0.5;
+
+  /** Waiting for the rest of the event loop iteration costs another callback, which pays only if more input is ready. */
+  readonly afterInput = (fn: () => void): void => {
+    if (this.wasBusy()) setImmediate(fn);
+    else process.nextTick(fn);
+  };
 }

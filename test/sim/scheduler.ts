@@ -1,7 +1,7 @@
 // Virtual time: a heap of events ordered by (time, sequence). Time advances only from one event to the next, and
 // simultaneous events run in the order in which they were scheduled, so a run depends on its seed alone.
 
-import type { Clock, Timer } from "../../node/lib/clock.ts";
+import { type Clock, nextTickMs, type Timer } from "../../node/lib/clock.ts";
 
 export interface SimEvent {
   readonly timeUs: number;
@@ -62,7 +62,10 @@ export class Scheduler {
   clock(incarnation: number, lateMs: (delayMs: number) => number): Clock {
     return {
       nowMs: () => this.nowMs,
-      after: (delayMs, fn): Timer => {
+      after: (periodMs, fn, kind): Timer => {
+        // Each process has its own ticks.
+        const ownMs = this.nowMs + incarnation * 37;
+        const delayMs = kind === "periodic" ? nextTickMs(ownMs, periodMs) - ownMs : periodMs;
         let isCancelled = false;
         const run = (): void => {
           if (!isCancelled) fn();

@@ -41,16 +41,20 @@ export class Background {
   #tickLater(): void {
     const { clock, metrics } = this.#ports;
     const { hub, store, usage } = this.#parts;
-    clock.after(tickIntervalMs, () => {
-      if (!this.#parts.loop.isRunning) return;
-      usage.tick(clock.nowMs(), hub.streams, store.currentRevision);
-      hub.tick(clock.nowMs());
-      metrics.events.increment(hub.eventCount - this.#eventsReported);
-      this.#eventsReported = hub.eventCount;
-      this.#syncWatchers();
-      this.#countKeys();
-      this.#tickLater();
-    });
+    clock.after(
+      tickIntervalMs,
+      () => {
+        if (!this.#parts.loop.isRunning) return;
+        usage.tick(clock.nowMs(), hub.streams, store.currentRevision);
+        hub.tick(clock.nowMs());
+        metrics.events.increment(hub.eventCount - this.#eventsReported);
+        this.#eventsReported = hub.eventCount;
+        this.#syncWatchers();
+        this.#countKeys();
+        this.#tickLater();
+      },
+      "periodic",
+    );
   }
 
   /** Counts the store's keys and prefixes, if that is due. After a transaction, the next tick resumes the count. */

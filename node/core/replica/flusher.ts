@@ -56,10 +56,14 @@ export class Flusher {
 
   start(): void {
     if (this.#isStopped) return;
-    this.#timer = this.#options.clock.after(this.#options.flushIntervalMs, () => {
-      if (!this.#mayDefer()) this.flushIfIdle();
-      this.start();
-    });
+    this.#timer = this.#options.clock.after(
+      this.#options.flushIntervalMs,
+      () => {
+        if (!this.#mayDefer()) this.flushIfIdle();
+        this.start();
+      },
+      "periodic",
+    );
   }
 
   #mayDefer(): boolean {

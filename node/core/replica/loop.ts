@@ -139,11 +139,15 @@ export class ReplicaLoop implements Loop {
   }
 
   #tickLater(): void {
-    this.#options.clock.after(this.#options.heartbeatIntervalMs, () => {
-      if (!this.isRunning) return;
-      this.#tick();
-      this.#tickLater();
-    });
+    this.#options.clock.after(
+      this.#options.heartbeatIntervalMs,
+      () => {
+        if (!this.isRunning) return;
+        this.#tick();
+        this.#tickLater();
+      },
+      "periodic",
+    );
   }
 
   #tick(): void {
@@ -161,11 +165,13 @@ export class ReplicaLoop implements Loop {
   driveSoon(): void {
     if (this.#isDriveScheduled || this.#isDriving) return;
     this.#isDriveScheduled = true;
-    this.#options.clock.defer(() => {
-      this.#isDriveScheduled = false;
-      this.drive();
-    });
+    this.#options.afterInput(this.#driveScheduled);
   }
+
+  readonly #driveScheduled = (): void => {
+    this.#isDriveScheduled = false;
+    this.drive();
+  };
 
   drive(): void {
     if (this.#isDriving || this.#lifecycle === "stopped") return;

@@ -56,8 +56,13 @@ export interface ReplicaPorts {
   readonly clock: Clock;
   /** Returns Unix time in milliseconds, for request IDs and for the apply times of point-in-time recovery. */
   readonly wallMs: () => number;
-  /** Says whether the main thread has been busy lately. It is called once per flush interval. */
+  /** Says whether the main thread has been busy lately. */
   readonly wasBusy: () => boolean;
+  /**
+   * Runs `fn` once, when the current input has been read. On a busy member, that includes all other input that is ready,
+   * so that it forms one batch.
+   */
+  readonly afterInput: (fn: () => void) => void;
   /** Returns this member's leader priority, which may change while it runs. */
   readonly leaderPriority: () => number;
   /** Called after this member has applied its own removal from the cluster and responded to the removal request. */

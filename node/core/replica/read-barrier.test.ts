@@ -18,6 +18,7 @@ function setup() {
   const barrier = new ReadBarrier(
     {
       clock,
+      afterInput: (fn) => clock.defer(fn),
       logger: { ...silentLogger, warn },
       metrics: { ...silentMetrics, readIndexesFailed: { increment: () => reported.push("leader changed") } },
       heartbeatIntervalMs: 100,

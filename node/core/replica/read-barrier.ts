@@ -21,7 +21,10 @@ interface Read {
   readonly done: ReadDone;
 }
 
-type Options = Pick<ReplicaOptions, "clock" | "logger" | "metrics" | "electionTicks" | "heartbeatIntervalMs">;
+type Options = Pick<
+  ReplicaOptions,
+  "clock" | "afterInput" | "logger" | "metrics" | "electionTicks" | "heartbeatIntervalMs"
+>;
 
 interface Parts {
   readonly raft: { readonly rawNode: Pick<RawNode, "readIndex"> };
@@ -71,11 +74,11 @@ export class ReadBarrier {
     }
   }
 
-  /** Starts one round for all reads of this event loop iteration, unless a round is in progress. */
+  /** Starts one round for all reads of the current input, unless a round is in progress. */
   beginSoon(): void {
     if (this.#isRoundScheduled || this.#waiting.length === 0 || this.#attemptIds.length > 0) return;
     this.#isRoundScheduled = true;
-    this.#options.clock.defer(this.#begin);
+    this.#options.afterInput(this.#begin);
   }
 
   readonly #begin = (): void => {

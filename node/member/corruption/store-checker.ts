@@ -46,10 +46,14 @@ export class StoreChecker {
 
   #pollLater(): void {
     const { clock, engine } = this.#options;
-    const timer = clock.after(pollIntervalMs, () => {
-      if (clock.nowMs() >= this.#dueMs || !engine.isChecked) this.#runPass();
-      else this.#pollLater();
-    });
+    const timer = clock.after(
+      pollIntervalMs,
+      () => {
+        if (clock.nowMs() >= this.#dueMs || !engine.isChecked) this.#runPass();
+        else this.#pollLater();
+      },
+      "periodic",
+    );
     this.#cancel = () => timer.cancel();
   }
 

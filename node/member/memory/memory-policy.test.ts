@@ -95,7 +95,7 @@ test("live buffers do not trigger repeated minor GCs", () => {
 
 test("object allocation triggers an early minor GC only while the member is not busy", () => {
   assert.equal(run({ ...fullLoad, objects: 20, dropped: 10 }).young.length, 0);
-  assert.equal(run({ objects: 20 }).young.length, 40);
+  assert.equal(run({ objects: 20 }).young.length, 33);
 });
 
 test("an idle member checks its memory 5 times per second, and runs no GC", () => {
@@ -109,8 +109,10 @@ test("under a low memory limit, garbage is capped at every memory check, and V8'
   assert.equal(run({ limit: 512 }).spacing.length, 20);
 });
 
-test("returns freed memory to the OS only while the member is not busy", () => {
-  assert.equal(run({}).trim.length, 3);
+test("returns freed memory to the OS only while the member is not busy, and ever less often unless memory is low", () => {
+  assert.deepEqual(run({}).trim.map(Math.floor), [3, 9]);
+  assert.equal(run({ limit: 128 }).trim.length, 3);
+  assert.deepEqual(run({ busy: (second) => Number(second > 4 && second < 5) }).trim.map(Math.floor), [3, 6]);
   assert.equal(run(fullLoad).trim.length, 0);
 });
 

@@ -7,7 +7,7 @@
 // | 4 to 200 ms  | minor GC before V8 would run it; under a low limit, a cap on dead buffers   |
 // | 500 ms       | how far the old and the young generation may grow                           |
 // | 20 ms to 1 s | drop mapped pages of the store from the resident set                        |
-// | 3 s          | return freed memory of the C library, unless busy                           |
+// | 3 to 48 s    | return freed memory of the C library, unless busy                           |
 // | 10 s         | shrink the heap after a load has ended                                      |
 // | new thread   | under a tight limit, shrink the heap to free memory for it                  |
 //
@@ -39,7 +39,7 @@ const earlyGc = {
   youngBytesMax: 4 * mebibyte,
   /** The member counts as idle if it allocates fewer bytes than this between two memory checks. */
   idleBytesMax: 256 * 1024,
-  checkMs: { fast: 4, slow: 50, idle: 200 },
+  checkMs: { fast: 4, busy: 50, light: 100, idle: 200 },
 } as const;
 
 /** The idle threshold and polling intervals under a low memory limit. A busy member discards megabytes per interval. */
@@ -50,8 +50,11 @@ const growthCheckMs = 500;
 const floodGcsMin = 3;
 /** The intervals of dropping store pages from the RSS. `urgent` applies while random writes map pages very fast. */
 const pageDropMs = { usual: 1_000, urgent: 20 } as const;
-/** The interval of malloc_trim. The allocator would otherwise keep tens of megabytes from JIT compilation and peak load. */
-const trimIntervalMs = 3_000;
+/**
+ * The intervals of malloc_trim. The allocator would otherwise keep tens of megabytes from JIT compilation and peak load.
+ * One call makes hundreds of system calls, so without a low limit, the interval doubles until the member is busy again.
+ */
+const trimIntervalMs = { first: 3_000, last: 48_000 } as const;
 
 /** The settings for shrinking an idle member's heap. V8 itself keeps its peak young generation and dead buffers. */
 const idleGc = {
@@ -80,6 +83,7 @@ export class MemoryPolicy {
   /** The time until which freed memory is kept, because a flood of buffers needs it again at once. */
   #floodUntilMs = 0;
   #pageDropMs: number = pageDropMs.usual;
+  #trimIntervalMs: number = trimIntervalMs.first;
   #idleChecks = 0;
   #lastShrink = { atMs: Number.NEGATIVE_INFINITY, bufferBytes: 0 };
 
@@ -94,7 +98,7 @@ export class MemoryPolicy {
     this.#stopListening = memory.onThreadStart(() => {
       if (memory.limitBytes < veryLowMemoryLimitBytes) this.#shrink();
     });
-    this.#timer = this.#checkAfter(this.#hasLowLimit ? garbageCap.checkMs.busy : earlyGc.checkMs.slow);
+    this.#timer = this.#checkAfter(this.#hasLowLimit ? garbageCap.checkMs.busy : earlyGc.checkMs.busy);
   }
 
   stop(): void {
@@ -112,9 +116,10 @@ export class MemoryPolicy {
 
   /** Schedules the next memory check. The delay at most doubles each time, so a burst after a short pause is noticed. */
   #checkAfter(delayMs: number): Timer {
-    return this.#clock.after(delayMs, () => {
+    const check = (): void => {
       this.#timer = this.#checkAfter(Math.min(2 * delayMs, this.#check()));
-    });
+    };
+    return this.#clock.after(delayMs, check, delayMs >= earlyGc.checkMs.busy ? "periodic" : undefined);
   }
 
   /** Returns the maximum delay until the next check, in milliseconds. */
@@ -126,8 +131,10 @@ export class MemoryPolicy {
       const isUrgent = this.#memory.dropStorePages(pages.end() >= busyUtilization ? "busy" : "idle");
       this.#pageDropMs = isUrgent ? pageDropMs.urgent : Math.min(2 * this.#pageDropMs, pageDropMs.usual);
     }
-    if (trim.hasElapsed(trimIntervalMs) && trim.end() < busyUtilization && !this.#isFlooded)
+    if (trim.hasElapsed(this.#trimIntervalMs) && trim.end() < busyUtilization && !this.#isFlooded) {
       this.#memory.returnFreedMemory();
+      if (!this.#hasLowLimit) this.#trimIntervalMs = Math.min(2 * this.#trimIntervalMs, trimIntervalMs.last);
+    }
     if (shrink.hasElapsed(idleGc.checkMs)) this.#shrinkIfIdle(shrink.end());
     return Math.min(nextMs, this.#pageDropMs);
   }
@@ -159,7 +166,7 @@ export class MemoryPolicy {
       this.#lastYoungBytes = 0;
     }
     if (grownBytes > earlyGc.newBufferBytesMax / 4) return earlyGc.checkMs.fast;
-    return isIdle ? earlyGc.checkMs.idle : earlyGc.checkMs.slow;
+    return earlyGc.checkMs[isIdle ? "idle" : isBusy ? "busy" : "light"];
   }
 
   #setGrowth(isBusy: boolean): void {
@@ -169,7 +176,8 @@ export class MemoryPolicy {
       return;
     }
     const load = isBusy ? "full" : "light";
-    if (this.#bufferGcCount >= floodGcsMin) this.#floodUntilMs = this.#clock.nowMs() + trimIntervalMs;
+    if (isBusy || this.#bufferGcCount > 0) this.#trimIntervalMs = trimIntervalMs.first;
+    if (this.#bufferGcCount >= floodGcsMin) this.#floodUntilMs = this.#clock.nowMs() + trimIntervalMs.first;
     memory.setHeapGrowth(this.#isFlooded ? "flood" : this.#bufferGcCount > 0 ? "buffers" : load);
     this.#bufferGcCount = 0;
     memory.limitYoungGeneration();

@@ -84,6 +84,7 @@ export function localOptions({ voters = [nodeId(1n)], ...given }: LocalOptions):
     network: noNetwork,
     wallMs: () => 0,
     wasBusy: () => false,
+    afterInput: (fn) => given.clock.defer(fn),
     leaderPriority: () => 0,
     onRemoved: () => assert.fail("this member is never removed"),
     random: new SeededRandom(1),

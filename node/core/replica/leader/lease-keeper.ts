@@ -32,10 +32,14 @@ export class LeaseKeeper {
 
   start(): void {
     if (!this.#parts.loop.isRunning) return;
-    this.#options.clock.after(scanIntervalMs, () => {
-      this.#scan();
-      this.start();
-    });
+    this.#options.clock.after(
+      scanIntervalMs,
+      () => {
+        this.#scan();
+        this.start();
+      },
+      "periodic",
+    );
   }
 
   #scan(): void {

@@ -20,6 +20,9 @@ export interface MemberReport {
   readonly defragmentation: number;
 }
 
+/** A member that is acknowledging appends gets one heartbeat in this many ticks, for its report. */
+const heartbeatTicksMax = 5;
+
 export class MemberReports {
   /** This member's report. */
   own: MemberReport = { priority: 0, watchedRevision: 0, defragmentation: 0 };
@@ -29,7 +32,7 @@ export class MemberReports {
   heardPermit: number | undefined;
   /** The last term in which this member campaigned because of a leadership transfer. */
   transferTerm = 0;
-  readonly #others = new Map<NodeId, MemberReport & { ageTicks: number }>();
+  readonly #others = new Map<NodeId, MemberReport & { ageTicks: number; ackAgeTicks: number }>();
   readonly #ageTicksMax: number;
   readonly #members: Members;
 
@@ -49,23 +52,33 @@ export class MemberReports {
     this.own = { ...this.own, ...own };
     // A permit is used at the next tick or not at all, because the leader may be gone later.
     this.heardPermit = undefined;
-    for (const [id, report] of this.#others)
+    for (const [id, report] of this.#others) {
+      report.ackAgeTicks++;
       if (++report.ageTicks > this.#ageTicksMax) this.#others.delete(id);
+    }
   }
 
-  onReceived({ type, from, term, rejectHint, index, logTerm }: Message): void {
-    if (type === "MsgTimeoutNow") this.transferTerm = term + 1;
+  onReceived({ type, from, term, rejectHint, reject, index, logTerm }: Message): void {
+    if (type === "MsgAppResp") {
+      const report = this.#others.get(from);
+      if (report !== undefined) report.ackAgeTicks = reject ? Infinity : 0;
+    } else if (type === "MsgTimeoutNow") this.transferTerm = term + 1;
     else if (type === "MsgHeartbeat") this.heardPermit = index;
     else if (type !== "MsgHeartbeatResp") return;
     else if (this.#members.get(from) === undefined) this.#others.delete(from);
     else {
       const report = { priority: rejectHint, watchedRevision: index, defragmentation: logTerm };
-      this.#others.set(from, { ...report, ageTicks: 0 });
+      this.#others.set(from, {
+        ...report,
+        ageTicks: 0,
+        ackAgeTicks: this.#others.get(from)?.ackAgeTicks ?? Infinity,
+      });
     }
   }
 
-  /** Returns the outgoing messages with the report and the permit filled in. */
-  annotate(messages: readonly Message[]): readonly Message[] {
+  /** Returns the outgoing messages without needless heartbeats, and with the report and the permit filled in. */
+  annotate(all: readonly Message[]): readonly Message[] {
+    const messages = all.some(this.#isNeedless) ? all.filter((one) => !this.#isNeedless(one)) : all;
     const { priority, watchedRevision, defragmentation } = this.own;
     if (priority + watchedRevision + defragmentation === 0 && this.permitHolder === undefined)
       return messages;
@@ -79,4 +92,19 @@ export class MemberReports {
       };
     });
   }
+
+  /**
+   * Appends and their acknowledgements reset both sides' election timeouts too. A heartbeat is still needed for a read,
+   * for a permit, for a report that may be changing, and early enough that a slow response renews the report.
+   */
+  readonly #isNeedless = ({ type, to, context }: Message): boolean => {
+    if (type !== "MsgHeartbeat" || context.length > 0 || this.permitHolder !== undefined) return false;
+    const report = this.#others.get(to);
+    return (
+      report !== undefined &&
+      report.ackAgeTicks <= 1 &&
+      report.watchedRevision + report.defragmentation === 0 &&
+      report.ageTicks < Math.min(heartbeatTicksMax, this.#ageTicksMax / 2)
+    );
+  };
 }
