@@ -39,12 +39,11 @@ export class Table {
     console.log("");
   }
 
-  /** The last member's median divided by the first member's. */
+  /** For each member after the first, the median of the rounds' ratios to the first. That cancels a change in the machine's speed. */
   #ratio(byName: ReadonlyMap<string, readonly number[]>): string {
-    const [first, last] = [this.#names[0], this.#names.at(-1)];
-    if (first === undefined || last === undefined || first === last) return "";
-    const ratio = median(byName.get(last) ?? []) / median(byName.get(first) ?? []);
-    return Number.isFinite(ratio) ? `ratio ${ratio.toFixed(2)}` : "";
+    const [first = [], ...others] = this.#names.map((name) => byName.get(name) ?? []);
+    const ratios = others.map((values) => median(values.map((value, round) => value / Number(first[round]))));
+    return ratios.some(Number.isFinite) ? `ratio ${ratios.map((ratio) => ratio.toFixed(2)).join(", ")}` : "";
   }
 }
 
