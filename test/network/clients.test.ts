@@ -17,6 +17,7 @@ import { toolPath } from "../tools/toolchain.ts";
 interface Line {
   readonly name: string;
   readonly error?: string | null;
+  readonly ms?: number;
 }
 
 const wires: Readonly<Record<string, Wire>> = {
@@ -70,32 +71,52 @@ test("large values arrive intact with every client on every link", { concurrency
   );
 });
 
+for (const [name, wire] of Object.entries<Wire>({
+  "100 ms": { roundTripMs: 100 },
+  "200 ms and 2 MB/s": { roundTripMs: 200, bytesPerSecond: 2_000_000 },
+})) {
+  test(`clientv3 reads a large range and a long watch after a quiet period, over a link of ${name}`, async (t) => {
+    const network = new Network();
+    const { address, prefix } = await network.addLink(wire);
+    const member = await start({ kind: subject, host: address, prefix, readyTimeoutMs });
+    t.after(() => member.stop().finally(() => network.stop()));
+    await runClient([...prefix, clientv3, member.endpoint, "write", "large/", "40", "100000"]);
+    for (const check of ["0", "1"]) {
+      const lines = await runClient([clientv3, member.endpoint, "quiet", "large/", "40", check]);
+      t.diagnostic(`${lines[1]?.name}: ${lines[1]?.ms} ms on a new connection, then ${lines[3]?.ms} ms`);
+    }
+  });
+}
+
 async function moveValues(t: TestContext, { endpoint }: Member, { prefix }: Host): Promise<void> {
   const all = (...args: readonly (string | number)[]) =>
     Promise.all(
       Object.entries(clients).map(([client, command]) =>
-        t.test(`${t.name}, ${client}: ${args.join(" ")}`, () =>
-          runClient([...command, endpoint, ...args.map(String)]),
-        ),
+        t.test(`${t.name}, ${client}: ${args.join(" ")}`, async () => {
+          await runClient([...command, endpoint, ...args.map(String)]);
+        }),
       ),
     );
   await all("write", "large/", valuesEach, valueBytes);
   await all("read", "large/", valuesEach * clientCount);
   await all("write", "huge/", 1, hugeBytes);
-  await t.test(`${t.name}: every 20 MB value is stored intact`, () =>
-    runClient([...prefix, clientv3, endpoint, "read", "huge/", String(clientCount)]),
-  );
+  await t.test(`${t.name}: every 20 MB value is stored intact`, async () => {
+    await runClient([...prefix, clientv3, endpoint, "read", "huge/", String(clientCount)]);
+  });
 }
 
-async function runClient([program, ...args]: readonly string[]): Promise<void> {
+async function runClient([program, ...args]: readonly string[]): Promise<readonly Line[]> {
   const command = [must(program, "a command has a program"), ...args] as const;
   const { code, stdout, stderr } = await new Running(command, { timeoutMs: programMsMax }).finished;
-  const lines = stdout.split("\n").filter((line) => line !== "");
+  const lines = stdout
+    .split("\n")
+    .filter((line) => line !== "")
+    .map((line) => JSON.parse(line) as Line);
   const problems = lines
-    .map((line) => JSON.parse(line) as Line)
     .filter(({ error }) => typeof error === "string")
     .map(({ name, error }) => `${name}: ${error}`);
   assert.deepEqual(problems, []);
   assert.equal(code, 0, stderr);
   assert.notEqual(lines.length, 0, stderr);
+  return lines;
 }

@@ -3,8 +3,10 @@
 //
 //	clientv3-values ENDPOINT write PREFIX COUNT BYTES
 //	clientv3-values ENDPOINT read PREFIX COUNT
+//	clientv3-values ENDPOINT quiet PREFIX COUNT CHECK
 //
-// It prints a JSON line for each check.
+// "quiet" runs the read check of that number twice, each time after a period of small responses. It prints a JSON line
+// for each check.
 package main
 
 import (
@@ -37,6 +39,7 @@ type check struct {
 type outcome struct {
 	Name  string `json:"name"`
 	Error string `json:"error,omitempty"`
+	Ms    int64  `json:"ms"`
 }
 
 func main() {
@@ -47,6 +50,10 @@ func main() {
 	checks := readChecks(prefix, count)
 	if os.Args[2] == "write" {
 		checks = []check{writeCheck(prefix, count, number(os.Args[5]))}
+	}
+	if os.Args[2] == "quiet" {
+		chosen := checks[number(os.Args[5])]
+		checks = []check{smallResponses, chosen, smallResponses, chosen}
 	}
 
 	var connections atomic.Int32
@@ -65,10 +72,22 @@ func main() {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	for _, c := range checks {
-		report(c.name, c.run(ctx, client))
+		started := time.Now()
+		err := c.run(ctx, client)
+		report(c.name, err, time.Since(started))
 	}
-	report("one connection carried it all", expect("connections", int(connections.Load()), 1))
+	report("one connection carried it all", expect("connections", int(connections.Load()), 1), 0)
 }
+
+// The member delays the acknowledgements of the client's bandwidth pings meanwhile.
+var smallResponses = check{"small responses", func(ctx context.Context, client *clientv3.Client) error {
+	for end := time.Now().Add(2500 * time.Millisecond); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+		if _, err := client.Get(ctx, "absent"); err != nil {
+			return err
+		}
+	}
+	return nil
+}}
 
 func writeCheck(prefix string, count, size int) check {
 	return check{fmt.Sprintf("%d puts of %d bytes at once", count, size), func(ctx context.Context, client *clientv3.Client) error {
@@ -154,8 +173,8 @@ func expect[T comparable](what string, got, want T) error {
 	return fmt.Errorf("%s: got %v, expected %v", what, got, want)
 }
 
-func report(name string, err error) {
-	line := outcome{Name: name}
+func report(name string, err error, took time.Duration) {
+	line := outcome{Name: name, Ms: took.Milliseconds()}
 	if err != nil {
 		line.Error = err.Error()
 	}

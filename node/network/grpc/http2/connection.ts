@@ -76,6 +76,10 @@ export class Connection implements Flushable {
   readonly #pings: PingPolicy;
   readonly #reader: FrameReader;
   readonly #receiver: StreamReceiver;
+  /** True while grpc-go's bandwidth ping waits for its acknowledgement. */
+  #holdsPing = false;
+  /** True if output has waited for a flow-control window since the last sweep. */
+  #wasBlocked = false;
   #wasOverloaded = false;
   #phase: Phase = "open";
   #isFlushScheduled = false;
@@ -287,6 +291,8 @@ export class Connection implements Flushable {
   /** Enforces timeouts and sends keepalive pings. The server calls this once per second. */
   sweep(nowMs: number): void {
     if (!this.isOpen) return;
+    this.#releasePing();
+    this.#wasBlocked = this.sender.isBlocked;
     // The overload may have ended: this connection's queue limit rises once other connections have drained theirs.
     this.#checkOverloadEnded();
     const verdict = this.#keepalive.sweep(nowMs, {
@@ -316,6 +322,10 @@ export class Connection implements Flushable {
     this.#isFlushScheduled = false;
     if (this.#phase === "closed") return;
     this.sender.pump();
+    if (this.sender.isBlocked) {
+      this.#wasBlocked = true;
+      this.#releasePing();
+    }
     this.#checkOverloadEnded();
     const parts = this.sender.output.take();
     if (parts.length === 0) return;
@@ -391,12 +401,24 @@ export class Connection implements Flushable {
     this.sender.frame(FrameType.settings, Flag.ack, 0, emptyBytes);
   }
 
+  /**
+   * grpc-go pings after nearly every response to learn whether its windows are too small, and sends no other such ping
+   * until the acknowledgement. While the windows are large enough, delaying it saves a read and a write per response.
+   */
   #onPing(payload: Uint8Array): void {
-    this.sender.frame(FrameType.ping, Flag.ack, 0, payload);
+    if (this.#holdsPing || this.#wasBlocked || !bandwidthPayload.equals(payload))
+      this.sender.frame(FrameType.ping, Flag.ack, 0, payload);
+    else this.#holdsPing = true;
     const hadResponse = this.sender.hasResponded;
     this.sender.hasResponded = false;
     if (this.#pings.onPing(this.#options.nowMs(), { hasCalls: this.#streams.size > 0, hadResponse })) return;
     throw new ConnectionError(ErrorCode.enhanceYourCalm, "too_many_pings");
+  }
+
+  #releasePing(): void {
+    if (!this.#holdsPing) return;
+    this.#holdsPing = false;
+    this.sender.frame(FrameType.ping, Flag.ack, 0, bandwidthPayload);
   }
 
   #onSent(stream: Stream): void {
@@ -444,3 +466,4 @@ export class Connection implements Flushable {
 
 const pingPayload = Buffer.from("etcdlike", "latin1");
 const probePayload = Buffer.from("measured", "latin1");
+const bandwidthPayload = Buffer.of(2, 4, 16, 16, 9, 14, 7, 7);

@@ -71,6 +71,11 @@ export class Sender {
     return this.#first < this.#scheduled.length && this.#window > 0 && !this.isCongested;
   }
 
+  /** True when body bytes wait for the client: for a window, or for the socket. */
+  get isBlocked(): boolean {
+    return this.queuedBytes > 0 && !this.hasMore;
+  }
+
   frame(type: number, flags: number, streamId: number, payload: Uint8Array): void {
     this.output.frame(type, flags, streamId, payload);
     this.#options.onDirty();
