@@ -35,7 +35,7 @@ export function replicaSettings(
     // One merge round of the key index writes 16 MiB of buffered updates, or about 200,000 short keys: dozens per index
     // page with a million keys, and several with 10 million. A longer round saves page writes, but shutdown must write
     // all buffered updates in time: 80 MB of pages with a million keys, 400 MB with 10 million.
-    postponing: { changesMin: 1000, roundBytes: fit(16 * mebibyte) },
+    postponing: { changesMin: 16, filterMissesMin: 1000, roundBytes: fit(16 * mebibyte) },
 
     requestBytesMax: config.maxRequestBytes,
     // This is slightly above the limit at proposal time, as the data may grow in between.

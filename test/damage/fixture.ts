@@ -62,7 +62,7 @@ export async function createFixture(dir: string, format: 1 | 2): Promise<Fixture
     snapshotCount: 20,
     // Only the flushes below write the store, so that a seed damages the same pages in every run.
     flushIntervalMs: 3_600_000,
-    ...(format === 2 && { postponing: { changesMin: 6, roundBytes: 64 * 1024 } }),
+    ...(format === 2 && { postponing: { changesMin: 6, filterMissesMin: 6, roundBytes: 64 * 1024 } }),
   });
   // The clock's timers do not keep the process alive.
   const keepAlive = setInterval(() => {}, 1000);

@@ -154,7 +154,11 @@ export class Replay {
   #flushed: Promise<void> = Promise.resolve();
 
   constructor(engine: Engine, minTtlSeconds: number) {
-    const backend = new Overlay(engine, { changesMin: 1000, roundBytes: 4 * flushBytes });
+    const backend = new Overlay(engine, {
+      changesMin: 1000,
+      filterMissesMin: 1000,
+      roundBytes: 4 * flushBytes,
+    });
     checkStoreVersion(backend);
     const lessor = new Lessor(backend, { minTtlSeconds });
     const store = new Store(backend, { leases: lessor, hashesCompaction: () => false });

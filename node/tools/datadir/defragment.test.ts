@@ -17,7 +17,7 @@ test("defrag merges a killed member's postponed index changes, so that an earlie
     return readFileSync(`${memberPath}/${live}/FORMAT`, "utf8");
   };
   const killed = openEngine(memberPath);
-  const overlay = new Overlay(killed, { changesMin: 100, roundBytes: 1024 * 1024 });
+  const overlay = new Overlay(killed, { changesMin: 100, filterMissesMin: 100, roundBytes: 1024 * 1024 });
   // A page fits 7 of these keys, so no two changes of one flush share a page.
   const keyOf = (i: number): string => `${String(i).padStart(5, "0")}${"k".repeat(1000)}`;
   for (let step = 0; step < 20; step++) {

@@ -7,7 +7,7 @@ import { isFull } from "../../../lib/testing/mode.ts";
 import { MemoryEngine } from "../../../storage/testing/memory-engine.ts";
 import { Overlay } from "../overlay/overlay.ts";
 
-const postponing = { changesMin: 3, roundBytes: 60_000 };
+const postponing = { changesMin: 3, filterMissesMin: 3, roundBytes: 60_000 };
 
 function indexOf(reader: Pick<Overlay, "cursor">, start = "", end?: string, reverse = false): string[] {
   const range = { start: utf8(start), ...(end === undefined ? {} : { end: utf8(end) }), reverse };
@@ -146,7 +146,7 @@ function batchBytes(engine: MemoryEngine): number {
 }
 
 test("the stored batches of postponed index changes stay bounded in size for any key order, even with frequent crashes", () => {
-  const small = { changesMin: 3, roundBytes: 20_000 };
+  const small = { changesMin: 3, filterMissesMin: 3, roundBytes: 20_000 };
   for (const [name, keyOf] of Object.entries(orders)) {
     for (const flushesPerCrash of [Number.POSITIVE_INFINITY, 7]) {
       const random = new SeededRandom(1);

@@ -33,6 +33,8 @@ import { BloomFilter } from "./bloom-filter.ts";
 export interface PostponingOptions {
   /** The minimum number of index changes that a flush must have before they are postponed instead of written in place. */
   readonly changesMin: number;
+  /** The number of lookups of absent keys between two flushes from which a Bloom filter over the whole index pays. */
+  readonly filterMissesMin: number;
   /**
    * The bytes of index changes that are written during one merge round over the key space, for keys in random order.
    * About half of that is in memory at a time, and at most twice that with any key order or after a crash.

@@ -196,8 +196,8 @@ export class Overlay implements Backend {
       this.#indexFilter = undefined;
       return;
     }
-    const { changesMin, roundBytes } = this.#postponing;
-    if (misses >= changesMin) this.#indexFilter ??= new IndexFilter(roundBytes);
+    const { filterMissesMin, roundBytes } = this.#postponing;
+    if (misses >= filterMissesMin) this.#indexFilter ??= new IndexFilter(roundBytes);
     this.#indexFilter?.walk(this, Math.min(filterKeysPerFlushMax, misses * filterKeysPerMiss));
   }
 

@@ -25,7 +25,11 @@ const seedCount = isFull ? 500 : 3;
 class Harness {
   readonly random: SeededRandom;
   readonly model = new StoreModel();
-  readonly overlay = new Overlay(new MemoryEngine(), { changesMin: 2, roundBytes: 200_000 });
+  readonly overlay = new Overlay(new MemoryEngine(), {
+    changesMin: 2,
+    filterMissesMin: 2,
+    roundBytes: 200_000,
+  });
   readonly store = new Store(this.overlay);
   readonly keys: Uint8Array[] = [];
 
