@@ -38,14 +38,18 @@ export class LeaderMonitor {
   }
 
   #watch(): Timer {
-    return this.#clock.after(this.#electionTimeoutMs, () => {
-      this.#leaderlessCount = this.hasLeader() ? 0 : this.#leaderlessCount + 1;
-      if (this.#leaderlessCount >= leaderlessTimeoutsMax) {
-        const lost = [...this.#listeners];
-        this.#listeners.clear();
-        for (const fn of lost) fn();
-      }
-      this.#timer = this.#listeners.size > 0 ? this.#watch() : undefined;
-    });
+    return this.#clock.after(
+      this.#electionTimeoutMs,
+      () => {
+        this.#leaderlessCount = this.hasLeader() ? 0 : this.#leaderlessCount + 1;
+        if (this.#leaderlessCount >= leaderlessTimeoutsMax) {
+          const lost = [...this.#listeners];
+          this.#listeners.clear();
+          for (const fn of lost) fn();
+        }
+        this.#timer = this.#listeners.size > 0 ? this.#watch() : undefined;
+      },
+      "periodic",
+    );
   }
 }

@@ -158,8 +158,11 @@ function createReplica(startup: Startup, storage: Storage) {
     metrics: metrics.core,
     onFatal,
   });
+  const load = new ThreadLoad(realClock, threadBusyMs, metrics.observeLag);
+  stops.defer(() => load.stop());
   const peers = new Peers({
     ...startup,
+    wasBusy: load.wasBusy,
     contents,
     metrics: metrics.attachPeers(contents.nodeId),
     snapshots,
@@ -168,8 +171,6 @@ function createReplica(startup: Startup, storage: Storage) {
   });
   stops.defer(() => peers.stop());
   const login = openTokens(config, log);
-  const load = new ThreadLoad(realClock, threadBusyMs);
-  stops.defer(() => load.stop());
   const replica: Replica = new Replica({
     ...replicaSettings(config),
     nodeId: contents.nodeId,

@@ -1,6 +1,6 @@
 // Measures how busy the main thread is, for batching, the flush policy and the memory policy.
 
-import type { Clock, Timer } from "../lib/clock.ts";
+import { type Clock, nextTickMs, type Timer } from "../lib/clock.ts";
 
 /** Returns the milliseconds that the main thread has been busy since it started. */
 export function threadBusyMs(): number {
@@ -43,13 +43,19 @@ export class ThreadLoad {
   #average = 0;
   #timer: Timer;
 
-  constructor(clock: Clock, busyMs: () => number) {
+  /** `onLag` gets the milliseconds by which each period has ended late. */
+  constructor(clock: Clock, busyMs: () => number, onLag: (ms: number) => void) {
     const period = new Period(clock, busyMs);
-    const measure = (): void => {
-      this.#average += (Math.min(1, period.end()) - this.#average) / 4;
-      this.#timer = clock.after(loadPeriodMs, measure, "periodic");
+    const measureLater = (): Timer => {
+      const dueMs = nextTickMs(clock.nowMs(), loadPeriodMs);
+      const measure = (): void => {
+        onLag(Math.max(0, clock.nowMs() - dueMs));
+        this.#average += (Math.min(1, period.end()) - this.#average) / 4;
+        this.#timer = measureLater();
+      };
+      return clock.after(loadPeriodMs, measure, "periodic");
     };
-    this.#timer = clock.after(loadPeriodMs, measure, "periodic");
+    this.#timer = measureLater();
   }
 
   stop(): void {

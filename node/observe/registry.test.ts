@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { monitorEventLoopDelay } from "node:perf_hooks";
 import { test } from "node:test";
 import { nodeId } from "../lib/ids.ts";
 import { methods } from "../wire/services.ts";
@@ -156,11 +155,17 @@ test("a removed member and a disarmed alarm keep their series, with the value 0"
   assert.deepEqual(await samplesOf(name), [`${name}{server_id="b2",alarm_type="NOSPACE"} 0`]);
 });
 
-test("the event loop's lag includes a stall, and not the interval at which it is sampled", async (t) => {
-  const histogram = Object.getPrototypeOf(monitorEventLoopDelay());
-  t.mock.method(histogram, "percentile", (percent: number) => (percent === 50 ? 100e6 : 600e6));
-  const text = await createMetrics({ isExtensive: false, features: [] }).scrape();
-  const lagMs = (name: string) =>
-    Math.round(1000 * Number(new RegExp(`^nodejs_eventloop_lag_${name}_seconds (.*)`, "m").exec(text)?.[1]));
-  assert.deepEqual([lagMs("p50"), lagMs("p99")], [10, 510]);
+test("the event loop's lag is that of a 10 ms timer since the last scrape", async () => {
+  const metrics = createMetrics({ isExtensive: false, features: [] });
+  const lagsMs = async (...names: readonly string[]) => {
+    const text = await metrics.scrape();
+    return names.map((name) =>
+      Math.round(
+        1000 * Number(new RegExp(`^nodejs_eventloop_lag_${name}_seconds (.*)`, "m").exec(text)?.[1]),
+      ),
+    );
+  };
+  for (const ms of [0, 0, 0, 500]) metrics.observeLag(ms);
+  assert.deepEqual(await lagsMs("min", "p50", "mean", "p99", "max"), [10, 10, 135, 510, 510]);
+  assert.deepEqual(await lagsMs("min", "mean", "max"), [0, 0, 0]);
 });

@@ -1,6 +1,8 @@
 // Creates all metrics of a member: those of etcd with their names, labels and buckets, and a few of our own.
 
+import { createHistogram } from "node:perf_hooks";
 import { collectDefaultMetrics, type Gauge, Registry } from "prom-client";
+import { timerMsMax } from "../lib/clock.ts";
 import type { NodeId } from "../lib/ids.ts";
 import type { Metrics } from "../lib/metrics.ts";
 import { buildVersion } from "../lib/version.ts";
@@ -35,6 +37,8 @@ export interface MemberMetrics {
   readonly health: HealthMetrics;
   /** Counts requests that failed because of a bug. */
   readonly internalErrors: CounterValue;
+  /** Records by how many milliseconds a timer of the main thread was late. */
+  readonly observeLag: (ms: number) => void;
   /** Adds the gauges that are read from the member at every scrape. Call this once, when the member exists. */
   attachStatus(read: () => StatusReading): void;
   /** Adds further metrics. */
@@ -82,13 +86,14 @@ export function createMetrics({ isExtensive, features }: RegistryOptions): Membe
   register(registry, families);
   const registryOf37 = new Registry();
   register(registryOf37, factoryOf37.families);
-  addNodeMetrics(registry);
+  const observeLag = addNodeMetrics(registry);
 
   return {
     core,
     grpc,
     health,
     internalErrors,
+    observeLag,
     attachStatus(read) {
       const latest = cachePerScrape(read);
       isAt37 = () => latest().clusterVersion === "3.7";
@@ -121,14 +126,24 @@ function register(registry: Registry, families: readonly Family[]): void {
 }
 
 /**
- * Adds prom-client's metrics. It reports the time between two ticks of a 10 ms timer as the event loop's lag, and that timer
- * would cause most of an idle member's wake-ups. The timer therefore ticks every 100 ms, and the 90 ms are taken off.
+ * Adds prom-client's metrics, and returns `observeLag`. prom-client reports the time between two ticks of a 10 ms timer as
+ * the event loop's lag. That timer would cause most of an idle member's wake-ups, so it is off, and the values are 10 ms
+ * plus the observed lags since the last scrape.
  */
-function addNodeMetrics(registry: Registry): void {
-  collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: 100 });
-  for (const name of ["min", "max", "mean", "p50", "p90", "p99"]) {
-    const gauge = registry.getSingleMetric(`nodejs_eventloop_lag_${name}_seconds`) as Gauge;
-    const set = gauge.set.bind(gauge);
-    gauge.set = (_labels: unknown, seconds?: unknown) => set(Math.max(0, Number(seconds) - 0.09) || 0);
-  }
+function addNodeMetrics(registry: Registry): (ms: number) => void {
+  collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: timerMsMax });
+  const micros = createHistogram();
+  const gauge = (name: string) => registry.getSingleMetric(`nodejs_eventloop_lag_${name}seconds`) as Gauge;
+  const first = gauge("") as Gauge & { collect(): void };
+  const collect = first.collect.bind(first);
+  // This runs before the other gauges are read.
+  first.collect = () => {
+    collect();
+    const { count, min, max, mean, stddev } = micros;
+    const [p50, p90, p99] = [50, 90, 99].map((percent) => micros.percentile(percent));
+    for (const [name, value] of Object.entries({ min, max, mean, stddev, p50, p90, p99 }))
+      gauge(`${name}_`).set(count === 0 ? 0 : Number(value) / 1e6);
+    micros.reset();
+  };
+  return (ms) => micros.record(Math.round(1000 * (10 + ms)));
 }

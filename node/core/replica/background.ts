@@ -1,6 +1,6 @@
 // Runs the periodic work for clients: catching up unsynced watchers, progress notifications, and counting keys and usage.
 
-import { type Job, shortSlice } from "../../lib/job.ts";
+import { shortSlice } from "../../lib/job.ts";
 import type { StateMachines } from "./machines.ts";
 import type { Maintenance } from "./maintenance/maintenance.ts";
 import type { Loop, ReplicaPorts } from "./options.ts";
@@ -60,7 +60,7 @@ export class Background {
   /** Counts the store's keys and prefixes, if that is due. After a transaction, the next tick resumes the count. */
   #countKeys(): void {
     const { store, maintenance } = this.#parts;
-    this.#run("keys", "behind", { oldestRevision: Infinity, step: () => !store.stepCounts() });
+    this.#run("keys", "behind", () => store.stepCounts());
     const count = store.prefixes.startCount(maintenance.limitsHistory);
     if (count !== undefined)
       this.#parts.scheduler.run(count, { pace: "behind", limits: () => shortSlice }, () => {});
@@ -68,13 +68,14 @@ export class Background {
 
   /** Catches up unsynced watchers, which pin what they need themselves. A catch-up may last for many ticks. */
   #syncWatchers(): void {
-    this.#run("watchers", "awaited", { oldestRevision: Infinity, step: () => !this.#parts.hub.syncStep() });
+    this.#run("watchers", "awaited", () => this.#parts.hub.syncStep());
   }
 
-  /** Runs a job, unless one of that name is running. */
-  #run(name: "watchers" | "keys", pace: Pace, job: Job): void {
-    if (this.#running.has(name)) return;
+  /** Repeats `step` while it returns true, unless that is under way. Mostly there is nothing to do, which needs no job. */
+  #run(name: "watchers" | "keys", pace: Pace, step: () => boolean): void {
+    if (this.#running.has(name) || !this.#parts.loop.isRunning || !step()) return;
     this.#running.add(name);
-    this.#parts.scheduler.run(job, { pace }, () => this.#running.delete(name));
+    const job = { oldestRevision: Infinity, step: () => !step() };
+    this.#parts.scheduler.run(job, { pace, waitsFirst: true }, () => this.#running.delete(name));
   }
 }

@@ -98,9 +98,9 @@ test("object allocation triggers an early minor GC only while the member is not 
   assert.equal(run({ objects: 20 }).young.length, 33);
 });
 
-test("an idle member checks its memory 5 times per second, and runs no GC", () => {
+test("an idle member checks its memory twice per second, and runs no GC", () => {
   const { check, young, all } = run({});
-  assert.deepEqual([check.length, young, all], [52, [], []]);
+  assert.deepEqual([check.length, young, all], [23, [], []]);
 });
 
 test("under a low memory limit, garbage is capped at every memory check, and V8's heap growth is tuned only if the limit is at least 512 MiB", () => {

@@ -4,7 +4,7 @@
 //
 // | every        | decision                                                                    |
 // |--------------|-----------------------------------------------------------------------------|
-// | 4 to 200 ms  | minor GC before V8 would run it; under a low limit, a cap on dead buffers   |
+// | 4 to 500 ms  | minor GC before V8 would run it; under a low limit, a cap on dead buffers   |
 // | 500 ms       | how far the old and the young generation may grow                           |
 // | 20 ms to 1 s | drop mapped pages of the store from the resident set                        |
 // | 3 to 48 s    | return freed memory of the C library, unless busy                           |
@@ -39,7 +39,7 @@ const earlyGc = {
   youngBytesMax: 4 * mebibyte,
   /** The member counts as idle if it allocates fewer bytes than this between two memory checks. */
   idleBytesMax: 256 * 1024,
-  checkMs: { fast: 4, busy: 50, light: 100, idle: 200 },
+  checkMs: { fast: 4, busy: 50, light: 100, idle: 500 },
 } as const;
 
 /** The idle threshold and polling intervals under a low memory limit. A busy member discards megabytes per interval. */

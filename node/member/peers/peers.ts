@@ -40,6 +40,7 @@ export interface PeersOptions {
   readonly connect: Connect;
   readonly tls: PeerTls;
   readonly connections: ConnectionLimit;
+  readonly wasBusy: () => boolean;
   readonly onFatal: (error: FatalError) => void;
   readonly onUnexpected: (error: unknown) => void;
 }
@@ -65,6 +66,7 @@ export class Peers {
     const { config, contents, metrics, log, snapshots } = options;
     this.#options = options;
     this.transport = new Transport({
+      wasBusy: options.wasBusy,
       local: {
         nodeId: contents.nodeId,
         clusterId: contents.clusterId,

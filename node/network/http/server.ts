@@ -81,7 +81,7 @@ export class MemberHttpServer {
         maxHeaderSize: headerBytesMax,
         requestTimeout: 0,
         keepAliveTimeout: idleTimeoutMs,
-        connectionsCheckingInterval: headersTimeoutMs / 10,
+        connectionsCheckingInterval: headersTimeoutMs / 4,
         // An upgrade request for any other protocol is served as a normal request.
         shouldUpgradeCallback: (request) => webSockets?.canUpgrade(request) === true,
       },

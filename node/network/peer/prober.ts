@@ -27,7 +27,7 @@ export class Prober {
 
   start(): void {
     const { clock, limits } = this.#settings;
-    this.#timer = clock.after(limits.probeIntervalMs, () => void this.#probe(clock));
+    this.#timer = clock.after(limits.probeIntervalMs, () => void this.#probe(clock), "periodic");
   }
 
   stop(): void {

@@ -89,7 +89,7 @@ export class PeerServer {
       // Whole requests have no time limit, because sending a store may take long. Bodies are bounded by a size limit
       // and an idle timeout.
       requestTimeout: 0,
-      connectionsCheckingInterval: headersTimeoutMs / 10,
+      connectionsCheckingInterval: headersTimeoutMs / 4,
       maxHeaderSize: headerBytesMax,
       keepAliveTimeout: limits.readTimeoutMs,
       noDelay: true,

@@ -103,4 +103,6 @@ export interface PeerSettings {
   readonly metrics: PeerMetrics;
   readonly limits: PeerLimits;
   readonly dialer: Dialer;
+  /** Says whether the main thread has been busy lately, which is assumed by default. Messages then share their writes. */
+  readonly wasBusy?: () => boolean;
 }

@@ -62,17 +62,23 @@ function megabyte(number: number): Message {
   return append({ from: leader, to: follower, term: 1, logTerm: 1, index: number, commit: 0 }, entry);
 }
 
-test("a large backlog for a fast follower is spread over event loop turns", async () => {
-  const status = new PeerStatus(settings, follower);
-  const writer = new StreamWriter({ settings, kind: "append", peerId: follower, status, onLost() {} });
-  const { response, turns } = quickConnection();
-  writer.attach(response);
-  const count = 32;
-  for (let i = 0; i < count; i++) writer.send(megabyte(i));
-  await eventually(() => turns.reduce((sum, bytes) => sum + bytes, 0) > count * mib);
-  writer.stop();
-  assert.ok(Math.max(...turns) < 4 * mib, `one turn of the event loop sent ${Math.max(...turns)} bytes`);
-});
+for (const isBusy of [true, false]) {
+  test(`a ${isBusy ? "busy member delays" : "member that is not busy writes"} the first message, and spreads a large backlog over event loop turns`, async () => {
+    const own = { ...settings, wasBusy: () => isBusy };
+    const status = new PeerStatus(own, follower);
+    const writer = new StreamWriter({ settings: own, kind: "append", peerId: follower, status, onLost() {} });
+    const { response, turns } = quickConnection();
+    writer.attach(response);
+    const count = 32;
+    for (let i = 0; i < count; i++) writer.send(megabyte(i));
+    const writtenMib = (): number => Math.floor(turns.reduce((sum, bytes) => sum + bytes, 0) / mib);
+    const atOnce = writtenMib();
+    await eventually(() => writtenMib() === count);
+    writer.stop();
+    assert.equal(atOnce, isBusy ? 0 : 1);
+    assert.ok(Math.max(...turns) < 4 * mib, `one turn of the event loop sent ${Math.max(...turns)} bytes`);
+  });
+}
 
 test("an empty queue accepts a message above its byte limit, since Raft would otherwise retry it forever", async () => {
   const small = { ...settings, limits: { ...defaultLimits, queueBytesMax: mib / 2 } };

@@ -1,5 +1,5 @@
-// Sends messages on a stream that a peer has opened. The messages wait in a bounded queue, and are batched into one
-// write per event loop turn. They are encoded only when the connection can accept them, so a slow peer does not keep a
+// Sends messages on a stream that a peer has opened. The messages wait in a bounded queue, and a busy member batches
+// them into one write per event loop turn. They are encoded only when the connection can accept them, so a slow peer does not keep a
 // second copy of the Raft log in memory. A fast peer's backlog is spread over many turns, so that this member keeps
 // serving clients meanwhile.
 
@@ -99,7 +99,10 @@ export class StreamWriter {
     this.#queue.push(message);
     this.#sizes.push(bytes);
     this.#queueBytes += bytes;
-    this.#scheduleFlush(process.nextTick);
+    // A peer can work on the message while this member writes its WAL or applies entries.
+    const isFirst = !this.#isFlushScheduled && this.#connection.pendingWrites === 0;
+    if (isFirst && this.#options.settings.wasBusy?.() === false) this.#flush();
+    else this.#scheduleFlush(process.nextTick);
     return true;
   }
 
@@ -163,11 +166,15 @@ export class StreamWriter {
 
   #scheduleHeartbeat(connection: Connection): void {
     const { clock, limits } = this.#options.settings;
-    connection.heartbeat = clock.after(Math.floor(limits.readTimeoutMs / 3), () => {
-      connection.spareBuffer = undefined;
-      if (connection.pendingWrites === 0) this.#write(connection, connection.encoder.linkHeartbeat);
-      this.#scheduleHeartbeat(connection);
-    });
+    connection.heartbeat = clock.after(
+      limits.readTimeoutMs * 0.3,
+      () => {
+        connection.spareBuffer = undefined;
+        if (connection.pendingWrites === 0) this.#write(connection, connection.encoder.linkHeartbeat);
+        this.#scheduleHeartbeat(connection);
+      },
+      "periodic",
+    );
   }
 
   #fail(connection: Connection, error: Error): void {
