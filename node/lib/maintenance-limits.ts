@@ -50,6 +50,13 @@ export const storeCheck = { intervalMs: 3_600_000, atStartBytesMax: 2 * 1024 * 1
 export const compactionQuickMs = 1_000;
 /** A compaction is behind when the next one is queued, near the quota, or after this time if reads hit the page cache. */
 export const compactionBehindMs = 30_000;
+/**
+ * A running compaction owes `perWrite` removals for each record that clients write, and twice that once the next one is
+ * queued. Reading an entry pays `perRead`. So it ends before clients have written as much again, and the file stops
+ * growing. In debt, it does not pause. Above `urgent`, its slices last up to `sliceMs`, which slows all writes evenly.
+ * Debt above `max` is dropped, so that a burst of writes does not slow down the later ones.
+ */
+export const compactionDebt = { perWrite: 2, perRead: 1 / 8, urgent: 500, max: 10_000, sliceMs: 20 } as const;
 
 /**
  * The pages that a compaction may change in one flush: a share of the file, but for a small file up to `bytesMin`. LMDB

@@ -40,12 +40,13 @@ export async function measureChurn(contender: Contender, rate: number, divisor: 
     for (let period = 1; period <= periodCount; period++) {
       const result = load.next();
       const peakBytes = await peakBytesInUse(member, result);
-      const { requests, seconds, p99Ms } = await result;
+      const { requests, seconds, p99Ms, pauseMs } = await result;
       const status: Message = await mustCall(member, "Status", {});
       const compactionTimes = compactionTimesOf(member);
       const measured = {
         "calls/s": requests / seconds,
         "p99 ms": p99Ms,
+        "longest pause ms": pauseMs,
         "finished compactions": compactionTimes.length,
         "last compaction ms": compactionTimes.at(-1) ?? 0,
         "database MB": Number(status["dbSize"]) / 1e6,

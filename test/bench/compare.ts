@@ -97,8 +97,14 @@ const scenarios: readonly Scenario[] = [
   { name: "large-values", run: (one) => measureLargeValues(one, divisor) },
   { name: "cold-reads", run: (one) => measureColdReads(one, 0) },
   { name: "cold-reads", run: (one) => measureColdReads(one, 1_000) },
-  { name: "churn-1250", isOnce: true, isNamedOnly: true, run: (one) => measureChurn(one, 1250, divisor) },
-  { name: "churn-1667", isOnce: true, isNamedOnly: true, run: (one) => measureChurn(one, 1667, divisor) },
+  ...[1000, 1250, 1667].map(
+    (rate): Scenario => ({
+      name: `churn-${rate}`,
+      isOnce: true,
+      isNamedOnly: true,
+      run: (one) => measureChurn(one, rate, divisor),
+    }),
+  ),
   { name: "real-pods", isOnce: true, run: (one) => measurePodsBehindApiServer(one, divisor) },
   { name: "production", run: (one) => measureProduction(one, divisor) },
   { name: "slow-disk", run: (one) => measureProduction(one, 2 * divisor, 2) },

@@ -19,6 +19,8 @@ export interface LoadReport {
   readonly requests: number;
   readonly seconds: number;
   readonly p99Ms: number;
+  /** The longest time between two responses. */
+  readonly pauseMs: number;
 }
 
 export interface RunningLoad {

@@ -62,10 +62,41 @@ function setUp(options: Partial<ReplicaOptions> = {}, ageMs = compactionQuickMs)
 test("a compaction takes a quarter of the time under writes, half once the next one is queued, and most without writes", () => {
   assert.deepEqual(setUp().run({ hasWrites: true }), [3 * sliceMs]);
   assert.deepEqual(setUp().run(), [sliceMs / 4]);
-  const { store, write, run } = setUp();
+  const { store, write, run } = setUp({ compactionBatchRecords: 40 });
   write();
   store.compact(store.currentRevision);
   assert.deepEqual(run({ ms: 50, hasWrites: true }), [sliceMs]);
+});
+
+/** Compacts 5,000 versions while clients write 200 records in each event loop iteration. Returns how many they wrote. */
+function writesDuringCompaction(options: Partial<ReplicaOptions>): number {
+  const due: (() => void)[] = [];
+  const later = (fn: () => void) => {
+    due.push(fn);
+    return { cancel() {} };
+  };
+  const clock: Clock = { nowMs: () => 0, after: (_, fn) => later(fn), defer: later };
+  const engine = engineWithReadAhead(true);
+  const { store, compactor, flusher } = compactorOf({ clock, engine, ...options });
+  const write = (count: number): void => {
+    const txn = store.beginWrite();
+    for (let i = 0; i < count; i++)
+      txn.put({ key: Uint8Array.of(1, i), value: Uint8Array.of(1), lease: noLease });
+    txn.end();
+    flusher.flushIfIdle();
+  };
+  for (let i = 0; i < 26; i++) write(200);
+  store.compact(store.currentRevision);
+  compactor.run();
+  for (; store.compaction.finishedRevision < store.compactRevision; due.shift()?.()) write(200);
+  assert.equal(store.compaction.removed, 5_000);
+  return store.counters.puts - 5_200;
+}
+
+test("a compaction ends before clients have written as much again, unless a fixed pause limits it", () => {
+  const [paced, fixed] = [writesDuringCompaction({}), writesDuringCompaction({ compactionPauseMs: 10 })];
+  assert.ok(paced > 2_500 && paced <= 5_000, `${paced} writes`);
+  assert.ok(fixed > 7_500, `${fixed} writes`);
 });
 
 test("a small compaction does not pause under writes, unless reads miss the page cache", () => {
@@ -157,7 +188,10 @@ function engineWithReadAhead(isNeeded: boolean) {
 
 test("a long compaction takes half of the time, unless reads miss the page cache and no other one is queued", () => {
   const pausesOf = ({ isCold = false, isQueued = false }): number[] => {
-    const { store, time, write, run } = setUp({ engine: engineWithReadAhead(isCold) });
+    const { store, time, write, run } = setUp({
+      engine: engineWithReadAhead(isCold),
+      compactionBatchRecords: 40,
+    });
     time.nowMs += compactionBehindMs;
     write();
     if (isQueued) store.compact(store.currentRevision);

@@ -4,6 +4,7 @@
 import type { Job, SliceLimits } from "../../../lib/job.ts";
 import {
   compactionBehindMs,
+  compactionDebt,
   compactionQuickMs,
   type Demand,
   readerDemands,
@@ -51,6 +52,9 @@ export class Compactor {
   /** For each demand, the last time at which writes had not taken its share of the space. */
   readonly #hadSpaceAtMs = new Map<Demand, number>();
   #longestSliceMs = 0;
+  /** See `compactionDebt`. It is negative while the compaction is ahead of the writes. */
+  #debt = 0;
+  #chargedWrites = 0;
 
   constructor(options: ReplicaOptions, parts: CompactorParts) {
     this.#options = options;
@@ -75,20 +79,15 @@ export class Compactor {
     this.#start = { atMs: this.#progressAtMs, revision: store.compactRevision };
     this.#usedBytesAtStart = space.usedBytes;
     this.#pauseMs = undefined;
+    this.#charge();
+    this.#debt = 0;
     const job: Job = {
       oldestRevision: Infinity,
       upcoming: (countMax) => (this.#awaitsFlush() ? undefined : store.compaction.upcoming(countMax)),
       step: (limits) => this.#slice(limits),
     };
     const pace = () => this.#pauseMs ?? this.#pace;
-    const limits = (): SliceLimits => ({
-      recordsMax: Math.min(
-        this.#options.compactionBatchRecords,
-        scheduler.isCold ? coldEntriesMax : Infinity,
-      ),
-      bytesMax: batchBytesMax,
-    });
-    scheduler.run(job, { pace, limits, waitsFirst: true }, () => {
+    scheduler.run(job, { pace, limits: () => this.#limits, waitsFirst: true }, () => {
       this.#isRunning = false;
     });
   }
@@ -110,12 +109,26 @@ export class Compactor {
     for (const { done } of this.#callers.splice(0)) done(false);
   }
 
+  get #limits(): SliceLimits {
+    const coldMax = this.#parts.scheduler.isCold ? coldEntriesMax : Infinity;
+    return { recordsMax: Math.min(this.#options.compactionBatchRecords, coldMax), bytesMax: batchBytesMax };
+  }
+
+  /** Adds the debt for the writes since the last call. */
+  #charge(): void {
+    const { counters, compactRevision } = this.#parts.store;
+    const writes = counters.puts + counters.deletes;
+    const perWrite = compactionDebt.perWrite * (compactRevision > this.#start.revision ? 2 : 1);
+    this.#debt = Math.min(this.#debt + (writes - this.#chargedWrites) * perWrite, compactionDebt.max);
+    this.#chargedWrites = writes;
+  }
+
   get #pace(): Pace {
     const { store, space, scheduler } = this.#parts;
     // Faster reads from the disk would push the key index, which every write needs, out of the page cache.
     const ageMs = scheduler.isCold ? undefined : this.#options.clock.nowMs() - this.#start.atMs;
     const isNew = ageMs !== undefined && ageMs < compactionQuickMs;
-    if (isNew || this.#callers.length > 0 || space.isNearlyFull) return "awaited";
+    if (isNew || this.#debt > 0 || this.#callers.length > 0 || space.isNearlyFull) return "awaited";
     const isLate = ageMs !== undefined && ageMs > compactionBehindMs;
     return isLate || store.compactRevision > this.#start.revision || space.hasInUse("compactAt")
       ? "behind"
@@ -127,8 +140,18 @@ export class Compactor {
     return this.#parts.flusher.isFull || this.#pages.isReached;
   }
 
-  /** Returns true when no compaction is left. */
+  /** Returns true when no compaction is left. Records of further batches are not loaded ahead, so the flush waits for them. */
   #slice(limits: SliceLimits): boolean {
+    const { clock } = this.#options;
+    const endMs = clock.nowMs() + compactionDebt.sliceMs;
+    this.#charge();
+    for (let isDone = this.#batch(limits); ; isDone = this.#batch(this.#limits)) {
+      const isUrgent = this.#debt > compactionDebt.urgent && this.#pauseMs === undefined;
+      if (isDone || !isUrgent || clock.nowMs() >= endMs) return isDone;
+    }
+  }
+
+  #batch(limits: SliceLimits): boolean {
     const { clock, metrics, compactionPauseMs, failpoints } = this.#options;
     const { store, flusher } = this.#parts;
     const { compaction } = store;
@@ -144,11 +167,13 @@ export class Compactor {
     if (progress === "idle") return true;
     if (progress === "waiting for readers") {
       this.#pressReaders(startedMs);
+      this.#debt = Math.min(this.#debt, 0);
       this.#pauseMs = readerPollMs;
       return false;
     }
     this.#progressAtMs = clock.nowMs();
     const tookMs = this.#progressAtMs - startedMs;
+    this.#debt -= compaction.removed - removed || limits.recordsMax * compactionDebt.perRead;
     metrics.compactedKeys.increment(compaction.removed - removed);
     metrics.compactionPauseMs.observe(tookMs);
     this.#longestSliceMs = Math.max(this.#longestSliceMs, tookMs);
@@ -178,6 +203,7 @@ export class Compactor {
     const tookMs = this.#progressAtMs - this.#start.atMs;
     // Restart the timing now, because a queued compaction may follow immediately.
     this.#start = { atMs: this.#progressAtMs, revision: compaction.revision };
+    this.#debt = Math.max(this.#debt, 0);
     metrics.compactionEnded();
     metrics.compactionTotalMs.observe(tookMs);
     metrics.indexCompactionPauseMs.observe(this.#longestSliceMs);
