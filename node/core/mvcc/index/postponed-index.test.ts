@@ -104,6 +104,30 @@ test("postponed index changes are readable, survive crashes, and are eventually 
   assert.ok(settledTimes > (5 * seeds) / 6, `all changes were merged ${settledTimes} times`);
 });
 
+test("the filter for absent keys ends after a bulk load, although updates keep postponing changes", (t) => {
+  const engine = new MemoryEngine();
+  const overlay = new Overlay(engine, postponing);
+  const flushRounds = (count: number, keyOf: (round: number, i: number) => string): void => {
+    for (let round = 0; round < count; round++) {
+      for (let i = 0; i < 10; i++) {
+        overlay.get("index", utf8(keyOf(round, i)));
+        overlay.put("index", utf8(keyOf(round, i)), utf8("v"));
+      }
+      overlay.flush(() => {});
+    }
+  };
+  const reachesEngine = (): boolean => {
+    const get = t.mock.method(engine, "get");
+    overlay.get("index", utf8("absent"));
+    get.mock.restore();
+    return get.mock.callCount() > 0;
+  };
+  flushRounds(40, (round, i) => `${i}/${round}`);
+  assert.equal(reachesEngine(), false);
+  flushRounds(20, (round, i) => `${i}/${round}`);
+  assert.deepEqual([overlay.hasPostponed, reachesEngine()], [true, true]);
+});
+
 test("index changes are written immediately instead of being postponed when they share a disk page", () => {
   class OnePage extends MemoryEngine {
     override pageOf(): number {

@@ -23,6 +23,8 @@ import type { PackedCursor } from "./packed-map.ts";
 const filterKeysPerMiss = 8;
 /** The most keys added to the index filter per flush. Adding them takes a few milliseconds. */
 const filterKeysPerFlushMax = 32_768;
+/** The index filter is freed after this many flushes with few lookups of absent keys. A light load postpones changes too. */
+const filterIdleFlushesMax = 16;
 
 type OverlaidEngine = Pick<Engine, "get" | "cursor" | "recordBytes" | "flush" | "pageOf">;
 
@@ -35,10 +37,13 @@ export class Overlay implements Backend {
   #isSubmitted = false;
   readonly #postponing: PostponingOptions | undefined;
   #postponed: PostponedIndex;
-  /** The Bloom filter over the bucket `index`. It exists only while index changes are postponed, as in a bulk load. */
+  /** The Bloom filter over the bucket `index`. It exists only during a bulk load whose index changes are postponed. */
   #indexFilter: IndexFilter | undefined;
   /** The number of index lookups in the engine that missed since the last flush. */
   #indexMisses = 0;
+  /** The same for the lookups that the filter has ended. */
+  #filteredLookups = 0;
+  #filterIdleFlushes = 0;
   /** For each point-in-time view (see `freeze`), the former values of the records that changed since it was opened. */
   readonly #undoLayers = new Set<Layer>();
 
@@ -88,7 +93,10 @@ export class Overlay implements Backend {
   }
 
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
-    if (bucket === "index" && this.#indexFilter?.lacks(key) === true) return undefined;
+    if (bucket === "index" && this.#indexFilter?.lacks(key) === true) {
+      this.#filteredLookups++;
+      return undefined;
+    }
     const active = this.#active.changes(bucket);
     let position = active.isEmpty ? -1 : active.find(key);
     if (position >= 0) return active.arena.isDelete(position) ? undefined : active.arena.valueAt(position);
@@ -191,8 +199,14 @@ export class Overlay implements Backend {
 
   #advanceIndexFilter(): void {
     const misses = this.#indexMisses;
-    this.#indexMisses = 0;
-    if (this.#postponing === undefined || !this.hasPostponed) {
+    const isIdle = misses + this.#filteredLookups < (this.#postponing?.filterMissesMin ?? Infinity);
+    this.#filterIdleFlushes = isIdle ? this.#filterIdleFlushes + 1 : 0;
+    this.#indexMisses = this.#filteredLookups = 0;
+    if (
+      this.#postponing === undefined ||
+      !this.hasPostponed ||
+      this.#filterIdleFlushes > filterIdleFlushesMax
+    ) {
       this.#indexFilter = undefined;
       return;
     }
