@@ -12,7 +12,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 
 const required = [24, 18, 1];
 
-const poolThreads = 20;
+const poolThreads = 44;
 
 const supported = "Linux on x64 or arm64 with glibc 2.34 or newer (Debian 12, Ubuntu 22.04, RHEL 9)";
 

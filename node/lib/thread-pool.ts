@@ -8,7 +8,8 @@ import fs from "node:fs/promises";
 export const poolShares = {
   wal: 1,
   passwords: 3,
-  readAhead: 8,
+  /** A slice of a range needs this many reads. With fewer threads, the rest would wait for the busy main thread. */
+  readAhead: 32,
   /** The functions below. */
   files: 4,
   /** The worker thread that converts a snapshot from etcd syncs its file. */
