@@ -18,9 +18,10 @@ function watched(t: TestContext, kind: "quotas" | "priority", text: string) {
   const warnings: unknown[] = [];
   let isReloaded = false;
   const warn = (_: string, fields?: LogFields) => warnings.push(fields?.["problem"] ?? fields?.["error"]);
-  file.watch({ ...silentLogger, warn }, () => {
+  const stop = file.watch({ ...silentLogger, warn }, () => {
     isReloaded = true;
   });
+  t.after(stop);
   /** Resolves to the warnings about the new content. */
   const write = async (next: string): Promise<string> => {
     warnings.length = 0;

@@ -58,13 +58,12 @@ export class Scheduler {
     for (const event of kept) this.#push(event);
   }
 
-  /** Returns the clock of one incarnation. `lateMs` returns by how much a timer misses its delay. */
-  clock(incarnation: number, lateMs: (delayMs: number) => number): Clock {
+  /** Returns the clock of one incarnation. `lateMs` returns by how much a timer misses its delay. `phaseMs` shifts its ticks. */
+  clock(incarnation: number, lateMs: (delayMs: number) => number, phaseMs = 0): Clock {
     return {
       nowMs: () => this.nowMs,
       after: (periodMs, fn, kind): Timer => {
-        // Each process has its own ticks.
-        const ownMs = this.nowMs + incarnation * 37;
+        const ownMs = this.nowMs + phaseMs;
         const delayMs = kind === "periodic" ? nextTickMs(ownMs, periodMs) - ownMs : periodMs;
         let isCancelled = false;
         const run = (): void => {

@@ -382,7 +382,10 @@ export class SimMember {
     const { scheduler, random } = this.#ports;
     const lateMs = (delayMs: number): number =>
       delayMs / this.#clockRate - delayMs + random.below(1000) / 1000;
-    return { ...scheduler.clock(incarnation, lateMs), nowMs: () => this.nowMs() };
+    return {
+      ...scheduler.clock(incarnation, lateMs, Number(this.id % 100n) * 37),
+      nowMs: () => this.nowMs(),
+    };
   }
 }
 
