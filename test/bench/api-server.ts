@@ -7,15 +7,12 @@ import { startControlPlane } from "../k8s/support/control-plane.ts";
 import type { Member } from "../tools/member.ts";
 import { ApiClient } from "./api-client.ts";
 import { type Contender, startCluster, withCluster } from "./contenders.ts";
-import { createServiceAccount, podNamed, pods } from "./kubernetes-objects.ts";
 import { quantile } from "./load.ts";
 import { cpuSecondsOfAll, largestMemoryOf, metricOf, peakDuring } from "./process.ts";
 import { type Figure, figuresOf } from "./table.ts";
-import { largeQuotaFlags } from "./workloads.ts";
 
-const inFlight = 40;
+export const inFlight = 40;
 const objectCount = 8_000;
-const podCount = 2_000;
 const listCount = 10;
 const streamedLists = 5;
 const listRounds = ["first", "again"];
@@ -61,41 +58,6 @@ export async function loadThroughApiServer(
   }
 }
 
-/** Creates and updates Pods of 15 kB on three members with mTLS. kube-apiserver's cache watches them. */
-export function measurePodsBehindApiServer(contender: Contender, divisor: number): Promise<Figure[]> {
-  return withCluster(contender, { isSecure: true, flags: largeQuotaFlags }, async (cluster) => {
-    const [members, { files }] = [cluster.processes, cluster.tls];
-    const flags = [
-      `--etcd-servers=${members.map(({ clientUrl }) => clientUrl).join(",")}`,
-      ...[`--etcd-cafile=${files.caFile}`, `--etcd-certfile=${files.certFile}`],
-      ...[`--etcd-keyfile=${files.keyFile}`, "--etcd-compaction-interval=20s"],
-    ];
-    const plane = await startControlPlane({ storage: { flags } });
-    const client = new ApiClient(plane);
-    try {
-      await createServiceAccount(client);
-      const count = podCount / divisor;
-      const load = { count, inFlight };
-      const label = (i: number, round: number) =>
-        client.call("PATCH", `${pods}/pod-${i}`, { metadata: { labels: { round: String(round) } } });
-      const figures = await measure(members, "create Pods of 15 kB", load, (i) =>
-        client.call("POST", pods, podNamed(`pod-${i}`)),
-      );
-      figures.push(
-        ...(await measure(members, "create as many more", load, (i) =>
-          client.call("POST", pods, podNamed(`pod-${count + i}`)),
-        )),
-      );
-      await run(load, (i) => label(i, 1));
-      figures.push(...(await measure(members, "update Pods of 15 kB", load, (i) => label(i, 2))));
-      return figures;
-    } finally {
-      client.close();
-      await plane.stop();
-    }
-  });
-}
-
 /**
  * Lists ConfigMaps from three members through the newest kube-apiserver, whose feature gates have their defaults. Rejects unless
  * every list is complete, and both sides count it as a RangeStream.
@@ -113,7 +75,7 @@ export async function measureRangeStream(contender: Contender, count: number): P
   const client = new ApiClient(plane);
   try {
     const objects = new Collection(client, configMaps);
-    await run({ count, inFlight }, (i) => objects.write(i, { data: { text: text.slice(0, 1_000) } }));
+    await runLoad({ count, inFlight }, (i) => objects.write(i, { data: { text: text.slice(0, 1_000) } }));
     const before = await streamCountsOf(members, client);
     const figures: Figure[] = [];
     // The objects take minutes to create, so the first lists may find that the kernel has evicted their pages.
@@ -201,7 +163,7 @@ async function measureLeases(
     const renewTime = new Date().toISOString().replace("Z", "000Z");
     return objects.write(i, { spec: { holderIdentity: `node-${i}`, leaseDurationSeconds: 40, renewTime } });
   };
-  await run({ count, inFlight }, renew);
+  await runLoad({ count, inFlight }, renew);
   return measure(
     members,
     `renew the Leases of ${count} nodes within 10 s`,
@@ -254,7 +216,7 @@ interface Load {
 }
 
 /** Returns the latency of each request in ms, in ascending order. */
-async function run(
+export async function runLoad(
   { count, inFlight, intervalMs = 0 }: Load,
   call: (i: number) => Promise<unknown>,
 ): Promise<number[]> {
@@ -282,7 +244,7 @@ async function measure(
 ): Promise<Figure[]> {
   const cpuBefore = await cpuSecondsOfAll(members);
   const startedMs = performance.now();
-  const durationsMs = await run(load, call);
+  const durationsMs = await runLoad(load, call);
   const seconds = (performance.now() - startedMs) / 1_000;
   const cpuAfter = await cpuSecondsOfAll(members);
   const { residentMib, anonymousMib } = await largestMemoryOf(members);

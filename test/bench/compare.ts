@@ -15,7 +15,7 @@ import { exitProcess } from "../../node/lib/exit-process.ts";
 import { TestClient } from "../conformance/client.ts";
 import { type Member, start } from "../tools/member.ts";
 import { secureListener } from "../tools/secure.ts";
-import { measureBehindApiServer, measurePodsBehindApiServer, measureRangeStream } from "./api-server.ts";
+import { measureBehindApiServer, measureRangeStream } from "./api-server.ts";
 import { measureAuth, measureLogins } from "./auth.ts";
 import { measureChurn } from "./churn.ts";
 import { measureCluster, measureFailover } from "./cluster.ts";
@@ -33,8 +33,10 @@ import { writePages } from "./page.ts";
 import { isOnPage } from "./page-rows.ts";
 import { cpuSecondsOfExitedChildren, usageOf } from "./process.ts";
 import { measureProduction } from "./production.ts";
+import { measureRealPods } from "./real-pods.ts";
 import { measureRecovery } from "./recovery.ts";
 import { type Figure, Table } from "./table.ts";
+import { measureWarmTxns } from "./warm-txns.ts";
 import { largeQuotaFlags, revisionOf, type Workload, workloads } from "./workloads.ts";
 
 const { values: args } = parseArgs({
@@ -67,10 +69,12 @@ interface Scenario {
 
 /** These measure all contenders together, and return the figures of each for all rounds. Eight resolve a step of 5 %. */
 const turnRounds = Number(args.rounds ?? (args.quick ? 2 : 8));
-const ordinaryDay: Readonly<Record<string, (all: readonly Contender[]) => Promise<Figure[][]>>> = {
+const inTurns: Readonly<Record<string, (all: readonly Contender[]) => Promise<Figure[][]>>> = {
   "ordinary, three members": (all) => measureOrdinaryCluster(all, turnRounds),
   "ordinary, one member, 4 kB": (all) => measureOrdinaryMember(all, turnRounds, 4_096),
   "ordinary, one member, 500 B": (all) => measureOrdinaryMember(all, turnRounds, 500),
+  "real-pods": (all) => measureRealPods(all, turnRounds, divisor),
+  "txn, warm": (all) => measureWarmTxns(all, turnRounds, divisor),
 };
 
 /**
@@ -78,7 +82,6 @@ const ordinaryDay: Readonly<Record<string, (all: readonly Contender[]) => Promis
  */
 const pageScenarios: readonly Scenario[] = [
   { name: "pods", hasSecondPeer: true, run: (one) => measurePods(one, 60) },
-  { name: "real-pods", run: (one) => measurePodsBehindApiServer(one, 1) },
   { name: "large-values", run: (one) => measureLargeValues(one, 1) },
   { name: "production", hasSecondPeer: true, run: (one) => measureProduction(one, 1) },
   { name: "production, slow-disk", hasSecondPeer: true, run: (one) => measureProduction(one, 2, 2) },
@@ -105,7 +108,6 @@ const scenarios: readonly Scenario[] = [
       run: (one) => measureChurn(one, rate, divisor),
     }),
   ),
-  { name: "real-pods", isOnce: true, run: (one) => measurePodsBehindApiServer(one, divisor) },
   { name: "production", run: (one) => measureProduction(one, divisor) },
   { name: "slow-disk", run: (one) => measureProduction(one, 2 * divisor, 2) },
   { name: "recovery", run: (one) => measureRecovery(one, 300_000 / divisor) },
@@ -210,7 +212,7 @@ for (let round = 1; round <= rounds && chosen.length > 0; round++)
 
 // A suspended member cannot react to Ctrl-C, but an exit of this process kills it.
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(130));
-for (const [name, run] of Object.entries(ordinaryDay).filter(([name]) => isChosen(name))) {
+for (const [name, run] of Object.entries(inTurns).filter(([name]) => isChosen(name))) {
   console.log(name);
   const all = contendersFor();
   const results = await run(all).catch((error: Error) => fail(`${name}: ${error.message}`));

@@ -83,11 +83,12 @@ as requests. There is no warm-up. The steady state is the second minute.`,
   {
     title: "Pods through a real kube-apiserver",
     text: `A real kube-apiserver creates and updates Pods of 15 kB on three members with mTLS, and compacts every 20 s. It shares the CPUs with
-the members, so they get far fewer requests than from the synthetic client.`,
+the members, so they get far fewer requests than from the synthetic client. The two programs take turns of 200 requests, with the other one
+suspended. Each of the eight rounds has new members.`,
     rows: [
       row(realPods, "Create the first 2,000 Pods", ...usual),
       row("kube-apiserver, 3 members: create as many more", "Create the next 2,000", ...usual),
-      row("kube-apiserver, 3 members: update Pods of 15 kB", "Update 2,000", ...usual),
+      row("kube-apiserver, 3 members: update Pods of 15 kB", "Update 1,000", ...usual),
     ],
   },
   {
@@ -174,7 +175,7 @@ the store has, first alone and then under puts.`,
   },
   {
     title: "One member",
-    text: "Values have 256 bytes, and there is no TLS.",
+    text: "Values have 256 bytes, and there is no TLS. For the second row of transactions, the two programs take turns for eight rounds.",
     rows: [
       row("put, h2load, 10 x 100", "Put, 1,000 in flight", ...usual),
       row("put, h2load, one client", "Put, 1 in flight", "mean ms", "p99 ms"),
@@ -186,6 +187,7 @@ the store has, first alone and then under puts.`,
         ...usual,
       ),
       row("txn, benchmark, 10 puts each, 10 x 10", "Transaction of 10 puts, 100 in flight", ...usual),
+      row("txn of 10 puts, warm", "The same after 30,000 transactions", ...usual),
       row(
         "watch fan-out, events to 1,000 watches",
         "Events to 1,000 watches (one request is one event)",

@@ -60,6 +60,12 @@ const txnCall = {
   },
 };
 
+/** Each transaction writes the next ten of 100,000 keys, and 100 are in flight. */
+export function sendTxnsOfTenPuts(member: Member, calls: number): Promise<LoadResult & Latencies> {
+  const size = ["--txn-ops", "10", "--key-space-size", "100000", "--val-size", String(valueBytes)];
+  return benchmark(member, ["txn-put", "--total", String(calls), ...size], calls, few);
+}
+
 export const putCall = { path: "/etcdserverpb.KV/Put", type: "PutRequest", request: { key: "bench", value } };
 
 const renewedLease = 42;
@@ -172,10 +178,7 @@ export const workloads: readonly Workload[] = [
   {
     name: "txn, benchmark, 10 puts each, 10 x 10",
     calls: 10_000,
-    run: (member, calls) => {
-      const size = ["--txn-ops", "10", "--key-space-size", "100000", "--val-size", String(valueBytes)];
-      return benchmark(member, ["txn-put", "--total", String(calls), ...size], calls, few);
-    },
+    run: sendTxnsOfTenPuts,
     revisions: (calls) => calls,
   },
   {
