@@ -9,14 +9,33 @@ import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { poolShares } from "../../../node/lib/thread-pool.ts";
 import { TestClient } from "../../conformance/client.ts";
-import { startMember } from "../../tools/member.ts";
+import { loopback, startMember } from "../../tools/member.ts";
 import { preloadLibrary } from "../../tools/preload.ts";
 import { bulkValue, fill, wholeBulk } from "../support/bulk.ts";
+import { TestCluster } from "../support/clusters.ts";
 import { keyValue, put, succeed } from "../support/kv.ts";
 import { startPrivateDns } from "../support/private-dns.ts";
 
 const waitMs = 60_000;
 const floodCount = 40;
+
+/** Returns the command prefix for a member whose cold reads hang while the file `reads` exists. */
+function hangingReads(reads: string): string[] {
+  const library = preloadLibrary(join(import.meta.dirname, "..", "support", "hung-reads.c"));
+  return ["env", `LD_PRELOAD=${library}`, `HUNG_READS=${reads}`];
+}
+
+async function fillReadShare(reads: string, startRange: () => void): Promise<void> {
+  writeFileSync(reads, "");
+  await eventually(
+    "the reads fill their share",
+    () => {
+      startRange();
+      return readFileSync(reads).length === poolShares.readAhead;
+    },
+    waitMs,
+  );
+}
 
 test("the WAL rotates and saves snapshots while password hashes, dead names, cold reads and a settings file all hang", async (t) => {
   const dir = scratchDir(t);
@@ -29,10 +48,9 @@ test("the WAL rotates and saves snapshots while password hashes, dead names, col
   const dns = await startPrivateDns(t);
   dns.write("resolv.conf", "options timeout:30 attempts:5");
   dns.server.faults.set("*", "silent");
-  const library = preloadLibrary(join(import.meta.dirname, "..", "support", "hung-reads.c"));
   const member = await startMember(t, {
     kind: "etcdlike",
-    prefix: [...dns.prefix, "env", `LD_PRELOAD=${library}`, `HUNG_READS=${reads}`],
+    prefix: [...dns.prefix, ...hangingReads(reads)],
     // One hash of this cost takes days.
     flags: ["--bcrypt-cost=31", "--snapshot-count=10", `--leader-priority-file=${settings}`],
   });
@@ -52,17 +70,9 @@ test("the WAL rotates and saves snapshots while password hashes, dead names, col
       void request.finally(() => endedCount++).catch(() => {});
     execFileSync("mkfifo", [fifo]);
     renameSync(fifo, settings);
-    writeFileSync(reads, "");
     for (let i = 0; i < floodCount; i++)
       flood(succeed(patient, "UserAdd", { name: `user${i}`, password: "secret" }));
-    await eventually(
-      "the reads fill their share",
-      () => {
-        flood(succeed(patient, "Range", wholeBulk));
-        return readFileSync(reads).length === poolShares.readAhead;
-      },
-      waitMs,
-    );
+    await fillReadShare(reads, () => flood(succeed(patient, "Range", wholeBulk)));
     const endedBefore = endedCount;
 
     const watch = client.watch();
@@ -88,5 +98,31 @@ test("the WAL rotates and saves snapshots while password hashes, dead names, col
   } finally {
     rmSync(reads, { force: true });
     await member.kill();
+  }
+});
+
+test("three members elect a new leader and commit while their cold reads hang", async (t) => {
+  const dir = scratchDir(t);
+  const readsOf = (i: number) => join(dir, `reads-${i}`);
+  const cluster = await TestCluster.start(t, {
+    kinds: ["etcdlike", "etcdlike", "etcdlike"],
+    hosts: [0, 1, 2].map((i) => ({ address: loopback, prefix: hangingReads(readsOf(i)) })),
+  });
+  try {
+    await fill(cluster.member(0).client, 5_000, 4_000);
+    for (const [i, { client, endpoint }] of cluster.members.entries()) {
+      await succeed(client, "Range", { key: "k" });
+      await succeed(client, "Defragment", {});
+      const patient = new TestClient(endpoint, 10 * waitMs);
+      t.after(() => patient.close());
+      await fillReadShare(readsOf(i), () => void patient.call("Range", wholeBulk).catch(() => {}));
+    }
+    await (await cluster.leader()).kill();
+    const [follower] = await cluster.followers();
+    assert.ok(follower !== undefined);
+    await put(follower.client, "k", "v");
+    assert.equal(await keyValue(follower.client, "k"), "v");
+  } finally {
+    for (const i of cluster.members.keys()) rmSync(readsOf(i), { force: true });
   }
 });
