@@ -42,19 +42,17 @@ export class ReloadedFile<T> {
   /** Logs the warnings of the start, and then polls the file. Returns a function that ends the polling. */
   watch(log: Logger, onChange: (value: T) => void = () => {}): () => void {
     this.#warn(log, this.#startProblems.splice(0));
-    let previous: Buffer | undefined;
-    /** The file's version at the last poll, if two reads in a row agreed. Reading takes four times as many calls. */
-    let settled: string | undefined;
+    /** The last read. Once two in a row agree, a poll only checks the version, which takes a quarter of the calls. */
+    let last: { version?: string | undefined; bytes?: Buffer | undefined; isSettled?: boolean } = {};
     let timer: Timer | undefined;
-    let lastVersion: string | undefined;
     const poll = async (): Promise<void> => {
       const version = await stat(this.#path).then(versionOf, () => undefined);
-      if (version === undefined || version !== settled) {
-        const bytes = await this.#reload(previous, log, onChange);
+      const isSameVersion = version !== undefined && version === last.version;
+      if (!isSameVersion || last.isSettled !== true) {
+        const bytes = await this.#reload(last.bytes, log, onChange);
         // The second read of a version also sees a change that its timestamp is too coarse for.
-        settled =
-          version === lastVersion && bytes !== undefined && previous?.equals(bytes) ? version : undefined;
-        [previous, lastVersion] = [bytes, version];
+        const isSettled = isSameVersion && bytes !== undefined && last.bytes?.equals(bytes) === true;
+        last = { version, bytes, isSettled };
       }
       if (timer !== undefined) timer = realClock.after(pollIntervalMs, () => void poll(), "periodic");
     };
