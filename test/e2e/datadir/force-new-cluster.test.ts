@@ -77,7 +77,8 @@ test("--force-new-cluster turns a surviving learner into the voter of the new cl
     return outcome.ok && outcome.response["count"] !== undefined;
   });
   await voter.kill();
-  await learner.kill();
+  // The manual's procedure. After a kill, the put's commit index might not be in the WAL yet.
+  await learner.stop();
   await learner.start("existing", { flags: ["--force-new-cluster"] });
   const members = await membersOf(learner.client);
   assert.deepEqual(
