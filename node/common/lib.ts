@@ -3,3 +3,4 @@
 export { assert, must, never } from "../lib/assert.ts";
 export { exitProcess } from "../lib/exit-process.ts";
 export { plainLine } from "../lib/text/plain-text.ts";
+export { decodeText, readTextFile } from "../lib/text/text-file.ts";

@@ -3,8 +3,8 @@
 import type { MemberConfig } from "../config/member-config.ts";
 import { parsePrefixQuotas, warnOfLostLimits } from "../config/prefix-quotas.ts";
 import { ConfigError } from "../config/sources.ts";
-import { textOf } from "../lib/bytes.ts";
 import type { PrefixQuota } from "../lib/prefix-quota.ts";
+import { decodeText } from "../lib/text/text-file.ts";
 import { type Parse, ReloadedFile } from "./reloaded-file.ts";
 
 /** The operator mounts this file into every Pod, and leaves it empty while the cluster has no quotas. */
@@ -24,7 +24,7 @@ export function openSettingsFiles({ prefixQuotaFile, leaderPriorityFile, leaderP
       return quotas;
     }),
     priority: open<number>("leader-priority-file", leaderPriorityFile, (bytes) => {
-      const text = textOf(bytes).trim();
+      const text = decodeText(bytes).trim();
       if (/^\d{0,9}$/.test(text)) return text === "" ? leaderPriority : Number(text);
       throw new ConfigError(`invalid priority ${JSON.stringify(text.slice(0, 40))}: expected 0 to 999999999`);
     }),

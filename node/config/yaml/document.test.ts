@@ -102,7 +102,10 @@ test("reads UTF-8 and UTF-16 with a byte-order mark, with any line endings", () 
 test("rejects invalid encodings and invalid YAML, and names the line", () => {
   const cases: [string | Uint8Array, RegExp][] = [
     [Buffer.from("a: 1\nb: caf\xe9\n", "latin1"), /^line 2: the bytes are not valid UTF-8$/],
-    [Buffer.from("a: 1", "utf16le"), /^line 1: control characters are not allowed \(U\+0000\)$/],
+    [
+      Buffer.from("a: 1", "utf16le"),
+      /^line 1: control characters are not allowed \(U\+0000\); use UTF-8, or UTF-16 with a byte-order mark$/,
+    ],
     ["a: 1\nb: \u0007", /^line 2: control characters are not allowed \(U\+0007\)$/],
     ["a: 1\nb: [", /^line 2: /],
     ["a: 1\nb: [c\nd: 1\n", /^line [2-4]: /],

@@ -16,7 +16,7 @@ import {
   type YAMLError,
   type YAMLMap,
 } from "yaml";
-import { decodeText, YamlError } from "./encoding.ts";
+import { YamlError, yamlTextOf } from "./encoding.ts";
 import { resolvePlain, type ScalarValue } from "./scalar.ts";
 
 interface Located {
@@ -55,7 +55,7 @@ export function readYaml(bytes: Uint8Array): YamlValue {
 
 /** Returns the value or the error of each document. Throws YamlError if the file's encoding is invalid. */
 export function readYamlDocuments(bytes: Uint8Array, countMax = Infinity): (YamlValue | YamlError)[] {
-  let text = decodeText(bytes);
+  let text = yamlTextOf(bytes);
   for (let indented = 0; ; indented++) {
     const { documents, lines } = parse(text, countMax);
     const error = documents.map(errorOf).find((one) => one !== undefined);

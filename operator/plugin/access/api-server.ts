@@ -1,11 +1,12 @@
 // Connects to the API server with the credentials and proxy that kubectl would use. client-node loads the certificates
 // and provides the HTTP agents. It knows nothing of etcd. test/k8s/plugin-*.test.ts compare it with kubectl.
 
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import type { Agent, RequestOptions } from "node:https";
 import { isIP } from "node:net";
 import * as tls from "node:tls";
 import { type Arguments, UsageError } from "../../../node/common/cli/flags.ts";
+import { readTextFile } from "../../../node/common/lib.ts";
 import { isStatus } from "../../kube/client.ts";
 import { createTransport, separateCas, type Transport } from "../../kube/transport.ts";
 import { type Fields, isTrue, readKubeconfigs, resolveContext } from "./kubeconfig.ts";
@@ -133,7 +134,7 @@ function impersonationOf(user: Fields): Readonly<Record<string, string[]>> {
 
 /** The file is read for each request, since its token may be rotated. */
 function readToken(file: string, fallback: string | undefined): string {
-  return fallback !== undefined && !existsSync(file) ? fallback : readFileSync(file, "utf8").trim();
+  return fallback !== undefined && !existsSync(file) ? fallback : readTextFile(file).trim();
 }
 
 /** Returns the cluster information that a credential plugin receives with provideClusterInfo. */

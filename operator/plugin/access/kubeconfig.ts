@@ -6,6 +6,7 @@ import { homedir } from "node:os";
 import { delimiter, dirname, join, resolve } from "node:path";
 import { parseAllDocuments } from "yaml";
 import type { Arguments } from "../../../node/common/cli/flags.ts";
+import { decodeText } from "../../../node/common/lib.ts";
 import { namesText } from "../text.ts";
 
 /** The fields of a cluster, user or context, under their names in a kubeconfig. Empty ones are left out. */
@@ -47,7 +48,10 @@ export function readKubeconfigs(given: Arguments, environment: NodeJS.ProcessEnv
   const fallback = environment["KUBECONFIG"] || join(homedir(), ".kube", "config");
   return (named ? [named] : fallback.split(delimiter).filter(existsSync)).map((path) => {
     try {
-      const [document] = parseAllDocuments(readFileSync(path, "utf8"), { merge: true, uniqueKeys: false });
+      const [document] = parseAllDocuments(decodeText(readFileSync(path)), {
+        merge: true,
+        uniqueKeys: false,
+      });
       if (document?.errors[0] !== undefined) throw document.errors[0];
       return { dir: dirname(path), content: document?.toJS() ?? {} };
     } catch (error) {
