@@ -5,11 +5,12 @@ import {
   type ClusterAccess,
   firstResponding,
   type Login,
-  MemberClient,
   RequestError,
+  withClient,
 } from "../common/etcd-client/member-client.ts";
 import { hexId } from "../lib/ids.ts";
 import { plainLine } from "../lib/text/plain-text.ts";
+import type { MemberListResponse } from "../wire/rpc.ts";
 import { services } from "../wire/services.ts";
 import { type Context, fail, type Terminal } from "./command.ts";
 
@@ -26,13 +27,21 @@ const etcdctlFlags = {
   "command-timeout": { value: "DURATION", default: "5s", help: "time allowed for a short request" },
   "keepalive-time": { value: "DURATION", default: "30s", help: "time between pings" },
   "keepalive-timeout": { value: "DURATION", default: "20s", help: "time to wait for the response to a ping" },
+  "max-request-bytes": { value: "N", help: "largest request to send (default: no limit)" },
+  "max-recv-bytes": { value: "N", help: "largest response to accept (default: no limit)" },
   cluster: { help: "use the client URLs of all members in the member list" },
+  // `connectionOf` rejects the first two, and the others change neither the target nor the result without them.
+  "discovery-srv": { value: "DOMAIN", short: "d", help: "" },
+  "auth-jwt-token": { value: "TOKEN", help: "" },
+  "discovery-srv-name": { value: "NAME", help: "" },
+  "insecure-discovery": { help: "" },
+  debug: { help: "" },
 } satisfies Flags;
 
 /** Aliases for etcdctl's TLS flags, with the names that the etcd server uses. */
 const aliases = { cacert: "trusted-ca-file", cert: "cert-file", key: "key-file" };
 
-const withVariable = (name: string, flag: Flag): Flag => ({
+export const withVariable = (name: string, flag: Flag): Flag => ({
   ...flag,
   variable: `ETCDCTL_${name.toUpperCase().replaceAll("-", "_")}`,
 });
@@ -58,8 +67,17 @@ export interface Connection extends ClusterAccess {
   readonly dialTimeoutMs: number;
 }
 
+/** Throws UsageError if one of these flags of etcdctl, or its variable, is set. */
+export function rejectUnsupported(given: Arguments, names: readonly string[], advice = "use etcdctl"): void {
+  for (const name of names)
+    if ((given.value(name) ?? "false") !== "false")
+      fail(`${given.sourceOf(name)} is not supported: ${advice}`);
+}
+
 /** An endpoint without a scheme uses TLS if any TLS flag is set. */
 export function connectionOf(given: Arguments): Connection {
+  rejectUnsupported(given, ["discovery-srv"], "remove it, and list the members in --endpoints");
+  rejectUnsupported(given, ["auth-jwt-token"], "remove it, and authenticate with --user or --cert");
   // Error messages use the flag names that the user typed: etcdctl's or the aliases.
   const usesAliases = Object.values(aliases).some((alias) => given.has(alias));
   const flagOf = (name: keyof typeof aliases) =>
@@ -86,6 +104,10 @@ export function connectionOf(given: Arguments): Connection {
     tls: hasTls ? { caFile, certFile, keyFile, flags, skipsVerification } : undefined,
     login: loginOf(given),
     keepalive: { timeMs: durationMs("keepalive-time"), timeoutMs: durationMs("keepalive-timeout") },
+    options: {
+      "grpc.max_send_message_length": given.integer("max-request-bytes", 0) || -1,
+      "grpc.max_receive_message_length": given.integer("max-recv-bytes", 0) || -1,
+    },
     // If neither timeout flag is set, use the client's longer default, which allows for a login on a busy member.
     timeoutMs: isUnset("dial-timeout") && isUnset("command-timeout") ? undefined : shortTimeoutMs(timeouts),
   };
@@ -102,34 +124,56 @@ export function loginOf(given: Arguments): Login | undefined {
   return { name: user.slice(0, colon), password: user.slice(colon + 1) };
 }
 
-/** Describes the clusters if the endpoints that respond within the dial timeout belong to more than one. */
-async function separateClustersOf(connection: Connection): Promise<string | undefined> {
-  const { endpoints, access, dialTimeoutMs } = connection;
-  const ask = async (endpoint: string) => {
-    const client = new MemberClient(endpoint, access);
-    try {
+/** What the member at an endpoint says about itself. */
+export interface EndpointView {
+  readonly endpoint: string;
+  readonly list: MemberListResponse;
+  /** The start time of its process, if that is known. */
+  readonly startSeconds?: number | undefined;
+}
+
+/** Describes the endpoints if they belong to more than one cluster. */
+export function describeSeparateClusters(views: readonly EndpointView[]): string | undefined {
+  const urlsOf = ({ list }: EndpointView, id: bigint | undefined) =>
+    list.members.find(({ ID }) => ID === id)?.clientURLs.join() || undefined;
+  const differ = <T>(a: T, b: T) => a !== undefined && b !== undefined && a !== b;
+  const areSeparate = (a: EndpointView, b: EndpointView) => {
+    const { clusterId, memberId } = b.list.header ?? {};
+    // Clusters that were restored with the same flags have the same IDs, but their own processes and client URLs.
+    return (
+      differ(a.list.header?.clusterId, clusterId) ||
+      differ(urlsOf(a, memberId), urlsOf(b, memberId)) ||
+      (a.list.header?.memberId === memberId && differ(a.startSeconds, b.startSeconds))
+    );
+  };
+  if (!views.some((a) => views.some((b) => areSeparate(a, b)))) return undefined;
+  const names = views.map(
+    ({ endpoint, list }) => `${endpoint} (cluster ID ${hexId(list.header?.clusterId ?? 0n)})`,
+  );
+  return `the endpoints belong to separate clusters: ${names.join(", ")}`;
+}
+
+/** Asks the endpoints that respond within the dial timeout. */
+async function separateClustersOf({
+  endpoints,
+  access,
+  dialTimeoutMs,
+}: Connection): Promise<string | undefined> {
+  const ask = (endpoint: string) =>
+    withClient(endpoint, access, async (client) => {
       const stop = AbortSignal.timeout(dialTimeoutMs);
-      const list = services.cluster.memberList;
-      const { header, members } = await client.call(list, { linearizable: false }, dialTimeoutMs, stop);
-      const urls = members.find(({ ID }) => ID === header?.memberId)?.clientURLs.join() ?? "";
-      return [{ endpoint, clusterId: header?.clusterId ?? 0n, memberId: header?.memberId, urls }];
-    } catch (error) {
+      return [
+        {
+          endpoint,
+          list: await client.call(services.cluster.memberList, { linearizable: false }, dialTimeoutMs, stop),
+        },
+      ];
+    }).catch((error: unknown) => {
       // The command itself reports an endpoint that it needs and cannot use.
       if (error instanceof RequestError) return [];
       throw error;
-    } finally {
-      client.close();
-    }
-  };
-  const all = endpoints.length < 2 ? [] : (await Promise.all(endpoints.map(ask))).flat();
-  // Members that were restored with the same flags have the same IDs, but each publishes its own client URLs.
-  const isSeparate = all.some((a) =>
-    all.some((b) => a.clusterId !== b.clusterId || (a.memberId === b.memberId && a.urls !== b.urls)),
-  );
-  const list = all
-    .map(({ endpoint, clusterId }) => `${endpoint} (cluster ID ${hexId(clusterId)})`)
-    .join(", ");
-  return isSeparate ? `the endpoints belong to separate clusters: ${list}` : undefined;
+    });
+  return describeSeparateClusters(endpoints.length < 2 ? [] : (await Promise.all(endpoints.map(ask))).flat());
 }
 
 export async function warnOfSeparateClusters({ write }: Terminal, connection: Connection): Promise<void> {

@@ -2,9 +2,12 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { type TestContext, test } from "node:test";
+import { findCommand } from "../../node/common/cli/program.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { scratchDir } from "../../node/lib/testing/scratch.ts";
+import { program } from "../../node/tools/commands.ts";
 import { runInProcess } from "../../node/tools/testing/run.ts";
+import { Cluster } from "../tools/cluster.ts";
 import { etcdctl, etcdctlCommand, etcdctlLines, tool } from "../tools/etcdctl.ts";
 import { type Member, startMember } from "../tools/member.ts";
 import { binPath, nodePath, Running } from "./support/command.ts";
@@ -29,6 +32,19 @@ test("put, get and del print the same as etcdctl does with etcd", async (t) => {
       "get a --prefix --limit 1 -w json",
       "get a --prefix --keys-only",
     ],
+    ...[
+      "put a/3 0",
+      "put a/3 --ignore-value --prev-kv",
+      "put a/3 1 --lease 0 --hex --prev-kv",
+      "get a/ --prefix --hex",
+    ],
+    ...["create", "KEY", "modify", "value", "version"].flatMap((field) =>
+      ["", " --order descend", " --order ASCEND --limit 2"].map(
+        (order) => `get a --from-key --sort-by ${field}${order}`,
+      ),
+    ),
+    ...["get a --prefix --order descend", "get a --prefix --count-only -w fields", "get a/1 --consistency s"],
+    ...["min-create", "max-create", "min-mod", "max-mod"].map((bound) => `get a --from-key --${bound}-rev 5`),
     ...["get a --prefix --print-value-only", "del none", "del none -w json", "del a/ --prefix --prev-kv"],
     ...["del b d --range --prev-kv -w json", "del n --from-key", "del  --prefix", "get  --from-key"],
   ];
@@ -40,7 +56,61 @@ test("put, get and del print the same as etcdctl does with etcd", async (t) => {
   const member = await startMember(t, { kind: "etcdlike", ports: etcd.ports });
   for (const [i, line] of lines.entries())
     assert.deepEqual(await ours(member, line), { exitCode: 0, stdout: expected[i], stderr: "" }, line);
+  await ours(member, "put a 1");
+  assert.equal((await ours(member, "get a --count-only")).stdout, "1\n");
+  assert.match((await ours(member, "get a --max-recv-bytes 10")).stderr, /larger than max/);
+  assert.match((await ours(member, "put a 0123456789 --max-request-bytes 10")).stderr, /larger than 10/);
   assert.match((await ours(member, "get a --rev 99")).stderr, /required revision is a future revision/);
+});
+
+test("put attaches a key to a lease, and keeps or drops the lease as etcdctl does", async (t) => {
+  const member = await startMember(t, { kind: "etcdlike" });
+  const lease = (await etcdctl(member, "lease", "grant", "600")).split(" ")[1] ?? "";
+  const hasKey = async () =>
+    (await etcdctl(member, "lease", "timetolive", lease, "--keys")).includes("keys([k])");
+  for (const [flags, isAttached] of [
+    [`--lease ${lease}`, true],
+    ["--ignore-lease", true],
+    ["--lease 0", false],
+  ] as const) {
+    assert.equal((await ours(member, `put k v ${flags}`)).stdout, "OK\n");
+    assert.equal(await hasKey(), isAttached, flags);
+  }
+  assert.match((await ours(member, "put k v --lease 7fffffffffffffff")).stderr, /requested lease not found/);
+});
+
+test("a serializable get needs no quorum, also with several endpoints", async (t) => {
+  const cluster = await Cluster.start({ kinds: ["etcdlike", "etcdlike"] });
+  t.after(() => cluster.stop());
+  const [survivor, lost] = cluster.processes as [Member, Member];
+  await etcdctl(survivor, "put", "k", "v");
+  await lost.kill();
+  assert.equal((await ours(survivor, `get k --consistency s --endpoints ${lost.endpoint}`)).stdout, "k\nv\n");
+});
+
+test("an argument that is not UTF-8 is rejected, and one that looks like a flag is stored after --", async (t) => {
+  const member = await startMember(t, { kind: "etcdlike" });
+  const script = `exec "$@" put k "$(printf 'caf\\351')"`;
+  const { status, stderr } = spawnSync("sh", ["-c", script, "-", nodePath, binPath, ...flagsOf(member)]);
+  assert.match(String(stderr), /the argument "caf\ufffd" must be UTF-8/);
+  assert.deepEqual([status, await etcdctl(member, "get", "k")], [2, ""]);
+  for (const value of ["- host: a", "-h", "--help", "-5", "--", "help", "\ufeffa\r\n"]) {
+    await runInProcess([...flagsOf(member), "put", "--", "k", value]);
+    assert.equal(await etcdctl(member, "get", "k"), `k\n${value}\n`);
+  }
+});
+
+test("every flag of etcdctl's put, get, del and watch is known, and every global flag has its variable", async () => {
+  for (const name of ["put", "get", "del", "watch"]) {
+    const [own = "", global = ""] = (await tool("etcdctl", name, "--help")).split("GLOBAL OPTIONS:");
+    const flags = (await findCommand(program, [name]))?.flags ?? {};
+    const listed = (text: string) => [...text.matchAll(/^ +(?:-(\w), )?--([\w-]+)/gm)];
+    assert.ok(listed(own).length > 3 && listed(global).length > 15);
+    for (const [, short, flag = ""] of listed(own + global))
+      assert.deepEqual([flag, flag in flags, flags[flag]?.short], [flag, true, short]);
+    for (const [, , flag = ""] of listed(global))
+      assert.equal(flags[flag]?.variable, `ETCDCTL_${flag.toUpperCase().replaceAll("-", "_")}`);
+  }
 });
 
 test("a binary value passes unchanged through pipes, and is escaped on a terminal", async (t) => {
@@ -50,9 +120,9 @@ test("a binary value passes unchanged through pipes, and is escaped on a termina
   assert.equal(String(execFileSync(nodePath, [...command, "put", "k"], { input })), "OK\n");
   const empty = spawnSync(nodePath, [...command, "put", "k"], { input: "", encoding: "utf8" });
   assert.match(empty.stderr, /put needs a value/);
-  for (const [program = "", ...args] of [[nodePath, ...command], await etcdctlCommand(member)]) {
-    const output = execFileSync(program, [...args, "get", "k", "--print-value-only"]);
-    assert.ok(output.equals(Buffer.concat([input, Buffer.from("\n")])), program);
+  for (const [client = "", ...args] of [[nodePath, ...command], await etcdctlCommand(member)]) {
+    const output = execFileSync(client, [...args, "get", "k", "--print-value-only"]);
+    assert.ok(output.equals(Buffer.concat([input, Buffer.from("\n")])), client);
   }
   await etcdctl(member, "put", "k", "\x1b[2J");
   const get = [nodePath, ...command, "get", "k"].map((word) => `'${word}'`).join(" ");

@@ -1,5 +1,6 @@
 // Generates shell completion scripts. Each script lists, for every command, the words that may follow it.
 
+import { listedFlags } from "./flags.ts";
 import { type Program, subcommandsOf } from "./program.ts";
 
 export const shells = ["bash", "zsh", "fish", "powershell"] as const;
@@ -14,7 +15,7 @@ export async function completionScript(
   const { name, commands } = program;
   const topics = ["", ...new Set([...subcommandsOf(program, ""), ...Object.keys(commands)])];
   const entries = topics.map(async (topic) => {
-    const flags = Object.keys((await commands[topic]?.())?.flags ?? {}).map((flag) => `--${flag}`);
+    const flags = listedFlags((await commands[topic]?.())?.flags ?? {}).map(([flag]) => `--${flag}`);
     return [topic, [...subcommandsOf(program, topic), ...flags, ...(extra[topic] ?? [])].join(" ")] as const;
   });
   const cases = await Promise.all(entries);

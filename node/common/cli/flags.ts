@@ -12,6 +12,7 @@ export interface Flag {
   /** The placeholder for the flag's value in the help. A flag without a placeholder is boolean. */
   readonly value?: string;
   readonly short?: string;
+  /** A flag with an empty text is accepted, but is left out of the help and the completion. */
   readonly help: string;
   /** The environment variable that applies if the flag is absent or empty. */
   readonly variable?: string;
@@ -23,6 +24,22 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** The spellings that Go's strconv.ParseBool accepts. */
 const booleanPattern = /^(?:(1|t|T|true|True|TRUE)|0|f|F|false|False|FALSE)$/;
+
+/** Returns the flags that the help and the completion show. */
+export function listedFlags(flags: Flags): readonly (readonly [string, Flag])[] {
+  return Object.entries(flags).filter(([, { help }]) => help !== "");
+}
+
+/**
+ * Returns the text of an argument or a variable, which `source` names. Node, and npx before it, replace bytes that are not
+ * UTF-8 with U+FFFD, so a text with that character may not be what the user passed.
+ */
+export function checkedText<Text extends string | undefined>(text: Text, source: string): Text {
+  if (!text?.includes("\ufffd")) return text;
+  throw new UsageError(
+    `${source} must be UTF-8 text without U+FFFD, which replaces invalid bytes before etcdlike can read them`,
+  );
+}
 
 export class Arguments {
   readonly positionals: readonly string[];
@@ -36,10 +53,11 @@ export class Arguments {
     this.#flags = flags;
     this.#environment = environment;
     const positionals: string[] = [];
+    const checked = (word: string) => checkedText(word, `the argument "${word}"`);
     for (const token of tokenize(argv, flags)) {
-      if (token.kind === "positional") positionals.push(token.value);
+      if (token.kind === "positional") positionals.push(checked(token.value));
       if (token.kind === "option-terminator") {
-        this.rest = argv.slice(token.index + 1);
+        this.rest = argv.slice(token.index + 1).map(checked);
         break;
       }
       if (token.kind !== "option") continue;
@@ -47,8 +65,11 @@ export class Arguments {
       const isShort = !rawName.startsWith("--");
       if (!Object.hasOwn(flags, name)) {
         const nearest = name.length > 3 ? closest(name, Object.keys(flags)) : undefined;
+        const word = argv[token.index] ?? "";
+        const isData = !/^(-[a-z]$|--[a-z][\w-]*(=|$))/i.test(word);
+        const hint = isData ? ` in "${word}"; put "--" before arguments that start with "-"` : "";
         throw new UsageError(
-          `unknown flag: ${rawName}${nearest === undefined ? "" : `; did you mean --${nearest}?`}`,
+          `unknown flag: ${rawName}${nearest === undefined ? hint : `; did you mean --${nearest}?`}`,
         );
       }
       const value = isShort && inlineValue ? token.value?.replace(/^=/, "") : token.value;
@@ -59,7 +80,7 @@ export class Arguments {
         throw new UsageError(`flag needs an argument: ${rawName} ${placeholder}`);
       if (placeholder === undefined && !booleanPattern.test(value ?? "true"))
         throw new UsageError(`${rawName} must be true or false, not "${value}"`);
-      this.#values.set(name, [...this.list(name), value ?? "true"]);
+      this.#values.set(name, [...this.list(name), checkedText(value, rawName) ?? "true"]);
     }
     this.positionals = positionals;
   }
@@ -77,7 +98,15 @@ export class Arguments {
   /** Returns the flag's last value on the command line, or else its environment variable, or else its default. */
   text(name: string): string | undefined {
     const [last, flag] = [this.list(name).at(-1), this.#flags[name]];
-    return last || (flag?.variable && this.#environment[flag.variable]) || (last ?? flag?.default);
+    const variable = flag?.variable;
+    return (
+      last || (variable && checkedText(this.#environment[variable], variable)) || (last ?? flag?.default)
+    );
+  }
+
+  /** Returns the flag, or the variable that has supplied its value, for messages. */
+  sourceOf(name: string): string {
+    return (!this.list(name).at(-1) && this.#flags[name]?.variable) || `--${name}`;
   }
 
   /** Like `text`, but an empty value counts as absent. The methods below treat empty values the same way. */
@@ -97,8 +126,7 @@ export class Arguments {
     if (text === undefined) return undefined;
     const result = parse(text);
     if (result !== undefined) return result;
-    const source = this.list(name).at(-1) ? undefined : this.#flags[name]?.variable;
-    throw new UsageError(`${source ?? `--${name}`} must be ${expected}, not "${text}"`);
+    throw new UsageError(`${this.sourceOf(name)} must be ${expected}, not "${text}"`);
   }
 
   isSet(name: string): boolean {

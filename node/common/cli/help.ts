@@ -1,6 +1,6 @@
 // Generates the help text for a program, a command group or a single command.
 
-import type { Flags } from "./flags.ts";
+import { type Flags, listedFlags } from "./flags.ts";
 import { namesIn, type Program } from "./program.ts";
 import { tableLines } from "./table.ts";
 
@@ -33,7 +33,7 @@ export async function commandsText(program: Program, group: string): Promise<str
 }
 
 function flagsText(title: string, flags: Flags): string {
-  const rows = Object.entries(flags).map(([name, { value = "", short, help, variable, default: preset }]) => {
+  const rows = listedFlags(flags).map(([name, { value = "", short, help, variable, default: preset }]) => {
     const notes = [preset && `default: ${preset}`, variable && `env: ${variable}`].filter(Boolean).join("; ");
     return [
       `  ${short ? `-${short},` : "   "} --${name} ${value}`,

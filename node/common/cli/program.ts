@@ -14,6 +14,8 @@ export interface Declaration {
   readonly wordCount: readonly [number, number];
   /** The command requires `--`, followed by the arguments for another program. */
   readonly takesRest?: true;
+  /** The arguments are a user's data, so "-h" beside them may be a key or a value. */
+  readonly takesData?: true;
   readonly flags: Flags;
   /** Flags that earlier releases accepted, and that have no effect on this command. They cause a warning. */
   readonly ignores?: Flags;
@@ -33,8 +35,8 @@ export interface Match<Command extends Declaration = Declaration> {
   readonly name: string;
   readonly command: Command;
   readonly flags: Flags;
-  /** Whether the command's name is preceded by a flag that the command does not accept. */
-  readonly followsUnknownFlag: boolean;
+  /** The flags before the command's name that the command does not accept. */
+  readonly unknownFlagsBefore: readonly string[];
   readonly wantsHelp: boolean;
 }
 
@@ -47,23 +49,32 @@ export async function findCommand<Command extends Declaration>(
   program: Program<Command>,
   argv: readonly string[],
 ): Promise<Match<Command> | undefined> {
+  // In `--name status snapshot restore`, "status" matches only if --name is taken for an unknown flag without a value.
+  let doubtful: Match<Command> | undefined;
   for (const [name, load] of Object.entries(program.commands)) {
     const parts = name.split(" ");
     if (!parts.every((part) => argv.includes(part))) continue;
     const command = await load();
     const flags = { ...command.ignores, ...helpFlag, ...program.flags, ...command.flags };
     const tokens = tokenize(argv, flags);
-    const words = tokens.filter((token) => token.kind === "positional").slice(0, parts.length);
+    const positionals = tokens.filter((token) => token.kind === "positional");
+    const words = positionals.slice(0, parts.length);
     const before = tokens.filter(({ index }) => index < (words.at(-1)?.index ?? 0));
     const isNamed = words.map(({ value }) => value).join(" ") === name;
     if (!isNamed || before.some(({ kind }) => kind === "option-terminator")) continue;
-    const followsUnknownFlag = before.some(
-      (token) => token.kind === "option" && !Object.hasOwn(flags, token.name),
+    const unknownFlagsBefore = before.flatMap((token) =>
+      token.kind === "option" && !Object.hasOwn(flags, token.name) ? (argv[token.index] ?? "") : [],
     );
-    const wantsHelp = tokens.some((token) => token.kind === "option" && token.name === "help");
-    return { name, command, flags, followsUnknownFlag, wantsHelp };
+    // The tokens of a word such as "- host" include -h.
+    const wantsHelp =
+      tokens.some(
+        ({ kind, index }) => kind === "option" && /^(-h|--help(=true)?)$/.test(argv[index] ?? ""),
+      ) && !(command.takesData && positionals.length > words.length);
+    const match = { name, command, flags, unknownFlagsBefore, wantsHelp };
+    if (unknownFlagsBefore.length === 0) return match;
+    doubtful ??= match;
   }
-  return undefined;
+  return doubtful;
 }
 
 /** Returns the flags, the positional arguments after the command's name, and warnings to print. Throws UsageError. */
@@ -75,6 +86,8 @@ export function readArguments(
   if (command.takesRest && !argv.includes("--"))
     throw new UsageError(`the arguments of ${name} go after "--": ${name} ${command.synopsis}`);
   const given = new Arguments(argv, flags, environment);
+  if (given.isSet("help"))
+    throw new UsageError('-h and --help take no arguments; put "--" before arguments that start with "-"');
   const words = [
     ...given.positionals.slice(name.split(" ").length),
     ...(command.takesRest ? [] : (given.rest ?? [])),

@@ -137,7 +137,7 @@ async function runRehearsal(context: ArchiveContext): Promise<Result> {
   const isLatest = target.kind === "latest" && target.timeline === undefined;
   if (given.has("endpoints") && !isLatest)
     fail("--endpoints compares the cluster's current revision, so it excludes a target");
-  const isCompared = isLatest && given.text("endpoints") !== undefined;
+  const isCompared = isLatest && (given.text("endpoints") ?? given.value("discovery-srv")) !== undefined;
   const cluster = isCompared ? await withMembers(context) : undefined;
   const loginCheck = given.isSet("check-login") ? { login: loginOf(given) } : undefined;
   try {

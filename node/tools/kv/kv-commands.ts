@@ -1,4 +1,4 @@
-// The commands `put`, `get`, `del` and `watch`, with etcdctl's output and its most common flags. They use only etcd's
+// The commands `put`, `get`, `del` and `watch`, with etcdctl's output and flags. They use only etcd's
 // API. test/e2e/kv-commands.test.ts compares them with etcdctl.
 
 import { buffer } from "node:stream/consumers";
@@ -6,21 +6,24 @@ import type { Flags } from "../../common/cli/flags.ts";
 import { rangeOf, spanOfPrefix } from "../../common/etcd-client/key-pages.ts";
 import { firstResponding, type MethodOf } from "../../common/etcd-client/member-client.ts";
 import { utf8 } from "../../lib/bytes.ts";
+import { type LeaseId, leaseId } from "../../lib/ids.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { services } from "../../wire/services.ts";
 import { type Command, type CommandResult, type Context, fail, printed } from "../command.ts";
-import { localConnectionFlags, shortTimeoutMs, withMembers } from "../connection.ts";
-import { eventLines, goJson, joinLines, kvLines, type Line, watchJson } from "./kv-output.ts";
+import {
+  localConnectionFlags,
+  rejectUnsupported,
+  shortTimeoutMs,
+  withMembers,
+  withVariable,
+} from "../connection.ts";
+import { countFields, eventLines, goJson, joinLines, kvLines, type Line, watchJson } from "./kv-output.ts";
 import { resumingWatch } from "./resuming-watch.ts";
 
+const writeOut = { value: "simple|json", short: "w", default: "simple", help: "output format" };
 const commonFlags: Flags = {
-  "write-out": {
-    value: "simple|json",
-    short: "w",
-    default: "simple",
-    variable: "ETCDCTL_WRITE_OUT",
-    help: "output format",
-  },
+  "write-out": withVariable("write-out", writeOut),
+  hex: withVariable("hex", { help: "print each byte of keys and values as \\xNN" }),
   ...localConnectionFlags,
 };
 const prefixFlag: Flags = { prefix: { help: "select all keys that start with KEY" } };
@@ -33,20 +36,45 @@ export const put: Command = {
   details:
     'Without VALUE, reads the value from standard input. Put "--" before a key or value that starts with "-".',
   wordCount: [1, 2],
-  flags: { ...prevKvFlag, ...commonFlags },
+  takesData: true,
+  flags: {
+    lease: { value: "ID", help: "attach the key to this lease, whose ID is hexadecimal" },
+    "ignore-lease": { help: "keep the key's lease" },
+    "ignore-value": { help: "keep the key's value" },
+    ...prevKvFlag,
+    ...commonFlags,
+  },
   async run(context) {
+    const { given } = context;
     const [key = "", text] = context.words;
-    const value = text === undefined ? await buffer(process.stdin) : utf8(text);
-    if (text === undefined && value.length === 0)
-      fail('put needs a value as an argument or on standard input, got none; pass "" for an empty value');
+    const ignoreValue = given.isSet("ignore-value");
+    if (ignoreValue && text !== undefined) fail(`--ignore-value takes no value, got "${text}"`);
+    const isPiped = text === undefined && !ignoreValue;
     const request = codecs.PutRequest.create({
       key: utf8(key),
-      value,
-      prevKv: context.given.isSet("prev-kv"),
+      lease: leaseOf(context),
+      prevKv: given.isSet("prev-kv"),
+      ignoreLease: given.isSet("ignore-lease"),
+      ignoreValue,
+      value: isPiped ? await buffer(process.stdin) : utf8(text ?? ""),
     });
+    if (isPiped && request.value.length === 0)
+      fail('put needs a value as an argument or on standard input, got none; pass "" for an empty value');
     return sendAndPrint(context, services.kv.put, request, ({ prevKv }) => ["OK", ...kvLines(prevKv)]);
   },
 };
+
+/** An empty ID, as from an unset variable, is rejected: the key would never expire. */
+function leaseOf({ given }: Context): LeaseId {
+  const text = given.text("lease") ?? "0";
+  const id = /^-?[\da-f]+$/i.test(text) ? BigInt(text.replace(/^-?/, "0x")) : undefined;
+  if (id !== undefined && id < 2n ** 63n) return leaseId(text.startsWith("-") ? -id : id);
+  return fail(`--lease must be a hexadecimal lease ID, as "etcdctl lease grant" prints it, not "${text}"`);
+}
+
+/** The names are in the order of the API's enums. */
+const sortTargets = ["KEY", "VERSION", "CREATE", "MODIFY", "VALUE"];
+const sortOrders = ["", "ASCEND", "DESCEND"];
 
 export const get: Command = {
   synopsis: "KEY [RANGE_END] [flags]",
@@ -54,27 +82,53 @@ export const get: Command = {
   details:
     "A range excludes RANGE_END. Control characters are escaped on a terminal, but not in a pipe or a file.",
   wordCount: [1, 2],
+  takesData: true,
   flags: {
     ...rangeFlags,
     rev: { value: "N", help: "read at this revision (default: the current one)" },
     limit: { value: "N", help: "print at most N keys (default: all)" },
     "keys-only": { help: "leave out the values" },
     "print-value-only": { help: "leave out the keys" },
+    "count-only": { help: "print only the number of keys; also accepts --write-out=fields" },
+    "sort-by": { value: "FIELD", help: `sort by ${sortTargets.join(", ")} (default: KEY)` },
+    order: { value: "ASCEND|DESCEND", help: "sort order (default: ASCEND)" },
+    consistency: { value: "l|s", default: "l", help: "linearizable, or serializable, which needs no quorum" },
+    "min-create-rev": { value: "N", help: "leave out keys that were created before this revision" },
+    "max-create-rev": { value: "N", help: "leave out keys that were created after this revision" },
+    "min-mod-rev": { value: "N", help: "leave out keys that were last changed before this revision" },
+    "max-mod-rev": { value: "N", help: "leave out keys that were last changed after this revision" },
+    stream: { help: "" },
     ...commonFlags,
   },
   async run(context) {
     const { given } = context;
+    rejectUnsupported(given, ["stream"]);
     const isValueOnly = given.isSet("print-value-only");
     if (isValueOnly && isJson(context)) fail('--print-value-only needs --write-out=simple, not "json"');
+    for (const other of ["keys-only", "print-value-only"]) given.oneOf("count-only", other);
+    const number = (name: string) => given.integer(name, 0) ?? 0;
+    const position = (name: string, names: readonly string[]) =>
+      given.parsed(name, names.filter(Boolean).join(" or "), (text) =>
+        names.includes(text.toUpperCase()) ? names.indexOf(text.toUpperCase()) : undefined,
+      ) ?? 0;
     const request = codecs.RangeRequest.create({
       ...selectedRange(context),
-      revision: given.integer("rev", 0) ?? 0,
-      limit: given.integer("limit", 0) ?? 0,
+      revision: number("rev"),
+      limit: number("limit"),
       keysOnly: given.isSet("keys-only"),
+      countOnly: given.isSet("count-only"),
+      sortTarget: position("sort-by", sortTargets),
+      sortOrder: position("order", sortOrders),
+      serializable: isSerializable(context),
+      minCreateRevision: number("min-create-rev"),
+      maxCreateRevision: number("max-create-rev"),
+      minModRevision: number("min-mod-rev"),
+      maxModRevision: number("max-mod-rev"),
     });
-    return sendAndPrint(context, services.kv.range, request, ({ kvs }) =>
-      isValueOnly ? kvs.map(({ value }) => value) : kvs.flatMap(kvLines),
-    );
+    return sendAndPrint(context, services.kv.range, request, (response) => {
+      if (request.countOnly) return hasFields(context) ? countFields(response) : [String(response.count)];
+      return isValueOnly ? response.kvs.map(({ value }) => value) : response.kvs.flatMap(kvLines);
+    });
   },
 };
 
@@ -82,6 +136,7 @@ export const del: Command = {
   synopsis: "KEY [RANGE_END --range] [flags]",
   summary: "Deletes a key or a range of keys, and prints how many it deleted.",
   wordCount: [1, 2],
+  takesData: true,
   flags: {
     ...rangeFlags,
     range: { help: "confirm that the two arguments are a range, and not two keys" },
@@ -100,23 +155,34 @@ export const del: Command = {
   },
 };
 
+const unsupportedByWatch: Flags = {
+  interactive: { short: "i", help: "" },
+  "progress-notify": { help: "" },
+  "watch-key": withVariable("watch-key", { value: "KEY", help: "" }),
+  "watch-range-end": withVariable("watch-range-end", { value: "KEY", help: "" }),
+};
+
 export const watch: Command = {
   synopsis: "KEY [RANGE_END] [flags]",
   summary: "Prints the changes to a key or a range of keys, until it is interrupted.",
   details: "If the connection is lost, it reconnects and continues after the last event.",
   wordCount: [1, 2],
+  takesData: true,
   flags: {
     ...prefixFlag,
     rev: { value: "N", help: "start at this revision (default: the next one)" },
+    ...unsupportedByWatch,
     ...prevKvFlag,
     ...commonFlags,
   },
   async run(context) {
     const { given, write } = context;
+    rejectUnsupported(given, Object.keys(unsupportedByWatch));
     // etcdctl runs the words after "--" for each event, so they must not be mistaken for RANGE_END.
     if (given.rest?.length === 1 && context.words.length === 2)
       fail(`watch cannot run a command for each event, got "${given.rest[0]}"; use etcdctl for that`);
     const linesOf = isJson(context) ? watchJson : eventLines;
+    const isHex = given.isSet("hex");
     const request = codecs.WatchCreateRequest.create({
       ...selectedRange(context),
       startRevision: given.integer("rev", 0) ?? 0,
@@ -124,7 +190,7 @@ export const watch: Command = {
     });
     const warn = ({ message }: Error) => write(2, `Warning: ${message}; reconnecting\n`);
     for await (const response of resumingWatch(await withMembers(context), request, warn)) {
-      const hasReader = write(1, joinLines([linesOf(response)].flat()));
+      const hasReader = write(1, joinLines([linesOf(response)].flat(), isHex));
       if (!hasReader) break;
       if (response.compactRevision > 0)
         throw new Error(
@@ -144,8 +210,17 @@ function selectedRange({ given, words: [first = "", end] }: Context) {
   return rangeOf(flag === "prefix" ? spanOfPrefix(key) : { start: key, end: undefined });
 }
 
-function isJson({ given }: Context): boolean {
-  return given.choice("write-out", ["simple", "json"]) === "json";
+function isJson(context: Context): boolean {
+  return !hasFields(context) && context.given.choice("write-out", ["simple", "json"]) === "json";
+}
+
+/** etcdctl prints a count only in this format, so scripts ask for it. */
+function hasFields({ given }: Context): boolean {
+  return given.isSet("count-only") && given.text("write-out") === "fields";
+}
+
+function isSerializable({ given }: Context): boolean {
+  return given.choice("consistency", ["l", "s"]) === "s";
 }
 
 async function sendAndPrint<Request, Response>(
@@ -155,14 +230,15 @@ async function sendAndPrint<Request, Response>(
   simpleLines: (response: Response) => readonly Line[],
 ): Promise<CommandResult> {
   const linesOf = isJson(context) ? (response: Response) => [goJson(response)] : simpleLines;
+  const isHex = context.given.isSet("hex");
   const connection = await withMembers(context);
   const timeoutMs = shortTimeoutMs(connection);
   // A read chooses the endpoint, because a write that timed out may have been applied and must not be sent again.
   const { client } = await firstResponding(connection, async (one) => {
     if (connection.endpoints.length > 1)
-      await one.call(services.cluster.memberList, { linearizable: true }, timeoutMs);
+      await one.call(services.cluster.memberList, { linearizable: !isSerializable(context) }, timeoutMs);
   });
   const response = await client.call(method, request, timeoutMs).finally(() => client.close());
-  context.write(1, joinLines(linesOf(response)));
+  context.write(1, joinLines(linesOf(response), isHex));
   return printed();
 }

@@ -1,13 +1,24 @@
 // Formats responses as etcdctl does, byte for byte, so that scripts can read the output of either program.
 
 import { concatBytes, utf8 } from "../../lib/bytes.ts";
-import { EventType, type KeyValue, type WatchResponse } from "../../wire/rpc.ts";
+import { EventType, type KeyValue, type RangeResponse, type WatchResponse } from "../../wire/rpc.ts";
 
 export type Line = string | Uint8Array;
 
-export function joinLines(lines: readonly Line[]): Uint8Array {
+/** `isHex` applies to keys and values, which are the lines of bytes. */
+export function joinLines(lines: readonly Line[], isHex: boolean): Uint8Array {
   const lineFeed = utf8("\n");
-  return concatBytes(lines.flatMap((line) => [typeof line === "string" ? utf8(line) : line, lineFeed]));
+  const shown = (bytes: Uint8Array) =>
+    isHex ? utf8(Buffer.from(bytes).toString("hex").replace(/../g, "\\x$&")) : bytes;
+  return concatBytes(
+    lines.flatMap((line) => [typeof line === "string" ? utf8(line) : shown(line), lineFeed]),
+  );
+}
+
+export function countFields({ header, more, count }: RangeResponse): readonly Line[] {
+  const { clusterId: ClusterID, memberId: MemberID, revision: Revision, raftTerm: RaftTerm } = header ?? {};
+  const fields = { ClusterID, MemberID, Revision, RaftTerm, More: more, Count: count };
+  return Object.entries(fields).map(([name, value]) => `"${name}" : ${value}`);
 }
 
 export function kvLines(kv: KeyValue | undefined): readonly Line[] {

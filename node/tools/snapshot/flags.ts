@@ -1,11 +1,11 @@
 // The flags that the snapshot and archive commands share. The functions throw UsageError for an invalid value, and the
 // file system's error for an unreadable file.
 
-import { readFileSync } from "node:fs";
-import type { Arguments, Flags } from "../../common/cli/flags.ts";
+import { type Arguments, checkedText, type Flags } from "../../common/cli/flags.ts";
 import { parseInitialCluster } from "../../config/member-config.ts";
 import { parseUrls } from "../../config/values.ts";
 import { checkRecipients, parseIdentities } from "../../lib/age.ts";
+import { readTextFile } from "../../lib/text/text-file.ts";
 import { type Context, fail, formatFlag, ignoredFlags, uintOf } from "../command.ts";
 import type { RestoreOptions } from "../datadir/snapshot-restore.ts";
 import type { FirstMemberOptions } from "./first-member.ts";
@@ -20,7 +20,7 @@ export const identityFlag: Flags = {
 
 export function identitiesOf({ given, environment }: Context): readonly string[] {
   const [path, text] = [given.value("age-identity"), environment["ETCDLIKE_AGE_IDENTITY"]];
-  if (path !== undefined) return parseIdentities(readFileSync(path, "utf8"), path);
+  if (path !== undefined) return parseIdentities(readTextFile(path, { isAscii: true }), path);
   return text ? parseIdentities(text, "ETCDLIKE_AGE_IDENTITY") : [];
 }
 
@@ -131,13 +131,15 @@ export function firstMemberOf({ given, environment, log }: Context): FirstMember
     initialAdvertisePeerUrls: [url],
     clusterState: given.text("initial-cluster-state") ?? "",
     bumpRevision: uintOf(given, "bump-revision"),
-    rootPassword: passwordInFile(given) ?? (environment["ETCDLIKE_ROOT_PASSWORD"] || undefined),
+    rootPassword:
+      passwordInFile(given) ??
+      (checkedText(environment["ETCDLIKE_ROOT_PASSWORD"], "ETCDLIKE_ROOT_PASSWORD") || undefined),
     log,
   };
 }
 
-/** Reads the password from a file, as other users can see arguments. Drops a BOM and one trailing newline. */
+/** Reads the password from a file, as other users can see arguments. Drops one trailing newline. */
 function passwordInFile(given: Arguments): string | undefined {
   const path = given.value("root-password-file");
-  return path && new TextDecoder().decode(readFileSync(path)).replace(/\r?\n$/, "");
+  return path && readTextFile(path).replace(/\n$/, "");
 }

@@ -74,7 +74,8 @@ export const verifyCommand: Command = {
     const { given } = context;
     const { store, sha256, artifact } = await selectSnapshot(context);
     // Compare only if --endpoints is passed: ETCDCTL_ENDPOINTS may point to a different cluster than the snapshot's.
-    const cluster = given.list("endpoints").some(Boolean) ? connectionOf(given) : undefined;
+    const isCompared = given.list("endpoints").some(Boolean) || given.has("discovery-srv");
+    const cluster = isCompared ? connectionOf(given) : undefined;
     if (cluster !== undefined) await warnOfSeparateClusters(context, cluster);
     const verdict = await runVerify(context, { store, sha256, cluster, identities: identitiesOf(context) });
     const digest = verdict.isSound ? verdict.digest : undefined;
