@@ -2,6 +2,7 @@
 
 import { randomBytes, randomUUID } from "node:crypto";
 import { hostname } from "node:os";
+import { createPki } from "../node/common/pki/issuer.ts";
 import { type Caches, createCaches } from "./caches.ts";
 import { CrdRevision, problemOfCrds } from "./clusters/crds.ts";
 import { ReconcileMemory } from "./clusters/memory.ts";
@@ -25,7 +26,6 @@ import {
   registerClusterMetrics,
   registerSnapshotMetrics,
 } from "./object-metrics.ts";
-import { createPki } from "./pki/issuer.ts";
 import { runController } from "./runtime/controller.ts";
 import { EventRecorder } from "./runtime/events.ts";
 import { fencedClient } from "./runtime/fenced-client.ts";

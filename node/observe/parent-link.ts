@@ -1,9 +1,9 @@
-// The member's side of the package's `startMember` (node/index.ts). The two processes use the standard streams, because
+// The member's side of `startMember` and `startCluster` (node/local). The two processes use the standard streams, because
 // Node's IPC channel would not survive the launcher's exec of a newer Node.
 
 import { rmSync } from "node:fs";
 
-/** Is set for a member that `startMember` started. Its value is the temporary directory, or "" if there is none. */
+/** Is set for a member that one of them started. Its value is the temporary directory, or "" if there is none. */
 export const parentVariable = "ETCDLIKE_PARENT_TEMP_DIR";
 
 /** Starts the line of standard output with which a ready member reports its client URLs. */

@@ -7,8 +7,8 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { KubeConfig } from "@kubernetes/client-node";
+import { createPki } from "../../node/common/pki/issuer.ts";
 import { scratchDir } from "../../node/lib/testing/scratch.ts";
-import { createPki } from "../pki/issuer.ts";
 import { createTransport } from "./transport.ts";
 
 function setEnvironment(t: TestContext, values: Readonly<Record<string, string>>): void {

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { createServer } from "node:tls";
-import { createPki } from "../pki/issuer.ts";
+import { createPki } from "../../node/common/pki/issuer.ts";
 import { GrpcMembers } from "./grpc-members.ts";
 
 const pki = createPki();

@@ -4,8 +4,8 @@ import { X509Certificate } from "node:crypto";
 import type { AddressInfo } from "node:net";
 import { before, type TestContext, test } from "node:test";
 import { connect, createServer, type TLSSocket } from "node:tls";
-import { createPki } from "./issuer.ts";
-import type { KeyPair } from "./port.ts";
+import { createPki } from "../../node/common/pki/issuer.ts";
+import type { KeyPair } from "../../node/common/pki/port.ts";
 import { readPem } from "./read.ts";
 
 const pki = createPki();

@@ -1,6 +1,6 @@
 // Reads certificates in PEM.
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import type { Validity } from "./port.ts";
+import type { Validity } from "../../node/common/pki/port.ts";
 
 /** The contents of tls.crt, tls.key and ca.crt in a Secret; undefined for one that is missing. */
 export interface PemFiles {

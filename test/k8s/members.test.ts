@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
+import { createPki } from "../../node/common/pki/issuer.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { freePort, scratchDir } from "../../node/lib/testing/scratch.ts";
 import { buildVersion } from "../../node/lib/version.ts";
 import { GrpcMembers } from "../../operator/member/grpc-members.ts";
 import { firstRelease } from "../../operator/model/releases.ts";
-import { createPki } from "../../operator/pki/issuer.ts";
 import { type MemberKind, start } from "../tools/member.ts";
 import { releasedProgram } from "../tools/released.ts";
 

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { parse, parseAllDocuments } from "yaml";
-import { createPki } from "../../operator/pki/issuer.ts";
+import { createPki } from "../../node/common/pki/issuer.ts";
 import { apply, type Cli, installCrds, kubectlFor } from "../k8s/support/kubectl.ts";
 import { downloadModule } from "../tools/go-modules.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";

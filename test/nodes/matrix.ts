@@ -2,8 +2,8 @@
 // operation, and the keys are checked at the end.
 import assert from "node:assert/strict";
 import { after, before, type TestContext, test } from "node:test";
+import { createPki } from "../../node/common/pki/issuer.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
-import { createPki } from "../../operator/pki/issuer.ts";
 import { type Minio, startMinio } from "../tools/minio.ts";
 import { gatewayOf, inUrl } from "./addresses.ts";
 import { ClusterUnderTest } from "./cluster-under-test.ts";

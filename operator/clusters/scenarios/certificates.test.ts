@@ -2,9 +2,9 @@
 // another, or if a certificate in use has expired.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { createPki } from "../../../node/common/pki/issuer.ts";
 import { isFull } from "../../../node/lib/testing/mode.ts";
 import type { Observation } from "../../model/observation.ts";
-import { createPki } from "../../pki/issuer.ts";
 import { Run } from "../testing/run.ts";
 import { actOnCertificates } from "../tls/act.ts";
 import { type Secret, textOf } from "../tls/secrets.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../../node/common/lib.ts";
-import { createPki } from "../../pki/issuer.ts";
+import { createPki } from "../../../node/common/pki/issuer.ts";
 import { restoreSecret } from "../testing/certificates.ts";
 import { Run, type RunOptions } from "../testing/run.ts";
 import { encodeData, type Secret, secretFactOf } from "../tls/secrets.ts";

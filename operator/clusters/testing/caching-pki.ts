@@ -1,6 +1,6 @@
 // Issues real certificates and caches them. Thousands of test runs request the same ones, which would take most of their time.
-import { createPki } from "../../pki/issuer.ts";
-import type { KeyPair, Pki } from "../../pki/port.ts";
+import { createPki } from "../../../node/common/pki/issuer.ts";
+import type { KeyPair, Pki } from "../../../node/common/pki/port.ts";
 
 export function cachingPki(): Pki {
   const pki = createPki();

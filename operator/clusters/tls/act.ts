@@ -1,6 +1,7 @@
 // Performs the certificate actions. A CA's private key is only used here, and never enters an observation.
 
 import { must, never } from "../../../node/common/lib.ts";
+import type { KeyPair, Pki } from "../../../node/common/pki/port.ts";
 import { annotations, labels } from "../../api/group.ts";
 import type { KubeClient } from "../../kube/client.ts";
 import { kinds, type OwnerReference, resourcePath } from "../../kube/objects.ts";
@@ -15,7 +16,6 @@ import type { Plane } from "../../model/names.ts";
 import type { Observation } from "../../model/observation.ts";
 import { isOwnedBy, ownerOf, ownerRefTo, secretLabelsOf } from "../../model/owner.ts";
 import { caSecretNameOf } from "../../model/tls-names.ts";
-import type { KeyPair, Pki } from "../../pki/port.ts";
 import { bundleOf } from "../../pki/read.ts";
 import type { CertificateAction } from "../decide/action.ts";
 import { isUnlabelled, patch } from "../requests.ts";

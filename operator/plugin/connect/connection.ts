@@ -4,6 +4,7 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { connect, createServer as createTlsServer, type TLSSocket } from "node:tls";
+import { createPki } from "../../../node/common/pki/issuer.ts";
 import type { MemberStatus } from "../../api/cluster-status.ts";
 import { isStatus } from "../../kube/client.ts";
 import { kinds } from "../../kube/objects.ts";
@@ -12,7 +13,6 @@ import { clusterBindingNameOf, type Entries, userBindingNameOf } from "../../mod
 import { clientPort, hostOf, loginKeys, metricsPort } from "../../model/names.ts";
 import type { Cluster, User } from "../../model/objects.ts";
 import { hasTls } from "../../model/tls-names.ts";
-import { createPki } from "../../pki/issuer.ts";
 import { type Api, explain } from "../api.ts";
 import type { Context } from "../command.ts";
 import { namesText } from "../text.ts";

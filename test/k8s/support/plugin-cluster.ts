@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { createServer } from "node:https";
 import { type AddressInfo, connect } from "node:net";
 import { WebSocketServer } from "ws";
-import type { KeyPair } from "../../../operator/pki/port.ts";
+import type { KeyPair } from "../../../node/common/pki/port.ts";
 import { start } from "../../tools/member.ts";
 import { apply, type Cli, installCrds } from "./kubectl.ts";
 import { restricted } from "./strictness.ts";

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { pipeline } from "node:stream";
 import { createServer as createTlsServer } from "node:tls";
-import type { KeyPair } from "../../../operator/pki/port.ts";
+import type { KeyPair } from "../../../node/common/pki/port.ts";
 
 export interface RecordingProxy {
   readonly port: number;

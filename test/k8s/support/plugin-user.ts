@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { createPki } from "../../../operator/pki/issuer.ts";
+import { createPki } from "../../../node/common/pki/issuer.ts";
 import { checkout, nodePath, Running } from "../../e2e/support/command.ts";
 import { bundledProgram } from "../../tools/bundle.ts";
 import { kubernetesTool } from "../../tools/kubectl-helm.ts";

@@ -1,5 +1,5 @@
 // The interface for issuing certificates. This directory deals with X.509 only, not with clusters. issuer.ts implements
-// the interface, and read.ts parses certificates. Tested against Node's TLS (issuer.test.ts).
+// it for the operator and for local clusters. Tested against Node's TLS, in operator/pki/issuer.test.ts.
 
 /** A certificate and its key in PEM. */
 export interface KeyPair {
@@ -13,6 +13,7 @@ export interface Validity {
 }
 
 export interface CertificateRequest extends Validity {
+  /** If it is empty, the certificate has no common name. */
   readonly commonName: string;
   /** The names and addresses of a server. The list is empty for a client that never accepts connections. */
   readonly hosts: readonly string[];

@@ -48,7 +48,7 @@ export function createPki(): Pki {
       }));
       const certificate = await x509.X509CertificateGenerator.create({
         serialNumber: newSerial(),
-        subject: `CN=${commonName}`,
+        subject: commonName === "" ? "O=etcdlike" : `CN=${commonName}`,
         issuer: issuer.subject,
         ...datesOf(validity),
         publicKey: keys.publicKey,
