@@ -82,7 +82,7 @@ test("help lists every command, and the error for an unknown command suggests th
     [
       "constructor",
       1,
-      /unknown command "constructor" for "etcdlike"\. The commands are put, get, del, watch, snapshot, archive, /,
+      /unknown command "constructor" for "etcdlike"\. The commands are put, get, del, watch, status, demo, snapshot, archive, /,
     ],
     ["snapshot lst a", 1, /for "etcdlike snapshot"; did you mean "list"\? The commands are status, /],
     ["archive --wrong", 2, /unknown flag: --wrong/],
@@ -105,7 +105,7 @@ test("a command's flags may precede the command name, and values of server flags
     ["--data-dir defrag defrag", "defrag"],
   ] as const) {
     const found = await findCommand(program, line.split(" "));
-    assert.deepEqual([found?.name, found?.followsUnknownFlag], [name, false], line);
+    assert.deepEqual([found?.name, found?.unknownFlagsBefore], [name, []], line);
   }
   const terminal = { log: silentLogger, environment: {}, write: () => assert.fail() };
   for (const line of [
@@ -172,6 +172,11 @@ test("every command that connects to a cluster reads the same flags and variable
       await errorOf(`${line} --cert-file none.crt`),
       /--cert-file and --key-file must be set together/,
     );
+    for (const variable of ["ETCDCTL_DISCOVERY_SRV", "ETCDCTL_AUTH_JWT_TOKEN"]) {
+      const { exitCode, stdout, stderr } = await run(line, { [variable]: "a.test" });
+      assert.notEqual(exitCode, 0);
+      assert.match(stdout + stderr, new RegExp(`${variable} is not supported`));
+    }
     // The archiver keeps retrying instead of timing out.
     if (!command.startsWith("archive"))
       assert.match(await errorOf(line), /failed: no response within 0\.03 s/);
@@ -189,10 +194,54 @@ test("put, get, del and watch reject bad arguments before they connect", async (
     ["del a b --prefix", /--prefix takes one key, got "a" and "b"/],
     ["del a --prefix --from-key", /exclude each other/],
     ["del a b", /from "a" up to "b"; pass --range/],
+    ["put a -h", /-h and --help take no arguments; put "--" before/],
+    ["put --help b", /-h and --help take no arguments/],
+    ["put a -hh", /-h and --help take no arguments/],
+    ["put a -host", /unknown flag: -o in "-host"; put "--" before/],
+    ["put a -5", /unknown flag: -5 in "-5"; put "--" before/],
+    ["--wrong get a", /etcdlike get --help.*unknown flag: --wrong/s],
+    ["del caf\ufffd", /the argument "caf\ufffd" must be UTF-8/],
+    ["del -- caf\ufffd", /the argument "caf\ufffd" must be UTF-8/],
+    ["get a --user a:secret\ufffd", /Error: --user must be UTF-8(?!.*secret)/],
+    ["put a b --lease=", /--lease must be a hexadecimal lease ID, .* not ""/],
+    ["put a b --lease 8000000000000000", /--lease must be a hexadecimal lease ID/],
+    ["put a b --ignore-value", /--ignore-value takes no value, got "b"/],
+    ["get a --sort-by size", /--sort-by must be KEY or VERSION or CREATE or MODIFY or VALUE, not "size"/],
+    ["get a --order none", /--order must be ASCEND or DESCEND, not "none"/],
+    ["get a --consistency x", /--consistency must be l or s, not "x"/],
+    ["get a --count-only --keys-only", /exclude each other/],
+    ["get a -w fields", /--write-out must be simple or json, not "fields"/],
+    ["get a --stream", /--stream is not supported/],
+    ["watch a -i", /--interactive is not supported/],
+    ["watch a --progress-notify", /--progress-notify is not supported/],
+    ["-d example.test del a", /--discovery-srv is not supported/],
     ["watch a -- ./reload", /cannot run a command for each event, got ".\/reload"/],
   ] as const) {
     const { exitCode, stdout, stderr } = await run(line, { ETCDCTL_ENDPOINTS: "invalid://" });
     assert.deepEqual([exitCode, stdout], [2, ""], line);
     assert.match(stderr, message);
   }
+});
+
+test("a variable of etcdctl is used, rejected, or named in a warning", async () => {
+  const errorOf = async (line: string, variables: object) =>
+    (await run(line, { ETCDCTL_ENDPOINTS: "invalid://", ...variables })).stderr;
+  assert.match(
+    await errorOf("watch a", { ETCDCTL_WATCH_RANGE_END: "b" }),
+    /ETCDCTL_WATCH_RANGE_END is not supported/,
+  );
+  assert.match(await errorOf("get a", { ETCDCTL_USER: "a:\ufffd" }), /ETCDCTL_USER must be UTF-8/);
+  for (const [line, variable, value] of [
+    ["del a", "ETCDCTL_ENDPOINT", "other:2379"],
+    ["del a", "ETCDCTL_API", "2"],
+    ["usage", "ETCDCTL_WRITE_OUT", "json"],
+  ] as const)
+    assert.match(
+      await errorOf(line, { [variable]: value }),
+      new RegExp(`^Warning: ${variable} has no effect on "`),
+    );
+  assert.match(
+    await errorOf("del a", { ETCDCTL_API: "3", ETCDCTL_DEBUG: "true" }),
+    /^Error: invalid endpoint/,
+  );
 });

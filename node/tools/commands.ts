@@ -36,6 +36,8 @@ export const program: Program<Command> = {
     get: async () => (await import("./kv/kv-commands.ts")).get,
     del: async () => (await import("./kv/kv-commands.ts")).del,
     watch: async () => (await import("./kv/kv-commands.ts")).watch,
+    status: async () => (await import("./console/status-command.ts")).status,
+    demo: async () => (await import("./demo/demo-command.ts")).demo,
     "snapshot status": async () => (await import("./snapshot/file-commands.ts")).status,
     "snapshot restore": async () => (await import("./snapshot/file-commands.ts")).restore,
     "snapshot upload": async () => (await import("./snapshot/verify-commands.ts")).uploadCommand,
@@ -78,17 +80,30 @@ export async function runTool(
   if (advice !== undefined) return failureOf(new Error(advice), undefined, first);
   const found = await findCommand(program, argv);
   // Start a member if the command name may be a flag's value, as in `etcdlike --name defrag`.
-  if (first.startsWith("-") && (found === undefined || found.followsUnknownFlag)) return undefined;
+  const isMemberFlag = (word: string) =>
+    flagGroups.some(([, specs]) => specs.some(({ name }) => name === word.replace(/^--?|=.*/gs, "")));
+  if (first.startsWith("-") && (found?.unknownFlagsBefore.some(isMemberFlag) ?? true)) return undefined;
   try {
     if (found === undefined || found.wantsHelp)
       return printed(await helpText(program, found?.name ?? helpTopicOf(program, argv)));
     const { warnings, ...input } = readArguments(found, argv, terminal.environment);
-    for (const warning of warnings) terminal.write(2, `${warning}\n`);
+    for (const warning of [...warnings, ...unusedVariables(found, terminal)])
+      terminal.write(2, `${warning}\n`);
     return await found.command.run({ ...terminal, ...input });
   } catch (error) {
     if (!(error instanceof Error)) throw error;
     return failureOf(error, found, first);
   }
+}
+
+/** Returns a warning for each of etcdctl's variables that a command which connects to a cluster does not read. */
+function unusedVariables({ name, flags }: Match, { environment }: Terminal): readonly string[] {
+  const known = Object.values(flags).map(({ variable }) => variable);
+  if (!known.includes("ETCDCTL_ENDPOINTS")) return [];
+  return Object.entries(environment)
+    .filter(([variable, value]) => value && /^ETCDCTL_(?!API=3$)/.test(`${variable}=${value}`))
+    .filter(([variable]) => !known.includes(variable))
+    .map(([variable]) => `Warning: ${variable} has no effect on "${name}"`);
 }
 
 function failureOf(error: Error, found: Match<Command> | undefined, first: string): CommandResult {

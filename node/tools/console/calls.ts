@@ -46,6 +46,9 @@ export interface Calls {
   delete: Call<{ key: string; isPrefix: boolean; revision: number }, number>;
   /** Applies the undo that was previewed at `previewRevision`. */
   undo: Call<UndoTarget & { previewRevision: number }, UndoResult>;
+  /** Only the console of `etcdlike demo` has these two. */
+  demo: Call<Empty, DemoState>;
+  control: Call<{ name: string; action: DemoAction }, null>;
 }
 
 interface Call<Request, Result> {
@@ -79,6 +82,7 @@ export interface About {
   readonly user: string;
   readonly allowsWrites: boolean;
   readonly hasLogin: boolean;
+  readonly isDemo: boolean;
 }
 
 export interface Page<Item> {
@@ -233,7 +237,9 @@ export interface MemberRow {
   readonly status:
     | {
         readonly version: string;
-        readonly hasLeader: boolean;
+        /** The ID of the leader that this member knows; empty if it knows none. */
+        readonly leader: string;
+        readonly term: number;
         /** The number of committed entries that the member has yet to apply. */
         readonly lag: number;
         readonly sizeBytes: number;
@@ -253,7 +259,7 @@ export interface MemberRow {
 export interface Problem {
   readonly severity: "critical" | "warning";
   readonly text: string;
-  /** The name of the alert whose runbook applies. */
+  /** The name of the alert whose runbook applies; empty if there is none. */
   readonly runbook: string;
 }
 
@@ -316,4 +322,33 @@ export interface Accounts {
   readonly isTruncated: boolean;
   readonly users: readonly { readonly name: string; readonly roles: readonly string[] }[];
   readonly roles: readonly Role[];
+}
+
+export type DemoAction = "kill" | "pause" | "resume" | "restart";
+
+/** A member's role and term, from a Unix time until its next phase. */
+export interface DemoPhase {
+  readonly role: "leader" | "follower" | "candidate" | "starting" | "paused" | "stopped";
+  readonly term: number;
+  readonly startMs: number;
+}
+
+export interface DemoMember {
+  readonly name: string;
+  readonly phases: readonly DemoPhase[];
+  readonly commitIndex: number;
+  readonly appliedIndex: number;
+}
+
+/** The time between two acknowledged writes. `endMs` is null until the second has been acknowledged. */
+export interface DemoGap {
+  readonly startMs: number;
+  readonly endMs: number | null;
+}
+
+export interface DemoState {
+  readonly nowMs: number;
+  readonly writeCount: number;
+  readonly members: readonly DemoMember[];
+  readonly gaps: readonly DemoGap[];
 }

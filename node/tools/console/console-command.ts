@@ -2,10 +2,9 @@
 
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { isIPv6 } from "node:net";
-import type { Arguments } from "../../common/cli/flags.ts";
-import { secureContextOf } from "../../lib/pem-files.ts";
+import type { Arguments, Flags } from "../../common/cli/flags.ts";
+import { readKeyPair, secureContextOf } from "../../lib/pem-files.ts";
 import { describeSystemError } from "../../lib/text/system-errors.ts";
 import { withSnapshotStore } from "../archive/replay.ts";
 import { withWorkspace, workspaceFlags } from "../archive/workspace.ts";
@@ -20,6 +19,13 @@ const defaultAddress = { host: "127.0.0.1", port: 2390 };
 
 type ListenOptions = Omit<ConsoleOptions, "sessions"> & { readonly isAutoPort: boolean };
 
+export const listenFlag: Flags = {
+  listen: {
+    value: "HOST:PORT",
+    help: "address to listen on (default: 127.0.0.1:2390, or a free port if that one is in use)",
+  },
+};
+
 export const consoleCommand: Command = {
   synopsis: "[--endpoints URL,... | --snapshot FILE] [flags]",
   summary: "Serves a web console for a cluster of etcdlike or etcd, or for a snapshot file.",
@@ -27,10 +33,7 @@ export const consoleCommand: Command = {
 gives access. Any other address requires --listen-cert and --listen-key, and then each user logs in with an etcd account.`,
   wordCount: [0, 0],
   flags: {
-    listen: {
-      value: "HOST:PORT",
-      help: "address to listen on (default: 127.0.0.1:2390, or a free port if that one is in use)",
-    },
+    ...listenFlag,
     "allow-writes": { help: "allow users to edit, delete and undo" },
     "listen-cert": {
       value: "FILE",
@@ -49,22 +52,24 @@ gives access. Any other address requires --listen-cert and --listen-key, and the
   },
 };
 
-function listenerOf(given: Arguments): ListenOptions {
+export function listenerOf(
+  given: Arguments,
+  remedy = "--listen-cert and --listen-key are required",
+): ListenOptions {
   const { host = "0.0.0.0", port } = listenAddressOf(given) ?? defaultAddress;
   if (port > 65_535) fail(`the port in --listen must be at most 65535, not ${port}`);
   if (given.has("listen-cert") !== given.has("listen-key"))
     fail("--listen-cert and --listen-key must be set together");
   const plain = { host, port, isAutoPort: !given.has("listen"), allowsWrites: given.isSet("allow-writes") };
   if (!given.has("listen-cert")) {
-    if (!isLoopback(host))
-      fail(`${host} is not a loopback address, so --listen-cert and --listen-key are required`);
+    if (!isLoopback(host)) fail(`${host} is not a loopback address, so ${remedy}`);
     return { ...plain, tls: undefined };
   }
   const certificate = { flag: "listen-cert", path: given.required("listen-cert") };
   const key = { flag: "listen-key", path: given.required("listen-key") };
   // Validate the files here, for an error that names the unusable file.
   secureContextOf({ certificate, key }, {});
-  return { ...plain, tls: { cert: readFileSync(certificate.path), key: readFileSync(key.path) } };
+  return { ...plain, tls: readKeyPair({ certificate, key }) };
 }
 
 async function sessionsOf(context: Context, { tls }: ListenOptions): Promise<Sessions> {
@@ -90,8 +95,14 @@ function serveSnapshot(context: Context, listener: ListenOptions): Promise<void>
   );
 }
 
-async function serve(sessions: Sessions, listener: ListenOptions, { write }: Terminal): Promise<void> {
-  const { host, tls, allowsWrites, isAutoPort } = listener;
+/** Prints the URL and then `greeting`, and resolves at SIGINT or SIGTERM. */
+export async function serve(
+  sessions: Sessions,
+  listener: ListenOptions,
+  { write }: Terminal,
+  greeting = `The console is ${listener.allowsWrites ? "allowed to write" : "read-only"}. Open the URL in a browser, and press Ctrl-C to stop.\n`,
+): Promise<void> {
+  const { host, tls, isAutoPort } = listener;
   const address = isIPv6(host) ? `[${host}]` : host;
   const start = (port: number): Promise<number> =>
     startConsole({ ...listener, port, sessions }).catch((error: NodeJS.ErrnoException) => {
@@ -106,10 +117,7 @@ async function serve(sessions: Sessions, listener: ListenOptions, { write }: Ter
     1,
     `${tls === undefined ? `http://${address}` : `https://${hostForUrl(tls.cert, address)}`}:${port}/${query}\n`,
   );
-  write(
-    2,
-    `The console is ${allowsWrites ? "allowed to write" : "read-only"}. Open the URL in a browser, and press Ctrl-C to stop.\n`,
-  );
+  write(2, greeting);
   await stopped;
 }
 

@@ -18,7 +18,7 @@ import { spanOf, type Task } from "./source.ts";
 import { childSizes, usageTree } from "./usage-tree.ts";
 import { isSecret, renderValue } from "./values.ts";
 
-export interface Context<Result> extends Task, Pick<About, "allowsWrites" | "hasLogin"> {
+export interface Context<Result> extends Task, Pick<About, "allowsWrites" | "hasLogin" | "isDemo"> {
   readonly report: (progress: string, partial?: Result) => void;
 }
 
@@ -38,13 +38,17 @@ const pastRevision = { ...revision, minimum: 1 };
 const separator = { type: "string", pattern: "^(?![A-Za-z0-9\\\\])[ -~]$", default: "/" };
 const undoFields = { prefix: text, isKey: { ...flag, default: false }, revision: pastRevision };
 
-export const handlers: { readonly [Name in CallName]: Handler<RequestOf<Name>, ResultOf<Name>> } = {
+type Handlers = { readonly [Name in CallName]: Handler<RequestOf<Name>, ResultOf<Name>> };
+export type DemoHandlers = Pick<Handlers, "demo" | "control">;
+
+export const handlers: Omit<Handlers, keyof DemoHandlers> = {
   about: {
     fields: {},
-    run: async (_, { source, stop, allowsWrites, hasLogin }) => ({
+    run: async (_, { source, stop, allowsWrites, hasLogin, isDemo }) => ({
       ...(await source.about(stop)),
       allowsWrites,
       hasLogin,
+      isDemo,
     }),
   },
   overview: { fields: {}, run: (_, { source }) => source.overview() },

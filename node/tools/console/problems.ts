@@ -9,22 +9,38 @@ const lagMax = 5_000;
 export interface ClusterState extends Pick<Overview, "members" | "alarms"> {
   /** The 99th percentile of each member's WAL syncs, by the member's name. */
   readonly walSyncMs: ReadonlyMap<string, number>;
+  /** The description of the endpoints, if they belong to more than one cluster. */
+  readonly separateClusters?: string | undefined;
 }
 
 /** Returns the cluster's problems, most severe first. */
-export function problemsOf({ members, alarms, walSyncMs }: ClusterState): Problem[] {
+export function problemsOf({ members, alarms, walSyncMs, separateClusters }: ClusterState): Problem[] {
   const problems: Problem[] = [];
   const add = (severity: Problem["severity"], runbook: string, text: string) =>
-    problems.push({ severity, text, runbook: `Etcdlike${runbook}` });
+    problems.push({ severity, text, runbook: runbook && `Etcdlike${runbook}` });
   const responding = members.filter(({ status }) => status !== undefined);
   const down = members.filter(({ error }) => error !== "");
-  const leaderless = responding.filter(({ status }) => status?.hasLeader === false);
+  const leaderless = responding.filter(({ status }) => status?.leader === "");
   const unchecked = members.filter(({ status, error }) => status === undefined && error === "");
+  const followers = responding.filter(({ status }) => status?.leader);
+  if (separateClusters !== undefined) {
+    add("critical", "", `Clients see different data, because ${separateClusters}.`);
+  } else if (new Set(followers.map(({ status }) => status?.leader)).size > 1) {
+    const nameOf = (leader = "") => members.find(({ id }) => id === leader)?.name ?? leader;
+    const views = followers.map(
+      ({ name, status }) => `${name} names ${nameOf(status?.leader)} in term ${status?.term}`,
+    );
+    add(
+      "critical",
+      "",
+      `The members disagree on the leader: ${views.join(", ")}. Unless an election is in progress, they are partitioned or belong to separate clusters.`,
+    );
+  }
   // Members that were not queried may still have a leader among themselves.
   const isQuorumLost =
     responding.length > 0 && leaderless.length === responding.length && unchecked.length === 0;
   if (responding.length === 0 && down.length > 0) {
-    add("critical", "MembersMissing", `No member responds to the console: ${down[0]?.error}`);
+    add("critical", "MembersMissing", `No member responds: ${down[0]?.error}`);
   } else if (isQuorumLost) {
     const cause = down.length === 0 ? "" : ` Not responding: ${down.map(({ name }) => name).join(", ")}.`;
     add(
@@ -66,7 +82,7 @@ export function problemsOf({ members, alarms, walSyncMs }: ClusterState): Proble
     add("warning", "DatabaseNearQuota", text);
   }
   for (const { name, status } of responding) {
-    if (status?.hasLeader && status.lag > lagMax)
+    if (status?.leader && status.lag > lagMax)
       add("warning", "SlowDisk", `${name} is ${status.lag} entries behind the leader.`);
     const syncMs = walSyncMs.get(name) ?? 0;
     if (syncMs > 1000 * alerts.SlowDisk.threshold)

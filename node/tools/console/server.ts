@@ -14,7 +14,7 @@ import {
 } from "fastify";
 import { plainLine } from "../../lib/text/plain-text.ts";
 import type { Line, Unauthorized } from "./calls.ts";
-import { type Handler, handlers } from "./handlers.ts";
+import { type DemoHandlers, type Handler, handlers } from "./handlers.ts";
 import { pageFiles } from "./page-files.ts";
 import { LoginSessions, type Session, type Sessions } from "./sessions.ts";
 
@@ -43,6 +43,7 @@ export interface ConsoleOptions {
   readonly tls: { readonly cert: Buffer; readonly key: Buffer } | undefined;
   readonly sessions: Sessions;
   readonly allowsWrites: boolean;
+  readonly demo?: DemoHandlers;
 }
 
 const loopback = new BlockList();
@@ -88,7 +89,8 @@ export async function startConsole(options: ConsoleOptions): Promise<number> {
         .send(text);
     });
   }
-  for (const [name, handler] of Object.entries(handlers)) addRoute(server, { name, handler, options });
+  for (const [name, handler] of Object.entries({ ...handlers, ...options.demo }))
+    addRoute(server, { name, handler, options });
   if (sessions instanceof LoginSessions) addLogin(server, sessions);
   await server.listen({ host, port });
   return (server.server.address() as AddressInfo).port;
@@ -187,6 +189,7 @@ function addRoute(
           report,
           allowsWrites,
           hasLogin,
+          isDemo: options.demo !== undefined,
         }),
       });
     } catch (error) {

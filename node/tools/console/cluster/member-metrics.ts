@@ -8,6 +8,9 @@ const textBytesMax = 16 << 20;
 /** Counters since the member's start. */
 export interface MemberMetrics {
   readonly timeMs: number;
+  /** The hexadecimal ID of the member, and the start of its process. Together they identify one process. */
+  readonly memberId: string | undefined;
+  readonly startSeconds: number | undefined;
   readonly reads: number;
   readonly writes: number;
   /** The cumulative histogram buckets of the WAL fsync duration, in ascending order. */
@@ -51,6 +54,8 @@ export async function fetchMetrics(
     requests.reduce((all, [method, count]) => all + (methods.includes(method) ? count : 0), 0);
   return {
     timeMs: performance.now(),
+    memberId: samples(/^etcd_server_id\{server_id="(\w+)"\} (\S+)/gm)[0]?.[0],
+    startSeconds: samples(/^process_start_time_seconds() (\S+)/gm)[0]?.[1],
     reads: sum(["Range", "RangeStream"]),
     writes: sum(["Put", "Txn", "DeleteRange"]),
     walSyncs: samples(/^etcd_disk_wal_fsync_duration_seconds_bucket\{le="([^"]+)"\} (\S+)/gm).map(

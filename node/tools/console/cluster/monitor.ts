@@ -8,6 +8,7 @@ import { hexId } from "../../../lib/ids.ts";
 import { codecs } from "../../../wire/codecs.ts";
 import type { MemberListResponse, StatusResponse } from "../../../wire/rpc.ts";
 import { services } from "../../../wire/services.ts";
+import { describeSeparateClusters, type EndpointView } from "../../connection.ts";
 import { nameText } from "../accounts.ts";
 import type { MemberRow, Overview, Sample } from "../calls.ts";
 import { problemsOf } from "../problems.ts";
@@ -27,6 +28,7 @@ interface Probe {
   readonly rates?: Rates | undefined;
   /** The member's peer connections; undefined if its metrics were not read, or do not name its peers. */
   readonly peers?: MemberMetrics["peers"] | undefined;
+  readonly startSeconds?: number | undefined;
   readonly note?: string;
 }
 
@@ -63,7 +65,7 @@ export class Monitor {
       .filter(({ status }) => status?.leader && !status.isLearner)
       .map(({ client }) => client);
     this.#cluster.prefer(healthy);
-    const [read] = await Promise.all([
+    const [read, views] = await Promise.all([
       healthy.length > 0 ? this.#measureRead() : undefined,
       this.#listMembers(probes),
     ]);
@@ -91,7 +93,7 @@ export class Monitor {
       revision,
       members,
       alarms,
-      problems: problemsOf({ members, alarms, walSyncMs }),
+      problems: problemsOf({ members, alarms, walSyncMs, separateClusters: describeSeparateClusters(views) }),
       samples: this.#samples,
       notes,
     };
@@ -128,6 +130,8 @@ export class Monitor {
         status: { ...status, dbSizeQuota },
         rates: before && ratesBetween(before, after),
         // Behind a load balancer or proxy, the metrics may come from another process.
+        startSeconds:
+          after.memberId === hexId(status.header?.memberId ?? 0n) ? after.startSeconds : undefined,
         peers:
           after.peers.size === 0 || after.peers.has(hexId(status.header?.memberId ?? 0n))
             ? undefined
@@ -142,17 +146,21 @@ export class Monitor {
     }
   }
 
-  async #listMembers(probes: readonly Probe[]): Promise<void> {
+  /** Updates the member list, and returns what each endpoint says about itself. */
+  async #listMembers(probes: readonly Probe[]): Promise<readonly EndpointView[]> {
+    const ask = async ({ client, startSeconds }: Probe) => {
+      const { dialTimeoutMs } = this.#cluster.options;
+      // If the member has just failed, the next probe reports that.
+      const list = await client
+        .call(services.cluster.memberList, { linearizable: false }, dialTimeoutMs)
+        .catch(() => undefined);
+      return list === undefined ? [] : [{ endpoint: client.endpoint, list, startSeconds }];
+    };
     const responding = probes.filter(({ error, status }) => !error && status?.isLearner !== true);
-    const client =
-      responding.find((probe) => probe.client === this.#cluster.current)?.client ?? responding[0]?.client;
-    const list = client?.call(
-      services.cluster.memberList,
-      { linearizable: false },
-      this.#cluster.options.dialTimeoutMs,
-    );
-    // If the member has just failed, keep the previous list. The next probe reports the failure.
-    this.#members = (await list?.catch(() => undefined))?.members ?? this.#members;
+    const views = (await Promise.all(responding.map(ask))).flat();
+    const current = views.find(({ endpoint }) => endpoint === this.#cluster.current.endpoint) ?? views[0];
+    this.#members = current?.list.members ?? this.#members;
+    return views;
   }
 
   /** Returns the duration of a linearizable read in milliseconds, or a message if the read could not be done. */
@@ -183,7 +191,8 @@ export class Monitor {
       error: probe?.error ?? "",
       status: probe?.status && {
         version: nameText(probe.status.version),
-        hasLeader: probe.status.leader !== 0n,
+        leader: probe.status.leader === 0n ? "" : hexId(probe.status.leader),
+        term: probe.status.raftTerm,
         lag: Math.max(0, newest - probe.status.raftAppliedIndex),
         sizeBytes: probe.status.dbSize,
         sizeInUseBytes: probe.status.dbSizeInUse,
@@ -195,7 +204,8 @@ export class Monitor {
     const rows = this.#members.map(({ ID, name, clientURLs, isLearner }): MemberRow => {
       const own = probes.filter(
         ({ client: { endpoint } }) =>
-          this.#idsByEndpoint.get(endpoint) === ID || clientURLs.includes(endpoint),
+          // Several members can advertise the same URL, such as localhost.
+          (this.#idsByEndpoint.get(endpoint) ?? (clientURLs.includes(endpoint) && ID)) === ID,
       );
       for (const probe of own) unmatched.delete(probe);
       const probe = own.find(({ status }) => status !== undefined) ?? own[0];

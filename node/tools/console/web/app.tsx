@@ -5,6 +5,7 @@ import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import type { Unauthorized } from "../calls.ts";
 import { logOut, rememberToken, setUnauthorizedHandler } from "./api.ts";
 import { AboutContext, useAbout, useAction, useCall } from "./hooks.ts";
+import { DemoPage } from "./pages/demo.tsx";
 import { HistoryPage } from "./pages/history.tsx";
 import { KeysPage } from "./pages/keys.tsx";
 import { LeasesPage } from "./pages/leases.tsx";
@@ -25,12 +26,13 @@ import {
   useRoute,
 } from "./route.ts";
 
-const pages: readonly {
+const allPages: readonly {
   name: PageName;
   title: string;
   Page: ComponentType<{ params: RouteParams }>;
   hasTree?: true;
 }[] = [
+  { name: "demo", title: "Demo", Page: DemoPage },
   { name: "overview", title: "Overview", Page: OverviewPage },
   { name: "keys", title: "Keys", Page: KeysPage, hasTree: true },
   { name: "history", title: "History", Page: HistoryPage, hasTree: true },
@@ -40,7 +42,6 @@ const pages: readonly {
 ];
 
 const shortcuts = [
-  ["1 to 6", "Go to a page"],
   ["/", "Search keys"],
   ["↑ ↓ Home End", "Move in the tree"],
   ["→ ←", "Open or close a prefix"],
@@ -95,7 +96,8 @@ function Session() {
 function Layout() {
   const about = useAbout();
   const { page, params } = useRoute();
-  const current = pages.find(({ name }) => name === page);
+  const pages = allPages.filter(({ name }) => name !== "demo" || about.isDemo);
+  const current = pages.find(({ name }) => name === page || page === "");
   const [showsHelp, setShowsHelp] = useState(false);
   const action = useAction();
   useEffect(() => {
@@ -125,7 +127,7 @@ function Layout() {
           etcdlike
         </div>
         {pages.map(({ name, title }) => (
-          <a key={name} href={linkTo(name)} aria-current={name === page ? "page" : undefined}>
+          <a key={name} href={linkTo(name)} aria-current={name === current?.name ? "page" : undefined}>
             <Icon name={name} />
             {title}
           </a>
@@ -185,7 +187,7 @@ function Layout() {
       {showsHelp && (
         <Dialog title="Keyboard shortcuts" onClose={() => setShowsHelp(false)}>
           <dl class="shortcuts">
-            {shortcuts.map(([keys, effect]) => (
+            {[[`1 to ${pages.length}`, "Go to a page"], ...shortcuts].map(([keys, effect]) => (
               <div key={keys}>
                 <dt>
                   <kbd>{keys}</kbd>

@@ -2,7 +2,7 @@
 
 import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 
-export type PageName = "overview" | "keys" | "history" | "usage" | "leases" | "users";
+export type PageName = "overview" | "keys" | "history" | "usage" | "leases" | "users" | "demo";
 
 export interface RouteParams {
   readonly key?: string | undefined;
@@ -75,7 +75,7 @@ export function useRoute(): { readonly page: string; readonly params: RouteParam
       separatorPattern.test(one ?? ""),
     ) ?? "/";
   return {
-    page: page || "overview",
+    page,
     params: {
       key: text("key") || undefined,
       prefix: text("prefix"),

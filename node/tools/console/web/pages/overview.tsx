@@ -28,9 +28,11 @@ export function OverviewPage() {
           {data.problems.map(({ severity, text, runbook }) => (
             <Notice key={text} tone={severity}>
               <span>{text}</span>
-              <button type="button" onClick={() => setRunbook(runbook)}>
-                Runbook
-              </button>
+              {runbook !== "" && (
+                <button type="button" onClick={() => setRunbook(runbook)}>
+                  Runbook
+                </button>
+              )}
             </Notice>
           ))}
           {isLive && data.problems.length + data.notes.length === 0 && overview.error === undefined && (
@@ -59,6 +61,7 @@ export function OverviewPage() {
                   "Role",
                   "Client URL",
                   "Version",
+                  ">Term",
                   ">Lag",
                   "Database size",
                   ">In use",
@@ -150,11 +153,12 @@ function cellsOf(
     </Badge>,
     keyCell(url, { noWrap: true }),
   ];
-  if (status === undefined) return [...first, "–", "–", "–", "–", "–"];
+  if (status === undefined) return [...first, "–", "–", "–", "–", "–", "–"];
   const { sizeBytes, sizeInUseBytes, quotaBytes } = status;
   return [
     ...first,
     status.version,
+    numberText(status.term),
     all.some((one) => one.role === "leader" && one.status) ? numberText(status.lag) : "–",
     <span key="size" class="measured">
       <Bar
