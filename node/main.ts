@@ -23,6 +23,7 @@ import { createLogger } from "./observe/logger.ts";
 import { exitWithParent, parentVariable, readyPrefix } from "./observe/parent-link.ts";
 import { notifySystemd } from "./observe/service-manager.ts";
 import { limitShutdown } from "./observe/shutdown-limit.ts";
+import { printTerminalHint } from "./observe/terminal-hint.ts";
 import { writeAll } from "./observe/write-all.ts";
 
 /** Go's signal names, which etcd logs. */
@@ -85,6 +86,7 @@ async function runMember({ config, log, fatalExit }: Started, environment: Envir
   if (isStopping) return;
   notifySystemd("READY=1", environment["NOTIFY_SOCKET"], log);
   if (parentTempDir !== undefined) writeAll(1, `${readyPrefix}${config.advertiseClientUrls.join()}\n`);
+  printTerminalHint(config.advertiseClientUrls, environment["npm_command"] !== undefined);
 }
 
 export interface Started {
@@ -112,6 +114,8 @@ export function start(
       return exitProcess(1);
     }
     case "run": {
+      if (process.platform === "win32")
+        printToAndExit(2, "etcdlike members do not run on Windows: use WSL (wsl --install).\n", 1);
       const { config, notices } = decision;
       const fatalExit: FatalExitOptions = { terminationLog: config.terminationLog };
       installFatalExit((error) => exitWith(withNextStep(error, config), fatalExit));

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { type AddressInfo, connect } from "node:net";
 import { join } from "node:path";
@@ -13,7 +13,14 @@ import { startMember } from "../../tools/member.ts";
 import { freePort } from "../../tools/ports.ts";
 import { secureListener } from "../../tools/secure.ts";
 import { TestCluster } from "../support/clusters.ts";
-import { logLines, nodePath, Running, runCommand } from "../support/command.ts";
+import {
+  freeListenFlags,
+  logLines,
+  nodePath,
+  Running,
+  runCommand,
+  startCommand,
+} from "../support/command.ts";
 
 const ignoredSignals = ["SIGUSR1", "SIGUSR2", "SIGALRM", "SIGVTALRM", "SIGXCPU", "SIGIO", "SIGPWR"] as const;
 /** If the inspector did open, it would take a free port. */
@@ -107,7 +114,43 @@ test("etcdlike exits with a one-line explanation on macOS with an unsupported No
   );
   const { code, stderr } = await runCommand(["--version"], { env });
   assert.equal(code, 1);
-  assert.match(stderr, /^etcdlike supports Linux .*; on darwin.* Node 24.*\n$/);
+  assert.match(stderr, /^etcdlike needs Node 24.* on darwin.* Install Node 24\..*\n$/);
+});
+
+test("on Windows, a member points to WSL with any Node version, and creates no data", async (t) => {
+  // Only our own code sees Windows, because the native packages have no binaries for it here.
+  const windows = `const isOurs = () => !/node_modules|node:/.test(new Error().stack.split("\\n")[3]);
+    Object.defineProperty(process, "platform", { get: () => (isOurs() ? "win32" : "linux") });`;
+  const cwd = scratchDir(t);
+  for (const version of ["20.9.0", process.versions.node]) {
+    const env = preloading(
+      t,
+      `${windows} Object.defineProperty(process.versions, "node", { value: "${version}" });`,
+    );
+    const { code, stderr } = await runCommand([], { env, cwd });
+    assert.match(stderr, /^.*embers do not run on Windows: use WSL \(wsl --install\)\.\n$/);
+    assert.deepEqual([code, readdirSync(cwd)], [1, []]);
+  }
+});
+
+test("a member ends its startup with hints on a terminal, and logs only JSON to a pipe", async (t) => {
+  const flags = [`--data-dir=${scratchDir(t)}`, ...(await freeListenFlags())];
+  const line = [nodePath, bundledProgram(), ...flags].map((word) => `'${word}'`).join(" ");
+  const terminal = new Running(["script", "-qec", `exec ${line}`, "/dev/null"], {
+    env: { npm_command: "start" },
+  });
+  await terminal.printed("etcdlike demo\r\n");
+  const hints =
+    /"ready to serve client requests"\}\s+etcdlike serves clients on (http:\S+)\. .*\s+.*: npx etcdlike put greeting hello --endpoints \1\s+.*: npx etcdlike demo\r\n$/;
+  assert.match(terminal.stdout, hints);
+  terminal.child.stdin.write("\x03");
+  await terminal.finished;
+
+  const piped = startCommand(flags);
+  await piped.printed("ready to serve client requests");
+  piped.child.kill("SIGTERM");
+  const { stdout, stderr } = await piped.finished;
+  assert.deepEqual([stdout, logLines(stderr).length], ["", stderr.trimEnd().split("\n").length]);
 });
 
 test("a member without /proc serves its metrics", async (t) => {
