@@ -10,6 +10,7 @@ FROM gcr.io/etcd-development/etcd:v3.6.17 AS etcd
 FROM docker.io/library/node:24.24.0-bookworm-slim AS build
 WORKDIR /opt/etcdlike
 COPY package.json package-lock.json .npmrc ./
+COPY node/runtime node/runtime
 # Native addons come prebuilt for this platform, so no install script has to run.
 RUN npm ci --ignore-scripts
 COPY tsconfig.json ./

@@ -1,4 +1,4 @@
-# Node's version is in both package.json and the Dockerfile, and the gate fails until they agree. Combine those two pull
+# Node's version is in both node/runtime/package.json and the Dockerfile, and the gate fails until they agree. Combine those two pull
 # requests. docs/internals/dependencies.md has the reason for each package that is held back.
 version: 2
 updates:

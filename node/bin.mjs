@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 // The `etcdlike` launcher. It is plain JavaScript, so that any Node can parse it; the program itself needs a recent
-// Node. A Node that is older than the one installed as a dependency re-executes it with that one.
+// Node. A Node that is older than the pinned one re-executes it with that one.
 
 import { spawn } from "node:child_process";
 import { accessSync, existsSync, constants as fileModes, readFileSync, realpathSync } from "node:fs";
@@ -32,19 +32,20 @@ function isAtLeast(version, least) {
   return true;
 }
 
-/** Returns the binary and the version of the platform package's Node, from the nearest node_modules that has it. */
-function findPinnedNode(dir) {
-  for (let at = dir; ; at = dirname(at)) {
-    const packageDir = join(at, "node_modules", `node-linux-${process.arch}`);
+/** Returns the binary and the version of the pinned Node: a dependency of a checkout, or a part of the npm package. */
+function findPinnedNode(root) {
+  for (const dir of ["node_modules", "dist"]) {
+    const packageDir = join(root, dir, `node-linux-${process.arch}`);
     try {
       const { version } = JSON.parse(readFileSync(join(packageDir, "package.json"), "utf8"));
       const path = join(packageDir, "bin", "node");
       accessSync(path, fileModes.X_OK);
       return { path, version: version.split(".").map(Number) };
     } catch {
-      if (at === dirname(at)) return undefined;
+      // The next directory may have it.
     }
   }
+  return undefined;
 }
 
 function exitWith(message) {
@@ -86,19 +87,18 @@ if (isAtLeast(process.versions.node, required)) {
   module.enableCompileCache(process.env.NODE_COMPILE_CACHE);
   const { main } = await import(pathToFileURL(program).href).catch(explainNativeFailure);
   await main(process.argv.slice(2), process.env);
-} else {
-  if (!runsPinnedNode()) {
-    exitWith(
-      `etcdlike supports ${supported}; on ${platformName()} it needs at least Node ${required.join(".")}, and this is ${process.versions.node}.`,
-    );
-  }
-  if (pinned === undefined) {
-    exitWith(
-      `etcdlike needs Node ${required.join(".")} or newer; this is ${process.versions.node}. Install Node 24, or run ` +
-        `npm install without --omit=optional so that its platform package brings one.`,
-    );
-  }
+} else if (pinned !== undefined && runsPinnedNode()) {
   reExec(pinned.path);
+} else {
+  const advice =
+    process.platform === "win32"
+      ? "Members do not run on Windows: use WSL (wsl --install)."
+      : runsPinnedNode()
+        ? "Install Node 24, or let etcdlike bring it: run npm ci or npm pack on this kind of machine, without --omit=optional."
+        : `Install Node 24. etcdlike brings its own only on ${supported}.`;
+  exitWith(
+    `etcdlike needs Node ${required.join(".")} or newer; this is ${process.versions.node} on ${platformName()}. ${advice}`,
+  );
 }
 
 /** Undefined if the C library is not glibc. */

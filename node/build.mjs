@@ -2,10 +2,19 @@
 // The package and the images contain this output; a checkout runs from source and needs no build.
 //
 //   node node/build.mjs             builds; with --into=DIR it writes DIR/dist
-//   node node/build.mjs --prepare   builds only when npm prepares a package, as it does for `npm pack` and for a git URL
+//   node node/build.mjs --pack      also adds the pinned Node, for the npm package
+//   node node/build.mjs --prepare   does that only when npm prepares a package, as for `npm pack` and for a git URL
 
 // Where no pinned Node is installed, npm runs this file with the user's Node, which may not export globSync.
-import fs, { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import fs, {
+  copyFileSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { SourceMap } from "node:module";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -22,8 +31,22 @@ const startedByName = "node/**/*-{worker,process}.ts";
 // npx in a checkout sets it to "null", because it only links the checkout, which runs from source.
 const { npm_command: npmCommand, npm_package_resolved: resolved } = process.env;
 const isLinkedByNpx = npmCommand === "exec" && resolved === "null";
-const isWanted = !process.argv.includes("--prepare") || (resolved !== undefined && !isLinkedByNpx);
-if (isWanted) await build();
+const [isPrepare, isPack] = ["--prepare", "--pack"].map((flag) => process.argv.includes(flag));
+// pnpm and Yarn make a package with "prepack". npm runs that too, but not for a git URL.
+if (isPrepare ? resolved !== undefined && !isLinkedByNpx : !(isPack && resolved !== undefined)) {
+  await build();
+  if (isPrepare || isPack) addPinnedNode();
+} else if (process.platform === "win32") {
+  console.error("etcdlike does not run on Windows. Install WSL (wsl --install), and clone it there.");
+}
+
+/** As a dependency, the platform package would put its `node` before the Node of the project that installs us. */
+function addPinnedNode() {
+  const name = `node-linux-${process.arch}`;
+  const from = join(root, "node_modules", name);
+  for (const file of existsSync(from) ? ["bin/node", "package.json", "LICENSE"] : [])
+    cpSync(join(from, file), join(dist, name, file));
+}
 
 async function build() {
   if (fs.globSync === undefined) {
@@ -37,10 +60,15 @@ async function build() {
   rmSync(dist, { recursive: true, force: true });
 
   /** Bundles the entry points and returns the chunks. Separately bundled entries share no chunks. */
-  async function bundle(input, dir) {
-    const bundled = await rolldown({ cwd: root, input, external, platform: "node" });
+  async function bundle(input, dir, format = "es") {
+    const isCommonJs = format === "cjs";
+    // `run` loads the member as an ES module, from the bundle beside it.
+    const kept = isCommonJs ? [/main\.ts$/] : external;
+    const bundled = await rolldown({ cwd: root, input, external: kept, platform: "node" });
     const { output } = await bundled.generate({
-      entryFileNames: "[name].js",
+      format,
+      paths: (id) => (id.endsWith("main.ts") ? "./main.js" : id),
+      entryFileNames: isCommonJs ? "[name].cjs" : "[name].js",
       chunkFileNames: "[name]-[hash].js",
       comments: { legal: true, annotation: false, jsdoc: false },
       sourcemap: "hidden",
@@ -53,6 +81,7 @@ async function build() {
   }
 
   const member = await bundle(["node/main.ts", "node/index.ts"], "node");
+  await bundle("node/index.ts", "node", "cjs");
   const workerEntries = fs.globSync(startedByName, { cwd: root, exclude: ["**/testing"] });
   for (const file of workerEntries.sort()) member.push(...(await bundle(file, "node")));
   const operator = await bundle("operator/main.ts", "operator");
@@ -64,10 +93,18 @@ async function build() {
   writeFileSync(join(node, "console-page.json"), JSON.stringify([...page.files]));
   const callers = Object.fromEntries(member.map((chunk) => [chunk.fileName, callersIn(chunk)]));
   writeFileSync(join(node, "callers.json"), JSON.stringify(callers));
-  const index = readFileSync(join(root, "node", "index.ts"), "utf8");
   // The reference declares AsyncDisposable for programs whose target does not have it.
-  const reference = '/// <reference lib="esnext.disposable" />\n';
-  writeFileSync(join(node, "index.d.ts"), reference + isolatedDeclarationSync("index.ts", index).code);
+  const declarations = ["node/local/types.ts", "node/index.ts"].map((file) =>
+    isolatedDeclarationSync(file, readFileSync(join(root, file), "utf8")).code.replace(
+      /^.* from ".*\n/gm,
+      "",
+    ),
+  );
+  for (const name of ["index.d.ts", "index.d.cts"])
+    writeFileSync(
+      join(node, name),
+      ['/// <reference lib="esnext.disposable" />', ...declarations].join("\n"),
+    );
   for (const [dir, chunks] of Object.entries({ node: [...member, page], operator, plugin })) {
     const packages = packagesOf(chunks);
     writeFileSync(join(dist, dir, "LICENSES"), licensesOf(packages));

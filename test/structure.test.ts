@@ -73,6 +73,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "node/datadir": ["node/lib", "node/wire", "node/config", ...core, "node/storage"],
   "node/common/cli": ["node/lib"],
   "node/common": ["node/lib"],
+  "node/common/pki": [],
+  "node/local": ["node/observe", "node/common/pki"],
   "node/common/etcd-client": ["node/lib", "node/wire"],
   "node/member": [
     "node/lib",
@@ -99,17 +101,18 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "node/tools/kv": belowTools,
   "node/tools/console/web": [],
   "node/tools/console": [...belowTools, ...tools("archive", "undo", "usage")],
+  "node/tools/demo": [...belowTools, ...tools("console"), "node/local"],
   "node/tools": [
     ...belowTools,
-    ...tools("datadir", "snapshot", "archive", "salvage", "undo", "usage", "kv", "console"),
+    ...tools("datadir", "snapshot", "archive", "salvage", "undo", "usage", "kv", "console", "demo"),
     "node/member",
   ],
-  node: ["node/lib", "node/config", "node/observe", "node/member", "node/tools"],
+  node: ["node/lib", "node/config", "node/observe", "node/member", "node/tools", "node/local"],
 
   "operator/lib": [],
   "operator/api": ["operator/lib"],
   "operator/kube": ["operator/lib"],
-  "operator/pki": ["operator/lib"],
+  "operator/pki": ["operator/lib", "node/common/pki"],
   "operator/runtime": ["operator/lib", "operator/kube"],
   "operator/model": ["operator/lib", "operator/api", "operator/kube"],
   "operator/render": ["operator/lib", "operator/api", "operator/model"],
@@ -129,6 +132,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "operator/render",
     "operator/member",
     "operator/pki",
+    "node/common/pki",
     "operator/clusters/decide",
   ],
   "operator/snapshots/decide": ["operator/lib", "operator/api", "operator/model", "operator/render"],
@@ -151,6 +155,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "operator/render",
     "operator/member",
     "operator/pki",
+    "node/common/pki",
   ],
   operator: [
     "operator/lib",
@@ -160,6 +165,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "operator/model",
     "operator/member",
     "operator/pki",
+    "node/common/pki",
     "operator/clusters",
     "operator/snapshots",
   ],
@@ -327,9 +333,14 @@ test("only the common client and the trace exporter use the gRPC library", () =>
   assert.deepEqual([...new Set(dirs)], ["node/common/etcd-client", "node/observe"]);
 });
 
-test("every package that the product imports is a production dependency, and so in the release's SBOM", () => {
-  const { packages } = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8"));
-  const declared = { ...packages[""].dependencies, ...packages[""].optionalDependencies };
+test("every package that the product imports is declared, and the npm package depends only on native addons", () => {
+  const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+  const installed = { ...manifest.dependencies, ...manifest.optionalDependencies };
+  assert.deepEqual(
+    Object.keys(installed).filter((name) => !/^(lmdb$|@koromix\/|@node-rs\/)/.test(name)),
+    [],
+  );
+  const declared = { ...installed, ...manifest.devDependencies };
   const pattern =
     /(?:^import |^(?:import|export|\}).* from |\bimport(?:\.meta\.resolve)?\()"((?:@[\w-]+\/)?[\w-]+)["/]/gm;
   const imported = new Set(
@@ -374,10 +385,10 @@ test("worker threads and child processes use entry points that the build can fin
   );
 });
 
-test("node/ imports only types from node:http and node:https", () => {
+test("node/ imports only types from node:http and node:https, except in code that a member does not load", () => {
   const wrong = sources.filter(({ text }) => /^import (?!type ).*"node:https?"/m.test(text));
   assert.deepEqual(
-    wrong.map(({ path }) => path).filter((path) => path.startsWith("node/")),
+    wrong.map(({ path }) => path).filter((path) => /^node\/(?!local\/)/.test(path)),
     [],
   );
 });

@@ -14,9 +14,10 @@ import {
   writeManifest,
 } from "./chart.ts";
 import { publishImage } from "./images.ts";
+import { packNpmPackages } from "./npm-package.ts";
 import { optionsOf, usage } from "./options.ts";
 import { checkedRelease, type Release } from "./release.ts";
-import { capture, ReleaseError } from "./run.ts";
+import { ReleaseError } from "./run.ts";
 import { writePackageSbom } from "./sbom.ts";
 
 const scratch = mkdtempSync(join(tmpdir(), "etcdlike-release-"));
@@ -38,8 +39,7 @@ function publish(release: Release): void {
   mkdirSync(out, { recursive: true });
 
   console.log("[1/5] npm package");
-  capture(["npm", "pack", `--pack-destination=${out}`]);
-  writePackageSbom(release);
+  writePackageSbom(release, packNpmPackages(release));
   console.log("[2/5] charts and install manifest");
   const chartFile = packageChart(release);
   const clusterChartFile = packageClusterChart(release);

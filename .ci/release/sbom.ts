@@ -1,7 +1,8 @@
 // Writes the SBOMs of a release in SPDX, with syft.
+import { copyFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Release } from "./release.ts";
-import { run } from "./run.ts";
+import { checkout, run } from "./run.ts";
 
 /** `image` is REPOSITORY@DIGEST, and `name` is the prefix of the SBOM file names. */
 export function writeImageSboms(release: Release, { name, image }: { name: string; image: string }): void {
@@ -14,14 +15,12 @@ export function writeImageSboms(release: Release, { name, image }: { name: strin
   }
 }
 
-/**
- * Lists the production dependencies, which include every bundled package; test/structure.test.ts checks that. `npm sbom
- * --omit=dev` is not used, because it also omits the dependencies that a development tool shares with us.
- */
-export function writePackageSbom(release: Release): void {
+/** Lists the bundled packages and the Node in the unpacked package `dir`, and the production dependencies of the lockfile. */
+export function writePackageSbom(release: Release, dir: string): void {
   const { version } = release;
-  const source = ["file:package-lock.json", "--source-name=etcdlike", `--source-version=${version}`];
-  scan(release, `etcdlike-npm-${version}`, source);
+  copyFileSync(join(checkout, "package-lock.json"), join(dir, "package-lock.json"));
+  const source = [`dir:${dir}`, "--source-name=etcdlike", `--source-version=${version}`];
+  scan(release, `etcdlike-npm-${version}`, [...source, "--select-catalogers=+sbom-cataloger"]);
 }
 
 function scan({ out, isPlainHttp }: Release, name: string, source: readonly string[]): void {

@@ -1,6 +1,11 @@
 // Installs the package as users do, in temporary directories: from a tarball or a git URL, locally or globally.
 //
-//   node test/install/main.ts [PART...]
+//   node test/install/main.ts [--except PART]... [PART...]
+import { parseArgs } from "node:util";
 import { runSuite } from "../tools/suite.ts";
 
-await runSuite(import.meta.dirname, process.argv.slice(2));
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { except: { type: "string", multiple: true, default: [] } },
+});
+await runSuite(import.meta.dirname, positionals, values.except);

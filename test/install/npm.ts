@@ -11,13 +11,18 @@ const outputBytesMax = 1 << 24;
 /** The timeout for one command, generous enough for a busy machine. */
 const timeoutMs = 400_000;
 
+const scratchDirs: string[] = [];
+process.once("exit", () => {
+  for (const dir of scratchDirs) rmSync(dir, { recursive: true, force: true });
+});
+
 /**
  * Creates a world-readable directory that is removed when this process exits. Its path has a space, as users' paths
  * may.
  */
 export async function scratch(name: string): Promise<string> {
   const dir = await mkdtemp(join(tmpdir(), "etcdlike install-"));
-  process.once("exit", () => rmSync(dir, { recursive: true, force: true }));
+  scratchDirs.push(dir);
   await chmod(dir, 0o755);
   await mkdir(join(dir, name));
   return join(dir, name);

@@ -41,6 +41,30 @@ test("the package has compiled code, declarations, the license, the README and a
   assert.deepEqual(unwanted, []);
 });
 
+test("the package brings only native addons, and the project keeps its own Node", async () => {
+  const alone = await emptyProject();
+  await npm(alone, "install", packed.path);
+  const { stdout } = await promisify(execFile)("du", ["-sm", "--exclude=node-linux-*", "node_modules"], {
+    cwd: alone,
+  });
+  assert.ok(Number.parseInt(stdout, 10) < 35, stdout);
+  const script = await startAsUser(["npm", "exec", "--call", "node --version"], { cwd: alone, nodeDir })
+    .finished;
+  assert.equal(script.stdout, `v${olderVersion}\n`, script.stderr);
+});
+
+test("a CommonJS program starts a cluster with an older Node, and the package changes none of its globals", async () => {
+  const program = `const globals = () => JSON.stringify([globalThis, Reflect, process.env].map(Object.getOwnPropertyNames));
+    const before = globals();
+    require("etcdlike").startCluster({ size: 1, tls: true, auth: true }).then(async (cluster) => {
+      console.log((await cluster.leader()).name, globals() === before);
+      await cluster.stop();
+    });`;
+  await writeFile(join(project, "cluster.cjs"), program);
+  const result = await startAsUser(["node", "cluster.cjs"], { cwd: project, nodeDir }).finished;
+  assert.deepEqual(result, { code: 0, stdout: "m1 true\n", stderr: "" });
+});
+
 test("npx runs a member, and a signal to npx stops the member", async () => {
   const { client, flags } = await memberFlags(join(project, "data"));
   const command = startAsUser(["npx", "etcdlike", ...flags], { cwd: project });
@@ -128,27 +152,34 @@ test("the package includes the worker threads, child processes and offline comma
 test("a program that imports the package gets its type declarations", async () => {
   const dir = await scratch("types");
   await promisify(execFile)("ln", ["-s", join(project, "node_modules"), dir]);
-  const program = `import { run, startMember } from "etcdlike";
+  const program = `import { type Cluster, run, startCluster, startMember } from "etcdlike";
 export const ended: Promise<void> = run(["--version"]);
 await using member = await startMember({ flags: ["--name=a"] });
 export const endpoints: string[] = member.endpoints;
+export const cluster: Cluster = await startCluster({ size: 5 });
+export const name: string = (await cluster.leader()).name;
 // @ts-expect-error
 await startMember({ clientPort: "2379" });
 `;
   await writeFile(join(dir, "program.mts"), program);
+  await writeFile(
+    join(dir, "common.cts"),
+    'import { startCluster } from "etcdlike";\nvoid startCluster({ tls: true });\n',
+  );
   const tsc = join(checkout, "node_modules", ".bin", "tsc");
   await promisify(execFile)(
     nodePath,
-    [tsc, "--noEmit", "--strict", "--target", "es2022", "--module", "nodenext", "program.mts"],
+    [tsc, "--noEmit", "--strict", "--target", "es2022", "--module", "nodenext", "program.mts", "common.cts"],
     {
       cwd: dir,
     },
   );
 });
 
-test("the manual's program starts a member and uses it with etcd3, also with an older Node", async () => {
+test("the manual's programs start a member and a cluster, and use them with etcd3, also with an older Node", async () => {
   const page = await readFile(join(checkout, "docs", "guides", "node.md"), "utf8");
-  const program = /^```js\n(.*?)^```$/ms.exec(page)?.[1] ?? "";
+  const [program = "", failover = ""] = [...page.matchAll(/^```js\n(.*?)^```$/gms)].map(([, code]) => code);
+  await writeFile(join(project, "failover.mjs"), failover);
   await writeFile(join(project, "using.mjs"), program);
   await writeFile(
     join(project, "older.mjs"),
@@ -157,6 +188,7 @@ test("the manual's program starts a member and uses it with etcd3, also with an 
   for (const command of [
     [nodePath, "using.mjs"],
     ["node", "older.mjs"],
+    ["node", "failover.mjs"],
   ]) {
     const result = await startAsUser(command, { cwd: project, nodeDir }).finished;
     assert.deepEqual(result, { code: 0, stdout: "hello\n", stderr: "" });
@@ -164,7 +196,9 @@ test("the manual's program starts a member and uses it with etcd3, also with an 
 });
 
 test("run executes a command in the importing process", async () => {
-  const program = 'import { run } from "etcdlike"; await run(["--version"]);';
-  const { stdout, stderr } = await startAsUser([nodePath, "-e", program], { cwd: project }).finished;
-  assert.match(stdout, /^etcd Version: /, stderr);
+  for (const load of ['import { run } from "etcdlike"', 'const { run } = require("etcdlike")']) {
+    const program = `${load}; run(["--version"]);`;
+    const { stdout, stderr } = await startAsUser([nodePath, "-e", program], { cwd: project }).finished;
+    assert.match(stdout, /^etcd Version: /, stderr);
+  }
 });

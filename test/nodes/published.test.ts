@@ -72,7 +72,7 @@ test("the files are complete, match their checksums, and the SBOMs list what is 
   for (const [file, wanted] of [
     [member, ["lmdb", "@grpc/grpc-js", "node", "libc6", "go.etcd.io/etcd/etcdctl/v3"]],
     [operator, ["@kubernetes/client-node", "node", "libc6"]],
-    [npm, ["lmdb", "@grpc/grpc-js"]],
+    [npm, ["lmdb", "@grpc/grpc-js", "node"]],
   ] as const) {
     const listed = await packagesOf(file);
     assert.deepEqual(

@@ -121,7 +121,7 @@ const gate: readonly Omit<Suite, "tier">[] = [
     name: "package",
     checks:
       "The npm package installs locally, globally and from a git URL, and runs with Node 20. The README's local commands work.",
-    command: "node test/install/main.ts",
+    command: "node test/install/main.ts --except package-managers --except platforms",
     minutes: 3,
     covers: [...operator, "README.md", "LICENSE", "docs/guides/node.md", "test/install/"],
     needs: ["Go"],
@@ -138,9 +138,9 @@ const gate: readonly Omit<Suite, "tier">[] = [
   {
     name: "e2e-slice",
     checks:
-      "Mixed clusters, undo, an archive restore, the data of earlier releases, the key commands, `startMember`, and the console in a browser.",
+      "Mixed clusters, undo, an archive restore, the data of earlier releases, the key commands, `startMember`, `startCluster`, and the console and the demo in a browser.",
     command:
-      "node test/e2e/main.ts mixed/mixed archive/undo archive/point-in-time released/stored console/text kv-commands start-member",
+      "node test/e2e/main.ts mixed/mixed archive/undo archive/point-in-time released/stored console/text console/demo kv-commands start-member start-cluster",
     minutes: 3,
     covers: [...member, "test/e2e/"],
     needs: ["Go", "Chromium"],
@@ -436,6 +436,15 @@ const nightly: readonly Omit<Suite, "tier">[] = [
     minutes: 10,
     covers: member,
     needs: ["Go", "root"],
+  },
+  {
+    name: "package-elsewhere",
+    checks:
+      "The npm package with pnpm, Yarn, Jest and vitest, on musl, and without `/proc` and FFI. A release's package for the other architecture.",
+    command: "node test/install/main.ts package-managers platforms",
+    minutes: 5,
+    covers: [...operator, ".ci/release/", "test/install/"],
+    needs: ["root"],
   },
   {
     name: "arm64",
