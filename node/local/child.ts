@@ -76,8 +76,8 @@ export class Child {
 
 /** Returns Node's arguments for a member that listens on these URLs. */
 export function memberArgv(member: { name: string; dataDir: string; clientUrl: string; peerUrl: string }) {
-  // The launcher is beside a bundle, above this source file, or outside `dist` in the npm package.
-  const launchers = ["bin.mjs", "../bin.mjs", "../../node/bin.mjs"].map((path) =>
+  // The first is the launcher of a checkout or the npm package, which finds the pinned Node. An image has the second.
+  const launchers = ["../../node/bin.mjs", "bin.mjs"].map((path) =>
     fileURLToPath(new URL(path, import.meta.url).href),
   );
   return [
