@@ -94,6 +94,17 @@ for (const [name, [specifier, program]] of Object.entries(managers)) {
   });
 }
 
+test("pnpm installs the package from a git URL, with the Node that it needs", async () => {
+  const [tools, project] = [await emptyProject(), await emptyProject()];
+  const [specifier, program] = managers.pnpm;
+  await npm(tools, "install", specifier);
+  const url = `git+file://${checkout}#${String(execFileSync("git", ["rev-parse", "HEAD"], { cwd: checkout })).trim()}`;
+  const pnpm = { onlyBuiltDependencies: [`etcdlike@${url}`] };
+  await writeFile(join(project, "package.json"), JSON.stringify({ dependencies: { etcdlike: url }, pnpm }));
+  await mustRun(project, "node", join(tools, "node_modules/pnpm", program), "install");
+  await mustRun(project, "node", "-e", 'require("etcdlike").startMember().then((member) => member.stop())');
+});
+
 test("node:test, vitest and Jest with their default settings start members", async () => {
   const project = await emptyProject();
   await npm(project, "install", packed, "jest@30.5.2", "vitest@3.2.4");
