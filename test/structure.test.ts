@@ -68,7 +68,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "node/network/http": ["node/lib", "node/wire", "node/api"],
   "node/network/peer": ["node/lib", "node/wire"],
   "node/network/discovery": ["node/lib", "node/wire", "node/config", "node/common/etcd-client"],
-  "node/network/tls": ["node/lib", "node/config"],
+  "node/network/tls": ["node/lib", "node/config", "node/common/pki"],
   "node/observe": ["node/lib", "node/wire", "node/api"],
   "node/datadir": ["node/lib", "node/wire", "node/config", ...core, "node/storage"],
   "node/common/cli": ["node/lib"],

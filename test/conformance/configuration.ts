@@ -7,8 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { isDeepStrictEqual } from "node:util";
+import { createSelfSigned } from "../../node/common/pki/issuer.ts";
 import { type ConfigFileCase, configFileCases, type Effect } from "../../node/config/testing/config-files.ts";
-import { createSelfSigned } from "../../node/network/tls/certificates.ts";
 import { debianTool } from "../tools/debian.ts";
 import { toolPath } from "../tools/toolchain.ts";
 

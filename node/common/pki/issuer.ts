@@ -42,10 +42,7 @@ export function createPki(): Pki {
       const x509 = await loadX509();
       const issuer = new x509.X509Certificate(ca.certPem);
       const keys = await newKeys(ecdsa);
-      const names = hosts.map((value) => ({
-        type: isIP(value) === 0 ? ("dns" as const) : ("ip" as const),
-        value,
-      }));
+      const names = namesOf(hosts);
       const certificate = await x509.X509CertificateGenerator.create({
         serialNumber: newSerial(),
         subject: commonName === "" ? "O=etcdlike" : `CN=${commonName}`,
@@ -68,6 +65,33 @@ export function createPki(): Pki {
       return pairOf(certificate.toString("pem"), keys);
     },
   };
+}
+
+/** Creates a key pair as etcd does for `--auto-tls`: a self-signed ECDSA P-521 CA certificate, valid for these hosts. */
+export async function createSelfSigned(hosts: readonly string[], validityYears: number): Promise<KeyPair> {
+  const x509 = await loadX509();
+  const algorithm = { name: "ECDSA", namedCurve: "P-521", hash: "SHA-512" };
+  const [keys, nowMs] = [await newKeys(algorithm), Date.now()];
+  const { digitalSignature, keyEncipherment, cRLSign, keyCertSign } = x509.KeyUsageFlags;
+  const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
+  const certificate = await x509.X509CertificateGenerator.createSelfSigned({
+    serialNumber: newSerial(),
+    name: "O=etcd",
+    ...datesOf({ notBeforeMs: nowMs, notAfterMs: nowMs + validityYears * 365 * 86_400_000 }),
+    signingAlgorithm: algorithm,
+    keys,
+    extensions: [
+      new x509.BasicConstraintsExtension(true, undefined, true),
+      new x509.KeyUsagesExtension(digitalSignature | keyEncipherment | cRLSign | keyCertSign, true),
+      new x509.ExtendedKeyUsageExtension([serverAuth, clientAuth]),
+      new x509.SubjectAlternativeNameExtension(namesOf(hosts)),
+    ],
+  });
+  return pairOf(certificate.toString("pem"), keys);
+}
+
+function namesOf(hosts: readonly string[]) {
+  return hosts.map((value) => ({ type: isIP(value) === 0 ? ("dns" as const) : ("ip" as const), value }));
 }
 
 async function loadX509() {

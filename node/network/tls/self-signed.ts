@@ -1,8 +1,8 @@
 // `--auto-tls` and `--peer-auto-tls`: the member generates a key pair once, and keeps it in its data directory.
 
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { createSelfSigned } from "../../common/pki/issuer.ts";
 import type { Logger } from "../../lib/log.ts";
-import { createSelfSigned } from "./certificates.ts";
 
 export interface SelfSignedFiles {
   readonly certFile: string;
