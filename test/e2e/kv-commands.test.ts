@@ -43,7 +43,12 @@ test("put, get and del print the same as etcdctl does with etcd", async (t) => {
         (order) => `get a --from-key --sort-by ${field}${order}`,
       ),
     ),
-    ...["get a --prefix --order descend", "get a --prefix --count-only -w fields", "get a/1 --consistency s"],
+    ...[
+      "get a --prefix --order descend",
+      "get a --prefix --count-only -w fields",
+      "get a --count-only -w fields --hex",
+      "get a/1 --consistency s",
+    ],
     ...["min-create", "max-create", "min-mod", "max-mod"].map((bound) => `get a --from-key --${bound}-rev 5`),
     ...["get a --prefix --print-value-only", "del none", "del none -w json", "del a/ --prefix --prev-kv"],
     ...["del b d --range --prev-kv -w json", "del n --from-key", "del  --prefix", "get  --from-key"],

@@ -126,7 +126,8 @@ export const get: Command = {
       maxModRevision: number("max-mod-rev"),
     });
     return sendAndPrint(context, services.kv.range, request, (response) => {
-      if (request.countOnly) return hasFields(context) ? countFields(response) : [String(response.count)];
+      if (request.countOnly)
+        return hasFields(context) ? countFields(response, given.isSet("hex")) : [String(response.count)];
       return isValueOnly ? response.kvs.map(({ value }) => value) : response.kvs.flatMap(kvLines);
     });
   },

@@ -15,9 +15,18 @@ export function joinLines(lines: readonly Line[], isHex: boolean): Uint8Array {
   );
 }
 
-export function countFields({ header, more, count }: RangeResponse): readonly Line[] {
-  const { clusterId: ClusterID, memberId: MemberID, revision: Revision, raftTerm: RaftTerm } = header ?? {};
-  const fields = { ClusterID, MemberID, Revision, RaftTerm, More: more, Count: count };
+export function countFields({ header, more, count }: RangeResponse, isHex: boolean): readonly Line[] {
+  const [ClusterID, MemberID] = [header?.clusterId, header?.memberId].map((id) =>
+    id?.toString(isHex ? 16 : 10),
+  );
+  const fields = {
+    ClusterID,
+    MemberID,
+    Revision: header?.revision,
+    RaftTerm: header?.raftTerm,
+    More: more,
+    Count: count,
+  };
   return Object.entries(fields).map(([name, value]) => `"${name}" : ${value}`);
 }
 

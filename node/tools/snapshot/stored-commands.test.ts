@@ -119,6 +119,9 @@ test("verify reports the revision, key count and checksum of an intact snapshot"
   mkdirSync(join(dir, "scratch", "verify"), { recursive: true });
   const first = await run("verify", path, ...options, "--sha256", sha256(bytes));
   assert.equal(first.exitCode, 0, first.stderr);
+  const environment = { ETCDCTL_ENDPOINTS: "invalid://" };
+  const uncompared = await runInProcess(["snapshot", "verify", path, ...options], { environment });
+  assert.match(uncompared.stderr, /^Warning: the snapshot is compared with a cluster only if --endpoints/);
   const { hash, ...rest } = first.result.verification ?? {};
   assert.deepEqual(rest, {
     isSound: true,

@@ -77,6 +77,11 @@ export const verifyCommand: Command = {
     const isCompared = given.list("endpoints").some(Boolean) || given.has("discovery-srv");
     const cluster = isCompared ? connectionOf(given) : undefined;
     if (cluster !== undefined) await warnOfSeparateClusters(context, cluster);
+    else if (given.value("endpoints") ?? given.value("discovery-srv"))
+      context.write(
+        2,
+        "Warning: the snapshot is compared with a cluster only if --endpoints is on the command line\n",
+      );
     const verdict = await runVerify(context, { store, sha256, cluster, identities: identitiesOf(context) });
     const digest = verdict.isSound ? verdict.digest : undefined;
     const findings = { digest, verdict, clusterId: undefined, takenMs: undefined };
