@@ -108,3 +108,16 @@ for (const kind of ["etcdlike", "etcd"] as const) {
     assert.equal((await status(`${a},${a.replace("127.0.0.1", "localhost")}`)).exitCode, 0);
   });
 }
+
+test("a member that advertises the URL of another member does not count as checked", async (t) => {
+  const cluster = await Cluster.start({ kinds: ["etcdlike", "etcdlike"] });
+  t.after(() => cluster.stop());
+  const { clientUrl } = must(cluster.member(0).process, "the member runs");
+  await cluster.end(cluster.member(1));
+  await cluster.run(cluster.member(1), "existing", [`--advertise-client-urls=${clientUrl}`]);
+  const { stdout } = await eventually("the other member is connected", async () => {
+    const result = await status(clientUrl);
+    return result.exitCode !== 1 && result;
+  });
+  assert.match(stdout, /^Note: The status, size and disk of m1 were not checked/m);
+});

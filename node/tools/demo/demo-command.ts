@@ -30,8 +30,8 @@ export const demo: Command = {
       onLog: (line, name) => recorder.onLog(name, line),
     });
     recorder.members = cluster.members;
-    // npm passes Ctrl-C on, so it arrives twice, and the second must not interrupt the cleanup.
-    process.on("SIGINT", () => {});
+    // The listener stays: npm passes Ctrl-C on, so it arrives twice, and the second must not interrupt the cleanup.
+    const interrupted = new Promise((resolve) => process.on("SIGINT", resolve));
     const connection = connectionOf(new Arguments([], connectionFlags, cluster.env));
     using stack = new DisposableStack();
     stack.defer(runSampleLoad(recorder));
@@ -44,7 +44,8 @@ Open the URL in a browser to kill or pause the leader. To connect from another t
 Press Ctrl-C to stop the members and delete their data.
 `;
     const sessions = new TokenSession(new ClusterSource(connection));
-    await serve(sessions, { ...listener, demo: handlersOf(recorder) }, context, greeting);
+    const options = { ...listener, demo: handlersOf(recorder) };
+    await Promise.race([serve(sessions, options, context, greeting), interrupted]);
     return printed();
   },
 };

@@ -202,10 +202,10 @@ export class Monitor {
     });
     const unmatched = new Set(probes);
     const rows = this.#members.map(({ ID, name, clientURLs, isLearner }): MemberRow => {
+      // Several members can advertise the same URL, such as localhost, so an ID in a response takes precedence.
       const own = probes.filter(
-        ({ client: { endpoint } }) =>
-          // Several members can advertise the same URL, such as localhost.
-          (this.#idsByEndpoint.get(endpoint) ?? (clientURLs.includes(endpoint) && ID)) === ID,
+        ({ client: { endpoint }, status }) =>
+          this.#idsByEndpoint.get(endpoint) === ID || (status === undefined && clientURLs.includes(endpoint)),
       );
       for (const probe of own) unmatched.delete(probe);
       const probe = own.find(({ status }) => status !== undefined) ?? own[0];
