@@ -27,7 +27,7 @@ RUN npm run build
 RUN npm query ':not(#lmdb, #lmdb *, [name^="@koromix/"], [name^="@node-rs/"])' \
   | node --print 'JSON.parse(fs.readFileSync(0)).map(({ location }) => location).filter(Boolean).join("\n")' \
   | xargs rm -rf \
-  && rm -rf node_modules/.bin node_modules/.cache node_modules/.package-lock.json \
+  && rm -rf node_modules/.bin node_modules/etcdlike-runtime node_modules/.cache node_modules/.package-lock.json \
   && find node_modules -type f \( -name '*.d.ts' -o -name '*.d.cts' -o -name '*.map' \) -delete \
   && find node_modules -type d -empty -delete
 # File modes are set here, because those of the checkout depend on its umask. `COPY --chmod` does not work: BuildKit

@@ -176,7 +176,7 @@ function reExec(node) {
 /** Returns the C library, or undefined if the optional FFI package is missing or cannot be loaded. */
 function systemLibrary() {
   try {
-    return module.createRequire(self)(`@koromix/koffi-${process.platform}-${process.arch}`).load(null);
+    return module.createRequire(self)(`@koromix/koffi-linux-${process.arch}`).load(null);
   } catch {
     return undefined;
   }
