@@ -64,12 +64,12 @@ export class Arguments {
       const { name, rawName, inlineValue } = token;
       const isShort = !rawName.startsWith("--");
       if (!Object.hasOwn(flags, name)) {
-        const nearest = name.length > 3 ? closest(name, Object.keys(flags)) : undefined;
         const word = argv[token.index] ?? "";
-        const isData = !/^(-[a-z]$|--[a-z][\w-]*(=|$))/i.test(word);
-        const hint = isData ? ` in "${word}"; put "--" before arguments that start with "-"` : "";
+        if (!/^(-[a-z]$|--[a-z][\w-]*(=|$))/i.test(word))
+          throw new UsageError(`unknown flag: "${word}"; put "--" before arguments that start with "-"`);
+        const nearest = name.length > 3 ? closest(name, Object.keys(flags)) : undefined;
         throw new UsageError(
-          `unknown flag: ${rawName}${nearest === undefined ? hint : `; did you mean --${nearest}?`}`,
+          `unknown flag: ${rawName}${nearest === undefined ? "" : `; did you mean --${nearest}?`}`,
         );
       }
       const value = isShort && inlineValue ? token.value?.replace(/^=/, "") : token.value;
