@@ -237,6 +237,7 @@ export interface MemberRow {
   readonly status:
     | {
         readonly version: string;
+        readonly hasLeader: boolean;
         /** The ID of the leader that this member knows; empty if it knows none. */
         readonly leader: string;
         readonly term: number;

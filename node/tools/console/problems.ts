@@ -20,9 +20,9 @@ export function problemsOf({ members, alarms, walSyncMs, separateClusters }: Clu
     problems.push({ severity, text, runbook: runbook && `Etcdlike${runbook}` });
   const responding = members.filter(({ status }) => status !== undefined);
   const down = members.filter(({ error }) => error !== "");
-  const leaderless = responding.filter(({ status }) => status?.leader === "");
+  const leaderless = responding.filter(({ status }) => status?.hasLeader === false);
   const unchecked = members.filter(({ status, error }) => status === undefined && error === "");
-  const followers = responding.filter(({ status }) => status?.leader);
+  const followers = responding.filter(({ status }) => status?.hasLeader);
   if (separateClusters !== undefined) {
     add("critical", "", `Clients see different data, because ${separateClusters}.`);
   } else if (new Set(followers.map(({ status }) => status?.leader)).size > 1) {
@@ -82,7 +82,7 @@ export function problemsOf({ members, alarms, walSyncMs, separateClusters }: Clu
     add("warning", "DatabaseNearQuota", text);
   }
   for (const { name, status } of responding) {
-    if (status?.leader && status.lag > lagMax)
+    if (status?.hasLeader && status.lag > lagMax)
       add("warning", "SlowDisk", `${name} is ${status.lag} entries behind the leader.`);
     const syncMs = walSyncMs.get(name) ?? 0;
     if (syncMs > 1000 * alerts.SlowDisk.threshold)

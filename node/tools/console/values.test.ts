@@ -104,6 +104,7 @@ test("the problem list says that a CORRUPT alarm still allows reads, and does no
   };
   const status = {
     version: "",
+    hasLeader: false,
     leader: "",
     term: 2,
     lag: 0,

@@ -191,6 +191,7 @@ export class Monitor {
       error: probe?.error ?? "",
       status: probe?.status && {
         version: nameText(probe.status.version),
+        hasLeader: probe.status.leader !== 0n,
         leader: probe.status.leader === 0n ? "" : hexId(probe.status.leader),
         term: probe.status.raftTerm,
         lag: Math.max(0, newest - probe.status.raftAppliedIndex),
