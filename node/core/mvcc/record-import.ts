@@ -80,12 +80,20 @@ export class RecordImport {
    * value.
    */
   bump(amount: number): Revision {
-    const revision = this.#revision + amount;
-    if (revision >= revisionMax) throw new Error(`revision ${this.#revision} + ${amount} is above 2^53`);
-    this.add(recordKey(revision, 0, false), emptyBytes);
-    this.#backend.put("meta", utf8("scheduledCompactRev"), revisionValue(revision));
+    const revision = writeBump(this.#backend, this.#revision, amount);
+    this.index(recordKey(revision, 0, false), emptyBytes);
+    this.#revision = revision;
     return revision;
   }
+}
+
+/** Writes the records of a bump into etcd's buckets, without the key index. Returns the new revision. */
+export function writeBump(backend: Backend, from: Revision, amount: number): Revision {
+  const revision = from + amount;
+  if (revision >= revisionMax) throw new Error(`revision ${from} + ${amount} is above 2^53`);
+  backend.put("key", recordKey(revision, 0, false), emptyBytes);
+  backend.put("meta", utf8("scheduledCompactRev"), revisionValue(revision));
+  return revision;
 }
 
 /** Returns the index entry for a record. `key` must have passed `checkRecordKey`. */

@@ -46,7 +46,7 @@ interface Page {
   readonly view: DataView;
 }
 
-interface Element {
+export interface Element {
   readonly flags: number;
   readonly key: Uint8Array;
   readonly value: Uint8Array;
@@ -201,10 +201,10 @@ class PageSet {
 }
 
 /**
- * Returns the newer of the valid meta records. The second one is at page 1, whose position depends on the unknown page
+ * Returns the valid meta records, the newer first. The second one is at page 1, whose position depends on the unknown page
  * size, so all sizes are tried.
  */
-function readMeta(source: ByteSource): Meta {
+export function metasOf(source: ByteSource): Meta[] {
   const found: Meta[] = [];
   const bytes = new Uint8Array(metaBytes);
   for (const position of metaPositions) {
@@ -212,7 +212,11 @@ function readMeta(source: ByteSource): Meta {
     const meta = decodeMeta(bytes.subarray(0, read));
     if (meta !== undefined && (position === 0 || position === meta.pageBytes)) found.push(meta);
   }
-  const [newest] = found.sort((a, b) => b.transactionId - a.transactionId);
+  return found.sort((a, b) => b.transactionId - a.transactionId);
+}
+
+function readMeta(source: ByteSource): Meta {
+  const [newest] = metasOf(source);
   if (newest !== undefined) return newest;
   const reason = notBoltReason(source);
   throw new BoltError(
@@ -254,7 +258,7 @@ export function notBoltReason(source: ByteSource): string | undefined {
     : `not ${expected}: it has no bbolt header, and its format is unknown`;
 }
 
-function parsePage(bytes: Uint8Array, number: number): Page {
+export function parsePage(bytes: Uint8Array, number: number): Page {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   const flags = view.getUint16(8, true);
   const count = view.getUint16(10, true);
@@ -278,7 +282,7 @@ function inlineLeaf({ name, inline }: Bucket): Page {
 }
 
 /** Returns the records of a leaf. `after` is the last key of the leaves before it. */
-function leafElements(page: Page, after: Uint8Array | undefined): Element[] {
+export function leafElements(page: Page, after: Uint8Array | undefined): Element[] {
   const elements: Element[] = [];
   const { number, count, bytes, view } = page;
   let last = after;
@@ -298,7 +302,7 @@ function leafElements(page: Page, after: Uint8Array | undefined): Element[] {
   return elements;
 }
 
-function childOf({ view }: Page, i: number): number {
+export function childOf({ view }: Page, i: number): number {
   return pageNumber(view, pageHeaderBytes + i * elementBytes + 8);
 }
 

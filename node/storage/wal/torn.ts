@@ -65,7 +65,7 @@ export function lastNonZero(bytes: Uint8Array, start: number): number {
 }
 
 /** Reports whether the frame at `offset` is all zeros within any one sector, which indicates a lost write. */
-function hasLostSector(bytes: Uint8Array, offset: number): boolean {
+export function hasLostSector(bytes: Uint8Array, offset: number): boolean {
   if (readFrame(bytes, offset, new Frame()) === "end") return true;
   const end = frameEnd(bytes, offset);
   // The length field is within one sector, so a torn write leaves it complete or zero, but never invalid.

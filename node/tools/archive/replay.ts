@@ -221,9 +221,7 @@ export class Replay {
       const before = store.currentRevision;
       const request = requestOf(entry, name);
       await this.apply(entry, request);
-      const change = entry.type === "EntryConfChange" ? raftCodecs.ConfChange.decode(entry.data) : undefined;
-      if (change?.type === "ConfChangeRemoveNode") this.memberIds.delete(change.nodeId);
-      else if (change !== undefined) this.memberIds.add(change.nodeId);
+      this.noteMembers(entry);
       while ((marks[next]?.index ?? index) < index) next++;
       const mark = marks[next];
       if (mark?.index === index && mark.revision !== store.currentRevision) {
@@ -234,6 +232,13 @@ export class Replay {
       if ((isNew && onRevision?.({ request, store, timeMs: mark?.timeMs })) || isAtEnd()) return true;
     }
     return false;
+  }
+
+  /** Updates `memberIds` if the entry is a configuration change. */
+  noteMembers({ type, data }: Entry): void {
+    const change = type === "EntryConfChange" ? raftCodecs.ConfChange.decode(data) : undefined;
+    if (change?.type === "ConfChangeRemoveNode") this.memberIds.delete(change.nodeId);
+    else if (change !== undefined) this.memberIds.add(change.nodeId);
   }
 
   /** Applies the next entry. `request` is its decoded content, if it has any. */

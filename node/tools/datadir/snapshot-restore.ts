@@ -62,6 +62,8 @@ export interface RestoreOptions {
 
 /** The directory, inside the new data directory, in which a bootstrap prepares the snapshot. */
 export const fetchingName = "member.fetching";
+/** The root of a new ext4 file system has this directory. */
+export const lostAndFoundName = "lost+found";
 
 const firstTerm = 1;
 /** These buckets and keys are not copied, because the restore writes new values for the new cluster. */
@@ -145,8 +147,10 @@ async function newCluster(options: Omit<RestoreOptions, "path">): Promise<NewClu
 
 function checkTarget({ dataDir, walDir }: Omit<RestoreOptions, "path">): void {
   const stat = nodeDisk.stat(dataDir);
-  const isForeign = (name: string) => name !== fetchingName;
-  if (stat !== undefined && (!stat.isDirectory || nodeDisk.readdir(dataDir).some(isForeign))) {
+  const names = stat?.isDirectory ? nodeDisk.readdir(dataDir) : [];
+  // Only a bootstrap accepts lost+found. A restore rejects it, as etcdutl does.
+  const allowed = names.includes(fetchingName) ? [fetchingName, lostAndFoundName] : [];
+  if (stat?.isDirectory === false || names.some((name) => !allowed.includes(name))) {
     throw new Error(`data-dir "${dataDir}" not empty or could not be read`);
   }
   if (walDir !== undefined && nodeDisk.stat(walDir) !== undefined)

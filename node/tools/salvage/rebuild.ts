@@ -2,7 +2,8 @@
 //
 // If records of the bucket `key` are missing, the key index says which ones were current. Only each key's newest version
 // is then kept, so that no older value and no deleted key can return. A lost value gets a placeholder with the right
-// revisions, so that the transactions in the WAL compare as they did in the cluster.
+// revisions, so that the transactions in the WAL compare as they did in the cluster. etcd stores no key index, so there
+// every key that a missing record could have changed is reported.
 
 import { randomBytes } from "node:crypto";
 import { AuthRecords } from "../../core/auth/auth-records.ts";
@@ -14,19 +15,20 @@ import { decodeVersion } from "../../core/mvcc/index/version.ts";
 import { recordAt } from "../../core/mvcc/records.ts";
 import { isTombstoneKey, mainOf, readUint64, recordKey } from "../../core/mvcc/revision.ts";
 import { readUnfinishedTxn } from "../../core/mvcc/unfinished.ts";
-import { counterOf } from "../../core/replica/durable-state.ts";
 import type { StoreSource } from "../../datadir/load/load-store.ts";
 import type { Backend, Bucket } from "../../lib/backend.ts";
 import { concatBytes, emptyBytes, equalBytes, utf8 } from "../../lib/bytes.ts";
 import { ArenaReader } from "../../lib/collections/arena.ts";
 import { noLease } from "../../lib/ids.ts";
 import { etcdRecordsOf } from "../../lib/named-records.ts";
+import type { BoltRecord } from "../../storage/bbolt/reader.ts";
 import { checkRecord, seedOf, trailerBytes } from "../../storage/lmdb/envelope.ts";
 import { encodeKeyValue, KeyValueScan } from "../../wire/hot-kv.ts";
 import { Reader } from "../../wire/reader.ts";
 import type { Replay } from "../archive/replay.ts";
+import { blockBytes, isZero } from "./bolt-records.ts";
+import { type Gap, type RecordTable, type Row, ranks } from "./record-table.ts";
 import { unlessDamaged } from "./store-file.ts";
-import { ranks, type StoreScan } from "./store-scan.ts";
 
 export interface Loss {
   /** "key": the key is absent. "outdated": the key is present, but may have had a later change. */
@@ -34,6 +36,24 @@ export interface Loss {
   readonly text: string;
   readonly key?: Uint8Array;
   readonly revision?: number;
+}
+
+/** A current value of which a part is in blocks that have nothing to check. */
+export interface Unverified {
+  readonly key: Uint8Array;
+  /** True if one such block holds only zeros. */
+  readonly hasZeros: boolean;
+}
+
+/** Ends a base before the last of its records. */
+export interface Cut {
+  /** The last revision that is kept, and the entry up to which the base is then applied. */
+  readonly revision: number;
+  readonly index: number;
+  /** Set if the base has applied later entries. Yields the leases that these have revoked. */
+  readonly leases?: () => Iterable<BoltRecord>;
+  /** True if the WAL proves that authentication was disabled. */
+  readonly isAuthOff?: boolean;
 }
 
 type NewestRow = { key: Uint8Array; id: Uint8Array; head: Uint8Array | null; value: Uint8Array | null };
@@ -48,7 +68,7 @@ const smallBucketLosses = {
   authRoles: { kind: "auth", text: "roles are lost" },
   alarm: { kind: "alarm", text: "active alarms may be lost" },
 } as const;
-const neededBuckets = ["key", "meta", "auth", "index_chunks", ...Object.keys(smallBucketLosses)] as Bucket[];
+const neededBuckets = ["meta", "auth", ...Object.keys(smallBucketLosses)] as Bucket[];
 
 /** Enables authentication if `mayBeEnabled`. If it is enabled, creates a lost root user, whose password nothing matches. */
 export function keepAuth(backend: Backend, mayBeEnabled: boolean): void {
@@ -59,7 +79,7 @@ export function keepAuth(backend: Backend, mayBeEnabled: boolean): void {
 }
 
 export class Rebuild implements StoreSource {
-  readonly scan: StoreScan;
+  readonly table: RecordTable;
   /** The index of the last applied entry; undefined if it is lost, or if the store was still being built. */
   readonly index: number | undefined;
   /** True if nothing is missing that a new store needs. */
@@ -68,53 +88,74 @@ export class Rebuild implements StoreSource {
   readonly hasHistory: boolean;
   /** True if records are missing, and the key index cannot say which. */
   readonly lacksUnknownKeys: boolean;
-  /** The first revision that is only partly written. The WAL has the entry that creates it. */
+  /** The first revision that the replay creates again; undefined unless the base is rewound. */
+  readonly firstRedone: number | undefined;
+  readonly #cut: Cut | undefined;
+  /** The gaps that the replay does not fill. */
+  readonly #gaps: readonly Gap[] | undefined;
+  /** The first revision that is cut off or only partly written. The WAL has the entry that creates it. */
   readonly #endRevision: number;
   readonly #compactRevision: number;
   readonly #placeholder = randomBytes(16);
 
-  constructor(scan: StoreScan) {
-    this.scan = scan;
-    const index = scan.get("meta", utf8("consistent_index"));
-    const compacted = scan.get("meta", utf8("scheduledCompactRev"));
-    this.index = index && counterOf(index);
-    this.#compactRevision = compacted ? mainOf(compacted) : scan.isComplete("meta") ? 0 : Infinity;
-    this.#endRevision = readUnfinishedTxn(scan)?.revision ?? Infinity;
+  constructor(table: RecordTable, cut?: Cut) {
+    this.table = table;
+    this.#cut = cut;
+    this.index = cut?.index ?? table.index;
+    this.#compactRevision = table.compactRevision;
+    this.#endRevision = cut ? cut.revision + 1 : (readUnfinishedTxn(table)?.revision ?? Infinity);
+    this.firstRedone = cut?.leases && this.#endRevision;
+    this.#gaps = table.gaps?.filter(({ first }) => first < this.#endRevision);
+    const hasKeys = table.isComplete("key") || this.#gaps?.length === 0;
+    const usesIndex = table.hasKeyIndex && cut === undefined;
     const hasIndex =
-      scan.isComplete("index") && scan.isComplete("index_chunks") && this.#endRevision === Infinity;
-    this.lacksUnknownKeys = !scan.isComplete("key") && !hasIndex;
-    this.isIntact = neededBuckets.every((bucket) => scan.isComplete(bucket));
-    this.hasHistory = scan.isComplete("key") && scan.isComplete("lease") && this.#compactRevision < Infinity;
-    scan.database.exec(`CREATE TABLE newest (key PRIMARY KEY, id, head, value); CREATE INDEX ids ON newest (id);
+      usesIndex &&
+      table.isComplete("index") &&
+      table.isComplete("index_chunks") &&
+      this.#endRevision === Infinity;
+    this.lacksUnknownKeys = !hasKeys && !hasIndex;
+    // `index_chunks` says whether the last revision is unfinished.
+    const hasEnd = cut !== undefined || table.isComplete("index_chunks");
+    this.isIntact = hasKeys && hasEnd && neededBuckets.every((bucket) => table.isComplete(bucket));
+    this.hasHistory = hasKeys && table.isComplete("lease") && this.#compactRevision < Infinity;
+    table.database.exec(`DROP TABLE IF EXISTS newest; DROP TABLE IF EXISTS prefixes; DROP TABLE IF EXISTS leases;
+      CREATE TABLE newest (key PRIMARY KEY, id, head, value); CREATE INDEX ids ON newest (id);
       CREATE TABLE prefixes (id PRIMARY KEY, prefix); CREATE TABLE leases (key PRIMARY KEY, value)`);
     if (this.hasHistory) return;
-    if (!scan.isComplete("key")) this.#addHeads();
+    if (!hasKeys && usesIndex) this.#addHeads();
     this.#addRecords();
-    if (!scan.isComplete("key")) for (const bytes of scan.file.largeValues()) this.#addLargeValue(bytes);
-    if (!scan.isComplete("lease")) this.#addLostLeases();
+    if (!hasKeys && usesIndex) for (const bytes of table.largeValues()) this.#addLargeValue(bytes);
+    if (!table.isComplete("lease")) this.#addLostLeases();
   }
 
   *records(bucket: Bucket) {
     if (bucket === "key" && !this.hasHistory) return yield* this.#newestRecords();
-    for (const { key, value } of this.scan.records(bucket)) {
+    for (const { key, value } of this.table.records(bucket)) {
       if (bucket === "key" && mainOf(key) >= this.#endRevision) return;
       for (const record of etcdRecordsOf(bucket, key, value)) yield { key: record[0], value: record[1] };
     }
-    if (bucket === "lease") yield* this.#rows<{ key: Uint8Array; value: Uint8Array }>("* FROM leases");
+    if (bucket !== "lease") return;
+    yield* this.#cut?.leases?.() ?? [];
+    yield* this.#rows<BoltRecord>("* FROM leases");
   }
 
   get mayRejectPuts(): boolean {
-    const { scan } = this;
-    const [alarm] = scan.records("alarm");
-    const isKnown = scan.isComplete("auth") && scan.isComplete("alarm");
-    return !isKnown || alarm !== undefined || scan.get("auth", utf8("authEnabled"))?.[0] === 1;
+    const { table } = this;
+    const [alarm] = table.rows("alarm");
+    const isKnown = table.isComplete("auth") && table.isComplete("alarm");
+    return !isKnown || alarm !== undefined || table.get("auth", utf8("authEnabled"))?.[0] === 1;
   }
 
   /** True if authentication may have been enabled, and its record is lost. It cannot be enabled without a root user. */
   get isAuthUnknown(): boolean {
-    const { scan } = this;
-    if (scan.isComplete("auth") || scan.get("auth", utf8("authEnabled")) !== undefined) return false;
-    return !scan.isComplete("authUsers") || scan.get("authUsers", utf8(root)) !== undefined;
+    const { table } = this;
+    if (
+      this.#cut?.isAuthOff ||
+      table.isComplete("auth") ||
+      table.get("auth", utf8("authEnabled")) !== undefined
+    )
+      return false;
+    return !table.isComplete("authUsers") || table.get("authUsers", utf8(root)) !== undefined;
   }
 
   /** Reports whether the key's newest version is a put whose value is lost. */
@@ -124,9 +165,9 @@ export class Rebuild implements StoreSource {
 
   /** Call this after the replay, which may have replaced lost versions. It deletes the keys that have a placeholder. */
   *losses({ store, backend }: Replay): Generator<Loss> {
-    const { scan } = this;
+    const { table } = this;
     const isUnsure = this.lacksUnknownKeys;
-    if (isUnsure) yield { kind: "revisions", text: `unknown keys are lost${this.#gapsText()}` };
+    if (isUnsure) yield { kind: "revisions", text: `unknown keys may be lost${this.#gapsText()}` };
     for (const { key, id, head } of this.#rows<NewestRow>("* FROM newest ORDER BY key")) {
       const revision = mainOf(id);
       const version = store.versionOf(key);
@@ -136,7 +177,7 @@ export class Rebuild implements StoreSource {
         txn.deleteRange({ key, rangeEnd: emptyBytes });
         txn.end();
         yield { kind: "key", key, revision, text: "its value is lost" };
-      } else if (isUnsure && version.main === revision && (head === null || !scan.isComplete("index_chunks")))
+      } else if (isUnsure && version.main === revision && this.#mayBeOutdated(id, head))
         yield { kind: "outdated", key, revision, text: "a later change or deletion may be lost" };
     }
     for (const { key } of this.#rows<{ key: Uint8Array }>("key FROM leases")) {
@@ -146,14 +187,40 @@ export class Rebuild implements StoreSource {
     if (this.isAuthUnknown)
       yield { kind: "auth", text: "it is unknown whether authentication was enabled, so it is enabled" };
     for (const [bucket, loss] of Object.entries(smallBucketLosses))
-      if (!scan.isComplete(bucket as Bucket)) yield loss;
+      if (!table.isComplete(bucket as Bucket)) yield loss;
+  }
+
+  /** Call this after the replay. Yields the keys whose current value is from the file, and cannot be checked. */
+  *unverified({ store }: Replay): Generator<Unverified> {
+    for (const row of this.#rows<Row>("* FROM records WHERE bucket = 'key' AND checkedBytes < bytes")) {
+      const value = this.table.valueOf("key", row);
+      const { key } = new KeyValueScan(value);
+      if (mainOf(row.key) >= this.#endRevision || store.versionOf(key)?.main !== mainOf(row.key)) continue;
+      let hasZeros = false;
+      for (let at = row.checkedBytes; at < value.length; at += blockBytes)
+        hasZeros ||= isZero(value.subarray(at, at + blockBytes));
+      yield { key, hasZeros };
+    }
+  }
+
+  /** Says whether a missing record can have replaced or deleted this version, which is the newest that is known. */
+  #mayBeOutdated(id: Uint8Array, head: Uint8Array | null): boolean {
+    const { table } = this;
+    if (this.#gaps === undefined) return head === null || !table.isComplete("index_chunks");
+    // The compaction may have removed the tombstone that followed an old copy.
+    if (table.find("key", id)?.rank !== ranks.current && mainOf(id) <= this.#compactRevision) return true;
+    // A finished compaction has removed every version that had a later one up to its revision.
+    const finished = table.get("meta", utf8("finishedCompactRev"));
+    return (this.#gaps.at(-1)?.last ?? 0) >= Math.max(mainOf(id), finished ? mainOf(finished) + 1 : 0);
   }
 
   /** Names the first revisions above the compact revision that have no record at all. */
   #gapsText(): string {
+    const textOf = ({ first, last }: Gap) => `${first} to ${last === Infinity ? "the last" : last}`;
+    if (this.#gaps !== undefined) return `, from revisions ${this.#gaps.slice(0, 20).map(textOf).join(", ")}`;
     const gaps: string[] = [];
     let last = Math.max(1, this.#compactRevision);
-    for (const { key } of this.scan.records("key", ranks.freed)) {
+    for (const { key } of this.table.rows("key", ranks.freed)) {
       if (mainOf(key) > last + 1 && gaps.length < 20) gaps.push(`${last + 1} to ${mainOf(key) - 1}`);
       last = Math.max(last, mainOf(key));
     }
@@ -162,7 +229,7 @@ export class Rebuild implements StoreSource {
 
   /** Adds the newest version of each key according to the key index, including its postponed changes and long keys. */
   #addHeads(): void {
-    const { database } = this.scan;
+    const { database } = this.table;
     const put = database.prepare("REPLACE INTO newest VALUES (?, ?, ?, NULL)");
     const remove = database.prepare("DELETE FROM newest WHERE key = ?");
     const link = database.prepare("REPLACE INTO prefixes VALUES (?, ?)");
@@ -178,8 +245,8 @@ export class Rebuild implements StoreSource {
       if (head === undefined || head.main >= this.#endRevision) return remove.run(key);
       return put.run(key, recordKey(head.main, head.sub, head.isTombstone), value as Uint8Array);
     };
-    for (const { key, value } of this.scan.records("index")) add(rootTable, key, value);
-    for (const { key, value } of this.scan.records("index_chunks")) {
+    for (const { key, value } of this.table.records("index")) add(rootTable, key, value);
+    for (const { key, value } of this.table.records("index_chunks")) {
       if (readUint64(key, 0) !== rootTable) add(readUint64(key, 0), key, value);
       else if (equalBytes(key.subarray(0, batchesStart.length), batchesStart)) {
         for (const batch = new ArenaReader(value); batch.next(); ) {
@@ -192,12 +259,17 @@ export class Rebuild implements StoreSource {
 
   /** Adds the records that are newer than the index knows. An old copy counts only if no compaction can have removed it. */
   #addRecords(): void {
-    const put = this.scan.database.prepare(`INSERT INTO newest VALUES (?, ?, NULL, NULL)
+    const put = this.table.database.prepare(`INSERT INTO newest VALUES (?, ?, NULL, NULL)
       ON CONFLICT DO UPDATE SET id = excluded.id, head = NULL WHERE excluded.id > id`);
-    const rankMax = this.lacksUnknownKeys ? ranks.freed : ranks.current;
-    for (const { key, value, rank } of this.scan.records("key", rankMax)) {
-      const isKept = rank < ranks.freed || mainOf(key) > this.#compactRevision || isTombstoneKey(key);
-      if (isKept && mainOf(key) < this.#endRevision) put.run(new KeyValueScan(value).key, key);
+    const rankMax = this.lacksUnknownKeys ? ranks.later : ranks.current;
+    // A replay creates the later revisions.
+    const end = Math.min(
+      this.#endRevision,
+      this.table.lastRevision(this.index === undefined ? ranks.later : ranks.freed) + 1,
+    );
+    for (const { key, value, rank } of this.table.records("key", rankMax)) {
+      const isKept = rank !== ranks.freed || mainOf(key) > this.#compactRevision || isTombstoneKey(key);
+      if (isKept && mainOf(key) < end) put.run(new KeyValueScan(value).key, key);
     }
   }
 
@@ -213,14 +285,14 @@ export class Rebuild implements StoreSource {
     if (fields === undefined || row === undefined) return;
     const length = this.#substituteOf({ ...row, ...fields }).length + trailerBytes;
     if (length <= bytes.length && checkRecord(row.id, bytes, length, seedOf("key")) === undefined)
-      this.scan.database.prepare("UPDATE newest SET value = ? WHERE key = ?").run(fields.value, row.key);
+      this.table.database.prepare("UPDATE newest SET value = ? WHERE key = ?").run(fields.value, row.key);
   }
 
   #addLostLeases(): void {
-    const grant = this.scan.database.prepare("REPLACE INTO leases VALUES (?, ?)");
+    const grant = this.table.database.prepare("REPLACE INTO leases VALUES (?, ?)");
     for (const { value } of this.#newestRecords()) {
       const { lease: id } = new KeyValueScan(value);
-      if (id === noLease || this.scan.get("lease", leaseKey(id)) !== undefined) continue;
+      if (id === noLease || this.table.get("lease", leaseKey(id)) !== undefined) continue;
       grant.run(leaseKey(id), encodeLease({ id, ttlSeconds: lostLeaseTtlSeconds, remainingTtlSeconds: 0 }));
     }
   }
@@ -237,7 +309,7 @@ export class Rebuild implements StoreSource {
 
   /** A revision's record never changes, so any intact copy of it is right. */
   #recordOf({ id }: NewestRow): Uint8Array | undefined {
-    return this.scan.get("key", id, ranks.freed);
+    return this.table.get("key", id, ranks.later);
   }
 
   #substituteOf({ key, head, value }: NewestRow): Uint8Array {
@@ -246,7 +318,7 @@ export class Rebuild implements StoreSource {
     return encodeKeyValue({ ...version, key, modRevision: version.main, value: value ?? this.#placeholder });
   }
 
-  #rows<Row>(query: string, ...values: (Uint8Array | number)[]): Iterable<Row> {
-    return this.scan.database.prepare(`SELECT ${query}`).iterate(...values) as Iterable<Row>;
+  #rows<T>(query: string, ...values: (Uint8Array | number)[]): Iterable<T> {
+    return this.table.database.prepare(`SELECT ${query}`).iterate(...values) as Iterable<T>;
   }
 }

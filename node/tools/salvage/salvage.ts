@@ -1,41 +1,32 @@
-// Recovers the data of a stopped member, whose files may be damaged. It starts from a *base*, which is a store or
-// nothing, and applies the entries that the WAL has after it. It prefers a base that gives the member's exact state, and
-// otherwise reports every loss. The member's files are only read, and never through LMDB, which trusts them.
+// Recovers the data of a stopped member of etcdlike or etcd, whose files may be damaged. It starts from a *base*, which is
+// a state of a store or nothing, and applies the entries that the WAL has after it. It tries every base until one gives the
+// member's exact state. Otherwise it takes the best, and reports every loss. The member's files are only read, and never
+// through LMDB or bbolt, which trust them.
 //
 // Entries that the member did not know to be committed are applied too. A lost leader may have acknowledged them, and
 // if it did not, their clients got no response, so either outcome is allowed.
 //
-// test/e2e/datadir/salvage-damage.test.ts damages each block of a real store, and compares the result with the original.
+// The sweeps in test/damage damage each block of real directories, and compare the results with the originals.
 
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { mainOf } from "../../core/mvcc/revision.ts";
-import { emptyConfState } from "../../core/raft/conf-state.ts";
-import { readDurableState, writeDurableState } from "../../core/replica/durable-state.ts";
-import { checkTakeover, readEtcdStore } from "../../datadir/etcd-store.ts";
-import { loadStore, type StoreSource } from "../../datadir/load/load-store.ts";
-import { findMismatch } from "../../datadir/store-match.ts";
-import { contentsOfBackend, summaryOf } from "../../datadir/store-summary.ts";
+import { revisionValue } from "../../core/mvcc/revision.ts";
 import { must } from "../../lib/assert.ts";
 import type { Backend } from "../../lib/backend.ts";
-import { emptyBytes, equalBytes } from "../../lib/bytes.ts";
-import { BoltReader } from "../../storage/bbolt/reader.ts";
-import { StoredSnapshot } from "../../storage/bbolt/snapshot-file.ts";
+import { FatalError } from "../../lib/fatal.ts";
 import { dataDirPaths } from "../../storage/data-dir.ts";
 import { nodeDisk } from "../../storage/disk.ts";
 import { isLocked, rejectIfEtcdRuns } from "../../storage/etcd-lock.ts";
-import { dataFileName } from "../../storage/lmdb/environment.ts";
-import { findLiveStore } from "../../storage/lmdb/store-dir.ts";
-import { readFormat } from "../../storage/lmdb/store-format.ts";
-import { readWal } from "../../storage/wal/read.ts";
-import { type Replay, withLoadedStore } from "../archive/replay.ts";
-import { keepAuth, type Loss, Rebuild } from "./rebuild.ts";
-import { StoreFile, unlessDamaged } from "./store-file.ts";
-import { ranks, StoreScan } from "./store-scan.ts";
-import { applyWal, recoverValues, walLosses } from "./wal-entries.ts";
+import type { Replay } from "../archive/replay.ts";
+import { attempt, type Base, HistoryError, type Job, type Replayed, type Scanned } from "./attempt.ts";
+import { type State, type Store, storesIn } from "./bases.ts";
+import { type Loss, Rebuild, type Unverified } from "./rebuild.ts";
+import { type RecordTable, ranks } from "./record-table.ts";
+import { findRewind } from "./rewind.ts";
+import { mayHavePeers } from "./wal-entries.ts";
 import { WalScan } from "./wal-scan.ts";
 
-export interface SalvageOptions {
+export interface SalvageOptions extends Pick<Job, "withStore"> {
   /** The member's data directory. */
   readonly from: string;
   /** Its WAL directory, if that is not inside. */
@@ -43,24 +34,42 @@ export interface SalvageOptions {
   /** An empty directory. The caller removes it. */
   readonly scratchDir: string;
   readonly onLoss: (loss: Loss) => void;
-  /** Lets tests load the base into memory instead of LMDB. */
-  readonly withStore?: (source: StoreSource, complete: (backend: Backend) => void) => typeof withLoadedStore;
+  /** Called when a base is not used, with its name and the reason. */
+  readonly onSkip?: (basis: string, reason: string) => void;
 }
 
-type OpenFiles = { close(): void }[];
+export interface Salvaged {
+  readonly replay: Replay;
+  /** The name of the base. */
+  readonly basis: string;
+  /** The last applied entry. `term` is undefined if the WAL does not have it. */
+  readonly position: { readonly term: number | undefined; readonly index: number; readonly revision: number };
+  readonly mayHavePeers: boolean;
+  /** True if the WAL ends with an incomplete record, which is left out. */
+  readonly isTorn: boolean;
+  /** The current values in which the loss of a block would not show. Undefined if all data had checksums. */
+  readonly unverified: Iterable<Unverified> | undefined;
+}
 
-interface Base {
-  readonly name: string;
+/** Where a replay begins: before the store's newest revisions, at the end of its tree, or after all records in its file. */
+const starts = ["rewound", "tree", "file"] as const;
+
+/** Says how to build a base. Undefined stands for the empty store. */
+type Choice = { readonly state: State; readonly start: (typeof starts)[number] } | undefined;
+
+/** The outcome of a base that does not give the exact state. `index` is undefined if the base has lost it. */
+interface Trial extends Pick<Replayed, "revision" | "isBehind"> {
+  readonly choice: Choice;
   readonly index: number | undefined;
-  readonly isIntact: boolean;
-  readonly source: StoreSource;
-  readonly rebuild?: Rebuild;
+  /** True if unknown keys are lost, which counts as one loss. */
+  readonly isVague: boolean;
+  readonly lossCount: number;
 }
 
 /** Calls `use` with the recovered store, after all losses are reported. Rejects with an Error if nothing can be chosen. */
 export async function withSalvagedStore<T>(
   options: SalvageOptions,
-  use: (replay: Replay, basis: string) => T | Promise<T>,
+  use: (salvaged: Salvaged) => T | Promise<T>,
 ): Promise<T> {
   const { member, wal: inside } = dataDirPaths(options.from);
   const walDir = options.walDir ?? inside;
@@ -68,151 +77,223 @@ export async function withSalvagedStore<T>(
   if (existsSync(`${member}/lock`) && isLocked(`${member}/lock`))
     throw new Error(`a member is running on ${options.from}: stop it first`);
   rejectIfEtcdRuns(nodeDisk, walDir);
-  const files: OpenFiles = [];
+  const search = new Search(options, new WalScan(walDir));
   try {
-    const wal = new WalScan(walDir);
-    const { newest, candidates } = basesIn(member, { wal, files, scratchDir: options.scratchDir });
-    if (newest === undefined)
-      throw new Error(`${options.from} has no store, and no WAL from its first entry`);
-    const job = { ...options, walDir, wal, newest, use };
-    const endIndex = Math.max(wal.lastIndex, newest.index ?? 0);
-    for (const base of candidates()) {
-      if (!base.isIntact || base.index === undefined || wal.reachFrom(base.index) < endIndex) continue;
-      const done = await replayOn(base, job);
-      if (done !== undefined) return done.result;
-    }
-    if (newest.rebuild?.hasHistory === false) recoverValues(newest.rebuild, wal);
-    return must(await replayOn(newest, job), "the newest base is always used").result;
+    search.open(member);
+    return await search.run(use);
   } finally {
-    for (const file of files) file.close();
+    search.close();
   }
 }
 
-interface Job<T> extends SalvageOptions {
-  readonly walDir: string;
-  readonly wal: WalScan;
-  readonly newest: Base;
-  readonly use: (replay: Replay, basis: string) => T | Promise<T>;
-}
+class Search {
+  readonly #options: SalvageOptions;
+  readonly #wal: WalScan;
+  readonly #stores: Store[] = [];
+  #newest: Scanned | undefined;
+  /** The scan of one other state. */
+  #other: Scanned | undefined;
+  #best: Trial | undefined;
+  readonly #errors = new Map<State | undefined, Error>();
+  #pathCount = 0;
 
-/** Resolves with undefined if the replay ends before the last change of the newest base. */
-function replayOn<T>(base: Base, job: Job<T>) {
-  const { scratchDir, walDir, wal, newest, onLoss, use } = job;
-  const { rebuild, source } = base;
-  const complete = (backend: Backend) => {
-    if (readDurableState(backend) === undefined)
-      writeDurableState(backend, { index: base.index ?? 0, term: 0, confState: emptyConfState });
-    if (rebuild?.isIntact === false) keepAuth(backend, rebuild.isAuthUnknown);
-  };
-  const load = (generation: string) => loadStore(generation, source, { complete });
-  const withStore = job.withStore?.(source, complete) ?? withLoadedStore;
-  return withStore({ directory: scratchDir, load, minTtlSeconds: 0 }, async (replay) => {
-    const { store, backend } = replay;
-    checkHistory(base, replay, walDir);
-    await applyWal(replay, wal, { rebuild, onLoss });
-    const lastRevision = store.currentRevision;
-    const [last] = (base !== newest && newest.rebuild?.scan.records("key", ranks.current, "DESC")) || [];
-    if (last !== undefined && mainOf(last.key) > lastRevision) return undefined;
-    if (last !== undefined && mainOf(last.key) >= store.compactRevision) {
-      if (!equalBytes(backend.get("key", last.key) ?? emptyBytes, last.value))
-        throw twoHistories(newest, `has another revision ${mainOf(last.key)}`, walDir);
-    }
-    for (const loss of rebuild?.losses(replay) ?? []) {
-      onLoss(loss);
-      await replay.flushIfLarge();
-    }
-    for (const loss of walLosses(replay, wal, { index: base.index, lastRevision })) onLoss(loss);
-    if (rebuild?.hasHistory === false) store.compact(lastRevision);
-    await replay.complete();
-    return { result: await use(replay, base.name) };
-  });
-}
-
-/** Returns the base with the newest data, and all bases in the order in which they are trusted. */
-function basesIn(
-  member: string,
-  { wal, files, scratchDir }: { wal: WalScan; files: OpenFiles; scratchDir: string },
-) {
-  const path = ownStorePath(member, wal);
-  const file = path === undefined ? undefined : new StoreFile(path);
-  if (file !== undefined) files.push(file);
-  const [first, ...older] = (file?.states() ?? []).map((state, i) => (): Base => {
-    const scan = new StoreScan(file as StoreFile, state, join(scratchDir, `records-${i}`));
-    files.push(scan.database);
-    const rebuild = new Rebuild(scan);
-    const name = i === 0 ? `${path}` : `the previous transaction of ${path}`;
-    return { name, index: rebuild.index, isIntact: rebuild.isIntact, source: rebuild, rebuild };
-  });
-  const own = first?.();
-  const etcd = etcdBases(`${member}/snap`, files, own === undefined);
-  // The members show an archive which cluster the new one descends from.
-  const source: StoreSource = { records: (name) => (name === "members" && own?.source.records(name)) || [] };
-  const empty: Base[] = wal.isFromStart ? [{ name: "the WAL", index: 0, isIntact: true, source }] : [];
-  const hasOwn =
-    own !== undefined && (Boolean(own.index) || !own.source.records("key")[Symbol.iterator]().next().done);
-  const newest = hasOwn
-    ? (etcd.find(({ index = 0 }) => index > (own.index ?? Infinity)) ?? own)
-    : (etcd[0] ?? empty[0] ?? own);
-  function* candidates(): Generator<Base> {
-    // The WAL's checksums form a chain, so they also detect stale blocks. etcd may have applied entries differently.
-    if (etcd.length === 0) yield* empty;
-    if (newest !== undefined) yield newest;
-    for (const open of older) yield open();
-    if (etcd.length > 0) yield* [...etcd, ...empty];
+  constructor(options: SalvageOptions, wal: WalScan) {
+    this.#options = options;
+    this.#wal = wal;
   }
-  return { newest, candidates };
-}
 
-/** Returns the data file of the live store. If CURRENT or FORMAT is damaged, there must be only one store. */
-function ownStorePath(member: string, wal: WalScan): string | undefined {
-  const live = unlessDamaged(() => findLiveStore(member, wal.snapshotIndex));
-  const all = readdirSync(member).filter((name) => /^store-\d+$/.test(name));
-  const dirs = (live === undefined ? all.map((name) => join(member, name)) : [live]).filter((dir) =>
-    existsSync(join(dir, dataFileName)),
-  );
-  if (dirs.length > 1)
-    throw new Error(
-      `${member}/CURRENT names none of ${all.join(", ")}: in a copy of it, keep only one of them`,
+  /** Finds the state with the newest data. If an applied index is lost, the revisions decide. */
+  open(member: string): void {
+    for (const store of storesIn(member, this.#wal)) {
+      this.#stores.push(store);
+      const [state, known] = [must(store.states[0], "a store has a state"), this.#newest?.table];
+      if ((state.index ?? Infinity) <= (known?.index ?? -1)) continue;
+      const table = this.#tableOf(state);
+      const lead = (table.index ?? Number.NaN) - (known?.index ?? Number.NaN);
+      const revisionLead = table.lastRevision(ranks.later) - (known?.lastRevision(ranks.later) ?? 0);
+      if ((lead || revisionLead || (table.index ?? 0)) > 0)
+        [this.#newest, this.#other] = [this.#other, this.#newest];
+    }
+  }
+
+  close(): void {
+    for (const scanned of [this.#newest, this.#other]) scanned?.table.database.close();
+    for (const store of this.#stores) store.close();
+  }
+
+  async run<T>(use: (salvaged: Salvaged) => T | Promise<T>): Promise<T> {
+    const { from, onLoss } = this.#options;
+    for (const choices of this.#choices()) {
+      for (const choice of choices) {
+        const outcome = await this.#try(choice, use);
+        if (typeof outcome === "object") return outcome.result;
+        if (outcome === "complete") break;
+      }
+    }
+    const best = this.#best;
+    const error = this.#errors.get(this.#newest?.state);
+    if (best === undefined || (best.isBehind && error instanceof HistoryError))
+      throw (
+        error ??
+        this.#errors.get(undefined) ??
+        new Error(`${from} has no readable store, and no WAL from its first entry`)
+      );
+    const base = must(this.#baseOf(best.choice), "a base is built the same way each time");
+    return this.#attempt(base, onLoss, async (replayed) => use(await this.#finish(base, replayed)));
+  }
+
+  /** Yields the choices for each state, in the order in which the states are trusted. */
+  *#choices(): Generator<readonly Choice[]> {
+    // The WAL's checksums form a chain, so they also detect stale blocks.
+    if (this.#wal.isFromStart) yield [undefined];
+    const isFirst = ({ states }: Store) => Number(states[0] === this.#newest?.state);
+    for (const { states } of this.#stores.toSorted((a, b) => isFirst(b) - isFirst(a))) {
+      for (const state of states.toSorted((a, b) => Number(b.isCommitted) - Number(a.isCommitted)))
+        yield starts.map((start) => ({ state, start }));
+    }
+  }
+
+  /** Calls `use` if the base gives the exact state. Otherwise says whether its result has all revisions of the files. */
+  async #try<T>(choice: Choice, use: (salvaged: Salvaged) => T | Promise<T>) {
+    const [newest, { onSkip }] = [this.#newest, this.#options];
+    let [isChosen, lossCount] = [false, 0];
+    const count = () => void lossCount++;
+    try {
+      const base = this.#baseOf(choice);
+      if (base === undefined) return "failed";
+      const isIntact = base.rebuild?.isIntact ?? true;
+      return await this.#attempt(base, count, async (replayed) => {
+        const { replay, revision, isBehind } = replayed;
+        const index = base.rebuild && base.rebuild.index === undefined ? undefined : replay.index;
+        isChosen =
+          isIntact &&
+          !isBehind &&
+          (index ?? -1) >= this.#wal.lastIndex &&
+          revision >= (this.#best?.revision ?? 0);
+        if (isChosen) return { result: await use(await this.#finish(base, replayed)) };
+        if (isIntact && newest !== undefined) fillGaps(newest.table, replay.backend);
+        await replayed.complete(count);
+        this.#errors.delete(choice?.state);
+        const isVague = base.rebuild?.lacksUnknownKeys ?? false;
+        const trial = { choice, revision, isBehind, index, isVague, lossCount };
+        if (this.#best === undefined || this.#isBetter(trial, this.#best)) this.#best = trial;
+        onSkip?.(base.name, `it reaches revision ${revision}, with ${lossCount} losses`);
+        return isBehind ? "behind" : "complete";
+      });
+    } catch (error) {
+      if (isChosen || !isFaultOfBase(error)) throw error;
+      // The WAL and the store both have checksums, so their difference is no damage.
+      if (choice === undefined && error instanceof HistoryError && newest?.state.hasChecksums) throw error;
+      if (choice?.start !== "rewound") this.#errors.set(choice?.state, error);
+      onSkip?.(nameOf(choice), error.message);
+      return "failed";
+    }
+  }
+
+  /** Prefers the newer result, then exact knowledge of what is lost, a replay that the records confirm, and fewer losses. */
+  #isBetter(one: Trial, other: Trial): boolean {
+    const [walEnd, last] = [this.#wal.lastIndex, this.#newest?.table.lastRevision(ranks.later) ?? 0];
+    const isIndexLost = one.index === undefined || other.index === undefined;
+    const scoresOf = ({ choice, revision, index, isVague, lossCount }: Trial): number[] => {
+      // A replay onto incomplete data can create too many revisions.
+      const reached = Math.min(revision, last);
+      if (!isIndexLost)
+        return [reached, index ?? 0, isVague ? Number(choice?.start === "rewound") : 2, -lossCount];
+      // Without an index, a store may have later changes to leases and users than a replay that ends early.
+      if (index !== undefined) return [revision, index === walEnd ? 1 : -1];
+      return [reached, 0, walEnd > 0 ? -lossCount : 0];
+    };
+    const others = scoresOf(other);
+    return (
+      (scoresOf(one)
+        .map((score, i) => score - (others[i] ?? 0))
+        .find(Boolean) ?? 0) > 0
     );
-  const [dir] = dirs;
-  if (dir !== undefined) unlessDamaged(() => readFormat(nodeDisk, dir));
-  return dir && join(dir, dataFileName);
+  }
+
+  /** Returns undefined if the choice does not apply to its state. */
+  #baseOf(choice: Choice): Base | undefined {
+    const name = nameOf(choice);
+    if (choice === undefined) return { name };
+    const { state, start } = choice;
+    const table = this.#tableOf(state);
+    const { index } = table;
+    // An older state without an index may be that of an unfinished restore, which has the keys but no users.
+    if (index === undefined && state !== this.#newest?.state && table.isComplete("meta")) return undefined;
+    if (start === "file") return { name, state, rebuild: new Rebuild(table) };
+    const isProven = state.hasChecksums && state.isLatest && index !== undefined;
+    const revision = (table.gaps?.at(-1)?.first ?? 0) - 1;
+    const hasLaterRecords = index !== undefined && revision >= table.lastRevision(ranks.current);
+    const treeEnd = hasLaterRecords ? { revision, index } : undefined;
+    const cut = start === "tree" ? treeEnd : isProven ? undefined : findRewind(table, this.#wal);
+    return cut && { name, state, rebuild: new Rebuild(table, cut) };
+  }
+
+  #tableOf(state: State): RecordTable {
+    const known = [this.#newest, this.#other].find((scanned) => scanned?.state === state);
+    if (known !== undefined) return known.table;
+    const path = join(this.#options.scratchDir, `records-${this.#pathCount++}`);
+    const table = state.scan(path);
+    // The file's space is freed when the database is closed.
+    rmSync(path);
+    this.#other?.table.database.close();
+    this.#other = { state, table };
+    return table;
+  }
+
+  async #attempt<T>(
+    base: Base,
+    onLoss: (loss: Loss) => void,
+    use: (replayed: Replayed) => Promise<T>,
+  ): Promise<T> {
+    const { scratchDir, withStore } = this.#options;
+    const directory = join(scratchDir, `attempt-${this.#pathCount++}`);
+    mkdirSync(directory);
+    try {
+      return await attempt(base, { wal: this.#wal, newest: this.#newest, withStore, directory, onLoss }, use);
+    } finally {
+      rmSync(directory, { recursive: true });
+    }
+  }
+
+  async #finish({ name, state, rebuild }: Base, { replay, revision, complete }: Replayed): Promise<Salvaged> {
+    const wal = this.#wal;
+    await complete(this.#options.onLoss);
+    return {
+      replay,
+      basis: name,
+      position: { term: wal.termAt(replay.index), index: replay.index, revision },
+      mayHavePeers: mayHavePeers(replay, wal, rebuild),
+      isTorn: wal.isTorn,
+      unverified: state?.hasChecksums === false ? rebuild?.unverified(replay) : undefined,
+    };
+  }
 }
 
-/** Returns etcd's store and the snapshots that it has received, the newest first. */
-function etcdBases(snapDir: string, files: OpenFiles, isNeeded: boolean): Base[] {
-  const paths = (existsSync(snapDir) ? readdirSync(snapDir) : [])
-    .filter((name) => /^(db|[0-9a-f]{16}\.snap\.db)$/.test(name))
-    .map((name) => join(snapDir, name));
-  const bases = paths.flatMap((path) => {
-    const store = unlessDamaged(() => readEtcdStore(path));
-    if (store === undefined) return [];
-    if (isNeeded) checkTakeover(store);
-    const file = new StoredSnapshot(path);
-    files.push(file);
-    return [{ name: path, index: store.index, isIntact: true, source: new BoltReader(file) }];
-  });
-  return bases.sort((a, b) => b.index - a.index);
+function nameOf(choice: Choice): string {
+  if (choice === undefined) return "the WAL";
+  return `${choice.state.name}${choice.start === "rewound" ? ", with its newest revisions from the WAL" : ""}`;
 }
 
-/** Throws if the base and the WAL are of different histories, by the rules of a member's start. */
-function checkHistory(base: Base, { backend, index }: Replay, walDir: string): void {
-  const reading = index === 0 ? undefined : unlessDamaged(() => readWal(nodeDisk, walDir));
-  if (reading === undefined || index < reading.firstIndex || index > reading.lastIndex) return;
-  const confState = reading.snapshots.at(-1)?.confState ?? emptyConfState;
-  const snapshot = { index: reading.firstIndex - 1, term: 0, confState, data: emptyBytes };
-  const summary = summaryOf(contentsOfBackend(backend));
-  const lastChange = base.isIntact ? summary.lastChange : "unknown";
-  const mismatch = findMismatch(
-    { ...summary, lastChange, term: summary.term || undefined },
-    { reading, snapshot },
-  );
-  if (mismatch !== undefined) throw twoHistories(base, mismatch, walDir);
+/** A revision's record never changes, so the replay of an older base can supply those that a newer store has lost. */
+function fillGaps(table: RecordTable, backend: Backend): void {
+  if (table.isComplete("key")) return;
+  const end = table.lastRevision(ranks.freed) + 1;
+  for (const { first, last } of table.gaps ?? [{ first: 0, last: Infinity }]) {
+    const cursor = backend.cursor("key", {
+      start: revisionValue(first),
+      end: revisionValue(Math.min(last + 1, end)),
+    });
+    while (cursor.next())
+      if (table.find("key", cursor.key)?.rank !== ranks.current)
+        table.add("key", cursor.key, { rank: ranks.unknown, position: 0 }, cursor.value);
+    cursor.close();
+  }
 }
 
-function twoHistories({ name }: Base, mismatch: string, walDir: string): Error {
-  return new Error(
-    `${name} does not fit the WAL in ${walDir}: the store ${mismatch}. To keep the store's history, set --wal-dir to an ` +
-      "empty directory. To keep the WAL's, use a copy of the data directory without the store",
-  );
+/** False for a failure of the disk, after which another base must not be taken for the best. */
+function isFaultOfBase(error: unknown): error is Error {
+  if (error instanceof FatalError)
+    return !["DISK_FULL", "IO_ERROR", "ADDRESS_SPACE_FULL"].includes(error.reason);
+  return error instanceof Error && !("syscall" in error) && !("errcode" in error);
 }

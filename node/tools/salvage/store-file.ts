@@ -36,6 +36,8 @@ const valueBytesMax = 64 << 20;
 
 export class StoreFile {
   readonly pageCount: number;
+  /** The highest transaction ID on any page. It is known after `states`. */
+  lastTransactionId = 0;
   readonly #path: string;
   readonly #file: DiskFile;
   readonly #fileBytes: number;
@@ -51,21 +53,26 @@ export class StoreFile {
     nodeDisk.close(this.#file);
   }
 
-  /** Returns at least one state, the newest first. Without two consecutive meta pages, it searches for a newer state. */
+  /** Returns at least one state, the newest first. In a copy of a running member, the meta pages do not name the newest. */
   states(): StoreState[] {
     const location = { path: this.#path, fileBytes: this.#fileBytes };
     const states: StoreState[] = [0, 1]
       .flatMap((page) => unlessDamaged(() => readMeta(nodeDisk, this.#file, { ...location, page })) ?? [])
-      .map((meta) => ({ ...meta, meta }))
-      .sort((a, b) => b.transactionId - a.transactionId);
-    if (states[0]?.transactionId === (states[1]?.transactionId ?? Number.NaN) + 1) return states;
-    let found: StoreState | undefined;
+      .map((meta) => ({ ...meta, meta }));
+    const named = [...states];
     for (let number = 2; number < this.pageCount; number++) {
       const { page } = this.read(number);
-      if (page !== undefined && page.transactionId > ((found ?? states[0])?.transactionId ?? -1))
-        if (databasesIn(page).size > 0) found = { transactionId: page.transactionId, mainRoot: number };
+      this.lastTransactionId = Math.max(this.lastTransactionId, page?.transactionId ?? 0);
+      if (
+        page === undefined ||
+        named.some(
+          ({ mainRoot, transactionId }) => mainRoot === number && transactionId >= page.transactionId,
+        )
+      )
+        continue;
+      if (databasesIn(page).size > 0) states.push({ transactionId: page.transactionId, mainRoot: number });
     }
-    if (found !== undefined) states.unshift(found);
+    states.sort((a, b) => b.transactionId - a.transactionId);
     return states.length > 0 ? states : [{ transactionId: Number.POSITIVE_INFINITY, mainRoot: undefined }];
   }
 

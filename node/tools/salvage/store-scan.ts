@@ -1,13 +1,11 @@
-// Collects the intact records of one state of a damaged store: first along its trees, and then from all other pages.
-// LMDB leaves old copies of pages in the file, so an intact record need not be current. Each record therefore gets a
-// rank. The records' positions are kept in a temporary SQLite file, because they may not fit into memory.
+// Collects the intact records of one state of a damaged LMDB store: first along its trees, and then from all other pages.
 
-import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { must } from "../../lib/assert.ts";
 import { type Bucket, buckets } from "../../lib/backend.ts";
 import { compareBytes, emptyBytes, textOf } from "../../lib/bytes.ts";
 import { depthMax, headerBytes, type Page } from "../../storage/lmdb/pages/page.ts";
-import { sqlite } from "../../storage/sqlite.ts";
+import { pageBytes } from "../../storage/lmdb/pages/page-size.ts";
+import { RecordTable, type Row, ranks } from "./record-table.ts";
 import {
   databasesIn,
   firstNodeOf,
@@ -17,17 +15,6 @@ import {
   unlessDamaged,
 } from "./store-file.ts";
 
-export const ranks = {
-  /** The record is on a page of this state. */
-  current: 0,
-  /** Its page is of this state, but has lost its header, so the record may be a leftover in the page's unused space. */
-  headerless: 1,
-  unknown: 2,
-  /** Its page is in the free list. */
-  freed: 3,
-} as const;
-
-type Row = { key: Uint8Array; rank: number; txn: number; page: number; node: number };
 type Bounds = readonly [start: Uint8Array, end: Uint8Array | undefined];
 
 /** A new store derives these buckets from the others. */
@@ -36,73 +23,48 @@ const skippedBuckets: readonly Bucket[] = ["index_history", "lease_keys"];
 const counters = ["consistent_index", "authRevision"];
 
 export class StoreScan {
-  /** The temporary database, to which the caller may add tables. */
-  readonly database: DatabaseSync;
-  readonly file: StoreFile;
+  readonly table: RecordTable;
+  readonly #file: StoreFile;
   readonly #state: StoreState;
-  readonly #add: StatementSync;
-  readonly #find: StatementSync;
-  readonly #complete = new Set<Bucket>();
   /** For each page, the number of the last bucket whose tree has led to it, and whether it has yielded content. */
   readonly #visitedBy: Uint8Array;
   readonly #isRead: Uint8Array;
   #lastRead: { readonly number: number; readonly bytes: Buffer } | undefined;
 
   constructor(file: StoreFile, state: StoreState, databasePath: string) {
-    this.file = file;
+    this.#file = file;
     this.#state = state;
     this.#visitedBy = new Uint8Array(file.pageCount);
     this.#isRead = new Uint8Array(file.pageCount);
-    const database = new (sqlite().DatabaseSync)(databasePath);
-    this.database = database;
-    database.exec(`PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF; PRAGMA cache_size = -16384; BEGIN;
-      CREATE TABLE records (bucket, key, rank, txn, page, node, PRIMARY KEY (bucket, key)) WITHOUT ROWID`);
-    this.#add = database.prepare(`INSERT INTO records VALUES (?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE
-      SET (rank, txn, page, node) = (excluded.rank, excluded.txn, excluded.page, excluded.node)
-      WHERE (excluded.rank, -excluded.txn) <= (rank, -txn)`);
-    this.#find = database.prepare("SELECT * FROM records WHERE bucket = ? AND key = ?");
+    this.table = new RecordTable(databasePath, (bucket, row) => this.#valueOf(bucket, row));
+    this.table.largeValues = () => file.largeValues();
     this.#collect();
-  }
-
-  /** True if the current records of the bucket are all of its records. */
-  isComplete(bucket: Bucket): boolean {
-    return this.#complete.has(bucket);
-  }
-
-  get(bucket: Bucket, key: Uint8Array, rankMax: number = ranks.current): Uint8Array | undefined {
-    const row = this.#find.get(bucket, key) as Row | undefined;
-    return row !== undefined && row.rank <= rankMax ? this.#valueOf(bucket, row) : undefined;
-  }
-
-  /** Yields the records up to the given rank, in key order. */
-  *records(bucket: Bucket, rankMax: number = ranks.current, order: "ASC" | "DESC" = "ASC") {
-    const rows = this.database.prepare(
-      `SELECT * FROM records WHERE bucket = ? AND rank <= ? ORDER BY key ${order}`,
-    );
-    for (const row of rows.iterate(bucket, rankMax) as Iterable<Row>)
-      yield { key: row.key, rank: row.rank, value: this.#valueOf(bucket, row) };
+    const isOverwritten = state.transactionId < file.lastTransactionId && !this.table.isComplete("meta");
+    this.table.hasKeyIndex = state.meta !== undefined && !isOverwritten;
   }
 
   #collect(): void {
     const { mainRoot, transactionId } = this.#state;
-    const { page: main } = this.file.read(mainRoot ?? 0);
+    const { page: main } = this.#file.read(mainRoot ?? 0);
     // Only a conversion of the free list commits without rewriting the main database.
     const isMain = [transactionId, transactionId - 1].includes(main?.transactionId ?? -2);
     const databases = databasesIn(isMain ? main : undefined);
     const wanted = buckets.filter((bucket) => !skippedBuckets.includes(bucket));
     for (const bucket of wanted)
       this.#walk(bucket, databases.get(bucket)?.root ?? 0, [emptyBytes, undefined], depthMax);
-    const countOf = this.database.prepare("SELECT count(*) AS n FROM records WHERE bucket = ? AND rank <= ?");
+    const countOf = this.table.database.prepare(
+      "SELECT count(*) AS n FROM records WHERE bucket = ? AND rank <= ?",
+    );
     const hasAll = (bucket: Bucket, rank: number) =>
       countOf.get(bucket, rank)?.["n"] === databases.get(bucket)?.count;
     const isAllRead = this.#scanOtherPages(wanted.filter((bucket) => hasAll(bucket, ranks.current)));
-    const promote = this.database.prepare("UPDATE records SET rank = 0 WHERE bucket = ? AND rank = 1");
+    const promote = this.table.database.prepare("UPDATE records SET rank = 0 WHERE bucket = ? AND rank = 1");
     for (const bucket of wanted) {
-      if (!databases.has(bucket) ? isAllRead : hasAll(bucket, ranks.current)) this.#complete.add(bucket);
+      if (!databases.has(bucket) ? isAllRead : hasAll(bucket, ranks.current)) this.table.complete.add(bucket);
       else if (hasAll(bucket, ranks.headerless)) {
         // The count shows that none of these records is a leftover.
         promote.run(bucket);
-        this.#complete.add(bucket);
+        this.table.complete.add(bucket);
       }
     }
   }
@@ -111,7 +73,7 @@ export class StoreScan {
     const visitor = buckets.indexOf(bucket) + 1;
     if (number < 2 || (this.#visitedBy[number] ?? visitor) === visitor || depthLeft === 0) return;
     this.#visitedBy[number] = visitor;
-    const { bytes, page } = this.file.read(number);
+    const { bytes, page } = this.#file.read(number);
     const isOfState = page !== undefined && page.transactionId <= this.#state.transactionId;
     for (let i = 0; isOfState && page.kind === "branch" && i < page.count; i++) {
       const keyAt = (at: number) => unlessDamaged(() => page.key(page.node(at)));
@@ -122,29 +84,30 @@ export class StoreScan {
     // A consistent leaf with the number of another page, or of a later transaction, may be a misplaced copy.
     const first = firstNodeOf(bytes);
     const rank = first === undefined ? ranks.headerless : isOfState ? ranks.current : ranks.unknown;
-    for (const record of this.file.recordsIn(bytes, (isOfState && first) || headerBytes, bucket).records) {
+    for (const record of this.#file.recordsIn(bytes, (isOfState && first) || headerBytes, bucket).records) {
       const { key } = record;
       const isInside = compareBytes(key, start) >= 0 && (end === undefined || compareBytes(key, end) < 0);
       const txn = rank === ranks.current ? (page as Page).transactionId : this.#state.transactionId;
-      this.#add.run(bucket, key, isInside ? rank : ranks.unknown, txn, number, record.node);
+      const position = number * pageBytes + record.node;
+      this.table.add(bucket, key, { rank: isInside ? rank : ranks.unknown, txn, position });
       this.#isRead[number] = 1;
     }
   }
 
   /** Adds the records of the leaves that no tree reaches. Returns true if no page in use has anything unreadable. */
   #scanOtherPages(wholeTrees: readonly Bucket[]): boolean {
-    const listed = this.file.usedPages(this.#state);
+    const listed = this.#file.usedPages(this.#state);
     const used = this.#isRead.some((isRead, number) => isRead && !listed?.[number]) ? undefined : listed;
     let isAllRead = used !== undefined;
-    for (let number = 2; number < Math.max(this.file.pageCount, used?.length ?? 0); number++) {
+    for (let number = 2; number < Math.max(this.#file.pageCount, used?.length ?? 0); number++) {
       if (this.#isRead[number] === 1) continue;
-      const { bytes, page } = this.file.read(number);
+      const { bytes, page } = this.#file.read(number);
       const isUsed = used?.[number] === 1;
       const isOfState = page !== undefined && page.transactionId <= this.#state.transactionId;
       if (isOfState && page.kind === "big" && isUsed) number += Math.max(0, page.overflowCount - 1);
       if (isOfState && (page.kind !== "leaf" || databasesIn(page).size > 0)) continue;
       const first = isOfState ? firstNodeOf(bytes) : undefined;
-      const found = first === undefined ? undefined : this.file.recordsIn(bytes, first);
+      const found = first === undefined ? undefined : this.#file.recordsIn(bytes, first);
       if (isUsed && found?.isWhole !== true && number !== this.#state.mainRoot) isAllRead = false;
       for (const record of found?.records ?? []) {
         const { bucket, key, node } = record;
@@ -153,27 +116,47 @@ export class StoreScan {
         if (bucket !== "key") this.#distrustOlder(record, txn);
         const isCurrent = isUsed && !wholeTrees.includes(bucket);
         const rank = isCurrent ? ranks.current : used === undefined ? ranks.unknown : ranks.freed;
-        this.#add.run(bucket, key, rank, txn, number, node);
+        this.table.add(bucket, key, { rank, txn, position: number * pageBytes + node });
       }
     }
+    this.#addCopies(wholeTrees.includes("key"), used === undefined ? ranks.unknown : ranks.freed);
     return isAllRead;
+  }
+
+  /**
+   * A revision's record never changes, so any copy can replace one that is lost: also one in a page of a later
+   * transaction, or in a page's unused space. If the tree is whole, only later revisions matter.
+   */
+  #addCopies(isWhole: boolean, rank: number): void {
+    for (let number = 2; number < this.#file.pageCount; number++) {
+      const { bytes, page } = this.#file.read(number);
+      const isLater = page !== undefined && page.transactionId > this.#state.transactionId;
+      if (page === undefined || page.kind === "big" || (isWhole && !isLater)) continue;
+      for (const { key, node } of this.#file.recordsIn(bytes, headerBytes, "key").records)
+        this.table.add("key", key, {
+          rank: isLater ? ranks.later : rank,
+          position: number * pageBytes + node,
+        });
+    }
   }
 
   /** Lowers the rank of a page's records if `copy` proves that the page is stale, as after a lost write. */
   #distrustOlder(copy: LeafRecord, txn: number): void {
     const { bucket, key, value } = copy;
-    const row = this.#find.get(bucket, key) as Row | undefined;
+    const row = this.table.find(bucket, key);
     if (row === undefined || row.rank > ranks.headerless) return;
     if (txn <= row.txn && !counters.includes(textOf(key))) return;
     const order = compareBytes(value, this.#valueOf(bucket, row));
     if (order === 0 || (order < 0 && txn <= row.txn)) return;
-    this.database
-      .prepare("UPDATE records SET rank = ? WHERE bucket = ? AND page = ?")
-      .run(ranks.unknown, bucket, row.page);
+    const start = row.position - (row.position % pageBytes);
+    this.table.database
+      .prepare("UPDATE records SET rank = ? WHERE bucket = ? AND position BETWEEN ? AND ?")
+      .run(ranks.unknown, bucket, start, start + pageBytes - 1);
   }
 
-  #valueOf(bucket: Bucket, { page: number, node }: Row): Uint8Array {
-    if (this.#lastRead?.number !== number) this.#lastRead = { number, bytes: this.file.read(number).bytes };
-    return must(this.file.recordAt(this.#lastRead.bytes, node, [bucket]), "the store is changing").value;
+  #valueOf(bucket: Bucket, { position }: Row): Uint8Array {
+    const [number, node] = [Math.floor(position / pageBytes), position % pageBytes];
+    if (this.#lastRead?.number !== number) this.#lastRead = { number, bytes: this.#file.read(number).bytes };
+    return must(this.#file.recordAt(this.#lastRead.bytes, node, [bucket]), "the store is changing").value;
   }
 }

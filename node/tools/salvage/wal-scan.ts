@@ -1,22 +1,37 @@
 // Reads the intact parts of a damaged WAL. After damage, reading resumes at the next sync mark or segment. Both state
-// their own position, so a block that belongs elsewhere is never taken for the continuation.
+// their own position, so a block that belongs elsewhere is never taken for the continuation. etcd writes no marks, so
+// there it resumes at an entry whose checksum continues that of the record before it, and that is not yet committed.
 
+import type { NodeId } from "../../lib/ids.ts";
 import { nodeDisk } from "../../storage/disk.ts";
-import { checkedCrc, Frame, frameAlignment, isSyncMark, readFrame } from "../../storage/wal/frame.ts";
+import {
+  checkedCrc,
+  Frame,
+  frameAlignment,
+  frameEnd,
+  isSyncMark,
+  readFrame,
+  recordTypes,
+} from "../../storage/wal/frame.ts";
 import { SegmentLoader } from "../../storage/wal/read.ts";
 import { WalReplay } from "../../storage/wal/replay.ts";
 import { listSegments, segmentName } from "../../storage/wal/segments.ts";
-import { isTorn } from "../../storage/wal/torn.ts";
+import { hasLostSector, isTorn } from "../../storage/wal/torn.ts";
 import type { Entry } from "../../wire/raft.ts";
+import { raftCodecs, type WalSnapshot } from "../../wire/raft-codec.ts";
 import { unlessDamaged } from "./store-file.ts";
 
 export class WalScan {
+  readonly directory: string;
+  /** True if the WAL ends with an incomplete record, as after a power cut. */
+  readonly isTorn: boolean = false;
   readonly #loader = new SegmentLoader(nodeDisk);
   readonly #paths: readonly string[];
   /** The undamaged stretches of the WAL, oldest first. The last one is empty if the WAL ends with damage. */
   readonly #runs: WalReplay[];
 
   constructor(directory: string) {
+    this.directory = directory;
     const segments = listSegments(nodeDisk, directory);
     this.#paths = segments.map((segment) => `${directory}/${segmentName(segment)}`);
     let run = new WalReplay(segments[0]?.firstIndex ?? 0);
@@ -39,6 +54,10 @@ export class WalScan {
         crc = frame.crc;
       }
       let hasMarks = false;
+      /** The commit index at the first damage. Later runs may be misplaced blocks, so it does not follow them. */
+      let commit: number | undefined;
+      /** No mark follows this offset. */
+      let markless = end;
       for (let at = 0; at < Math.max(end, 1); ) {
         hasMarks ||= isMarkAt(at);
         const next = readFrame(bytes, at, frame) === "frame" ? checkedCrc(crc ?? 0, bytes, frame) : undefined;
@@ -47,12 +66,20 @@ export class WalScan {
           continue;
         }
         const isLast = position === segments.length - 1;
-        if (isLast && at > 0 && next === undefined && isTorn(bytes, { sequence, offset: at, hasMarks }))
-          break;
+        this.isTorn =
+          isLast &&
+          at > 0 &&
+          next === undefined &&
+          isCutOff(bytes, at, end) &&
+          isTorn(bytes, { sequence, offset: at, hasMarks });
+        if (this.isTorn) break;
+        commit ??= this.#commit;
         beginRun();
-        do at += frameAlignment;
-        while (at < end && !isMarkAt(at));
-        crc = at < end ? frame.crc : undefined;
+        let mark = at + frameAlignment;
+        if (mark >= markless) mark = end;
+        while (mark < end && !isMarkAt(mark)) mark += frameAlignment;
+        if (mark >= end) markless = Math.min(markless, at);
+        [at, crc] = mark < end ? [mark, frame.crc] : findChain(bytes, { start: at, end, commit });
       }
     }
   }
@@ -73,10 +100,24 @@ export class WalScan {
     return baseIndex === 0 && lastTerm > 1 && !snapshots.some(({ index, term }) => index > 0 && term === 1);
   }
 
-  /** The index of the newest committed Raft snapshot. */
-  get snapshotIndex(): number {
-    const commit = Math.max(...this.#runs.map(({ hardState }) => hardState.commit));
-    return this.#runs.flatMap((run) => run.snapshots).findLast(({ index }) => index <= commit)?.index ?? 0;
+  /** The newest committed Raft snapshot. */
+  get snapshot(): WalSnapshot | undefined {
+    const commit = this.#commit;
+    return this.#runs.flatMap((run) => run.snapshots).findLast(({ index }) => index <= commit);
+  }
+
+  /** The member's ID, unless the head of every segment is damaged. */
+  get ownId(): NodeId | undefined {
+    const metadata = this.#runs.find((run) => run.metadata.length > 0)?.metadata;
+    return metadata && raftCodecs.WalMetadata.decode(metadata).nodeId;
+  }
+
+  get #commit(): number {
+    return this.#runs.reduce((highest, { hardState }) => Math.max(highest, hardState.commit), 0);
+  }
+
+  termAt(index: number): number | undefined {
+    return this.#runs.findLast((run) => run.termOf(index) !== undefined)?.termOf(index);
   }
 
   /** Yields the intact entries above `index` in ascending order. An entry's data is valid until the next step. */
@@ -108,6 +149,31 @@ export class WalScan {
       return { run, last: Math.min(last, ...later.map(({ baseIndex }) => baseIndex)) };
     });
   }
+}
+
+/** True if zeros or the end of the file interrupt the frame at `offset`. No power cut leaves other bytes. */
+function isCutOff(bytes: Uint8Array, offset: number, contentEnd: number): boolean {
+  const isEnd = (end: number) => contentEnd <= end - frameAlignment;
+  return hasLostSector(bytes, offset) || isEnd(frameEnd(bytes, offset) ?? 0) || !isEnd(bytes.length);
+}
+
+/** Returns the offset of the first entry above `commit` that continues the checksum of the frame before it, and that checksum. */
+function findChain(
+  bytes: Uint8Array,
+  { start, end, commit }: { readonly start: number; readonly end: number; readonly commit: number },
+): [offset: number, crc: number | undefined] {
+  const frame = new Frame();
+  for (let at = start; at < end; at += frameAlignment) {
+    if (readFrame(bytes, at, frame) !== "frame") continue;
+    const { crc, end: next } = frame;
+    if (readFrame(bytes, next, frame) !== "frame" || frame.type !== recordTypes.entry) continue;
+    if (checkedCrc(crc, bytes, frame) === undefined) continue;
+    const entry = unlessDamaged(() =>
+      raftCodecs.Entry.decode(bytes.subarray(frame.dataStart, frame.dataEnd)),
+    );
+    if (entry !== undefined && entry.index > commit) return [next, crc];
+  }
+  return [end, undefined];
 }
 
 function lastIndexOf({ lastIndex }: WalReplay): number {

@@ -4,7 +4,12 @@
 import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { restoringPath } from "../../storage/data-dir.ts";
-import { fetchingName, type RestoreOptions, restoreSnapshot } from "../datadir/snapshot-restore.ts";
+import {
+  fetchingName,
+  lostAndFoundName,
+  type RestoreOptions,
+  restoreSnapshot,
+} from "../datadir/snapshot-restore.ts";
 import type { Digest } from "./digest.ts";
 
 export interface FirstMemberOptions extends Omit<RestoreOptions, "path" | "hashCheck"> {
@@ -36,7 +41,8 @@ export async function bootstrapMember(
   // The snapshot may not fit into memory, so it goes into the data directory. A killed attempt leaves these two behind.
   const dir = join(dataDir, fetchingName);
   for (const path of [dir, restoringPath(dataDir)]) await rm(path, { recursive: true, force: true });
-  if ((await readdir(dataDir)).length > 0) return { restored: false, reason: "DataExists" };
+  if ((await readdir(dataDir)).some((name) => name !== lostAndFoundName))
+    return { restored: false, reason: "DataExists" };
   try {
     await mkdir(dir, { mode: 0o700 });
     const { path, digest, hashCheck, overrides } = await fetchSnapshot(dir);

@@ -120,7 +120,8 @@ export const firstMemberFlags: Flags = {
   },
 };
 
-export function firstMemberOf({ given, environment, log }: Context): FirstMemberOptions {
+export function firstMemberOf(context: Context): FirstMemberOptions {
+  const { given, log } = context;
   const [dataDir, name] = [given.required("data-dir"), given.required("name")];
   const url = given.required("initial-advertise-peer-urls");
   return {
@@ -131,11 +132,16 @@ export function firstMemberOf({ given, environment, log }: Context): FirstMember
     initialAdvertisePeerUrls: [url],
     clusterState: given.text("initial-cluster-state") ?? "",
     bumpRevision: uintOf(given, "bump-revision"),
-    rootPassword:
-      passwordInFile(given) ??
-      (checkedText(environment["ETCDLIKE_ROOT_PASSWORD"], "ETCDLIKE_ROOT_PASSWORD") || undefined),
+    rootPassword: rootPasswordOf(context),
     log,
   };
+}
+
+export function rootPasswordOf({ given, environment }: Context): string | undefined {
+  return (
+    passwordInFile(given) ??
+    (checkedText(environment["ETCDLIKE_ROOT_PASSWORD"], "ETCDLIKE_ROOT_PASSWORD") || undefined)
+  );
 }
 
 /** Reads the password from a file, as other users can see arguments. Drops one trailing newline. */

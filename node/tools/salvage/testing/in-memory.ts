@@ -35,7 +35,11 @@ export async function salvageInMemory(from: string, walDir?: string) {
   const scratchDir = mkdtempSync(join(tmpdir(), "etcdlike-test-"));
   try {
     const options = { from, walDir, scratchDir, withStore, onLoss: (loss: Loss) => void losses.push(loss) };
-    return await withSalvagedStore(options, (replay, basis) => ({ replay, basis, losses }));
+    return await withSalvagedStore(options, (salvaged) => ({
+      ...salvaged,
+      unverified: salvaged.unverified && [...salvaged.unverified],
+      losses,
+    }));
   } finally {
     rmSync(scratchDir, { recursive: true });
   }

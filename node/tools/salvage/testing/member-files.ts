@@ -84,8 +84,16 @@ export interface MemberFiles {
   readonly contents: Contents;
 }
 
-/** The WAL lacks the first `restored` steps, like that of a member that was restored after them. */
-export async function writeMember(dir: string, steps: readonly Step[], restored = 0): Promise<MemberFiles> {
+/**
+ * The WAL lacks the first `restored` steps, like that of a member that was restored after them. As in a restore, a flush
+ * that more of these requests follow writes no applied index.
+ */
+export async function writeMember(
+  dir: string,
+  steps: readonly Step[],
+  restored = 0,
+  onFlush?: (files: MemberFiles) => void,
+): Promise<MemberFiles> {
   const from = join(dir, "damaged");
   const memberDir = join(from, "member");
   mkdirSync(memberDir, { recursive: true });
@@ -93,18 +101,33 @@ export async function writeMember(dir: string, steps: readonly Step[], restored 
   const wal = new SyncWal(options, createLog(options, { nodeId: nodeId(1n), clusterId: 9n }).position);
   const engine = new LmdbEngine({ memberPath: memberDir, syncs: false, onFatal: assert.ifError });
   const replay = new Replay(engine, 0);
+  const segment = "0000000000000000-0000000000000000.wal";
+  const files = () => ({
+    from,
+    store: join(memberDir, "store-1", "data.mdb"),
+    wal: join(memberDir, "wal", segment),
+    contents: contentsOf(replay),
+  });
   let index = 1;
   wal.appendEntry({ type: "EntryNormal", term: 1, index, data: emptyBytes });
   if (restored > 0) wal.appendSnapshot({ index, term: 1, confState: emptyConfState });
   wal.appendHardState({ term: 1, vote: nodeId(1n), commit: index });
   for (const [i, step] of steps.entries()) {
     if (step === "flush") {
-      writeDurableState(replay.backend, { index, term: index === 1 ? 1 : 2, confState: emptyConfState });
+      if (steps.slice(i, restored).every((later) => later === "flush"))
+        writeDurableState(replay.backend, { index, term: index === 1 ? 1 : 2, confState: emptyConfState });
       replay.store.beforeFlush();
       await new Promise<void>((done) => replay.backend.flush(done));
+      wal.write();
+      onFlush?.(files());
       continue;
     }
-    const header = { ID: BigInt(i + 1), username: "root", authRevision: 1_000 };
+    const hasLogin = steps.some((one) => one !== "flush" && one.authEnable !== undefined);
+    const header = {
+      ID: BigInt(i + 1),
+      username: hasLogin ? "root" : "",
+      authRevision: hasLogin ? 1_000 : 0,
+    };
     const data = codecs.InternalRaftRequest.encode(codecs.InternalRaftRequest.create({ header, ...step }));
     const entry = { type: "EntryNormal", term: 2, index: i < restored ? index : ++index, data } as const;
     await replay.apply(entry, readEntry(entry));
@@ -115,15 +138,9 @@ export async function writeMember(dir: string, steps: readonly Step[], restored 
   }
   wal.write();
   wal.close();
-  const contents = contentsOf(replay);
+  const last = files();
   await new Promise<void>((done) => engine.close(done));
-  const segment = "0000000000000000-0000000000000000.wal";
-  return {
-    from,
-    store: join(memberDir, "store-1", "data.mdb"),
-    wal: join(memberDir, "wal", segment),
-    contents,
-  };
+  return last;
 }
 
 /** Flips a bit in each occurrence of the text, or zeroes the block of 4 KiB around it. */
