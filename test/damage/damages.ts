@@ -2,12 +2,19 @@
 
 import { type Random, SeededRandom } from "../../node/lib/random.ts";
 import { pageBytes } from "../../node/storage/lmdb/pages/page-size.ts";
-import { type Fixture, storeFile } from "./fixture.ts";
+import { type Files, type Fixture, storeFile } from "./fixture.ts";
 
 const blockBytes = 4096;
 
 export interface Damage {
-  readonly kind: "zeros" | "noise" | "another block" | "bit flip" | "earlier block" | "earlier page";
+  readonly kind:
+    | "zeros"
+    | "noise"
+    | "another block"
+    | "bit flip"
+    | "earlier block"
+    | "earlier page"
+    | "torn copy";
   readonly path: string;
   readonly offset: number;
   readonly bytes: Uint8Array;
@@ -18,7 +25,7 @@ export function isLostWrite({ kind }: Damage): boolean {
   return kind.startsWith("earlier");
 }
 
-export function damagedFile({ files }: Fixture, { path, offset, bytes }: Damage): Buffer {
+export function damagedFile({ files }: Pick<Fixture, "files">, { path, offset, bytes }: Damage): Buffer {
   const file = Buffer.from(files.get(path) as Buffer);
   file.set(bytes, offset);
   return file;
@@ -27,7 +34,33 @@ export function damagedFile({ files }: Fixture, { path, offset, bytes }: Damage)
 /** Returns the damages that change something, with `flipCount` bit flips among them. */
 export function damagesOf(fixture: Fixture, seed: number, flipCount: number): Damage[] {
   const random = new SeededRandom(seed);
-  const blocks = [...fixture.files].flatMap(([path, file]) => {
+  const blocks = blocksOf(fixture.files);
+  const store = fixture.files.get(storeFile) as Buffer;
+  const damages = blockDamages(fixture.files, random);
+  const structure = structureOffsets(store);
+  for (let i = 0; i < flipCount; i++) {
+    // Most bytes are values or free space, so every other flip is aimed at the bytes that have no checksum.
+    const block = pick(random, blocks);
+    const [path, offset] =
+      i % 2 === 0
+        ? [block.path, block.offset + random.below(block.bytes.length)]
+        : [storeFile, pick(random, pick(random, structure))];
+    const byte = fixture.files.get(path)?.[offset] as number;
+    damages.push({ kind: "bit flip", path, offset, bytes: Uint8Array.of(byte ^ (1 << random.below(8))) });
+  }
+  for (const kind of ["earlier block", "earlier page"] as const)
+    damages.push(...lostWrites(storeFile, store, fixture.earlier, kind));
+  return damages.filter(
+    ({ path, offset, bytes }) =>
+      !fixture.files
+        .get(path)
+        ?.subarray(offset, offset + bytes.length)
+        .equals(bytes),
+  );
+}
+
+export function blocksOf(files: Files): { path: string; offset: number; bytes: Buffer }[] {
+  return [...files].flatMap(([path, file]) => {
     // A WAL segment is allocated ahead. One block after its records stands for the rest.
     const end = path.endsWith(".wal")
       ? Math.min(file.length, file.findLastIndex((byte) => byte !== 0) + 1 + blockBytes)
@@ -37,7 +70,11 @@ export function damagesOf(fixture: Fixture, seed: number, flipCount: number): Da
       return { path, offset, bytes: file.subarray(offset, offset + blockBytes) };
     });
   });
-  const store = fixture.files.get(storeFile) as Buffer;
+}
+
+/** Zeroes each block, fills it with noise, and overwrites it with another block. */
+export function blockDamages(files: Files, random: Random): Damage[] {
+  const blocks = blocksOf(files);
   const damages: Damage[] = [];
   for (const { path, offset, bytes } of blocks) {
     // Another half of a page in the same position fits best. The halves of free pages are earlier content, see below.
@@ -57,36 +94,26 @@ export function damagesOf(fixture: Fixture, seed: number, flipCount: number): Da
       { kind: "another block", path, offset, bytes: donor.bytes.subarray(0, bytes.length) },
     );
   }
-  const structure = structureOffsets(store);
-  for (let i = 0; i < flipCount; i++) {
-    // Most bytes are values or free space, so every other flip is aimed at the bytes that have no checksum.
-    const block = pick(random, blocks);
-    const [path, offset] =
-      i % 2 === 0
-        ? [block.path, block.offset + random.below(block.bytes.length)]
-        : [storeFile, pick(random, pick(random, structure))];
-    const byte = fixture.files.get(path)?.[offset] as number;
-    damages.push({ kind: "bit flip", path, offset, bytes: Uint8Array.of(byte ^ (1 << random.below(8))) });
+  return damages;
+}
+
+/** Gives each block or page of a store the content from before its last write. */
+export function lostWrites(
+  path: string,
+  store: Buffer,
+  earlier: readonly Buffer[],
+  kind: "earlier block" | "earlier page",
+): Damage[] {
+  const length = kind === "earlier block" ? blockBytes : pageBytes;
+  const damages: Damage[] = [];
+  for (let offset = 0; offset < store.length; offset += length) {
+    const versions = earlier.map((file) => file.subarray(offset, offset + length));
+    const bytes = versions.findLast(
+      (old) => old.length === length && !old.equals(store.subarray(offset, offset + length)),
+    );
+    if (bytes !== undefined) damages.push({ kind, path, offset, bytes });
   }
-  for (const [kind, length] of [
-    ["earlier block", blockBytes],
-    ["earlier page", pageBytes],
-  ] as const) {
-    for (let offset = 0; offset < store.length; offset += length) {
-      const versions = fixture.earlier.map((file) => file.subarray(offset, offset + length));
-      const bytes = versions.findLast(
-        (old) => old.length === length && !old.equals(store.subarray(offset, offset + length)),
-      );
-      if (bytes !== undefined) damages.push({ kind, path: storeFile, offset, bytes });
-    }
-  }
-  return damages.filter(
-    ({ path, offset, bytes }) =>
-      !fixture.files
-        .get(path)
-        ?.subarray(offset, offset + bytes.length)
-        .equals(bytes),
-  );
+  return damages;
 }
 
 /** Returns, for each page, the offsets of its header and of its nodes' headers, keys and first bytes of data. */

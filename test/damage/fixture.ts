@@ -88,7 +88,7 @@ export async function createFixture(dir: string, format: 1 | 2): Promise<Fixture
   return { format, files, earlier };
 }
 
-function filesIn(dir: string): Files {
+export function filesIn(dir: string): Files {
   const paths = globSync("member/**", { cwd: dir }).filter(
     (path) => !path.endsWith(".tmp") && statSync(join(dir, path)).isFile(),
   );

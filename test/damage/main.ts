@@ -1,43 +1,96 @@
-// Runs the sweep of sweep.ts, and prints how the damages were found.
+// Runs the sweeps of this folder, and prints their outcomes.
 //
-//   node test/damage/main.ts [--seed N] [--every N] [--process-every N] [--format 1|2] [--kind TEXT] [--only N]
+//   node test/damage/main.ts [PART...] [--seed N] [--every N] [--kind TEXT] [--only N]
+//                            [--process-every N] [--format 1|2] [--release 3.5|3.6|3.7] [--wal TEXT] [--surgery]
 //
-// --every N runs every Nth damage, --kind those whose kind contains TEXT, and --only one of them.
+// The parts are `blocks` (sweep.ts), `copies`, `followers` and `etcd`; the default is all. --every N runs every Nth damage,
+// --kind those whose kind contains TEXT, and --only one of them.
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { exitProcess } from "../../node/lib/exit-process.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
+import { sweepCopies } from "./copies.ts";
+import type { Damage } from "./damages.ts";
+import { type Release, releases, walKinds } from "./etcd-fixture.ts";
+import { sweepEtcd } from "./etcd-sweep.ts";
+import { sweepFollowers } from "./followers.ts";
 import { sweep } from "./sweep.ts";
 
-const { values } = parseArgs({
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
   options: {
     seed: { type: "string", default: "1" },
     every: { type: "string", default: isFull ? "1" : "17" },
     "process-every": { type: "string", default: "40" },
     format: { type: "string", default: "12" },
+    release: { type: "string", default: "" },
+    wal: { type: "string", default: "" },
+    surgery: { type: "boolean", default: false },
     kind: { type: "string", default: "" },
     only: { type: "string" },
   },
 });
 
-const counts = new Map<string, number>();
+const [seed, every] = [Number(values.seed), Number(values.every)];
+const has = (part: string) => positionals.length === 0 || positionals.includes(part);
+const isChosen = (i: number, { kind }: Damage, step = every) =>
+  values.only === undefined ? i % step === 0 && kind.includes(values.kind) : i === Number(values.only);
+/** For each outcome, the part of the keys that came back each time, if the sweep measures it. */
+const outcomes = new Map<string, (number | undefined)[]>();
+const onOutcome = (outcome: string, share?: number) =>
+  void outcomes.set(outcome, [...(outcomes.get(outcome) ?? []), share]);
 let failedCount = 0;
-for (const format of [1, 2] as const) {
-  if (!values.format.includes(String(format))) continue;
-  await sweep({
-    format,
-    seed: Number(values.seed),
-    isChosen: (i, { kind }) =>
-      values.only === undefined
-        ? i % Number(values.every) === 0 && kind.includes(values.kind)
-        : i === Number(values.only),
-    processEvery: Number(values["process-every"]),
-    onOutcome: (outcome) => counts.set(outcome, (counts.get(outcome) ?? 0) + 1),
-    onFailure(text, error) {
-      failedCount++;
-      console.log(`FAIL ${text}: ${values.only === undefined ? error : (error as Error).stack}`);
-    },
-  });
+function onFailure(text: string, error: unknown): void {
+  failedCount++;
+  console.log(
+    `FAIL ${text}: ${values.only === undefined ? String(error).slice(0, 1000) : (error as Error).stack}`,
+  );
 }
-for (const [outcome, count] of [...counts].sort()) console.log(`${String(count).padStart(6)} ${outcome}`);
+async function collect(text: string, part: Promise<string[]>): Promise<void> {
+  for (const outcome of (await part.catch((error: unknown) => void onFailure(text, error))) ?? [])
+    onOutcome(outcome);
+}
+
+const scratch = mkdtempSync(join(existsSync("/dev/shm") ? "/dev/shm" : tmpdir(), "etcdlike-damage-"));
+try {
+  for (const format of has("blocks") ? ([1, 2] as const) : []) {
+    if (!values.format.includes(String(format))) continue;
+    await sweep({
+      format,
+      seed,
+      isChosen,
+      processEvery: Number(values["process-every"]),
+      onOutcome,
+      onFailure,
+    });
+  }
+  for (let i = 0; has("copies") && i < 20; i += every)
+    await collect(`copies --seed ${seed + i} --every 20`, sweepCopies(scratch, seed + i, 50));
+  for (const kind of has("followers") ? (["etcdlike", "etcd"] as const) : [])
+    await collect(`followers of ${kind}`, sweepFollowers(scratch, kind, every));
+  for (const release of has("etcd") ? (Object.keys(releases) as Release[]) : []) {
+    // The releases share their file formats, so the other two get a sample.
+    const step = release === "3.6" || values.release === release ? every : 7 * every;
+    for (const walKind of release.includes(values.release)
+      ? walKinds.filter((one) => one.startsWith(values.wal))
+      : []) {
+      const options = { scratch, release, walKind, seed, withSurgery: values.surgery, onOutcome, onFailure };
+      await sweepEtcd({ ...options, isChosen: (i, damage) => isChosen(i, damage, step) });
+    }
+  }
+} finally {
+  rmSync(scratch, { recursive: true, force: true });
+}
+for (const [outcome, shares] of [...outcomes].sort()) {
+  const percents = shares.flatMap((share) => (share === undefined ? [] : [100 * share]));
+  const mean = percents.reduce((sum, one) => sum + one, 0) / percents.length;
+  const right =
+    percents.length === 0
+      ? ""
+      : ` (right keys: mean ${mean.toFixed(1)}%, least ${Math.min(...percents).toFixed(1)}%)`;
+  console.log(`${String(shares.length).padStart(6)} ${outcome}${right}`);
+}
 console.log(`${failedCount} failed`);
-exitProcess(failedCount === 0 && counts.size > 0 ? 0 : 1);
+exitProcess(failedCount === 0 && outcomes.size > 0 ? 0 : 1);

@@ -1,10 +1,12 @@
 // Checks that `snapshot salvage` returns every key whose record is intact, and reports every other difference.
+// Further damage must not give a better result.
 
 import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { keyOfRecord } from "../../node/core/mvcc/records.ts";
 import { emptyBytes, textOf } from "../../node/lib/bytes.ts";
+import { SeededRandom } from "../../node/lib/random.ts";
 import { nodeDisk } from "../../node/storage/disk.ts";
 import { BucketTree } from "../../node/storage/lmdb/pages/bucket-tree.ts";
 import { checkedValue } from "../../node/storage/lmdb/pages/node-value.ts";
@@ -14,7 +16,8 @@ import { withTreeFile } from "../../node/storage/lmdb/pages/tree.ts";
 import { salvageInMemory } from "../../node/tools/salvage/testing/in-memory.ts";
 import { type Contents, contentsOf } from "../../node/tools/salvage/testing/member-files.ts";
 import type { Damage } from "./damages.ts";
-import { storeFile } from "./fixture.ts";
+import { filesIn, storeFile } from "./fixture.ts";
+import { checkMoreDamage, wrongKeys } from "./verdict.ts";
 
 type Span = readonly [start: number, end: number];
 
@@ -81,5 +84,15 @@ export async function judgeSalvage(
     hasOthers || losses.some(({ kind }) => kind === "auth" || kind === "lease"),
     "the salvage changed a lease, user or role without saying so",
   );
+  if (differing.length > 0) {
+    const files = new Map([...filesIn(dataDir)].filter(([path]) => usesWal || !path.endsWith(".wal")));
+    const expected = intact.contents.keys;
+    const target = { dataDir: `${dataDir}-worse`, files, storePath: storeFile };
+    await checkMoreDamage(
+      target,
+      { expected, wrongCount: wrongKeys(expected, keys).length },
+      new SeededRandom(damage.offset),
+    );
+  }
   return differing.length > 0 ? "reports lost keys" : "returns all keys";
 }

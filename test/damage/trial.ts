@@ -1,7 +1,7 @@
 // Runs a member on one damaged data directory, and compares everything that it says with an undamaged member.
 
-import { closeSync, mkdirSync, openSync, rmSync, writeFileSync, writeSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { closeSync, mkdirSync, openSync, writeSync } from "node:fs";
+import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { buckets } from "../../node/lib/backend.ts";
 import { emptyBytes } from "../../node/lib/bytes.ts";
@@ -25,6 +25,7 @@ import { type Damage, damagedFile } from "./damages.ts";
 import type { Fixture } from "./fixture.ts";
 import { type LocalMember, withLocalMember } from "./local-member.ts";
 import { compactRevision, keys, leaseIds, operationOf, reads, writes } from "./requests.ts";
+import { writeFiles } from "./verdict.ts";
 
 export interface Trial {
   /** A digest of each response, by the name of its request. A request that would stop the member has none. */
@@ -36,11 +37,11 @@ export interface Trial {
 }
 
 export function writeDataDir(dataDir: string, fixture: Fixture, damage: Damage | undefined): void {
-  rmSync(dataDir, { recursive: true, force: true });
-  for (const [path, bytes] of fixture.files) {
-    mkdirSync(dirname(join(dataDir, path)), { recursive: true, mode: 0o700 });
-    writeFileSync(join(dataDir, path), path === damage?.path ? damagedFile(fixture, damage) : bytes);
-  }
+  const { files } = fixture;
+  writeFiles(
+    dataDir,
+    damage === undefined ? files : new Map(files).set(damage.path, damagedFile(fixture, damage)),
+  );
 }
 
 const ranges = reads.map(([, message]) => codecs.RangeRequest.decode(encode("RangeRequest", message)));

@@ -81,6 +81,14 @@ const families: Readonly<Record<string, Family>> = {
     renames: {},
     tools: ["benchmark", "etcd-dump-db", "etcd-dump-logs"],
   },
+  // For the comparison of a salvage with `bbolt surgery`.
+  bbolt: {
+    source: "go/etcd-tools",
+    packages: ["go.etcd.io/bbolt/cmd/bbolt"],
+    renames: {},
+    tools: ["bbolt"],
+    isOnDemand: true,
+  },
   h2spec: {
     source: "go/h2spec",
     packages: ["github.com/summerwind/h2spec/cmd/h2spec"],

@@ -119,7 +119,7 @@ test("finds a large value whose leaf is damaged, but not an older one", async (t
 test("takes a lost value from the WAL only if its put cannot have failed", async (t) => {
   const never = codecs.Compare.create({ key: utf8("none"), targetUnion: { case: "version", value: 7 } });
   const writes = [put("a", "current"), put("b", "current"), txn([put("b", "rejected")], [never])];
-  const member = await restoredMember(t, [], [...writes, "flush", "flush"]);
+  const member = await restoredMember(t, [], [...writes, ...Array<Step>(6).fill("flush")]);
   damage(member.store, "flip", "current");
   const { keys, named } = await salvage(member);
   assert.deepEqual([keys, named], [without(member.contents.keys, "b"), ["key b"]]);

@@ -2,7 +2,10 @@ module etcdlike.io/test/tools/etcd-tools
 
 go 1.26
 
-require go.etcd.io/etcd/v3 v3.6.8
+require (
+	go.etcd.io/bbolt v1.4.3
+	go.etcd.io/etcd/v3 v3.6.8
+)
 
 require (
 	github.com/VividCortex/ewma v1.2.0 // indirect
@@ -33,7 +36,6 @@ require (
 	github.com/rivo/uniseg v0.4.7 // indirect
 	github.com/spf13/cobra v1.9.1 // indirect
 	github.com/spf13/pflag v1.0.6 // indirect
-	go.etcd.io/bbolt v1.4.3 // indirect
 	go.etcd.io/etcd/api/v3 v3.6.8 // indirect
 	go.etcd.io/etcd/client/pkg/v3 v3.6.8 // indirect
 	go.etcd.io/etcd/client/v3 v3.6.8 // indirect

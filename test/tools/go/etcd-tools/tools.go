@@ -4,6 +4,7 @@
 package tools
 
 import (
+	_ "go.etcd.io/bbolt/cmd/bbolt"
 	_ "go.etcd.io/etcd/v3/tools/benchmark"
 	_ "go.etcd.io/etcd/v3/tools/etcd-dump-db"
 	_ "go.etcd.io/etcd/v3/tools/etcd-dump-logs"
