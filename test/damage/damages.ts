@@ -14,7 +14,8 @@ export interface Damage {
     | "bit flip"
     | "earlier block"
     | "earlier page"
-    | "torn copy";
+    | "torn copy"
+    | "zeroed end";
   readonly path: string;
   readonly offset: number;
   readonly bytes: Uint8Array;

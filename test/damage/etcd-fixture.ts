@@ -23,6 +23,8 @@ export interface EtcdFixture {
   readonly files: Files;
   /** The `db` after each earlier write, oldest first. */
   readonly earlier: readonly Buffer[];
+  /** The `db` after the last write. */
+  readonly latest: Buffer;
   readonly keys: Keys;
 }
 
@@ -86,8 +88,9 @@ export async function createEtcdFixture(
       if (path.endsWith(".wal")) files.set(path, bytes.subarray(0, 1 << 20));
       if (path.endsWith(".wal") && walKind === "no WAL") files.delete(path);
     }
+    const latest = files.get(dbFile) as Buffer;
     if (walKind !== "no WAL") files.set(dbFile, earlier.splice(-4)[0] as Buffer);
-    return { files, earlier, keys };
+    return { files, earlier, latest, keys };
   } finally {
     await etcd.stop();
   }

@@ -10,7 +10,7 @@ import { keyOfText } from "../../node/lib/text/key-text.ts";
 import { runInProcess } from "../../node/tools/testing/run.ts";
 import { tool } from "../tools/etcdctl.ts";
 import { tornCopy } from "./copies.ts";
-import { blockDamages, type Damage, damagedFile, lostWrites } from "./damages.ts";
+import { blockDamages, blocksOf, type Damage, damagedFile, lostWrites } from "./damages.ts";
 import {
   createEtcdFixture,
   dbFile,
@@ -62,10 +62,12 @@ export async function sweepEtcd(options: EtcdSweepOptions): Promise<void> {
     try {
       writeFiles(dataDir, files);
       const result = await salvage({ scratch, release, dataDir }, started);
-      const unreported = unreportedKeys(expected, result, path.endsWith(".wal"));
+      const isEarlier = ["earlier block", "torn copy"].includes(kind);
+      const lacksEntries = path.endsWith(".wal") || (isEarlier && walKind === "no WAL");
+      const unreported = unreportedKeys(expected, result, lacksEntries);
       // A WAL whose last block is zeroed looks as it does after a power cut.
       const isLastBlock = path.endsWith(".wal") && !files.get(path)?.subarray(offset).some(Boolean);
-      const mayHide = isLastBlock || ["bit flip", "earlier block", "torn copy"].includes(kind);
+      const mayHide = isLastBlock || isEarlier || kind === "bit flip";
       if (!mayHide) assert.deepEqual(unreported, [], "wrong keys are not reported");
       const wrongCount = wrongKeys(expected, result.keys).length;
       if (unreported.length === 0)
@@ -115,11 +117,18 @@ function damagesOf({ files, earlier }: EtcdFixture, seed: number): Damage[] {
     const bytes = tornCopy([...earlier.slice(-1 - random.below(8)), db], random);
     return { kind: "torn copy", path: dbFile, offset: 0, bytes };
   });
+  const ends = blocksOf(files)
+    .filter(({ path, offset }) => !path.endsWith(".snap") && offset % (8 * 4096) === 0)
+    .map(({ path, offset }): Damage => {
+      const bytes = new Uint8Array((files.get(path) as Buffer).length - offset);
+      return { kind: "zeroed end", path, offset, bytes };
+    });
   const all = [
     ...blockDamages(files, random),
     ...lostWrites(dbFile, db, earlier, "earlier block"),
     ...flips,
     ...copies,
+    ...ends,
   ];
   const isUsed = ({ path, offset }: Damage) => path !== dbFile || offset < usedBytes;
   return all.filter(

@@ -36,6 +36,8 @@ export interface Job {
   readonly wal: WalScan;
   /** The state with the newest data, with which every result must agree. */
   readonly newest: Scanned | undefined;
+  /** The index of the newest Raft snapshot's file, which shows entries that a cut WAL no longer has. */
+  readonly snapIndex: number;
   /** An empty directory for the temporary store. */
   readonly directory: string;
   /** Gets the losses that the replay of a damaged base causes. */
@@ -72,7 +74,7 @@ export function attempt<T>(
   job: Job,
   use: (replayed: Replayed) => Promise<T>,
 ): Promise<T> {
-  const { wal, newest, directory } = job;
+  const { wal, newest, snapIndex, directory } = job;
   const own = state && rebuild && { state, table: rebuild.table };
   const index = rebuild === undefined ? 0 : rebuild.index;
   // The members show an archive which cluster the new one descends from.
@@ -112,7 +114,8 @@ export function attempt<T>(
         onLoss(loss);
         await replay.flushIfLarge();
       }
-      for (const loss of walLosses(replay, wal, { index, lastRevision: revision, isBehind })) onLoss(loss);
+      for (const loss of walLosses(replay, wal, { index, lastRevision: revision, isBehind, snapIndex }))
+        onLoss(loss);
       if (newest !== undefined && isBehind) {
         reportLater(newest.table, revision, onLoss);
         keepAuth(replay.backend, newest.table.get("auth", utf8("authEnabled"))?.[0] === 1);

@@ -40,9 +40,22 @@ const foundStatesMax = 4;
 export function* storesIn(member: string, wal: WalScan): Generator<Store> {
   const own = ownStorePath(member, wal);
   if (own !== undefined) yield ownStore(own);
+  for (const name of namesInSnap(member, /^(db|[0-9a-f]{16}\.snap\.db)$/))
+    yield etcdStore(join(member, "snap", name), wal);
+}
+
+/** Returns the index in the name of the newest `.snap` file, or 0. */
+export function snapFileIndex(member: string): number {
+  const [name] = namesInSnap(member, /^[0-9a-f]{16}-[0-9a-f]{16}\.snap$/);
+  return Number.parseInt(name?.slice(17) ?? "0", 16);
+}
+
+function namesInSnap(member: string, pattern: RegExp): string[] {
   const snap = join(member, "snap");
-  for (const name of existsSync(snap) ? readdirSync(snap).sort().reverse() : [])
-    if (/^(db|[0-9a-f]{16}\.snap\.db)$/.test(name)) yield etcdStore(join(snap, name), wal);
+  return (existsSync(snap) ? readdirSync(snap) : [])
+    .filter((name) => pattern.test(name))
+    .sort()
+    .reverse();
 }
 
 function ownStore(path: string): Store {

@@ -19,7 +19,7 @@ import { nodeDisk } from "../../storage/disk.ts";
 import { isLocked, rejectIfEtcdRuns } from "../../storage/etcd-lock.ts";
 import type { Replay } from "../archive/replay.ts";
 import { attempt, type Base, HistoryError, type Job, type Replayed, type Scanned } from "./attempt.ts";
-import { type State, type Store, storesIn } from "./bases.ts";
+import { type State, type Store, snapFileIndex, storesIn } from "./bases.ts";
 import { type Loss, Rebuild, type Unverified } from "./rebuild.ts";
 import { type RecordTable, ranks } from "./record-table.ts";
 import { findRewind } from "./rewind.ts";
@@ -96,6 +96,7 @@ class Search {
   #best: Trial | undefined;
   readonly #errors = new Map<State | undefined, Error>();
   #pathCount = 0;
+  #snapIndex = 0;
 
   constructor(options: SalvageOptions, wal: WalScan) {
     this.#options = options;
@@ -114,6 +115,9 @@ class Search {
       if ((lead || revisionLead || (table.index ?? 0)) > 0)
         [this.#newest, this.#other] = [this.#other, this.#newest];
     }
+    // Our follower writes that file before it has installed a leader's snapshot.
+    if (!this.#newest?.state.hasChecksums || this.#newest.table.index === undefined)
+      this.#snapIndex = snapFileIndex(member);
   }
 
   close(): void {
@@ -250,7 +254,8 @@ class Search {
     const directory = join(scratchDir, `attempt-${this.#pathCount++}`);
     mkdirSync(directory);
     try {
-      return await attempt(base, { wal: this.#wal, newest: this.#newest, withStore, directory, onLoss }, use);
+      const files = { wal: this.#wal, newest: this.#newest, snapIndex: this.#snapIndex };
+      return await attempt(base, { ...files, withStore, directory, onLoss }, use);
     } finally {
       rmSync(directory, { recursive: true });
     }

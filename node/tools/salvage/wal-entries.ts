@@ -76,15 +76,18 @@ function isUnsure(request: Operations, index: number, rebuild: Rebuild): boolean
   );
 }
 
+interface ReplayEnd {
+  readonly index: number | undefined;
+  readonly lastRevision: number;
+  readonly isBehind: boolean;
+  readonly snapIndex: number;
+}
+
 /** Reports the entries that could not be applied to the base at `index`. If one shows authentication, it is enabled. */
 export function* walLosses(
   replay: Replay,
   wal: WalScan,
-  {
-    index,
-    lastRevision,
-    isBehind,
-  }: { readonly index: number | undefined; readonly lastRevision: number; readonly isBehind: boolean },
+  { index, lastRevision, isBehind, snapIndex }: ReplayEnd,
 ): Generator<Loss> {
   const reasons = [
     index === undefined && "the store has lost its position in the WAL",
@@ -92,6 +95,7 @@ export function* walLosses(
     wal.lastIndex === 0 && "there is no WAL (check --wal-dir)",
     wal.endsWithDamage && "the end of the WAL is damaged",
     (isBehind || replay.index > wal.lastIndex) && "the WAL ends before the store's last entry",
+    replay.index < snapIndex && `the WAL ends before entry ${snapIndex}, of which there is a .snap file`,
   ];
   const reason = reasons.find(Boolean);
   if (reason === undefined) return;

@@ -58,7 +58,8 @@ export class WalScan {
       let commit: number | undefined;
       /** No mark follows this offset. */
       let markless = end;
-      for (let at = 0; at < Math.max(end, 1); ) {
+      if (end === 0) beginRun();
+      for (let at = 0; at < end; ) {
         hasMarks ||= isMarkAt(at);
         const next = readFrame(bytes, at, frame) === "frame" ? checkedCrc(crc ?? 0, bytes, frame) : undefined;
         if (next !== undefined && unlessDamaged(() => run.add(bytes, frame) === undefined)) {

@@ -1,13 +1,14 @@
 // Salvages small data directories with chosen damage, in this process, and compares the result with the undamaged data.
 
 import assert from "node:assert/strict";
-import { cpSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { textOf, utf8 } from "../../../node/lib/bytes.ts";
 import { SeededRandom } from "../../../node/lib/random.ts";
 import { isFull } from "../../../node/lib/testing/mode.ts";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
+import { snapName } from "../../../node/storage/wal/snap-file.ts";
 import { salvageInMemory } from "../../../node/tools/salvage/testing/in-memory.ts";
 import {
   addUser,
@@ -221,9 +222,22 @@ test("reports a WAL that is shorter than the store or missing, and reads one fro
   truncateSync(member.wal, readFileSync(member.wal).indexOf("value-k7"));
   const short = await salvage(member);
   assert.deepEqual([short.keys, short.named], [member.contents.keys, ["revisions"]]);
+  for (const bytes of [0, 8192]) {
+    writeFileSync(member.wal, new Uint8Array(bytes));
+    assert.deepEqual((await salvage(member)).named, ["revisions"]);
+  }
   rmSync(dirname(member.wal), { recursive: true });
   assert.match((await salvage(member)).losses[0]?.text ?? "", /after revision 10 .* there is no WAL/);
   assert.deepEqual((await salvage(member, walDir)).named, []);
+});
+
+test("a .snap file shows that the WAL is cut, if the store is lost too", async (t) => {
+  const member = await writeMember(scratchDir(t), [...many("k", 9), "flush"]);
+  mkdirSync(join(member.from, "member", "snap"), { recursive: true });
+  writeFileSync(join(member.from, "member", "snap", snapName({ term: 2, index: 99 })), "");
+  assert.deepEqual((await salvage(member)).named, []);
+  truncateSync(member.store, 0);
+  assert.match((await salvage(member)).losses[0]?.text ?? "", /the WAL ends before entry 99/);
 });
 
 test("rejects a store and a WAL of different histories, and several possible stores", async (t) => {
