@@ -1,5 +1,6 @@
 // Follows docs/guides/kube-apiserver.md: switches kubeadm's static Pods for etcd 3.7 to our image node by node, and
-// then back, while the newest kube-apiserver keeps writing to them. The harness's control plane is not involved.
+// then back, while the newest kube-apiserver keeps writing to them. Then rescues them as in
+// docs/operations/etcd-does-not-start.md. The harness's control plane is not involved.
 
 import assert from "node:assert/strict";
 import { copyFile, cp, mkdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
@@ -29,7 +30,8 @@ const manifestOf = ({ directory }: KubeNode) => join(directory, "manifests", "et
 const originalOf = ({ directory }: KubeNode) => join(directory, "etcd-original.yaml");
 const dataOf = ({ directory }: KubeNode) => join(directory, "etcd");
 const pki = join(nodes[0]?.directory ?? "", "pki");
-const endpoints = nodes.map((node) => `https://${addressOf(node)}:2379`).join();
+const urlOf = (node: KubeNode, port: number) => `https://${addressOf(node)}:${port}`;
+const endpoints = nodes.map((node) => urlOf(node, 2379)).join();
 
 let plane: ControlPlane | undefined;
 
@@ -103,8 +105,12 @@ async function runKubeadm(node: KubeNode): Promise<void> {
 }
 
 function etcdctl(...args: readonly string[]): Promise<string> {
+  return etcdctlOn(endpoints, ...args);
+}
+
+function etcdctlOn(target: string, ...args: readonly string[]): Promise<string> {
   const [ca, pair] = [join(pki, "etcd", "ca.crt"), join(pki, "etcd", "healthcheck-client")];
-  return etcdctlAt(endpoints, `--cacert=${ca}`, `--cert=${pair}.crt`, `--key=${pair}.key`, ...args);
+  return etcdctlAt(target, `--cacert=${ca}`, `--cert=${pair}.crt`, `--key=${pair}.key`, ...args);
 }
 
 async function programOn(node: KubeNode): Promise<"etcd" | "etcdlike" | "none"> {
@@ -233,4 +239,56 @@ test("kubeadm's static Pods change to our image and back, and kube-apiserver los
   await poll("the watch has seen every object", async () => watch.eventCount === stored.size);
   assert.equal(await etcdctl("member", "list"), members);
   t.diagnostic(`${created.length} objects created, none lost; ${failures} requests failed`);
+});
+
+test("kubeadm's etcd serves kube-apiserver's objects again after the salvage of its only remaining, damaged directory", async () => {
+  const [first, ...others] = nodes;
+  assert.ok(first && plane);
+  const client = new ApiClient(plane);
+  const objects = () => etcdctl("get", "--prefix", "/registry/configmaps/default/");
+  await client.call("POST", configMaps, { metadata: { name: "before-the-damage" } });
+  const expected = await objects();
+  // A linearizable read makes this member catch up.
+  await etcdctlOn(urlOf(first, 2379), "get", "x");
+  for (const node of nodes) await rm(manifestOf(node));
+  for (const node of nodes) await poll("etcd has stopped", async () => (await programOn(node)) === "none");
+  for (const node of nodes) await rename(dataOf(node), `${dataOf(node)}-damaged`);
+  const [damaged, salvaged] = [`${dataOf(first)}-damaged`, `${dataOf(first)}-salvaged`];
+  await poll("the directory is salvaged once etcd has released it", async () => {
+    const db = join(damaged, "member", "snap", "db");
+    await writeFile(db, (await readFile(db)).fill(0, 0, 16 * 4096));
+    const { code, stdout } = await runCommand([
+      ...["snapshot", "salvage", damaged, `--data-dir=${salvaged}`, "--initial-cluster-token=rescued"],
+      ...[`--name=${first.name}`, `--initial-advertise-peer-urls=${urlOf(first, 2380)}`],
+    ]);
+    if (code !== 0) assert.match(stdout, /lock|running/);
+    return code === 0;
+  });
+  assert.equal(
+    (await runCommand(["export-datadir", `--data-dir=${salvaged}`, `--out=${dataOf(first)}`])).code,
+    0,
+  );
+  await copyFile(originalOf(first), manifestOf(first));
+  for (const node of others) {
+    let added = "";
+    // etcd rejects a new member until all others have been connected for 5 s.
+    await poll(`${node.name} is added`, async () => {
+      const args = ["member", "add", node.name, `--peer-urls=${urlOf(node, 2380)}`];
+      added = await etcdctlOn(urlOf(first, 2379), ...args).catch(() => "");
+      return added !== "";
+    });
+    const flags = `--initial-cluster=${/ETCD_INITIAL_CLUSTER="(.*)"/.exec(added)?.[1]}\n$1--initial-cluster-state=existing`;
+    const original = await readFile(originalOf(node), "utf8");
+    await writeFile(manifestOf(node), original.replace(/^( +- )--initial-cluster=.*/m, `$1${flags}`));
+  }
+  for (const node of nodes) await untilRunning(node, "etcd");
+  assert.equal(await objects(), expected);
+  const create = () => client.call("POST", configMaps, { metadata: { generateName: "after-" } });
+  await poll("kube-apiserver writes again", () =>
+    create().then(
+      () => true,
+      () => false,
+    ),
+  );
+  client.close();
 });

@@ -217,6 +217,8 @@ test("salvage recovers the acknowledged writes from one member's data directory 
     "another",
   ];
   const args = [second.dataDir, "--data-dir", dataDir, "--name", "default", ...url];
+  // A bump would compact the history that the hash covers.
+  args.push("--bump-revision=0");
   const salvaged = await agent("salvage", ...args);
   assert.equal(salvaged.restored, true, salvaged.error);
   assert.deepEqual(await filesOf(second.dataDir), before);

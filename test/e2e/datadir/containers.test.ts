@@ -1,5 +1,5 @@
-// `inspect` and `export-datadir` in namespaces of their own, as in a debug container: with the member's PID, or with a
-// read-only mount of its volume. Needs root.
+// `inspect`, `export-datadir` and `snapshot salvage` in namespaces of their own, as in a debug container: with the member's
+// PID, or with a read-only mount of its volume. Needs root.
 
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -8,7 +8,7 @@ import { type TestContext, test } from "node:test";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import type { Inspection } from "../../../node/tools/datadir/inspect.ts";
 import { dataFileOf } from "../../tools/data-file.ts";
-import { etcdctl } from "../../tools/etcdctl.ts";
+import { etcdctl, tool } from "../../tools/etcdctl.ts";
 import { type Member, startMember } from "../../tools/member.ts";
 import { bulkKey, fill } from "../support/bulk.ts";
 import { binPath, type Finished, nodePath, Running } from "../support/command.ts";
@@ -93,3 +93,18 @@ test("export-datadir changes no file of its source, works on a read-only mount, 
   const status = await run(readOnly(dataDir), "snapshot", "status", dataDir);
   assert.equal(status.code, 0, status.stderr);
 });
+
+for (const kind of ["etcdlike", "etcd"] as const) {
+  test(`salvage reads the directory of a killed ${kind} on a read-only mount`, async (t) => {
+    const dir = scratchDir(t);
+    const [dataDir, file] = [join(dir, "data"), join(dir, "salvaged.db")];
+    const member = await startMember(t, { kind, dataDir });
+    await etcdctl(member, "put", "a", "1");
+    const salvage = () => run(readOnly(dataDir), "snapshot", "salvage", dataDir, `--snapshot-file=${file}`);
+    assert.match((await salvage()).stdout, /"error":.*(running|lock)/);
+    await member.kill();
+    const { code, stdout } = await salvage();
+    assert.equal(code, 0, stdout);
+    assert.equal(JSON.parse(await tool("etcdutl", "snapshot", "status", file, "-w", "json")).revision, 2);
+  });
+}

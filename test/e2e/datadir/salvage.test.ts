@@ -1,7 +1,7 @@
 // The procedure of docs/operations/salvage.md, from a real member's exit message to a cluster that serves again.
 
 import assert from "node:assert/strict";
-import { existsSync, globSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
@@ -126,4 +126,56 @@ test("salvage reads the data directory of a killed etcd", async (t) => {
   const saved = await startMember(t, { kind: "etcdlike", dataDir: join(dir, "new") });
   assert.equal(await etcdctl(saved, "get", "", "--prefix", "--rev=3"), "a\n1\nb\n2\n");
   assert.equal(await etcdctl(saved, "get", "", "--prefix"), "b\n2\n");
+});
+
+test("the exit code is 0 only if the new directory exists, or for an init container that has nothing to do", async (t) => {
+  const dir = scratchDir(t);
+  const [from, disk, used] = [join(dir, "old"), join(dir, "disk"), join(dir, "used")];
+  const only = await startMember(t, { kind: "etcdlike", dataDir: from });
+  await etcdctl(only, "put", "a", "1");
+  await only.kill();
+  for (const path of [join(disk, "lost+found"), join(used, "other")]) mkdirSync(path, { recursive: true });
+  const first = await salvage(from, disk);
+  assert.deepEqual([first.code, logLines(first.stderr).filter(({ level }) => level !== "info")], [0, []]);
+  const saved = await startMember(t, { kind: "etcdlike", dataDir: disk });
+  assert.equal(await etcdctl(saved, "get", "a"), "a\n1\n");
+  await saved.stop();
+  for (const [to, state, expected] of [
+    [disk, undefined, 1],
+    [used, undefined, 1],
+    [used, "new", 1],
+    [disk, "new", 0],
+    [join(dir, "wiped"), "existing", 0],
+  ] as const) {
+    const { code, stdout, stderr } = await salvage(
+      from,
+      to,
+      ...(state ? [`--initial-cluster-state=${state}`] : []),
+    );
+    assert.deepEqual([code, JSON.parse(stdout).restored], [expected, false], `${to} ${state}`);
+    assert.match(stdout + stderr, /nothing was salvaged/);
+  }
+  const file = join(dir, "file");
+  writeFileSync(file, "kept");
+  assert.equal((await etcdlike("snapshot", "salvage", from, `--snapshot-file=${file}`)).code, 1);
+  assert.equal(readFileSync(file, "utf8"), "kept");
+});
+
+test("the salvage of a follower that has missed writes says so, and cancels resumed watches", async (t) => {
+  const cluster = await Cluster.start({ kinds: ["etcdlike", "etcdlike", "etcdlike"] });
+  t.after(() => cluster.stop());
+  const [behind, ahead] = cluster.processes;
+  assert.ok(behind && ahead);
+  await etcdctl(behind, "put", "a", "seen");
+  await cluster.kill(cluster.member(0));
+  // A read waits for the election, if there is one.
+  await etcdctl(ahead, "get", "a");
+  await etcdctl(ahead, "put", "a", "missed");
+  const to = join(scratchDir(t), "new");
+  const { stdout } = await salvage(cluster.member(0).dataDir, to);
+  const { restored, warnings, position } = JSON.parse(stdout);
+  assert.deepEqual([restored, position.revision], [true, 2]);
+  assert.match(warnings.join(), /acknowledged writes that this member lacks/);
+  const saved = await startMember(t, { kind: "etcdlike", dataDir: to });
+  await assert.rejects(etcdctl(saved, "watch", "a", "--rev=4"), /compacted/);
 });

@@ -1,0 +1,144 @@
+// Follows docs/operations/etcd-does-not-start.md: each heading is what a real etcd prints for a damage, and after the
+// steps for a host, that etcd serves all its keys again.
+
+import assert from "node:assert/strict";
+import { globSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
+import { fnv1a64, pageFlags } from "../../../node/storage/bbolt/format.ts";
+import { TestClient } from "../../conformance/client.ts";
+import {
+  createEtcdFixture,
+  dbFile,
+  type EtcdFixture,
+  keysOf,
+  type Release,
+  releases,
+  startEtcd,
+} from "../../damage/etcd-fixture.ts";
+import { writeFiles } from "../../damage/verdict.ts";
+import { etcdctl, tool } from "../../tools/etcdctl.ts";
+import { startMember } from "../../tools/member.ts";
+import { toolPath } from "../../tools/toolchain.ts";
+import { checkout, etcdlike, freeListenFlags, Running } from "../support/command.ts";
+import { put } from "../support/kv.ts";
+
+const page = readFileSync(join(checkout, "docs/operations/etcd-does-not-start.md"), "utf8");
+const pageBytes = 4096;
+const missingSnapshots = "failed to open WAL";
+
+/** Each changes the copies of `db` and of the WAL in place, or returns another `db`. */
+type Edit = (files: { db: Buffer; wal: Buffer }, fixture: EtcdFixture) => unknown;
+const rootOf = (db: Buffer, meta: number) => db.readUInt32LE(meta * pageBytes + 32);
+const edits: Readonly<Record<string, Edit>> = {
+  "panic: assertion failed: Page expected to be: N, but self identifies as 0"({ db }) {
+    for (const meta of [0, 1]) db.fill(0, rootOf(db, meta) * pageBytes, (rootOf(db, meta) + 1) * pageBytes);
+  },
+  "panic: freepages: failed to get all reachable pages"({ db }) {
+    // Each branch names its first child twice.
+    for (let at = 0; at < db.length; at += pageBytes)
+      if (db.readUInt32LE(at) * pageBytes === at && db[at + 8] === pageFlags.branch)
+        db.copy(db, at + 40, at + 24, at + 32);
+  },
+  "panic: invalid freelist page"({ db }) {
+    for (const meta of [0, 1]) {
+      const at = meta * pageBytes + 16;
+      db.writeBigUInt64LE(BigInt(rootOf(db, meta)), at + 32);
+      db.writeBigUInt64LE(fnv1a64(db.subarray(at, at + 56)), at + 56);
+    }
+  },
+  "panic: failed to open database": ({ db }) => void db.fill(0, 0, 2 * pageBytes),
+  "failed to unmarshal mvccpb.KeyValue"({ db }) {
+    // This changes the tag of the value in all copies of one record.
+    for (const { index } of db.toString("latin1").matchAll(/\*dsingle-3-/g)) db[index] = 0x2f;
+  },
+  "fatal error: fault": ({ db }) => db.subarray(0, 16 * pageBytes),
+  "panic: failed to recover v3 backend from snapshot": (_files, { earlier }) => earlier.at(-25),
+  "walpb: crc mismatch": ({ wal }) => void wal.write("S", wal.indexOf("single-3-")),
+  "panic: cannot use none as id": ({ wal }) => void wal.fill(0, 0, pageBytes),
+};
+
+async function assertFails(release: Release, dataDir: string, message: string): Promise<void> {
+  const command = [await toolPath(releases[release]), `--data-dir=${dataDir}`] as const;
+  const etcd = new Running([...command, ...(await freeListenFlags())]);
+  void etcd.printed("ready to serve client requests").then(
+    () => etcd.child.kill("SIGKILL"),
+    () => {},
+  );
+  const { code, stderr } = await etcd.finished;
+  const output = stderr.replace(/(expected to be: )\d+/, "$1N");
+  assert.ok(code && output.includes(message), `no "${message}" in:\n${stderr.slice(-3000)}`);
+}
+
+/** Returns the new data directory. */
+async function rescue(release: Release, dataDir: string, flags: readonly string[] = []): Promise<string> {
+  const [file, restored] = [`${dataDir}.db`, `${dataDir}-restored`];
+  const { code, stdout, stderr } = await etcdlike(
+    "snapshot",
+    "salvage",
+    dataDir,
+    `--snapshot-file=${file}`,
+    ...flags,
+  );
+  assert.equal(code, 0, stdout + stderr);
+  const etcdutl = release === "3.7" ? "etcdutl-3.7" : "etcdutl";
+  await tool(
+    etcdutl,
+    "snapshot",
+    "restore",
+    file,
+    `--data-dir=${restored}`,
+    "--initial-cluster-token=rescued",
+  );
+  return restored;
+}
+
+test("the page has a heading for each message, and for no other", () => {
+  const headings = [...page.matchAll(/^### `(.*)`$/gm)].map(([, text]) => text);
+  assert.deepEqual(headings.sort(), [...Object.keys(edits), missingSnapshots].sort());
+});
+
+for (const release of Object.keys(releases) as Release[]) {
+  test(`etcd ${release} prints each message, and starts with all keys after a salvage`, async (t) => {
+    const dir = scratchDir(t);
+    const fixture = await createEtcdFixture(dir, release, "complete WAL");
+    const walFile = [...fixture.files.keys()].find((path) => path.endsWith(".wal")) as string;
+    for (const [i, [heading, edit]] of Object.entries(edits).entries()) {
+      await t.test(heading, async () => {
+        const [dataDir, db, wal] = [
+          join(dir, String(i)),
+          Buffer.from(fixture.latest),
+          Buffer.from(fixture.files.get(walFile) as Buffer),
+        ];
+        const edited = (edit({ db, wal }, fixture) ?? db) as Buffer;
+        const files = new Map(fixture.files).set(dbFile, edited).set(walFile, wal);
+        const isOther = release === "3.7" && heading.includes("none as id");
+        const message = isOther ? "invalid memory address or nil pointer dereference" : heading;
+        assert.ok(page.includes(`\`${message}\``));
+        writeFiles(dataDir, files);
+        await assertFails(release, dataDir, message);
+        // At its start, etcd has erased the WAL after the zeroed block, so all that is left is in `db`.
+        const flags = heading.includes("none as id") ? ["--accept-loss"] : [];
+        const etcd = await startEtcd(release, await rescue(release, dataDir, flags));
+        assert.deepEqual(await keysOf(etcd).finally(etcd.stop), fixture.keys);
+      });
+    }
+  });
+
+  test(`etcd ${release} starts again after its .snap files are lost, and its first WAL file is purged`, async (t) => {
+    const dataDir = join(scratchDir(t), "data");
+    const options = { kind: "etcd", tool: releases[release], flags: ["--snapshot-count=5"] } as const;
+    const etcd = await startMember(t, { ...options, dataDir });
+    const client = new TestClient(etcd.endpoint);
+    t.after(() => client.close());
+    for (let i = 0; i < 80; i++) await put(client, "large", "x".repeat(1_000_000));
+    await etcdctl(etcd, "compact", String(await put(client, "last", "write")), "--physical");
+    await etcd.stop();
+    for (const path of globSync(`${dataDir}/member/{snap/*.snap,wal/0000000000000000-*}`)) rmSync(path);
+    // etcd 3.7 no longer needs these files.
+    if (release !== "3.7") await assertFails(release, dataDir, missingSnapshots);
+    const rescued = await startMember(t, { ...options, dataDir: await rescue(release, dataDir) });
+    assert.equal(await etcdctl(rescued, "get", "last"), "last\nwrite\n");
+  });
+}
