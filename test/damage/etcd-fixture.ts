@@ -52,6 +52,13 @@ const conditionalWrites: readonly Request[] = [
   ["Put", { key: "/last", value: "write" }],
 ];
 
+/** Returns the page of an intact `db` that has this offset, or to whose overflow pages it belongs. */
+export function pageOf(db: Buffer, offset: number): number {
+  let page = Math.floor(offset / 4096);
+  while (page > 0 && db.readUInt32LE(page * 4096) !== page) page--;
+  return page;
+}
+
 export function startEtcd(release: Release, dataDir: string): Promise<Member> {
   return start({ kind: "etcd", tool: releases[release], dataDir, flags, readyTimeoutMs: 20_000 });
 }

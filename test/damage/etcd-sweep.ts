@@ -16,6 +16,7 @@ import {
   dbFile,
   type EtcdFixture,
   keysOf,
+  pageOf,
   type Release,
   startEtcd,
   type walKinds,
@@ -69,18 +70,24 @@ export async function sweepEtcd(options: EtcdSweepOptions): Promise<void> {
       const isLastBlock = path.endsWith(".wal") && !files.get(path)?.subarray(offset).some(Boolean);
       const mayHide = isLastBlock || isEarlier || kind === "bit flip";
       if (!mayHide) assert.deepEqual(unreported, [], "wrong keys are not reported");
-      const wrongCount = wrongKeys(expected, result.keys).length;
-      if (unreported.length === 0)
+      const wrong = wrongKeys(expected, result.keys);
+      const isUnverified = result.listed.some(
+        ({ kind, key = "" }) => kind === "unverified" && wrong.includes(key),
+      );
+      // If a value is changed into other data, nothing says whether it or an older copy is right.
+      const isUnseen = unreported.length > 0 || (isUnverified && damage.bytes.some(Boolean));
+      const aimedAt = path === dbFile ? pageOf(fixture.files.get(path) as Buffer, offset) : undefined;
+      if (!isUnseen)
         await checkMoreDamage(
-          { dataDir, files, storePath: dbFile },
-          { expected, wrongCount },
+          { dataDir, files, storePath: dbFile, aimedAt },
+          { expected, wrongCount: wrong.length },
           new SeededRandom(i),
         );
       const outcome =
         unreported.length > 0
           ? "wrong keys, not reported"
-          : wrongCount > 0
-            ? "wrong keys, reported"
+          : wrong.length > 0
+            ? `wrong keys, ${isUnverified ? "listed as unverified" : "reported"}`
             : "all keys";
       onOutcome(`${name}: salvage: ${outcome}`, shareOf(result.keys));
       if (!options.withSurgery || kind !== "zeros" || path !== dbFile) continue;

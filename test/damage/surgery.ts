@@ -1,10 +1,10 @@
 // Repairs a damaged `db` with `bbolt surgery`, for comparison. It gets the help that an expert would work out: it is told
 // the damaged page, and the best of several repairs counts.
 
-import { copyFileSync, existsSync, readFileSync, rmSync } from "node:fs";
+import { copyFileSync, existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { tool } from "../tools/etcdctl.ts";
-import { dbFile, keysOf, type Release, startEtcd } from "./etcd-fixture.ts";
+import { dbFile, keysOf, pageOf, type Release, startEtcd } from "./etcd-fixture.ts";
 import type { Files } from "./fixture.ts";
 import { type Keys, writeFiles, wrongKeys } from "./verdict.ts";
 
@@ -29,7 +29,7 @@ export async function keysAfterSurgery(
   const pages = Array.from({ length: intact.length / pageBytes }, (_, i) => i).filter(
     (i) => intact.readUInt32LE(i * pageBytes) === i,
   );
-  const page = pages.findLast((i) => i * pageBytes <= offset) ?? 0;
+  const page = pageOf(intact, offset);
   const donor = pages.find(
     (i) => i !== page && intact[i * pageBytes + 8] === leafFlag && intact[i * pageBytes + 12] === 0,
   );
@@ -46,7 +46,7 @@ export async function keysAfterSurgery(
         await tool("bbolt", "surgery", ...step.split(" "), db, `--output=${output}`);
         copyFileSync(output, db);
       }
-      const hasWal = existsSync(join(dataDir, "member/wal")) && readFileSync(db).length > 0;
+      const hasWal = existsSync(join(dataDir, "member/wal"));
       if (!hasWal)
         await tool("etcdutl", "snapshot", "restore", db, "--skip-hash-check", `--data-dir=${restored}`);
       const etcd = await startEtcd(release, hasWal ? dataDir : restored);

@@ -72,13 +72,22 @@ export async function recover(dataDir: string, files: Files) {
   return { ...salvaged, ...contentsOf(salvaged.replay), listed };
 }
 
-/** Adds each of several damages to the files in turn, and throws if a salvage then has fewer than `wrongCount` wrong keys. */
+/**
+ * Adds each of several damages to the files in turn, and throws if a salvage then has fewer than `wrongCount` wrong keys.
+ * One of them zeroes a random block of the store, and another the block `aimedAt`.
+ */
 export async function checkMoreDamage(
   {
     dataDir,
     files,
     storePath,
-  }: { readonly dataDir: string; readonly files: Files; readonly storePath: string },
+    aimedAt,
+  }: {
+    readonly dataDir: string;
+    readonly files: Files;
+    readonly storePath: string;
+    readonly aimedAt?: number | undefined;
+  },
   { expected, wrongCount }: { readonly expected: Keys; readonly wrongCount: number },
   random: Random,
 ): Promise<void> {
@@ -86,12 +95,14 @@ export async function checkMoreDamage(
   if (wrongCount === 0 || store === undefined) return;
   const zeroed = (start: number, bytes: number) =>
     new Map(files).set(storePath, Buffer.from(store).fill(0, start, Math.min(store.length, start + bytes)));
-  const block = random.below(Math.floor(store.length / blockBytes));
+  const blocks = [random.below(Math.floor(store.length / blockBytes)), ...(aimedAt ? [aimedAt] : [])];
   const without = (isDropped: (path: string) => boolean) =>
     new Map([...files].filter(([path]) => !isDropped(path)));
   const worse = {
     "both meta pages are zeroed": zeroed(0, storePath.endsWith("/db") ? 8192 : 16_384),
-    [`block ${block} is zeroed`]: zeroed(block * blockBytes, blockBytes),
+    ...Object.fromEntries(
+      blocks.map((block) => [`block ${block} is zeroed`, zeroed(block * blockBytes, blockBytes)]),
+    ),
     "the store is deleted": without((path) => path === storePath),
     "the WAL is deleted": without((path) => path.endsWith(".wal")),
   };

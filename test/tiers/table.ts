@@ -267,10 +267,11 @@ const light: readonly Omit<Suite, "tier">[] = [
   {
     name: "damage",
     checks:
-      "A member with damaged files responds correctly or exits, and `inspect` and a salvage agree. The full form damages every block and flips 5,000 bits, and the short form takes every 17th of those.",
+      "A member with damaged files responds correctly or exits, and `inspect` and a salvage agree. Torn copies, lagging followers and etcd's directories are salvaged too. The short form takes every 17th damage.",
     command: "node test/damage/main.ts",
     minutes: 1.3,
     covers: [...member, "test/damage/"],
+    needs: ["Go"],
   },
   {
     name: "h2",

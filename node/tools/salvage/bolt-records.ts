@@ -104,6 +104,14 @@ export function checkedBytesOf({ key, value }: BoltRecord, start: number, hasNex
   return isFollowed ? value.length : Math.max(0, Math.min(value.length, checkedEnd - valueStart));
 }
 
+/** Says whether `copy` differs from `whole`, and only by disk blocks of zeros. Its first block ends at `checkedBytes`. */
+export function lacksBlocksOf(whole: Uint8Array, copy: Uint8Array, checkedBytes: number): boolean {
+  const mended = Buffer.from(copy);
+  for (let at = checkedBytes; at < copy.length; at += blockBytes)
+    if (isZero(copy.subarray(at, at + blockBytes))) mended.set(whole.subarray(at, at + blockBytes), at);
+  return mended.equals(whole) && !mended.equals(copy);
+}
+
 export function isZero(bytes: Uint8Array): boolean {
   return bytes.every((byte) => byte === 0);
 }

@@ -18,7 +18,14 @@ import {
 } from "../../storage/bbolt/format.ts";
 import { childOf, type Element, leafElements, metasOf, parsePage } from "../../storage/bbolt/reader.ts";
 import { StoredSnapshot } from "../../storage/bbolt/snapshot-file.ts";
-import { blockBytes, carveRecords, checkedBytesOf, isWellFormed, isZero } from "./bolt-records.ts";
+import {
+  blockBytes,
+  carveRecords,
+  checkedBytesOf,
+  isWellFormed,
+  isZero,
+  lacksBlocksOf,
+} from "./bolt-records.ts";
 import { type Gap, RecordTable, ranks } from "./record-table.ts";
 import { unlessDamaged } from "./store-file.ts";
 
@@ -145,8 +152,12 @@ export class BoltFile {
       if (elements !== undefined || this.#visited[number] !== 2) continue;
       const rest = this.#read(position, this.#runAt(number, runBytesMax / this.#pageBytes) * this.#pageBytes);
       for (const record of carveRecords(rest))
-        if (isInGap(record.key))
-          addRecord(table, record, { position, rank: ranks.unknown, hasNext: record.hasNext });
+        addRecord(
+          table,
+          record,
+          { position, rank: ranks.unknown, hasNext: record.hasNext },
+          isInGap(record.key),
+        );
     }
   }
 
@@ -157,8 +168,7 @@ export class BoltFile {
     isWanted: (key: Uint8Array) => boolean,
   ) {
     for (const [i, record] of elements.entries())
-      if (isWanted(record.key))
-        addRecord(table, record, { position, rank, hasNext: i + 1 < elements.length });
+      addRecord(table, record, { position, rank, hasNext: i + 1 < elements.length }, isWanted(record.key));
   }
 
   /** Begins a walk, and returns the header of each bucket that the root lists. */
@@ -274,7 +284,10 @@ export class BoltFile {
   }
 }
 
-/** The record's memory is that of the bytes from `position` on. A bucket that is inside the list of buckets has none. */
+/**
+ * Adds a wanted record, and any that has the blocks which a known copy of it has lost. The record's memory is that of the
+ * bytes from `position` on. A bucket that is inside the list of buckets has none.
+ */
 function addRecord(
   table: RecordTable,
   record: Pick<Element, "key" | "value">,
@@ -283,11 +296,20 @@ function addRecord(
     rank,
     hasNext,
   }: { readonly position: number; readonly rank: number; readonly hasNext: boolean },
+  isWanted: boolean,
 ): void {
   const { key, value } = record;
-  if (Number.isNaN(position)) table.add("key", key, { rank, position: 0 }, value);
-  else {
-    const checkedBytes = checkedBytesOf(record, key.byteOffset, hasNext);
-    table.add("key", key, { rank, position: position + value.byteOffset, bytes: value.length, checkedBytes });
+  if (Number.isNaN(position)) {
+    table.add("key", key, { rank, position: 0 }, value);
+    return;
   }
+  const checkedBytes = checkedBytesOf(record, key.byteOffset, hasNext);
+  const place = { rank, position: position + value.byteOffset, bytes: value.length, checkedBytes };
+  const known = rank === ranks.current ? undefined : table.find("key", key);
+  const mayDiffer =
+    known?.bytes === value.length && Math.min(known.checkedBytes, checkedBytes) < value.length;
+  const other = mayDiffer && table.valueOf("key", known);
+  if (other && lacksBlocksOf(value, other, known.checkedBytes))
+    table.add("key", key, { ...place, rank: known.rank });
+  else if (isWanted && !(other && lacksBlocksOf(other, value, checkedBytes))) table.add("key", key, place);
 }

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { textOf } from "../../../node/lib/bytes.ts";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { fnv1a64, pageFlags } from "../../../node/storage/bbolt/format.ts";
 import { TestClient } from "../../conformance/client.ts";
@@ -13,11 +14,12 @@ import {
   dbFile,
   type EtcdFixture,
   keysOf,
+  pageOf,
   type Release,
   releases,
   startEtcd,
 } from "../../damage/etcd-fixture.ts";
-import { writeFiles } from "../../damage/verdict.ts";
+import { recover, writeFiles, wrongKeys } from "../../damage/verdict.ts";
 import { etcdctl, tool } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
 import { toolPath } from "../../tools/toolchain.ts";
@@ -142,3 +144,30 @@ for (const release of Object.keys(releases) as Release[]) {
     assert.equal(await etcdctl(rescued, "get", "last"), "last\nwrite\n");
   });
 }
+
+test("a zeroed block inside a large value is taken from an older copy of its page, or else reported", async (t) => {
+  const dir = scratchDir(t);
+  const { latest, keys } = await createEtcdFixture(dir, "3.6", "no WAL");
+  const salvage = (db: Buffer) => recover(join(dir, "damaged"), new Map([[dbFile, db]]));
+  // Each whole copy of this value loses a block.
+  const starts = [...latest.toString("latin1").matchAll(/single-26-s{10390}/g)].map(({ index }) => index);
+  const damaged = Buffer.from(latest);
+  for (const start of starts) {
+    const block = Math.ceil((start + 10) / pageBytes) * pageBytes;
+    damaged.fill(0, block, block + pageBytes);
+  }
+  const lost = await salvage(damaged);
+  const warned = lost.unverified?.filter(({ hasZeros }) => hasZeros).map(({ key }) => textOf(key));
+  assert.deepEqual([wrongKeys(keys, lost.keys), warned], [["/app/k0286"], ["/app/k0286"]]);
+
+  let withCopies = damaged;
+  for (const start of starts) {
+    const first = pageOf(latest, start) * pageBytes;
+    const copy = Buffer.from(
+      latest.subarray(first, first + (1 + latest.readUInt32LE(first + 12)) * pageBytes),
+    );
+    copy.writeUInt32LE(withCopies.length / pageBytes);
+    withCopies = Buffer.concat([withCopies, copy]);
+  }
+  assert.deepEqual((await salvage(withCopies)).keys, keys);
+});
