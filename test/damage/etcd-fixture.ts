@@ -95,6 +95,13 @@ export async function createEtcdFixture(
       if (path.endsWith(".wal")) files.set(path, bytes.subarray(0, 1 << 20));
       if (path.endsWith(".wal") && walKind === "no WAL") files.delete(path);
     }
+    // The earlier `db` can be older than the last Raft snapshot, and etcd would not start.
+    files.delete(
+      [...files.keys()]
+        .filter((path) => path.endsWith(".snap"))
+        .sort()
+        .at(-1) as string,
+    );
     const latest = files.get(dbFile) as Buffer;
     if (walKind !== "no WAL") files.set(dbFile, earlier.splice(-4)[0] as Buffer);
     return { files, earlier, latest, keys };

@@ -54,6 +54,11 @@ export async function sweepEtcd(options: EtcdSweepOptions): Promise<void> {
   const [expected, dataDir] = [fixture.keys, join(scratch, "damaged")];
   const shareOf = (keys: Keys = new Map()) =>
     1 - wrongKeys(expected, keys).filter((key) => expected.has(key)).length / expected.size;
+  if (walKind !== "no WAL") {
+    writeFiles(dataDir, fixture.files);
+    const etcd = await startEtcd(release, dataDir);
+    assert.deepEqual(await keysOf(etcd).finally(etcd.stop), expected, "etcd starts on the undamaged files");
+  }
   const started = new Map<string, Keys>();
   for (const [i, damage] of damagesOf(fixture, seed).entries()) {
     if (!options.isChosen(i, damage)) continue;

@@ -1,7 +1,7 @@
 // Repairs a damaged `db` with `bbolt surgery`, for comparison. It gets the help that an expert would work out: it is told
-// the damaged page, and the best of several repairs counts.
+// the damaged page, and the best of several repairs counts, each with the WAL and as a restore of the `db` alone.
 
-import { copyFileSync, existsSync, rmSync } from "node:fs";
+import { copyFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { tool } from "../tools/etcdctl.ts";
 import { dbFile, keysOf, pageOf, type Release, startEtcd } from "./etcd-fixture.ts";
@@ -36,7 +36,11 @@ export async function keysAfterSurgery(
   // `clear-page` reads the page's header, so a page without one gets another's first.
   const clear = [`copy-page --from-page=${donor} --to-page=${page}`, `clear-page --pageId=${page}`];
   let best: Keys | undefined;
-  for (const steps of [[], ["revert-meta-page"], clear]) {
+  const usesOfWal = [...files.keys()].some((path) => path.endsWith(".wal")) ? [true, false] : [false];
+  const repairs = usesOfWal.flatMap((hasWal) =>
+    [[], ["revert-meta-page"], clear].map((steps) => ({ hasWal, steps })),
+  );
+  for (const { hasWal, steps } of repairs) {
     writeFiles(dataDir, files);
     rmSync(restored, { recursive: true, force: true });
     // Any failure of a tool or of etcd only means that this repair does not work.
@@ -46,7 +50,6 @@ export async function keysAfterSurgery(
         await tool("bbolt", "surgery", ...step.split(" "), db, `--output=${output}`);
         copyFileSync(output, db);
       }
-      const hasWal = existsSync(join(dataDir, "member/wal"));
       if (!hasWal)
         await tool("etcdutl", "snapshot", "restore", db, "--skip-hash-check", `--data-dir=${restored}`);
       const etcd = await startEtcd(release, hasWal ? dataDir : restored);
