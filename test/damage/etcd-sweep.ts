@@ -81,10 +81,13 @@ export async function sweepEtcd(options: EtcdSweepOptions): Promise<void> {
       );
       // If a value is changed into other data, nothing says whether it or an older copy is right.
       const isUnseen = unreported.length > 0 || (isUnverified && damage.bytes.some(Boolean));
-      const aimedAt = path === dbFile ? pageOf(fixture.files.get(path) as Buffer, offset) : undefined;
+      const damaged =
+        path === dbFile
+          ? { block: Math.floor(offset / 4096), page: pageOf(fixture.files.get(path) as Buffer, offset) }
+          : undefined;
       if (!isUnseen)
         await checkMoreDamage(
-          { dataDir, files, storePath: dbFile, aimedAt },
+          { dataDir, files, storePath: dbFile, damaged },
           { expected, wrongCount: wrong.length },
           new SeededRandom(i),
         );

@@ -74,19 +74,19 @@ export async function recover(dataDir: string, files: Files) {
 
 /**
  * Adds each of several damages to the files in turn, and throws if a salvage then has fewer than `wrongCount` wrong keys.
- * One of them zeroes a random block of the store, and another the block `aimedAt`.
+ * One of them zeroes a random block of the store, and another the head of the damaged page.
  */
 export async function checkMoreDamage(
   {
     dataDir,
     files,
     storePath,
-    aimedAt,
+    damaged,
   }: {
     readonly dataDir: string;
     readonly files: Files;
     readonly storePath: string;
-    readonly aimedAt?: number | undefined;
+    readonly damaged?: { readonly block: number; readonly page: number } | undefined;
   },
   { expected, wrongCount }: { readonly expected: Keys; readonly wrongCount: number },
   random: Random,
@@ -95,7 +95,11 @@ export async function checkMoreDamage(
   if (wrongCount === 0 || store === undefined) return;
   const zeroed = (start: number, bytes: number) =>
     new Map(files).set(storePath, Buffer.from(store).fill(0, start, Math.min(store.length, start + bytes)));
-  const blocks = [random.below(Math.floor(store.length / blockBytes)), ...(aimedAt ? [aimedAt] : [])];
+  // Zeros in the damaged block would replace its damage, and can be closer to the original.
+  const blocks = [
+    random.below(Math.floor(store.length / blockBytes)),
+    ...(damaged ? [damaged.page] : []),
+  ].filter((block) => block !== damaged?.block);
   const without = (isDropped: (path: string) => boolean) =>
     new Map([...files].filter(([path]) => !isDropped(path)));
   const worse = {
