@@ -100,7 +100,7 @@ export async function sweepCopies(scratch: string, seed: number, count: number):
       const wrongCount = wrongKeys(contents.keys, result.keys).length;
       await checkMoreDamage(
         { dataDir, files, storePath: storeFile },
-        { expected: contents.keys, wrongCount },
+        { expected: contents.keys, keys: result.keys },
         new SeededRandom(i),
       );
       const outcome =

@@ -88,7 +88,7 @@ export async function sweepEtcd(options: EtcdSweepOptions): Promise<void> {
       if (!isUnseen)
         await checkMoreDamage(
           { dataDir, files, storePath: dbFile, damaged },
-          { expected, wrongCount: wrong.length },
+          { expected, keys: result.keys },
           new SeededRandom(i),
         );
       const outcome =

@@ -17,7 +17,7 @@ import { salvageInMemory } from "../../node/tools/salvage/testing/in-memory.ts";
 import { type Contents, contentsOf } from "../../node/tools/salvage/testing/member-files.ts";
 import type { Damage } from "./damages.ts";
 import { filesIn, storeFile } from "./fixture.ts";
-import { checkMoreDamage, wrongKeys } from "./verdict.ts";
+import { checkMoreDamage } from "./verdict.ts";
 
 type Span = readonly [start: number, end: number];
 
@@ -88,11 +88,7 @@ export async function judgeSalvage(
     const files = new Map([...filesIn(dataDir)].filter(([path]) => usesWal || !path.endsWith(".wal")));
     const expected = intact.contents.keys;
     const target = { dataDir: `${dataDir}-worse`, files, storePath: storeFile };
-    await checkMoreDamage(
-      target,
-      { expected, wrongCount: wrongKeys(expected, keys).length },
-      new SeededRandom(damage.offset),
-    );
+    await checkMoreDamage(target, { expected, keys }, new SeededRandom(damage.offset));
   }
   return differing.length > 0 ? "reports lost keys" : "returns all keys";
 }

@@ -73,7 +73,7 @@ export async function recover(dataDir: string, files: Files) {
 }
 
 /**
- * Adds each of several damages to the files in turn, and throws if a salvage then has fewer than `wrongCount` wrong keys.
+ * Adds each of several damages to the files in turn, and throws if a salvage then has fewer wrong keys than `keys`.
  * One of them zeroes a random block of the store, and another the head of the damaged page.
  */
 export async function checkMoreDamage(
@@ -88,11 +88,11 @@ export async function checkMoreDamage(
     readonly storePath: string;
     readonly damaged?: { readonly block: number; readonly page: number } | undefined;
   },
-  { expected, wrongCount }: { readonly expected: Keys; readonly wrongCount: number },
+  { expected, keys }: { readonly expected: Keys; readonly keys: Keys },
   random: Random,
 ): Promise<void> {
   const store = files.get(storePath);
-  if (wrongCount === 0 || store === undefined) return;
+  if (wrongKeys(expected, keys).length === 0 || store === undefined) return;
   const zeroed = (start: number, bytes: number) =>
     new Map(files).set(storePath, Buffer.from(store).fill(0, start, Math.min(store.length, start + bytes)));
   // Zeros in the damaged block would replace its damage, and can be closer to the original.
@@ -114,7 +114,12 @@ export async function checkMoreDamage(
     const result = await recover(dataDir, more).catch((error: Error) => {
       assert.match(error.message, /has no readable store/, what);
     });
-    const count = result ? wrongKeys(expected, result.keys).length : Infinity;
-    assert.ok(count >= wrongCount, `${wrongCount} keys are wrong, but only ${count} if also ${what}`);
+    if (result === undefined) continue;
+    // If a key's tombstone is lost, the loss of its last value too makes it right by accident.
+    const isExact = result.listed.every(({ kind }) => kind === "unverified");
+    const countOf = (found: Keys) =>
+      wrongKeys(expected, found).filter((key) => isExact || expected.has(key)).length;
+    const [before, after] = [countOf(keys), countOf(result.keys)];
+    assert.ok(after >= before, `${before} keys are wrong, but only ${after} if also ${what}`);
   }
 }
