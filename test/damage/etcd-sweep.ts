@@ -67,7 +67,7 @@ export async function sweepEtcd(options: EtcdSweepOptions): Promise<void> {
     const name = `etcd ${release}, ${walKind}, ${kind} in ${path === dbFile ? "db" : path.split(".").at(-1)}`;
     try {
       writeFiles(dataDir, files);
-      const result = await salvage({ scratch, release, dataDir }, started);
+      const result = withoutOtherVersions(await salvage({ scratch, release, dataDir }, started), expected);
       const isEarlier = ["earlier block", "torn copy"].includes(kind);
       const lacksEntries = path.endsWith(".wal") || (isEarlier && walKind === "no WAL");
       const unreported = unreportedKeys(expected, result, lacksEntries);
@@ -111,6 +111,13 @@ export async function sweepEtcd(options: EtcdSweepOptions): Promise<void> {
     }
   }
   rmSync(scratch, { recursive: true });
+}
+
+/** Drops the `unverified` lines of keys that came back in another version, because such a line only doubts the value. */
+function withoutOtherVersions({ keys, listed }: Recovered, expected: Keys): Recovered {
+  const modRevisionIn = (all: Keys, key = "") => all.get(key)?.split(" ").at(-3);
+  const isSame = (key?: string) => modRevisionIn(keys, key) === modRevisionIn(expected, key);
+  return { keys, listed: listed.filter(({ kind, key }) => kind !== "unverified" || isSame(key)) };
 }
 
 function damagesOf({ files, earlier }: EtcdFixture, seed: number): Damage[] {
