@@ -54,7 +54,7 @@ export async function sweepEtcd(options: EtcdSweepOptions): Promise<void> {
   const [expected, dataDir] = [fixture.keys, join(scratch, "damaged")];
   const shareOf = (keys: Keys = new Map()) =>
     1 - wrongKeys(expected, keys).filter((key) => expected.has(key)).length / expected.size;
-  if (walKind !== "no WAL") {
+  if (options.withSurgery && walKind !== "no WAL") {
     writeFiles(dataDir, fixture.files);
     const etcd = await startEtcd(release, dataDir);
     assert.deepEqual(await keysOf(etcd).finally(etcd.stop), expected, "etcd starts on the undamaged files");

@@ -76,7 +76,9 @@ try {
     for (const walKind of release.includes(values.release)
       ? walKinds.filter((one) => one.startsWith(values.wal))
       : []) {
-      const options = { scratch, release, walKind, seed, withSurgery: values.surgery, onOutcome, onFailure };
+      // etcd 3.7 finds the last Raft snapshot in its WAL, so it does not start on the fixture's older `db` after any repair.
+      const withSurgery = values.surgery && release !== "3.7";
+      const options = { scratch, release, walKind, seed, withSurgery, onOutcome, onFailure };
       await sweepEtcd({ ...options, isChosen: (i, damage) => isChosen(i, damage, step) });
     }
   }

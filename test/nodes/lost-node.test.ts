@@ -80,6 +80,8 @@ async function createClusters(): Promise<void> {
   await restored.waitFor("els/one", "Verified");
   await restored.put("later");
   for (const target of [first, healed]) await target.ready();
+  // The operator creates the archiver only after its cluster has formed.
+  await poll("the archiver has a Pod", async () => (await archiverPods()).length > 0);
 }
 
 /** Returns the restore's first member, which cannot finish while the object storage is paused. */
