@@ -86,7 +86,9 @@ async function runMember({ config, log, fatalExit }: Started, environment: Envir
   if (isStopping) return;
   notifySystemd("READY=1", environment["NOTIFY_SOCKET"], log);
   if (parentTempDir !== undefined) writeAll(1, `${readyPrefix}${config.advertiseClientUrls.join()}\n`);
-  printTerminalHint(config.advertiseClientUrls, environment["npm_command"] !== undefined);
+  // A member with a name is part of a setup, whose logs may be parsed although it has a terminal.
+  if (config.name === "default")
+    printTerminalHint(config.advertiseClientUrls, environment["npm_command"] !== undefined);
 }
 
 export interface Started {

@@ -133,7 +133,7 @@ test("on Windows, a member points to WSL with any Node version, and creates no d
   }
 });
 
-test("a member ends its startup with hints on a terminal, and logs only JSON to a pipe", async (t) => {
+test("a member ends its startup with hints on a terminal, and logs only JSON to a pipe or if it has a name", async (t) => {
   const flags = [`--data-dir=${scratchDir(t)}`, ...(await freeListenFlags())];
   const line = [nodePath, bundledProgram(), ...flags].map((word) => `'${word}'`).join(" ");
   const terminal = new Running(["script", "-qec", `exec ${line}`, "/dev/null"], {
@@ -145,6 +145,11 @@ test("a member ends its startup with hints on a terminal, and logs only JSON to 
   assert.match(terminal.stdout, hints);
   terminal.child.stdin.write("\x03");
   await terminal.finished;
+
+  const named = new Running(["script", "-qec", `exec ${line} --name=m1`, "/dev/null"]);
+  await named.printed("ready to serve client requests");
+  named.child.stdin.write("\x03");
+  assert.doesNotMatch((await named.finished).stdout, /Ctrl-C/);
 
   const piped = startCommand(flags);
   await piped.printed("ready to serve client requests");
