@@ -62,6 +62,27 @@ const additions = [
     after: "minEntriesToGuarantee := entriesToGuaranteeSnapshot(*clus.Cfg)\n",
     added: "minEntriesToGuarantee *= 3\n",
   },
+  // A blackhole drops only the connections that others open to a member. Until its peers have opened their two streams
+  // each, the member sends on its own connections, and would never fall behind. This patch waits for the streams.
+  { file: "robustness/failpoint/network.go", after: "import (\n", added: '"strings"\n' },
+  {
+    file: "robustness/failpoint/network.go",
+    after: "shouldWaitTillSnapshot bool) error {\n",
+    added: `opening, cancel := context.WithTimeout(ctx, time.Minute)
+defer cancel()
+for streams := map[string]bool{}; len(streams) < 2*(len(clus.Procs)-1); time.Sleep(20 * time.Millisecond) {
+  if opening.Err() != nil {
+    t.Logf("the peers have opened only these streams: %v", streams)
+    return opening.Err()
+  }
+  for _, line := range member.Logs().Lines() {
+    if head, fields, ok := strings.Cut(line, "stream-writer-type"); ok && strings.Contains(head, "established") {
+      streams[fields] = true
+    }
+  }
+}
+`,
+  },
 ] as const;
 
 /**
