@@ -17,7 +17,7 @@ export const highestDataVersion: DataVersion = "3.7.0";
 export const compatibleVersion = compatibleVersions[defaultDataVersion];
 
 /** The version of this program. `npm version` copies it here from package.json. */
-export const buildVersion = "0.5.0";
+export const buildVersion = "0.6.0";
 
 /** Returns the body of GET /version, which is the same on the client port and the peer port. */
 export function versionsJson(member: {
