@@ -6,7 +6,7 @@ metadata:
   labels:
     servicebinding.io/provisioned-service: "true"
   annotations:
-    etcdlike.io/schema-revision: "23"
+    etcdlike.io/schema-revision: "24"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -30,8 +30,8 @@ spec:
           x-kubernetes-validations:
             - rule: size(self.metadata.name) <= 43 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
               message: metadata.name must be a DNS label of at most 43 characters that starts with a letter
-            - rule: "!has(oldSelf.status) || !has(oldSelf.status.clusterId) || (!has(self.spec.bootstrap) && (has(oldSelf.spec.bootstrap) && has(oldSelf.spec.bootstrap.migrateFrom)) && has(oldSelf.status.migration) && oldSelf.status.migration.phase == 'Completed' && (!has(oldSelf.spec.bootstrap.migrateFrom.credentialsSecretRef) || (has(self.spec.auth) && has(self.spec.auth.credentialsSecretRef)) || (has(oldSelf.status.secretCopies) && oldSelf.status.secretCopies.exists(one, one.name.endsWith('-root-copy'))))) || (has(self.spec.bootstrap) == has(oldSelf.spec.bootstrap) && (!has(self.spec.bootstrap) || self.spec.bootstrap == oldSelf.spec.bootstrap || ((has(self.spec.bootstrap) && has(self.spec.bootstrap.migrateFrom)) && (has(oldSelf.spec.bootstrap) && has(oldSelf.spec.bootstrap.migrateFrom)))))"
-              message: spec.bootstrap cannot change once the cluster is formed; migrateFrom can be removed when the migration is completed and status.secretCopies lists the password
+            - rule: "!has(oldSelf.status) || !has(oldSelf.status.clusterId) || ((!has(self.spec.bootstrap) || (has(self.spec.bootstrap) && has(self.spec.bootstrap.restoreFrom) && has(self.spec.bootstrap.restoreFrom.ifNoBackup) && self.spec.bootstrap.restoreFrom.ifNoBackup == 'StartEmpty')) && (has(oldSelf.spec.bootstrap) && has(oldSelf.spec.bootstrap.migrateFrom)) && has(oldSelf.status.migration) && oldSelf.status.migration.phase == 'Completed' && (!has(oldSelf.spec.bootstrap.migrateFrom.credentialsSecretRef) || (has(self.spec.auth) && has(self.spec.auth.credentialsSecretRef)) || (has(oldSelf.status.secretCopies) && oldSelf.status.secretCopies.exists(one, one.name.endsWith('-root-copy'))))) || ((has(self.spec.bootstrap) && has(self.spec.bootstrap.restoreFrom) && has(self.spec.bootstrap.restoreFrom.ifNoBackup) && self.spec.bootstrap.restoreFrom.ifNoBackup == 'StartEmpty') && !(has(oldSelf.spec.bootstrap) && has(oldSelf.spec.bootstrap.migrateFrom))) || (!has(self.spec.bootstrap) && (has(oldSelf.spec.bootstrap) && has(oldSelf.spec.bootstrap.restoreFrom) && has(oldSelf.spec.bootstrap.restoreFrom.ifNoBackup) && oldSelf.spec.bootstrap.restoreFrom.ifNoBackup == 'StartEmpty')) || (has(self.spec.bootstrap) == has(oldSelf.spec.bootstrap) && (!has(self.spec.bootstrap) || self.spec.bootstrap == oldSelf.spec.bootstrap || ((has(self.spec.bootstrap) && has(self.spec.bootstrap.migrateFrom)) && (has(oldSelf.spec.bootstrap) && has(oldSelf.spec.bootstrap.migrateFrom)))))"
+              message: "spec.bootstrap cannot change once the cluster is formed; migrateFrom can be removed when the migration is completed and status.secretCopies lists the password, and a restoreFrom with ifNoBackup: StartEmpty can be set or removed"
             - rule: "!has(oldSelf.status) || !has(oldSelf.status.clusterId) || !(has(self.spec.bootstrap) && has(self.spec.bootstrap.migrateFrom)) || !(has(oldSelf.spec.bootstrap) && has(oldSelf.spec.bootstrap.migrateFrom)) || (has(self.spec.bootstrap.migrateFrom.peerTls) == has(oldSelf.spec.bootstrap.migrateFrom.peerTls) && (!has(self.spec.bootstrap.migrateFrom.peerTls) || self.spec.bootstrap.migrateFrom.peerTls == oldSelf.spec.bootstrap.migrateFrom.peerTls) && has(self.spec.bootstrap.migrateFrom.clusterDomain) == has(oldSelf.spec.bootstrap.migrateFrom.clusterDomain) && (!has(self.spec.bootstrap.migrateFrom.clusterDomain) || self.spec.bootstrap.migrateFrom.clusterDomain == oldSelf.spec.bootstrap.migrateFrom.clusterDomain))"
               message: "peerTls and clusterDomain of migrateFrom cannot change once a member has been added: abort first"
             - rule: "!(has(self.spec.bootstrap) && has(self.spec.bootstrap.migrateFrom)) || self.spec.bootstrap.migrateFrom.goal != 'Abort' || !has(oldSelf.status) || !has(oldSelf.status.migration) || !(oldSelf.status.migration.phase in ['Removing', 'Securing', 'Completed'])"
@@ -1124,7 +1124,7 @@ spec:
                         - destination
                 bootstrap:
                   type: object
-                  description: Initial data of the cluster. Set exactly one of adoptFrom, migrateFrom and restoreFrom. If bootstrap is unset, the cluster starts empty. Immutable once the cluster is formed, except for the fields of migrateFrom. It can be removed after a completed migration.
+                  description: "Initial data of the cluster. Set exactly one of adoptFrom, migrateFrom and restoreFrom. If bootstrap is unset, the cluster starts empty. Immutable once the cluster is formed, except for the fields of migrateFrom. It can be removed after a completed migration. A restoreFrom with ifNoBackup: StartEmpty can be added, changed or removed, and affects only a cluster that is created again."
                   x-kubernetes-validations:
                     - rule: "[has(self.adoptFrom), has(self.migrateFrom), has(self.restoreFrom)].filter(given, given).size() == 1"
                       message: exactly one of adoptFrom, migrateFrom and restoreFrom must be set
@@ -1369,6 +1369,8 @@ spec:
                           message: toTime, toRevision and timeline need archive
                         - rule: "!has(self.toTime) || !has(self.toRevision)"
                           message: toTime and toRevision exclude each other
+                        - rule: "!has(self.ifNoBackup) || self.ifNoBackup == 'Wait' || has(self.latest) || has(self.archive)"
+                          message: "ifNoBackup: StartEmpty needs latest or archive"
                       properties:
                         snapshotRef:
                           type: object
@@ -1618,6 +1620,11 @@ spec:
                               type: string
                               format: date-time
                               description: If set, only snapshots taken before this time (RFC 3339) are considered.
+                            history:
+                              type: string
+                              description: The history to restore. It is required only if the destination has snapshots of unrelated clusters, which the error then lists. Requires spec.version 0.6.0 or newer.
+                              maxLength: 16
+                              pattern: ^([0-9a-f]+|unknown)$
                         archive:
                           type: object
                           description: Restores from a continuous archive. Set s3 or pvc as in spec.backup.continuous.destination of the archived cluster. Without toTime and toRevision, the latest state is restored.
@@ -1760,6 +1767,12 @@ spec:
                               minLength: 1
                           required:
                             - name
+                        ifNoBackup:
+                          type: string
+                          enum:
+                            - Wait
+                            - StartEmpty
+                          description: "What happens if the location of latest or archive holds no backup. Wait (the default): the cluster waits for one. StartEmpty: it starts without data, but only if the location can be listed and is empty. Requires spec.version 0.6.0 or newer."
                         bumpRevision:
                           type: integer
                           format: int64
@@ -1841,6 +1854,16 @@ spec:
                   description: Cluster ID, in hexadecimal. Once it is set, the operator never starts a member as a new cluster.
                   maxLength: 16
                   pattern: ^[0-9a-f]*$
+                lineage:
+                  type: array
+                  description: The cluster ID, followed by the IDs of the clusters that its data was restored from. The last one identifies the history. Retention deletes only snapshots of this history.
+                  maxItems: 16
+                  x-kubernetes-list-type: atomic
+                  items:
+                    type: string
+                    description: A cluster ID or a data directory ID, in hexadecimal.
+                    maxLength: 16
+                    pattern: ^([0-9a-f]+|unknown)$
                 clusterToken:
                   type: string
                   description: The initial cluster token (--initial-cluster-token).
@@ -2413,7 +2436,7 @@ spec:
                   maxLength: 2048
                 lastBackup:
                   type: object
-                  description: The newest verified snapshot of this cluster.
+                  description: The newest verified snapshot of this cluster's history.
                   properties:
                     name:
                       type: string
@@ -2437,6 +2460,26 @@ spec:
                     - takenAt
                     - uri
                     - revision
+                damagedSnapshots:
+                  type: object
+                  description: Snapshot files that were found damaged. Their EtcdLikeSnapshots no longer count as verified.
+                  properties:
+                    files:
+                      type: array
+                      description: The newest damaged files.
+                      maxItems: 8
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
+                        description: Name of a snapshot file, without its directory.
+                        maxLength: 253
+                    foundAt:
+                      type: string
+                      format: date-time
+                      description: Time of the check. A later verification of an EtcdLikeSnapshot takes precedence.
+                  required:
+                    - files
+                    - foundAt
                 archive:
                   type: object
                   description: State of the continuous archive, if spec.backup.continuous is set.

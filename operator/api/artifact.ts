@@ -1,5 +1,6 @@
 // Declares where snapshots are stored, in the form that several custom resources share.
 import { nonEmptyName } from "./fields.ts";
+import { historyId } from "./history.ts";
 import {
   boolean,
   dateTime,
@@ -262,6 +263,12 @@ const snapshotFilter = {
     ),
   ),
   before: optional(dateTime("If set, only snapshots taken before this time (RFC 3339) are considered.")),
+  history: optional(
+    historyId(
+      "The history to restore. It is required only if the destination has snapshots of unrelated clusters, " +
+        "which the error then lists. Requires spec.version 0.6.0 or newer.",
+    ),
+  ),
 };
 
 /** Selects the newest verified snapshot in a destination, according to the manifest stored with each snapshot. */
@@ -335,6 +342,13 @@ export const bumpRevision = integer({
   format: "int64",
 });
 
+export const ifNoBackup = oneOf(["Wait", "StartEmpty"], {
+  description:
+    "What happens if the location of latest or archive holds no backup. Wait (the default): the cluster waits " +
+    "for one. StartEmpty: it starts without data, but only if the location can be listed and is empty. " +
+    "Requires spec.version 0.6.0 or newer.",
+});
+
 /** The source of a member's initial data. It is fixed when the member is created. */
 export const restoreOrigin = object(
   {
@@ -354,6 +368,7 @@ export const restoreOrigin = object(
       ),
     ),
     identitySecretRef: optional(identitySecretRef("Private key for an encrypted source.")),
+    ifNoBackup: optional(ifNoBackup),
     survivor: optional(
       object(
         {

@@ -1,6 +1,13 @@
 // spec.bootstrap of EtcdLikeCluster: the source of a new cluster's initial data.
 
-import { artifactSource, bumpRevision, latestSource, oneTargetRule, pointInTime } from "./artifact.ts";
+import {
+  artifactSource,
+  bumpRevision,
+  ifNoBackup,
+  latestSource,
+  oneTargetRule,
+  pointInTime,
+} from "./artifact.ts";
 import { migrationSpec } from "./migration-spec.ts";
 import { object, optional, string } from "./schema.ts";
 import { snapshotRef } from "./snapshot.ts";
@@ -33,6 +40,7 @@ export const bootstrapSpec = object(
           source: optional(artifactSource),
           latest: optional(latestSource),
           ...pointInTime,
+          ifNoBackup: optional(ifNoBackup),
           bumpRevision,
         },
         {
@@ -49,6 +57,10 @@ export const bootstrapSpec = object(
               message: "toTime, toRevision and timeline need archive",
             },
             oneTargetRule,
+            {
+              rule: "!has(self.ifNoBackup) || self.ifNoBackup == 'Wait' || has(self.latest) || has(self.archive)",
+              message: "ifNoBackup: StartEmpty needs latest or archive",
+            },
           ],
         },
       ),
@@ -58,7 +70,8 @@ export const bootstrapSpec = object(
     description:
       "Initial data of the cluster. Set exactly one of adoptFrom, migrateFrom and restoreFrom. If " +
       "bootstrap is unset, the cluster starts empty. Immutable once the cluster is formed, except for " +
-      "the fields of migrateFrom. It can be removed after a completed migration.",
+      "the fields of migrateFrom. It can be removed after a completed migration. A restoreFrom with " +
+      "ifNoBackup: StartEmpty can be added, changed or removed, and affects only a cluster that is created again.",
     rules: [
       {
         rule: "[has(self.adoptFrom), has(self.migrateFrom), has(self.restoreFrom)].filter(given, given).size() == 1",

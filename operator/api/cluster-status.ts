@@ -3,6 +3,7 @@
 import { archiveStatus } from "./backup-spec.ts";
 import { bindingStatus } from "./binding.ts";
 import { conditions } from "./conditions.ts";
+import { damagedSnapshots, lineage } from "./history.ts";
 import { migrationStatus } from "./migration-status.ts";
 import { boolean, dateTime, type Infer, integer, list, object, oneOf, optional, string } from "./schema.ts";
 import { certificatesStatus } from "./tls-status.ts";
@@ -217,6 +218,12 @@ export const clusterStatus = object(
     clusterId: optional(
       id("Cluster ID, in hexadecimal. Once it is set, the operator never starts a member as a new cluster."),
     ),
+    lineage: optional(
+      lineage(
+        "The cluster ID, followed by the IDs of the clusters that its data was restored from. The last one " +
+          "identifies the history. Retention deletes only snapshots of this history.",
+      ),
+    ),
     clusterToken: optional(name("The initial cluster token (--initial-cluster-token).")),
     operator: optional(
       name(
@@ -348,9 +355,10 @@ export const clusterStatus = object(
           uri: string({ description: "URI of the snapshot file.", maxLength: 2048 }),
           revision: int64("Revision of the snapshot."),
         },
-        { description: "The newest verified snapshot of this cluster." },
+        { description: "The newest verified snapshot of this cluster's history." },
       ),
     ),
+    damagedSnapshots: optional(damagedSnapshots),
     archive: optional(archiveStatus),
     binding: optional(bindingStatus),
     plaintextMembers: optional(

@@ -55,6 +55,10 @@ const isIndependentOfSource =
   "(!has(oldSelf.spec.bootstrap.migrateFrom.credentialsSecretRef) || " +
   "(has(self.spec.auth) && has(self.spec.auth.credentialsSecretRef)) || " +
   "(has(oldSelf.status.secretCopies) && oldSelf.status.secretCopies.exists(one, one.name.endsWith('-root-copy'))))";
+/** Such a bootstrap prepares for a disaster, so a running cluster may get or lose it. */
+const recovers = (root: string) =>
+  `(has(${root}.spec.bootstrap) && has(${root}.spec.bootstrap.restoreFrom) && ` +
+  `has(${root}.spec.bootstrap.restoreFrom.ifNoBackup) && ${root}.spec.bootstrap.restoreFrom.ifNoBackup == 'StartEmpty')`;
 const isUnchanged = (field: string) => {
   const [now, before] = ["self", "oldSelf"].map((root) => `${root}.spec.bootstrap.migrateFrom.${field}`);
   return `has(${now}) == has(${before}) && (!has(${now}) || ${now} == ${before})`;
@@ -85,13 +89,15 @@ const crds: readonly CrdSource[] = [
       {
         rule:
           "!has(oldSelf.status) || !has(oldSelf.status.clusterId) || " +
-          `(!has(self.spec.bootstrap) && ${isIndependentOfSource}) || ` +
+          `((!has(self.spec.bootstrap) || ${recovers("self")}) && ${isIndependentOfSource}) || ` +
+          `(${recovers("self")} && !${migrates("oldSelf")}) || (!has(self.spec.bootstrap) && ${recovers("oldSelf")}) || ` +
           "(has(self.spec.bootstrap) == has(oldSelf.spec.bootstrap) && " +
           `(!has(self.spec.bootstrap) || self.spec.bootstrap == oldSelf.spec.bootstrap || ` +
           `(${migrates("self")} && ${migrates("oldSelf")})))`,
         message:
           "spec.bootstrap cannot change once the cluster is formed; migrateFrom can be removed when the " +
-          "migration is completed and status.secretCopies lists the password",
+          "migration is completed and status.secretCopies lists the password, and a restoreFrom with " +
+          "ifNoBackup: StartEmpty can be set or removed",
       },
       {
         rule:

@@ -5,7 +5,7 @@ export const version = "v1alpha1";
 export const apiVersion = `${group}/${version}`;
 
 /** The revision of the CRD schemas. Increment it with every schema change. */
-export const schemaRevision = 23;
+export const schemaRevision = 24;
 /**
  * The oldest supported CRD schema revision, that of the first release. The operator does not act on older CRDs, which
  * would prune required fields such as status.operation. Fields added by later revisions are optional.
@@ -25,6 +25,8 @@ export const createdByRevision = 22;
 export const interruptionRevision = 22;
 /** The first CRD schema revision with status.operation.makesRoom and isSecured. A bootstrap in one wave requires it too. */
 export const operationFlagsRevision = 23;
+/** The first CRD schema revision with the records of trusted CAs, of lineages and of damaged snapshots. */
+export const recordsRevision = 24;
 export const schemaRevisionAnnotation = `${group}/schema-revision`;
 
 /** Kind, plural and short name of every custom resource. */

@@ -77,7 +77,7 @@ export const clusterReasons = {
   VersionsCompatible: ["Compatible", "OperatorTooOld", "MemberTooOld"],
   SpecPlausible: ["Plausible", "TinyQuantity", "ZoneWithoutMembers"],
   AuthReady: ["Enabled", "Disabled", "Changing", "SecretMissing", "SecretUnfit", "LoginRefused", "Unknown"],
-  CertificatesReady: ["Valid", "Issuing", "Problem"],
+  CertificatesReady: ["Valid", "Issuing", "Problem", "Overwritten", "TrustUnknown"],
   StorageReady: [
     "Sized",
     "Resizing",
@@ -92,9 +92,10 @@ export const clusterReasons = {
   SurvivesDrain: ["SeveralMembers", "OneMember", "QuorumOnOneNode"],
   SurvivesZoneLoss: ["SeveralZones", "QuorumInOneZone"],
   ObjectsReady: ["InPlace", "Missing", "Changed", "NameTaken", "Refused"],
-  BindingsReady: ["Current", "Pending", "NotWritten", "UserNotFound"],
+  BindingsReady: ["Current", "Pending", "NotWritten", "Overwritten", "UserNotFound"],
   HistoryCompacted: ["Automatic", "Small", "Compacted", "NotCompacted"],
   ArchiveReady: ["Restorable", "Healed", "NotRestorable", "Lagging", "LocationInUse", "KeyUnfit", "NoReport"],
+  SingleHistory: ["OwnHistory", "OtherHistory"],
   Paused: ["Paused", "Active"],
 } as const;
 
@@ -148,6 +149,7 @@ export const snapshotReasons = [
   "SnapshotInUse",
   "SnapshotNotUsable",
   "SnapshotDamaged",
+  "SeveralHistories",
   "MemberNotFound",
   "Survivor",
   "SurvivorRefused",

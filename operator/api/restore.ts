@@ -10,6 +10,7 @@ import {
 } from "./artifact.ts";
 import { conditions } from "./conditions.ts";
 import { int64, shortString } from "./fields.ts";
+import { damagedSnapshots } from "./history.ts";
 import { boolean, dateTime, type Infer, list, object, oneOf, optional, string } from "./schema.ts";
 import { clusterRef, deadline, snapshotRef } from "./snapshot.ts";
 
@@ -148,6 +149,7 @@ export const restoreStatus = object(
         },
       ),
     ),
+    damagedSnapshots: optional(damagedSnapshots),
     completedAt: optional(dateTime("Time when the restore finished.")),
     conditions: optional(conditions),
   },

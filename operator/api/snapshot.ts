@@ -2,6 +2,7 @@
 import { destination, packing } from "./artifact.ts";
 import { conditions } from "./conditions.ts";
 import { int64, nonEmptyName, shortString } from "./fields.ts";
+import { damagedSnapshots, lineage, otherHistories } from "./history.ts";
 import { dateTime, type Infer, integer, object, oneOf, optional, string } from "./schema.ts";
 
 /** The maximum length of an EtcdLikeSnapshot's name. It leaves space for the suffixes of Job and Pod names. */
@@ -89,6 +90,11 @@ export const snapshotStatus = object(
         maxLength: 16,
       }),
     ),
+    lineage: optional(
+      lineage("ID of that cluster, followed by the IDs of the clusters that its data was restored from."),
+    ),
+    otherHistories: optional(otherHistories),
+    damagedSnapshots: optional(damagedSnapshots),
     member: optional(shortString("Name of the member that the snapshot was taken from.")),
     startedAt: optional(dateTime("Time when the snapshot Job was created.")),
     completedAt: optional(dateTime("Time when the file was stored or the snapshot failed.")),

@@ -63,7 +63,7 @@ export function podFactOf(pod: Pod): PodFact {
   const live = Object.entries(annotationSet).filter(([name]) => liveAnnotations.some((one) => one === name));
   // A Pod that an operator before 0.3.0 created cannot read its settings. Once it has any, it counts as outdated.
   const lacksSettings = live.length > 0 && !pod.spec?.volumes?.some(({ name }) => name === settingsVolume);
-  const restored = agentResultOf(restore?.state?.terminated?.message ?? "");
+  const restoreExit = restore?.state?.terminated ?? restore?.lastState?.terminated;
   return {
     name: metadata.name,
     uid: metadata.uid ?? "",
@@ -96,7 +96,7 @@ export function podFactOf(pod: Pod): PodFact {
       initialClusterState: annotationSet[annotations.initialClusterState],
       problem: problemOfPod(pod, memberContainer, restoreContainer),
       restoreError: restoreErrorOf(restore),
-      restoredFrom: (restored?.chosen?.uri ?? restored?.archiveUri)?.slice(0, 2_048),
+      restoreResult: agentResultOf(restoreExit?.message ?? ""),
       jwtSecret: pod.spec?.volumes?.find(({ name }) => name === jwtVolume)?.secret?.secretName,
     }),
   };

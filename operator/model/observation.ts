@@ -12,7 +12,7 @@ import type { ExitReason } from "./exits.ts";
 import type { Cluster, Defrag, Member, Role, User } from "./objects.ts";
 import type { BrokenReference } from "./references.ts";
 import type { OutdatedCopy } from "./secret-copies.ts";
-import type { Restore, Snapshot } from "./snapshot-objects.ts";
+import type { AgentResult, Restore, Snapshot } from "./snapshot-objects.ts";
 import type { VolumeRecord } from "./volume-record.ts";
 
 export interface Observation extends MemberFacts, TlsFacts, AccountFacts, MigrationFacts, RestoreFacts {
@@ -212,8 +212,8 @@ export interface PodFact {
   readonly restarts: number;
   /** The error of the restore init container, while it fails to restore the snapshot. */
   readonly restoreError?: string;
-  /** The URI of the snapshot or archive that the restore init container chose and restored. */
-  readonly restoredFrom?: string;
+  /** The last result of the restore init container, whether it succeeded or failed. */
+  readonly restoreResult?: AgentResult;
   /** Set if the Pod's flags advertise a plaintext client URL, even if the spec has since enabled client TLS. */
   readonly isPlaintext?: true;
   /** Set if the member accepts a second learner. */

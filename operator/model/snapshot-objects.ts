@@ -1,8 +1,11 @@
 // The types of snapshots, schedules and restores, and the observed state of their Jobs.
+import { type HistorySummary, isLineage, type Lineage } from "../../node/common/lineage.ts";
+import { damagedSnapshotsMax, otherHistoriesMax } from "../api/history.ts";
 import type { SnapshotReason } from "../api/reasons.ts";
 import type { RestoreSpec, RestoreStatus } from "../api/restore.ts";
 import type { SnapshotSpec, SnapshotStatus } from "../api/snapshot.ts";
 import type { ScheduleSpec, ScheduleStatus } from "../api/snapshot-schedule.ts";
+import { secondTime } from "../lib/time.ts";
 import { definedOf } from "./defined.ts";
 import type { CustomResource, StoredMeta } from "./objects.ts";
 
@@ -110,6 +113,12 @@ export interface AgentResult {
   readonly warning?: string;
   readonly endpoint?: string;
   readonly clusterId?: string;
+  /** The lineage of the snapshot that was taken, or of the backup that was restored. */
+  readonly lineage?: Lineage;
+  /** The unrelated histories beside the snapshot that was taken. With an error, those that `latest` cannot choose from. */
+  readonly histories?: readonly HistorySummary[];
+  /** The names of the snapshot files that the agent has found damaged, without their directory. */
+  readonly damaged?: readonly string[];
   /** The last Raft log position on a volume. All values are 0 if no member has ever started on it. */
   readonly log?: { readonly lastTerm: number; readonly lastIndex: number; readonly commit: number };
   readonly verification?:
@@ -160,6 +169,9 @@ function parseResult(given: Fields): AgentResult {
     warning: stringOf(warning),
     endpoint: stringOf(endpoint),
     clusterId: stringOf(clusterId),
+    lineage: isLineage(given["lineage"]) ? given["lineage"] : undefined,
+    histories: parseList(given["histories"], otherHistoriesMax, parseHistory),
+    damaged: parseList(given["damaged"], damagedSnapshotsMax, (file) => stringOf(file)?.slice(0, 253)),
     log: parseLogPosition(given["log"]),
     verification: parseVerification(verification),
   });
@@ -171,6 +183,26 @@ function stringOf(value: unknown): string | undefined {
 
 function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && Number(value) >= 0;
+}
+
+/** Returns the first valid items, or undefined if there are none. */
+function parseList<T>(given: unknown, countMax: number, parse: (item: unknown) => T | undefined) {
+  const items = Array.isArray(given) ? given.flatMap((item) => parse(item) ?? []) : [];
+  return items.length === 0 ? undefined : items.slice(0, countMax);
+}
+
+function parseHistory(given: unknown): HistorySummary | undefined {
+  const { id, snapshots, takenAt, revision, totalKeys } = (given ?? {}) as Fields;
+  const takenMs = Date.parse(stringOf(takenAt) ?? "");
+  const isId = typeof id === "string" && (id === "unknown" || isLineage([id]));
+  if (!isId || !isCount(snapshots) || Number.isNaN(takenMs)) return undefined;
+  return {
+    id,
+    snapshots,
+    takenAt: secondTime(takenMs),
+    ...(isCount(revision) && { revision }),
+    ...(isCount(totalKeys) && { totalKeys }),
+  };
 }
 
 function parseLogPosition(given: unknown): AgentResult["log"] {

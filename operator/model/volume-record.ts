@@ -1,5 +1,6 @@
 // Backup tools and Git recreate objects without their status. The part of a cluster's status that affects behaviour is therefore
 // also kept in an annotation on every member's PVC, where it stays with the data.
+import { isLineage, type Lineage } from "../../node/common/lineage.ts";
 import { accountsMax, restoreHistoryMax } from "../api/cluster-status.ts";
 import { shortHashOf } from "./certificates.ts";
 
@@ -12,6 +13,8 @@ export interface VolumeRecord {
   readonly createdByRelease?: string;
   /** A copy of status.membershipProtection. */
   readonly isProtected?: true;
+  /** A copy of status.lineage; absent on clusters that were never restored. */
+  readonly lineage?: Lineage;
   /** A copy of status.restored: the IDs of the restores that have already run. */
   readonly restored: readonly string[];
   /** The `accountHashOf` of each user and role that the operator manages. The full names might not fit into an annotation. */
@@ -30,7 +33,7 @@ export function parseVolumeRecord(text: string | undefined): VolumeRecord | unde
   } catch {
     return undefined;
   }
-  const { quotaBackendBytes, isOpen, createdByRelease, isProtected, restored, accounts } = fields;
+  const { quotaBackendBytes, isOpen, createdByRelease, isProtected, lineage, restored, accounts } = fields;
   if (
     typeof isOpen !== "boolean" ||
     !areHashes(restored, restoreHistoryMax) ||
@@ -45,6 +48,7 @@ export function parseVolumeRecord(text: string | undefined): VolumeRecord | unde
     isOpen,
     ...(isRelease && { createdByRelease }),
     ...(isProtected === true && { isProtected }),
+    ...(isLineage(lineage) && { lineage }),
     restored,
     accounts,
   };

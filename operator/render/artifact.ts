@@ -47,12 +47,18 @@ export function sourceIn({ s3, pvc, ...others }: Destination, path: string): Art
 /** Returns the agent's flags that choose the newest verified snapshot in a directory. */
 export function latestArgsOf(latest: RestoreOrigin["latest"]): readonly string[] {
   if (latest === undefined) return [];
-  const { cluster, before } = latest;
+  const { cluster, before, history } = latest;
   return [
     "--latest",
     ...(cluster ? [`--cluster=${cluster}`] : []),
     ...(before ? [`--before=${before}`] : []),
+    ...(history ? [`--history=${history}`] : []),
   ];
+}
+
+/** Names the files that `--latest` skips. It is a variable, which older agents ignore, unlike a flag. */
+export function damagedEnvOf(files: readonly string[]): readonly k8s.EnvVar[] {
+  return files.length === 0 ? [] : [{ name: "ETCDLIKE_SKIP_DAMAGED", value: escapeDollars(files.join(",")) }];
 }
 
 /** Returns the agent's flags that choose a point of an archive. */

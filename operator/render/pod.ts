@@ -2,7 +2,6 @@
 // upgrading the operator restarts no member. A changed template hash triggers a rolling update.
 
 import { must } from "../../node/common/lib.ts";
-import type { RestoreOrigin } from "../api/artifact.ts";
 import { annotations, apiVersion, clusterLabels, labels, resources } from "../api/group.ts";
 import type * as k8s from "../lib/manifests.ts";
 import { isJoined, migrationUrlOf } from "../model/migration.ts";
@@ -20,7 +19,6 @@ import type { Cluster, Member } from "../model/objects.ts";
 import type { Observation, Settings } from "../model/observation.ts";
 import { revisionBumpOf } from "../model/revisions.ts";
 import { maxDbBytesOf, scaledTimeoutOf } from "../model/time-limits.ts";
-import { type Access, accessTo, identityEnvOf, latestArgsOf, pointArgsOf } from "./artifact.ts";
 import { hashOf } from "./hash.ts";
 import { imageOf } from "./image.ts";
 import { jwtPartsOf, jwtVolume, withJwtCopy } from "./jwt.ts";
@@ -37,6 +35,7 @@ import {
   withFastEviction,
 } from "./pod-parts.ts";
 import { podTemplateError, withTemplate } from "./pod-template.ts";
+import { restoreAccessOf } from "./restore-command.ts";
 import { spreadOf, withPlacement } from "./spread.ts";
 import { tlsFlagsOf, tlsItems, tlsMountsOf, tlsVolumesOf } from "./tls.ts";
 
@@ -121,7 +120,7 @@ function withRestore(
   const isInPlace = cluster.status?.operation?.type === "Restore";
   // A new cluster has no status.revisionCeiling, so the bump starts from the archive's highest revision.
   const bumpsFromArchive = !isInPlace && archive !== undefined && bumpRevision > 0;
-  const access = restoreAccessOf(restoreFrom);
+  const access = restoreAccessOf(restoreFrom, observation);
   const container: k8s.Container = {
     name: restoreContainer,
     image: imageOf(cluster, settings),
@@ -151,29 +150,6 @@ function withRestore(
   const initContainers = [container, ...(spec.initContainers ?? [])];
   const tolerations = withFastEviction(spec.tolerations);
   return { ...spec, ...access.identity, initContainers, volumes, tolerations };
-}
-
-const survivorMount = "/survivor";
-
-/** Returns the restore command with the environment and volumes that it needs. */
-function restoreAccessOf({ source, latest, archive, identitySecretRef, survivor }: RestoreOrigin): Access {
-  if (source !== undefined) {
-    const access = accessTo(source, { isReadOnly: true });
-    const known = source.sha256 === undefined ? [] : [`--sha256=${source.sha256}`];
-    const args =
-      archive === undefined
-        ? ["snapshot", "bootstrap", ...access.args, ...known, ...latestArgsOf(latest)]
-        : ["archive", "bootstrap", ...access.args, ...pointArgsOf(archive)];
-    return { ...access, args, env: [...access.env, ...identityEnvOf(identitySecretRef)] };
-  }
-  const { volumeName, acceptLoss } = must(survivor, "data begins with a snapshot or a member of before");
-  return {
-    args: ["snapshot", "salvage", `${survivorMount}/data`, ...(acceptLoss ? ["--accept-loss"] : [])],
-    env: [],
-    identity: {},
-    volumes: [{ name: "survivor", persistentVolumeClaim: { claimName: volumeName } }],
-    mounts: [{ name: "survivor", mountPath: survivorMount, readOnly: true }],
-  };
 }
 
 /** Returns --initial-cluster. The live member list is preferred, as a wiped member must check with its current peers. */

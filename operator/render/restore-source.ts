@@ -1,6 +1,7 @@
 // Resolves the snapshot or archive that a new cluster or a restore starts from, or explains why it is not available.
 
 import type { ArtifactSource, LatestSource, PointInTime, RestoreOrigin, SecretRef } from "../api/artifact.ts";
+import { definedOf } from "../model/defined.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
 import { versionError } from "../model/releases.ts";
@@ -91,11 +92,14 @@ function snapshotDirOf({ cluster }: LatestSource, ownName: string): string {
 }
 
 function findLatest(latest: LatestSource, { metadata, spec }: Cluster): SourceResult {
-  const message = versionError(spec.version, "latestSnapshot", "latest");
+  const { cluster = metadata.name, before, history } = latest;
+  const message =
+    history === undefined
+      ? versionError(spec.version, "latestSnapshot", "latest")
+      : versionError(spec.version, "histories", "latest.history");
   if (message !== undefined) return { ok: false, isFinal: false, message };
-  const { cluster = metadata.name, before } = latest;
   const source = sourceIn(latest, snapshotDirOf(latest, metadata.name));
-  return { ok: true, source, latest: { cluster, ...(before === undefined ? {} : { before }) } };
+  return { ok: true, source, latest: { cluster, ...definedOf({ before, history }) } };
 }
 
 function findSource(declared: SourceSpec, context: Context): SourceResult {
@@ -159,9 +163,14 @@ export type DataSourceResult =
 
 /** Returns the source of a new cluster's data. The origin is undefined for a cluster that starts empty. */
 export function originOf(observation: Observation): DataSourceResult {
-  const declared = observation.cluster.spec.bootstrap?.restoreFrom;
+  const { bootstrap, version } = observation.cluster.spec;
+  const declared = bootstrap?.restoreFrom;
   if (declared === undefined) return { ok: true, origin: undefined };
-  return withBump(findSource(declared, observation), declared.bumpRevision);
+  const found = withBump(findSource(declared, observation), declared.bumpRevision);
+  if (!found.ok || declared.ifNoBackup !== "StartEmpty") return found;
+  const message = versionError(version, "histories", "ifNoBackup: StartEmpty");
+  if (message !== undefined) return { ok: false, message };
+  return { ok: true, origin: { ...found.origin, ifNoBackup: "StartEmpty" } };
 }
 
 function withBump(found: SourceResult, bumpRevision: number) {

@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: etcdlikemembers.etcdlike.io
   annotations:
-    etcdlike.io/schema-revision: "23"
+    etcdlike.io/schema-revision: "24"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -208,6 +208,11 @@ spec:
                           type: string
                           format: date-time
                           description: If set, only snapshots taken before this time (RFC 3339) are considered.
+                        history:
+                          type: string
+                          description: The history to restore. It is required only if the destination has snapshots of unrelated clusters, which the error then lists. Requires spec.version 0.6.0 or newer.
+                          maxLength: 16
+                          pattern: ^([0-9a-f]+|unknown)$
                     archive:
                       type: object
                       description: If set, source is the directory of a continuous archive, and this is the point to restore.
@@ -243,6 +248,12 @@ spec:
                           minLength: 1
                       required:
                         - name
+                    ifNoBackup:
+                      type: string
+                      enum:
+                        - Wait
+                        - StartEmpty
+                      description: "What happens if the location of latest or archive holds no backup. Wait (the default): the cluster waits for one. StartEmpty: it starts without data, but only if the location can be listed and is empty. Requires spec.version 0.6.0 or newer."
                     survivor:
                       type: object
                       description: The surviving member of the previous cluster whose data is restored.

@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: etcdlikerestores.etcdlike.io
   annotations:
-    etcdlike.io/schema-revision: "23"
+    etcdlike.io/schema-revision: "24"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -315,6 +315,11 @@ spec:
                       type: string
                       format: date-time
                       description: If set, only snapshots taken before this time (RFC 3339) are considered.
+                    history:
+                      type: string
+                      description: The history to restore. It is required only if the destination has snapshots of unrelated clusters, which the error then lists. Requires spec.version 0.6.0 or newer.
+                      maxLength: 16
+                      pattern: ^([0-9a-f]+|unknown)$
                 archive:
                   type: object
                   description: Restores from a continuous archive. Set s3 or pvc as in spec.backup.continuous.destination of the archived cluster. Without toTime and toRevision, the latest state is restored.
@@ -698,6 +703,26 @@ spec:
                     required:
                       - name
                       - raftIndex
+                damagedSnapshots:
+                  type: object
+                  description: Snapshot files that were found damaged. Their EtcdLikeSnapshots no longer count as verified.
+                  properties:
+                    files:
+                      type: array
+                      description: The newest damaged files.
+                      maxItems: 8
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
+                        description: Name of a snapshot file, without its directory.
+                        maxLength: 253
+                    foundAt:
+                      type: string
+                      format: date-time
+                      description: Time of the check. A later verification of an EtcdLikeSnapshot takes precedence.
+                  required:
+                    - files
+                    - foundAt
                 completedAt:
                   type: string
                   format: date-time

@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: etcdlikesnapshots.etcdlike.io
   annotations:
-    etcdlike.io/schema-revision: "23"
+    etcdlike.io/schema-revision: "24"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -275,6 +275,73 @@ spec:
                   type: string
                   description: ID of the cluster that the snapshot was taken from, in hexadecimal.
                   maxLength: 16
+                lineage:
+                  type: array
+                  description: ID of that cluster, followed by the IDs of the clusters that its data was restored from.
+                  maxItems: 16
+                  x-kubernetes-list-type: atomic
+                  items:
+                    type: string
+                    description: A cluster ID or a data directory ID, in hexadecimal.
+                    maxLength: 16
+                    pattern: ^([0-9a-f]+|unknown)$
+                otherHistories:
+                  type: array
+                  description: The other histories that the destination held when this snapshot was taken.
+                  maxItems: 5
+                  x-kubernetes-list-type: atomic
+                  items:
+                    type: object
+                    description: The snapshots of an unrelated cluster.
+                    properties:
+                      id:
+                        type: string
+                        description: ID of the history, for latest.history of a restore.
+                        maxLength: 16
+                        pattern: ^([0-9a-f]+|unknown)$
+                      snapshots:
+                        type: integer
+                        format: int64
+                        description: Number of its snapshots.
+                        minimum: 0
+                      takenAt:
+                        type: string
+                        format: date-time
+                        description: Time of its newest snapshot.
+                      revision:
+                        type: integer
+                        format: int64
+                        description: Revision of its newest snapshot.
+                        minimum: 0
+                      totalKeys:
+                        type: integer
+                        format: int64
+                        description: Number of keys in its newest snapshot.
+                        minimum: 0
+                    required:
+                      - id
+                      - snapshots
+                      - takenAt
+                damagedSnapshots:
+                  type: object
+                  description: Snapshot files that were found damaged. Their EtcdLikeSnapshots no longer count as verified.
+                  properties:
+                    files:
+                      type: array
+                      description: The newest damaged files.
+                      maxItems: 8
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
+                        description: Name of a snapshot file, without its directory.
+                        maxLength: 253
+                    foundAt:
+                      type: string
+                      format: date-time
+                      description: Time of the check. A later verification of an EtcdLikeSnapshot takes precedence.
+                  required:
+                    - files
+                    - foundAt
                 member:
                   type: string
                   description: Name of the member that the snapshot was taken from.

@@ -75,6 +75,7 @@ export function volumeRecordOf(observation: Observation): VolumeRecord {
     accessFrom,
     createdByRelease,
     membershipProtection,
+    lineage = [],
     restored = [],
   } = observation.cluster.status ?? {};
   return {
@@ -82,6 +83,7 @@ export function volumeRecordOf(observation: Observation): VolumeRecord {
     isOpen: accessFrom === undefined,
     ...(createdByRelease !== undefined && { createdByRelease }),
     ...(membershipProtection === true && { isProtected: true }),
+    ...(lineage.length > 1 && { lineage }),
     restored,
     accounts: accountHashesOf(observation),
   };

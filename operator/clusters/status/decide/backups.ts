@@ -1,42 +1,49 @@
 // Computes the parts of a cluster's status that describe its snapshots and its archive.
 import { alerts } from "../../../../node/common/alerts.ts";
 import type { ClusterStatus } from "../../../api/cluster-status.ts";
-import { archiveConditionRevision } from "../../../api/group.ts";
+import { archiveConditionRevision, recordsRevision } from "../../../api/group.ts";
 import type { ClusterConditionOf } from "../../../api/reasons.ts";
 import { isWithin, secondTime } from "../../../lib/time.ts";
-import { conditionOf } from "../../../model/conditions.ts";
+import { definedOf } from "../../../model/defined.ts";
+import { damageReportsOf, isGoodBackup } from "../../../model/history.ts";
 import type { Observation } from "../../../model/observation.ts";
 import { takenMsOf } from "../../../model/snapshot-objects.ts";
+import { snapshotHistoriesOf } from "./snapshot-history.ts";
 
-export function backupStatusOf({
-  cluster,
-  snapshots,
-  pods,
-  archive = cluster.status?.archive,
-}: Observation): Pick<ClusterStatus, "lastBackup" | "restoredFrom" | "archive"> {
-  const [newest] = snapshots
-    .filter(
-      ({ metadata, spec }) =>
-        spec.clusterRef.name === cluster.metadata.name && metadata.deletionTimestamp === undefined,
-    )
-    .filter((snapshot) => conditionOf(snapshot, "Verified")?.status === "True")
-    .toSorted((a, b) => takenMsOf(b) - takenMsOf(a));
+/** `identity` has the cluster ID and the lineage that the status is about to get. */
+export function backupStatusOf(
+  observation: Observation,
+  identity: Pick<ClusterStatus, "clusterId" | "lineage">,
+): Pick<ClusterStatus, "lastBackup" | "restoredFrom" | "damagedSnapshots" | "archive"> {
+  const { cluster, pods, archive = cluster.status?.archive } = observation;
+  const [chosen] = pods.flatMap(
+    ({ restoreResult }) => restoreResult?.chosen?.uri ?? restoreResult?.archiveUri ?? [],
+  );
+  return definedOf({
+    lastBackup: lastBackupOf(observation, identity),
+    restoredFrom: chosen?.slice(0, 2_048) ?? cluster.status?.restoredFrom,
+    damagedSnapshots: damagedSnapshotsOf(observation),
+    archive: cluster.spec.backup?.continuous && archive,
+  });
+}
+
+function lastBackupOf(observation: Observation, identity: ClusterStatus): ClusterStatus["lastBackup"] {
+  const { cluster, snapshots, restores } = observation;
+  const reports = damageReportsOf([cluster, ...restores, ...snapshots]);
+  const newest = snapshotHistoriesOf(observation, identity).own.findLast((one) => isGoodBackup(one, reports));
   const { artifact, revision = 0 } = newest?.status ?? {};
-  const restoredFrom =
-    pods.find((pod) => pod.restoredFrom !== undefined)?.restoredFrom ?? cluster.status?.restoredFrom;
-  return {
-    ...(newest &&
-      artifact && {
-        lastBackup: {
-          name: newest.metadata.name,
-          takenAt: secondTime(takenMsOf(newest)),
-          uri: artifact.uri,
-          revision,
-        },
-      }),
-    ...(cluster.spec.backup?.continuous && archive && { archive }),
-    ...(restoredFrom === undefined ? {} : { restoredFrom }),
-  };
+  if (newest === undefined || artifact === undefined) return undefined;
+  return { name: newest.metadata.name, takenAt: secondTime(takenMsOf(newest)), uri: artifact.uri, revision };
+}
+
+/** Records the damaged files that the restore init container has found, because its Pod does not last. */
+function damagedSnapshotsOf(observation: Observation): ClusterStatus["damagedSnapshots"] {
+  const { cluster, pods, nowMs, crdRevision = recordsRevision } = observation;
+  if (crdRevision < recordsRevision) return undefined;
+  const before = cluster.status?.damagedSnapshots;
+  const files = pods.map(({ restoreResult }) => restoreResult?.damaged).find((one) => one !== undefined);
+  if (files === undefined || files.every((file) => before?.files.includes(file))) return before;
+  return { files, foundAt: secondTime(nowMs) };
 }
 
 const lagMsMax = alerts.ArchiveLagging.threshold * 1000;

@@ -40,6 +40,7 @@ import type { CertificatesReport } from "../../tls/decide/certificates.ts";
 import { archiveConditionOf } from "./backups.ts";
 import { accessConditionOf } from "./client-access.ts";
 import { plausibilityConditionOf } from "./plausibility.ts";
+import { singleHistoryConditionOf } from "./snapshot-history.ts";
 import { spreadConditionsOf } from "./spread.ts";
 import { versionsConditionOf } from "./versions.ts";
 
@@ -62,6 +63,7 @@ export function conditionsOf(
     ...historyConditionOf(view),
     ...plausibilityConditionOf(view.observation),
     ...archiveConditionOf(view.observation, status),
+    ...singleHistoryConditionOf(view.observation, status),
     {
       type: "Paused",
       isTrue: cluster.spec.paused,

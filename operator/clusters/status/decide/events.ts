@@ -73,7 +73,8 @@ export function* eventsOf(cluster: Cluster, status: ClusterStatus, step: Step): 
     yield { type: "Warning", reason: "OriginalSecretDeleted", message };
   }
   for (const { type, status: now, reason, message } of status.conditions ?? []) {
-    if (type === "SpecPlausible" && now === "False" && message !== conditionOf(cluster, type)?.message)
+    const isAdvice = type === "SpecPlausible" || type === "SingleHistory";
+    if (isAdvice && now === "False" && message !== conditionOf(cluster, type)?.message)
       yield { type: "Warning", reason, message };
     const before = conditionOf(cluster, type);
     const hasWorsened = type === "Available" && now !== "True" && reason !== before?.reason;

@@ -14,6 +14,7 @@ import { revisionCeilingOf } from "../../../model/revisions.ts";
 import { hasTls } from "../../../model/tls-names.ts";
 import { accountsPlanOf } from "../../accounts/decide/accounts.ts";
 import { bindingStatusOf } from "../../accounts/decide/bindings.ts";
+import { lineageRecordOf } from "../../bootstrap/decide/lineage.ts";
 import { creationRecordOf } from "../../bootstrap/decide/record.ts";
 import type { Decision, Step } from "../../decide/decision.ts";
 import { interruptionRecordOf } from "../../decide/outage.ts";
@@ -64,6 +65,11 @@ export function statusOf(
   const updated = view.members.filter(
     (one) => one.pod?.templateHash === view.templateHash(one.name) && !needsClassChange(view, one),
   ).length;
+  const clusterToken =
+    (step.kind === "RecordClusterId" ? step.clusterToken : undefined) ??
+    before.clusterToken ??
+    clusterTokenOf(cluster);
+  const lineage = lineageRecordOf(view.observation, { ...recorded, clusterToken });
   const withoutConditions: ClusterStatus = {
     observedGeneration: cluster.metadata.generation ?? 0,
     replicas: view.members.length,
@@ -76,10 +82,8 @@ export function statusOf(
         : lastKnownQuorum(before, view)),
     selector: `${labels.cluster}=${cluster.metadata.name}`,
     operator: view.observation.settings.operator,
-    clusterToken:
-      (step.kind === "RecordClusterId" ? step.clusterToken : undefined) ??
-      before.clusterToken ??
-      clusterTokenOf(cluster),
+    clusterToken,
+    ...lineage,
     ...storageRecordOf(view),
     ...quotaRecordOf(view, step),
     ...accessRecordOf(view, step),
@@ -94,7 +98,7 @@ export function statusOf(
     ...recorded,
     ...migrationRecordOf(view, step),
     ...(before.secretCopies === undefined ? {} : { secretCopies: before.secretCopies }),
-    ...backupStatusOf(view.observation),
+    ...backupStatusOf(view.observation, { ...recorded, ...lineage }),
     ...bindingStatusOf(view.observation),
     ...compactionRecordOf(view),
     ...plaintextMembersOf(view),

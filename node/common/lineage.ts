@@ -1,0 +1,65 @@
+// A lineage lists IDs that only one history of data has: first those of a cluster, then those of the clusters that it was
+// restored from. Two backups belong to the same history if a chain of shared IDs connects them. The snapshot commands and
+// the operator both use these functions, so they cannot disagree.
+
+export type Lineage = readonly string[];
+
+/** The limit keeps a lineage within the termination message of a container. */
+export const lineageMax = 16;
+
+/** Whether the value is a list of 1 to `lineageMax` hexadecimal IDs of at most 64 bits. */
+export function isLineage(value: unknown): value is Lineage {
+  const isId = (one: unknown) => typeof one === "string" && /^[0-9a-f]{1,16}$/.test(one);
+  return Array.isArray(value) && value.length > 0 && value.length <= lineageMax && value.every(isId);
+}
+
+/** Joins lineages, each ID once. A long result keeps its last ID, which all descendants of the first cluster share. */
+export function joinLineages(...lineages: readonly Lineage[]): Lineage {
+  const ids = [...new Set(lineages.flat())];
+  return ids.length <= lineageMax ? ids : [...ids.slice(0, lineageMax - 1), ...ids.slice(-1)];
+}
+
+/** Groups the items that a chain of shared IDs connects. The groups and their items keep the order of `items`. */
+export function groupBySharedIds<T>(
+  items: readonly T[],
+  idsOf: (item: T) => readonly string[],
+): readonly (readonly T[])[] {
+  // A disjoint-set forest over the items' indexes.
+  const parents = items.map((_, index) => index);
+  const rootOf = (index: number): number => {
+    let root = index;
+    while (parents[root] !== root) root = parents[root] ?? root;
+    parents[index] = root;
+    return root;
+  };
+  const holders = new Map<string, number>();
+  for (const [index, item] of items.entries()) {
+    for (const id of idsOf(item)) {
+      const holder = holders.get(id) ?? index;
+      holders.set(id, holder);
+      parents[rootOf(index)] = rootOf(holder);
+    }
+  }
+  return [...Map.groupBy(items, (_, index) => rootOf(index)).values()];
+}
+
+/** What a user needs to know to choose a history. The time, revision and keys are those of its newest snapshot. */
+export interface HistorySummary {
+  readonly id: string;
+  readonly snapshots: number;
+  /** RFC 3339. */
+  readonly takenAt: string;
+  readonly revision?: number;
+  readonly totalKeys?: number;
+}
+
+export function historyText({ id, snapshots, takenAt, revision, totalKeys }: HistorySummary): string {
+  const count = (amount: number, noun: string) => `${amount} ${noun}${amount === 1 ? "" : "s"}`;
+  const details = [
+    count(snapshots, "snapshot"),
+    `the newest from ${takenAt}`,
+    revision === undefined ? "unknown revision" : `revision ${revision}`,
+    totalKeys === undefined ? "unknown number of keys" : count(totalKeys, "key"),
+  ];
+  return `history ${id} (${details.join(", ")})`;
+}
