@@ -260,8 +260,9 @@ test("every directory imports only from lower layers", () => {
     const allowed = mayImport[dir] as readonly string[];
     for (const target of targets) {
       const below = dirOf(target);
-      // This file is the lowest layer of the operator.
-      if (target === "node/common/lib.ts" && dir.startsWith("operator")) continue;
+      // These files are the lowest layer of the operator.
+      if (["node/common/lib.ts", "node/common/lineage.ts"].includes(target) && dir.startsWith("operator"))
+        continue;
       if (below === dir || allowed.includes(below) || ports.includes(target)) continue;
       wrong.push(`${path} imports ${target}`);
     }

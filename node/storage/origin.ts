@@ -1,5 +1,5 @@
-// The member/origin file lets a continuous archive distinguish a restore of its cluster from an unrelated cluster with the same
-// IDs. A restore writes it; otherwise the first request from an archiver or an undo creates it. The member does not use it.
+// The member/origin file lets backups distinguish a restore of their cluster from an unrelated cluster with the same IDs. A
+// restore writes it; otherwise the first request from an archiver, an upload or an undo creates it. The member does not use it.
 
 import { randomBytes } from "node:crypto";
 import type { Logger } from "../lib/log.ts";
@@ -14,15 +14,18 @@ export async function writeOrigin(memberDir: string, restoredFrom?: Backup): Pro
   return origin;
 }
 
+/** Reads member/origin. Resolves to undefined if it is missing or empty, and rejects if it is unreadable or invalid. */
+export async function readOrigin(memberDir: string): Promise<Origin | undefined> {
+  const bytes = await readFile(`${memberDir}/origin`).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== "ENOENT") throw error;
+  });
+  // A crash or a full disk can leave an empty file.
+  return bytes?.length ? codecs.Origin.decode(bytes) : undefined;
+}
+
 /** Returns a function that reads member/origin, or creates it if missing. On failure it resolves with undefined. */
 export function originReader(memberDir: string, log: Logger): () => Promise<Origin | undefined> {
-  const read = async (): Promise<Origin> => {
-    const bytes = await readFile(`${memberDir}/origin`).catch((error: NodeJS.ErrnoException) => {
-      if (error.code !== "ENOENT") throw error;
-    });
-    // A crash or a full disk can leave an empty file.
-    return bytes?.length ? codecs.Origin.decode(bytes) : writeOrigin(memberDir);
-  };
+  const read = async (): Promise<Origin> => (await readOrigin(memberDir)) ?? writeOrigin(memberDir);
   let origin: Promise<Origin | undefined> | undefined;
   return () => {
     origin ??= read().catch((error: Error) => {

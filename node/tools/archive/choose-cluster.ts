@@ -1,6 +1,7 @@
 // Chooses which cluster at the endpoints to archive, and in which range. A location holds one cluster and its restores.
 
 import type { Backup } from "../../wire/rpc.ts";
+import { fitsTimeline } from "../snapshot/descent.ts";
 import { unknownCluster } from "./catalog.ts";
 import type { RangeRecord } from "./format.ts";
 import { archivedMsOf, looksRestored } from "./lineage.ts";
@@ -150,20 +151,13 @@ async function blockerOf(
 /** Returns the timeline that a backup was taken on, if exactly one matches. Snapshots have member IDs but no cluster ID. */
 function timelineOf(backup: Backup, ranges: readonly RangeState[]): number | undefined {
   if (backup.range !== "") return ranges.find(({ record }) => record.id === backup.range)?.record.timeline;
-  // Each Raft entry creates at most one revision, so the revisions cannot differ by more than the indexes.
-  const fits = ({ index, revision }: { readonly index: number; readonly revision: number }) => {
-    const [entries, revisions] = [backup.index - index, backup.revision - revision];
-    return entries * revisions >= 0 && Math.abs(revisions) <= Math.abs(entries);
-  };
   const fitting = [...Map.groupBy(ranges, ({ record }) => record.timeline)].filter(([, own]) => {
     const marks = own.flatMap(({ bases, tail }) => [
       ...bases.map(({ mark }) => mark),
       ...(tail?.lastMark ? [tail.lastMark] : []),
     ]);
-    // A backup older than all archived data could also come from a cluster that was recreated with the same IDs.
-    const isArchived = marks.some(({ index }) => index <= backup.index);
     const isOwnMember = own.some(({ record }) => backup.members.some((id) => record.members.includes(id)));
-    return isOwnMember && isArchived && marks.every(fits);
+    return isOwnMember && fitsTimeline(backup, marks);
   });
   return fitting.length === 1 ? fitting[0]?.[0] : undefined;
 }

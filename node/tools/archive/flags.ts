@@ -4,7 +4,7 @@ import type { Arguments, Flags } from "../../common/cli/flags.ts";
 import { type Command, type CommandResult, type Context, fail } from "../command.ts";
 import { serverOf, storageFlags, storageHelp } from "../object-store/flags.ts";
 import { openStore, parseDir } from "../object-store/location.ts";
-import { uriOf } from "../object-store/store.ts";
+import { type ArtifactLocation, uriOf } from "../object-store/store.ts";
 import { Archive } from "./archive.ts";
 import { type Overview, rowsOf, timeText } from "./overview.ts";
 import type { Target } from "./points.ts";
@@ -12,6 +12,7 @@ import { clockToleranceMs } from "./time.ts";
 
 export interface ArchiveContext extends Context {
   readonly archive: Archive;
+  readonly location: ArtifactLocation;
   readonly uri: string;
 }
 
@@ -30,6 +31,7 @@ export function withArchive(
       return command.run({
         ...context,
         archive: new Archive(await openStore(location)),
+        location,
         uri: uriOf(location),
       });
     },

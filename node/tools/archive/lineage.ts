@@ -2,7 +2,7 @@
 // window. The functions are pure, and read no clock.
 
 import { unknownCluster } from "./catalog.ts";
-import type { BaseRecord } from "./format.ts";
+import type { BaseRecord, RangeRecord } from "./format.ts";
 import type { RangeState, Span } from "./spans.ts";
 
 /** Returns the range that this range continues after a gap or a restore. `ranges` must be sorted by number. */
@@ -112,4 +112,15 @@ function overlaps({ spans }: RangeState, later: RangeState | undefined): boolean
   return (
     later?.record.reason === "gap" && end !== undefined && start !== undefined && end.timeMs > start.timeMs
   );
+}
+
+/** Returns the records of the range and of all ranges that its data descends from, newest first. */
+export function ancestryOf(ranges: readonly RangeState[], newest: RangeRecord): readonly RangeRecord[] {
+  const ancestry = [newest];
+  for (const { record } of ranges.toReversed()) {
+    const { timeline, number, parent } = ancestry.at(-1) ?? newest;
+    const isParent = typeof parent === "object" && parent?.timeline === record.timeline;
+    if (record.number < number && (record.timeline === timeline || isParent)) ancestry.push(record);
+  }
+  return ancestry;
 }

@@ -3,6 +3,7 @@
 import { createReadStream, existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import type { Flags } from "../../common/cli/flags.ts";
+import { joinLineages, type Lineage } from "../../common/lineage.ts";
 import { plainLine } from "../../lib/text/plain-text.ts";
 import { type CommandResult, fail, printed } from "../command.ts";
 import { connectionFlags, loginOf, withMembers } from "../connection.ts";
@@ -13,13 +14,17 @@ import {
   restoreSnapshot,
 } from "../datadir/snapshot-restore.ts";
 import { FileStore } from "../object-store/file-store.ts";
+import { isEmptyDir } from "../object-store/location.ts";
+import { directoryIdsOf } from "../snapshot/descent.ts";
 import { digestOf } from "../snapshot/digest.ts";
 import { bootstrapMember } from "../snapshot/first-member.ts";
 import * as shared from "../snapshot/flags.ts";
 import { type Result, resultFlag, withJsonResult } from "../snapshot/result.ts";
 import type { Archive } from "./archive.ts";
+import { unknownCluster } from "./catalog.ts";
 import { type ArchiveContext, checkFlags, stalenessOf, targetFlags, targetOf, withArchive } from "./flags.ts";
-import { ArchiveError } from "./format.ts";
+import { ArchiveError, type RangeRecord } from "./format.ts";
+import { ancestryOf } from "./lineage.ts";
 import { damageOf, highestRevisionOf, type Overview, overviewOf } from "./overview.ts";
 import { findPoint, type Target } from "./points.ts";
 import { rehearse } from "./rehearse.ts";
@@ -74,6 +79,7 @@ export const bootstrap = withArchive({
       ...shared.identityFlag,
       ...resultFlag,
     },
+    ...shared.allowEmptyFlag,
     "bump-from-highest": {
       variable: "ETCDLIKE_BUMP_FROM_HIGHEST",
       help: "count --bump-revision from the highest revision of any timeline",
@@ -112,7 +118,8 @@ async function runRestore(context: ArchiveContext): Promise<CommandResult> {
       write(2, `Warning: the cluster has already been at revision ${revision + missing}. ${advice}\n`);
     }
     if (options !== undefined) write(2, fewerMembersWarning(options, memberCount));
-    if (options !== undefined) await restoreSnapshot({ ...options, path, range: job.point.range.id });
+    const origin = { range: job.point.range.id, lineage: lineageOfRange(overview, job.point.range) };
+    if (options !== undefined) await restoreSnapshot({ ...options, path, ...origin });
     else if (!(await new FileStore(out).write(createReadStream(path, { highWaterMark: 1 << 20 }))))
       throw new Error(`${out} exists`);
     return printed(`Restored revision ${revision} of timeline ${timeline} to ${plainLine(output)}\n`);
@@ -161,12 +168,14 @@ async function runRehearsal(context: ArchiveContext): Promise<Result> {
 }
 
 async function runBootstrap(context: ArchiveContext): Promise<Result> {
-  const { given, archive, uri } = context;
+  const { given, archive, location, uri } = context;
   const target = targetOf(given);
   let reached: RestoredState | undefined;
   const member = shared.firstMemberOf(context);
   const isFromHighest = given.isSet("bump-from-highest") && member.bumpRevision > 0;
+  let clusterIds: Lineage | undefined;
   const result = await bootstrapMember(member, async (directory) => {
+    if (given.isSet("allow-empty") && (await isEmptyDir(location))) return undefined;
     const workspace = {
       directory,
       identities: shared.identitiesOf(context),
@@ -176,13 +185,30 @@ async function runBootstrap(context: ArchiveContext): Promise<Result> {
     const job = await restoreJobOf({ archive, overview, workspace }, target);
     const { path, memberCount: _, ...rest } = await restoreToSnapshot(job);
     reached = rest;
+    const { range } = job.point;
+    clusterIds = clusterIdsOfRange(overview, range);
     const more = isFromHighest ? Math.max(0, highestRevisionOf(overview) - rest.revision) : 0;
     return {
       path,
-      overrides: { range: job.point.range.id, bumpRevision: member.bumpRevision + more },
+      overrides: {
+        range: range.id,
+        lineage: lineageOfRange(overview, range),
+        bumpRevision: member.bumpRevision + more,
+      },
       digest: await digestOf(createReadStream(path, { highWaterMark: 1 << 20 })),
       hashCheck: "required",
     };
   });
-  return { ...result, ...(reached && { archive: { uri, ...reached } }) };
+  return { ...result, ...(reached && { archive: { uri, ...reached }, lineage: clusterIds }) };
+}
+
+/** Returns the lineage that a restored data directory inherits. Cluster IDs can recur, so it has IDs of data directories. */
+function lineageOfRange({ ranges }: Overview, range: RangeRecord): Lineage {
+  return joinLineages(...ancestryOf(ranges, range).map(({ members }) => directoryIdsOf(members)));
+}
+
+/** Returns the same lineage as cluster IDs, for the operator, whose clusters never share one. */
+function clusterIdsOfRange({ ranges }: Overview, range: RangeRecord): Lineage {
+  const ids = ancestryOf(ranges, range).map(({ clusterId }) => clusterId);
+  return joinLineages(ids.filter((id) => id !== unknownCluster));
 }

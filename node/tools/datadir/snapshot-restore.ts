@@ -5,6 +5,7 @@
 
 import { rmSync } from "node:fs";
 import { dirname, resolve } from "node:path";
+import type { Lineage } from "../../common/lineage.ts";
 import { checkOwnMember, type InitialMember } from "../../config/member-config.ts";
 import { SameUrls } from "../../config/same-urls.ts";
 import { confChangeOf } from "../../core/membership/change.ts";
@@ -55,6 +56,8 @@ export interface RestoreOptions {
   readonly rootPassword?: string | undefined;
   /** When restoring from a continuous archive, the ID of the range that the snapshot was built from. */
   readonly range?: string | undefined;
+  /** The lineage of the backup, which the new cluster continues. */
+  readonly lineage?: Lineage | undefined;
   /** The age private keys for an encrypted snapshot. */
   readonly identities?: readonly string[] | undefined;
   readonly log: Logger;
@@ -205,7 +208,8 @@ async function build(reader: BoltReader, cluster: NewCluster, options: RestoreOp
     create(tempDir);
     const revision = await buildStore(reader, tempDir, cluster, options);
     const { index, memberIds: members } = summaryOf(contentsOfBolt(reader));
-    await writeOrigin(tempDir, { members, index, revision, range: options.range ?? "" });
+    const { range = "", lineage = [] } = options;
+    await writeOrigin(tempDir, { members, index, revision, range, lineage });
     if (walDir !== undefined && resolve(walDir) !== resolve(dataDir)) create(walDir);
     buildWal({ disk: nodeDisk, memberDir: tempDir, walDir }, cluster);
     nodeDisk.rename(tempDir, `${dataDir}/member`);

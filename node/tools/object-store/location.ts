@@ -3,7 +3,7 @@
 // must pass testing/store-contract.ts. Tested here on files and mocks, and in test/e2e/artifact on a real S3 server.
 
 import { FileStore } from "./file-store.ts";
-import type { ArtifactLocation, ArtifactStore, S3Server } from "./store.ts";
+import { type ArtifactLocation, type ArtifactStore, type S3Server, StoreError } from "./store.ts";
 
 /** The back ends by their URI scheme. Their clients are large, so each is loaded only when it is needed. */
 const backEnds = new Map<string, (location: ArtifactLocation, stop: AbortSignal) => Promise<ArtifactStore>>([
@@ -46,4 +46,17 @@ export function splitLocation(location: ArtifactLocation): readonly [dir: Artifa
 /** Returns the location of a file in a directory that `parseDir` returned. */
 export function locationIn(dir: ArtifactLocation, name: string): ArtifactLocation {
   return { ...dir, key: dir.key + name };
+}
+
+/**
+ * Whether a directory from `parseDir` has no file. Rejects with a StoreError unless that is certain. A local directory is
+ * created with its first file, so a missing one is empty. Object storage lists an unused prefix without an error.
+ */
+export async function isEmptyDir(dir: ArtifactLocation): Promise<boolean> {
+  try {
+    for await (const _ of (await openStore(dir)).list()) return false;
+  } catch (error) {
+    if (!(dir.scheme === "file" && error instanceof StoreError && error.reason === "missing")) throw error;
+  }
+  return true;
 }

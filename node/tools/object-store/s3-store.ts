@@ -162,6 +162,9 @@ export class S3Store implements ArtifactStore {
     do {
       const request = { Bucket, Prefix, ContinuationToken };
       const page = await this.#withContext("listing", this.#client.send(new ListObjectsV2Command(request)));
+      // The SDK takes any response with status 200 for an empty listing, such as the page of a web console.
+      if ((page.Name ?? page.IsTruncated ?? page.Contents) === undefined)
+        throw new StoreError(`listing ${this.#uri} failed: the response is not an S3 listing`, "failed");
       for (const { Key = "/", Size = 0, LastModified } of page.Contents ?? []) {
         // Web consoles represent a directory by an empty object whose key ends with a slash.
         if (Key.endsWith("/")) continue;

@@ -14,6 +14,7 @@ import { nearestDirectory } from "../datadir/snapshot-restore.ts";
 import { digestOf } from "../snapshot/digest.ts";
 import { bootstrapMember } from "../snapshot/first-member.ts";
 import { firstMemberFlags, firstMemberOf, rootPasswordOf } from "../snapshot/flags.ts";
+import { lineageOfDataDir } from "../snapshot/provenance.ts";
 import { type Result, resultFlag, withJsonResult } from "../snapshot/result.ts";
 import { legacyFlags } from "../snapshot/stored-commands.ts";
 import type { Loss } from "./rebuild.ts";
@@ -79,7 +80,7 @@ async function createDataDir(context: Context, report: Report): Promise<Result> 
       path,
       digest: await digestOf(createReadStream(path)),
       hashCheck: "skipped",
-      overrides: { bumpRevision },
+      overrides: { bumpRevision, lineage: await lineageOfDataDir(context.words[0] ?? "", log) },
     };
   });
   if (result.restored) return result;

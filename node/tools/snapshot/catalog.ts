@@ -1,4 +1,4 @@
-// Lists the snapshots in a directory with their manifests, and chooses among them.
+// Lists the snapshots in a directory with their manifests.
 
 import { isArchiveFile } from "../archive/format.ts";
 import type { ArtifactStore, StoredFile } from "../object-store/store.ts";
@@ -13,6 +13,19 @@ export interface ListedSnapshot extends StoredFile {
   readonly manifest?: Manifest;
   /** The reason why the file's manifest was ignored. */
   readonly problem?: string;
+  /** The manifest that was ignored because the file has another size. It still says which history has lost a snapshot. */
+  readonly mismatchedManifest?: Manifest;
+}
+
+export type DescribedSnapshot = ListedSnapshot & { readonly manifest: Manifest };
+
+/** Returns the snapshots that have a manifest, oldest first. One with the wrong size counts as not verified. */
+export function describedOf(listed: readonly ListedSnapshot[]): readonly DescribedSnapshot[] {
+  return listed.flatMap((one) => {
+    const manifest =
+      one.manifest ?? (one.mismatchedManifest && { ...one.mismatchedManifest, verified: false });
+    return manifest === undefined ? [] : [{ ...one, manifest }];
+  });
 }
 
 /** Returns all files under `dir` except manifests and continuous archive files, oldest first. */
@@ -45,7 +58,8 @@ async function withManifest(dir: ArtifactStore, file: StoredFile): Promise<Liste
     const manifest = await readManifest(dir.extendedBy(file.name));
     if (manifest === undefined) return file;
     if (manifest.sizeBytes === file.sizeBytes) return { ...file, manifest };
-    return { ...file, problem: `the file has ${file.sizeBytes} bytes, expected ${manifest.sizeBytes}` };
+    const problem = `the file has ${file.sizeBytes} bytes, expected ${manifest.sizeBytes}`;
+    return { ...file, problem, mismatchedManifest: manifest };
   } catch (error) {
     if (!(error instanceof ManifestError)) throw error;
     return { ...file, problem: error.message };
@@ -53,8 +67,9 @@ async function withManifest(dir: ArtifactStore, file: StoredFile): Promise<Liste
 }
 
 /** Without a manifest, the file's modification time is used as the time of the snapshot. */
-export function takenMsOf({ manifest, modifiedMs }: ListedSnapshot): number {
-  return manifest === undefined ? modifiedMs : Date.parse(manifest.takenAt);
+export function takenMsOf({ manifest, mismatchedManifest, modifiedMs }: ListedSnapshot): number {
+  const takenAt = (manifest ?? mismatchedManifest)?.takenAt;
+  return takenAt === undefined ? modifiedMs : Date.parse(takenAt);
 }
 
 export interface SnapshotFilter {
@@ -64,33 +79,8 @@ export interface SnapshotFilter {
   readonly beforeMs: number | undefined;
 }
 
-/**
- * Returns the newest verified snapshot of `listed`, which is sorted oldest first. Throws an Error when there is none, and
- * when the candidates belong to several clusters.
- */
-export function latestVerified(
-  listed: readonly ListedSnapshot[],
-  { cluster, beforeMs }: SnapshotFilter,
-): ListedSnapshot & { readonly manifest: Manifest } {
-  const candidates = listed.flatMap(({ manifest, ...file }) => {
-    const isInRange = manifest !== undefined && Date.parse(manifest.takenAt) < (beforeMs ?? Infinity);
-    return isInRange && manifest.verified && isOfCluster(manifest, cluster) ? [{ ...file, manifest }] : [];
-  });
-  const clusters = [...new Set(candidates.flatMap(({ manifest }) => manifest.cluster ?? []))].sort();
-  if (clusters.length > 1) {
-    throw new Error(`the location has snapshots of several clusters, so name one: ${clusters.join(", ")}`);
-  }
-  const latest = candidates.at(-1);
-  if (latest !== undefined) return latest;
-  const of = cluster === undefined ? "" : ` of ${cluster}`;
-  const before = beforeMs === undefined ? "" : ` from before ${new Date(beforeMs).toISOString()}`;
-  const unknown = listed.filter(({ manifest }) => manifest === undefined).length;
-  const hint = unknown === 0 ? "" : `; ${unknown} have no manifest, and can only be restored by name`;
-  throw new Error(`there is no verified snapshot${of}${before} among ${listed.length} files${hint}`);
-}
-
 /** Whether a manifest belongs to the wanted cluster. A manifest without a cluster name matches every cluster. */
-function isOfCluster({ cluster: own }: Manifest, wanted: string | undefined): boolean {
+export function isOfCluster({ cluster: own }: Manifest, wanted: string | undefined): boolean {
   return wanted === undefined || own === undefined || own === wanted || own.endsWith(`/${wanted}`);
 }
 

@@ -16,9 +16,19 @@ import {
 } from "../command.ts";
 import { formatHash, hashOfFile } from "../datadir/file-hash.ts";
 import { type OpenedSnapshot, withSnapshot } from "../datadir/open-snapshot.ts";
-import { fewerMembersWarning, restoreSnapshot } from "../datadir/snapshot-restore.ts";
+import {
+  checkRestore,
+  fewerMembersWarning,
+  type RestoreOptions,
+  restoreSnapshot,
+} from "../datadir/snapshot-restore.ts";
 import { formatStatus, type OutputFormat, outputFormat, snapshotStatus } from "../datadir/snapshot-status.ts";
+import { FileStore } from "../object-store/file-store.ts";
+import { digestOf } from "./digest.ts";
 import { identitiesOf, identityFlag, ignoredByRestore, restoreFlags, restoreOptionsOf } from "./flags.ts";
+import { lineageOf } from "./histories.ts";
+import { manifestSuffix } from "./manifest.ts";
+import { manifestIfReadable, recordDamage } from "./record.ts";
 
 const fileCommand = {
   details:
@@ -48,7 +58,7 @@ export const restore: Command = {
   ignores: ignoredByRestore,
   async run(context) {
     const options = restoreOptionsOf(context, ArgumentsError);
-    const count = await restoreSnapshot({
+    const count = await restoreWithManifest({
       ...options,
       path: pathOf(context),
       identities: identitiesOf(context),
@@ -56,6 +66,20 @@ export const restore: Command = {
     return { ...printed(), stderr: fewerMembersWarning(options, count) };
   },
 };
+
+/** If the file has a manifest, the new cluster inherits its lineage, and damage is recorded in it. */
+async function restoreWithManifest(options: RestoreOptions): Promise<number> {
+  const { path, log } = options;
+  const store = new FileStore(path);
+  const manifest =
+    existsSync(path) && existsSync(path + manifestSuffix) ? await manifestIfReadable(store, log) : undefined;
+  if (manifest === undefined) return restoreSnapshot(options);
+  await checkRestore(options);
+  const digest = await digestOf(store.read());
+  if (digest.sha256 === manifest.sha256) return restoreSnapshot({ ...options, lineage: lineageOf(manifest) });
+  await recordDamage(store, { digest }, log);
+  return restoreSnapshot(options);
+}
 
 export const hashKv: Command = {
   synopsis: "FILE [flags]",

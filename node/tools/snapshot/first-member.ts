@@ -19,20 +19,21 @@ export interface FirstMemberOptions extends Omit<RestoreOptions, "path" | "hashC
 
 export interface SnapshotFile extends Pick<RestoreOptions, "path" | "hashCheck"> {
   readonly digest: Digest;
-  readonly overrides?: Pick<RestoreOptions, "range" | "bumpRevision">;
+  readonly overrides?: Partial<Pick<RestoreOptions, "range" | "lineage" | "bumpRevision">>;
 }
 
 export type BootstrapResult =
   | { readonly restored: true; readonly sizeBytes: number; readonly sha256: string }
-  | { readonly restored: false; readonly reason: "ClusterExists" | "DataExists" };
+  | { readonly restored: false; readonly reason: "ClusterExists" | "DataExists" | "NoBackup" };
 
 /**
  * Calls `fetchSnapshot` to write a snapshot file into a temporary directory, restores that file, and removes the directory.
- * Rejects with an Error if the restore fails; the data directory is then empty.
+ * `fetchSnapshot` resolves to undefined if the member is to start without data. Rejects with an Error if the restore fails; the
+ * data directory is then empty.
  */
 export async function bootstrapMember(
   options: FirstMemberOptions,
-  fetchSnapshot: (dir: string) => Promise<SnapshotFile>,
+  fetchSnapshot: (dir: string) => Promise<SnapshotFile | undefined>,
 ): Promise<BootstrapResult> {
   const { dataDir, clusterState } = options;
   // If an existing cluster lost the disk of its first member, restoring old data here would start a second cluster.
@@ -45,7 +46,9 @@ export async function bootstrapMember(
     return { restored: false, reason: "DataExists" };
   try {
     await mkdir(dir, { mode: 0o700 });
-    const { path, digest, hashCheck, overrides } = await fetchSnapshot(dir);
+    const fetched = await fetchSnapshot(dir);
+    if (fetched === undefined) return { restored: false, reason: "NoBackup" };
+    const { path, digest, hashCheck, overrides } = fetched;
     await restoreSnapshot({ ...options, path, hashCheck, ...overrides });
     return { restored: true, ...digest };
   } finally {

@@ -120,6 +120,10 @@ export const firstMemberFlags: Flags = {
   },
 };
 
+export const allowEmptyFlag: Flags = {
+  "allow-empty": { help: "if LOCATION can be listed and has no file, restore nothing and exit with 0" },
+};
+
 export function firstMemberOf(context: Context): FirstMemberOptions {
   const { given, log } = context;
   const [dataDir, name] = [given.required("data-dir"), given.required("name")];

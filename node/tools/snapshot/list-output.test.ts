@@ -37,7 +37,7 @@ function bucketOf(t: TestContext) {
     const { artifact, error } = JSON.parse(stdout || "{}");
     return String(error ?? artifact?.name ?? stderr);
   };
-  return { dir, store, record, latest };
+  return { dir, store, latest };
 }
 
 test("list prints files with and without a manifest, oldest first, and escapes their names", async (t) => {
@@ -49,8 +49,8 @@ test("list prints files with and without a manifest, oldest first, and escapes t
   const rows = (await run("list", dir)).stdout.trimEnd().split("\n");
   const cells = rows.map((row) => row.split(/ {2,}/).toSpliced(6, 1));
   assert.deepEqual(cells, [
-    ["TAKEN", "CLUSTER", "REVISION", "BYTES", "VERSION", "VERIFIED", "FILE"],
-    ["2026-03-01T00:00:00Z", "-", "-", "20512", "-", "-", "old\\u001b[2J.db"],
+    ["TAKEN", "CLUSTER", "REVISION", "BYTES", "VERSION", "VERIFIED", "KEYS", "HISTORY", "FILE"],
+    ["2026-03-01T00:00:00Z", "-", "-", "20512", "-", "-", "-", "-", "old\\u001b[2J.db"],
     [
       "2026-03-02T00:00:00Z",
       "-",
@@ -58,9 +58,11 @@ test("list prints files with and without a manifest, oldest first, and escapes t
       "20512",
       "-",
       "-",
+      "-",
+      "-",
       "broken.db (the manifest has format 2, expected 1)",
     ],
-    ["2026-03-03T00:00:00Z", "db/c", "4", "20512", "3.6.0", "yes", "c/new.db"],
+    ["2026-03-03T00:00:00Z", "db/c", "4", "20512", "3.6.0", "yes", "1", "db840b7f7190aeb1", "c/new.db"],
   ]);
   const [, , last] = JSON.parse((await run("list", dir, "-w", "json")).stdout);
   assert.deepEqual([last.name, last.verified, last.sha256.length], ["c/new.db", true, 64]);
@@ -69,7 +71,7 @@ test("list prints files with and without a manifest, oldest first, and escapes t
 });
 
 test("--latest chooses one cluster's newest verified snapshot, optionally before a given time", async (t) => {
-  const { dir, store, record, latest } = bucketOf(t);
+  const { dir, store, latest } = bucketOf(t);
   await store("unknown.db", 9);
   assert.match(await latest(), /no verified snapshot among 1 files; 1 have no manifest/);
   await store("z.db", 1, "db/c");
@@ -90,7 +92,6 @@ test("--latest chooses one cluster's newest verified snapshot, optionally before
     /its SHA-256 is/,
     "damage is an error, not a reason to use an older snapshot",
   );
-  await record("a.db");
   assert.match((await run("list", dir)).stdout, /FAILED .* a\.db/);
   assert.equal(await latest("--cluster", "db/c"), "z.db");
 });

@@ -2,16 +2,35 @@
 
 import { tableText } from "../../common/cli/table.ts";
 import { plainText } from "../../lib/text/plain-text.ts";
-import { type ListedSnapshot, takenMsOf } from "./catalog.ts";
+import { describedOf, type ListedSnapshot, takenMsOf } from "./catalog.ts";
+import { historiesOf } from "./histories.ts";
 
-const headings = ["TAKEN", "CLUSTER", "REVISION", "BYTES", "VERSION", "VERIFIED", "SHA256", "FILE"];
+const headings = [
+  "TAKEN",
+  "CLUSTER",
+  "REVISION",
+  "BYTES",
+  "VERSION",
+  "VERIFIED",
+  "SHA256",
+  "KEYS",
+  "HISTORY",
+  "FILE",
+];
 
 /** Returns one row for each snapshot. Without a manifest, unknown values are printed as `-`. */
 export function snapshotTable(listed: readonly ListedSnapshot[]): string {
-  return tableText([headings, ...listed.map(cellsOf)]);
+  const histories = historyIdsOf(listed);
+  return tableText([headings, ...listed.map((one) => cellsOf(one, histories.get(one.name)))]);
 }
 
-function cellsOf(one: ListedSnapshot): readonly (string | number | undefined)[] {
+/** Maps the name of each snapshot with a manifest to the ID of its history. */
+function historyIdsOf(listed: readonly ListedSnapshot[]): ReadonlyMap<string, string> {
+  const histories = historiesOf(describedOf(listed));
+  return new Map(histories.flatMap(({ id, snapshots }) => snapshots.map(({ name }) => [name, id] as const)));
+}
+
+function cellsOf(one: ListedSnapshot, history: string | undefined): readonly (string | number | undefined)[] {
   const { name, sizeBytes, manifest, problem } = one;
   return [
     new Date(takenMsOf(one)).toISOString().replace(/\.\d+Z$/, "Z"),
@@ -21,15 +40,19 @@ function cellsOf(one: ListedSnapshot): readonly (string | number | undefined)[] 
     manifest?.storageVersion,
     manifest && (manifest.verified ? "yes" : manifest.verifiedAt === undefined ? "no" : "FAILED"),
     manifest?.sha256.slice(0, 12),
+    manifest?.totalKeys,
+    history,
     problem === undefined ? name : `${name} (${problem})`,
   ];
 }
 
-/** Returns a one-line JSON array with each manifest's fields, and the file's `name` relative to the location. */
+/** Returns a one-line JSON array with each manifest's fields, its `history`, and the file's `name` relative to the location. */
 export function snapshotJson(listed: readonly ListedSnapshot[]): string {
+  const histories = historyIdsOf(listed);
   const items = listed.map((one) => {
     const { name, sizeBytes, manifest, problem } = one;
-    return { name, takenAt: new Date(takenMsOf(one)).toISOString(), sizeBytes, ...manifest, problem };
+    const takenAt = new Date(takenMsOf(one)).toISOString();
+    return { name, takenAt, sizeBytes, ...manifest, history: histories.get(name), problem };
   });
   return `${plainText(JSON.stringify(items))}\n`;
 }

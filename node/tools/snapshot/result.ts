@@ -11,6 +11,25 @@ const messageCharsMax = 3_000;
 
 export type Result = Readonly<Record<string, unknown>>;
 
+/** The limits on the lists in a result, which Kubernetes cuts off after 4,096 bytes. */
+export const reportedHistoriesMax = 5;
+export const reportedDamageMax = 8;
+
+/** An error whose result has further fields, so that a program need not parse the message. */
+export class ResultError extends Error {
+  readonly fields: Result;
+
+  constructor(message: string, fields: Result) {
+    super(message);
+    this.fields = fields;
+  }
+}
+
+/** Returns the last part of a path or URI, by which a result names a damaged file. */
+export function fileNameOf(path: string): string {
+  return path.slice(path.lastIndexOf("/") + 1);
+}
+
 export const resultFlag: Flags = {
   "result-file": {
     value: "FILE",
@@ -24,7 +43,10 @@ export function withJsonResult<C extends Context>(work: (context: C) => Promise<
     const { given } = context;
     const result: Result = await work(context).catch((error: unknown) => {
       if (!(error instanceof Error) || error instanceof UsageError) throw error;
-      return { error: error.message.slice(0, messageCharsMax) };
+      return {
+        error: error.message.slice(0, messageCharsMax),
+        ...(error instanceof ResultError && error.fields),
+      };
     });
     const failsCheck = given.isSet("check") && Object(result["verification"]).isSound === false;
     const line = `${plainText(JSON.stringify(result))}\n`;

@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 import type { Flags } from "../../common/cli/flags.ts";
+import type { Lineage } from "../../common/lineage.ts";
 import {
   type Command,
   type Context,
@@ -12,11 +13,13 @@ import {
   wantsJson,
 } from "../command.ts";
 import { serverOf, storageFlags, storageHelp } from "../object-store/flags.ts";
-import { locationIn, openStore, parseDir, parseLocation } from "../object-store/location.ts";
+import { isEmptyDir, openStore, parseDir, parseLocation } from "../object-store/location.ts";
 import { type ArtifactStore, uriOf } from "../object-store/store.ts";
-import { latestVerified, listSnapshots } from "./catalog.ts";
-import { bootstrapMember } from "./first-member.ts";
+import { describedOf, isOfCluster, listSnapshots } from "./catalog.ts";
+import type { Digest } from "./digest.ts";
+import { bootstrapMember, type SnapshotFile } from "./first-member.ts";
 import {
+  allowEmptyFlag,
   firstMemberFlags,
   firstMemberOf,
   identitiesOf,
@@ -24,9 +27,20 @@ import {
   loginCheckFlag,
   packingFlags,
 } from "./flags.ts";
+import { historiesOf, lineageOf } from "./histories.ts";
+import { historyNamed, rejectSeveralClusters } from "./latest.ts";
 import { snapshotJson, snapshotTable } from "./list-output.ts";
 import { removeManifest } from "./manifest.ts";
-import { resultFlag, withJsonResult } from "./result.ts";
+import { manifestIfReadable, recordDamage } from "./record.ts";
+import { type Result, ResultError, resultFlag, withJsonResult } from "./result.ts";
+import {
+  type ChosenSnapshot,
+  checkSelection,
+  damageOf,
+  rethrowAsDamage,
+  selectionFlags,
+  selectSnapshot,
+} from "./selection.ts";
 import { digestFault, fetchTo, hashCheckOf } from "./verify.ts";
 
 export const locationHelp = `LOCATION is the snapshot file: s3://BUCKET/KEY or a local path. The result is one line of JSON.\n${storageHelp}`;
@@ -39,20 +53,6 @@ export const legacyFlags: Flags = {
   ),
   ...ignoredFlags("cluster reuse-before out initial-cluster"),
   ...{ ...loginCheckFlag, record: { help: "" } },
-};
-
-export const selectionFlags: Flags = {
-  sha256: { value: "HEX", help: "expected SHA-256 checksum of the snapshot file" },
-  latest: { help: "treat LOCATION as a folder, and use its newest verified snapshot" },
-  before: {
-    value: "TIME",
-    help: "with --latest, only snapshots taken before TIME, such as 2026-03-10T02:00:00Z",
-  },
-  cluster: {
-    value: "NAME",
-    variable: "ETCDLIKE_CLUSTER",
-    help: "cluster name that manifests record and --latest filters by",
-  },
 };
 
 export const list: Command = {
@@ -81,10 +81,13 @@ export const fetchCommand: Command = {
   },
   ignores: legacyFlags,
   run: withJsonResult(async (context) => {
-    const { store, sha256, artifact } = await selectSnapshot(context);
-    const digest = await fetchTo(store, context.given.required("out"));
-    const fault = digestFault(digest, sha256);
-    return { artifact: { ...artifact, ...digest }, ...(fault && { error: fault.message }) };
+    const chosen = await selectSnapshot(context);
+    const digest = await fetchTo(chosen.store, context.given.required("out")).catch(rethrowAsDamage(chosen));
+    const artifact = { ...chosen.artifact, ...digest };
+    const fault = digestFault(digest, chosen.sha256);
+    if (fault === undefined) return { artifact, damaged: chosen.damaged };
+    const isDamaged = await recordDamage(chosen.store, { digest }, context.log);
+    return { artifact, error: fault.message, ...(isDamaged && damageOf(chosen)) };
   }),
 };
 
@@ -93,64 +96,91 @@ export const bootstrapCommand: Command = {
   summary: "Restores a stored snapshot for a single member, unless its data directory already contains data.",
   details: locationHelp,
   wordCount: [1, 1],
-  flags: { ...firstMemberFlags, ...selectionFlags, ...identityFlag, ...resultFlag, ...storageFlags },
+  flags: {
+    ...firstMemberFlags,
+    ...selectionFlags,
+    ...allowEmptyFlag,
+    ...identityFlag,
+    ...resultFlag,
+    ...storageFlags,
+  },
   ignores: legacyFlags,
-  run: withJsonResult(async (context) => {
-    checkSelection(context);
-    let chosen: ChosenSnapshot | undefined;
-    const member = { ...firstMemberOf(context), identities: identitiesOf(context) };
-    // The storage is accessed only if a restore is needed, so a member can restart while the storage is unreachable.
-    const result = await bootstrapMember(member, async (dir) => {
-      const path = join(dir, "artifact.db");
-      chosen = await selectSnapshot(context);
-      const digest = await fetchTo(chosen.store, path);
-      const fault = digestFault(digest, chosen.sha256);
-      if (fault !== undefined) throw new Error(`the artifact is rejected: ${fault.message}`);
-      return { path, digest, hashCheck: hashCheckOf(chosen.sha256 !== undefined) };
-    });
-    return context.given.isSet("latest") && chosen ? { ...result, artifact: chosen.artifact } : result;
-  }),
+  run: withJsonResult(runBootstrap),
 };
+
+async function runBootstrap(context: Context): Promise<Result> {
+  checkSelection(context);
+  const { given, words, log } = context;
+  if (given.isSet("allow-empty") && !given.isSet("latest")) fail("--allow-empty needs --latest");
+  const member = { ...firstMemberOf(context), identities: identitiesOf(context) };
+  let fetched: FetchedSnapshot | undefined;
+  // The storage is accessed only if a restore is needed, so a member can restart while the storage is unreachable.
+  const fetchInto = async (dir: string): Promise<SnapshotFile | undefined> => {
+    if (given.isSet("allow-empty") && (await isEmptyDir(parseDir(words[0] ?? "", serverOf(given)))))
+      return undefined;
+    const path = join(dir, "artifact.db");
+    fetched = await fetchSnapshot(context, path);
+    const { chosen, digest, lineage } = fetched;
+    const fault = digestFault(digest, chosen.sha256);
+    if (fault !== undefined) throw new Error(`the artifact is rejected: ${fault.message}`);
+    return { path, digest, hashCheck: hashCheckOf(chosen.sha256 !== undefined), overrides: { lineage } };
+  };
+  const result = await bootstrapMember(member, fetchInto).catch(async (error: Error) => {
+    if (fetched === undefined || !(await recordDamage(fetched.chosen.store, fetched, log))) throw error;
+    throw new ResultError(error.message, damageOf(fetched.chosen));
+  });
+  if (fetched === undefined) return result;
+  const { artifact, damaged } = fetched.chosen;
+  return { ...result, ...(given.isSet("latest") && { artifact }), lineage: fetched.lineage, damaged };
+}
+
+interface FetchedSnapshot {
+  readonly chosen: ChosenSnapshot;
+  readonly digest: Digest;
+  /** Undefined unless a manifest describes exactly this file. */
+  readonly lineage: Lineage | undefined;
+}
+
+async function fetchSnapshot(context: Context, path: string): Promise<FetchedSnapshot> {
+  const chosen = await selectSnapshot(context);
+  const digest = await fetchTo(chosen.store, path).catch(rethrowAsDamage(chosen));
+  const manifest = await manifestIfReadable(chosen.store, context.log);
+  return { chosen, digest, lineage: manifest?.sha256 === digest.sha256 ? lineageOf(manifest) : undefined };
+}
 
 export const deleteCommand: Command = {
   synopsis: "LOCATION [flags]",
-  summary: "Deletes a snapshot and its manifest.",
+  summary: "Deletes a snapshot and its manifest, or all snapshots of one history.",
   details: locationHelp,
   wordCount: [1, 1],
-  flags: { ...resultFlag, ...storageFlags },
+  flags: {
+    history: { value: "ID", help: "treat LOCATION as a folder, and delete all snapshots of this history" },
+    cluster: { value: "NAME", help: "with --history, only the snapshots that were taken under this name" },
+    ...resultFlag,
+    ...storageFlags,
+  },
   ignores: legacyFlags,
   run: withJsonResult(async (context) => {
-    const { store, artifact } = await selectSnapshot(context);
-    await store.remove({ isPermanent: true });
-    await removeManifest(store);
-    return { artifact };
+    const { given, words } = context;
+    if (given.has("history")) return deleteHistory(context);
+    const location = parseLocation(words[0] ?? "", serverOf(given));
+    await deleteSnapshot(await openStore(location));
+    return { artifact: { uri: uriOf(location) } };
   }),
 };
 
-interface ChosenSnapshot {
-  readonly store: ArtifactStore;
-  readonly sha256: string | undefined;
-  /** With --latest, `name` is the chosen file's path relative to the directory. */
-  readonly artifact: { readonly uri: string; readonly name?: string };
+async function deleteHistory({ given, words }: Context): Promise<Result> {
+  const dir = await openStore(parseDir(words[0] ?? "", serverOf(given)));
+  const histories = historiesOf(describedOf(await listSnapshots(dir)));
+  const history = historyNamed(histories, given.text("history") ?? "");
+  const snapshots = history.snapshots.filter(({ manifest }) => isOfCluster(manifest, given.value("cluster")));
+  rejectSeveralClusters(snapshots, [history]);
+  // The oldest go first, so that an interruption leaves the history's newest snapshots.
+  for (const { name } of snapshots) await deleteSnapshot(dir.extendedBy(name));
+  return { history: history.id, deleted: snapshots.length };
 }
 
-function checkSelection({ given }: Context): void {
-  if (!given.isSet("latest") && given.value("before") !== undefined) fail("--before needs --latest");
-}
-
-/** Returns the snapshot that the arguments name, directly or with --latest. */
-export async function selectSnapshot(context: Context): Promise<ChosenSnapshot> {
-  checkSelection(context);
-  const { given } = context;
-  const [text, sha256] = [context.words[0] ?? "", given.value("sha256")];
-  if (!given.isSet("latest")) {
-    const location = parseLocation(text, serverOf(given));
-    return { store: await openStore(location), sha256, artifact: { uri: uriOf(location) } };
-  }
-  const choice = { cluster: given.value("cluster"), beforeMs: given.timeMs("before") };
-  const location = parseDir(text, serverOf(given));
-  const dir = await openStore(location);
-  const { name, manifest } = latestVerified(await listSnapshots(dir), choice);
-  const artifact = { uri: uriOf(locationIn(location, name)), name };
-  return { store: dir.extendedBy(name), sha256: sha256 ?? manifest.sha256, artifact };
+async function deleteSnapshot(store: ArtifactStore): Promise<void> {
+  await store.remove({ isPermanent: true });
+  await removeManifest(store);
 }

@@ -2,9 +2,10 @@
 
 import type { Flags } from "../../common/cli/flags.ts";
 import { type ClusterAccess, type KvHash, MemberClient } from "../../common/etcd-client/member-client.ts";
+import { isLineage, type Lineage, lineageMax } from "../../common/lineage.ts";
 import { newIdentity } from "../../lib/age.ts";
 import { resolvableFirst } from "../../lib/net/lookup.ts";
-import type { Command, Context } from "../command.ts";
+import { type Command, type Context, fail } from "../command.ts";
 import {
   connectionFlags,
   connectionOf,
@@ -15,11 +16,21 @@ import {
 import { serverOf, storageFlags } from "../object-store/flags.ts";
 import { locationIn, openStore, parseLocation, splitLocation } from "../object-store/location.ts";
 import { type ArtifactLocation, type ArtifactStore, isUnlistable, uriOf } from "../object-store/store.ts";
-import { findEarlierUpload, takenMsOf } from "./catalog.ts";
+import { findEarlierUpload, listSnapshots, takenMsOf } from "./catalog.ts";
 import { identitiesOf, identityFlag, loginCheckFlag, packingFlags, packingOf } from "./flags.ts";
-import { type ManifestInput, updateManifest } from "./record.ts";
+import { lineageOf } from "./histories.ts";
+import { askMembers, type MemberReport, type Provenance, provenanceOf } from "./provenance.ts";
+import { type ManifestInput, manifestIfReadable, recordDamage, updateManifest } from "./record.ts";
 import { type Result, resultFlag, withJsonResult } from "./result.ts";
-import { legacyFlags, locationHelp, selectionFlags, selectSnapshot } from "./stored-commands.ts";
+import {
+  type ChosenSnapshot,
+  damageOf,
+  rethrowAsDamage,
+  selectionFlags,
+  selectSnapshot,
+} from "./selection.ts";
+import { legacyFlags, locationHelp } from "./stored-commands.ts";
+import { type Survey, surveyOf } from "./survey.ts";
 import { upload } from "./upload.ts";
 import { type Verdict, verify } from "./verify.ts";
 
@@ -49,6 +60,11 @@ export const uploadCommand: Command = {
       variable: "ETCDLIKE_REUSE_BEFORE",
       help: "for NAME-UUID.db: report a file with the same NAME from before TIME instead of taking a snapshot",
     },
+    lineage: {
+      value: "ID,...",
+      variable: "ETCDLIKE_LINEAGE",
+      help: "a cluster ID that is never reused, and those of the clusters that it was restored from; also reports the folder's other histories",
+    },
     "without-quorum": {
       help: "if no member has a leader, use the one with the highest commit index, which may lack acknowledged writes",
     },
@@ -72,7 +88,8 @@ export const verifyCommand: Command = {
   ignores: legacyFlags,
   run: withJsonResult(async (context) => {
     const { given } = context;
-    const { store, sha256, artifact } = await selectSnapshot(context);
+    const chosen = await selectSnapshot(context);
+    const { store, sha256, artifact } = chosen;
     // Compare only if --endpoints is passed: ETCDCTL_ENDPOINTS may point to a different cluster than the snapshot's.
     const isCompared = given.list("endpoints").some(Boolean) || given.has("discovery-srv");
     const cluster = isCompared ? connectionOf(given) : undefined;
@@ -82,17 +99,28 @@ export const verifyCommand: Command = {
         2,
         "Warning: the snapshot is compared with a cluster only if --endpoints is on the command line\n",
       );
-    const verdict = await runVerify(context, { store, sha256, cluster, identities: identitiesOf(context) });
+    const target = { store, sha256, cluster, identities: identitiesOf(context) };
+    const verdict = await runVerify(context, target).catch(rethrowAsDamage(chosen));
+    const isDamaged = await recordFailure(context, chosen, verdict);
     const digest = verdict.isSound ? verdict.digest : undefined;
-    const findings = { digest, verdict, clusterId: undefined, takenMs: undefined };
+    const findings = { digest, verdict, provenance: undefined, takenMs: undefined };
     const warning = given.isSet("record") ? await record(context, store, findings) : {};
-    return { artifact, verification: resultOf(verdict), ...warning };
+    const damage = isDamaged ? damageOf(chosen) : { damaged: chosen.damaged };
+    return { artifact, verification: resultOf(verdict), ...damage, ...warning };
   }),
 };
+
+/** Marks a damaged file in its manifest even without --record, so that --latest no longer chooses it. */
+async function recordFailure({ log }: Context, chosen: ChosenSnapshot, verdict: Verdict): Promise<boolean> {
+  if (verdict.isSound) return false;
+  const isUnrestorable = verdict.reason === "NotRestorable" && chosen.sha256 !== undefined;
+  return recordDamage(chosen.store, { digest: verdict.digest, isUnrestorable }, log);
+}
 
 async function runUpload(context: Context): Promise<Result> {
   const { given, words, log } = context;
   const connection = connectionOf(given);
+  const declared = declaredLineageOf(context);
   const { compression, recipients } = await packingOf(context);
   const isVerified = given.value("scratch-dir") !== undefined;
   const known = identitiesOf(context);
@@ -104,6 +132,7 @@ async function runUpload(context: Context): Promise<Result> {
   const earlier = await earlierFile(context, named);
   const location = earlier?.location ?? named;
   await rejectSeparateClusters(connection);
+  const reports = earlier === undefined ? await askMembers(connection, log) : [];
   const stopping = new AbortController();
   const store = await openStore(location, stopping.signal);
   const stop = () => stopping.abort(new Error("the upload was stopped by SIGTERM"));
@@ -121,14 +150,59 @@ async function runUpload(context: Context): Promise<Result> {
   const sha256 = earlier?.manifest?.sha256 ?? digest.sha256;
   const identities = [...known, ...own.map(({ identity }) => identity)];
   const verdict = isVerified ? await runVerify(context, { store, sha256, cluster, identities }) : undefined;
+  const provenance =
+    member === undefined
+      ? provenanceOfExistingFile(verdict, reports, declared)
+      : provenanceOf(member.clusterId, reports, declared);
+  const warning = await record(context, store, { digest, verdict, provenance, takenMs });
   return {
     artifact: { uri: uriOf(location), ...digest },
     ...(earlier && { reused: { name: earlier.name, takenAt: new Date(takenMsOf(earlier)).toISOString() } }),
     ...(member && { endpoint: member.endpoint, clusterId: member.clusterId }),
     ...(member?.hasLeader === false && { hasQuorum: false }),
     ...(verdict && { verification: resultOf(verdict) }),
-    ...(await record(context, store, { digest, verdict, clusterId: member?.clusterId, takenMs })),
+    ...(declared && (await reportOnHistory(context, location, provenance))),
+    ...warning,
   };
+}
+
+function declaredLineageOf({ given }: Context): Lineage | undefined {
+  const text = given.value("lineage");
+  if (text === undefined) return undefined;
+  const ids = text.split(",");
+  return isLineage(ids)
+    ? ids
+    : fail(`--lineage is "${text}", expected up to ${lineageMax} hexadecimal IDs with commas between them`);
+}
+
+/** An attempt that was killed leaves a file without a manifest. If IDs are never reused, the file's members tell whose it is. */
+function provenanceOfExistingFile(
+  verdict: Verdict | undefined,
+  reports: readonly MemberReport[],
+  declared: Lineage | undefined,
+): Provenance | undefined {
+  const members = verdict?.isSound === true ? verdict.source.members : [];
+  const own = reports.find(
+    (one) => one.clusterId === declared?.[0] && one.members.some((id) => members.includes(id)),
+  );
+  return own && provenanceOf(own.clusterId, reports, declared);
+}
+
+/** Returns the snapshot's cluster ID and lineage, and what lies beside it. A failed listing does not fail the snapshot. */
+async function reportOnHistory(
+  { log }: Context,
+  location: ArtifactLocation,
+  provenance: Provenance | undefined,
+): Promise<Survey & Pick<Provenance, "clusterId" | "lineage">> {
+  const manifest = await manifestIfReadable(await openStore(location), log);
+  const clusterId = (manifest ?? provenance)?.clusterId;
+  const lineage = manifest === undefined ? provenance?.lineage : lineageOf(manifest);
+  const [dir, name] = splitLocation(location);
+  const listed = await listSnapshots(await openStore(dir)).catch((error: Error) => {
+    log.warn("cannot look for other histories in the folder", { error: error.message });
+    return [];
+  });
+  return { ...(clusterId && { clusterId }), ...(lineage && { lineage }), ...surveyOf(listed, name) };
 }
 
 /** Returns the file that --reuse-before finds. Returns undefined if listing is not permitted. */
@@ -178,7 +252,7 @@ function runVerify(context: Context, { store, sha256, identities, cluster }: Ver
 }
 
 function resultOf(verdict: Verdict): Result {
-  if (!verdict.isSound) return verdict;
+  if (!verdict.isSound) return { isSound: false, reason: verdict.reason, message: verdict.message };
   return { isSound: true, ...verdict.digest, ...verdict.content, loginProblem: verdict.loginProblem };
 }
 

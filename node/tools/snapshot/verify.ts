@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import type { KvHash, Login } from "../../common/etcd-client/member-client.ts";
 import { Overlay } from "../../core/mvcc/overlay/overlay.ts";
-import { contentsOfBolt } from "../../datadir/store-summary.ts";
+import { contentsOfBolt, summaryOf } from "../../datadir/store-summary.ts";
 import { withStore } from "../../datadir/stored-state.ts";
 import { KeyError } from "../../lib/age.ts";
 import { emptyBytes, textOf } from "../../lib/bytes.ts";
@@ -45,9 +45,22 @@ export type Verdict =
       readonly isSound: true;
       readonly digest: Digest;
       readonly content: StoreSummary;
+      readonly source: SnapshotSource;
       readonly loginProblem?: string;
     }
-  | { readonly isSound: false; readonly reason: FailureReason; readonly message: string };
+  | (Fault & { readonly digest: Digest });
+
+interface Fault {
+  readonly isSound: false;
+  readonly reason: FailureReason;
+  readonly message: string;
+}
+
+/** The IDs of the members in a snapshot, and the last Raft index that it includes. */
+export interface SnapshotSource {
+  readonly members: readonly string[];
+  readonly index: number;
+}
 
 /**
  * `DigestDiffers`: the SHA-256 does not match. `NotRestorable`: restoring the file failed. `ContentDiffers`: the
@@ -88,23 +101,20 @@ async function verifyIn(work: string, options: VerifyOptions): Promise<Verdict> 
   const file = join(work, "snapshot.db");
   const digest = await fetchTo(options.store, file);
   const differing = digestFault(digest, expected.sha256);
-  if (differing !== undefined) return differing;
+  if (differing !== undefined) return { ...differing, digest };
   const dataDir = join(work, "data");
   const restored = await restoredContent(file, dataDir, options);
   // The temporary directory has a random name, and is gone when the message is read.
-  if ("isSound" in restored) return { ...restored, message: restored.message.replaceAll(`${work}/`, "") };
+  if ("isSound" in restored)
+    return { ...restored, message: restored.message.replaceAll(`${work}/`, ""), digest };
+  const { content, source } = restored;
   const memberPath = dataDirPaths(dataDir).member;
   const loginProblem =
     loginCheck &&
     (await withStore(memberPath, (engine) => loginProblemOf(new Overlay(engine), loginCheck.login)));
-  return (
-    contentFault(restored, expected, await options.hashOfCluster(restored.revision)) ?? {
-      isSound: true,
-      digest,
-      content: restored,
-      ...(loginProblem && { loginProblem }),
-    }
-  );
+  const fault = contentFault(content, expected, await options.hashOfCluster(content.revision));
+  if (fault !== undefined) return { ...fault, digest };
+  return { isSound: true, digest, content, source, ...(loginProblem && { loginProblem }) };
 }
 
 /** Writes the artifact to a file. Rejects with the store's or the disk's error. */
@@ -129,7 +139,7 @@ async function restoredContent(
   file: string,
   dataDir: string,
   { expected, identities, log }: VerifyOptions,
-): Promise<StoreSummary | (Verdict & { readonly isSound: false })> {
+): Promise<{ readonly content: StoreSummary; readonly source: SnapshotSource } | Fault> {
   const name = "verify";
   const url = "http://localhost:2380";
   try {
@@ -146,11 +156,15 @@ async function restoredContent(
       log,
     });
     const { hash, hashRevision, compactRevision, keyCount } = await hashOfStore(dataDirPaths(dataDir).member);
-    const version = await withSnapshot({ path: file, scratchDir: dataDir, identities }, (snapshot) =>
-      contentsOfBolt(new BoltReader(snapshot.file)).small("meta").get("storageVersion"),
-    );
-    const storageVersion = textOf(version ?? emptyBytes);
-    return { revision: hashRevision, compactRevision, hash, totalKeys: keyCount, storageVersion };
+    return await withSnapshot({ path: file, scratchDir: dataDir, identities }, (snapshot) => {
+      const contents = contentsOfBolt(new BoltReader(snapshot.file));
+      const storageVersion = textOf(contents.small("meta").get("storageVersion") ?? emptyBytes);
+      const { index, memberIds } = summaryOf(contents);
+      return {
+        content: { revision: hashRevision, compactRevision, hash, totalKeys: keyCount, storageVersion },
+        source: { members: memberIds, index },
+      };
+    });
   } catch (error) {
     // A disk error or a missing or wrong private key does not mean that the snapshot is bad, so rethrow it.
     if (!(error instanceof Error) || isSystemError(error) || error instanceof KeyError) throw error;

@@ -59,7 +59,7 @@ function restoreOf({ env, model }: FaultContext, parent: History, isSameId: bool
   const restoredFrom =
     env.chance(5) || (hasTwin && info === undefined)
       ? undefined
-      : { members, index, revision, range: info?.rangeId ?? "" };
+      : { members, index, revision, range: info?.rangeId ?? "", lineage: [] };
   return env.create({
     clusterId: isSameId ? parent.origin.clusterId : BigInt(env.histories.length + 1),
     size: parent.members.length,

@@ -1,0 +1,30 @@
+// The evidence by which both snapshots and the archive tell which cluster descends from which. Manifests and ranges list
+// their members as ID, or as ID:DIRECTORY if the ID of the data directory is known.
+
+/** Shortens the ID of a data directory to the 64 bits that a lineage holds. */
+export function lineageIdOf(directory: string): string {
+  return directory.slice(0, 16);
+}
+
+/** Returns the IDs of the members' data directories, for a lineage. */
+export function directoryIdsOf(members: readonly string[]): readonly string[] {
+  return members.flatMap((member) => member.split(":")[1] ?? []).map(lineageIdOf);
+}
+
+/** A state of a cluster: a Raft index, and the revision after that entry. */
+interface LogState {
+  readonly index: number;
+  readonly revision: number;
+}
+
+/** Whether a backup can come from the timeline that had these states. */
+export function fitsTimeline(backup: LogState, states: readonly LogState[]): boolean {
+  // Each Raft entry creates at most one revision, so the revisions cannot differ by more than the indexes.
+  const fits = ({ index, revision }: LogState) => {
+    const entries = backup.index - index;
+    const revisions = backup.revision - revision;
+    return entries * revisions >= 0 && Math.abs(revisions) <= Math.abs(entries);
+  };
+  // A backup older than all known states could also come from a cluster that was recreated with the same IDs.
+  return states.some(({ index }) => index <= backup.index) && states.every(fits);
+}

@@ -1,0 +1,153 @@
+// Groups the snapshots of a location into histories, from their manifests alone. As in the archive, no name and no cluster ID
+// proves a history, because a cluster that is created again with the same flags has both. Two snapshots are related if
+//
+// - they share an ID that only one history has: that of a data directory, or one of their lineages;
+// - one was taken from a cluster that recorded a restore of the other's data; or
+// - they have the same cluster ID, and neither a new data directory nor a lower revision shows that the cluster was recreated.
+//
+// The functions are pure.
+
+import { groupBySharedIds, type HistorySummary, joinLineages, type Lineage } from "../../common/lineage.ts";
+import { directoryIdsOf, fitsTimeline } from "./descent.ts";
+import type { Manifest, RestoredBackup } from "./manifest.ts";
+
+interface Described {
+  readonly manifest: Manifest;
+}
+
+export interface History<T extends Described> {
+  /** The ID by which a user chooses the history. */
+  readonly id: string;
+  /** All IDs that identify it. The one in `id` can change when old snapshots are deleted. */
+  readonly ids: ReadonlySet<string>;
+  /** Oldest first, and never empty. */
+  readonly snapshots: readonly T[];
+}
+
+/** Groups snapshots that are sorted oldest first. The histories are in the order in which they began. */
+export function historiesOf<T extends Described>(snapshots: readonly T[]): readonly History<T>[] {
+  const timelines = timelinesOf(snapshots.map(({ manifest }) => manifest));
+  const links = new Map<Manifest, readonly string[]>();
+  for (const timeline of timelines) {
+    const parent = parentOf(timeline, timelines);
+    const keys = parent === undefined ? [timeline.key] : [timeline.key, parent.key];
+    for (const manifest of timeline.manifests) links.set(manifest, keys);
+  }
+  const groups = groupBySharedIds(snapshots, ({ manifest }) => [
+    ...idsOf(manifest),
+    ...(links.get(manifest) ?? []),
+  ]);
+  return groups.map((group) => {
+    const lineages = group.map(({ manifest }) => lineageOf(manifest));
+    const ids = new Set(group.flatMap(({ manifest }) => idsOf(manifest)));
+    return { id: lineages[0]?.at(-1) ?? "", ids, snapshots: group };
+  });
+}
+
+/** Whether a release before 0.6.0 wrote the manifest, which then says nothing about restores. */
+export function lacksHistory({ members, lineage }: Manifest): boolean {
+  return members === undefined && lineage === undefined;
+}
+
+/** Returns the lineage that a cluster inherits when it is restored from this snapshot. It is never empty. */
+export function lineageOf(manifest: Manifest): Lineage {
+  const { clusterId, lineage = [], members = [], sha256 } = manifest;
+  if (clusterId !== undefined && lacksHistory(manifest)) return [clusterId];
+  if (clusterId !== undefined && lineage[0] === clusterId) return lineage;
+  const directories = directoryIdsOf(members);
+  // etcd's data directories have no ID, so the file's checksum stands in.
+  return joinLineages(directories.length > 0 ? directories : [sha256.slice(0, 16)], lineage);
+}
+
+function idsOf(manifest: Manifest): readonly string[] {
+  return [...lineageOf(manifest), ...directoryIdsOf(manifest.members ?? [])];
+}
+
+/** Summarizes a history by its newest verified snapshot, or by its newest one if none is verified. */
+export function summaryOf({ id, snapshots }: History<Described>): HistorySummary {
+  const manifests = snapshots.map(({ manifest }) => manifest);
+  const newest = manifests.findLast(({ verified }) => verified) ?? manifests.at(-1);
+  const { takenAt = "", revision, totalKeys } = newest ?? {};
+  return {
+    id,
+    snapshots: snapshots.length,
+    takenAt,
+    ...(revision !== undefined && { revision }),
+    ...(totalKeys !== undefined && { totalKeys }),
+  };
+}
+
+/** The snapshots of one cluster between its creation and its end. */
+interface Timeline {
+  /** Unique in the location, and different from every ID. */
+  readonly key: string;
+  readonly manifests: Manifest[];
+  clusterId: string | undefined;
+  /** The last revision that is known. */
+  revision: number;
+  /** The ID of each member's data directory, by the member's ID. It is undefined if it is not known. */
+  readonly directories: Map<string, string | undefined>;
+}
+
+function timelinesOf(manifests: readonly Manifest[]): readonly Timeline[] {
+  const timelines: Timeline[] = [];
+  for (const manifest of manifests) {
+    let timeline = timelines.findLast((one) => hasSameIds(manifest, one));
+    if (timeline === undefined || isRecreated(manifest, timeline)) {
+      const key = `timeline ${timelines.length}`;
+      timeline = { key, manifests: [], clusterId: undefined, revision: 0, directories: new Map() };
+      timelines.push(timeline);
+    }
+    timeline.manifests.push(manifest);
+    timeline.clusterId ??= manifest.clusterId;
+    timeline.revision = manifest.revision ?? timeline.revision;
+    for (const { id, directory } of membersOf(manifest))
+      timeline.directories.set(id, directory ?? timeline.directories.get(id));
+  }
+  return timelines;
+}
+
+function membersOf({ members = [] }: Manifest) {
+  return members.map((member) => {
+    const [id = "", directory] = member.split(":");
+    return { id, directory };
+  });
+}
+
+/** A file that was not uploaded by etcdlike has no cluster ID. Before 0.6.0, its manifest has no member IDs either. */
+function hasSameIds(manifest: Manifest, { clusterId, directories }: Timeline): boolean {
+  if (manifest.clusterId !== undefined && clusterId !== undefined) return manifest.clusterId === clusterId;
+  const members = membersOf(manifest);
+  return members.length === 0 || directories.size === 0 || members.some(({ id }) => directories.has(id));
+}
+
+function isRecreated(manifest: Manifest, { revision, directories }: Timeline): boolean {
+  const hasNewDirectory = membersOf(manifest).some(
+    ({ id, directory }) => directory !== undefined && (directories.get(id) ?? directory) !== directory,
+  );
+  return hasNewDirectory || (manifest.revision ?? revision) < revision;
+}
+
+/** Returns the earlier timeline that a cluster was restored from without its manifest, if exactly one matches. */
+function parentOf(timeline: Timeline, timelines: readonly Timeline[]): Timeline | undefined {
+  const backup = timeline.manifests.find(({ restoredFrom }) => restoredFrom !== undefined)?.restoredFrom;
+  if (backup === undefined) return undefined;
+  const earlier = timelines.slice(0, timelines.indexOf(timeline));
+  const holders = earlier.filter(({ manifests }) => manifests.some((one) => describes(one, backup)));
+  const candidates = holders.length > 0 ? holders : earlier.filter((one) => passedThrough(one, backup));
+  return candidates.length === 1 ? candidates[0] : undefined;
+}
+
+function describes(manifest: Manifest, { members, index, revision }: RestoredBackup): boolean {
+  if (manifest.revision !== revision) return false;
+  if (lacksHistory(manifest)) return true;
+  return manifest.index === index && membersOf(manifest).some(({ id }) => members.includes(id));
+}
+
+/** Whether the backup may be a state of the timeline that has no snapshot here, such as one from `etcdctl snapshot save`. */
+function passedThrough({ manifests, directories }: Timeline, backup: RestoredBackup): boolean {
+  const states = manifests.flatMap(({ index, revision }) =>
+    index === undefined || revision === undefined ? [] : [{ index, revision }],
+  );
+  return backup.members.some((id) => directories.has(id)) && fitsTimeline(backup, states);
+}

@@ -1,0 +1,109 @@
+// Asks a cluster where its data comes from, for the manifest of its snapshot. The members respond as they do to an archiver:
+// with the ID of their data directory, and with the backup that it was restored from.
+
+import { type ClusterAccess, type MemberClient, withClient } from "../../common/etcd-client/member-client.ts";
+import { isLineage, joinLineages, type Lineage } from "../../common/lineage.ts";
+import { hexId } from "../../lib/ids.ts";
+import type { Logger } from "../../lib/log.ts";
+import { dataDirPaths } from "../../storage/data-dir.ts";
+import { readOrigin } from "../../storage/origin.ts";
+import type { Origin } from "../../wire/rpc.ts";
+import { services } from "../../wire/services.ts";
+import { lineageIdOf } from "./descent.ts";
+import type { Manifest } from "./manifest.ts";
+
+export type Provenance = Pick<Manifest, "clusterId" | "members" | "lineage" | "restoredFrom">;
+
+/** A member without a quorum sends no greeting, and must not delay the snapshot for long. */
+const timeoutMs = 5_000;
+
+export interface MemberReport {
+  readonly clusterId: string;
+  readonly memberId: string;
+  /** The IDs of all members. */
+  readonly members: readonly string[];
+  /** Undefined for a member of etcd. */
+  readonly origin: Origin | undefined;
+}
+
+/** Returns the reports of the members that respond. It never rejects, because a snapshot is useful without them. */
+export async function askMembers(
+  { endpoints, access }: ClusterAccess,
+  log: Logger,
+): Promise<readonly MemberReport[]> {
+  const ask = (endpoint: string) =>
+    withClient(endpoint, access, (client) => greetingOf(client).catch(() => memberListOf(client))).catch(
+      (error: Error) => {
+        log.info("a member did not report the origin of its data", { endpoint, error: error.message });
+        return undefined;
+      },
+    );
+  return (await Promise.all(endpoints.map(ask))).filter((report) => report !== undefined);
+}
+
+async function greetingOf(client: MemberClient): Promise<MemberReport> {
+  const responses = client.stream(
+    services.archive.entries,
+    { startIndex: 0 },
+    AbortSignal.timeout(timeoutMs),
+  );
+  for await (const { header, greeting } of responses) {
+    if (header === undefined || greeting === undefined) break;
+    const { members, origin } = greeting;
+    return { clusterId: hexId(header.clusterId), memberId: hexId(header.memberId), members, origin };
+  }
+  throw new Error("the member sent no greeting");
+}
+
+async function memberListOf(client: MemberClient): Promise<MemberReport> {
+  const { header, members } = await client.call(
+    services.cluster.memberList,
+    { linearizable: false },
+    timeoutMs,
+  );
+  return {
+    clusterId: hexId(header?.clusterId ?? 0n),
+    memberId: hexId(header?.memberId ?? 0n),
+    members: members.map((member) => hexId(member.ID)),
+    origin: undefined,
+  };
+}
+
+/**
+ * Combines the reports of the cluster's members. `declared` is the lineage that the caller keeps for the cluster, because
+ * only the members that a restore has created know it. It counts only if it begins with this cluster's ID.
+ */
+export function provenanceOf(
+  clusterId: string,
+  reports: readonly MemberReport[],
+  declared: Lineage | undefined,
+): Provenance {
+  const own = reports.filter((report) => report.clusterId === clusterId);
+  const directories = new Map(own.map(({ memberId, origin }) => [memberId, origin?.directory]));
+  const members = [...new Set(own.flatMap((report) => report.members))].sort().map((id) => {
+    const directory = directories.get(id);
+    return directory ? `${id}:${directory}` : id;
+  });
+  const [backup] = own.flatMap(({ origin }) => origin?.restoredFrom ?? []);
+  const known = declared?.[0] === clusterId ? declared : [];
+  if (known.length > 1) return { clusterId, members, lineage: known };
+  if (isLineage(backup?.lineage)) return { clusterId, members, lineage: joinLineages(known, backup.lineage) };
+  return {
+    clusterId,
+    members,
+    ...(known.length > 0 && { lineage: known }),
+    ...(backup && {
+      restoredFrom: { members: backup.members, index: backup.index, revision: backup.revision },
+    }),
+  };
+}
+
+/** Returns the lineage that a cluster inherits from a stopped member's directory, or undefined if that has no intact origin. */
+export async function lineageOfDataDir(dataDir: string, log: Logger): Promise<Lineage | undefined> {
+  const origin = await readOrigin(dataDirPaths(dataDir).member).catch((error: Error) => {
+    log.info("cannot read member/origin", { error: error.message });
+    return undefined;
+  });
+  const lineage = origin && joinLineages([lineageIdOf(origin.directory)], origin.restoredFrom?.lineage ?? []);
+  return isLineage(lineage) ? lineage : undefined;
+}

@@ -1,0 +1,88 @@
+// Resolves the arguments of a command to one stored snapshot, and reports it if that turns out to be damaged.
+
+import type { Flags } from "../../common/cli/flags.ts";
+import { type Context, fail } from "../command.ts";
+import { serverOf } from "../object-store/flags.ts";
+import { locationIn, openStore, parseDir, parseLocation } from "../object-store/location.ts";
+import { type ArtifactStore, ColdStorageError, MissingArtifact, uriOf } from "../object-store/store.ts";
+import { listSnapshots } from "./catalog.ts";
+import { latestVerified } from "./latest.ts";
+import { fileNameOf, ResultError } from "./result.ts";
+import { damageIn } from "./survey.ts";
+
+export const selectionFlags: Flags = {
+  sha256: { value: "HEX", help: "expected SHA-256 checksum of the snapshot file" },
+  latest: { help: "treat LOCATION as a folder, and use its newest verified snapshot" },
+  before: {
+    value: "TIME",
+    help: "with --latest, only snapshots taken before TIME, such as 2026-03-10T02:00:00Z",
+  },
+  history: { value: "ID", help: "with --latest, the history to use if the folder has unrelated ones" },
+  "skip-damaged": {
+    value: "FILE,...",
+    variable: "ETCDLIKE_SKIP_DAMAGED",
+    help: "with --latest, names of damaged files whose manifests could not be updated",
+  },
+  cluster: {
+    value: "NAME",
+    variable: "ETCDLIKE_CLUSTER",
+    help: "cluster name that manifests record and --latest filters by",
+  },
+};
+
+export interface ChosenSnapshot {
+  readonly store: ArtifactStore;
+  readonly sha256: string | undefined;
+  /** With --latest, `name` is the chosen file's path relative to the directory. */
+  readonly artifact: { readonly uri: string; readonly name?: string };
+  /** With --latest, the names of the damaged files that are newer. */
+  readonly damaged?: readonly string[];
+}
+
+export function checkSelection({ given }: Context): void {
+  for (const flag of ["before", "history"])
+    if (!given.isSet("latest") && given.value(flag) !== undefined) fail(`--${flag} needs --latest`);
+  // An empty value, as from an unset shell variable, must not select whichever history there is.
+  if (given.text("history") === "") fail("--history is empty");
+}
+
+/** Returns the snapshot that the arguments name, directly or with --latest. */
+export async function selectSnapshot(context: Context): Promise<ChosenSnapshot> {
+  checkSelection(context);
+  const { given } = context;
+  const text = context.words[0] ?? "";
+  const sha256 = given.value("sha256");
+  const filter = {
+    cluster: given.value("cluster"),
+    beforeMs: given.timeMs("before"),
+    history: given.value("history"),
+    skipped: given.value("skip-damaged")?.split(",") ?? [],
+  };
+  if (!given.isSet("latest")) {
+    const location = parseLocation(text, serverOf(given));
+    return { store: await openStore(location), sha256, artifact: { uri: uriOf(location) } };
+  }
+  const location = parseDir(text, serverOf(given));
+  const dir = await openStore(location);
+  const listed = await listSnapshots(dir);
+  const { name, manifest } = latestVerified(listed, filter);
+  return {
+    store: dir.extendedBy(name),
+    sha256: sha256 ?? manifest.sha256,
+    artifact: { uri: uriOf(locationIn(location, name)), name },
+    ...damageIn(listed.slice(listed.findIndex((one) => one.name === name))),
+  };
+}
+
+/** Returns the part of a result that names the chosen file as damaged. */
+export function damageOf({ artifact }: ChosenSnapshot): { readonly damaged: readonly string[] } {
+  return { damaged: [fileNameOf(artifact.uri)] };
+}
+
+/** Returns a handler for a failed read. It rethrows the error, and names the file as damaged if it is gone. */
+export function rethrowAsDamage(chosen: ChosenSnapshot): (error: unknown) => never {
+  return (error) => {
+    const isGone = error instanceof MissingArtifact && !(error instanceof ColdStorageError);
+    throw isGone ? new ResultError(error.message, damageOf(chosen)) : error;
+  };
+}
