@@ -284,10 +284,10 @@ spec:
                     type: string
                     description: A cluster ID or a data directory ID, in hexadecimal.
                     maxLength: 16
-                    pattern: ^([0-9a-f]+|unknown)$
+                    pattern: ^[0-9a-f]+$
                 otherHistories:
                   type: array
-                  description: The other histories that the destination held when this snapshot was taken.
+                  description: The other histories that the destination held when this snapshot was taken. Unset if it could not be listed.
                   maxItems: 5
                   x-kubernetes-list-type: atomic
                   items:
@@ -298,7 +298,7 @@ spec:
                         type: string
                         description: ID of the history, for latest.history of a restore.
                         maxLength: 16
-                        pattern: ^([0-9a-f]+|unknown)$
+                        pattern: ^[0-9a-f]+$
                       snapshots:
                         type: integer
                         format: int64

@@ -71,8 +71,9 @@ function createCache(
       const isNewSpec =
         before?.metadata.generation !== now?.metadata.generation ||
         before?.metadata.uid !== now?.metadata.uid;
-      if (object !== undefined && resource.kind === kinds.cluster.kind && isNewSpec)
-        snapshots.onClusterChanged(object);
+      if (object === undefined || resource.kind !== kinds.cluster.kind) return;
+      if (isNewSpec) snapshots.onClusterChanged(object);
+      snapshots.onDamageReported(before, now);
     },
   });
   return {

@@ -1,5 +1,5 @@
 # A cluster with TLS, authentication, reserved resources, automatic maintenance and hourly backups.
-# ../operations/production.md explains the choices. Before you apply this file, set your bucket below, and run:
+# ../operations/production.md explains the choices. Before you apply this file, set your bucket in both places below, and run:
 #   kubectl create secret generic backup-keys --from-literal=AWS_ACCESS_KEY_ID=... --from-literal=AWS_SECRET_ACCESS_KEY=...
 apiVersion: etcdlike.io/v1alpha1
 kind: EtcdLikeCluster
@@ -41,6 +41,18 @@ spec:
   maintenance:
     defrag:
       freeSpaceAbove: 1Gi
+  bootstrap:
+    # After a disaster, applying this file again restores the newest snapshot. On the first day, the cluster starts empty.
+    restoreFrom:
+      ifNoBackup: StartEmpty
+      latest:
+        # The destination of the schedule below.
+        s3:
+          bucket: backups
+          endpoint: https://minio.example:9000
+          forcePathStyle: true
+          credentialsSecretRef:
+            name: backup-keys
 ---
 apiVersion: etcdlike.io/v1alpha1
 kind: EtcdLikeSnapshotSchedule

@@ -259,7 +259,7 @@ const snapshotFilter = {
   cluster: optional(
     clusterName(
       "The cluster that the snapshots were taken from, as NAME or NAMESPACE/NAME. Defaults to the " +
-        "name of the cluster that is being restored.",
+        "name of the cluster that is being restored, and with ifNoBackup: StartEmpty to its namespace and name.",
     ),
   ),
   before: optional(dateTime("If set, only snapshots taken before this time (RFC 3339) are considered.")),

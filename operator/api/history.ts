@@ -8,7 +8,7 @@ export const otherHistoriesMax = 5;
 export const damagedSnapshotsMax = 8;
 
 export const historyId = (description: string) =>
-  string({ description, maxLength: 16, pattern: "^([0-9a-f]+|unknown)$" });
+  string({ description, maxLength: 16, pattern: "^[0-9a-f]+$" });
 
 export const lineage = (description: string) =>
   list(historyId("A cluster ID or a data directory ID, in hexadecimal."), {
@@ -28,7 +28,8 @@ export const otherHistories = list(
     { description: "The snapshots of an unrelated cluster." },
   ),
   {
-    description: "The other histories that the destination held when this snapshot was taken.",
+    description:
+      "The other histories that the destination held when this snapshot was taken. Unset if it could not be listed.",
     maxItems: otherHistoriesMax,
   },
 );

@@ -123,6 +123,7 @@ export const snapshotReasons = [
   "Stored",
   "Running",
   "Restored",
+  "RestoredOlder",
   "Restoring",
   "Verifying",
   "NotVerified",

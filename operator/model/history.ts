@@ -23,17 +23,16 @@ export interface Histories {
   readonly others: readonly (readonly Snapshot[])[];
 }
 
-/** Groups the snapshots that have a file by their history. `own` are those of the history with this lineage. */
+/** Groups the snapshots by their history, in their order. `own` are those of the history with this lineage. */
 export function historiesOf(lineage: Lineage, snapshots: readonly Snapshot[]): Histories {
-  const stored = snapshots.filter(({ status }) => status?.artifact !== undefined);
-  const [own = [], ...others] = groupBySharedIds([undefined, ...stored], (snapshot) =>
+  const [own = [], ...others] = groupBySharedIds([undefined, ...snapshots], (snapshot) =>
     snapshot === undefined ? lineage : lineageOfSnapshot(snapshot),
   ).map((group) => group.filter((snapshot) => snapshot !== undefined));
   return { own, others };
 }
 
 /** A cluster, a restore or a snapshot. Each can find a damaged file. */
-interface Witness {
+export interface Witness {
   readonly status?: { readonly damagedSnapshots?: DamagedSnapshots };
 }
 

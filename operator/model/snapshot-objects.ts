@@ -160,6 +160,7 @@ function parseResult(given: Fields): AgentResult {
   const { name, uri } = (artifact ?? {}) as Fields;
   const { name: reused, takenAt } = (given["reused"] ?? {}) as Fields;
   const { uri: archiveUri } = (given["archive"] ?? {}) as Fields;
+  const damaged = parseList(given["damaged"], damagedSnapshotsMax, (file) => stringOf(file)?.slice(0, 253));
   return definedOf({
     error: stringOf(error),
     artifact: parseDigest(artifact),
@@ -171,7 +172,7 @@ function parseResult(given: Fields): AgentResult {
     clusterId: stringOf(clusterId),
     lineage: isLineage(given["lineage"]) ? given["lineage"] : undefined,
     histories: parseList(given["histories"], otherHistoriesMax, parseHistory),
-    damaged: parseList(given["damaged"], damagedSnapshotsMax, (file) => stringOf(file)?.slice(0, 253)),
+    damaged: damaged?.length === 0 ? undefined : damaged,
     log: parseLogPosition(given["log"]),
     verification: parseVerification(verification),
   });
@@ -185,17 +186,16 @@ function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && Number(value) >= 0;
 }
 
-/** Returns the first valid items, or undefined if there are none. */
+/** Returns the first valid items, or undefined if there is no list. */
 function parseList<T>(given: unknown, countMax: number, parse: (item: unknown) => T | undefined) {
-  const items = Array.isArray(given) ? given.flatMap((item) => parse(item) ?? []) : [];
-  return items.length === 0 ? undefined : items.slice(0, countMax);
+  return Array.isArray(given) ? given.flatMap((item) => parse(item) ?? []).slice(0, countMax) : undefined;
 }
 
 function parseHistory(given: unknown): HistorySummary | undefined {
   const { id, snapshots, takenAt, revision, totalKeys } = (given ?? {}) as Fields;
   const takenMs = Date.parse(stringOf(takenAt) ?? "");
-  const isId = typeof id === "string" && (id === "unknown" || isLineage([id]));
-  if (!isId || !isCount(snapshots) || Number.isNaN(takenMs)) return undefined;
+  if (typeof id !== "string" || !isLineage([id]) || !isCount(snapshots) || Number.isNaN(takenMs))
+    return undefined;
   return {
     id,
     snapshots,

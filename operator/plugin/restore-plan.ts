@@ -3,15 +3,17 @@
 import { type Arguments, UsageError } from "../../node/common/cli/flags.ts";
 import type { RestoreSpec } from "../api/restore.ts";
 import { secondTime } from "../lib/time.ts";
+import { damageReportsOf, historiesOf, isGoodBackup, lineageOfCluster } from "../model/history.ts";
 import type { Cluster } from "../model/objects.ts";
 import { type Snapshot, takenMsOf } from "../model/snapshot-objects.ts";
 import { namesOf } from "./api.ts";
-import { conditionOf, failureOf, newestFirst } from "./status/facts.ts";
+import { chooseHistory } from "./choose-history.ts";
+import { failureOf, newestFirst } from "./status/facts.ts";
 import { countText, timeText } from "./text.ts";
 
 export type Target =
   | { readonly kind: "snapshot"; readonly name: string }
-  | { readonly kind: "latest"; readonly timeline: number | undefined }
+  | { readonly kind: "latest"; readonly timeline: number | undefined; readonly history?: string | undefined }
   | { readonly kind: "time"; readonly timeMs: number; readonly timeline: number | undefined }
   | { readonly kind: "revision"; readonly revision: number; readonly timeline: number | undefined }
   | { readonly kind: "survivor"; readonly member: string | undefined; readonly acceptsBehind: boolean };
@@ -34,7 +36,7 @@ export interface Plan {
 /** Reads the source of the restore from the flags. Throws UsageError. */
 export function targetOf(given: Arguments, nowMs: number): Target {
   // Reject empty values, such as from an unset shell variable, so that they cannot select the wrong backup.
-  for (const name of ["snapshot", "to-time", "to-revision", "timeline", "member"])
+  for (const name of ["snapshot", "to-time", "to-revision", "timeline", "history", "member"])
     if (given.text(name) === "") throw new UsageError(`--${name} is empty`);
   const chosen = given.oneOf("snapshot", "latest", "to-time", "to-revision", "survivor");
   const [timeMs, revision] = [given.timeMs("to-time", nowMs), given.integer("to-revision", 1)];
@@ -46,6 +48,9 @@ export function targetOf(given: Arguments, nowMs: number): Target {
   const acceptsBehind = given.isSet("accept-behind");
   if (timeline !== undefined && (timeMs ?? revision) === undefined && chosen !== "latest")
     throw new UsageError("--timeline needs --to-time, --to-revision or --latest");
+  const history = given.text("history");
+  if (history !== undefined && chosen !== "latest") throw new UsageError("--history needs --latest");
+  given.oneOf("history", "timeline");
   if (member !== undefined && chosen !== "survivor") throw new UsageError("--member needs --survivor");
   if (acceptsBehind && member === undefined)
     throw new UsageError("--accept-behind needs --survivor and --member");
@@ -54,7 +59,7 @@ export function targetOf(given: Arguments, nowMs: number): Target {
   if (timeMs !== undefined) return { kind: "time", timeMs, timeline };
   if (revision !== undefined) return { kind: "revision", revision, timeline };
   if (name !== undefined) return { kind: "snapshot", name };
-  if (chosen === "latest") return { kind: "latest", timeline };
+  if (chosen === "latest") return { kind: "latest", timeline, ...(history && { history }) };
   if (chosen === "survivor") return { kind: "survivor", member, acceptsBehind };
   throw new UsageError(
     "choose what to restore: --snapshot NAME, --to-time TIME, --to-revision N, --latest or --survivor",
@@ -67,7 +72,9 @@ export function planOf(target: Target, current: CurrentState): Plan {
     case "snapshot":
       return snapshotPlan(target.name, current);
     case "latest":
-      return target.timeline === undefined ? latestPlan(current) : timelinePlan(target.timeline, current);
+      return target.timeline === undefined
+        ? latestPlan(target.history, current)
+        : timelinePlan(target.timeline, current);
     case "time":
     case "revision":
       return archivePlan(target, current);
@@ -98,33 +105,48 @@ function snapshotPlan(name: string, { cluster, snapshots, revision, nowMs }: Cur
   if (failure !== undefined) throw new Error(`EtcdLikeSnapshot ${name} ${failure}`);
   const taken = timeText(secondTime(takenMsOf(snapshot)), nowMs);
   // Revisions of another cluster, or from before a restore, cannot be compared with the current one.
-  const isSameHistory = status.clusterId === cluster.status?.clusterId;
+  const isSameTimeline = status.clusterId === cluster.status?.clusterId;
+  const isUnrelated =
+    status.lineage !== undefined && historiesOf(lineageOfCluster(cluster), [snapshot]).own.length === 0;
+  const other =
+    spec.clusterRef.name === cluster.metadata.name
+      ? "an unrelated cluster with this name"
+      : `cluster ${spec.clusterRef.name}`;
   return {
     source: { snapshotRef: { name } },
     restores: `snapshot ${name}, with ${countText(status.totalKeys ?? 0, "key")} at revision ${status.revision}`,
     loses:
-      spec.clusterRef.name === cluster.metadata.name
-        ? `every write since ${taken}${isSameHistory ? revisionsText(status.revision, revision) : ""}`
-        : `all current data, because the snapshot was taken from cluster ${spec.clusterRef.name}, at ${taken}`,
+      spec.clusterRef.name === cluster.metadata.name && !isUnrelated
+        ? `every write since ${taken}${isSameTimeline ? revisionsText(status.revision, revision) : ""}`
+        : `all current data, because the snapshot was taken from ${other}, at ${taken}`,
   };
 }
 
-function latestPlan(current: CurrentState): Plan {
+function latestPlan(history: string | undefined, current: CurrentState): Plan {
   const { cluster, snapshots, revision, nowMs } = current;
+  const chosen = chooseHistory(cluster, snapshots, history);
+  if (chosen.kind === "files") {
+    const restores = `the newest verified snapshot of ${chosen.description}`;
+    return {
+      source: chosen.source,
+      restores,
+      loses: "all current data, because the cluster has another history",
+    };
+  }
   const { lastRecoverableTime: last, lastRecoverableRevision } = cluster.status?.archive ?? {};
-  const destination = cluster.spec.backup?.continuous?.destination;
-  const snapshot = newestFirst(snapshots).find(
-    (one) =>
-      one.spec.clusterRef.name === cluster.metadata.name && conditionOf(one, "Verified")?.status === "True",
-  );
+  const destination = chosen.isOwn ? cluster.spec.backup?.continuous?.destination : undefined;
+  const reports = damageReportsOf([cluster, ...snapshots]);
+  const snapshot = newestFirst(chosen.snapshots).find((one) => isGoodBackup(one, reports));
   // An archive that has stopped may be older than the newest snapshot.
   if (
     destination !== undefined &&
     last !== undefined &&
     (snapshot === undefined || Date.parse(last) >= takenMsOf(snapshot))
   ) {
+    // Without a timeline, the restore would reject an archive that also holds another history.
+    const timeline = history === undefined ? undefined : cluster.status?.archive?.timeline;
     return {
-      source: { archive: destination },
+      source: { archive: destination, ...(timeline && { timeline }) },
       restores: "the latest state in the continuous archive",
       loses: `at most the writes since ${timeText(last, nowMs)}${revisionsText(lastRecoverableRevision, revision)}`,
     };

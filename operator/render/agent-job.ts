@@ -1,6 +1,7 @@
 // Renders the Job that takes, verifies or deletes a snapshot file. Its Pod meets the restricted Pod Security Standard and has no
 // RBAC permissions. The operator itself never transfers snapshot data.
 
+import type { Lineage } from "../../node/common/lineage.ts";
 import type { ArtifactSource, Packing, RestoreOrigin, SecretRef } from "../api/artifact.ts";
 import { annotations, apiVersion, labels } from "../api/group.ts";
 import { fnv1a } from "../lib/fnv1a.ts";
@@ -11,6 +12,7 @@ import type { Snapshot, StoredMeta, Task } from "../model/snapshot-objects.ts";
 import {
   type Access,
   accessTo,
+  damagedEnvOf,
   identityEnvOf,
   latestArgsOf,
   packingArgsOf,
@@ -44,6 +46,10 @@ export interface AgentJob {
   readonly checksLogin?: boolean;
   /** NAMESPACE/NAME of the cluster, for the snapshot's manifest. If set, a verification records its result in the manifest. */
   readonly recordsAs?: string;
+  /** The cluster's lineage, for the manifest of a new snapshot. */
+  readonly lineage?: Lineage;
+  /** The names of the files that `latest` skips, because they are known to be damaged. */
+  readonly damagedFiles?: readonly string[];
   /** If a file for this snapshot was stored before this time, the agent reuses it instead of taking a new snapshot. */
   readonly reuseBefore?: string | undefined;
   /** The revision and KV hash that were recorded when the snapshot was written. */
@@ -145,11 +151,13 @@ export function agentMetadataOf(job: Workload, { isSafeToEvict }: { readonly isS
 
 function podSpecOf(job: AgentJob): k8s.PodSpec {
   const { task, source, cluster, settings, identitySecretRef } = job;
-  const access = accessTo(source, { isReadOnly: task === "Verify" && job.recordsAs === undefined });
+  // A snapshot that turns out to be damaged is marked in its manifest, so only an archive is mounted read-only.
+  const access = accessTo(source, { isReadOnly: job.archive !== undefined });
   const login = job.checksLogin
     ? [{ name: "ETCDLIKE_CHECK_LOGIN", value: "true" }, ...loginEnvOf(cluster)]
     : [];
-  const [args, env] = [argsOf(job, access.args), [...manifestEnvOf(job), ...login]];
+  const args = argsOf(job, access.args);
+  const env = [...manifestEnvOf(job), ...damagedEnvOf(job.damagedFiles ?? []), ...login];
   return agentPodOf({
     cluster,
     settings,
@@ -222,12 +230,15 @@ export function agentPodOf({
 }
 
 /** Returns the snapshot manifest's settings as environment variables, which older agents ignore, unlike flags. */
-function manifestEnvOf({ task, recordsAs, reuseBefore }: AgentJob): readonly k8s.EnvVar[] {
+function manifestEnvOf({ task, recordsAs, reuseBefore, lineage = [] }: AgentJob): readonly k8s.EnvVar[] {
   if (recordsAs === undefined || task === "Delete") return [];
   return [
     { name: "ETCDLIKE_CLUSTER", value: recordsAs },
     ...(task === "Verify" ? [{ name: "ETCDLIKE_RECORD", value: "true" }] : []),
     ...(task === "Take" && reuseBefore ? [{ name: "ETCDLIKE_REUSE_BEFORE", value: reuseBefore }] : []),
+    ...(task === "Take" && lineage.length > 0
+      ? [{ name: "ETCDLIKE_LINEAGE", value: lineage.join(",") }]
+      : []),
   ];
 }
 

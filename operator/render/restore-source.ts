@@ -164,13 +164,19 @@ export type DataSourceResult =
 /** Returns the source of a new cluster's data. The origin is undefined for a cluster that starts empty. */
 export function originOf(observation: Observation): DataSourceResult {
   const { bootstrap, version } = observation.cluster.spec;
+  const { namespace, name } = observation.cluster.metadata;
   const declared = bootstrap?.restoreFrom;
   if (declared === undefined) return { ok: true, origin: undefined };
   const found = withBump(findSource(declared, observation), declared.bumpRevision);
   if (!found.ok || declared.ifNoBackup !== "StartEmpty") return found;
   const message = versionError(version, "histories", "ifNoBackup: StartEmpty");
   if (message !== undefined) return { ok: false, message };
-  return { ok: true, origin: { ...found.origin, ifNoBackup: "StartEmpty" } };
+  // Such a manifest is also applied to create a cluster, which must not get the data of its namesake in another namespace.
+  const latest = found.origin.latest && {
+    ...found.origin.latest,
+    cluster: declared.latest?.cluster ?? `${namespace}/${name}`,
+  };
+  return { ok: true, origin: { ...found.origin, ...(latest && { latest }), ifNoBackup: "StartEmpty" } };
 }
 
 function withBump(found: SourceResult, bumpRevision: number) {

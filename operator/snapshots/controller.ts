@@ -6,9 +6,12 @@ import type { ArchiveStatus } from "../api/backup-spec.ts";
 import { labels } from "../api/group.ts";
 import type { KubeClient } from "../kube/client.ts";
 import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
+import { canonical } from "../lib/canonical.ts";
 import type { Clock, Random } from "../lib/clock.ts";
 import type { Logger } from "../lib/log.ts";
+import { damageReportsOf, fileNameOf, type Witness } from "../model/history.ts";
 import type { Cluster } from "../model/objects.ts";
+import type { Snapshot } from "../model/snapshot-objects.ts";
 import { objectsOf } from "../model/stored.ts";
 import { clusterOfArchiveLabel } from "../render/archive.ts";
 import { runController } from "../runtime/controller.ts";
@@ -70,6 +73,12 @@ export class SnapshotController {
     this.#queue.add(`${kinds.cluster.plural}/${metadata.namespace}/${metadata.name}`);
   }
 
+  /** Called when a cluster, a restore or a snapshot changes, in case it now reports damaged files. */
+  onDamageReported(before: KubeObject | undefined, now: KubeObject | undefined): void {
+    for (const key of keysOfDamage(before, now, () => objectsOf(this.watched, kinds.snapshot)))
+      this.#queue.add(key);
+  }
+
   /** Returns undefined until this operator has reconciled the cluster's archive. */
   archiveOf(cluster: Cluster): ArchiveStatus | undefined {
     return cachedArchiveStatus(this.#archives, cluster);
@@ -125,6 +134,7 @@ export class SnapshotController {
       onChange: ({ before, now }) => {
         const object = now ?? before;
         if (object !== undefined) for (const key of keysOf(resource, object)) this.#queue.add(key);
+        this.onDamageReported(before, now);
       },
     });
     const where = namespace === undefined ? "" : ` in ${namespace}`;
@@ -158,4 +168,18 @@ export function keysOf(resource: Resource, { metadata }: KubeObject): readonly s
   const schedule = metadata.labels?.[labels.schedule];
   const own = key(kinds.snapshot, metadata.name);
   return schedule === undefined ? [own] : [own, key(kinds.schedule, schedule)];
+}
+
+/** Returns the keys of the snapshots whose files an object has just reported as damaged. */
+export function keysOfDamage(
+  before: KubeObject | undefined,
+  now: KubeObject | undefined,
+  snapshots: () => Iterable<Snapshot>,
+): readonly string[] {
+  const [known, report] = [before, now].map((object) => damageReportsOf([(object ?? {}) as Witness])[0]);
+  if (report === undefined || canonical(report) === canonical(known)) return [];
+  const namespace = now?.metadata.namespace;
+  return [...snapshots()]
+    .filter((one) => one.metadata.namespace === namespace && report.files.includes(fileNameOf(one) ?? ""))
+    .map(({ metadata }) => `${kinds.snapshot.plural}/${namespace}/${metadata.name}`);
 }

@@ -1,7 +1,9 @@
 // Collects what the reconcile of a snapshot or a schedule needs from the reflectors' caches.
 import { annotations, labels } from "../api/group.ts";
+import type { DamagedSnapshots } from "../api/history.ts";
 import type { KubeObject, OwnerReference } from "../kube/objects.ts";
 import type * as k8s from "../lib/manifests.ts";
+import { damageReportsOf } from "../model/history.ts";
 import type { Cluster } from "../model/objects.ts";
 import { containerOf, type Pod, problemOfPod, unschedulableText } from "../model/pod-problems.ts";
 import {
@@ -53,6 +55,15 @@ export function clusterOf(
 
 export function snapshotsIn(caches: Caches, namespace: string): readonly Snapshot[] {
   return [...caches.snapshots()].filter((one) => one.metadata.namespace === namespace);
+}
+
+/** Returns the clusters and restores of a namespace. Like snapshots, they record the damaged files that they find. */
+export function restorersIn(caches: Caches, namespace: string): readonly (Cluster | Restore)[] {
+  return [...caches.clusters(), ...caches.restores()].filter((one) => one.metadata.namespace === namespace);
+}
+
+export function damageReportsIn(caches: Caches, namespace: string): readonly DamagedSnapshots[] {
+  return damageReportsOf([...restorersIn(caches, namespace), ...snapshotsIn(caches, namespace)]);
 }
 
 /**

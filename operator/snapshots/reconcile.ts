@@ -9,6 +9,7 @@ import { rejectionOf } from "../kube/rejection.ts";
 import { createIfAbsent, deleteObject, ignoreStatuses, mergePatch, writeStatus } from "../kube/requests.ts";
 import { conditionOf } from "../model/conditions.ts";
 import { definedOf } from "../model/defined.ts";
+import { damagedFilesOf, lineageOfCluster } from "../model/history.ts";
 import { isInPhase } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
 import { restoreOriginToWrite, snapshotOriginToWrite } from "../model/origin.ts";
@@ -22,6 +23,7 @@ import { imageError } from "../render/image.ts";
 import { inspectJobOf } from "../render/inspect-job.ts";
 import {
   decideRestore,
+  type RestoreAction,
   type RestoreObservation,
   sourceOfRestore,
   statusOfRejectedTrial,
@@ -36,7 +38,7 @@ import {
   statusOfRejectedJob,
 } from "./decide/decide-snapshot.ts";
 import { findObstacle, isManagedByOtherOperator, jobsFor, type SnapshotPorts, usersOfFile } from "./ports.ts";
-import { clusterOf, findIn, snapshotsIn, snapshotsOf } from "./read.ts";
+import { clusterOf, damageReportsIn, findIn, restorersIn, snapshotsIn, snapshotsOf } from "./read.ts";
 import { createJob, withOrigin } from "./requests.ts";
 import { findUnreachableVolumes } from "./unreachable-volumes.ts";
 
@@ -56,6 +58,7 @@ export async function reconcileSnapshot(
     snapshot,
     cluster,
     jobs: await jobsFor(ports, snapshot),
+    damageReports: damageReportsIn(ports.caches, namespace),
   };
   let decision = decideSnapshot(observation);
   const { action: first } = decision;
@@ -168,6 +171,7 @@ async function actOnSnapshot(
         owner: { kind: kinds.snapshot.kind, metadata: snapshot.metadata },
         source: sourceOf(snapshot),
         recordsAs: `${namespace}/${snapshot.spec.clusterRef.name}`,
+        lineage: cluster === undefined ? [] : lineageOfCluster(cluster),
         reuseBefore: reuseCutoffOf(observation),
         packing: snapshot.spec,
         identitySecretRef: task === "Delete" ? undefined : snapshot.spec.encryption?.identitySecretRef,
@@ -201,6 +205,8 @@ export async function reconcileSchedule(
   const observation: ScheduleObservation = {
     nowMs: ports.clock.wallMs(),
     schedule,
+    lineage: cluster === undefined ? [] : lineageOfCluster(cluster),
+    damageReports: damageReportsIn(ports.caches, namespace),
     ...snapshotsOf(ports.caches, schedule),
   };
   const { status, action, requeueAfterMs } = decideSchedule(observation);
@@ -286,25 +292,7 @@ export async function reconcileRestore(
     const body =
       action.kind === "InspectVolume"
         ? inspectJobOf({ restore, kind: kinds.restore.kind, cluster, ...action.volume, settings })
-        : agentJobOf({
-            name: restoreJobNameOf(name),
-            task: "Verify",
-            owner: { kind: kinds.restore.kind, metadata: restore.metadata },
-            source: action.source,
-            latest: action.latest,
-            archive: action.archive,
-            identitySecretRef: action.identitySecretRef,
-            checksLogin: needsLoginCheck(cluster),
-            known: {},
-            dbBytes: dbBytesOf(
-              observation.snapshots.find(({ metadata }) => metadata.name === restore.spec.snapshotRef?.name),
-            ),
-            activeDeadlineSeconds: scaledTimeoutOf(
-              restore.spec.activeDeadlineSeconds,
-              dbBytesBoundOf(cluster),
-            ),
-            ...{ cluster, endpoints: [], tlsSecret: undefined, settings },
-          });
+        : trialJobOf(ports, { ...observation, cluster }, action);
     try {
       await createJob(client, body, restore);
     } catch (error) {
@@ -317,6 +305,34 @@ export async function reconcileRestore(
     }
   }
   return decision.requeueAfterMs;
+}
+
+/** Renders the Job that verifies a restore's source. */
+function trialJobOf(
+  { caches, settings }: SnapshotPorts,
+  { restore, cluster, snapshots }: RestoreObservation & { readonly cluster: Cluster },
+  { source, latest, archive, identitySecretRef }: RestoreAction & { readonly kind: "CreateJob" },
+) {
+  const { metadata, spec } = restore;
+  return agentJobOf({
+    name: restoreJobNameOf(metadata.name),
+    task: "Verify",
+    owner: { kind: kinds.restore.kind, metadata },
+    source,
+    latest,
+    damagedFiles:
+      latest === undefined ? [] : damagedFilesOf(snapshots, restorersIn(caches, metadata.namespace)),
+    archive,
+    identitySecretRef,
+    checksLogin: needsLoginCheck(cluster),
+    known: {},
+    dbBytes: dbBytesOf(snapshots.find((one) => one.metadata.name === spec.snapshotRef?.name)),
+    activeDeadlineSeconds: scaledTimeoutOf(spec.activeDeadlineSeconds, dbBytesBoundOf(cluster)),
+    cluster,
+    endpoints: [],
+    tlsSecret: undefined,
+    settings,
+  });
 }
 
 /** Finds the volumes of unreachable members. They are not needed while a quorum has all data, or if the user accepts data loss. */
@@ -350,7 +366,9 @@ function emitEvents(
       continue;
     // A cluster that is not ready may only be starting, and has its own Warning otherwise.
     const isExpected =
-      now === "True" ? reason !== "DeletionFailed" : reason === "Survivor" || reason === "ClusterNotReady";
+      now === "True"
+        ? reason !== "DeletionFailed" && reason !== "RestoredOlder"
+        : reason === "Survivor" || reason === "ClusterNotReady";
     const eventType = isExpected ? "Normal" : "Warning";
     ports.recordEvent(resource, object, { type: eventType, reason: `${type}${reason}`, message });
   }

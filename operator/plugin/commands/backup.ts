@@ -7,6 +7,12 @@ import { snapshotNameMax } from "../../api/snapshot.ts";
 import { kinds } from "../../kube/objects.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { Cluster } from "../../model/objects.ts";
+import {
+  otherHistoriesOf,
+  otherHistoryTextsOf,
+  snapshotHistoriesOf,
+  summaryOf,
+} from "../../model/other-histories.ts";
 import { type Schedule, type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
 import { namesOf } from "../api.ts";
 import { type Command, finish, waitFlags, waitFor, waitMsOf } from "../command.ts";
@@ -129,6 +135,13 @@ export const backups: Command = {
   async run(context) {
     const cluster = await context.api.cluster(context.words[0]);
     const objects = newestFirst(await context.api.listFor<Snapshot>(kinds.snapshot, cluster));
+    const histories = snapshotHistoriesOf(cluster, objects);
+    const historyIds = new Map(
+      [histories.own, ...histories.others].flatMap((history) => {
+        const id = summaryOf(history)?.id;
+        return history.map((one) => [one, id] as const);
+      }),
+    );
     const snapshots = objects.map((snapshot) => {
       const { metadata, status: { phase = "Pending", revision, totalKeys, artifact } = {} } = snapshot;
       const verified = conditionOf(snapshot, "Verified")?.status;
@@ -143,6 +156,7 @@ export const backups: Command = {
               : phase === "Succeeded"
                 ? "Unverified"
                 : phase,
+        history: historyIds.get(snapshot),
         schedule: metadata.labels?.[labels.schedule],
         ...{ revision, totalKeys, sizeBytes: artifact?.sizeBytes, uri: artifact?.uri },
         problem: failureOf(snapshot),
@@ -150,14 +164,15 @@ export const backups: Command = {
     });
     const [nowMs, archive] = [Date.now(), cluster.status?.archive ?? null];
     const table = tableLines([
-      ["NAME", "TAKEN", "AGE", "STATE", "REVISION", "KEYS", "SIZE", "LOCATION OR PROBLEM"],
-      ...snapshots.map(({ name, takenAt, state, revision, totalKeys, sizeBytes, uri, problem }) => [
+      ["NAME", "TAKEN", "AGE", "STATE", "REVISION", "KEYS", "SIZE", "HISTORY", "LOCATION OR PROBLEM"],
+      ...snapshots.map(({ name, takenAt, state, revision, totalKeys, sizeBytes, history, uri, problem }) => [
         ...[name, takenAt, durationText(nowMs - Date.parse(takenAt)), state, revision, totalKeys],
-        ...[sizeBytes && bytesText(sizeBytes), problem ?? uri],
+        ...[sizeBytes && bytesText(sizeBytes), history, problem ?? uri],
       ]),
     ]);
-    return finish(context, { snapshots, archive }, [
+    return finish(context, { snapshots, archive, otherHistories: otherHistoriesOf(histories) }, [
       ...(snapshots.length === 0 ? [`Cluster ${cluster.metadata.name} has no snapshots.`] : table),
+      ...otherHistoryTextsOf(cluster, histories).map((text) => `Not of this cluster's history: ${text}`),
       "",
       `Recovery window: ${windowText(archive, nowMs)}`,
       ...timelineLines(archive),

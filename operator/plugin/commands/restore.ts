@@ -32,6 +32,10 @@ To put back only some keys, without downtime, use "kubectl etcdlike undo".`,
     "to-revision": { value: "N", help: "restore a revision from the archive" },
     timeline: { value: "N", help: "the archive's timeline, for --to-time, --to-revision or --latest" },
     latest: { help: "restore the end of the archive or the newest verified snapshot, whichever is newer" },
+    history: {
+      value: "ID",
+      help: "with --latest, the history to restore if there are backups of unrelated clusters",
+    },
     survivor: { help: "after quorum is lost, keep the data of a surviving member" },
     member: {
       value: "NAME",

@@ -61,6 +61,15 @@ export function* backupProblems(facts: StatusFacts): Generator<Problem> {
   const other = failing(snapshots);
   if (other !== undefined && !schedules.some(({ metadata }) => metadata.name === scheduleOf(other)))
     yield problemOf(other, "");
+  const history = conditionOf(cluster, "SingleHistory");
+  if (history?.status === "False") {
+    yield warning(
+      history.reason,
+      `SingleHistory is false: ${history.message}`,
+      `${commandText(cluster, "restore", "--latest", "--history", "ID")} restores one of them.`,
+      'To delete one, run "etcdlike snapshot delete FOLDER --history ID", and delete its EtcdLikeSnapshots.',
+    );
+  }
   yield* archiveProblems(facts);
   if (
     schedules.length === 0 &&

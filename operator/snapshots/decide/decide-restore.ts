@@ -2,6 +2,7 @@ import type { SnapshotReason } from "../../api/reasons.ts";
 import type { RestoreSpec, RestoreStatus } from "../../api/restore.ts";
 import { secondTime } from "../../lib/time.ts";
 import { conditionOf } from "../../model/conditions.ts";
+import { fileNameOf } from "../../model/history.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { isCopiedRestore, restoreIdOf } from "../../model/origin.ts";
 import { needsCurrentLogin } from "../../model/restore-login.ts";
@@ -192,9 +193,31 @@ function decideTrialRestore(observation: RestoreObservation): RestoreDecision {
     const { ok: _, ...source } = found;
     return { ...decision, action: { kind: "CreateJob", ...source } };
   }
+  // Another attempt would find the same histories, so the Job's retries are not awaited.
+  if (job.result?.error !== undefined && job.result.histories !== undefined)
+    return failed(observation, "SeveralHistories", job.result.error);
   if (job.outcome === "Active") {
     return polling(observation, { phase: "Verifying" }, verifyingCondition(obstacle ?? job.problem));
   }
+  const decision = decideAfterTrial(observation, found, job);
+  const files = damagedFilesOf(job, snapshot);
+  if (files === undefined) return decision;
+  const damagedSnapshots = { files, foundAt: secondTime(observation.nowMs) };
+  return { ...decision, status: { ...decision.status, damagedSnapshots } };
+}
+
+/** Returns the files that the trial restore has found damaged. The agent names none without a manifest, or before 0.6.0. */
+function damagedFilesOf({ result }: JobFact, snapshot: Snapshot | undefined): readonly string[] | undefined {
+  if (result?.damaged !== undefined || result?.verification?.isSound !== false) return result?.damaged;
+  const file = snapshot === undefined ? result.chosen?.name.split("/").at(-1) : fileNameOf(snapshot);
+  return file === undefined ? undefined : [file];
+}
+
+function decideAfterTrial(
+  observation: RestoreObservation,
+  found: SourceResult & { readonly ok: true },
+  job: JobFact,
+): RestoreDecision {
   const verification = job.result?.verification;
   const error = errorOf(job);
   if (error !== undefined) return failed(observation, "JobFailed", error);
@@ -230,7 +253,12 @@ function decideTrialRestore(observation: RestoreObservation): RestoreDecision {
     return failed(observation, "JobFailed", "the agent did not report which snapshot it chose");
   }
   const message = `the trial restore${file === undefined ? "" : ` of ${file.uri}`} succeeded, at revision ${revision}`;
-  return polling(observation, { revision, ...(chosen && { chosen }) }, verified("True", "Restored", message));
+  const skipped = job.result?.damaged;
+  const condition =
+    skipped === undefined
+      ? verified("True", "Restored", message)
+      : verified("True", "RestoredOlder", `${message}. Newer snapshots are damaged: ${skipped.join(", ")}`);
+  return polling(observation, { revision, ...(chosen && { chosen }) }, condition);
 }
 
 /** Returns the source that the trial restore verifies, if it is known. */

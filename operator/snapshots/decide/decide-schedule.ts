@@ -1,7 +1,9 @@
 // Decides a schedule's status and its single next action: starting a snapshot that is due, or deleting an expired one. The
 // function is pure. A snapshot is named after its scheduled time, so no run starts twice. After operator downtime, only the last
 // missed run is made up. A new schedule runs at once, so that a wrong destination shows early.
+import type { Lineage } from "../../../node/common/lineage.ts";
 import type { Condition } from "../../api/conditions.ts";
+import type { DamagedSnapshots } from "../../api/history.ts";
 import type { SnapshotReason } from "../../api/reasons.ts";
 import type { ScheduleStatus } from "../../api/snapshot-schedule.ts";
 import { canonical } from "../../lib/canonical.ts";
@@ -20,6 +22,9 @@ export interface ScheduleObservation {
   readonly snapshots: readonly Snapshot[];
   /** The names of the other snapshots in the namespace. */
   readonly otherNames?: readonly string[];
+  /** The lineage of the cluster. It is empty while the cluster does not exist or is not formed. */
+  readonly lineage: Lineage;
+  readonly damageReports?: readonly DamagedSnapshots[];
 }
 
 export type ScheduleAction =
@@ -135,8 +140,8 @@ function snapshotNameOf({ metadata }: Schedule, timeMs: number): string {
   return `${metadata.name}-${Math.floor(timeMs / 1000)}`;
 }
 
-function retentionAction({ schedule, snapshots, nowMs }: ScheduleObservation): ScheduleAction | undefined {
-  const first = expired(snapshots, schedule.spec.retention, nowMs)[0];
+function retentionAction(observation: ScheduleObservation): ScheduleAction | undefined {
+  const first = expired(observation.snapshots, observation.schedule.spec.retention, observation)[0];
   if (first === undefined) return undefined;
   const { name, uid } = first.snapshot.metadata;
   return { kind: "DeleteSnapshot", name, uid, why: first.why };

@@ -1,11 +1,13 @@
 // Decides a snapshot's status and its single next action. The function is pure. A snapshot changes nothing in its cluster, so it
 // does not wait for the cluster's operations.
 import { labels, snapshotFinalizer } from "../../api/group.ts";
+import type { DamagedSnapshots } from "../../api/history.ts";
 import { type SnapshotReason, snapshotReasons } from "../../api/reasons.ts";
 import type { SnapshotStatus } from "../../api/snapshot.ts";
 import { secondTime } from "../../lib/time.ts";
 import { conditionOf } from "../../model/conditions.ts";
 import { definedOf } from "../../model/defined.ts";
+import { damageReportOf, lineageOfCluster } from "../../model/history.ts";
 import { clientUrlOf } from "../../model/names.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { statusOfOriginal } from "../../model/origin.ts";
@@ -31,6 +33,8 @@ export interface SnapshotObservation {
   readonly cluster: Cluster | undefined;
   /** The Jobs labeled with the snapshot's name. They may belong to an earlier snapshot of the same name. */
   readonly jobs: readonly JobFact[];
+  /** What the clusters, restores and snapshots of the namespace have found damaged. */
+  readonly damageReports?: readonly DamagedSnapshots[];
   /** Whether an agent of the snapshot is running or may still start. Only read before a Delete Job is created. */
   readonly hasLiveAgent?: boolean;
   /** The restores in the snapshot's namespace. Only read before a Delete Job is created. */
@@ -133,7 +137,7 @@ function decideNewSnapshot(observation: SnapshotObservation): SnapshotDecision {
     const startedAt = snapshot.status?.startedAt ?? secondTime(nowMs);
     return decision(
       observation,
-      { phase: "Running", startedAt },
+      { phase: "Running", startedAt, ...(snapshot.status?.clusterId === undefined && identityOf(cluster)) },
       { kind: "CreateJob", task: "Take", endpoints },
       // Keep reporting the Job's last rejection, so that the status does not flap with each attempt.
       runningCondition(rejectionIn(snapshot) ?? obstacle),
@@ -155,7 +159,28 @@ function decideNewSnapshot(observation: SnapshotObservation): SnapshotDecision {
   if (result?.artifact === undefined) {
     return decision(observation, {}, { kind: "DeleteJob", name: job.name, uid: job.uid });
   }
-  return decision(observation, takenStatus(observation, result), undefined, ...takenConditions(result));
+  const taken = { ...snapshot, status: withIdentityOfFile(snapshot.status, result) };
+  return decision(
+    { ...observation, snapshot: taken },
+    takenStatus(observation, result),
+    undefined,
+    ...takenConditions(result),
+  );
+}
+
+/** The history is recorded before the Job runs, so that it is also known if the Job fails or finds its file stored. */
+function identityOf(cluster: Cluster): Pick<SnapshotStatus, "clusterId" | "lineage"> {
+  const lineage = lineageOfCluster(cluster);
+  const [clusterId] = lineage;
+  return clusterId === undefined ? {} : { clusterId, lineage };
+}
+
+/** Replaces the recorded history with the one that the agent has found, because the cluster may have been restored since. */
+function withIdentityOfFile(status: SnapshotStatus | undefined, result: AgentResult): SnapshotStatus {
+  const { clusterId, lineage, ...rest } = status ?? {};
+  const isAsRecorded = result.reused === undefined && (result.clusterId ?? clusterId) === clusterId;
+  const recorded = isAsRecorded ? definedOf({ clusterId, lineage }) : {};
+  return { ...rest, ...recorded, ...definedOf({ clusterId: result.clusterId, lineage: result.lineage }) };
 }
 
 /** Returns the status after the creation of a Job was rejected. */
@@ -178,7 +203,7 @@ function runningCondition(obstacle: Problem | undefined): ConditionUpdate {
 }
 
 function takenStatus({ snapshot, nowMs }: SnapshotObservation, result: AgentResult): Partial<SnapshotStatus> {
-  const { artifact, clusterId, endpoint, verification, reused } = result;
+  const { artifact, endpoint, verification, reused, histories, damaged } = result;
   const uri = reused === undefined ? uriOf(snapshot) : uriOf(snapshot).replace(/[^/]+$/, () => reused.name);
   const verifiedContent = verification?.isSound === true ? verification : undefined;
   const member = endpoint === undefined ? undefined : /^https?:\/\/([^.:/]+)/.exec(endpoint)?.[1];
@@ -187,7 +212,11 @@ function takenStatus({ snapshot, nowMs }: SnapshotObservation, result: AgentResu
     phase: verifiedContent === undefined ? "Failed" : "Succeeded",
     ...(artifact === undefined ? {} : { artifact: { uri, ...artifact } }),
     ...(reused === undefined ? {} : { startedAt: secondTime(Date.parse(reused.takenAt) || nowMs) }),
-    ...definedOf({ clusterId, member }),
+    ...definedOf({ member, otherHistories: histories }),
+    // The agent has listed the destination at some time after the snapshot started.
+    ...(damaged && {
+      damagedSnapshots: { files: damaged, foundAt: snapshot.status?.startedAt ?? secondTime(nowMs) },
+    }),
     completedAt: secondTime(nowMs),
     verifiedAt: secondTime(nowMs),
     // This also satisfies a verification that was requested before the file existed.
@@ -238,12 +267,20 @@ function needsVerification(snapshot: Snapshot): boolean {
   );
 }
 
+/** Returns the condition for a snapshot whose file a restore or another check has found damaged. */
+function reportedDamageOf({ snapshot, damageReports = [] }: SnapshotObservation): readonly ConditionUpdate[] {
+  const report = damageReportOf(snapshot, damageReports);
+  if (report === undefined || conditionOf(snapshot, "Verified")?.status === "False") return [];
+  const message = `a restore or another check has found the file damaged or missing (reported at ${report.foundAt})`;
+  return [verified("False", "NotSound", message)];
+}
+
 /** Verifies a stored snapshot again when the annotation etcdlike.io/verify gets a new value. */
 function decideVerification(observation: SnapshotObservation): SnapshotDecision {
   const { snapshot, nowMs } = observation;
   const request = verifyRequestOf(snapshot);
   if (!needsVerification(snapshot) || snapshot.status?.artifact === undefined) {
-    return decision(observation, {}, undefined);
+    return decision(observation, {}, undefined, ...reportedDamageOf(observation));
   }
   const job = jobOf(observation, "Verify");
   if (job === "Foreign") return polling(observation);
@@ -352,6 +389,8 @@ function endpointsOf(cluster: Cluster): readonly string[] {
   const { members = [], plaintextMembers = [], migration } = cluster.status ?? {};
   if (migration?.phase === "Snapshotting")
     return (migration.members ?? []).flatMap(({ clientUrl }) => clientUrl ?? []);
+  // The snapshot needs the cluster's lineage, which is recorded with its ID.
+  if (cluster.status?.clusterId === undefined) return [];
   return members
     .filter(({ health, role }) => health === "Healthy" && role !== "Learner")
     .map(({ name }) => clientUrlOf(cluster, name, plaintextMembers.includes(name) ? "http" : undefined));

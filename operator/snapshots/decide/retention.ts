@@ -1,6 +1,9 @@
 // Decides which snapshots of a schedule have expired.
+import type { Lineage } from "../../../node/common/lineage.ts";
+import type { DamagedSnapshots } from "../../api/history.ts";
 import type { ScheduleSpec } from "../../api/snapshot-schedule.ts";
 import { conditionOf } from "../../model/conditions.ts";
+import { historiesOf, isGoodBackup, lineageOfSnapshot } from "../../model/history.ts";
 import { hasEnded, type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
 
 export interface ExpiredSnapshot {
@@ -8,19 +11,27 @@ export interface ExpiredSnapshot {
   readonly why: string;
 }
 
+export interface RetentionContext {
+  readonly nowMs: number;
+  /** The lineage of the running cluster. Only snapshots of its history count, and only they expire. */
+  readonly lineage: Lineage;
+  readonly damageReports?: readonly DamagedSnapshots[];
+}
+
 /**
  * Returns the snapshots to delete, oldest first. It keeps running snapshots, the newest verified snapshot, and newer
- * snapshots that are being verified again. A failed snapshot expires when a verified snapshot of its age would.
+ * snapshots that are being verified again. A failed or damaged snapshot expires when a verified snapshot of its age would.
  */
 export function expired(
   snapshots: readonly Snapshot[],
   { keepLast, maxAgeSeconds }: ScheduleSpec["retention"],
-  nowMs: number,
+  { nowMs, lineage, damageReports = [] }: RetentionContext,
 ): readonly ExpiredSnapshot[] {
-  const ended = snapshots
+  if (lineage.length === 0) return [];
+  const ended = [...historiesOf(lineage, snapshots).own, ...snapshots.filter(hasNothingToKeep)]
     .filter(({ metadata, status }) => metadata.deletionTimestamp === undefined && hasEnded(status))
     .toSorted((a, b) => takenMsOf(b) - takenMsOf(a) || (a.metadata.name < b.metadata.name ? 1 : -1));
-  const verified = ended.filter((snapshot) => conditionOf(snapshot, "Verified")?.status === "True");
+  const verified = ended.filter((snapshot) => isGoodBackup(snapshot, damageReports));
   const newest = verified[0];
   const oldestKept = keepLast === undefined ? undefined : verified[keepLast - 1];
   const found = ended.flatMap((snapshot): ExpiredSnapshot[] => {
@@ -39,4 +50,9 @@ export function expired(
 /** Whether the snapshot was verified once, but its latest verification has no result. */
 function isBeingReverified(snapshot: Snapshot): boolean {
   return conditionOf(snapshot, "Verified")?.status === "Unknown" && snapshot.status?.revision !== undefined;
+}
+
+/** Whether the snapshot has recorded neither a file nor a cluster, as when it failed before 0.6.0. */
+function hasNothingToKeep(snapshot: Snapshot): boolean {
+  return snapshot.status?.artifact === undefined && lineageOfSnapshot(snapshot).length === 0;
 }

@@ -1,6 +1,7 @@
 // Tests when a schedule starts a snapshot, when it skips one, and which snapshots it keeps.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { DamagedSnapshots } from "../../api/history.ts";
 import type { ScheduleSpec, ScheduleStatus } from "../../api/snapshot-schedule.ts";
 import type { Snapshot } from "../../model/snapshot-objects.ts";
 import { decideSchedule, type ScheduleDecision } from "./decide-schedule.ts";
@@ -13,6 +14,8 @@ interface Given {
   readonly spec?: Partial<ScheduleSpec>;
   readonly status?: ScheduleStatus;
   readonly snapshots?: readonly Snapshot[];
+  readonly lineage?: readonly string[];
+  readonly damageReports?: readonly DamagedSnapshots[];
 }
 
 /** The condition of a schedule that an operator has seen before. */
@@ -30,6 +33,8 @@ function decide(given: Given): ScheduleDecision {
   return decideSchedule({
     nowMs: at(now),
     snapshots,
+    lineage: given.lineage ?? ["a"],
+    damageReports: given.damageReports ?? [],
     schedule: {
       metadata: {
         ...{ name: "hourly", namespace: "default", uid: "uid-s", generation: 1 },
@@ -56,7 +61,10 @@ function snapshot(time: string, phase: Phase = "Succeeded", verified = phase ===
     spec: { clusterRef: { name: "c" }, destination, deletionPolicy: "Delete", activeDeadlineSeconds: 3_600 },
     status: {
       ...(phase === undefined ? {} : { phase }),
+      clusterId: "a",
+      artifact: { uri: `pvc://backups/c/${nameAt(time)}.db`, sizeBytes: 1, sha256: "" },
       completedAt: created,
+      verifiedAt: created,
       conditions: [{ ...condition, status: verified ? "True" : "False" }],
     },
   };
@@ -140,11 +148,15 @@ test("reports an invalid schedule or time zone, and starts nothing", () => {
 
 const settled = { lastScheduleTime: "2026-03-10T03:00:00Z" };
 
-function deletedBy(retention: ScheduleSpec["retention"], snapshots: readonly Snapshot[]): string[] {
+function deletedBy(
+  retention: ScheduleSpec["retention"],
+  snapshots: readonly Snapshot[],
+  given: Given = {},
+): string[] {
   const deleted: string[] = [];
   let left = snapshots;
   for (;;) {
-    const { action } = decide({ status: settled, spec: { retention }, snapshots: left });
+    const { action } = decide({ ...given, status: settled, spec: { retention }, snapshots: left });
     if (action?.kind !== "DeleteSnapshot") return deleted;
     deleted.push(action.name);
     left = left.filter(({ metadata }) => metadata.uid !== action.uid);
@@ -190,4 +202,42 @@ test("retention keeps a snapshot that is being reverified, and also keeps the pr
   assert.deepEqual(deletedBy(maxAge, [asked("00:00:00"), asked("01:00:00")]), []);
   assert.deepEqual(deletedBy({ keepLast: 1 }, [snapshot("00:00:00"), asked("01:00:00")]), []);
   assert.deepEqual(deletedBy(maxAge, [asked("00:00:00"), snapshot("01:00:00")]), [nameAt("00:00:00")]);
+});
+
+function takenFrom(lineage: readonly string[], time: string): Snapshot {
+  const { status, ...rest } = snapshot(time);
+  return { ...rest, status: { ...status, clusterId: lineage[0] ?? "", lineage } };
+}
+
+test("retention counts and deletes only the snapshots of the running cluster's history", () => {
+  const old = [snapshot("00:00:00"), snapshot("00:30:00")];
+  const limits = { keepLast: 1, maxAgeSeconds: 60 };
+  const recreated = [...old, takenFrom(["b"], "01:00:00"), takenFrom(["b"], "02:00:00")];
+  assert.deepEqual(deletedBy(limits, recreated, { lineage: ["b"] }), [nameAt("01:00:00")]);
+  assert.deepEqual(deletedBy(limits, recreated, { lineage: [] }), [], "the cluster is gone");
+  assert.deepEqual(deletedBy(limits, recreated, { lineage: ["c", "a"] }), [nameAt("00:00:00")]);
+  const restored = [...old, takenFrom(["b", "a"], "01:00:00")];
+  assert.deepEqual(deletedBy(limits, restored, { lineage: ["b", "a"] }), [
+    nameAt("00:00:00"),
+    nameAt("00:30:00"),
+  ]);
+});
+
+test("retention keeps a stored snapshot of an unknown cluster, and deletes one that has no file", () => {
+  const { status: { clusterId: _, ...status } = {}, ...rest } = snapshot("00:00:00", "Failed");
+  const { artifact: _artifact, ...withoutFile } = status;
+  const newer = snapshot("01:00:00");
+  assert.deepEqual(deletedBy({ keepLast: 1 }, [{ ...rest, status }, newer]), []);
+  assert.deepEqual(deletedBy({ keepLast: 1 }, [{ ...rest, status: withoutFile }, newer]), [
+    nameAt("00:00:00"),
+  ]);
+});
+
+test("a snapshot that a restore has found damaged does not count for retention, until it is verified again", () => {
+  const snapshots = [snapshot("00:00:00"), snapshot("01:00:00")];
+  const reportAt = (time: string) => ({
+    damageReports: [{ files: [`${nameAt("01:00:00")}.db`], foundAt: `2026-03-10T${time}Z` }],
+  });
+  assert.deepEqual(deletedBy({ keepLast: 1 }, snapshots, reportAt("02:00:00")), []);
+  assert.deepEqual(deletedBy({ keepLast: 1 }, snapshots, reportAt("00:59:00")), [nameAt("00:00:00")]);
 });

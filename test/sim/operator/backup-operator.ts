@@ -7,7 +7,7 @@ import type { StoredObject } from "../../../operator/clusters/testing/memory-api
 import { Violation } from "../../../operator/clusters/testing/violation.ts";
 import { kinds, type Resource } from "../../../operator/kube/objects.ts";
 import { objectsOf } from "../../../operator/model/stored.ts";
-import { keysOf, reconcilers } from "../../../operator/snapshots/controller.ts";
+import { keysOf, keysOfDamage, reconcilers } from "../../../operator/snapshots/controller.ts";
 import type { SnapshotPorts } from "../../../operator/snapshots/ports.ts";
 import { type BackupWorld, clusterName, namespace } from "./backup-world.ts";
 
@@ -124,6 +124,11 @@ export class BackupOperator {
         ...now.filter((one) => !before.includes(one)),
       ];
       for (const object of changed) for (const key of keysOf(resource, object)) this.#dueMs.set(key, nowMs);
+      for (const object of changed.filter((one) => now.includes(one))) {
+        const earlier = before.find(({ metadata }) => metadata.uid === object.metadata.uid);
+        for (const key of keysOfDamage(earlier, object, this.#ports.caches.snapshots))
+          this.#dueMs.set(key, nowMs);
+      }
     }
   }
 }

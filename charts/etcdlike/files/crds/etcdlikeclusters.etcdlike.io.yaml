@@ -1613,7 +1613,7 @@ spec:
                                 - claimName
                             cluster:
                               type: string
-                              description: The cluster that the snapshots were taken from, as NAME or NAMESPACE/NAME. Defaults to the name of the cluster that is being restored.
+                              description: "The cluster that the snapshots were taken from, as NAME or NAMESPACE/NAME. Defaults to the name of the cluster that is being restored, and with ifNoBackup: StartEmpty to its namespace and name."
                               maxLength: 107
                               pattern: ^([a-z0-9][-a-z0-9]*/)?[a-z][-a-z0-9]*$
                             before:
@@ -1624,7 +1624,7 @@ spec:
                               type: string
                               description: The history to restore. It is required only if the destination has snapshots of unrelated clusters, which the error then lists. Requires spec.version 0.6.0 or newer.
                               maxLength: 16
-                              pattern: ^([0-9a-f]+|unknown)$
+                              pattern: ^[0-9a-f]+$
                         archive:
                           type: object
                           description: Restores from a continuous archive. Set s3 or pvc as in spec.backup.continuous.destination of the archived cluster. Without toTime and toRevision, the latest state is restored.
@@ -1863,7 +1863,7 @@ spec:
                     type: string
                     description: A cluster ID or a data directory ID, in hexadecimal.
                     maxLength: 16
-                    pattern: ^([0-9a-f]+|unknown)$
+                    pattern: ^[0-9a-f]+$
                 clusterToken:
                   type: string
                   description: The initial cluster token (--initial-cluster-token).

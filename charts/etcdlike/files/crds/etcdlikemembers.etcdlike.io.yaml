@@ -201,7 +201,7 @@ spec:
                       properties:
                         cluster:
                           type: string
-                          description: The cluster that the snapshots were taken from, as NAME or NAMESPACE/NAME. Defaults to the name of the cluster that is being restored.
+                          description: "The cluster that the snapshots were taken from, as NAME or NAMESPACE/NAME. Defaults to the name of the cluster that is being restored, and with ifNoBackup: StartEmpty to its namespace and name."
                           maxLength: 107
                           pattern: ^([a-z0-9][-a-z0-9]*/)?[a-z][-a-z0-9]*$
                         before:
@@ -212,7 +212,7 @@ spec:
                           type: string
                           description: The history to restore. It is required only if the destination has snapshots of unrelated clusters, which the error then lists. Requires spec.version 0.6.0 or newer.
                           maxLength: 16
-                          pattern: ^([0-9a-f]+|unknown)$
+                          pattern: ^[0-9a-f]+$
                     archive:
                       type: object
                       description: If set, source is the directory of a continuous archive, and this is the point to restore.

@@ -7,8 +7,8 @@ import { isWithin, secondTime } from "../../../lib/time.ts";
 import { definedOf } from "../../../model/defined.ts";
 import { damageReportsOf, isGoodBackup } from "../../../model/history.ts";
 import type { Observation } from "../../../model/observation.ts";
+import { snapshotHistoriesOf } from "../../../model/other-histories.ts";
 import { takenMsOf } from "../../../model/snapshot-objects.ts";
-import { snapshotHistoriesOf } from "./snapshot-history.ts";
 
 /** `identity` has the cluster ID and the lineage that the status is about to get. */
 export function backupStatusOf(
@@ -30,7 +30,9 @@ export function backupStatusOf(
 function lastBackupOf(observation: Observation, identity: ClusterStatus): ClusterStatus["lastBackup"] {
   const { cluster, snapshots, restores } = observation;
   const reports = damageReportsOf([cluster, ...restores, ...snapshots]);
-  const newest = snapshotHistoriesOf(observation, identity).own.findLast((one) => isGoodBackup(one, reports));
+  const newest = snapshotHistoriesOf({ ...cluster, status: identity }, snapshots).own.findLast((one) =>
+    isGoodBackup(one, reports),
+  );
   const { artifact, revision = 0 } = newest?.status ?? {};
   if (newest === undefined || artifact === undefined) return undefined;
   return { name: newest.metadata.name, takenAt: secondTime(takenMsOf(newest)), uri: artifact.uri, revision };
