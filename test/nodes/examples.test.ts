@@ -1,21 +1,40 @@
-// Runs the production example at its full size. The tests of the pages that link the other examples apply those.
+// Runs the production example at its full size, on its first day and after two disasters. The tests of the pages that link the
+// other examples apply those.
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { after, before, test } from "node:test";
+import type { Snapshot } from "../../operator/model/snapshot-objects.ts";
 import { example } from "../docs/examples.ts";
-import { startMinio } from "../tools/minio.ts";
+import { type Minio, startMinio } from "../tools/minio.ts";
 import { gatewayOf } from "./addresses.ts";
 import { ClusterUnderTest } from "./cluster-under-test.ts";
-import { installOperator } from "./install.ts";
-import { applyAndWait, parseManifests } from "./manual.ts";
+import { applyObjects, kubectl } from "./first-cluster.ts";
+import { createNamespaces, grantAllNamespaces, installOperator } from "./install.ts";
+import { parseManifests } from "./manual.ts";
 import { namespace } from "./namespaces.ts";
 
-test("the production example becomes Ready on three nodes, needs a login, and is backed up", async (t) => {
-  const minio = await startMinio(gatewayOf("ipv4"));
-  t.after(() => minio.stop());
+const target = new ClusterUnderTest(namespace, "production");
+let minio: Minio;
+let s3: object;
+
+before(async () => {
+  minio = await startMinio(gatewayOf("ipv4"));
   await installOperator();
-  const target = new ClusterUnderTest(namespace, "production");
-  await target.useBucket(minio);
-  await applyAndWait(target, parseManifests(example("production.yaml"), namespace, minio));
+  await grantAllNamespaces();
+});
+after(() => minio?.stop());
+
+/** Applies all files at once, as a GitOps tool does. Returns the schedule's first snapshot. */
+async function sync(): Promise<Snapshot> {
+  s3 = await target.useBucket(minio);
+  await applyObjects(...parseManifests(example("production.yaml"), namespace, minio));
+  await target.ready();
+  const first = `els/${await target.kubectl("get", "els", "-o", "jsonpath={.items[0].metadata.name}")}`;
+  await target.waitFor(first, "Verified");
+  return target.read(first);
+}
+
+test("the production example starts empty on three nodes, needs a login, and is backed up", async () => {
+  assert.equal((await sync()).status?.totalKeys, 0);
   const members = await target.kubectl("get", "elc/production", "-o", "jsonpath={.status.members[*].name}");
   const hosts = await target.kubectl(
     "get",
@@ -29,10 +48,29 @@ test("the production example becomes Ready on three nodes, needs a login, and is
   // The binding Secret has root's login.
   target.extraEntries = { username: "", password: "" };
   await assert.rejects(target.put("anonymous"), /user name is empty/);
-  target.extraEntries = await target.entriesOf("production-root-login");
-  await target.put("as root");
+  target.extraEntries = {};
+});
 
-  const firstSnapshot = async () => (await target.kubectl("get", "els", "-o", "name")).split("\n")[0] ?? "";
-  await target.until("the schedule has run", async () => (await firstSnapshot()) !== "");
-  await target.waitFor(await firstSnapshot(), "Verified");
+test("applying the same files after the namespace is lost brings back every key, twice, in one history", async () => {
+  const history = (await target.cluster()).status?.clusterId;
+  const keys: string[] = [];
+  for (const round of ["first", "second"]) {
+    for (const key of [`${round}-a`, `${round}-b`]) {
+      await target.put(key);
+      keys.push(key);
+    }
+    const spec = { clusterRef: { name: target.name }, destination: { s3 } };
+    await target.apply("EtcdLikeSnapshot", round, spec);
+    await target.waitFor(`els/${round}`, "Verified");
+    await kubectl("delete", "namespace", namespace);
+    await createNamespaces();
+
+    const { status } = await sync();
+    assert.deepEqual(await target.keys(), keys);
+    assert.deepEqual(
+      [status?.totalKeys, status?.lineage?.at(-1), status?.otherHistories],
+      [keys.length, history, []],
+    );
+    await target.waitFor("elc/production", "SingleHistory");
+  }
 });

@@ -29,7 +29,16 @@ export const stages: readonly Stage[] = [
     files: [
       ...["plugin", "migration", "archiver", "migration-guide", "snapshots", "manual", "restores", "archive"],
       ...["matrix-scoped", "disaster", "heal", "manual-application", "operator-kills", "changes", "day-two"],
-      ...["kube-apiserver", "cluster-chart", "examples", "live-settings", "release", "short", "platforms"],
+      ...[
+        "kube-apiserver",
+        "cluster-chart",
+        "examples",
+        "histories",
+        "live-settings",
+        "release",
+        "short",
+        "platforms",
+      ],
       "capacity",
     ],
     concurrency: Math.min(4, availableParallelism()),

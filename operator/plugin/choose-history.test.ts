@@ -1,0 +1,82 @@
+// Tests what `restore --latest` and `status` do if a cluster's name has backups of unrelated histories.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { decide } from "../clusters/decide/decide.ts";
+import { nowMs, observationOf } from "../clusters/decide/testing/situation.ts";
+import type { Snapshot } from "../model/snapshot-objects.ts";
+import { planOf } from "./restore-plan.ts";
+import { backupProblems } from "./status/backup-problems.ts";
+import { clusterIn, snapshotNamed } from "./testing/objects.ts";
+
+const ownId = clusterIn({}).status?.clusterId ?? "";
+
+function takenFrom(
+  name: string,
+  ageMinutes: number,
+  lineage: readonly string[],
+  more: Snapshot["status"] = {},
+): Snapshot {
+  const snapshot = snapshotNamed(name, { ageMinutes, clusterId: lineage[0] ?? "" });
+  return { ...snapshot, status: { ...snapshot.status, lineage, ...more } };
+}
+
+/** Returns the cluster with the status that the operator gives it beside these snapshots. */
+function clusterWith(snapshots: readonly Snapshot[]) {
+  const observation = { ...observationOf({}), snapshots };
+  const { status, events } = decide(observation);
+  return { cluster: { ...observation.cluster, status }, events };
+}
+
+function latestOf(snapshots: readonly Snapshot[], history?: string) {
+  const { cluster } = clusterWith(snapshots);
+  return planOf({ kind: "latest", timeline: undefined, history }, { nowMs, cluster, snapshots, revision: 1 });
+}
+
+const full = takenFrom("full", 60, ["aa"], { revision: 31, totalKeys: 30 });
+const empty = takenFrom("empty", 1, [ownId], { revision: 1, totalKeys: 0, otherHistories: [] });
+const listed = { id: "aa", snapshots: 9, takenAt: "2026-01-01T11:00:00Z", revision: 31, totalKeys: 30 };
+const emptyBesideFiles = takenFrom("empty", 1, [ownId], { otherHistories: [listed] });
+
+test("--latest lists unrelated histories, and --history chooses one", () => {
+  assert.throws(
+    () => latestOf([full, empty]),
+    /2 unrelated histories.*0 keys\), which is the cluster's own; history aa .*30 keys/,
+  );
+  assert.deepEqual(latestOf([full, empty], ownId).source, { snapshotRef: { name: "empty" } });
+  const { source, loses } = latestOf([full, empty], "aa");
+  assert.deepEqual(source, { snapshotRef: { name: "full" } });
+  assert.match(loses, /all current data, .* an unrelated cluster with this name/);
+  assert.throws(() => latestOf([full, empty], "bb"), /no backups of history "bb"/);
+  assert.deepEqual(latestOf([full]).source, { snapshotRef: { name: "full" } }, "there is only one history");
+});
+
+test("--latest also knows of a history whose objects were lost with the namespace", () => {
+  assert.throws(() => latestOf([emptyBesideFiles]), /history aa \(9 snapshots/);
+  const latest = { pvc: { claimName: "empty" }, history: "aa" };
+  assert.deepEqual(latestOf([emptyBesideFiles], "aa").source, { latest });
+});
+
+test("another history is reported in a condition, a Warning and the plugin, and is not the last backup", () => {
+  for (const snapshots of [[full], [full, empty], [emptyBesideFiles]]) {
+    const { cluster, events } = clusterWith(snapshots);
+    assert.notEqual(cluster.status.lastBackup?.name, "full");
+    assert.ok(events.some(({ type, reason }) => type === "Warning" && reason === "OtherHistory"));
+    const facts = {
+      cluster,
+      snapshots,
+      schedules: [],
+      restores: [],
+      nowMs,
+      listErrors: new Map(),
+      nodeProblems: new Map(),
+    };
+    const problem = [...backupProblems(facts)].find(({ code }) => code === "OtherHistory");
+    assert.match(problem?.cause ?? "", /history aa .*revision 31, 30 keys/);
+  }
+});
+
+test("SingleHistory is True only after a destination has been listed", () => {
+  const statusOf = (snapshot: Snapshot) =>
+    clusterWith([snapshot]).cluster.status.conditions?.find(({ type }) => type === "SingleHistory")?.status;
+  assert.deepEqual([statusOf(empty), statusOf(takenFrom("unlisted", 1, [ownId]))], ["True", undefined]);
+});

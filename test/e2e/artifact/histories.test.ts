@@ -1,0 +1,256 @@
+// Real members that are wiped, restored and replaced at the same addresses, so that all of them have the same cluster ID.
+
+import assert from "node:assert/strict";
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
+import { runInProcess } from "../../../node/tools/testing/run.ts";
+import { etcdctl } from "../../tools/etcdctl.ts";
+import { type Member, type MemberKind, startMember } from "../../tools/member.ts";
+import { startMinio } from "../../tools/minio.ts";
+import { freePorts } from "../../tools/ports.ts";
+import { releasedProgram } from "../../tools/released.ts";
+import { startArchiver } from "../archive/support.ts";
+import { nodePath, Running, runCommand } from "../support/command.ts";
+
+async function run(...argv: readonly string[]) {
+  const { stdout, stderr } = await runInProcess(argv);
+  return JSON.parse(stdout || JSON.stringify({ error: stderr || undefined }));
+}
+
+/** A machine with a folder of backups, on which one member runs at a time. */
+async function hostOf(t: TestContext, kind: MemberKind = "etcdlike") {
+  const scratch = scratchDir(t);
+  const bucket = join(scratch, "bucket");
+  const ports = await freePorts();
+  const peerUrl = `http://127.0.0.1:${ports.peer}`;
+  let count = 0;
+  let member: Member | undefined;
+  const newPath = () => join(scratch, String(++count));
+  const endpoints = `--endpoints=http://127.0.0.1:${ports.client}`;
+  return {
+    bucket,
+    endpoints,
+    newPath,
+    /** Stops the member, and starts one on a new data directory, which `restore` may fill. Returns that directory. */
+    async recreate(
+      restore?: (flags: readonly string[]) => Promise<unknown>,
+      program?: string,
+    ): Promise<string> {
+      await member?.stop();
+      const dataDir = newPath();
+      const identity = ["--name=default", `--initial-advertise-peer-urls=${peerUrl}`];
+      await restore?.([`--data-dir=${dataDir}`, ...identity]);
+      member = await startMember(t, { kind, ports, dataDir, program });
+      return dataDir;
+    },
+    initialCluster: `--initial-cluster=default=${peerUrl}`,
+    async put(...keys: readonly string[]): Promise<void> {
+      for (const key of keys) await etcdctl(`127.0.0.1:${ports.client}`, "put", key, "x");
+    },
+    async upload(name: string): Promise<void> {
+      const { verification } = await run(
+        "snapshot",
+        "upload",
+        join(bucket, name),
+        endpoints,
+        `--scratch-dir=${scratch}`,
+      );
+      assert.equal(verification?.isSound, true);
+    },
+    /** Returns the name of the chosen file, or the error. */
+    async latest(...flags: readonly string[]): Promise<string> {
+      const { artifact, error } = await run(
+        "snapshot",
+        "fetch",
+        bucket,
+        "--latest",
+        `--out=${newPath()}`,
+        ...flags,
+      );
+      return error ?? artifact.name;
+    },
+    async historyOf(name: string): Promise<string> {
+      const listed: { name: string; history: string }[] = await run("snapshot", "list", bucket, "-w", "json");
+      return listed.find((one) => one.name === name)?.history ?? "";
+    },
+  };
+}
+
+for (const kind of ["etcdlike", "etcd"] as const) {
+  test(`an ${kind} that starts empty with the same flags begins another history, which only the user deletes`, async (t) => {
+    const host = await hostOf(t, kind);
+    await host.recreate();
+    await host.put("a", "b");
+    await host.upload("1.db");
+    await host.put("c");
+    await host.upload("2.db");
+    assert.equal(await host.latest(), "2.db");
+    await host.recreate();
+    // Only etcdlike's data directories have IDs, which tell the clusters apart at any revision.
+    if (kind === "etcdlike") await host.put("x", "x", "x", "x", "x");
+    await host.upload("3.db");
+    assert.match(
+      await host.latest(),
+      /2 unrelated histories.*2 snapshots, .*revision 4, 3 keys\); .*1 snapshot, /,
+    );
+    assert.equal(await host.latest("--history", await host.historyOf("1.db")), "2.db");
+
+    const unwanted = await host.historyOf("3.db");
+    assert.equal((await run("snapshot", "delete", host.bucket, "--history", unwanted)).deleted, 1);
+    assert.match((await run("snapshot", "delete", host.bucket, "--history=")).error, /no history ""/);
+    assert.equal(readdirSync(host.bucket).length, 4);
+    assert.equal(await host.latest(), "2.db");
+  });
+}
+
+test("every kind of restore continues the history of its backup", async (t) => {
+  const host = await hostOf(t);
+  const archive = host.newPath();
+  let dataDir = await host.recreate();
+  await host.put("a");
+  await host.upload("0.db");
+  const saved = host.newPath();
+  const restores: Readonly<Record<string, (flags: readonly string[]) => Promise<unknown>>> = {
+    bootstrap: (flags) => run("snapshot", "bootstrap", host.bucket, "--latest", ...flags),
+    restore: (flags) => run("snapshot", "restore", join(host.bucket, "0.db"), host.initialCluster, ...flags),
+    salvage: (flags) => run("snapshot", "salvage", dataDir, ...flags),
+    archive: (flags) => run("archive", "bootstrap", archive, ...flags),
+    etcdctl: (flags) =>
+      run(
+        "snapshot",
+        "restore",
+        saved,
+        host.initialCluster,
+        "--bump-revision=9",
+        "--mark-compacted",
+        ...flags,
+      ),
+  };
+  for (const [name, restore] of Object.entries(restores)) {
+    await host.put(name, name);
+    if (name === "etcdctl") await etcdctl(host.endpoints.split("=")[1] ?? "", "snapshot", "save", saved);
+    if (name === "etcdctl") await host.upload("before-etcdctl.db");
+    if (name === "archive") {
+      const archiver = startArchiver(t, [archive, host.endpoints]);
+      await archiver.printed("stored a base snapshot");
+      archiver.child.kill("SIGTERM");
+      await archiver.finished;
+    }
+    dataDir = await host.recreate(restore);
+    await host.upload(`${name}.db`);
+    assert.equal(await host.latest(), `${name}.db`);
+  }
+});
+
+test("the snapshots of 0.5.0 restore as before, and the upgraded cluster continues their history", async (t) => {
+  const host = await hostOf(t);
+  const program = await releasedProgram("5515977b");
+  const uploadAsReleased = async (name: string) => {
+    const args = [
+      "snapshot",
+      "upload",
+      join(host.bucket, name),
+      host.endpoints,
+      `--scratch-dir=${host.newPath()}`,
+    ];
+    assert.equal((await new Running([nodePath, program, ...args]).finished).code, 0);
+  };
+  await host.recreate(undefined, program);
+  await host.put("a", "b");
+  await uploadAsReleased("1.db");
+  await host.put("c");
+  await host.upload("2.db");
+  assert.equal(await host.latest(), "2.db");
+  const fetch = ["snapshot", "fetch", host.bucket, "--latest", `--out=${host.newPath()}`];
+  assert.match((await new Running([nodePath, program, ...fetch]).finished).stdout, /"name":"2.db"/);
+
+  await run("snapshot", "delete", join(host.bucket, "2.db"));
+  await host.recreate();
+  await uploadAsReleased("3.db");
+  assert.equal(await host.latest(), "3.db");
+});
+
+test("a snapshot that a check or a restore finds damaged is no longer the latest", async (t) => {
+  const host = await hostOf(t);
+  await host.recreate();
+  await host.upload("good.db");
+  const path = join(host.bucket, "bad.db");
+  await host.upload("bad.db");
+  const original = host.newPath();
+  cpSync(host.bucket, original, { recursive: true });
+  const target = () => [
+    `--data-dir=${host.newPath()}`,
+    "--name=default",
+    "--initial-advertise-peer-urls=http://localhost:2380",
+  ];
+
+  await run("snapshot", "verify", path, `--scratch-dir=${host.newPath()}`, `--sha256=${"0".repeat(64)}`);
+  assert.equal(await host.latest(), "bad.db", "a wrong expectation is no damage");
+  for (const argv of [
+    ["verify", path, `--scratch-dir=${host.newPath()}`],
+    ["restore", path, ...target()],
+    ["bootstrap", path, ...target()],
+    ["bootstrap", host.bucket, "--latest", ...target()],
+  ]) {
+    cpSync(original, host.bucket, { recursive: true });
+    const bytes = readFileSync(path);
+    bytes[9_000] = (bytes[9_000] ?? 0) ^ 1;
+    writeFileSync(path, bytes);
+    await run("snapshot", ...argv);
+    assert.equal(await host.latest(), "good.db", argv.join(" "));
+  }
+});
+
+test("--allow-empty starts without data only if the listing succeeds and finds nothing", async (t) => {
+  const minio = await startMinio();
+  t.after(() => minio.stop());
+  const web = createServer((request, response) => {
+    response.statusCode = request.url?.includes("not-found") ? 404 : 200;
+    response.end("<html><body>Welcome</body></html>");
+  });
+  await new Promise<void>((resolve) => web.listen(0, "127.0.0.1", resolve));
+  t.after(() => web.close());
+  const webUrl = `http://127.0.0.1:${(web.address() as AddressInfo).port}`;
+  await minio.put("unverified/a.db", new Uint8Array(10));
+  await minio.put("orphan/a.db.manifest.json", new Uint8Array(10));
+  const scratch = scratchDir(t);
+  mkdirSync(join(scratch, "volume"));
+  const bucket = `s3://${minio.bucket}`;
+
+  for (const command of [
+    ["snapshot", "bootstrap", "--latest"],
+    ["archive", "bootstrap"],
+  ]) {
+    const bootstrap = async (location: string, endpoint = minio.endpoint, secretKey = minio.secretKey) => {
+      const dataDir = join(scratch, "data");
+      const args = [
+        ...command,
+        location,
+        "--allow-empty",
+        `--data-dir=${dataDir}`,
+        "--name=a",
+        `--s3-endpoint=${endpoint}`,
+      ];
+      const env = { AWS_ACCESS_KEY_ID: minio.accessKey, AWS_SECRET_ACCESS_KEY: secretKey };
+      const { code, stdout } = await runCommand(
+        [...args, "--s3-path-style", "--initial-advertise-peer-urls=http://localhost:2380"],
+        { env },
+      );
+      assert.ok(!existsSync(join(dataDir, "member")));
+      const { reason, error } = JSON.parse(stdout);
+      return `${code} ${reason ?? error}`;
+    };
+    assert.equal(await bootstrap(`${bucket}/new`), "0 NoBackup");
+    assert.equal(await bootstrap(join(scratch, "volume", "new")), "0 NoBackup");
+    assert.match(await bootstrap(`${bucket}/new`, minio.endpoint, "wrong"), /^1 .*signature/i);
+    assert.match(await bootstrap("s3://missing/new"), /^1 .*bucket does not exist/);
+    assert.match(await bootstrap(`${bucket}/new`, webUrl), /^1 .*not an S3 listing/);
+    assert.match(await bootstrap("s3://not-found/new", webUrl), /^1 listing /);
+    for (const prefix of ["unverified", "orphan"])
+      assert.match(await bootstrap(`${bucket}/${prefix}`), /^1 there is no /);
+  }
+});
