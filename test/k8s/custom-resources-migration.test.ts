@@ -86,6 +86,34 @@ test("a migration's goal can change, but not to Abort once source members are be
   assert.match(await errorOf("moving", migrating({ goal: "Abort" })), /cannot be aborted/);
 });
 
+test("a formed cluster can get and lose a bootstrap that may start empty, unless it is migrating", async () => {
+  const latest = { pvc: { claimName: "backups" } };
+  const recovering = (source: object) => ({
+    bootstrap: { restoreFrom: { ifNoBackup: "StartEmpty", ...source } },
+  });
+  const form = (name: string) =>
+    kubectl(
+      "patch",
+      "elc",
+      name,
+      "--subresource=status",
+      "--type=merge",
+      "-p",
+      '{"status":{"clusterId":"c1"}}',
+    );
+  assert.match(await errorOf("kept", recovering({ snapshotRef: { name: "a" } })), /needs latest or archive/);
+  assert.equal(await errorOf("kept", { bootstrap: { adoptFrom: { clusterId: "c1" } } }), "");
+  await form("kept");
+  for (const spec of [recovering({ latest }), recovering({ archive: latest }), {}, recovering({ latest })])
+    assert.equal(await errorOf("kept", spec), "");
+  assert.match(await errorOf("kept", { bootstrap: { restoreFrom: { latest } } }), /cannot change/);
+  assert.match(await errorOf("kept", migrating({})), /cannot change/);
+
+  assert.equal(await errorOf("unfinished", migrating({})), "");
+  await form("unfinished");
+  assert.match(await errorOf("unfinished", recovering({ latest })), /cannot change/);
+});
+
 test("migrateFrom can be removed only after the migration is completed and the source's password Secret is copied", async () => {
   const setStatus = (status: object) =>
     kubectl(

@@ -1,12 +1,13 @@
 // Tests `helm upgrade` and `helm rollback` from the last released chart (in the full form, from every release),
 // with that release's real images and under continuous write load. The members are updated last. From 0.2.0 on, the
-// cluster has a continuous archive.
+// cluster has a continuous archive and a snapshot.
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { before, type TestContext, test } from "node:test";
 import { isFull } from "../../node/lib/testing/mode.ts";
 import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import { firstRelease, supports } from "../../operator/model/releases.ts";
+import type { Snapshot } from "../../operator/model/snapshot-objects.ts";
 import { checkout, packageVersion, releases } from "../release/version.ts";
 import { startMinio } from "../tools/minio.ts";
 import { gatewayOf } from "./addresses.ts";
@@ -48,10 +49,10 @@ before(async () => {
 });
 
 /**
- * Waits until the only operator Pod has this version, holds the Lease, and has written the cluster's status. `newCondition`
- * is a condition that the released operator does not write.
+ * Waits until the only operator Pod has this version, holds the Lease, and has written the cluster's status. `newField` is a
+ * field of the status that no released operator writes.
  */
-async function untilOperator(t: TestContext, version: string, newCondition: string): Promise<void> {
+async function untilOperator(t: TestContext, version: string, newField: string): Promise<void> {
   const isCurrent = version === packageVersion();
   await untilReady(t, `operator ${version}`, performance.now(), async () => {
     const items = await operatorPods();
@@ -61,7 +62,7 @@ async function untilOperator(t: TestContext, version: string, newCondition: stri
       items.length === 1 &&
       pod?.spec.containers[0]?.image === `localhost/etcdlike-operator:${version}` &&
       holder.startsWith(pod.metadata.name) &&
-      ((await condition(newCondition)) !== "") === isCurrent &&
+      ((await status(newField)) !== "") === isCurrent &&
       (!isCurrent || (await condition("VersionsCompatible")) === "True")
     );
   });
@@ -88,6 +89,12 @@ async function untilArchivedBy(controller: "first-archive-" | "first-archiver-")
   );
 }
 
+async function takeSnapshot(name: string, destination: object): Promise<Snapshot> {
+  await first.apply("EtcdLikeSnapshot", name, { clusterRef: { name: first.name }, destination });
+  await first.waitFor(`els/${name}`, "Verified");
+  return first.read(`els/${name}`);
+}
+
 for (const released of isFull ? releases : releases.slice(-1)) {
   const { commit, version } = released;
   test(`the release ${commit} is upgraded and rolled back under write load`, async (t) => {
@@ -104,12 +111,15 @@ for (const released of isFull ? releases : releases.slice(-1)) {
     await applyObjects(firstCluster({ storage: { size: "1Gi", reclaimPolicy: "Delete" } }));
     const hasArchive = supports(version, "archive");
     const hasArchiveJob = version === "0.2.0";
-    const until = (wanted: string) => untilOperator(t, wanted, "SurvivesZoneLoss");
+    const until = (wanted: string) => untilOperator(t, wanted, "lineage[*]");
     await until(version);
+    let destination: object = {};
     if (hasArchive) {
       const minio = await startMinio(gatewayOf("ipv4"));
       t.after(() => minio.stop());
-      await patchSpec({ backup: { continuous: { destination: { s3: await first.useBucket(minio) } } } });
+      destination = { s3: await first.useBucket(minio) };
+      await patchSpec({ backup: { continuous: { destination } } });
+      await takeSnapshot("released", destination);
       await untilArchivedBy(hasArchiveJob ? "first-archive-" : "first-archiver-");
     }
     const scheduledCount = hasArchive ? await watchArchivers(t) : undefined;
@@ -172,6 +182,11 @@ for (const released of isFull ? releases : releases.slice(-1)) {
       // Each update of spec.version replaces the Deployment's Pod. 0.2.0 adds two Jobs and a second Deployment.
       assert.equal(scheduledCount?.(), (hasArchiveJob ? 5 : 2) + later.length);
       assert.equal(await first.kubectl("get", "jobs", "-o", "name"), "");
+      assert.equal(await status("lastBackup.name"), "released");
+      const { status: upgraded } = await takeSnapshot("upgraded", destination);
+      assert.deepEqual(upgraded?.otherHistories, [], "the released snapshot belongs to the same history");
+      await first.waitFor("elc/first", "SingleHistory");
+      await first.kubectl("delete", "els", "--all");
     }
 
     await deleteCluster();

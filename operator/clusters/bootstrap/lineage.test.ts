@@ -1,0 +1,80 @@
+// Tests the bootstrap that may start empty, and the record of which clusters the data descends from.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { must } from "../../../node/common/lib.ts";
+import { containerOf } from "../testing/kubelet.ts";
+import { Run, snapshotFile } from "../testing/run.ts";
+import { backUpAndDelete } from "../testing/velero.ts";
+
+const latest = { pvc: { claimName: snapshotFile.pvc.claimName } };
+const bootstrap = { restoreFrom: { ifNoBackup: "StartEmpty", latest, bumpRevision: 1_000 } };
+
+/** Runs until the first member has a Pod, and lets its init container end with this result. */
+async function restoreWith(run: Run, result: object): Promise<readonly string[]> {
+  const { api, pods } = run.sim;
+  await run.until(() => pods.all.length > 0);
+  const pod = must(pods.all[0], "it exists");
+  const terminated = { exitCode: 0, message: JSON.stringify(result) };
+  const initContainerStatuses = [{ name: "restore", restartCount: 0, state: { terminated } }];
+  api.edit("pods", pod.metadata.name, { status: { initContainerStatuses } });
+  await run.until(() => run.isReady());
+  return containerOf(pod, "initContainers")?.args ?? [];
+}
+
+test("a cluster that may start empty restores only the snapshots of its own namespace", async () => {
+  const run = new Run({ spec: { version: "0.6.0", bootstrap } });
+  const args = await restoreWith(run, { restored: false, reason: "NoBackup" });
+  assert.ok(args.includes("--allow-empty") && args.includes("--cluster=default/c"), args.join(" "));
+  assert.deepEqual(run.cluster().status?.lineage, [run.cluster().status?.clusterId]);
+});
+
+test("a cluster whose image cannot tell an empty location from a failure does not start", async () => {
+  const run = new Run({ spec: { version: "0.5.0", bootstrap } });
+  await run.runFor(10);
+  assert.match(run.condition("Progressing")?.message ?? "", /StartEmpty needs etcdlike 0.6.0/);
+  assert.deepEqual(run.sim.podNames(), []);
+});
+
+test("adding that bootstrap to a running cluster restarts no member", async () => {
+  const run = new Run({ spec: { version: "0.6.0" } });
+  await run.until(() => run.isReady());
+  const uids = () => run.sim.pods.all.map(({ metadata }) => metadata.uid);
+  const before = uids();
+  run.set({ bootstrap });
+  await run.runFor(30);
+  assert.deepEqual([uids(), run.isReady()], [before, true]);
+});
+
+test("the lineage outlasts the first member, the cluster object and a move with Velero", async () => {
+  const run = new Run({
+    spec: { version: "0.6.0", bootstrap, storage: { size: "1Gi", reclaimPolicy: "Retain" } },
+  });
+  const { api } = run.sim;
+  await restoreWith(run, { restored: true, lineage: ["b1", "a1"] });
+  const expected = [run.cluster().status?.clusterId, "b1", "a1"];
+  assert.deepEqual(run.cluster().status?.lineage, expected);
+
+  const [first = ""] = run.sim.podNames();
+  run.sim.damage(first);
+  await run.until(() => run.isReady() && !run.sim.podNames().includes(first));
+  await run.recreateWithOrphans();
+  await run.until(() => run.isReady());
+  assert.deepEqual(run.cluster().status?.lineage, expected);
+
+  const restoreObjects = backUpAndDelete(api);
+  run.sim.stopAll();
+  await restoreObjects("secrets", "etcdlikemembers", "etcdlikeclusters");
+  await run.until(() => run.isReady());
+  assert.deepEqual(run.cluster().status?.lineage, expected);
+});
+
+test("with an agent that reports no lineage, a restore takes it from the EtcdLikeSnapshot of its file", async () => {
+  const run = new Run({ spec: {} });
+  await run.until(() => run.isReady());
+  await run.declare("etcdlikesnapshots", "old", { destination: latest });
+  const artifact = { uri: "pvc://backups/a.db", sizeBytes: 1, sha256: "" };
+  run.sim.api.edit("etcdlikesnapshots", "old", { status: { phase: "Succeeded", clusterId: "a1", artifact } });
+  await run.restore("back");
+  await run.until(() => run.cluster().status?.lastRestore?.name === "back" && run.isReady());
+  assert.deepEqual(run.cluster().status?.lineage?.slice(1), ["a1"]);
+});
