@@ -52,6 +52,26 @@ export interface RestoreDecision {
 const waitMs = 5_000;
 
 export function decideRestore(observation: RestoreObservation): RestoreDecision {
+  const decision = decideProgress(observation);
+  const files = damagedFilesOf(observation);
+  // The finding is recorded even if the restore has ended for another reason meanwhile.
+  if (files === undefined || decision.status.damagedSnapshots !== undefined) return decision;
+  const damagedSnapshots = { files, foundAt: secondTime(observation.nowMs) };
+  return { ...decision, status: { ...decision.status, damagedSnapshots } };
+}
+
+/** Returns the files that the trial restore has found damaged. The agent names none without a manifest, or before 0.6.0. */
+function damagedFilesOf({ restore, jobs, snapshots }: RestoreObservation): readonly string[] | undefined {
+  const { metadata, spec } = restore;
+  const { result } =
+    jobs.find((job) => job.name === restoreJobNameOf(metadata.name) && job.ownerUid === metadata.uid) ?? {};
+  if (result?.damaged !== undefined || result?.verification?.isSound !== false) return result?.damaged;
+  const snapshot = snapshots.find((one) => one.metadata.name === spec.snapshotRef?.name);
+  const file = snapshot === undefined ? result.chosen?.name.split("/").at(-1) : fileNameOf(snapshot);
+  return file === undefined ? undefined : [file];
+}
+
+function decideProgress(observation: RestoreObservation): RestoreDecision {
   const { restore, cluster } = observation;
   if (restore.metadata.deletionTimestamp !== undefined) return withoutAction(observation);
   if (hasEnded(restore.status)) return cleanUp(observation) ?? withoutAction(observation);
@@ -199,18 +219,7 @@ function decideTrialRestore(observation: RestoreObservation): RestoreDecision {
   if (job.outcome === "Active") {
     return polling(observation, { phase: "Verifying" }, verifyingCondition(obstacle ?? job.problem));
   }
-  const decision = decideAfterTrial(observation, found, job);
-  const files = damagedFilesOf(job, snapshot);
-  if (files === undefined) return decision;
-  const damagedSnapshots = { files, foundAt: secondTime(observation.nowMs) };
-  return { ...decision, status: { ...decision.status, damagedSnapshots } };
-}
-
-/** Returns the files that the trial restore has found damaged. The agent names none without a manifest, or before 0.6.0. */
-function damagedFilesOf({ result }: JobFact, snapshot: Snapshot | undefined): readonly string[] | undefined {
-  if (result?.damaged !== undefined || result?.verification?.isSound !== false) return result?.damaged;
-  const file = snapshot === undefined ? result.chosen?.name.split("/").at(-1) : fileNameOf(snapshot);
-  return file === undefined ? undefined : [file];
+  return decideAfterTrial(observation, found, job);
 }
 
 function decideAfterTrial(
