@@ -2108,6 +2108,57 @@ spec:
                         type: string
                         format: date-time
                         description: Time when the current phase started, during a CA rotation.
+                      trust:
+                        type: object
+                        description: Record of the CAs that the operator has created or that you have named, for source Auto.
+                        properties:
+                          revision:
+                            type: integer
+                            format: int32
+                            description: Counts the changes of this record, to identify its newest copy.
+                            minimum: 1
+                          trusted:
+                            type: array
+                            description: CAs that the members trust.
+                            maxItems: 8
+                            x-kubernetes-list-type: atomic
+                            items:
+                              type: string
+                              description: SHA-256 fingerprint of a CA certificate.
+                              maxLength: 64
+                          pending:
+                            type: array
+                            description: Trusted CAs that clients may not have loaded yet.
+                            maxItems: 8
+                            x-kubernetes-list-type: atomic
+                            items:
+                              type: string
+                              description: SHA-256 fingerprint of a CA certificate.
+                              maxLength: 64
+                          unconfirmed:
+                            type: array
+                            description: Trusted CAs that were in use before the operator kept this record, and that it may not have created.
+                            maxItems: 8
+                            x-kubernetes-list-type: atomic
+                            items:
+                              type: string
+                              description: SHA-256 fingerprint of a CA certificate.
+                              maxLength: 64
+                          former:
+                            type: array
+                            description: CAs that were trusted earlier. A backup of their Secret can be restored.
+                            maxItems: 16
+                            x-kubernetes-list-type: atomic
+                            items:
+                              type: string
+                              description: SHA-256 fingerprint of a CA certificate.
+                              maxLength: 64
+                        required:
+                          - revision
+                          - trusted
+                          - pending
+                          - unconfirmed
+                          - former
                       message:
                         type: string
                         description: The current problem with the certificates, or what the CA rotation is waiting for.

@@ -54,7 +54,7 @@ export const labels = {
   clusterUid: `${group}/cluster-uid`,
   member: `${group}/member`,
   slot: `${group}/slot`,
-  /** On Pods: `voter` or `learner`. The client Service selects only voters. */
+  /** On Pods: `voter`, `learner`, or `standby` for a voter that clients may not trust yet. The client Service selects `voter`. */
   role: `${group}/role`,
   quarantined: `${group}/quarantined`,
   /** On Pods: `false` if the chart's PodMonitor should ignore them. */
@@ -77,6 +77,9 @@ export const annotations = {
   /** On Pods: the content of --prefix-quota-file and --leader-priority-file. */
   prefixQuotas: `${group}/prefix-quotas`,
   leaderPriority: `${group}/leader-priority`,
+  /** On Pods: the content of --peer-trusted-ca-file and --trusted-ca-file (`source: Auto`). */
+  peerCaBundle: `${group}/peer-ca-bundle`,
+  clientCaBundle: `${group}/client-ca-bundle`,
   clusterId: `${group}/cluster-id`,
   clusterUid: `${group}/cluster-uid`,
   clusterToken: `${group}/cluster-token`,
@@ -110,6 +113,10 @@ export const annotations = {
   rotateCertificates: `${group}/rotate-certificates`,
   /** On clusters, set by users: a new value rotates the CAs that the operator manages (`source: Auto`). */
   rotateAuthorities: `${group}/rotate-authorities`,
+  /** On clusters, set by users: the SHA-256 fingerprints of CAs that the operator may use although it has not created them. */
+  trustedCas: `${group}/trusted-cas`,
+  /** On clusters, set by users: the SHA-256 fingerprints of CAs that members must stop trusting at once. */
+  distrustedCas: `${group}/distrusted-cas`,
   /** This and the next three annotations are on TLS Secrets. They record how and when the certificate was issued. */
   certificateHosts: `${group}/certificate-hosts`,
   rotationRequest: `${group}/rotation-request`,

@@ -1,5 +1,37 @@
 // Declares status.certificates, which describes the certificates of a cluster.
-import { dateTime, type Infer, list, object, oneOf, optional, string } from "./schema.ts";
+import { dateTime, type Infer, integer, list, object, oneOf, optional, string } from "./schema.ts";
+
+/** A rotation needs two CAs. The limit is only reached if one CA after another is lost. */
+export const trustedCasMax = 8;
+export const formerCasMax = 16;
+
+const fingerprints = (description: string, maxItems: number) =>
+  list(string({ description: "SHA-256 fingerprint of a CA certificate.", maxLength: 64 }), {
+    description,
+    maxItems,
+  });
+
+const trustRecord = object(
+  {
+    revision: integer({
+      description: "Counts the changes of this record, to identify its newest copy.",
+      minimum: 1,
+    }),
+    trusted: fingerprints("CAs that the members trust.", trustedCasMax),
+    pending: fingerprints("Trusted CAs that clients may not have loaded yet.", trustedCasMax),
+    unconfirmed: fingerprints(
+      "Trusted CAs that were in use before the operator kept this record, and that it may not have created.",
+      trustedCasMax,
+    ),
+    former: fingerprints(
+      "CAs that were trusted earlier. A backup of their Secret can be restored.",
+      formerCasMax,
+    ),
+  },
+  { description: "Record of the CAs that the operator has created or that you have named, for source Auto." },
+);
+
+export type TrustRecord = Infer<typeof trustRecord>;
 
 const certificateStatus = object(
   {
@@ -21,6 +53,7 @@ const certificateStatus = object(
       }),
     ),
     phaseSince: optional(dateTime("Time when the current phase started, during a CA rotation.")),
+    trust: optional(trustRecord),
     message: optional(
       string({
         description: "The current problem with the certificates, or what the CA rotation is waiting for.",

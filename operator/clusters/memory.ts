@@ -4,6 +4,7 @@ import type { Rejection } from "../kube/rejection.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { RejectedAction } from "../model/observation.ts";
 import { NodeReader } from "./members/capacity.ts";
+import { SecretMemory } from "./tls/memory.ts";
 
 const clustersMax = 10_000;
 /** The maximum number of rejections kept per cluster. It includes those of actions that are never retried. */
@@ -26,6 +27,7 @@ interface ClusterMemory {
 
 export class ReconcileMemory {
   readonly nodes = new NodeReader();
+  readonly secrets = new SecretMemory();
   readonly #clusters = new Map<string, ClusterMemory>();
 
   /** Records the rejection of an action. Pass undefined once the action has succeeded. */

@@ -53,7 +53,11 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
       : await observeCopies(stored, state.secrets, readSecret);
   const own = await observeMembers(ports.client, state, cluster);
   const { members, pods } = own;
-  const tls = await observeCertificates(ports.secrets, state, { cluster, members });
+  const volumes = [
+    ...(await volumesOf(ports.client, state, cluster.metadata.namespace)),
+    ...(await unlabelledVolumes(ports.client, state, members)),
+  ];
+  const tls = await observeCertificates(ports, state, { cluster, members, pods, volumes });
   const { passwords, logins, unlabelledSecrets } = await observePasswords(ports.secrets, state, cluster);
   const jwt = await readJwtKey(cluster, readSecret);
   const spec = migrationOf(cluster);
@@ -62,10 +66,6 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
   const context = { cluster, pods, access: tls.access, logins, ...(observed && { source: observed.source }) };
   const results = await probeAll(ports.members, context, members, observed?.results ?? []);
   const participating = results.find(([, { memberList }]) => memberList !== undefined)?.[0];
-  const volumes = [
-    ...(await volumesOf(ports.client, state, cluster.metadata.namespace)),
-    ...(await unlabelledVolumes(ports.client, state, members)),
-  ];
   const { defrags, snapshots, restores, users, roles } = state;
   return withFurtherFacts(ports, {
     ...own,
@@ -76,8 +76,10 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
     holder: ports.holder,
     settings: ports.settings,
     storedCluster: stored,
-    orphans: orphansOf(cluster, state, volumes),
-    unlabelledSecrets: [...tls.unlabelledSecrets, ...unlabelledSecrets],
+    orphans: orphansOf(cluster, state, volumes).filter(
+      ({ kind, name }) => kind !== kinds.secret.kind || !tls.disownedSecrets.some((one) => one.name === name),
+    ),
+    unlabelledSecrets,
     archive: ports.archiveOf?.(cluster),
     probes: Object.fromEntries(results.map(([name, result]) => [name, result.probe])),
     memberList: memberListOf(

@@ -93,7 +93,7 @@ export async function reconcile(
     observation = { ...observation, comparison: await compareMembers(ports, observation) };
     decision = decide(observation);
   }
-  if (needsUncachedRead(decision)) {
+  if (needsUncachedRead(decision) || changesTrust(observation)) {
     const fresh = await ports.readFresh(namespace, name);
     if (isGone(fresh)) return 0;
     const isSame = fresh.cluster?.metadata.resourceVersion === stored.metadata.resourceVersion;
@@ -182,6 +182,11 @@ function needsUncachedRead({ step, status }: Decision): boolean {
     return actionsOf(step).some(isDestructive) || (isRestoring && step.action.kind === "CreatePod");
   }
   return step.kind !== "Wait" && step.kind !== "Idle";
+}
+
+/** A stale CA Secret would remove a new CA from the record. */
+function changesTrust({ trust = {} }: Observation): boolean {
+  return Object.values(trust).some(({ hasChanged }) => hasChanged);
 }
 
 function isGone({ cluster }: Pick<ClusterState, "cluster">): boolean {

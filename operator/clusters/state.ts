@@ -17,11 +17,15 @@ import {
   unschedulableText,
 } from "../model/pod-problems.ts";
 import { agentResultOf, type Restore, type Snapshot } from "../model/snapshot-objects.ts";
+import { planes } from "../model/tls-names.ts";
+import { trustAnnotations } from "../model/trust.ts";
 import { parseVolumeRecord } from "../model/volume-record.ts";
+import { casOf } from "../pki/read.ts";
 import { jwtVolume } from "../render/jwt.ts";
 import { liveAnnotations, settingsVolume } from "../render/live-settings.ts";
 import { learnersVariable } from "../render/member-env.ts";
 import { memberContainer, restoreContainer } from "../render/pod.ts";
+import { caVolumeOf } from "../render/tls.ts";
 import type { Secret } from "./tls/secrets.ts";
 
 export interface ClusterState {
@@ -64,6 +68,7 @@ export function podFactOf(pod: Pod): PodFact {
   // A Pod that an operator before 0.3.0 created cannot read its settings. Once it has any, it counts as outdated.
   const lacksSettings = live.length > 0 && !pod.spec?.volumes?.some(({ name }) => name === settingsVolume);
   const restoreExit = restore?.state?.terminated ?? restore?.lastState?.terminated;
+  const role = metadata.labels?.[labels.role];
   return {
     name: metadata.name,
     uid: metadata.uid ?? "",
@@ -83,6 +88,7 @@ export function podFactOf(pod: Pod): PodFact {
     restarts: container?.restartCount ?? 0,
     ...(args.some((arg) => arg.startsWith("--advertise-client-urls=http://")) ? { isPlaintext: true } : {}),
     ...(annotationSet[annotations.firstPod] === "true" && { isFirst: true }),
+    ...(role === "standby" && { isStandby: true }),
     ...(learnersMax >= 2 ? { allowsTwoLearners: true } : {}),
     ...definedOf({
       createdMs: Date.parse(metadata.creationTimestamp ?? "") || undefined,
@@ -91,7 +97,9 @@ export function podFactOf(pod: Pod): PodFact {
       unschedulable,
       clusterUid: metadata.labels?.[labels.clusterUid],
       templateHash: lacksSettings ? undefined : annotationSet[annotations.templateHash],
-      role: metadata.labels?.[labels.role],
+      role: role === "standby" ? "voter" : role,
+      caBundles: caBundlesOf(pod),
+      caBundlesWrittenAtMs: Date.parse(annotationSet[annotations.writtenAt] ?? "") || undefined,
       initialCluster: annotationSet[annotations.initialCluster],
       initialClusterState: annotationSet[annotations.initialClusterState],
       problem: problemOfPod(pod, memberContainer, restoreContainer),
@@ -100,6 +108,15 @@ export function podFactOf(pod: Pod): PodFact {
       jwtSecret: pod.spec?.volumes?.find(({ name }) => name === jwtVolume)?.secret?.secretName,
     }),
   };
+}
+
+function caBundlesOf({ metadata, spec }: Pod): PodFact["caBundles"] {
+  const bundles = planes.flatMap((plane) => {
+    const pem = metadata.annotations?.[trustAnnotations[plane]];
+    const isMounted = spec?.volumes?.some(({ name }) => name === caVolumeOf(plane)) === true;
+    return pem === undefined && !isMounted ? [] : [[plane, { cas: casOf(pem), isMounted }] as const];
+  });
+  return bundles.length === 0 ? undefined : Object.fromEntries(bundles);
 }
 
 /** Returns the error of the restore init container, if it failed. Between restarts, the failure is in lastState. */

@@ -21,6 +21,7 @@ export interface BindingRef {
 /** A binding Secret that exists. It holds passwords and keys. */
 export interface BindingFact extends BindingRef {
   readonly uid: string;
+  readonly resourceVersion: string;
   readonly entries: Entries;
 }
 

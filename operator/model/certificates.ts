@@ -8,15 +8,43 @@ export interface SecretFact {
   /** Why the Secret cannot be used. The certificate's details are then omitted. */
   readonly problem?: string;
   readonly certificate?: Readonly<{ fingerprint: string; notBeforeMs: number; notAfterMs: number }>;
-  /** Fingerprints of the certificates in ca.crt. */
-  readonly trusted: readonly string[];
-  /** The fingerprint of the trusted CA that signed tls.crt. */
+  /** The certificates in ca.crt. Being there does not make a CA trusted (trust.ts). */
+  readonly cas: readonly CaCertificate[];
+  /** Set if ca.crt contains anything besides these certificates, which another parser might read as a CA. */
+  readonly hasOtherContent?: true;
+  /** The fingerprint of the CA that signed tls.crt, if that CA is trusted or in ca.crt. */
   readonly signer?: string;
-  /** The text of ca.crt, only if the cluster owns the Secret. */
-  readonly caPem?: string | undefined;
-  /** Whether this CA is being introduced without a predecessor that can sign. It is then in tls.crt, not in next.crt. */
-  readonly isReplacement?: boolean;
+  /** The CA in next.crt and next.key, during the first phase of a rotation. It has no fingerprint if it is damaged. */
+  readonly next?: { readonly fingerprint?: string };
   readonly annotationSet: SecretAnnotations;
+}
+
+export interface CaCertificate {
+  /** The SHA-256 of the certificate, in lowercase hexadecimal. */
+  readonly fingerprint: string;
+  /** Only for messages, because anyone can choose a name. */
+  readonly subject: string;
+  readonly pem: string;
+}
+
+/** What the operator remembers about changes that others have made to a Secret that it writes. */
+export interface Overwrite {
+  /** How often the operator has corrected the Secret, with less than an hour between two corrections. */
+  readonly count: number;
+  readonly correctedAtMs: number;
+  /** Whether the Secret differs from what the operator wrote last. */
+  readonly isChanged: boolean;
+  /** The other writer, if the Secret's metadata has shown it. */
+  readonly writer?: string;
+}
+
+/** A Secret of the cluster whose labels or owner were removed or changed. */
+export interface DisownedSecret {
+  readonly name: string;
+  readonly resourceVersion: string;
+  /** The member or EtcdLikeUser that should own the Secret. Without either, the cluster should. */
+  readonly member?: string;
+  readonly user?: string;
 }
 
 /** The annotations that the operator keeps on the TLS Secrets that it creates. */
@@ -39,6 +67,15 @@ export interface SecretAnnotations {
 export type CaPhase = "Steady" | "Introducing" | "Retiring";
 
 export const caPhases: readonly CaPhase[] = ["Steady", "Introducing", "Retiring"];
+
+export function phaseOf(ca: SecretFact): CaPhase {
+  return ca.annotationSet.phase ?? "Steady";
+}
+
+/** Whether this CA is being introduced without a predecessor that can sign. It is then in tls.crt, not in next.crt. */
+export function isReplacement(ca: SecretFact): boolean {
+  return phaseOf(ca) === "Introducing" && ca.next === undefined;
+}
 
 /** Hashes the names that a certificate needs: the common name for a user's certificate, and otherwise the hosts. */
 export function namesHashOf(leaf: {

@@ -7,12 +7,13 @@ import type { Rejection } from "../kube/rejection.ts";
 import type * as k8s from "../lib/manifests.ts";
 import type { AuthState, PasswordFact } from "./accounts.ts";
 import type { Bindings } from "./bindings.ts";
-import type { SecretFact } from "./certificates.ts";
+import type { CaCertificate, DisownedSecret, Overwrite, SecretFact } from "./certificates.ts";
 import type { ExitReason } from "./exits.ts";
 import type { Cluster, Defrag, Member, Role, User } from "./objects.ts";
 import type { BrokenReference } from "./references.ts";
 import type { OutdatedCopy } from "./secret-copies.ts";
 import type { AgentResult, Restore, Snapshot } from "./snapshot-objects.ts";
+import type { ByPlane, Trust } from "./trust.ts";
 import type { VolumeRecord } from "./volume-record.ts";
 
 export interface Observation extends MemberFacts, TlsFacts, AccountFacts, MigrationFacts, RestoreFacts {
@@ -25,7 +26,7 @@ export interface Observation extends MemberFacts, TlsFacts, AccountFacts, Migrat
   readonly storedCluster?: Cluster;
   /** The objects of a previous cluster with this name that have lost their owner, and that this cluster adopts. */
   readonly orphans?: readonly Orphan[];
-  /** The names of this cluster's Secrets whose labels were removed. */
+  /** The names of this cluster's password Secrets whose labels were removed. */
   readonly unlabelledSecrets?: readonly string[];
   /** The EtcdLikeDefrags whose clusterRef names this cluster. */
   readonly defrags: readonly Defrag[];
@@ -66,6 +67,11 @@ interface MemberFacts {
 interface TlsFacts {
   /** The TLS Secrets that the operator created for this cluster, and those that its spec names. */
   readonly secrets: readonly SecretFact[];
+  /** The trusted CAs of peer and client TLS, where the operator manages them. */
+  readonly trust?: ByPlane<Trust>;
+  readonly disownedSecrets?: readonly DisownedSecret[];
+  /** The changes that others have made to TLS and binding Secrets, keyed by NAMESPACE/NAME. */
+  readonly overwrites?: ReadonlyMap<string, Overwrite>;
   /** The operator's TLS credentials, including a private key. Undefined without client TLS, or while it has no certificate. */
   readonly access: MemberAccess | undefined;
 }
@@ -203,6 +209,12 @@ export interface PodFact {
   readonly address?: string;
   readonly templateHash?: string;
   readonly role?: string;
+  /** Set for a voter that is kept out of the client Service. Its `role` is `voter`. */
+  readonly isStandby?: true;
+  /** The CAs in the Pod's annotations. A Pod of an operator before 0.6.0 does not mount them, and reads its Secrets' ca.crt. */
+  readonly caBundles?: ByPlane<{ readonly cas: readonly CaCertificate[]; readonly isMounted: boolean }>;
+  /** The wall-clock time at which `caBundles` last changed, if it has since the Pod was created. */
+  readonly caBundlesWrittenAtMs?: number;
   readonly initialCluster?: string;
   readonly initialClusterState?: string;
   /** The annotations that the member reloads, if the Pod has any. */

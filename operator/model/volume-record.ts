@@ -2,7 +2,10 @@
 // also kept in an annotation on every member's PVC, where it stays with the data.
 import { isLineage, type Lineage } from "../../node/common/lineage.ts";
 import { accountsMax, restoreHistoryMax } from "../api/cluster-status.ts";
+import type { TrustRecord } from "../api/tls-status.ts";
 import { shortHashOf } from "./certificates.ts";
+import { definedOf } from "./defined.ts";
+import { type ByPlane, parseTrustRecord } from "./trust.ts";
 
 export interface VolumeRecord {
   /** A copy of status.quotaBackendBytes; absent on clusters that have etcd's default quota. */
@@ -15,6 +18,8 @@ export interface VolumeRecord {
   readonly isProtected?: true;
   /** A copy of status.lineage; absent on clusters that were never restored. */
   readonly lineage?: Lineage;
+  /** A copy of status.certificates[].trust; absent on clusters whose CAs the operator does not manage. */
+  readonly trust?: ByPlane<TrustRecord>;
   /** A copy of status.restored: the IDs of the restores that have already run. */
   readonly restored: readonly string[];
   /** The `accountHashOf` of each user and role that the operator manages. The full names might not fit into an annotation. */
@@ -43,12 +48,15 @@ export function parseVolumeRecord(text: string | undefined): VolumeRecord | unde
   }
   const hasQuota = Number.isSafeInteger(quotaBackendBytes) && Number(quotaBackendBytes) > 0;
   const isRelease = typeof createdByRelease === "string" && /^\d{1,6}(\.\d{1,6}){2}$/.test(createdByRelease);
+  const { peer, client }: ByPlane<unknown> = Object(fields.trust);
+  const trust = definedOf({ peer: parseTrustRecord(peer), client: parseTrustRecord(client) });
   return {
     ...(hasQuota ? { quotaBackendBytes: Number(quotaBackendBytes) } : {}),
     isOpen,
     ...(isRelease && { createdByRelease }),
     ...(isProtected === true && { isProtected }),
     ...(isLineage(lineage) && { lineage }),
+    ...(Object.keys(trust).length > 0 && { trust }),
     restored,
     accounts,
   };

@@ -6,7 +6,7 @@ import { before, type TestContext, test } from "node:test";
 import { connect, createServer, type TLSSocket } from "node:tls";
 import { createPki } from "../../node/common/pki/issuer.ts";
 import type { KeyPair } from "../../node/common/pki/port.ts";
-import { readPem } from "./read.ts";
+import { casOf, readPem, signerOf } from "./read.ts";
 
 const pki = createPki();
 const now = Date.now();
@@ -88,8 +88,8 @@ test("parses a Secret's PEM files, and reports each way in which they can be inv
   const files = { certPem: server.certPem, keyPem: server.keyPem, caPem: other.certPem + issuingCa.certPem };
   const content = readPem(files);
   assert.ok(content.isValid);
-  assert.equal(content.trusted.length, 2);
-  assert.equal(content.signer, content.trusted[1]);
+  assert.equal(casOf(files.caPem).length, 2);
+  assert.equal(signerOf(files.certPem, casOf(files.caPem)), casOf(issuingCa.certPem)[0]?.fingerprint);
   const problems = [
     { ...files, certPem: undefined },
     { ...files, caPem: "" },

@@ -1,5 +1,6 @@
 // Reads certificates in PEM.
 import { createPrivateKey, X509Certificate } from "node:crypto";
+import { must } from "../../node/common/lib.ts";
 import type { Validity } from "../../node/common/pki/port.ts";
 
 /** The contents of tls.crt, tls.key and ca.crt in a Secret; undefined for one that is missing. */
@@ -9,29 +10,43 @@ export interface PemFiles {
   readonly caPem: string | undefined;
 }
 
-export type PemContent =
+interface CaCertificate {
+  /** The SHA-256 of the certificate, in lowercase hexadecimal. */
+  readonly fingerprint: string;
+  /** Only for messages, because anyone can choose a name. */
+  readonly subject: string;
+  readonly pem: string;
+}
+
+type Invalid = { readonly isValid: false; readonly problem: string };
+
+export type KeyPairContent =
   | {
       readonly isValid: true;
       readonly certificate: Validity & { readonly fingerprint: string };
-      readonly trusted: readonly string[];
-      /** The fingerprint of the certificate in ca.crt that signed this one. Undefined if there are intermediates. */
-      readonly signer?: string;
+      readonly isCa: boolean;
     }
-  | { readonly isValid: false; readonly problem: string };
+  | Invalid;
 
-/** Checks that the three files match, and returns their parsed content. */
-export function readPem({ certPem, keyPem, caPem }: PemFiles): PemContent {
+/** Checks that the three files match. With intermediates in tls.crt, the signature is not checked. */
+export function readPem({ certPem, keyPem, caPem }: PemFiles): KeyPairContent {
+  const content = readKeyPair({ certPem, keyPem });
+  if (!content.isValid) return content;
+  const problem = caProblemOf(caPem);
+  if (problem !== undefined) return { isValid: false, problem };
+  const isSigned = casOf(certPem).length > 1 || signerOf(certPem, casOf(caPem)) !== undefined;
+  return isSigned
+    ? content
+    : { isValid: false, problem: "tls.crt is not signed by any certificate in ca.crt" };
+}
+
+/** Checks that the key matches the certificate, whoever has signed it. */
+export function readKeyPair({ certPem, keyPem }: Omit<PemFiles, "caPem">): KeyPairContent {
   const chain = parseChain("tls.crt", certPem);
   if (typeof chain === "string") return { isValid: false, problem: chain };
-  const trusted = parseChain("ca.crt", caPem);
-  if (typeof trusted === "string") return { isValid: false, problem: trusted };
-  const [leaf] = chain;
-  if (leaf === undefined) return { isValid: false, problem: "tls.crt contains no certificate" };
+  const leaf = must(chain[0], "a chain has a certificate");
   const keyProblem = problemOfKey(leaf, keyPem);
   if (keyProblem !== undefined) return { isValid: false, problem: keyProblem };
-  const signer = trusted.find((one) => leaf.checkIssued(one) && leaf.verify(one.publicKey));
-  if (signer === undefined && chain.length === 1)
-    return { isValid: false, problem: "tls.crt is not signed by any certificate in ca.crt" };
   return {
     isValid: true,
     certificate: {
@@ -39,21 +54,47 @@ export function readPem({ certPem, keyPem, caPem }: PemFiles): PemContent {
       notBeforeMs: leaf.validFromDate.getTime(),
       notAfterMs: leaf.validToDate.getTime(),
     },
-    trusted: trusted.map(fingerprintOf),
-    ...(signer === undefined ? {} : { signer: fingerprintOf(signer) }),
+    // OpenSSL also lets a self-signed certificate without the basicConstraints extension sign.
+    isCa: leaf.ca || (leaf.subject === leaf.issuer && !leaf.raw.includes(basicConstraintsOid)),
   };
+}
+
+const basicConstraintsOid = Buffer.from("0603551d13", "hex");
+
+/** Returns the fingerprint of the CA that has signed the first certificate of the file, if it is among `cas`. */
+export function signerOf(certPem: string | undefined, cas: readonly CaCertificate[]): string | undefined {
+  const chain = parseChain("", certPem);
+  const leaf = typeof chain === "string" ? undefined : chain[0];
+  return cas.find(({ pem }) => {
+    const ca = new X509Certificate(pem);
+    return leaf?.checkIssued(ca) && leaf.verify(ca.publicKey);
+  })?.fingerprint;
+}
+
+// The Secrets and Pods of a cluster have the same ca.crt, and parsing it costs more than the rest of a reconcile.
+const caCache = new Map<string | undefined, readonly CaCertificate[]>();
+const caCacheEntriesMax = 2_000;
+
+/** Returns the certificates of a file, or none if it cannot be parsed. */
+export function casOf(pem: string | undefined): readonly CaCertificate[] {
+  const known = caCache.get(pem);
+  if (known !== undefined) return known;
+  const chain = parseChain("", pem);
+  const cas = (typeof chain === "string" ? [] : chain).map((one) => ({
+    fingerprint: fingerprintOf(one),
+    // Node has no subject for a certificate with an empty name.
+    subject: (one.subject ?? "").replaceAll("\n", ", ").slice(0, 80),
+    pem: String(one),
+  }));
+  if (caCache.size >= caCacheEntriesMax) caCache.clear();
+  caCache.set(pem, cas);
+  return cas;
 }
 
 /** Returns the reason why a ca.crt cannot be used, or undefined. */
 export function caProblemOf(caPem: string | undefined): string | undefined {
   const trusted = parseChain("ca.crt", caPem);
   return typeof trusted === "string" ? trusted : undefined;
-}
-
-/** Joins the certificates of the files in their order, each once. A file that cannot be parsed is left out. */
-export function bundleOf(...pems: readonly string[]): string {
-  const chains = pems.map((pem) => parseChain("", pem)).filter((chain) => typeof chain !== "string");
-  return [...new Set(chains.flat().map(String))].join("");
 }
 
 function parseChain(file: string, pem: string | undefined): readonly X509Certificate[] | string {
@@ -80,7 +121,6 @@ function problemOfKey(leaf: X509Certificate, keyPem: string | undefined): string
   }
 }
 
-/** Returns the first 64 bits of the SHA-256 in hexadecimal. */
 function fingerprintOf(certificate: X509Certificate): string {
-  return certificate.fingerprint256.replaceAll(":", "").slice(0, 16).toLowerCase();
+  return certificate.fingerprint256.replaceAll(":", "").toLowerCase();
 }

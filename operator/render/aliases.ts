@@ -91,7 +91,8 @@ export function sliceFieldsOf(
     .flatMap(({ metadata, spec: { slot } }) => {
       const pod = pods.find(({ name }) => name === metadata.name);
       // The trial name also leads to a learner, so that DNS has it by the time of the check.
-      const isEligible = pod?.role === "voter" || alias.name === trialAliasOf(cluster)?.name;
+      const isEligible =
+        (pod?.role === "voter" && !pod.isStandby) || alias.name === trialAliasOf(cluster)?.name;
       const serves = isEligible && pod?.isTerminating === false;
       return serves && pod.address !== undefined
         ? [{ slot, address: pod.address, isReady: pod.isReady }]

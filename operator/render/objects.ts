@@ -201,10 +201,23 @@ function disruptionBudget(observation: Observation, voters: number): k8s.PodDisr
     spec: {
       // A single-member cluster must allow eviction, or its node could never be drained.
       minAvailable: members === 1 ? 0 : quorumOf(members),
-      selector: { matchLabels: { ...selectorOf(observation), [labels.role]: "voter" } },
+      selector: mayHaveStandby(observation)
+        ? {
+            matchLabels: selectorOf(observation),
+            matchExpressions: [{ key: labels.role, operator: "In", values: ["voter", "standby"] }],
+          }
+        : { matchLabels: { ...selectorOf(observation), [labels.role]: "voter" } },
       unhealthyPodEvictionPolicy: "IfHealthyBudget",
     },
   };
+}
+
+/** It is true before a Pod gets the label, so the PodDisruptionBudget covers every voter at all times. */
+function mayHaveStandby({ pods, secrets, trust }: Observation): boolean {
+  const pending = trust?.client?.record?.pending ?? [];
+  return (
+    pods.some(({ isStandby }) => isStandby) || secrets.some(({ signer = "" }) => pending.includes(signer))
+  );
 }
 
 /** Returns the peers that spec.access allows, plus the operator and the snapshot Jobs. */

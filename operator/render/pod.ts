@@ -37,7 +37,7 @@ import {
 import { podTemplateError, withTemplate } from "./pod-template.ts";
 import { restoreAccessOf } from "./restore-command.ts";
 import { spreadOf, withPlacement } from "./spread.ts";
-import { tlsFlagsOf, tlsItems, tlsMountsOf, tlsVolumesOf } from "./tls.ts";
+import { caAnnotationsOf, tlsFlagsOf, tlsItems, tlsMountsOf, tlsVolumesOf, withCaBundles } from "./tls.ts";
 
 /** The startup probe's time limit. A new member responds to probes only after it has received the database. */
 const startSecondsMax = 600;
@@ -66,6 +66,7 @@ export function podOf(
   let spec = withJwtCopy(podSpecOf(observation, member, startSeconds), cluster);
   spec = withLiveSettings(withPlacement(spec, cluster, name), observation);
   spec = withTlsKeysOnly(withVariables(spec, defaultVariablesOf(cluster)));
+  spec = withCaBundles(spec, observation);
   return {
     apiVersion: "v1",
     kind: "Pod",
@@ -78,6 +79,7 @@ export function podOf(
         "cluster-autoscaler.kubernetes.io/safe-to-evict": "true",
         ...templateMetadata.annotations,
         ...liveSettingsOf(observation, name),
+        ...caAnnotationsOf(observation),
         [annotations.templateHash]: templateHashOf(observation, name),
         [annotations.initialCluster]: initialClusterFor(observation, member, initialClusterState),
         [annotations.initialClusterState]: initialClusterState,

@@ -1,8 +1,9 @@
-// Rotates all certificates and CAs, and loses the client CA, of a cluster with mutual TLS for peers and clients, on real
+// Rotates all certificates and CAs, loses the client CA and overwrites Secrets of a cluster with mutual TLS for peers and clients, on real
 // nodes and under continuous write load.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { connect } from "node:tls";
+import { createPki } from "../../node/common/pki/issuer.ts";
 import {
   applyObjects,
   condition,
@@ -166,6 +167,29 @@ test("replaces a deleted client CA, and a client that reloads its Secret never f
   await untilReady(t, "client CA replaced", sinceMs);
   assert.notEqual((await readTlsCredentials()).certPem, before.certPem);
   assert.deepEqual(await readTlsCredentials("first-peer-ca"), peerCa);
+});
+
+test("another issuer's certificate in the clients' Secret is replaced, and its CA is never trusted", async () => {
+  const pki = createPki();
+  const validity = { notBeforeMs: Date.now() - 60 * minutes, notAfterMs: Date.now() + 60 * minutes };
+  const ca = await pki.createCa("company", validity);
+  const pair = await pki.issue(ca, { commonName: "root", hosts: [], ...validity });
+  const hosts = (await pods()).map((pod) => pod.status.podIP ?? "");
+  const [member] = await pods();
+  const own = await readTlsCredentials();
+  const write = (name: string, stringData: object) =>
+    kubectl("patch", "secret", name, "-n", namespace, "-p", JSON.stringify({ stringData }));
+  await write("first-client-tls", { "ca.crt": ca.certPem, "tls.crt": pair.certPem, "tls.key": pair.keyPem });
+  await poll("the certificate is issued again", async () => (await readTlsCredentials()).caPem === own.caPem);
+  // A kubelet needs up to two minutes to mount the overwritten Secret.
+  const endMs = performance.now() + 2 * minutes;
+  await poll("a member's Secret has been contested for two minutes", async () => {
+    await write(`${member?.metadata.name}-client-tls`, { "ca.crt": own.caPem + ca.certPem });
+    for (const host of hosts)
+      assert.doesNotMatch(await servedFingerprint(host, 2379, { ...own, ...pair }), fingerprint);
+    return performance.now() > endMs;
+  });
+  assert.equal(await condition("CertificatesReady", "reason"), "Overwritten");
 });
 
 test("no write failed, and none that was acknowledged is missing", async (t) => {

@@ -9,10 +9,11 @@ import type { Observation } from "../../model/observation.ts";
 import type { ActionOn } from "../decide/action-table.ts";
 import { quorumEndpoint } from "../endpoint.ts";
 import { inNamespaceOf, type MemberPorts, type Outcome } from "../requests.ts";
+import type { CertificatePorts } from "../tls/act.ts";
 import { deleteBinding, writeBinding } from "./bindings.ts";
 import { createPasswordSecret } from "./passwords.ts";
 
-export interface AccountPorts extends MemberPorts {
+export interface AccountPorts extends MemberPorts, Pick<CertificatePorts, "memory"> {
   /** Returns a random password. */
   readonly generatePassword: () => string;
 }
@@ -36,7 +37,7 @@ export async function actOnAccounts(
         },
       });
     case "WriteBinding":
-      return writeBinding(client, observation, action.ref);
+      return writeBinding(ports, observation, action.ref);
     case "DeleteBinding":
       return deleteBinding(client, action.ref, action.uid);
     case "ChangeAccounts":

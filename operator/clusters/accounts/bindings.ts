@@ -15,7 +15,8 @@ import {
 import type { Observation } from "../../model/observation.ts";
 import { ownerOf, ownerRefTo, secretLabelsOf } from "../../model/owner.ts";
 import { desiredBindingsOf } from "../../render/binding.ts";
-import { create, ignoreGone, type Outcome, patch, remove } from "../requests.ts";
+import { create, done, type Outcome, remove } from "../requests.ts";
+import { type CertificatePorts, updateSecret } from "../tls/act.ts";
 import { encodeData, type Secret, textOf } from "../tls/secrets.ts";
 
 // The decoded entries of each Secret object. Informer objects are immutable, and a cluster may have 1,000 bindings.
@@ -29,20 +30,28 @@ function entriesOf(secret: Secret): Entries {
   return entries;
 }
 
-/** Decodes the existing binding Secrets and `certificates`, the TLS Secrets that passed validation. */
-export function bindingsOf(existing: readonly Secret[], certificates: readonly Secret[]): Bindings {
+/** Decodes the existing binding Secrets and `certificates`, the usable TLS Secrets. `caPem` takes the place of their ca.crt. */
+export function bindingsOf(
+  existing: readonly Secret[],
+  certificates: readonly Secret[],
+  caPem: string | undefined,
+): Bindings {
+  const filesOf = (secret: Secret) => ({
+    ...entriesOf(secret),
+    ...(caPem !== undefined && { "ca.crt": caPem }),
+  });
   return {
     existing: existing.map((secret) => {
-      const { namespace = "", name, uid = "" } = secret.metadata;
-      return { namespace, name, uid, entries: entriesOf(secret) };
+      const { namespace = "", name, uid = "", resourceVersion = "" } = secret.metadata;
+      return { namespace, name, uid, resourceVersion, entries: entriesOf(secret) };
     }),
-    certificates: new Map(certificates.map((secret) => [secret.metadata.name, entriesOf(secret)])),
+    certificates: new Map(certificates.map((secret) => [secret.metadata.name, filesOf(secret)])),
   };
 }
 
 /** Creates or updates a binding Secret. Throws a NameTaken error if another owner's Secret has the name. */
-export function writeBinding(
-  client: KubeClient,
+export async function writeBinding(
+  ports: Omit<CertificatePorts, "pki">,
   observation: Observation,
   ref: BindingRef,
 ): Promise<Outcome> {
@@ -53,11 +62,11 @@ export function writeBinding(
     "a binding that is written is wanted",
   );
   const data = encodeData(must(entries, "a binding is written once its entries are known"));
-  const uid = bindings?.existing.find(matchesRef)?.uid;
-  if (uid !== undefined) {
+  const existing = bindings?.existing.find(matchesRef);
+  if (existing !== undefined) {
     const removed = Object.fromEntries(bindingKeys.map((key) => [key, null]));
-    const body = { metadata: { uid }, data: { ...removed, ...data } };
-    return ignoreGone(patch(client, resourcePath(kinds.secret, ref), body));
+    const isWritten = await updateSecret(ports, observation, existing, { data: { ...removed, ...data } });
+    return isWritten ? done : { kind: "NotYet", message: "the Secret has changed" };
   }
   const { namespace, name, uid: clusterUid } = cluster.metadata;
   // A copy in another namespace has no owner, so it must not have the instance label, or Argo CD would prune it.
@@ -77,7 +86,9 @@ export function writeBinding(
     metadata: { ...ref, ...ownership },
     data,
   };
-  return create(client, kinds.secret, ref.namespace, secret);
+  const outcome = await create(ports.client, kinds.secret, ref.namespace, secret);
+  ports.memory.secrets.recordWrite(observation, secret, undefined);
+  return outcome;
 }
 
 export function deleteBinding(client: KubeClient, ref: BindingRef, uid: string): Promise<Outcome> {

@@ -45,6 +45,10 @@ const effectOfMember = ({ spec }: ActionOf<"CreateMember">) =>
 const effectOfPod = ({ initialClusterState }: ActionOf<"CreatePod">) =>
   initialClusterState === "new" ? "Destructive" : "Safe";
 
+/** A stale record shows first as a difference from the CA Secret, so the many other Secrets need no uncached read. */
+const effectOfTrust = ({ name }: ActionOf<"UpdateTrust">) =>
+  name.endsWith("-ca") ? "DestructiveInBackground" : "Background";
+
 const table = {
   CreateObject: { subject: "objects", effect: "Safe", target: appliedObject },
   ApplyObject: { subject: "objects", effect: "Safe", target: appliedObject },
@@ -69,7 +73,7 @@ const table = {
   UnlabelVolume: { subject: "storage", effect: "Safe", target: volume },
   ClaimVolume: { subject: "storage", effect: "Destructive", target: volume },
   LatchVolume: { subject: "storage", effect: "Safe", target: volume },
-  RecordOnVolume: { subject: "storage", effect: "Background", target: volume },
+  RecordOnVolume: { subject: "storage", effect: "DestructiveInBackground", target: volume },
   QuarantineVolume: { subject: "storage", effect: "Destructive", target: volume },
   DeleteVolume: { subject: "storage", effect: "Destructive", target: volume },
   CreateDefrag: { subject: "storage", effect: "Destructive", target: named },
@@ -79,7 +83,9 @@ const table = {
   CreateAuthority: { subject: "tls", effect: "DestructiveInBackground", target: authority },
   RotateAuthority: { subject: "tls", effect: "DestructiveInBackground", target: authority },
   IssueCertificate: { subject: "tls", effect: "Background", target: named },
-  UpdateTrust: { subject: "tls", effect: "Background", target: named },
+  UpdateTrust: { subject: "tls", effect: effectOfTrust, target: named },
+  UpdatePodTrust: { subject: "tls", effect: "DestructiveInBackground", target: namedMember },
+  ReclaimSecret: { subject: "tls", effect: "DestructiveInBackground", target: named },
   MakePassword: { subject: "accounts", effect: "Background", target: ({ ref }) => ({ name: ref.secret }) },
   KeepPassword: { subject: "accounts", effect: "Safe", target: named },
   WriteBinding: { subject: "accounts", effect: "Background", target: binding },

@@ -6,7 +6,7 @@ import type { MemberSpec } from "../../api/member.ts";
 import type * as k8s from "../../lib/manifests.ts";
 import type { AuthChange, PasswordRef } from "../../model/accounts.ts";
 import type { BindingRef } from "../../model/bindings.ts";
-import type { CaPhase } from "../../model/certificates.ts";
+import type { CaPhase, DisownedSecret } from "../../model/certificates.ts";
 import type { Plane } from "../../model/names.ts";
 import type { Orphan } from "../../model/observation.ts";
 import type { VolumeRecord } from "../../model/volume-record.ts";
@@ -72,13 +72,21 @@ export type Action = { readonly why: string } & (
   | {
       readonly kind: "UpdatePod";
       readonly name: string;
-      readonly role?: "voter" | "learner";
+      readonly role?: "voter" | "learner" | "standby";
       readonly clusterUid?: string;
       readonly initialCluster?: string;
       readonly initialClusterState?: "existing";
       /** Annotations to set, or with null to remove. */
       readonly liveSettings?: Readonly<Record<string, string | null>>;
     }
+  /** Sets the Pod annotations from which the member reads its trusted CAs. */
+  | {
+      readonly kind: "UpdatePodTrust";
+      readonly name: string;
+      readonly annotationSet: Readonly<Record<string, string>>;
+    }
+  /** Restores the labels and the owner of a TLS or binding Secret. */
+  | ({ readonly kind: "ReclaimSecret" } & DisownedSecret)
   /** Deletes a member's Pod. With `isReplaced`, a dry-run creation of the replacement Pod must succeed first. */
   | {
       readonly kind: "DeletePod";
@@ -132,8 +140,10 @@ export type CertificateAction =
       readonly kind: "CreateAuthority";
       readonly plane: Plane;
       readonly request?: string;
-      /** The ca.crt files that are in use, if the CA replaces a lost one. */
-      readonly oldCaPems: readonly string[];
+      /** It is Steady unless the CA replaces one that is still trusted. */
+      readonly phase: CaPhase;
+      /** Whether the CA in the Secret is used, instead of a new one. */
+      readonly keepsKey: boolean;
       /** The resourceVersion of the CA Secret, if it exists but cannot be used. */
       readonly resourceVersion?: string;
     }

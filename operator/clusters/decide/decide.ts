@@ -43,6 +43,8 @@ import { stepToDefragment } from "../storage/decide/defragment.ts";
 import { checkQuotaFits } from "../storage/decide/quota.ts";
 import { stepToExpandVolume } from "../storage/decide/storage.ts";
 import { stepsToCertificates } from "../tls/decide/certificates.ts";
+import { stepsToReclaim } from "../tls/decide/overwrites.ts";
+import { stepsToStandby, withStandby } from "../tls/decide/standby.ts";
 import type { Action } from "./action.ts";
 import { act, actTogether, begin, type Decision, type Step, wait } from "./decision.ts";
 import { stepOfOperation } from "./operations.ts";
@@ -55,7 +57,7 @@ export function decide(observed: Observation): Decision {
   const cluster = withNewAttempt(withoutInterruption(restored, observed), observed.nowMs);
   const view = viewOf({ ...observed, cluster });
   const postponed = new StepRetryQueue(view);
-  const step = withPodPreconditions(view, nextStep(view, postponed));
+  const step = withStandby(view, withPodPreconditions(view, nextStep(view, postponed)));
   // Member repair takes priority over auth changes, so a failing change to a user never blocks a repair.
   const allowsOtherWork = postponed.allowsOtherWork(step) && !cluster.spec.paused && !blocksDeletion(cluster);
   const accounts = allowsOtherWork ? postponed.firstOf(stepsToAccounts(view)) : undefined;
@@ -105,9 +107,12 @@ function* stepsToDependencies(view: View): Generator<Step | undefined> {
   yield* stepsToCopy(view.observation);
   yield stepToLabel(view);
   yield* stepsToObjects(view);
-  yield* stepsToCertificates(view.observation);
-  yield stepToLatch(view);
+  yield* stepsToReclaim(view.observation);
+  // The PVCs get the record of a new CA before anyone trusts it, because the status can be lost at any moment.
   yield* stepsToRecord(view);
+  yield* stepsToCertificates(view.observation);
+  yield* stepsToStandby(view);
+  yield stepToLatch(view);
   yield stepToClusterBinding(view);
   yield* stepsToLiveSettings(view);
 }

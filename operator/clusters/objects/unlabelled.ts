@@ -9,11 +9,8 @@ import type { Cluster, Member, User } from "../../model/objects.ts";
 import type { ObjectFact, Observation, PodFact, VolumeFact } from "../../model/observation.ts";
 import { isOwnedBy } from "../../model/owner.ts";
 import type { Pod } from "../../model/pod-problems.ts";
-import { caSecretNameOf, isAuto, planes } from "../../model/tls-names.ts";
 import { objectRefsOf } from "../../render/objects.ts";
-import type { SecretReader } from "../secret-reader.ts";
 import { type ClusterState, objectFactOf, type Pvc, podFactOf, volumeFactOf } from "../state.ts";
-import type { Secret } from "../tls/secrets.ts";
 
 /** Finds Pods that lost their labels, because the operator must see every member that it has to stop. */
 export async function unlabelledPods(
@@ -90,21 +87,6 @@ export async function unlabelledObjects(
     }
   }
   return found;
-}
-
-/** Finds CA Secrets that lost their labels, because holders of existing certificates would not trust a new CA. */
-export async function unlabelledCas(
-  reader: SecretReader,
-  { secrets }: ClusterState,
-  cluster: Cluster,
-): Promise<readonly Secret[]> {
-  const known = secrets.map(nameOf);
-  const missing = planes
-    .filter((plane) => isAuto(cluster, plane))
-    .map((plane) => caSecretNameOf(cluster, plane))
-    .filter((name) => !known.includes(name));
-  const found = await Promise.all(missing.map((name) => reader.read(cluster.metadata.namespace, name)));
-  return found.filter((secret) => secret !== undefined).filter((secret) => hasLostLabel(secret, cluster));
 }
 
 /** Whether the object has an owner reference to the given owner, but lacks the cluster label. */

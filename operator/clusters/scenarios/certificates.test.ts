@@ -4,7 +4,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createPki } from "../../../node/common/pki/issuer.ts";
 import { isFull } from "../../../node/lib/testing/mode.ts";
-import type { Observation } from "../../model/observation.ts";
+import { observe } from "../observe.ts";
+import { mountCasFromSecrets } from "../testing/before-trust-record.ts";
 import { Run } from "../testing/run.ts";
 import { actOnCertificates } from "../tls/act.ts";
 import { type Secret, textOf } from "../tls/secrets.ts";
@@ -51,8 +52,8 @@ test("rotates the CAs without ever breaking trust between members and clients", 
 test("a CA rotation step that a stale cache repeats changes nothing", async () => {
   const run = new Run({ spec: { tls: mutual, replicas: 1 } });
   await run.until(() => run.isReady());
-  const ports = { client: run.sim.api, pki: createPki() };
-  const observation = { cluster: run.cluster(), nowMs: run.sim.nowMs } as Observation;
+  const ports = { client: run.sim.api, pki: createPki(), memory: run.ports().memory };
+  const observation = await observe(run.ports(), run.state());
   for (const to of ["Introducing", "Retiring", "Steady"] as const) {
     const resourceVersion = run.sim.api.get("secrets", "c-peer-ca")?.metadata.resourceVersion ?? "";
     const action = { kind: "RotateAuthority", plane: "peer", to, resourceVersion, why: "" } as const;
@@ -112,13 +113,14 @@ test("a corrupted TLS Secret is reported and left unchanged, and is recreated on
   await run.until(() => run.isReady());
 });
 
-test("creates new CAs if all TLS Secrets were deleted while the cluster was paused", async () => {
+test("creates new CAs if all TLS Secrets were deleted while a cluster of 0.5.0 was paused", async () => {
   const run = new Run({ spec: { tls: mutual } });
   await run.until(() => run.isReady());
+  mountCasFromSecrets(run);
   const before = run.certificates();
   run.set({ paused: true });
   await run.reconcileUntilIdle();
-  for (const name of before.keys()) run.sim.api.erase("secrets", name);
+  for (const name of [...before.keys(), "c-binding"]) run.sim.api.erase("secrets", name);
   // Kubelets need two minutes at most, and the client reads its Secret every ten.
   run.sim.certificates.skipTrustChecksUntilMs = run.sim.nowMs + 11 * 60_000;
   run.set({ paused: false });
@@ -203,4 +205,5 @@ test("does not overwrite an unrelated Secret that has the name that the operator
   assert.deepEqual(run.sim.api.get("secrets", "c-peer-ca")?.["data"], { mine: "" });
   assert.deepEqual(run.sim.podNames(), []);
   assert.ok(run.events.some((text) => /^CertificateFailed: .*c-peer-ca already exists/.test(text)));
+  assert.match(run.condition("CertificatesReady")?.message ?? "", /c-peer-ca already exists/);
 });

@@ -2,54 +2,19 @@
 // another, including the clients of binding Secrets and of users' certificates.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { must } from "../../../node/common/lib.ts";
 import { createPki } from "../../../node/common/pki/issuer.ts";
+import { labels } from "../../api/group.ts";
+import type * as k8s from "../../lib/manifests.ts";
+import { mountCasFromSecrets } from "../testing/before-trust-record.ts";
 import { restoreSecret } from "../testing/certificates.ts";
-import { Run, type RunOptions } from "../testing/run.ts";
-import { encodeData, type Secret, secretFactOf } from "../tls/secrets.ts";
+import type { Run } from "../testing/run.ts";
+import { factOf, messageOf, phaseOf, secretOf, settle, start, until } from "../testing/tls-scenarios.ts";
+import { encodeData, type Secret } from "../tls/secrets.ts";
 
-const tls = {
-  peer: { mode: "Mutual", source: "Auto" },
-  client: { mode: "Mutual", source: "Auto" },
-  rotation: { renewBeforeSeconds: 30 * 86_400, caOverlapSeconds: 600 },
-};
-
-async function start(options: Omit<RunOptions, "spec"> = {}): Promise<Run> {
-  const run = new Run({ spec: { tls, auth: { enabled: true }, progressDeadlineSeconds: 600 }, ...options });
-  await run.declare("etcdlikeusers", "app", { authentication: "Certificate", roles: [], adopt: false });
-  await run.until(() => run.isReady() && run.sim.api.get("secrets", "app-user-binding") !== undefined);
-  await run.runFor(2);
-  return run;
-}
-
-/** Advances time in steps that are short beside the phases of a rotation. */
-async function until(run: Run, done: () => boolean): Promise<void> {
-  for (let step = 0; step < 300; step++) {
-    await run.reconcileUntilIdle();
-    if (done()) return;
-    run.sim.tick(20);
-  }
-  assert.fail(JSON.stringify(run.cluster().status?.conditions, null, 1));
-}
-
-const secretOf = (run: Run, name: string) => must(run.sim.api.get("secrets", name), "it exists", { name });
-const factOf = (run: Run, name: string) => secretFactOf(secretOf(run, name) as Secret);
-const messageOf = (run: Run) => run.condition("CertificatesReady")?.message ?? "";
-const phaseOf = (run: Run, plane: string) =>
-  run.cluster().status?.certificates?.find((one) => one.plane.toLowerCase() === plane)?.authorityPhase;
 const versionsOf = (run: Run, pattern: RegExp) =>
   run.sim.api
     .all("secrets")
     .flatMap(({ metadata }) => (pattern.test(metadata.name) ? metadata.resourceVersion : []));
-
-/** Waits for the end of the rotation, and then until everyone has loaded the result. */
-async function settle(run: Run, plane: string): Promise<void> {
-  await until(run, () => phaseOf(run, plane) !== "Steady");
-  await until(run, () => run.isReady() && phaseOf(run, plane) === "Steady");
-  const endMs = run.sim.nowMs + 600_000;
-  await until(run, () => run.sim.nowMs > endMs);
-  assert.equal(factOf(run, `${run.sim.podNames()[0]}-${plane}-tls`).trusted.length, 1);
-}
 
 for (const plane of ["peer", "client"]) {
   const ca = `c-${plane}-ca`;
@@ -115,14 +80,16 @@ for (const [ca, what, pattern] of [
   ["client", "the operator and all clients", /^c-(operator|client)-tls|-user-|-binding/],
   ["client", "all but one user", /^c-.*(operator|client)-tls/],
 ] as const) {
-  test(`replaces a ${ca} CA that is deleted with the Secrets of ${what}, while the cluster grows`, async () => {
-    const run = await start();
-    for (const { metadata } of run.sim.api.all("secrets"))
-      if (pattern.test(metadata.name)) run.sim.api.erase("secrets", metadata.name);
-    run.sim.api.erase("secrets", `c-${ca}-ca`);
-    run.set({ replicas: 5 });
-    await settle(run, ca);
-  });
+  for (const isOld of [false, true])
+    test(`replaces a ${ca} CA that is deleted with the Secrets of ${what}, while a cluster${isOld ? " of 0.5.0" : ""} grows`, async () => {
+      const run = await start();
+      if (isOld) mountCasFromSecrets(run);
+      for (const { metadata } of run.sim.api.all("secrets"))
+        if (pattern.test(metadata.name)) run.sim.api.erase("secrets", metadata.name);
+      run.sim.api.erase("secrets", `c-${ca}-ca`);
+      run.set({ replicas: 5 });
+      await settle(run, ca);
+    });
 }
 
 test("replaces a CA whose Secret is damaged, and keeps its key if that is intact", async () => {
@@ -130,7 +97,9 @@ test("replaces a CA whose Secret is damaged, and keeps its key if that is intact
     const run = await start();
     const { signer } = factOf(run, "c-peer-ca");
     run.sim.api.edit("secrets", "c-peer-ca", { data: encodeData({ [key]: "damaged" }) });
-    await settle(run, "peer");
+    // The certificate of an intact key is all that ca.crt needs.
+    await (key === "ca.crt" ? run.reconcileUntilIdle() : settle(run, "peer"));
+    assert.equal(factOf(run, "c-peer-ca").problem, undefined);
     assert.equal(factOf(run, "c-peer-ca").signer === signer, key === "ca.crt", key);
   }
 });
@@ -187,17 +156,91 @@ test("takes no trust from a Secret that the cluster does not own", async () => {
   });
   run.sim.api.erase("secrets", "c-peer-ca");
   await until(run, () => phaseOf(run, "peer") === "Introducing");
-  const { trusted } = factOf(run, "c-peer-ca");
-  assert.equal(trusted.length, 2);
-  assert.ok(!trusted.includes(factOf(run, name).signer ?? ""));
+  const { cas } = factOf(run, "c-peer-ca");
+  assert.equal(cas.length, 2);
+  assert.ok(!cas.some(({ subject }) => subject === "CN=another"));
 });
 
-test("if every peer Secret is deleted, creates new ones at once, warns, and leaves the client Secrets alone", async () => {
+test("if every peer Secret is deleted and no Pod has the CA, creates new ones at once, warns, and leaves the client Secrets alone", async () => {
   const run = await start();
+  mountCasFromSecrets(run);
   const before = versionsOf(run, /client|operator/);
   for (const { metadata } of run.sim.api.all("secrets"))
     if (metadata.name.includes("-peer-")) run.sim.api.erase("secrets", metadata.name);
   await run.until(() => run.isReady(), 5);
   assert.match(run.warnings.join(), /AuthorityLost: Secret c-peer-ca is missing, and no certificate is left/);
   assert.deepEqual(versionsOf(run, /client|operator/), before);
+});
+
+test("if every TLS Secret is deleted, takes the old CAs from the Pods, and nobody is cut off", async () => {
+  const run = await start();
+  for (const { metadata } of run.sim.api.all("secrets"))
+    if (!metadata.name.endsWith("-login")) run.sim.api.erase("secrets", metadata.name);
+  await settle(run, "client");
+});
+
+const rolesOf = (run: Run) =>
+  run.sim.pods.all.map(({ metadata }) => metadata.labels?.[labels.role]).toSorted();
+
+/** Wipes a member, and returns the seconds until its successor votes and it is gone. */
+async function secondsToReplace(run: Run, victim: string): Promise<number> {
+  const sinceMs = run.sim.nowMs;
+  run.sim.wipe(victim);
+  await run.until(
+    () => !run.sim.podNames().includes(victim) && run.cluster().status?.operation === undefined,
+  );
+  return (run.sim.nowMs - sinceMs) / 1_000;
+}
+
+for (const plane of ["peer", "client"]) {
+  for (const isOld of [false, true]) {
+    test(`replaces a failed member${isOld ? " of 0.5.0" : ""} in the usual time just after the ${plane} CA was lost`, async () => {
+      const run = await start();
+      const [first = "", second = ""] = run.sim.podNames();
+      const usual = await secondsToReplace(run, first);
+      if (isOld) mountCasFromSecrets(run);
+      run.sim.api.erase("secrets", `c-${plane}-ca`);
+      assert.ok((await secondsToReplace(run, second)) <= usual + (plane === "peer" ? 30 : 1));
+      assert.equal(phaseOf(run, plane), "Introducing");
+      assert.deepEqual(rolesOf(run), [plane === "client" ? "standby" : "voter", "voter", "voter"]);
+      await settle(run, plane);
+      assert.deepEqual(rolesOf(run), ["voter", "voter", "voter"]);
+    });
+  }
+}
+
+test("a standby voter counts for the PodDisruptionBudget, and enters the client Service when the last other member fails", async () => {
+  const run = await start();
+  const { api, pods } = run.sim;
+  const [first = "", second = "", third = ""] = run.sim.podNames();
+  run.set({ services: { aliases: [{ name: "old", port: 2379, ordinals: { prefix: "old", count: 3 } }] } });
+  await run.runFor(2);
+  api.erase("secrets", "c-client-ca");
+  for (const victim of [first, second]) await secondsToReplace(run, victim);
+  await run.runFor(5);
+  assert.deepEqual(rolesOf(run), ["standby", "standby", "voter"]);
+  assert.equal(new Set([0, 1, 2].flatMap((ordinal) => run.resolve(`old-${ordinal}.old`))).size, 1);
+  const budget = api.all("poddisruptionbudgets")[0]?.["spec"] as k8s.PodDisruptionBudget["spec"];
+  assert.equal(budget.selector?.matchLabels?.[labels.role], undefined);
+  const standby = pods.all.filter(({ metadata }) => metadata.name !== third);
+  assert.deepEqual(
+    standby.map((pod) => pods.evict(pod)),
+    [true, false],
+  );
+  await run.runFor(20);
+  assert.deepEqual(rolesOf(run), ["standby", "standby", "voter"]);
+  await secondsToReplace(run, third);
+  assert.deepEqual(rolesOf(run), ["voter", "voter", "voter"]);
+  await settle(run, "client");
+});
+
+test("the members of a restore serve clients while a lost client CA is replaced", async () => {
+  const run = await start();
+  run.sim.api.erase("secrets", "c-client-ca");
+  await run.restore("back");
+  await run.until(
+    () => run.cluster().status?.lastRestore !== undefined && rolesOf(run).join() === "voter,voter,voter",
+  );
+  assert.equal(phaseOf(run, "client"), "Introducing");
+  await settle(run, "client");
 });

@@ -120,9 +120,11 @@ export class MemoryApi implements KubeClient {
         if (uid !== undefined && uid !== before.metadata.uid) {
           throw rejection(422, "Invalid", "metadata.uid: Invalid value: field is immutable");
         }
-        // An apply replaces a Service's selector as a whole.
+        // An apply replaces a selector as a whole.
         const base =
-          isApply && at.plural === "services" ? merged(before, { spec: { selector: null } }) : before;
+          isApply && /^(services|poddisruptionbudgets)$/.test(at.plural)
+            ? merged(before, { spec: { selector: null } })
+            : before;
         const patched = merged(base, body) as StoredObject;
         const isReleased = patched.metadata.deletionTimestamp !== undefined && hasNoFinalizer(patched);
         if (isReleased && at.plural !== "pods" && at.plural !== "persistentvolumeclaims") {

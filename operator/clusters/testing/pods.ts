@@ -1,5 +1,6 @@
 // Simulates the life of the members' Pods and PVCs: binding, scheduling, starts, probes, evictions and deletions.
 import { labels } from "../../api/group.ts";
+import type * as k8s from "../../lib/manifests.ts";
 import type { Certificates } from "./certificates.ts";
 import {
   containerOf,
@@ -132,12 +133,13 @@ export class Pods {
   /** Requests an eviction, as a drain does. Returns false if the PodDisruptionBudget forbids it. */
   evict(pod: StoredObject): boolean {
     const [budget] = this.#api.all("poddisruptionbudgets");
-    const { minAvailable = 0 } = (budget?.["spec"] ?? {}) as { minAvailable?: number };
-    const isVoter = ({ metadata }: StoredObject) => metadata.labels?.[labels.role] === "voter";
+    const { minAvailable = 0, selector } = (budget?.["spec"] ?? {}) as k8s.PodDisruptionBudget["spec"];
+    const roles = selector?.matchExpressions?.[0]?.values ?? ["voter"];
+    const isVoter = ({ metadata }: StoredObject) => roles.includes(metadata.labels?.[labels.role] ?? "");
     const others = this.all.filter(
       (one) => one !== pod && isVoter(one) && isReady(one) && one.metadata.deletionTimestamp === undefined,
     );
-    if (isVoter(pod) && others.length < minAvailable) return false;
+    if (isVoter(pod) && others.length < Number(minAvailable)) return false;
     this.#api.delete("pods", pod.metadata.name);
     return true;
   }

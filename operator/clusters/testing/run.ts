@@ -110,6 +110,10 @@ export class Run {
       // Only the operator's create requests name a field manager.
       const isExternal = request.method === "POST" && request.query === undefined;
       if (request.query?.["dryRun"] !== undefined || isExternal) return;
+      if (request.path.includes("/secrets") && request.method !== "DELETE") {
+        const secret = request.body as Secret;
+        sim.certificates.checkSecretWrite(secret.metadata.name ?? name, secret);
+      }
       if (request.method === "POST" && request.path.endsWith("/pods")) {
         // With a stale cache, the operator cannot know of a deleted Secret. The Pod then waits for the new one.
         if (this.frozen.secrets === undefined)

@@ -6,9 +6,9 @@ import { caPhases, type SecretAnnotations, type SecretFact } from "../../model/c
 import { definedOf } from "../../model/defined.ts";
 import { migrationOf } from "../../model/migration.ts";
 import type { Cluster } from "../../model/objects.ts";
-import type { MemberAccess } from "../../model/observation.ts";
-import { hasTls, operatorSecretNameOf, planes } from "../../model/tls-names.ts";
-import { readPem } from "../../pki/read.ts";
+import { planes } from "../../model/tls-names.ts";
+import { pemOf } from "../../model/trust.ts";
+import { casOf, type KeyPairContent, type PemFiles, readKeyPair, readPem, signerOf } from "../../pki/read.ts";
 
 export type Secret = k8s.StoredSecret;
 
@@ -25,22 +25,48 @@ export function encodeData(entries: Readonly<Record<string, string>>): Record<st
   );
 }
 
-// Caches parsed Secrets, as parsing certificates costs more than the rest of a reconcile. The keys are immutable.
-const factCache = new WeakMap<Secret, SecretFact>();
-
-export function secretFactOf(secret: Secret): SecretFact {
-  const fact = factCache.get(secret) ?? read(secret);
-  factCache.set(secret, fact);
-  return fact;
+/** Caches what is read from a Secret, as parsing certificates costs more than the rest of a reconcile. Secrets are immutable. */
+export function cached<T>(read: (secret: Secret) => T): (secret: Secret) => T {
+  const cache = new WeakMap<Secret, T>();
+  return (secret) => {
+    const value = cache.get(secret) ?? read(secret);
+    cache.set(secret, value);
+    return value;
+  };
 }
+
+/** Parses a Secret whose certificate must be signed by a CA in its own ca.crt. */
+export const secretFactOf = cached((secret) => factOf(secret, readPem(pemFilesOf(secret))));
+
+/** Parses a Secret that the operator writes. It does not need a valid ca.crt, because the record decides what is trusted. */
+export const leafFactOf = cached((secret) => factOf(secret, readKeyPair(pemFilesOf(secret))));
+
+export const caFactOf = cached((secret): SecretFact => {
+  const content = readKeyPair(pemFilesOf(secret));
+  const isLeaf = content.isValid && !content.isCa;
+  const { signer: _, ...fact } = factOf(
+    secret,
+    isLeaf ? { isValid: false, problem: "tls.crt is not a CA" } : content,
+  );
+  const keyPem = textOf(secret, "next.key");
+  if (fact.annotationSet.phase !== "Introducing" || keyPem === undefined) return fact;
+  const next = readKeyPair({ certPem: textOf(secret, "next.crt"), keyPem });
+  return { ...fact, next: next.isValid ? { fingerprint: next.certificate.fingerprint } : {} };
+});
+
+/** Returns the certificates in a Secret that might be those of a recorded CA. */
+export const casIn = cached((secret) => {
+  const keys = secret.metadata.name.endsWith("-ca") ? ["ca.crt", "tls.crt", "next.crt"] : ["ca.crt"];
+  return keys.flatMap((key) => casOf(textOf(secret, key)));
+});
 
 /** Parses a user-provided TLS Secret. Members mount it, so it must not belong to another cluster or hold a CA key. */
 export function userSecretFactOf(secret: Secret, cluster: Cluster): SecretFact {
   const { name, resourceVersion = "" } = secret.metadata;
   const problem = ownerProblemOf(secret, cluster);
   return problem === undefined
-    ? { ...secretFactOf(secret), caPem: undefined }
-    : { name, resourceVersion, problem, trusted: [], annotationSet: {} };
+    ? secretFactOf(secret)
+    : { name, resourceVersion, problem, cas: [], annotationSet: {} };
 }
 
 export function ownerProblemOf({ metadata }: Secret, cluster: Cluster): string | undefined {
@@ -52,25 +78,28 @@ export function ownerProblemOf({ metadata }: Secret, cluster: Cluster): string |
   return isCa ? "it holds a CA's private key, which members must not get" : undefined;
 }
 
-function read(secret: Secret): SecretFact {
+function factOf(secret: Secret, content: KeyPairContent): SecretFact {
   const { name, resourceVersion = "" } = secret.metadata;
-  const annotationSet = annotationsOf(secret);
-  const caPem = textOf(secret, "ca.crt");
-  const content = readPem({ certPem: textOf(secret, "tls.crt"), keyPem: textOf(secret, "tls.key"), caPem });
-  const fact = { name, resourceVersion, caPem, annotationSet };
-  if (!content.isValid) return { ...fact, problem: content.problem, trusted: [] };
-  const { certificate, trusted, signer } = content;
-  const isReplacement = annotationSet.phase === "Introducing" && textOf(secret, "next.key") === undefined;
-  if (annotationSet.phase === "Introducing" && !isReplacement && caPairOf(secret, "next") === undefined)
-    return { ...fact, problem: "next.crt and next.key do not hold a CA", trusted: [] };
-  return { ...fact, certificate, trusted, ...definedOf({ signer }), isReplacement };
+  const { certPem, caPem = "" } = pemFilesOf(secret);
+  const cas = casOf(caPem);
+  const hasOtherContent = caPem.replace(/\s/g, "") !== pemOf(cas).replace(/\s/g, "");
+  const fact = {
+    name,
+    resourceVersion,
+    cas,
+    ...(hasOtherContent && { hasOtherContent }),
+    annotationSet: annotationsOf(secret),
+  };
+  if (!content.isValid) return { ...fact, problem: content.problem };
+  return { ...fact, certificate: content.certificate, ...definedOf({ signer: signerOf(certPem, cas) }) };
 }
 
-/** Returns the current CA of a CA Secret, or the next one of a rotation. Undefined if it is missing or damaged. */
-export function caPairOf(secret: Secret, which: "tls" | "next") {
-  const [certPem = "", keyPem = ""] = [textOf(secret, `${which}.crt`), textOf(secret, `${which}.key`)];
-  const content = readPem({ certPem, keyPem, caPem: certPem });
-  return content.isValid ? { certPem, keyPem, notAfterMs: content.certificate.notAfterMs } : undefined;
+function pemFilesOf(secret: Secret): PemFiles {
+  return {
+    certPem: textOf(secret, "tls.crt"),
+    keyPem: textOf(secret, "tls.key"),
+    caPem: textOf(secret, "ca.crt"),
+  };
 }
 
 function annotationsOf({ metadata }: Secret): SecretAnnotations {
@@ -91,13 +120,6 @@ export function userSecretNamesOf(cluster: Cluster): readonly string[] {
     migrationOf(cluster)?.peerTls?.secretName,
   ];
   return [...new Set(names)].filter((name) => name !== undefined);
-}
-
-/** Returns the operator's TLS credentials for the members; undefined without client TLS, or while the Secret is unusable. */
-export function accessOf(cluster: Cluster, secrets: readonly Secret[]): MemberAccess | undefined {
-  if (!hasTls(cluster, "client")) return undefined;
-  const secret = secrets.find(({ metadata }) => metadata.name === operatorSecretNameOf(cluster));
-  return secret === undefined || secretFactOf(secret).problem !== undefined ? undefined : filesOf(secret);
 }
 
 /** Returns the three files of a TLS Secret. A missing one is empty. */

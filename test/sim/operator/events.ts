@@ -268,7 +268,7 @@ const faults: Readonly<Record<string, Event>> = {
 const frequent = /scales|replaces members|mistake|deletes PVCs|drains|loses|exits/;
 
 /** Returns a function that performs one of a few kinds of events. Limiting a seed to a few makes them meet more often. */
-export function eventsOf(world: World): () => void {
+export function eventsOf(world: World): () => Promise<unknown> | undefined {
   const all = Object.entries(world.isQuiet ? changes : { ...changes, ...faults });
   const weighted = [...all, ...all.filter(([name]) => frequent.test(name)).flatMap((one) => [one, one])];
   const kinds = Array.from({ length: 2 + world.random.below(6) }, () => world.pick(weighted));
@@ -281,6 +281,8 @@ export function eventsOf(world: World): () => void {
   if (themed.length > 0) kinds.splice(1, kinds.length, ...themed, ...themed);
   return () => {
     const [name = "", event] = world.pick(kinds) ?? [];
-    world.note(name, JSON.stringify(event?.(world)) ?? "");
+    const details = event?.(world);
+    world.note(name, JSON.stringify(details) ?? "");
+    return details instanceof Promise ? details : undefined;
   };
 }

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { isFull } from "../../../node/lib/testing/mode.ts";
 import { runSeeds } from "../seeded/runs.ts";
 import { mutants, sourceDir } from "./mutants.ts";
+import { tlsSeedStep } from "./tls-mutants.ts";
 
 test("the operator keeps its four rules in simulated runs that include replacements, remedies and snapshots", async () => {
   const { failures, counts } = await runSeeds({ simulator: "operator", first: 1, seeds: isFull ? 500 : 50 });
@@ -18,6 +19,17 @@ test("the operator keeps its four rules in simulated runs that include replaceme
     "remedy: correct the spec",
   ])
     assert.ok(counts.has(what), `no seed has reached "${what}"`);
+});
+
+test("no member trusts a foreign CA in simulated runs that overwrite Secrets", async () => {
+  const counted = new Set<string>();
+  for (let seed = tlsSeedStep; seed <= tlsSeedStep * (isFull ? 100 : 12); seed += tlsSeedStep) {
+    const { failures, counts } = await runSeeds({ simulator: "operator", first: seed, seeds: 1 });
+    assert.deepEqual(failures, []);
+    for (const what of counts.keys()) counted.add(what);
+  }
+  for (const what of ["Event: Overwritten", "Event: AuthorityLost"])
+    assert.ok(counted.has(what), `no seed has reached "${what}"`);
 });
 
 test("a seed produces the same trace on every run", async () => {

@@ -1,8 +1,9 @@
 // What a user does about a cluster that is stuck. A remedy is applied only if a condition names it, and only if its cause is real.
-import { labels } from "../../../operator/api/group.ts";
+import { annotations, labels } from "../../../operator/api/group.ts";
 import { containerOf } from "../../../operator/clusters/testing/kubelet.ts";
 import type { StoredObject } from "../../../operator/clusters/testing/memory-api.ts";
 import { tooManyCpus } from "../../../operator/clusters/testing/nodes.ts";
+import { foreignFingerprint } from "../../../operator/clusters/testing/overwriter.ts";
 import { tooLittleCpu, tooLittleMemory } from "../../../operator/clusters/testing/pods.ts";
 import { amountOf } from "../../../operator/lib/quantity.ts";
 import type { ExitReason } from "../../../operator/model/exits.ts";
@@ -101,6 +102,16 @@ const remedies: readonly Remedy[] = [
         await api.request({ method: "POST", path: "/api/v1/namespaces/default/secrets", body });
       }
       deletedLogins.clear();
+    },
+  },
+  {
+    name: "say which CAs to trust",
+    advice: /has no record of these \w+ CAs.*/,
+    isNeeded: () => true,
+    apply: ({ run }, [message]) => {
+      const own = (message.match(/[0-9a-f]{64}/g) ?? []).filter((one) => one !== foreignFingerprint);
+      const named = [run.cluster().metadata.annotations?.[annotations.trustedCas] ?? [], own].flat().join();
+      run.annotate({ [annotations.trustedCas]: named, [annotations.distrustedCas]: foreignFingerprint });
     },
   },
   {

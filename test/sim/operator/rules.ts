@@ -2,6 +2,7 @@
 // rule 1 themselves, at each request.
 import type { ClusterStatus } from "../../../operator/api/cluster-status.ts";
 import { tooLittleCpu } from "../../../operator/clusters/testing/pods.ts";
+import type { ObjectMeta } from "../../../operator/kube/objects.ts";
 import { volumeNameOf } from "../../../operator/model/names.ts";
 import { problemsOf } from "../../../operator/plugin/status/problems.ts";
 import { checkStop, checkWaitForNode } from "./placement-rules.ts";
@@ -36,7 +37,9 @@ export class Rules implements Observer {
       const { method, path, query, body } = request;
       if (query?.["dryRun"] !== undefined) return;
       if (method === "DELETE" && path.includes("/pods/")) checkStop(world, path.split("/").at(-1) ?? "");
-      const { status, metadata } = (body ?? {}) as { status?: ClusterStatus; metadata?: { name?: string } };
+      const { status, metadata } = (body ?? {}) as { status?: ClusterStatus; metadata?: Partial<ObjectMeta> };
+      if (path.includes("/secrets") && method !== "DELETE")
+        world.tlsRules.beforeWrite(metadata?.name ?? path.split("/").at(-1) ?? "", metadata?.resourceVersion);
       const target = `${path
         .split("/")
         .slice(path.startsWith("/api/") ? 5 : 6)
@@ -44,7 +47,9 @@ export class Rules implements Observer {
       if (!path.endsWith("/c/status") || status === undefined) {
         // A creation counts once it is admitted, because a rejected one is retried for as long as it is needed.
         if (method === "POST") sim.api.admit(path.split("/").at(-1) ?? "", body as never);
-        wrote(`${method} ${target}`);
+        const isTaken =
+          method === "POST" && path.endsWith("/secrets") && sim.api.get("secrets", metadata?.name ?? "");
+        if (!isTaken) wrote(`${method} ${target}`);
       } else if (!isHeartbeat(run.cluster().status, status)) wrote(summaryOf(status));
     };
     sim.beforeCall = (what) => {
@@ -142,6 +147,7 @@ export class Rules implements Observer {
     if (status?.clusterId === undefined) return;
     this.#truth.checkStatus(status, fail);
     checkWaitForNode(this.#world);
+    if (this.#world.isAboutTls) this.#world.tlsRules.afterReconciles();
     if (available === "True" && !sim.hasQuorum) fail("Available without a quorum");
     const facts = { nowMs: sim.nowMs, cluster, snapshots: [], schedules: [], restores: [] };
     const problems = problemsOf({ ...facts, nodeProblems: new Map(), listErrors: new Map() });

@@ -2,7 +2,7 @@
 // reconcilers against them, then lets the faults stop, and checks four rules:
 //
 // 1. Safety. The operator costs no quorum, and deletes no last lasting copy. It removes a healthy member before its successor
-//    votes only if the successor has no room, and says so.
+//    votes only if the successor has no room, and says so. No member trusts a foreign CA.
 // 2. Liveness. The cluster reaches its spec, and then nothing more is written. If it cannot, a condition names a remedy
 //    (remedies.ts), and that remedy works.
 // 3. Truth. The conditions and the kubectl plugin agree with the simulated state.
@@ -62,7 +62,8 @@ async function disturb(world: World): Promise<void> {
   world.isInterleaved = true;
   const drawEvent = eventsOf(world);
   for (let left = 2 + world.random.below(world.isAboutBackups ? 12 : 6); left > 0; left--) {
-    drawEvent();
+    const inProgress = drawEvent();
+    if (inProgress !== undefined) await inProgress;
     // Most events land in the operation that the previous one has caused.
     if (world.oneIn(2)) await world.advance(1_000, () => operation() !== undefined || run.isReady());
     const seconds = world.pick([0, 1, 2, 4, 8, 30, 200, 1_200]);

@@ -13,6 +13,7 @@ import { backupSeedStep } from "./backup-mutants.ts";
 import { Backups } from "./backups.ts";
 import { type Theme, themeOf } from "./themes.ts";
 import { tlsSeedStep } from "./tls-mutants.ts";
+import { TlsRules } from "./tls-rules.ts";
 
 export const antiAffinity = {
   podAntiAffinity: {
@@ -54,6 +55,7 @@ export class World {
   readonly theme: Theme | undefined;
   readonly counts = new Map<string, number>();
   readonly trace: (text: string) => void;
+  readonly tlsRules = new TlsRules(this);
   observer: Observer | undefined;
   /** When the operator last changed something other than its heartbeat, and what that was. */
   lastWrite = { atMs: 0, what: "" };

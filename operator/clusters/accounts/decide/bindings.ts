@@ -8,6 +8,7 @@ import { type DesiredBinding, desiredBindingsOf } from "../../../render/binding.
 import { act, type Step } from "../../decide/decision.ts";
 import { inRetryOrder, rejectionOfStep } from "../../decide/rejected-steps.ts";
 import type { View } from "../../decide/view.ts";
+import { contestsOf, isBackingOff } from "../../tls/decide/overwrites.ts";
 
 const keyOf = ({ namespace, name }: BindingRef) => `${namespace}/${name}`;
 
@@ -23,6 +24,7 @@ function stepsOf(observation: Observation, wanted: readonly DesiredBinding[]): r
     const ref = { namespace, name };
     if (entries === undefined || !isWatched(observation, namespace)) return [];
     if (canonical(entries) === canonical(existing.get(keyOf(ref)))) return [];
+    if (isBackingOff(observation, ref)) return [];
     return act({ kind: "WriteBinding", ref, why: `Secret ${keyOf(ref)} is out of date` });
   });
 }
@@ -90,6 +92,9 @@ export function bindingsConditionOf(view: View): ClusterConditionOf<"BindingsRea
       problems.push(`namespace ${namespace} is not in the operator's scope.namespaces`);
   }
   if (problems.length > 0) return { type, isTrue: false, reason: "NotWritten", message: problems.join("; ") };
+  const contests = contestsOf(observation, desiredBindingsOf(observation));
+  if (contests.length > 0)
+    return { type, isTrue: false, reason: "Overwritten", message: contests.join("; ") };
   const unknown = deliveries.find(
     ({ user }) => user !== undefined && !users.some((one) => one.metadata.name === user),
   );

@@ -3,6 +3,7 @@ import { defaultVersion } from "../../../api/cluster-spec.ts";
 import { accountsMax, type ClusterStatus, restoreHistoryMax } from "../../../api/cluster-status.ts";
 import { createdByRevision } from "../../../api/group.ts";
 import { canonical } from "../../../lib/canonical.ts";
+import { definedOf } from "../../../model/defined.ts";
 import type { Cluster } from "../../../model/objects.ts";
 import type { Observation } from "../../../model/observation.ts";
 import { restoreIdOf } from "../../../model/origin.ts";
@@ -78,12 +79,17 @@ export function volumeRecordOf(observation: Observation): VolumeRecord {
     lineage = [],
     restored = [],
   } = observation.cluster.status ?? {};
+  const trust = definedOf({
+    peer: observation.trust?.peer?.record,
+    client: observation.trust?.client?.record,
+  });
   return {
     ...(quotaBackendBytes === undefined ? {} : { quotaBackendBytes }),
     isOpen: accessFrom === undefined,
     ...(createdByRelease !== undefined && { createdByRelease }),
     ...(membershipProtection === true && { isProtected: true }),
     ...(lineage.length > 1 && { lineage }),
+    ...(Object.keys(trust).length > 0 && { trust }),
     restored,
     accounts: accountHashesOf(observation),
   };

@@ -1,15 +1,21 @@
 // Builds observations for tests: a healthy cluster named c with members c-0, c-1, ..., changed as a Situation describes.
+
 import type { ClusterStatus } from "../../../api/cluster-status.ts";
+import type { TrustRecord } from "../../../api/tls-status.ts";
 import type { AuthState, PasswordFact } from "../../../model/accounts.ts";
 import type { SecretFact } from "../../../model/certificates.ts";
 import type { ExitReason } from "../../../model/exits.ts";
+import type { Plane } from "../../../model/names.ts";
 import { initialClusterOf, peerUrlOf } from "../../../model/names.ts";
 import type { Cluster, Defrag, Member, Role, User } from "../../../model/objects.ts";
 import type { MemberListEntry, ObjectFact, Observation, Probe } from "../../../model/observation.ts";
 import type { Restore, Snapshot } from "../../../model/snapshot-objects.ts";
+import { isAuto, planes } from "../../../model/tls-names.ts";
+import type { ByPlane, Trust } from "../../../model/trust.ts";
 import { objectKey, renderedObjects } from "../../../render/objects.ts";
 import { templateHashOf } from "../../../render/pod.ts";
 import { volumeRecordOf } from "../../bootstrap/decide/record.ts";
+import { trustOf } from "../../tls/decide/trust.ts";
 
 export interface Situation {
   /** The current and the desired number of members. */
@@ -52,6 +58,8 @@ export interface Situation {
   readonly volumes?: readonly string[];
   readonly unknownEntries?: readonly MemberListEntry[];
   readonly secrets?: readonly SecretFact[];
+  /** The record of the trusted CAs of both planes. By default, it has the CAs that the Secrets list. */
+  readonly trust?: Partial<TrustRecord>;
   readonly annotations?: Readonly<Record<string, string>>;
   readonly users?: readonly User[];
   readonly roles?: readonly Role[];
@@ -121,7 +129,7 @@ export function observationOf(situation: Situation): Observation {
           dbInUseBytes,
           dbQuotaBytes,
         };
-  const observation: Observation = {
+  const withoutTrust: Observation = {
     nowMs,
     holder: "operator",
     cluster,
@@ -164,6 +172,7 @@ export function observationOf(situation: Situation): Observation {
     ...(situation.hashes === undefined ? {} : { hashes: new Map(Object.entries(situation.hashes)) }),
     settings: { memberImageRepository: "etcdlike", operator: "system/operator" },
   };
+  const observation = { ...withoutTrust, trust: trustsOf(withoutTrust, situation) };
   const voters = hasQuorum ? entries.length : 0;
   const record = volumeRecordOf(observation);
   const isRecorded = cluster.status?.clusterId !== undefined && cluster.status.operation?.type !== "Adopt";
@@ -185,6 +194,12 @@ export function observationOf(situation: Situation): Observation {
           ? { nodeName: `node-${name}`, address: `10.0.0.${names.indexOf(name)}` }
           : { unschedulable }),
         role: "voter",
+        caBundles: Object.fromEntries(
+          Object.entries(observation.trust).map(([plane, { bundle }]) => [
+            plane,
+            { cas: bundle, isMounted: true },
+          ]),
+        ),
         templateHash: situation.outdated?.includes(name) === true ? "old" : templateHashOf(observation, name),
         initialClusterState: "existing",
         initialCluster: initialClusterOf(cluster, observation.memberList?.members ?? []),
@@ -193,6 +208,35 @@ export function observationOf(situation: Situation): Observation {
       };
     }),
   };
+}
+
+function trustsOf(observation: Observation, situation: Situation): ByPlane<Trust> {
+  const { cluster, secrets } = observation;
+  const trustIn = (plane: Plane) => {
+    const own = secrets.filter(({ name }) => name.includes("-peer-") === (plane === "peer"));
+    const found = new Map(own.flatMap(({ cas }) => cas).map((ca) => [ca.fingerprint, ca]));
+    const trust = {
+      revision: 1,
+      trusted: [...found.keys()],
+      pending: [],
+      unconfirmed: [],
+      former: [],
+      ...situation.trust,
+    };
+    const certificates = [{ plane: plane === "peer" ? "Peer" : "Client", source: "Auto", trust }] as const;
+    return trustOf(
+      {
+        ...observation,
+        cluster: { ...cluster, status: { ...cluster.status, certificates } },
+        found,
+        created: undefined,
+      },
+      plane,
+    );
+  };
+  return Object.fromEntries(
+    planes.filter((plane) => isAuto(cluster, plane)).map((plane) => [plane, trustIn(plane)]),
+  );
 }
 
 /** Returns the objects as the operator would have created them. */

@@ -8,6 +8,7 @@ import type { Action } from "../../decide/action.ts";
 import { actionsOf, type Step, type WaitReason, wait } from "../../decide/decision.ts";
 import type { View } from "../../decide/view.ts";
 import { secretProblemOf } from "../../tls/decide/certificates.ts";
+import { peersLoadingOf } from "../../tls/decide/loading.ts";
 
 /** Replaces the step with a Wait if it would create, or stop a member for, a Pod whose preconditions are not met. */
 export function withPodPreconditions({ observation }: View, step: Step): Step {
@@ -24,6 +25,8 @@ function stepBefore(action: Action, observation: Observation): Step | undefined 
   const { member, isFirst } = started;
   const obstacle = podBlockerOf(observation, member);
   if (obstacle !== undefined) return wait(`not starting ${member}: ${obstacle.message}`, obstacle.reason);
+  const loading = peersLoadingOf(observation, member);
+  if (loading !== undefined) return wait(`not starting ${member}: ${loading}`);
   if (!isFirst) return undefined;
   const source = observation.members.find(({ metadata }) => metadata.name === member)?.spec.restoreFrom
     ?.source;

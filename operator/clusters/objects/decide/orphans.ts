@@ -40,7 +40,7 @@ export function* stepsToOwnership(view: View): Generator<Step> {
   yield* stepsToLabel(view);
 }
 
-/** Restores removed labels. Services, policies and certificates are skipped, as their next write restores the labels. */
+/** Restores removed labels. Services and policies are skipped, as their next write restores the labels. */
 function* stepsToLabel({ observation, members }: View): Generator<Step> {
   const { cluster, unlabelledSecrets = [] } = observation;
   const label = (kind: string, name: string, labelSet: Readonly<Record<string, string>>) =>

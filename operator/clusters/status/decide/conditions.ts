@@ -36,7 +36,7 @@ import { objectsConditionOf } from "../../objects/decide/objects.ts";
 import { historyConditionOf } from "../../storage/decide/history.ts";
 import { quotaConditionOf } from "../../storage/decide/quota.ts";
 import { storageConditionOf } from "../../storage/decide/storage.ts";
-import type { CertificatesReport } from "../../tls/decide/certificates.ts";
+import type { CertificatesReport } from "../../tls/decide/report.ts";
 import { archiveConditionOf } from "./backups.ts";
 import { accessConditionOf } from "./client-access.ts";
 import { plausibilityConditionOf } from "./plausibility.ts";
@@ -362,13 +362,17 @@ function isDownAsPlanned(view: View, one: MemberView): boolean {
 function certificatesReadyOf({
   certificates,
   problems,
+  reason,
   isComplete,
+  rejection,
 }: CertificatesReport): readonly ClusterConditionOf<"CertificatesReady">[] {
   const type = "CertificatesReady";
   if (certificates === undefined) return [];
-  if (problems.length > 0) return [{ type, isTrue: false, reason: "Problem", message: problems.join("; ") }];
+  if (problems.length > 0) return [{ type, isTrue: false, reason, message: problems.join("; ") }];
   if (!isComplete)
-    return [{ type, isTrue: false, reason: "Issuing", message: "certificates are being issued" }];
+    return [
+      { type, isTrue: false, reason: "Issuing", message: rejection ?? "certificates are being issued" },
+    ];
   return [{ type, isTrue: true, reason: "Valid", message: "all certificates exist and are valid" }];
 }
 

@@ -77,6 +77,8 @@ export function* eventsOf(cluster: Cluster, status: ClusterStatus, step: Step): 
     if (isAdvice && now === "False" && message !== conditionOf(cluster, type)?.message)
       yield { type: "Warning", reason, message };
     const before = conditionOf(cluster, type);
+    if (reason !== before?.reason && (reason === "Overwritten" || reason === "TrustUnknown"))
+      yield { type: "Warning", reason, message };
     const hasWorsened = type === "Available" && now !== "True" && reason !== before?.reason;
     const namesCause = type === "Degraded" && causesIn(message).some((one) => !before?.message.includes(one));
     if (before === undefined || (before.status === now && !hasWorsened && !namesCause)) continue;

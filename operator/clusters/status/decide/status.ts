@@ -35,7 +35,7 @@ import { lossWarningOf } from "../../restore/decide/survivor.ts";
 import { compactionRecordOf } from "../../storage/decide/history.ts";
 import { quotaRecordOf } from "../../storage/decide/quota.ts";
 import { needsClassChange, storageRecordOf } from "../../storage/decide/storage.ts";
-import { certificatesReportOf } from "../../tls/decide/certificates.ts";
+import { certificatesReportOf } from "../../tls/decide/report.ts";
 import { backupStatusOf } from "./backups.ts";
 import { accessRecordOf } from "./client-access.ts";
 import { conditionsOf } from "./conditions.ts";

@@ -36,13 +36,16 @@ function secret(name: string, given: Given): SecretFact {
     ...(request === undefined ? {} : { request: shortHashOf(request) }),
     ...(hosts === undefined ? {} : { hosts }),
   };
-  if (problem !== undefined) return { name, resourceVersion: "7", problem, trusted: [], annotationSet };
+  if (problem !== undefined) return { name, resourceVersion: "7", problem, cas: [], annotationSet };
   const certificate = {
     fingerprint: signer,
     notBeforeMs: nowMs - 90 * dayMs,
     notAfterMs: nowMs + daysLeft * dayMs,
   };
-  return { name, resourceVersion: "7", certificate, trusted, signer, caPem: trusted.join(), annotationSet };
+  const cas = trusted.map((fingerprint) => ({ fingerprint, subject: "", pem: fingerprint }));
+  const isIntroducing = phase === "Introducing" && trusted.at(-1) !== signer && trusted[0] === "one";
+  const next = isIntroducing ? { next: { fingerprint: "two" } } : {};
+  return { name, resourceVersion: "7", certificate, cas, signer, ...next, annotationSet };
 }
 
 function caSecret(plane: "peer" | "client", given: Given = {}): SecretFact {
@@ -117,8 +120,8 @@ test("renews a certificate before it expires, and when its hosts change", () => 
   assert.equal(
     next(
       base,
-      caSecret("peer", { daysLeft: 20, phase: "Introducing", writtenAgoMs: 0 }),
-      leaf("peer", { daysLeft: 20 }),
+      caSecret("peer", { daysLeft: 20, phase: "Introducing", trusted: ["one", "two"], writtenAgoMs: 0 }),
+      leaf("peer", { daysLeft: 20, trusted: ["one", "two"] }),
     ),
     "Idle",
   );
@@ -158,7 +161,8 @@ test("a CA rotation distributes the new CA before it signs certificates, and tru
     "RotateAuthority peer Steady",
   );
   const steady = caSecret("peer", { signer: "two", trusted: ["two"], request: "1" });
-  assert.equal(next(asked, steady, knows({ signer: "two" })), "UpdateTrust c-0-peer-tls");
+  const retired = { ...asked, trust: { trusted: ["one", "two"] } };
+  assert.equal(next(retired, steady, knows({ signer: "two" })), "UpdateTrust c-0-peer-tls");
   assert.equal(next(asked, steady, leaf("peer", { signer: "two", trusted: ["two"] })), "Idle");
 });
 
@@ -201,28 +205,51 @@ test("a broken Secret is reported, and pauses a CA rotation", () => {
   assert.match(conditionOf("Degraded", base, ca, broken), /^True CertificateProblem/);
 });
 
+test("takes no trust from a certificate Secret, however new it is", () => {
+  const recorded = { ...base, trust: { trusted: ["one"] } };
+  const foreign = leaf("peer", { signer: "other", trusted: ["other"], writtenAgoMs: 0 });
+  assert.equal(next(recorded, caSecret("peer"), foreign), "IssueCertificate c-0-peer-tls again");
+  const appended = leaf("peer", { trusted: ["one", "other"], writtenAgoMs: 0 });
+  assert.equal(next(recorded, caSecret("peer"), appended), "UpdateTrust c-0-peer-tls");
+  assert.equal(
+    next(recorded, caSecret("peer", { trusted: ["one", "other"] }), appended),
+    "UpdateTrust c-peer-ca",
+  );
+  assert.equal(next(recorded, foreign), "Idle");
+  assert.match(
+    conditionOf("CertificatesReady", recorded, foreign),
+    /^False TrustUnknown: .*distrusted-cas.*: other/,
+  );
+});
+
 test("replaces a CA that is missing, invalid or older than the one in use", () => {
   const broken = caSecret("peer", { problem: "tls.key does not match tls.crt" });
   const restored = caSecret("peer", { signer: "zero", trusted: ["zero"], writtenAgoMs: 2 * dayMs });
+  const recorded = { ...base, trust: { trusted: ["one"], former: ["zero"] } };
   for (const [cas, problem] of [
     [[], /Secret c-peer-ca is missing/],
     [[broken], /Secret c-peer-ca is invalid \(tls.key does not match/],
     [[restored], /Secret c-peer-ca does not hold the CA that is in use/],
+    [
+      [caSecret("peer", { signer: "other", trusted: ["other", "one"] })],
+      /holds the CA other, which is not trusted/,
+    ],
   ] as const) {
-    assert.equal(next(base, ...cas, leaf("peer")), "CreateAuthority peer");
-    assert.match(conditionOf("CertificatesReady", base, ...cas, leaf("peer")), problem);
+    assert.equal(next(recorded, ...cas, leaf("peer")), "CreateAuthority peer");
+    assert.match(conditionOf("CertificatesReady", recorded, ...cas, leaf("peer")), problem);
   }
   const old = leaf("peer", { signer: "zero", trusted: ["zero"], writtenAgoMs: 2 * dayMs });
-  assert.equal(next(base, caSecret("peer"), old), "IssueCertificate c-0-peer-tls again");
+  assert.equal(next(recorded, caSecret("peer"), old), "IssueCertificate c-0-peer-tls again");
 });
 
 test("the replacement of a lost client CA renews nothing, and stops waiting for clients before a certificate expires", () => {
   const trusted = ["two", "one"];
-  const ca = { ...caSecret("client", { phase: "Introducing", signer: "two", trusted }), isReplacement: true };
+  const ca = caSecret("client", { phase: "Introducing", signer: "two", trusted });
+  const replacing = { ...withClients(), trust: { pending: ["two"] } };
   const all = [caSecret("peer"), leaf("peer"), ca, forOperator({ trusted }), forClients({ trusted })];
-  assert.equal(next(withClients(), ...all, leaf("client", { trusted, daysLeft: 1 })), "Idle");
+  assert.equal(next(replacing, ...all, leaf("client", { trusted, daysLeft: 1 })), "Idle");
   assert.equal(
-    next(withClients(), ...all, leaf("client", { trusted, daysLeft: 1 / 24 })),
+    next(replacing, ...all, leaf("client", { trusted, daysLeft: 1 / 24 })),
     "RotateAuthority client Retiring",
   );
 });
@@ -258,6 +285,7 @@ test("the status shows the earliest expiry and the phase of a CA rotation", () =
       authorityExpiresAt: "2034-03-20T12:00:00Z",
       authorityPhase: "Introducing",
       phaseSince: "2026-01-01T11:59:00Z",
+      trust: { revision: 1, trusted: ["one", "two"], pending: [], unconfirmed: [], former: [] },
       message: "this phase of the CA rotation lasts until at least 2026-01-01T12:05:00Z",
     },
   ]);

@@ -1,0 +1,315 @@
+// Tests that nothing in a Secret widens trust, and that the record of trusted CAs survives. The simulated cluster throws if a
+// member or the operator trusts the CA of ../testing/overwriter.ts, or if the operator writes it into a Secret.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { annotations, labels, recordsRevision } from "../../api/group.ts";
+import { fingerprintsOf } from "../../model/trust.ts";
+import { casOf } from "../../pki/read.ts";
+import { mountCasFromSecrets, removeTrustRecord } from "../testing/before-trust-record.ts";
+import {
+  foreignCa,
+  foreignFingerprint,
+  overwriteContents,
+  overwriteMetadata,
+  overwriteSecret,
+} from "../testing/overwriter.ts";
+import type { Run } from "../testing/run.ts";
+import { factOf, messageOf, phaseOf, secretOf, settle, start, until } from "../testing/tls-scenarios.ts";
+import { backUpAndDelete } from "../testing/velero.ts";
+import { encodeData, type Secret, textOf } from "../tls/secrets.ts";
+
+const reasonOf = (run: Run) => run.condition("CertificatesReady")?.reason;
+const podUidsOf = (run: Run) => run.sim.pods.all.map(({ metadata }) => metadata.uid);
+const casOfSecret = (run: Run, name: string) => fingerprintsOf(factOf(run, name).cas);
+const isRemoved = (run: Run) =>
+  run.sim.api
+    .all("secrets")
+    .every(({ metadata }) => !casOfSecret(run, metadata.name).includes(foreignFingerprint));
+
+for (const content of overwriteContents) {
+  for (const metadata of overwriteMetadata) {
+    test(`corrects every kind of Secret at once (content: ${content}, metadata: ${metadata})`, async () => {
+      const run = await start();
+      const member = run.sim.podNames()[0];
+      const names = [
+        "c-client-tls",
+        "c-operator-tls",
+        "app-user-tls",
+        "c-binding",
+        "app-user-binding",
+        `${member}-client-tls`,
+        `${member}-peer-tls`,
+      ];
+      const ownersOf = () => names.map((name) => secretOf(run, name).metadata.ownerReferences);
+      const signersOf = () => names.map((name) => [factOf(run, name).signer, casOfSecret(run, name)]);
+      const [owners, signers] = [ownersOf(), signersOf()];
+      for (const name of names) {
+        overwriteSecret(run.sim.api, name, content, metadata);
+        await run.reconcileUntilIdle();
+        assert.deepEqual([signersOf(), ownersOf()], [signers, owners], name);
+        assert.equal(secretOf(run, name).metadata.labels?.[labels.cluster], "c");
+      }
+      await run.runFor(130);
+      assert.ok(run.isReady());
+      assert.deepEqual([phaseOf(run, "peer"), phaseOf(run, "client")], ["Steady", "Steady"]);
+    });
+  }
+}
+
+test("recognizes a Secret without any of its metadata after a restart of the operator", async () => {
+  const run = await start();
+  for (const name of [
+    "c-client-tls",
+    "c-operator-tls",
+    "app-user-tls",
+    `${run.sim.podNames()[0]}-peer-tls`,
+  ]) {
+    overwriteSecret(run.sim.api, name, "leaf", "removed");
+    run.restartOperator();
+    await run.reconcileUntilIdle();
+    assert.ok(isRemoved(run), name);
+  }
+});
+
+test("removes a CA from ca.crt whose PEM label only the members' parser accepts", async () => {
+  const run = await start();
+  const caPemOf = () => textOf(secretOf(run, "c-client-tls") as Secret, "ca.crt");
+  const before = caPemOf();
+  const appended = before + foreignCa.certPem.replaceAll(" CERTIFICATE", " X509 CERTIFICATE");
+  run.sim.api.edit("secrets", "c-client-tls", { data: encodeData({ "ca.crt": appended }) });
+  await run.reconcileUntilIdle();
+  assert.equal(caPemOf(), before);
+});
+
+for (const plane of ["peer", "client"]) {
+  const ca = `c-${plane}-ca`;
+
+  test(`replaces the ${plane} CA if its Secret is overwritten with a leaf or another CA`, async () => {
+    for (const [content, metadata] of [
+      ["leaf", "taken over"],
+      ["CA", "kept"],
+      ["CA", "removed"],
+    ] as const) {
+      const run = await start();
+      overwriteSecret(run.sim.api, ca, content, metadata);
+      await settle(run, plane);
+      assert.equal(
+        run.warnings.join().includes(`${foreignFingerprint}, which is not trusted`),
+        content === "CA",
+      );
+    }
+  });
+
+  test(`introduces a ${plane} CA that the user has named, by a rotation`, async () => {
+    const run = await start();
+    run.sim.certificates.isForeignCaAllowed = true;
+    run.annotate({ [annotations.trustedCas]: foreignFingerprint.toUpperCase().replace(/..(?!$)/g, "$&:") });
+    overwriteSecret(run.sim.api, ca, "CA", "removed");
+    await settle(run, plane);
+    assert.equal(factOf(run, `${run.sim.podNames()[0]}-${plane}-tls`).signer, foreignFingerprint);
+  });
+}
+
+test("removes a CA that was appended to the CA Secret without a rotation, unless the user has named it", async () => {
+  const run = await start();
+  overwriteSecret(run.sim.api, "c-client-ca", "appended CA");
+  await run.reconcileUntilIdle();
+  assert.ok(isRemoved(run) && run.isReady());
+  await run.runFor(15);
+  run.sim.certificates.isForeignCaAllowed = true;
+  run.annotate({ [annotations.trustedCas]: foreignFingerprint });
+  overwriteSecret(run.sim.api, "c-client-ca", "appended CA");
+  await run.runFor(15);
+  assert.ok(casOfSecret(run, "c-binding").includes(foreignFingerprint) && run.isReady());
+});
+
+for (const [pattern, type] of [
+  [/^c-client-tls/, "CertificatesReady"],
+  [/^c-operator-tls/, "CertificatesReady"],
+  [/^c-0-.*-peer-tls/, "CertificatesReady"],
+  [/^c-peer-ca/, "CertificatesReady"],
+  [/^c-client-ca/, "CertificatesReady"],
+  [/^app-user-binding/, "BindingsReady"],
+] as const) {
+  test(`backs off, reports the writer and still replaces a member while ${pattern.source} is overwritten every second`, async () => {
+    const run = await start();
+    const name =
+      run.sim.api.all("secrets").find(({ metadata }) => pattern.test(metadata.name))?.metadata.name ?? "";
+    const fight = async (seconds: number, isDone = () => false) => {
+      for (let second = 0; second < seconds && !isDone(); second++) {
+        if (casOfSecret(run, name)[0] !== foreignFingerprint)
+          overwriteSecret(run.sim.api, name, "CA", "taken over");
+        await run.runFor(1);
+      }
+    };
+    await fight(100);
+    const [changes, warnings] = [run.changes, run.warnings.length];
+    await fight(600);
+    assert.ok(run.changes - changes < 150, `${run.changes - changes} writes`);
+    assert.ok(run.warnings.length - warnings <= 3, run.warnings.join("\n"));
+    assert.equal(run.condition(type)?.reason, "Overwritten");
+    assert.match(
+      run.condition(type)?.message ?? "",
+      new RegExp(`cert-manager \\(Certificate shop\\) keeps overwriting Secret \\S*${name}`),
+    );
+    const victim = run.sim.podNames()[1] ?? "";
+    const isReplaced = () => run.sim.api.get("etcdlikemembers", victim) === undefined;
+    run.sim.wipe(victim);
+    await fight(90, isReplaced);
+    assert.ok(isReplaced(), run.condition("Progressing")?.message);
+    await until(run, () => run.isReady() && run.condition(type)?.status === "True" && isRemoved(run));
+  });
+}
+
+test("keeps no more than eight CAs while one after another is lost", async () => {
+  const run = await start();
+  for (let round = 0; round < 12; round++) {
+    run.sim.api.erase("secrets", "c-client-ca");
+    await run.runFor(2);
+  }
+  assert.equal(casOfSecret(run, "c-binding").length, 8);
+  await settle(run, "client");
+});
+
+const recreations: Readonly<Record<string, (run: Run, meanwhile: () => void) => Promise<void>>> = {
+  "an orphaning": async (run, meanwhile) => {
+    await run.recreateWithOrphans();
+    meanwhile();
+  },
+  "a Velero restore": async (run, meanwhile) => {
+    const restore = backUpAndDelete(run.sim.api);
+    run.sim.stopAll();
+    await restore("secrets", "services", "etcdlikeclusters");
+    meanwhile();
+    await run.runFor(3);
+    await restore("etcdlikemembers", "etcdlikeusers");
+  },
+  "a restart with older CRDs": async (run, meanwhile) => {
+    run.crdRevision = recordsRevision - 1;
+    await run.reconcileUntilIdle();
+    assert.ok(run.cluster().status?.certificates?.every(({ trust }) => trust === undefined));
+    meanwhile();
+  },
+};
+
+for (const [what, recreate] of Object.entries(recreations)) {
+  test(`the record survives ${what}`, async () => {
+    const run = await start();
+    await recreate(run, () => {
+      run.restartOperator();
+      overwriteSecret(run.sim.api, "c-client-ca", "CA");
+      overwriteSecret(run.sim.api, "c-client-tls", "leaf");
+    });
+    await settle(run, "client");
+    assert.ok(isRemoved(run));
+  });
+}
+
+test("a stale copy on one PVC does not bring back a retired CA", async () => {
+  const run = await start();
+  run.annotate({ [annotations.rotateAuthorities]: "1" });
+  await until(run, () => phaseOf(run, "client") === "Retiring");
+  const [stale, backup] = [
+    run.sim.api.all("persistentvolumeclaims")[0]?.metadata,
+    secretOf(run, "c-client-tls"),
+  ];
+  await settle(run, "client");
+  const trusted = casOfSecret(run, "c-binding");
+  await run.recreateWithOrphans();
+  run.sim.api.edit("persistentvolumeclaims", stale?.name ?? "", {
+    metadata: { annotations: stale?.annotations },
+  });
+  run.sim.api.edit("secrets", "c-client-tls", { data: backup["data"] });
+  await run.until(() => run.isReady());
+  assert.deepEqual([casOfSecret(run, "c-binding"), casOfSecret(run, "c-client-tls")], [trusted, trusted]);
+});
+
+test("a new cluster does not trust the CA of a deleted one whose PVCs and users are left", async () => {
+  const run = await start();
+  run.set({ storage: { reclaimPolicy: "Retain" } });
+  await run.runFor(2);
+  const [old = ""] = casOfSecret(run, "c-client-ca");
+  run.sim.certificates.skipTrustChecksUntilMs = Number.POSITIVE_INFINITY;
+  await run.recreate();
+  await run.runFor(5);
+  assert.equal(phaseOf(run, "client"), "Steady");
+  assert.ok(!casOfSecret(run, "c-client-ca").includes(old));
+});
+
+function upgradeFrom050(run: Run): void {
+  mountCasFromSecrets(run);
+  removeTrustRecord(run);
+}
+
+test("takes the record from the CA Secrets after an upgrade, and changes no Pod or Secret", async () => {
+  const run = await start();
+  upgradeFrom050(run);
+  const versionsOf = () =>
+    ["pods", "secrets"]
+      .flatMap((plural) => run.sim.api.all(plural))
+      .map(({ metadata }) => metadata.resourceVersion);
+  const before = versionsOf();
+  await run.runFor(20);
+  assert.deepEqual([versionsOf(), run.warnings, run.isReady()], [before, [], true]);
+  assert.deepEqual(run.cluster().status?.certificates?.[1]?.trust?.trusted, casOfSecret(run, "c-client-ca"));
+});
+
+for (const phase of ["Introducing", "Retiring"]) {
+  test(`reports a CA that operator 0.5.0 has adopted in phase ${phase}, and removes it at once when told to`, async () => {
+    const run = await start();
+    const { api } = run.sim;
+    run.sim.certificates.isForeignCaAllowed = true;
+    run.sim.certificates.skipTrustChecksUntilMs = Number.POSITIVE_INFINITY;
+    upgradeFrom050(run);
+    if (phase === "Introducing") overwriteSecret(api, "c-client-tls", "leaf");
+    const own = textOf(secretOf(run, "c-client-ca") as Secret, "ca.crt");
+    for (const { metadata } of api.all("secrets"))
+      if (!metadata.name.includes("-peer-") && !metadata.name.endsWith("-login"))
+        api.edit("secrets", metadata.name, { data: encodeData({ "ca.crt": own + foreignCa.certPem }) });
+    api.edit("secrets", "c-client-ca", {
+      metadata: { annotations: { [annotations.authorityPhase]: phase } },
+    });
+    const pods = podUidsOf(run);
+    await run.runFor(5);
+    assert.equal(reasonOf(run), "TrustUnknown");
+    assert.ok(
+      messageOf(run).includes(foreignFingerprint) &&
+        !messageOf(run).includes(casOf(own)[0]?.fingerprint ?? ""),
+    );
+    run.annotate({ [annotations.distrustedCas]: foreignFingerprint });
+    await run.reconcileUntilIdle();
+    assert.deepEqual(
+      [isRemoved(run), phaseOf(run, "client"), run.isReady(), podUidsOf(run)],
+      [true, "Steady", true, pods],
+    );
+    assert.equal(factOf(run, "c-binding").signer, casOf(own)[0]?.fingerprint);
+  });
+}
+
+test("asks which CAs to trust if there is neither a record nor a CA Secret, and then replaces the CA", async () => {
+  const run = await start();
+  const [own = ""] = casOfSecret(run, "c-client-ca");
+  upgradeFrom050(run);
+  run.sim.api.erase("secrets", "c-client-ca");
+  overwriteSecret(run.sim.api, "c-client-tls", "leaf");
+  await run.runFor(30);
+  assert.equal(reasonOf(run), "TrustUnknown");
+  assert.ok([own, foreignFingerprint].every((one) => messageOf(run).includes(one)));
+  assert.equal(run.condition("Available")?.status, "True");
+  run.annotate({ [annotations.trustedCas]: own, [annotations.distrustedCas]: foreignFingerprint });
+  await settle(run, "client");
+  assert.ok(isRemoved(run));
+});
+
+test("stops trusting the CA that signs at once if the user distrusts it", async () => {
+  const run = await start();
+  const [old = ""] = casOfSecret(run, "c-client-ca");
+  run.sim.certificates.skipTrustChecksUntilMs = Number.POSITIVE_INFINITY;
+  run.annotate({ [annotations.distrustedCas]: old });
+  await run.reconcileUntilIdle();
+  const inPods = run.sim.pods.all.flatMap(({ metadata }) =>
+    fingerprintsOf(casOf(metadata.annotations?.[annotations.clientCaBundle])),
+  );
+  assert.deepEqual([...new Set(inPods)], casOfSecret(run, "c-binding"));
+  assert.ok(!inPods.includes(old) && run.isReady());
+});

@@ -1,0 +1,61 @@
+// Keeps a voter out of the client Service while its certificate is from a CA that clients may not have loaded yet. That happens to
+// a member that is added while a lost client CA is replaced. The voter's Pod then has the role label `standby`.
+
+import type { Action } from "../../decide/action.ts";
+import { act, type Step } from "../../decide/decision.ts";
+import type { MemberView, View } from "../../decide/view.ts";
+import { hasPendingCa, lacksCertificate, leavesOf } from "./leaves.ts";
+import { reloadMs, writtenMsOf } from "./loading.ts";
+
+/** Moves the Pods of voters out of and into the client Service. */
+export function* stepsToStandby(view: View): Generator<Step> {
+  for (const one of view.members) {
+    const { name, pod } = one;
+    if (pod?.role !== "voter" || pod.isTerminating) continue;
+    const isStandby = needsStandby(view, one);
+    if (isStandby === (pod.isStandby === true)) continue;
+    const why = isStandby ? "clients may not trust its certificate yet" : "it can serve clients now";
+    yield act({ kind: "UpdatePod", name, role: isStandby ? "standby" : "voter", why });
+  }
+}
+
+/** Changes a step that would add such a voter to the client Service. */
+export function withStandby(view: View, step: Step): Step {
+  if (step.kind !== "Act") return step;
+  const corrected = (action: Action): Action => {
+    if (action.kind !== "UpdatePod" || action.role !== "voter") return action;
+    const one = view.members.find(({ name }) => name === action.name);
+    return one !== undefined && needsStandby(view, one) ? { ...action, role: "standby" } : action;
+  };
+  return {
+    ...step,
+    action: corrected(step.action),
+    ...(step.others && { others: step.others.map(corrected) }),
+  };
+}
+
+/** A Service without endpoints would also fail the clients that have loaded the new CA, so some other voter must serve. */
+function needsStandby(view: View, one: MemberView): boolean {
+  if (!mayBeDistrusted(view, one)) return false;
+  const { type = "", member: leaving } = view.observation.cluster.status?.operation ?? {};
+  return view.members.some((other) => {
+    const { name, pod, entry } = other;
+    if (pod?.role !== "voter" || pod.isTerminating || mayBeDistrusted(view, other)) return false;
+    if (name === leaving && ["Replace", "Remove", "Update", "Restore"].includes(type)) return false;
+    // Without a quorum no Pod is Ready, and none is moved.
+    return view.hasQuorum
+      ? entry !== undefined && (pod.isReady || other.health === "Healthy")
+      : pod.isReady || !one.pod?.isReady;
+  });
+}
+
+function mayBeDistrusted({ observation }: View, { name, pod }: MemberView): boolean {
+  if ((observation.trust?.client?.record?.pending.length ?? 0) === 0 || pod?.isPlaintext) return false;
+  const leaf = leavesOf(observation, "client").find(({ member }) => member === name);
+  if (leaf === undefined) return false;
+  if (hasPendingCa(observation, leaf)) return true;
+  // The member serves its previous certificate until it has loaded another.
+  const hasReloaded =
+    !lacksCertificate(observation, leaf) && observation.nowMs >= writtenMsOf(leaf.fact) + reloadMs;
+  return pod?.isStandby === true && !hasReloaded;
+}
