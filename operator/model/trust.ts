@@ -2,7 +2,7 @@
 // operator keeps a record of fingerprints in the status, with a copy on the PVCs.
 import { annotations } from "../api/group.ts";
 import { formerCasMax, type TrustRecord, trustedCasMax } from "../api/tls-status.ts";
-import type { CaCertificate } from "./certificates.ts";
+import type { CaCertificate, SecretFact } from "./certificates.ts";
 import type { Cluster } from "./objects.ts";
 
 /** The trust of peer or client TLS, for source Auto. */
@@ -29,6 +29,12 @@ export const trustAnnotations = {
   peer: annotations.peerCaBundle,
   client: annotations.clientCaBundle,
 } as const;
+
+/** Whether a client CA that clients may not have loaded yet can have signed. That of an ordinary rotation signs nothing that early. */
+export function hasEarlyClientCa(trust: ByPlane<Trust> | undefined, secrets: readonly SecretFact[]): boolean {
+  const pending = trust?.client?.record?.pending ?? [];
+  return pending.some((one) => !secrets.some(({ next }) => next?.fingerprint === one));
+}
 
 export function pemOf(bundle: readonly CaCertificate[]): string {
   return bundle.map(({ pem }) => pem).join("");

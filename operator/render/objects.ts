@@ -12,6 +12,7 @@ import type { Observation } from "../model/observation.ts";
 import { ownerOf } from "../model/owner.ts";
 import { quorumOf } from "../model/quorum.ts";
 import { hasTls } from "../model/tls-names.ts";
+import { hasEarlyClientCa } from "../model/trust.ts";
 import { aliasesOf, aliasSpecOf, awaitsHandOver, sliceFieldsOf, sliceNameOf } from "./aliases.ts";
 import { hashOf } from "./hash.ts";
 
@@ -214,10 +215,7 @@ function disruptionBudget(observation: Observation, voters: number): k8s.PodDisr
 
 /** It is true before a Pod gets the label, so the PodDisruptionBudget covers every voter at all times. */
 function mayHaveStandby({ pods, secrets, trust }: Observation): boolean {
-  const pending = trust?.client?.record?.pending ?? [];
-  return (
-    pods.some(({ isStandby }) => isStandby) || secrets.some(({ signer = "" }) => pending.includes(signer))
-  );
+  return hasEarlyClientCa(trust, secrets) || pods.some(({ isStandby }) => isStandby);
 }
 
 /** Returns the peers that spec.access allows, plus the operator and the snapshot Jobs. */

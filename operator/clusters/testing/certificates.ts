@@ -53,6 +53,8 @@ export class Certificates {
   readonly #cas = new Map(casOf(foreignCa.certPem).map((ca) => [ca.fingerprint, ca]));
   /** The Secrets from which a member has read its trusted CAs. */
   readonly #readForCas = new Set<string>();
+  /** The last resourceVersion of users' Secrets that the operator could not keep up to date. */
+  readonly #abandonedVersions = new Map<string, string>();
   /** The UID that each Secret had first. */
   readonly #uids = new Map<string, string>();
   /** Trust is not checked until this time, because the test has broken it temporarily. */
@@ -167,6 +169,9 @@ export class Certificates {
 
   /** Called before the operator writes a Secret. */
   checkSecretWrite(name: string, secret: Secret): void {
+    const before = this.#api.get("secrets", name) as Secret | undefined;
+    if (before !== undefined && this.#withSigner(before).signer === foreignFingerprint)
+      this.#overwritten.add(name);
     this.#checkNotForeign(`the holder of ${name}`, casOf(textOf(secret, "ca.crt")));
     if (
       !this.isForeignCaAllowed &&
@@ -225,7 +230,21 @@ export class Certificates {
     // A binding that is lost together with its password cannot be written, so nothing can tell its client of a new CA.
     if (this.#hasLogin && ["c-root-login", "c-binding"].every((name) => !this.#api.get("secrets", name)))
       this.#clients.delete("c-binding");
+    this.#dropUnmanagedUsers();
     return [...this.#clients.values()].map(({ fact }) => fact);
+  }
+
+  /** A recreated cluster that has lost root's password cannot tell which users it manages, so it writes none of their Secrets. */
+  #dropUnmanagedUsers(): void {
+    const { accounts } = (this.#api.get("etcdlikeclusters", "c")?.["status"] ?? {}) as ClusterStatus;
+    const isLockedOut = this.#api.get("secrets", "c-root-login") === undefined;
+    for (const name of this.#clients.keys()) {
+      const [, user] = /^(.*)-user-(tls|binding)$/.exec(name) ?? [];
+      const version = this.#api.get("secrets", name)?.metadata.resourceVersion ?? "";
+      if (user !== undefined && isLockedOut && !accounts?.users.some((one) => one.name === user))
+        this.#abandonedVersions.set(name, version);
+      if (this.#abandonedVersions.get(name) === version) this.#clients.delete(name);
+    }
   }
 
   /** Whether the endpoint's TLS settings match what the member serves. */

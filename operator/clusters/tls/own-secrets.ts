@@ -90,12 +90,15 @@ function wantedOf(
 /** Whether something exists that the operator only creates after it has issued the certificate. */
 function wasIssued(
   { member, user, isForClients }: Leaf,
-  { cluster, pods }: SecretOwners,
+  { cluster, pods, volumes }: SecretOwners,
   listed: ReadonlyMap<string, Secret>,
 ): boolean {
   // A member's name has a random suffix, so nobody else chooses the name of its Secret.
   if (member !== undefined) return true;
-  if (!isForClients) return pods.some(({ isPlaintext }) => !isPlaintext);
+  if (!isForClients) {
+    const hasServedTls = recordsOf(volumes).some(({ trust }) => trust?.client !== undefined);
+    return pods.length === 0 ? hasServedTls : pods.some(({ isPlaintext }) => !isPlaintext);
+  }
   if (user === undefined) return listed.get(clusterBindingNameOf(cluster))?.data?.["ca.crt"] !== undefined;
   const { data = {} } = listed.get(userBindingNameOf({ name: user })) ?? {};
   return data["tls.crt"] !== undefined && data["password"] === undefined;

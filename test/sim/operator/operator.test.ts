@@ -66,6 +66,10 @@ for (const [seed, what] of [
   [577363811, "one founder has no node, and the operator cannot reach the others"],
   [3403531, "the operator cannot reach a learner"],
   [800039744, "the spec is corrected during a restore, with the OnDelete strategy"],
+  [671, "a new member's Secret is overwritten when it is promoted, while the client CA is lost"],
+  [2904, "a new member's Secret is deleted before it is promoted, while the client CA is lost"],
+  [5929, "the operator's Secret loses all its metadata after a Velero restore"],
+  [12848, "the lost client CA is restored just before a new member is promoted"],
 ] as const) {
   test(`keeps the rules when ${what} (seed ${seed})`, async () => {
     assert.deepEqual((await runSeeds({ simulator: "operator", first: seed, seeds: 1 })).failures, []);

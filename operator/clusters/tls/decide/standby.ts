@@ -1,6 +1,7 @@
 // Keeps a voter out of the client Service while its certificate is from a CA that clients may not have loaded yet. That happens to
 // a member that is added while a lost client CA is replaced. The voter's Pod then has the role label `standby`.
 
+import { hasEarlyClientCa } from "../../../model/trust.ts";
 import type { Action } from "../../decide/action.ts";
 import { act, type Step } from "../../decide/decision.ts";
 import type { MemberView, View } from "../../decide/view.ts";
@@ -50,12 +51,14 @@ function needsStandby(view: View, one: MemberView): boolean {
 }
 
 function mayBeDistrusted({ observation }: View, { name, pod }: MemberView): boolean {
-  if ((observation.trust?.client?.record?.pending.length ?? 0) === 0 || pod?.isPlaintext) return false;
+  if (!hasEarlyClientCa(observation.trust, observation.secrets) || pod?.isPlaintext) return false;
   const leaf = leavesOf(observation, "client").find(({ member }) => member === name);
   if (leaf === undefined) return false;
   if (hasPendingCa(observation, leaf)) return true;
-  // The member serves its previous certificate until it has loaded another.
-  const hasReloaded =
-    !lacksCertificate(observation, leaf) && observation.nowMs >= writtenMsOf(leaf.fact) + reloadMs;
-  return pod?.isStandby === true && !hasReloaded;
+  if (pod === undefined || (pod.role === "voter" && !pod.isStandby)) return false;
+  // The member's certificate is unknown while its Secret is missing, or was written after the Pod had mounted it.
+  if (lacksCertificate(observation, leaf)) return true;
+  const writtenMs = writtenMsOf(leaf.fact);
+  const isRewritten = pod.isStandby === true || writtenMs > (pod.createdMs ?? 0);
+  return isRewritten && observation.nowMs < writtenMs + reloadMs;
 }
