@@ -115,14 +115,15 @@ function loginEntriesOf(observation: Observation, user: User | undefined): Entri
   return ref === undefined ? { username: userNameOf(user) } : passwordEntriesOf(observation, ref);
 }
 
-/** While its password is unknown, a binding keeps the one that it has, so that its certificates are still renewed. */
+/** While its password is unknown, a binding keeps the one that it has, if any, so that its certificates are still renewed. */
 function publishedLoginOf({ cluster, bindings }: Observation, user: User | undefined): Entries | undefined {
   const name = user === undefined ? clusterBindingNameOf(cluster) : userBindingNameOf(user.metadata);
   const own = bindings?.existing.find(
     (one) => one.name === name && one.namespace === cluster.metadata.namespace,
   );
-  const { username, password } = own?.entries ?? {};
-  return username === undefined || password === undefined ? undefined : { username, password };
+  if (own === undefined) return undefined;
+  const { username, password } = own.entries;
+  return username === undefined || password === undefined ? {} : { username, password };
 }
 
 /** A password is published only after it has been set in the cluster. */

@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { isFull } from "../../../node/lib/testing/mode.ts";
 import { runSeeds } from "../seeded/runs.ts";
+import { backupSeedStep } from "./backup-mutants.ts";
 import { mutants, sourceDir } from "./mutants.ts";
 import { tlsSeedStep } from "./tls-mutants.ts";
 
@@ -24,6 +25,8 @@ test("the operator keeps its four rules in simulated runs that include replaceme
 test("no member trusts a foreign CA in simulated runs that overwrite Secrets", async () => {
   const counted = new Set<string>();
   for (let seed = tlsSeedStep; seed <= tlsSeedStep * (isFull ? 100 : 12); seed += tlsSeedStep) {
+    // These seeds are about backups, and have no client TLS.
+    if (seed % backupSeedStep === 0) continue;
     const { failures, counts } = await runSeeds({ simulator: "operator", first: seed, seeds: 1 });
     assert.deepEqual(failures, []);
     for (const what of counts.keys()) counted.add(what);
@@ -70,6 +73,7 @@ for (const [seed, what] of [
   [2904, "a new member's Secret is deleted before it is promoted, while the client CA is lost"],
   [5929, "the operator's Secret loses all its metadata after a Velero restore"],
   [12848, "the lost client CA is restored just before a new member is promoted"],
+  [17039, "a CA is rotated while authentication cannot be enabled"],
 ] as const) {
   test(`keeps the rules when ${what} (seed ${seed})`, async () => {
     assert.deepEqual((await runSeeds({ simulator: "operator", first: seed, seeds: 1 })).failures, []);
