@@ -169,7 +169,16 @@ function initialClusterFor(
 export function templateHashOf(observation: Observation, name: string): string {
   const member = observation.members.find((one) => one.metadata.name === name);
   if (member === undefined) return "";
-  return hashOf({ spec: podSpecOf(observation, member), ...templateMetadataOf(observation.cluster) });
+  // Every new cluster with this bootstrap has a Pod that can read the backups, and that may hold their PVC. It is replaced
+  // once the cluster is formed. The hashes of other restores stay as earlier releases computed them.
+  const { restoreFrom, clusterId } = member.spec;
+  const bootstrap = restoreFrom?.ifNoBackup !== undefined &&
+    clusterId === undefined && { readsBackups: true };
+  return hashOf({
+    spec: podSpecOf(observation, member),
+    ...templateMetadataOf(observation.cluster),
+    ...bootstrap,
+  });
 }
 
 /** Returns the labels and annotations from spec.template, plus those by which Prometheus discovers the Pod. */

@@ -28,6 +28,18 @@ test("a cluster that may start empty restores only the snapshots of its own name
   assert.deepEqual(run.cluster().status?.lineage, [run.cluster().status?.clusterId]);
 });
 
+for (const replicas of [1, 3]) {
+  test(`no Pod of ${replicas} can still read the backups when the cluster is Ready, and a skipped snapshot is reported`, async () => {
+    const run = new Run({ spec: { version: "0.6.0", replicas, bootstrap } });
+    await restoreWith(run, { restored: true, damaged: ["newest.db"] });
+    assert.deepEqual(
+      run.sim.pods.all.flatMap((pod) => containerOf(pod, "initContainers") ?? []),
+      [],
+    );
+    assert.match(run.warnings.join("\n"), /^SnapshotDamaged: .*newest\.db$/);
+  });
+}
+
 test("a cluster whose image cannot tell an empty location from a failure does not start", async () => {
   const run = new Run({ spec: { version: "0.5.0", bootstrap } });
   await run.runFor(10);

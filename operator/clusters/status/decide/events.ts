@@ -66,6 +66,11 @@ export function* eventsOf(cluster: Cluster, status: ClusterStatus, step: Step): 
   } else if (step.kind === "Act" && step.action.kind === "IssueCertificate") {
     yield { type: "Normal", reason: "IssuingCertificate", message: step.action.why };
   }
+  const { files = [], foundAt } = status.damagedSnapshots ?? {};
+  if (foundAt !== cluster.status?.damagedSnapshots?.foundAt && files.length > 0) {
+    const message = `the restore cannot use these snapshots, because they are damaged or missing: ${files.join(", ")}`;
+    yield { type: "Warning", reason: "SnapshotDamaged", message };
+  }
   for (const { name, missingOriginal } of status.secretCopies ?? []) {
     const before = cluster.status?.secretCopies?.find((one) => one.name === name);
     if (missingOriginal === undefined || missingOriginal === before?.missingOriginal) continue;
