@@ -1,3 +1,3 @@
-// `npm run sim` runs the cluster simulator, or with --archive or --operator the simulator of that part.
-const isPart = process.argv.includes("--archive") || process.argv.includes("--operator");
+// `npm run sim` runs the cluster simulator, or with --archive, --operator or --history the simulator of that part.
+const isPart = ["--archive", "--operator", "--history"].some((flag) => process.argv.includes(flag));
 await import(isPart ? "./seeded/main.ts" : "./cluster/main.ts");

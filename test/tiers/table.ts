@@ -382,6 +382,14 @@ const nightly: readonly Omit<Suite, "tier">[] = [
     covers: ["operator/", "test/sim/"],
   },
   {
+    name: "history-sim",
+    checks:
+      "No history loses its last good backup while clusters are deleted, applied again and restored, for 5,000 seeds.",
+    command: "node test/sim/main.ts --history",
+    minutes: 15,
+    covers: ["operator/", "node/common/", "node/tools/snapshot/", "test/sim/"],
+  },
+  {
     name: "fresh-seeds",
     checks: "The cluster simulator for 5,000 seeds from a random start.",
     command: "node test/sim/main.ts --fresh --seeds 5000",

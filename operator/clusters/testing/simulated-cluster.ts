@@ -51,6 +51,8 @@ export class SimulatedCluster
   /** Whether the operator's connections reach the Pod with this name. */
   isReachable: (podName: string) => boolean = () => true;
   #formations = 0;
+  /** Unlike `#formations`, it is never reset, so no two clusters have the same ID. */
+  #clusterCount = 0;
   /** The --initial-cluster with which the cluster was formed. */
   #founders = "";
   acknowledgedWrites = 0;
@@ -83,6 +85,11 @@ export class SimulatedCluster
 
   get entries(): readonly MemberListEntry[] {
     return this.#entries;
+  }
+
+  /** Empty until a cluster is formed. */
+  get clusterId(): string {
+    return this.#clusterId;
   }
 
   get formations(): number {
@@ -195,7 +202,7 @@ export class SimulatedCluster
       this.lostWrites = this.acknowledgedWrites - (kept ?? this.acknowledgedWrites);
     this.#lastRestoreUid = operation?.runUid;
     this.#founders = pod.metadata.annotations?.[annotations.initialCluster] ?? "";
-    this.#clusterId = (0xc000 + this.#formations).toString(16);
+    this.#clusterId = (0xc000 + ++this.#clusterCount).toString(16);
     this.#entries = [...foundersOf(pod)].map(([name, peerUrl]) => ({
       id: this.#newId(),
       name,

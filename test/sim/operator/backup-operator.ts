@@ -26,6 +26,8 @@ export class BackupOperator {
   readonly #staleUntilMs = new Map<string, number>();
   readonly #dueMs = new Map<string, number>();
   #version = "";
+  /** The cluster as the operator last saw it. */
+  #cluster: StoredObject | undefined;
 
   constructor(world: BackupWorld, given: Pick<SnapshotPorts, "client" | "recordEvent">) {
     this.#world = world;
@@ -111,6 +113,10 @@ export class BackupOperator {
     }
     if (this.#version === api.version) return;
     this.#version = api.version;
+    const cluster = api.get(kinds.cluster.plural, clusterName);
+    for (const key of keysOfDamage(this.#cluster, cluster, this.#ports.caches.snapshots))
+      this.#dueMs.set(key, nowMs);
+    this.#cluster = cluster;
     for (const resource of watchedKinds) {
       if (this.#staleUntilMs.has(resource.plural)) continue;
       const before = this.cached(resource);

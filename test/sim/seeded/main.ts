@@ -1,5 +1,6 @@
-// The command of the archive's simulator (../archive) and, with --operator in place of --archive, the operator's (../operator):
-//   npm run sim -- --archive                       20,000 seeds (the operator: 5,000) and every mutant
+// The command of the archive's simulator (../archive) and, with --operator or --history in place of --archive, of those in
+// ../operator and ../history:
+//   npm run sim -- --archive                       20,000 seeds (the others: 5,000) and every mutant
 //   npm run sim -- --archive --seed N --seeds M [--trace]
 //   npm run sim -- --archive --mutants
 // Exits with 1 when a rule was broken or a mutant survived.
@@ -14,6 +15,7 @@ const { values } = parseArgs({
   options: {
     archive: { type: "boolean" },
     operator: { type: "boolean" },
+    history: { type: "boolean" },
     seed: { type: "string", default: "1" },
     seeds: { type: "string" },
     workers: { type: "string", default: String(availableParallelism()) },
@@ -21,8 +23,8 @@ const { values } = parseArgs({
     mutants: { type: "boolean", default: false },
   },
 });
-const simulator = values.operator ? "operator" : "archive";
-const [seedsDefault, seedsPerTask] = values.operator ? ["5000", 250] : ["20000", 500];
+const simulator = values.operator ? "operator" : values.history ? "history" : "archive";
+const [seedsDefault, seedsPerTask] = simulator === "archive" ? ["20000", 500] : ["5000", 250];
 const { mutants } = await mutantsOf(simulator);
 const [first, seeds, workers] = [
   values.seed,

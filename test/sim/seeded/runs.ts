@@ -1,8 +1,9 @@
-// Runs seeds of the archive's or the operator's simulator in a thread, which loads its own copy of the code under test, with
+// Runs seeds of the simulator of the archive, the operator or backup histories in a thread, which loads its own copy of the code under test, with
 // or without a mutant.
 
 import { once } from "node:events";
 import { registerHooks } from "node:module";
+import { posix } from "node:path";
 import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
 
 /** Replaces a string in a source file at load time. */
@@ -24,15 +25,22 @@ export interface Mutant extends Edit {
   readonly more?: readonly Edit[];
 }
 
-export type Simulator = "archive" | "operator";
+export type Simulator = "archive" | "operator" | "history";
 
 export function mutantsOf(simulator: Simulator): Promise<{
   readonly sourceDir: string;
   readonly mutants: readonly Mutant[];
   readonly commonEdits?: readonly Edit[];
 }> {
+  if (simulator === "history") return import("../history/mutants.ts");
   return simulator === "archive" ? import("../archive/mutants.ts") : import("../operator/mutants.ts");
 }
+
+const simulations = {
+  archive: () => import("../archive/simulation.ts"),
+  operator: () => import("../operator/simulation.ts"),
+  history: () => import("../history/simulation.ts"),
+};
 
 export interface Task {
   readonly simulator: Simulator;
@@ -66,7 +74,7 @@ async function work({ simulator, first, seeds, mutant: name, isTraced }: Task): 
     load(url, context, next) {
       const loaded = next(url, context);
       let source: string | undefined;
-      for (const edit of [...pending].filter(({ file }) => url.endsWith(`/${sourceDir}/${file}`))) {
+      for (const edit of [...pending].filter(({ file }) => url.endsWith(posix.join("/", sourceDir, file)))) {
         source ??= Buffer.from(loaded.source as string).toString();
         if (source.split(edit.from).length === 2) pending.delete(edit);
         source = source.replace(edit.from, edit.to);
@@ -74,9 +82,7 @@ async function work({ simulator, first, seeds, mutant: name, isTraced }: Task): 
       return source === undefined ? loaded : { ...loaded, source };
     },
   });
-  const { simulate } = await (simulator === "archive"
-    ? import("../archive/simulation.ts")
-    : import("../operator/simulation.ts"));
+  const { simulate } = await simulations[simulator]();
   for (const { file, from } of pending) throw new Error(`${file} does not have "${from}" exactly once`);
   const result = {
     seeds: 0,

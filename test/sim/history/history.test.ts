@@ -1,0 +1,27 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { isFull } from "../../../node/lib/testing/mode.ts";
+import { runSeeds } from "../seeded/runs.ts";
+import { mutants } from "./mutants.ts";
+
+test("no history loses its last good backup while clusters are deleted, applied again and restored", async () => {
+  const { failures, counts } = await runSeeds({ simulator: "history", first: 1, seeds: isFull ? 400 : 30 });
+  assert.deepEqual(failures, []);
+  for (const what of [
+    "a snapshot is restored",
+    "a survivor is restored",
+    "Event: OtherHistory",
+    "Event: SnapshotDeleted",
+    "Event: CompleteSnapshotDamaged",
+  ])
+    assert.ok(counts.has(what), `no seed has reached "${what}"`);
+});
+
+test("every mutant of the history simulator still applies to the source", () => {
+  const stale = mutants.filter(({ file, from }) => {
+    const source = readFileSync(new URL(`../../../${file}`, import.meta.url), "utf8");
+    return source.split(from).length !== 2;
+  });
+  assert.deepEqual(stale, []);
+});

@@ -1,0 +1,235 @@
+// One namespace with a simulated cluster, the real reconcilers, and kubelets that run the backup agent. It knows the true history
+// of each cluster from what that cluster was formed with, and never from the operator's record.
+import { SeededRandom } from "../../../node/lib/random.ts";
+import { lineageOf } from "../../../node/tools/snapshot/histories.ts";
+import { fileNameOf } from "../../../node/tools/snapshot/result.ts";
+import { containerOf, isFirst } from "../../../operator/clusters/testing/kubelet.ts";
+import type { StoredObject } from "../../../operator/clusters/testing/memory-api.ts";
+import { Crash, Run } from "../../../operator/clusters/testing/run.ts";
+import { Violation } from "../../../operator/clusters/testing/violation.ts";
+import type { ApiRequest } from "../../../operator/kube/client.ts";
+import { kinds, type Resource, resourcePath } from "../../../operator/kube/objects.ts";
+import type { Snapshot } from "../../../operator/model/snapshot-objects.ts";
+import { BackupOperator } from "../operator/backup-operator.ts";
+import { Bucket, type Command, type Output, type Source, type StoredFile } from "./bucket.ts";
+
+export const stepSeconds = 5;
+const plaintext = { mode: "None", source: "Auto" };
+export const destination = {
+  s3: {
+    bucket: "backups",
+    region: "us-east-1",
+    forcePathStyle: true,
+    credentialsSecretRef: { name: "keys" },
+  },
+};
+
+/** What a first member has on its disk when it starts. */
+interface Beginning {
+  readonly history: number;
+  readonly file?: StoredFile;
+}
+
+export class World {
+  readonly random: SeededRandom;
+  readonly run: Run;
+  readonly bucket: Bucket;
+  readonly counts = new Map<string, number>();
+  readonly trace: (text: string) => void;
+  /** The true history of each cluster that has been formed, by its ID. */
+  readonly histories = new Map<string, number>();
+  /** The operator crashes at one in this many changes. 0 means never. */
+  crashOdds = 0;
+  /** Called before the snapshot controller's changes. */
+  checkRequest: (request: ApiRequest) => void = () => {};
+  readonly #operator: BackupOperator;
+  /** By the name of a first member. */
+  readonly #beginnings = new Map<string, Beginning>();
+  #historyCount = 0;
+
+  constructor(seed: number, print?: (line: string) => void) {
+    this.random = new SeededRandom(seed);
+    const spec = {
+      version: "0.6.0",
+      replicas: this.pick([1, 3]),
+      tls: {
+        peer: plaintext,
+        client: plaintext,
+        rotation: { renewBeforeSeconds: 3_600, caOverlapSeconds: 600 },
+      },
+    };
+    const crash = () =>
+      this.crashOdds > 0 && this.oneIn(this.crashOdds) ? this.pick(["before", "after"] as const) : "no";
+    this.run = new Run({ spec, crash });
+    const { sim } = this.run;
+    const nowMs = () => sim.nowMs;
+    const startedMs = sim.nowMs;
+    this.trace = (text) => print?.(`${String((sim.nowMs - startedMs) / 1_000).padStart(6)} ${text}`);
+    this.bucket = new Bucket(nowMs);
+    this.run.onEvent = (_cluster, { reason, message }) => this.note(`Event: ${reason}`, message);
+    const { client } = this.run.ports();
+    const request = (one: ApiRequest) => {
+      if (one.method === "GET" && one.path.endsWith("/events")) return Promise.resolve({ items: [] });
+      this.checkRequest(one);
+      return client.request(one);
+    };
+    const world = { api: sim.api, client, random: this.random, nowMs, trace: this.trace };
+    this.#operator = new BackupOperator(
+      { ...world, isServing: () => sim.hasQuorum, recordEvent: () => {} },
+      {
+        client: { request, watch: client.watch },
+        recordEvent: (_resource, { metadata }, { reason, message }) =>
+          this.note(`Event: ${reason}`, `${metadata.name}: ${message}`),
+      },
+    );
+    this.create(kinds.secret, "keys", { data: { AWS_ACCESS_KEY_ID: "YQ==", AWS_SECRET_ACCESS_KEY: "Yg==" } });
+  }
+
+  oneIn(count: number): boolean {
+    return this.random.below(count) === 0;
+  }
+
+  pick<const T>(items: readonly [T, ...T[]]): T;
+  pick<T>(items: readonly T[]): T | undefined;
+  pick<T>(items: readonly T[]): T | undefined {
+    return items.length === 0 ? undefined : items[this.random.below(items.length)];
+  }
+
+  note(what: string, detail = ""): void {
+    this.counts.set(what, (this.counts.get(what) ?? 0) + 1);
+    this.trace(`${what} ${detail}`);
+  }
+
+  snapshots(): readonly Snapshot[] {
+    return this.run.sim.api.all(kinds.snapshot.plural) as readonly object[] as readonly Snapshot[];
+  }
+
+  fileOf({ metadata }: Snapshot): StoredFile | undefined {
+    return this.bucket.files.get(`${metadata.name}-${metadata.uid}.db`);
+  }
+
+  /** Creates an object as a user would, unless it exists. */
+  create(resource: Resource, name: string, fields: object, metadata: object = {}): void {
+    const { api } = this.run.sim;
+    if (api.get(resource.plural, name) !== undefined) return;
+    const body = {
+      apiVersion: resource.apiVersion,
+      kind: resource.kind,
+      metadata: { name, ...metadata },
+      ...fields,
+    };
+    void api.request({ method: "POST", path: resourcePath(resource, { namespace: "default" }), body });
+  }
+
+  /** Runs everything for this long, or until `isDone` returns true. */
+  async advance(seconds: number, isDone: () => boolean = () => false): Promise<void> {
+    const { run } = this;
+    for (let elapsed = 0; elapsed < seconds && !isDone(); elapsed += stepSeconds) {
+      await run.reconcileUntilIdle();
+      await this.#operator.reconcile().catch((error: unknown) => {
+        if (!(error instanceof Crash)) throw error;
+        run.restartOperator();
+      });
+      for (const job of run.sim.api.all(kinds.job.plural)) if (this.oneIn(2)) this.#runJob(job);
+      const founders = run.sim.pods.all.filter(isFirst);
+      for (const pod of founders) this.#runInitContainer(pod);
+      run.sim.tick(stepSeconds);
+      this.#recordFormation();
+    }
+  }
+
+  #recordFormation(): void {
+    const { clusterId, entries } = this.run.sim;
+    if (clusterId === "" || this.histories.has(clusterId)) return;
+    this.histories.set(
+      clusterId,
+      this.#beginnings.get(entries[0]?.name ?? "")?.history ?? ++this.#historyCount,
+    );
+    this.trace(`cluster ${clusterId} has history ${this.histories.get(clusterId)}`);
+  }
+
+  /** A Pod whose init container has failed does not start its member. */
+  #runInitContainer(pod: StoredObject): void {
+    const { api, pods, clusterId } = this.run.sim;
+    const { name, uid, deletionTimestamp } = pod.metadata;
+    const command = containerOf(pod, "initContainers");
+    pods.lost.delete(uid);
+    if (command === undefined || deletionTimestamp !== undefined || this.#beginnings.has(name)) return;
+    const isSurvivor = command.args?.[1] === "salvage";
+    const { output, file } = isSurvivor ? { output: {} as Output } : this.#read(command);
+    const terminated = { exitCode: output.error === undefined ? 0 : 1, message: JSON.stringify(output) };
+    api.edit("pods", name, {
+      status: { initContainerStatuses: [{ name: "restore", restartCount: 0, state: { terminated } }] },
+    });
+    if (output.error !== undefined) {
+      pods.lost.add(uid);
+      return;
+    }
+    const history = (isSurvivor ? this.histories.get(clusterId) : file?.history) ?? ++this.#historyCount;
+    this.#beginnings.set(name, { history, ...(file && { file }) });
+    this.note(
+      isSurvivor ? "a survivor is restored" : file ? "a snapshot is restored" : "a cluster finds no backup",
+    );
+  }
+
+  #read(command: Command): ReturnType<Bucket["read"]> {
+    return this.bucket.isDown
+      ? { output: { error: "the storage responded with 503" } }
+      : this.bucket.read(command);
+  }
+
+  /** A Job makes one attempt. ../operator has the retries and the other faults of Jobs. */
+  #runJob(job: StoredObject): void {
+    if (job["status"] !== undefined) return;
+    const { name, uid, labels } = job.metadata;
+    const { spec } = Object(job["spec"]).template;
+    const output = this.#runAgent(spec.containers[0]);
+    const terminated = { exitCode: output.error === undefined ? 0 : 1, message: JSON.stringify(output) };
+    const status = {
+      phase: output.error === undefined ? "Succeeded" : "Failed",
+      containerStatuses: [{ name: "agent", state: { terminated } }],
+    };
+    const ownerReferences = [{ apiVersion: "batch/v1", kind: "Job", name, uid, controller: true }];
+    this.create(kinds.pod, `${name}-${uid}`, { spec, status }, { labels, ownerReferences });
+    const type = output.error === undefined ? "Complete" : "Failed";
+    this.run.sim.api.edit(kinds.job.plural, name, {
+      status: { conditions: [{ type, status: "True", message: "" }] },
+    });
+  }
+
+  #runAgent(command: Command): Output {
+    const [group, task, location = ""] = command.args ?? [];
+    if (group === "inspect") return { log: { lastTerm: 2, lastIndex: 1_000, commit: 1_000 } };
+    if (task === "delete") {
+      this.bucket.files.delete(fileNameOf(location));
+      return {};
+    }
+    if (task === "verify") return this.#read(command).output;
+    if (task !== "upload") throw new Violation(`the simulated agent has no command ${group} ${task}`);
+    if (this.bucket.isDown) return { error: "the storage responded with 503" };
+    return this.bucket.upload(command, this.#sourceOf(command));
+  }
+
+  #sourceOf({ args = [] }: Command): Source | undefined {
+    const { clusterId, entries, hasQuorum, acknowledgedWrites } = this.run.sim;
+    const endpoints = args.find((arg) => arg.startsWith("--endpoints=")) ?? "";
+    const reports = entries
+      .filter(({ name }) => name !== "" && endpoints.includes(`//${name}.`))
+      .map(({ id, name }) => {
+        const manifest = this.#beginnings.get(name)?.file?.manifest;
+        const restoredFrom = manifest && {
+          members: [],
+          index: 0,
+          revision: 0,
+          range: "",
+          lineage: lineageOf(manifest),
+        };
+        const origin = { directory: `d${id}`, restoredFrom };
+        return { clusterId, memberId: id, members: entries.map((one) => one.id), origin };
+      });
+    const history = this.histories.get(clusterId);
+    return hasQuorum && history !== undefined
+      ? { history, revision: acknowledgedWrites, reports }
+      : undefined;
+  }
+}
