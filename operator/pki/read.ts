@@ -2,6 +2,7 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { must } from "../../node/common/lib.ts";
 import type { Validity } from "../../node/common/pki/port.ts";
+import { signingProblemOf } from "../../node/common/pki/signing-algorithms.ts";
 
 /** The contents of tls.crt, tls.key and ca.crt in a Secret; undefined for one that is missing. */
 export interface PemFiles {
@@ -57,6 +58,15 @@ export function readKeyPair({ certPem, keyPem }: Omit<PemFiles, "caPem">): KeyPa
     // OpenSSL also lets a self-signed certificate without the basicConstraints extension sign.
     isCa: leaf.ca || (leaf.subject === leaf.issuer && !leaf.raw.includes(basicConstraintsOid)),
   };
+}
+
+/** Checks that the files hold a CA that the operator can issue certificates with. */
+export function readCa(files: Omit<PemFiles, "caPem">): KeyPairContent {
+  const content = readKeyPair(files);
+  if (!content.isValid) return content;
+  if (!content.isCa) return { isValid: false, problem: "tls.crt is not a CA" };
+  const problem = signingProblemOf(createPrivateKey(must(files.keyPem, "a valid key pair has a key")));
+  return problem === undefined ? content : { isValid: false, problem: `tls.key ${problem}` };
 }
 
 const basicConstraintsOid = Buffer.from("0603551d13", "hex");

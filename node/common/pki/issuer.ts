@@ -1,7 +1,9 @@
 // Issues certificates with WebCrypto and an X.509 library that is loaded on demand.
 import { createPrivateKey, KeyObject, webcrypto } from "node:crypto";
 import { isIP } from "node:net";
+import { must } from "../lib.ts";
 import type { CertificateRequest, KeyPair, Pki, Validity } from "./port.ts";
+import { keyTypeOf, signingAlgorithms } from "./signing-algorithms.ts";
 
 const ecdsa = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 const rsa = {
@@ -43,10 +45,12 @@ export function createPki(): Pki {
       const issuer = new x509.X509Certificate(ca.certPem);
       const keys = await newKeys(ecdsa);
       const names = namesOf(hosts);
+      const caKeyId = issuer.getExtension(x509.SubjectKeyIdentifierExtension)?.keyId;
       const certificate = await x509.X509CertificateGenerator.create({
         serialNumber: newSerial(),
         subject: commonName === "" ? "O=etcdlike" : `CN=${commonName}`,
-        issuer: issuer.subject,
+        // Members and Go compare the encoded names, so the string types of the CA's subject must be kept.
+        issuer: issuer.subjectName,
         ...datesOf(validity),
         publicKey: keys.publicKey,
         ...(await signerOf(ca.keyPem)),
@@ -58,7 +62,8 @@ export function createPki(): Pki {
             x509.ExtendedKeyUsage.clientAuth,
           ]),
           await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
-          await x509.AuthorityKeyIdentifierExtension.create(await issuer.publicKey.export()),
+          // A CA may derive its key identifier in any way, and OpenSSL rejects a certificate that names another.
+          ...(caKeyId === undefined ? [] : [new x509.AuthorityKeyIdentifierExtension(caKeyId)]),
           ...(names.length === 0 ? [] : [new x509.SubjectAlternativeNameExtension(names)]),
         ],
       });
@@ -105,7 +110,7 @@ function newKeys(algorithm: typeof ecdsa | typeof rsa) {
 
 async function signerOf(keyPem: string) {
   const key = createPrivateKey(keyPem);
-  const signingAlgorithm = key.asymmetricKeyType === "rsa" ? rsa : ecdsa;
+  const signingAlgorithm = must(signingAlgorithms.get(keyTypeOf(key)), "the CA has a supported key type");
   const der = new Uint8Array(key.export({ format: "der", type: "pkcs8" }));
   const signingKey = await webcrypto.subtle.importKey("pkcs8", der, signingAlgorithm, false, ["sign"]);
   return { signingAlgorithm, signingKey };

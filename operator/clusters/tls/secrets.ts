@@ -8,7 +8,15 @@ import { migrationOf } from "../../model/migration.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { planes } from "../../model/tls-names.ts";
 import { pemOf } from "../../model/trust.ts";
-import { casOf, type KeyPairContent, type PemFiles, readKeyPair, readPem, signerOf } from "../../pki/read.ts";
+import {
+  casOf,
+  type KeyPairContent,
+  type PemFiles,
+  readCa,
+  readKeyPair,
+  readPem,
+  signerOf,
+} from "../../pki/read.ts";
 
 export type Secret = k8s.StoredSecret;
 
@@ -42,15 +50,10 @@ export const secretFactOf = cached((secret) => factOf(secret, readPem(pemFilesOf
 export const leafFactOf = cached((secret) => factOf(secret, readKeyPair(pemFilesOf(secret))));
 
 export const caFactOf = cached((secret): SecretFact => {
-  const content = readKeyPair(pemFilesOf(secret));
-  const isLeaf = content.isValid && !content.isCa;
-  const { signer: _, ...fact } = factOf(
-    secret,
-    isLeaf ? { isValid: false, problem: "tls.crt is not a CA" } : content,
-  );
+  const { signer: _, ...fact } = factOf(secret, readCa(pemFilesOf(secret)));
   const keyPem = textOf(secret, "next.key");
   if (fact.annotationSet.phase !== "Introducing" || keyPem === undefined) return fact;
-  const next = readKeyPair({ certPem: textOf(secret, "next.crt"), keyPem });
+  const next = readCa({ certPem: textOf(secret, "next.crt"), keyPem });
   return { ...fact, next: next.isValid ? { fingerprint: next.certificate.fingerprint } : {} };
 });
 
