@@ -4,10 +4,14 @@ import type { Cluster, User } from "./objects.ts";
 
 export const bindingType = "servicebinding.io/etcd";
 
+/** The data keys that hold a client's certificate and private key. */
+export const certificateKeys = ["tls.crt", "tls.key", "certificates", "private-key"];
+
 /** The data keys of a binding Secret that the operator manages. Other keys are left unchanged. */
 export const bindingKeys = [
   ...["type", "provider", "host", "port", "uri", "endpoints", "username", "password"],
-  ...["ca.crt", "tls.crt", "tls.key", "certificates", "private-key"],
+  "ca.crt",
+  ...certificateKeys,
 ];
 
 /** The entries of a Secret, as text. */
@@ -30,6 +34,8 @@ export interface Bindings {
   readonly existing: readonly BindingFact[];
   /** The ca.crt, tls.crt and tls.key entries of the TLS Secrets, keyed by Secret name. */
   readonly certificates: ReadonlyMap<string, Entries>;
+  /** The trusted client CAs, if the operator manages them. */
+  readonly caPem?: string;
 }
 
 export function clusterBindingNameOf({ metadata }: Pick<Cluster, "metadata">): string {
@@ -43,4 +49,8 @@ export function userBindingNameOf(user: Pick<User["metadata"], "name">): string 
 /** Returns the name of a binding's copy in another namespace. The source namespace is a prefix to avoid collisions. */
 export function copyNameOf({ metadata }: Cluster, name: string): string {
   return `${metadata.namespace}.${name}`;
+}
+
+export function withoutKeys(entries: Entries, keys: readonly string[]): Entries {
+  return Object.fromEntries(Object.entries(entries).filter(([key]) => !keys.includes(key)));
 }

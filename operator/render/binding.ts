@@ -9,10 +9,12 @@ import {
 } from "../model/accounts.ts";
 import {
   type BindingRef,
+  certificateKeys,
   clusterBindingNameOf,
   copyNameOf,
   type Entries,
   userBindingNameOf,
+  withoutKeys,
 } from "../model/bindings.ts";
 import { clientPort, clientServiceName } from "../model/names.ts";
 import type { User } from "../model/objects.ts";
@@ -33,7 +35,19 @@ export interface DesiredBinding extends BindingRef {
    * cluster. The Secret is then left unchanged.
    */
   readonly entries: Entries | undefined;
+  /** Set while `entries` is incomplete. The Secret is then updated, but not created. */
+  readonly awaited?: AwaitedEntries;
 }
+
+/** The entries that are unknown while a TLS Secret is missing, invalid or overwritten. They are left unchanged. */
+interface AwaitedEntries {
+  readonly secret: string;
+  readonly keys: readonly string[];
+}
+
+type Content = Pick<DesiredBinding, "entries" | "awaited">;
+
+const unknownContent: Content = { entries: undefined };
 
 const bindingCache = new WeakMap<Observation, readonly DesiredBinding[]>();
 
@@ -53,7 +67,7 @@ function render(observation: Observation): readonly DesiredBinding[] {
     name: user === undefined ? clusterBindingNameOf(cluster) : userBindingNameOf(user.metadata),
     user,
     isCopy: false,
-    entries: user === undefined || applied.has(user) ? entriesOf(observation, user) : undefined,
+    ...(user === undefined || applied.has(user) ? contentOf(observation, user) : unknownContent),
   }));
   const copies = (cluster.spec.binding?.deliverTo ?? []).flatMap((delivery) => {
     const original = originals.find(({ user }) => user?.metadata.name === delivery.user);
@@ -65,43 +79,58 @@ function render(observation: Observation): readonly DesiredBinding[] {
   return [...originals, ...copies];
 }
 
-function entriesOf(observation: Observation, user: User | undefined): Entries | undefined {
+function contentOf(observation: Observation, user: User | undefined): Content {
   const { cluster } = observation;
   // While TLS is being enabled, clients keep using plaintext until all members serve TLS.
   const isTls =
     hasTls(cluster, "client") && !observation.pods.some(({ isPlaintext }) => isPlaintext === true);
-  const tls = hasTls(cluster, "client") ? tlsEntriesOf(observation, user) : {};
+  const tls = hasTls(cluster, "client") ? tlsContentOf(observation, user) : { entries: {} };
   const login = loginEntriesOf(observation, user) ?? publishedLoginOf(observation, user);
-  if (tls === undefined || login === undefined) return undefined;
+  if (login === undefined) return unknownContent;
   const host = `${clientServiceName(cluster)}.${cluster.metadata.namespace}.svc`;
   const uri = `${isTls ? "https" : "http"}://${host}:${clientPort}`;
-  return {
+  const entries = {
     type: "etcd",
     provider: "etcdlike",
     host,
     port: String(clientPort),
     uri,
     endpoints: uri,
-    ...tls,
+    ...tls.entries,
     ...login,
   };
+  return tls.awaited === undefined
+    ? { entries }
+    : { ...tls, entries: withoutKeys(entries, tls.awaited.keys) };
 }
 
 /** With TLS source Secret, tls.key is the members' private key, so it is never put into a binding. */
-function tlsEntriesOf({ cluster, bindings }: Observation, user: User | undefined): Entries | undefined {
+function tlsContentOf(observation: Observation, user: User | undefined): Content {
+  const { cluster, bindings } = observation;
   const isIssued = issuesClientCertificates(cluster);
   const hasOwn = isIssued && user?.spec.authentication === "Certificate";
-  const files = bindings?.certificates.get(hasOwn ? userSecretNameOf(user) : clientSecretNameOf(cluster));
-  const { "ca.crt": ca, "tls.crt": certificate = "", "tls.key": key = "" } = files ?? {};
-  if (ca === undefined) return undefined;
-  if (!isIssued) return { "ca.crt": ca };
-  return {
-    "ca.crt": ca,
-    "tls.crt": certificate,
-    "tls.key": key,
-    certificates: certificate,
-    "private-key": key,
-  };
+  const secret = hasOwn ? userSecretNameOf(user) : clientSecretNameOf(cluster);
+  const files = bindings?.certificates.get(secret);
+  const ca = files?.["ca.crt"] ?? trustedCasOf(observation);
+  if (ca !== undefined && !isIssued) return { entries: { "ca.crt": ca } };
+  if (ca !== undefined && files !== undefined) {
+    const { "tls.crt": certificate = "", "tls.key": key = "" } = files;
+    const pair = { "tls.crt": certificate, "tls.key": key, certificates: certificate, "private-key": key };
+    return { entries: { "ca.crt": ca, ...pair } };
+  }
+  const keys = [
+    ...(ca === undefined ? ["ca.crt"] : []),
+    ...(isIssued ? certificateKeys : []),
+    // A user that changes from a password to a certificate gets its new credentials in one write.
+    ...(hasOwn ? ["username", "password"] : []),
+  ];
+  return { entries: ca === undefined ? {} : { "ca.crt": ca }, awaited: { secret, keys } };
+}
+
+/** The first ca.crt comes only from the client Secret, because own-secrets.ts takes it as proof that the operator wrote that. */
+function trustedCasOf(observation: Observation): string | undefined {
+  const isPublished = publishedEntriesOf(observation, undefined)?.["ca.crt"] !== undefined;
+  return isPublished ? observation.bindings?.caPem : undefined;
 }
 
 function loginEntriesOf(observation: Observation, user: User | undefined): Entries | undefined {
@@ -116,14 +145,19 @@ function loginEntriesOf(observation: Observation, user: User | undefined): Entri
 }
 
 /** While its password is unknown, a binding keeps the one that it has, if any, so that its certificates are still renewed. */
-function publishedLoginOf({ cluster, bindings }: Observation, user: User | undefined): Entries | undefined {
+function publishedLoginOf(observation: Observation, user: User | undefined): Entries | undefined {
+  const published = publishedEntriesOf(observation, user);
+  if (published === undefined) return undefined;
+  const { username, password } = published;
+  return username === undefined || password === undefined ? {} : { username, password };
+}
+
+function publishedEntriesOf({ cluster, bindings }: Observation, user: User | undefined): Entries | undefined {
   const name = user === undefined ? clusterBindingNameOf(cluster) : userBindingNameOf(user.metadata);
   const own = bindings?.existing.find(
     (one) => one.name === name && one.namespace === cluster.metadata.namespace,
   );
-  if (own === undefined) return undefined;
-  const { username, password } = own.entries;
-  return username === undefined || password === undefined ? {} : { username, password };
+  return own?.entries;
 }
 
 /** A password is published only after it has been set in the cluster. */

@@ -46,6 +46,7 @@ export function bindingsOf(
       return { namespace, name, uid, resourceVersion, entries: entriesOf(secret) };
     }),
     certificates: new Map(certificates.map((secret) => [secret.metadata.name, filesOf(secret)])),
+    ...(caPem !== undefined && { caPem }),
   };
 }
 
@@ -57,14 +58,15 @@ export async function writeBinding(
 ): Promise<Outcome> {
   const { cluster, bindings } = observation;
   const matchesRef = ({ namespace, name }: BindingRef) => namespace === ref.namespace && name === ref.name;
-  const { user, isCopy, entries } = must(
+  const { user, isCopy, entries, awaited } = must(
     desiredBindingsOf(observation).find(matchesRef),
     "a binding that is written is wanted",
   );
   const data = encodeData(must(entries, "a binding is written once its entries are known"));
   const existing = bindings?.existing.find(matchesRef);
   if (existing !== undefined) {
-    const removed = Object.fromEntries(bindingKeys.map((key) => [key, null]));
+    const replacedKeys = bindingKeys.filter((key) => !awaited?.keys.includes(key));
+    const removed = Object.fromEntries(replacedKeys.map((key) => [key, null]));
     const isWritten = await updateSecret(ports, observation, existing, { data: { ...removed, ...data } });
     return isWritten ? done : { kind: "NotYet", message: "the Secret has changed" };
   }

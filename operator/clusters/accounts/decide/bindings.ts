@@ -2,7 +2,12 @@
 import type { ClusterStatus } from "../../../api/cluster-status.ts";
 import type { ClusterConditionOf } from "../../../api/reasons.ts";
 import { canonical } from "../../../lib/canonical.ts";
-import { type BindingRef, clusterBindingNameOf, userBindingNameOf } from "../../../model/bindings.ts";
+import {
+  type BindingRef,
+  clusterBindingNameOf,
+  userBindingNameOf,
+  withoutKeys,
+} from "../../../model/bindings.ts";
 import type { Observation } from "../../../model/observation.ts";
 import { type DesiredBinding, desiredBindingsOf } from "../../../render/binding.ts";
 import { act, type Step } from "../../decide/decision.ts";
@@ -20,10 +25,13 @@ function stepsOf(observation: Observation, wanted: readonly DesiredBinding[]): r
   const { bindings, cluster } = observation;
   if (bindings === undefined || cluster.status?.clusterId === undefined) return [];
   const existing = new Map(bindings.existing.map((one) => [keyOf(one), one.entries]));
-  return wanted.flatMap(({ namespace, name, entries }) => {
+  return wanted.flatMap(({ namespace, name, entries, awaited }) => {
     const ref = { namespace, name };
     if (entries === undefined || !isWatched(observation, namespace)) return [];
-    if (canonical(entries) === canonical(existing.get(keyOf(ref)))) return [];
+    const found = existing.get(keyOf(ref));
+    if (found === undefined && awaited !== undefined) return [];
+    const compared = found && awaited ? withoutKeys(found, awaited.keys) : found;
+    if (canonical(entries) === canonical(compared)) return [];
     if (isBackingOff(observation, ref)) return [];
     return act({ kind: "WriteBinding", ref, why: `Secret ${keyOf(ref)} is out of date` });
   });
@@ -103,9 +111,15 @@ export function bindingsConditionOf(view: View): ClusterConditionOf<"BindingsRea
     return { type, isTrue: false, reason: "UserNotFound", message };
   }
   const existing = new Set(bindings?.existing.map(keyOf));
-  const missing = desiredBindingsOf(observation).find((one) => !existing.has(keyOf(one)));
+  const desired = desiredBindingsOf(observation);
+  const missing = desired.find((one) => !existing.has(keyOf(one)) || one.entries === undefined);
   if (missing !== undefined) {
     const message = `Secret ${keyOf(missing)} will be written once its credentials work`;
+    return { type, isTrue: false, reason: "Pending", message };
+  }
+  const incomplete = desired.find(({ awaited }) => awaited !== undefined);
+  if (incomplete?.awaited !== undefined) {
+    const message = `Secret ${keyOf(incomplete)} is waiting for a valid certificate in Secret ${incomplete.awaited.secret}`;
     return { type, isTrue: false, reason: "Pending", message };
   }
   return steps.length > 0

@@ -1,0 +1,86 @@
+// Tests the binding Secrets while another controller overwrites them, or the Secrets from which they get their certificates.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ApiError } from "../../kube/client.ts";
+import { overwriteSecret } from "../testing/overwriter.ts";
+import type { Run } from "../testing/run.ts";
+import { secretOf, start } from "../testing/tls-scenarios.ts";
+import { type Secret, textOf } from "../tls/secrets.ts";
+
+const entryOf = (run: Run, name: string, key: string) => textOf(secretOf(run, name) as Secret, key);
+const isCurrent = (run: Run) => run.condition("BindingsReady")?.status === "True";
+const shopCopy = "default.shop-user-binding";
+
+async function startWithPasswordUser(): Promise<Run> {
+  const run = await start();
+  await run.declare("etcdlikeusers", "shop", { roles: [], authentication: "Password", adopt: false });
+  run.set({ binding: { deliverTo: [{ namespace: "web", user: "shop" }] } });
+  await run.until(() => isCurrent(run) && run.sim.api.get("secrets", shopCopy) !== undefined);
+  return run;
+}
+
+/** Overwrites the Secret twice, so that the operator delays the second correction. */
+async function overwriteAgain(run: Run, name: string): Promise<void> {
+  overwriteSecret(run.sim.api, name);
+  await run.reconcileUntilIdle();
+  overwriteSecret(run.sim.api, name);
+  await run.reconcileUntilIdle();
+}
+
+test("publishes a new password while the client Secret holds a foreign certificate", async () => {
+  const run = await startWithPasswordUser();
+  await overwriteAgain(run, "c-client-tls");
+  const certificate = entryOf(run, "shop-user-binding", "tls.crt");
+  run.sim.api.edit("secrets", "shop-login", { data: { password: btoa("another") } });
+  await run.runFor(3);
+  for (const name of ["shop-user-binding", shopCopy]) {
+    assert.equal(entryOf(run, name, "password"), "another");
+    assert.equal(entryOf(run, name, "tls.crt"), certificate);
+  }
+});
+
+test("corrects a binding's ca.crt while its certificate's Secret holds a foreign certificate", async () => {
+  for (const [source, binding] of [
+    ["c-client-tls", "c-binding"],
+    ["c-client-tls", "shop-user-binding"],
+    ["app-user-tls", "app-user-binding"],
+  ] as const) {
+    const run = await startWithPasswordUser();
+    const caPem = entryOf(run, binding, "ca.crt");
+    await overwriteAgain(run, source);
+    const copied = entryOf(run, shopCopy, "tls.crt");
+    overwriteSecret(run.sim.api, binding);
+    await run.reconcileUntilIdle();
+    assert.equal(entryOf(run, binding, "ca.crt"), caPem, binding);
+    assert.equal(entryOf(run, shopCopy, "tls.crt"), copied);
+    await run.until(() => isCurrent(run), 30);
+    assert.equal(entryOf(run, binding, "tls.crt"), entryOf(run, source, "tls.crt"));
+  }
+});
+
+test("BindingsReady is False, and no binding is created, while the client Secret cannot be corrected", async () => {
+  const run = await startWithPasswordUser();
+  const { api } = run.sim;
+  const { beforeChange } = api;
+  api.beforeChange = (request) => {
+    if (request.path.endsWith("/c-client-tls"))
+      throw new ApiError({ status: 422, reason: "Invalid", message: "field is immutable" });
+    beforeChange(request);
+  };
+  overwriteSecret(api, "c-client-tls");
+  await run.runFor(3);
+  const { status, reason, message } = run.condition("BindingsReady") ?? {};
+  assert.deepEqual(
+    [status, reason, message],
+    [
+      "False",
+      "Pending",
+      "Secret default/c-binding is waiting for a valid certificate in Secret c-client-tls",
+    ],
+  );
+  api.erase("secrets", "shop-user-binding");
+  api.edit("secrets", "shop-login", { data: { password: btoa("another") } });
+  await run.runFor(3);
+  assert.equal(api.get("secrets", "shop-user-binding"), undefined);
+  assert.equal(entryOf(run, shopCopy, "password"), "another");
+});
