@@ -14,6 +14,8 @@ export interface SecretFact {
   readonly hasOtherContent?: true;
   /** The fingerprint of the CA that signed tls.crt, if that CA is trusted or in ca.crt. */
   readonly signer?: string;
+  /** Set if tls.crt has names that the operator has not requested, so someone else has issued it, perhaps with its CA. */
+  readonly hasOtherNames?: true;
   /** The CA in next.crt and next.key, during the first phase of a rotation. It has no fingerprint if it is damaged. */
   readonly next?: { readonly fingerprint?: string };
   readonly annotationSet: SecretAnnotations;
@@ -49,7 +51,7 @@ export interface DisownedSecret {
 
 /** The annotations that the operator keeps on the TLS Secrets that it creates. */
 export interface SecretAnnotations {
-  /** The hash of the names in the certificate, from `namesHashOf`. */
+  /** The hash of the names in the certificate, from `namesHashOf`. It is omitted if the certificate has other names. */
   readonly hosts?: string;
   /** The hash of the cluster's rotation request annotation at the time that the Secret was written. */
   readonly request?: string;

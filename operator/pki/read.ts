@@ -3,6 +3,7 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { must } from "../../node/common/lib.ts";
 import type { Validity } from "../../node/common/pki/port.ts";
 import { signingProblemOf } from "../../node/common/pki/signing-algorithms.ts";
+import { type CertificateNames, namesOf } from "./names.ts";
 
 /** The contents of tls.crt, tls.key and ca.crt in a Secret; undefined for one that is missing. */
 export interface PemFiles {
@@ -25,6 +26,7 @@ export type KeyPairContent =
   | {
       readonly isValid: true;
       readonly certificate: Validity & { readonly fingerprint: string };
+      readonly names: CertificateNames;
       readonly isCa: boolean;
     }
   | Invalid;
@@ -55,6 +57,7 @@ export function readKeyPair({ certPem, keyPem }: Omit<PemFiles, "caPem">): KeyPa
       notBeforeMs: leaf.validFromDate.getTime(),
       notAfterMs: leaf.validToDate.getTime(),
     },
+    names: namesOf(leaf),
     // OpenSSL also lets a self-signed certificate without the basicConstraints extension sign.
     isCa: leaf.ca || (leaf.subject === leaf.issuer && !leaf.raw.includes(basicConstraintsOid)),
   };

@@ -48,7 +48,8 @@ export function createPki(): Pki {
       const caKeyId = issuer.getExtension(x509.SubjectKeyIdentifierExtension)?.keyId;
       const certificate = await x509.X509CertificateGenerator.create({
         serialNumber: newSerial(),
-        subject: commonName === "" ? "O=etcdlike" : `CN=${commonName}`,
+        // A user name may contain characters that have a meaning in the text form of a name, such as a comma.
+        subject: commonName === "" ? "O=etcdlike" : new x509.Name([{ CN: [{ utf8String: commonName }] }]),
         // Members and Go compare the encoded names, so the string types of the CA's subject must be kept.
         issuer: issuer.subjectName,
         ...datesOf(validity),

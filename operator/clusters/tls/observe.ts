@@ -3,18 +3,20 @@
 import type { KubeClient } from "../../kube/client.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { bindingType, clusterBindingNameOf, userBindingNameOf } from "../../model/bindings.ts";
-import type { CaCertificate, SecretFact } from "../../model/certificates.ts";
+import { type CaCertificate, namesHashOf, type SecretFact } from "../../model/certificates.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { MemberAccess } from "../../model/observation.ts";
 import { isOwnedBy } from "../../model/owner.ts";
 import { caSecretNameOf, hasTls, isAuto, operatorSecretNameOf, planes } from "../../model/tls-names.ts";
 import { type ByPlane, fingerprintsOf, pemOf, type Trust } from "../../model/trust.ts";
+import { hasCommonName, hasHosts } from "../../pki/names.ts";
 import { signerOf } from "../../pki/read.ts";
 import { bindingsOf } from "../accounts/bindings.ts";
 import { loginSecretType } from "../accounts/passwords.ts";
 import { originalNameOf } from "../migration/secret-copies.ts";
 import type { SecretReader } from "../secret-reader.ts";
 import type { ClusterState } from "../state.ts";
+import { type Leaf, leavesOf } from "./decide/leaves.ts";
 import { trustOf } from "./decide/trust.ts";
 import type { SecretMemory } from "./memory.ts";
 import { findOwnSecrets, type SecretOwners } from "./own-secrets.ts";
@@ -22,6 +24,7 @@ import {
   caFactOf,
   casIn,
   filesOf,
+  keyPairOf,
   leafFactOf,
   type Secret,
   textOf,
@@ -72,8 +75,13 @@ export async function observeCertificates(ports: Ports, state: ClusterState, own
 
   const { bundle = [] } = trust.client ?? {};
   const caPem = bundle.length === 0 ? undefined : pemOf(bundle);
-  const isTrusted = (secret: Secret) =>
-    fingerprintsOf(bundle).includes(issuedFactOf(cluster, secret, trust).signer ?? "");
+  const leaves = leavesByNameOf({ ...owners, users: state.users, secrets: [] });
+  const checkedFactOf = (secret: Secret) =>
+    withCheckedNames(issuedFactOf(cluster, secret, trust), secret, leaves.get(nameOf(secret)));
+  const isTrusted = (secret: Secret) => {
+    const { name, signer = "", hasOtherNames = false } = checkedFactOf(secret);
+    return leaves.has(name) && !hasOtherNames && fingerprintsOf(bundle).includes(signer);
+  };
   const usable =
     trust.client === undefined
       ? given.filter((one) => userSecretFactOf(one, cluster).problem === undefined)
@@ -86,10 +94,7 @@ export async function observeCertificates(ports: Ports, state: ClusterState, own
   const operatorSecret = isUndecided ? issued.find(isOperators) : memory.operatorSecret;
   return {
     trust,
-    secrets: [
-      ...issued.map((one) => issuedFactOf(cluster, one, trust)),
-      ...given.map((one) => userSecretFactOf(one, cluster)),
-    ],
+    secrets: [...issued.map(checkedFactOf), ...given.map((one) => userSecretFactOf(one, cluster))],
     disownedSecrets: own.disowned,
     overwrites: ports.memory.secrets.overwritesOf(cluster, [...issued, ...bindings], ports.clock.wallMs()),
     access: hasTls(cluster, "client") ? accessOf(operatorSecret, caPem) : undefined,
@@ -125,6 +130,24 @@ function issuedFactOf(cluster: Cluster, secret: Secret, trust: ByPlane<Trust>): 
     Object.values(trust).flatMap(({ bundle }) => bundle),
   );
   return signer === undefined ? fact : { ...fact, signer };
+}
+
+function leavesByNameOf(input: Parameters<typeof leavesOf>[0]): ReadonlyMap<string, Leaf> {
+  const managed = planes.filter((plane) => isAuto(input.cluster, plane));
+  return new Map(managed.flatMap((plane) => leavesOf(input, plane)).map((leaf) => [leaf.name, leaf]));
+}
+
+/** Marks a certificate that was issued for other names. Another writer may have kept the annotation with the names' hash. */
+function withCheckedNames(fact: SecretFact, secret: Secret, leaf: Leaf | undefined): SecretFact {
+  if (leaf === undefined) return fact;
+  const content = keyPairOf(secret);
+  if (!content.isValid) return fact;
+  const { hosts: hash, ...annotationSet } = fact.annotationSet;
+  // After a change to the spec, the operator's own certificate has other hosts, and is used until it is issued again.
+  const isOutdated = leaf.member !== undefined && hash !== undefined && hash !== namesHashOf(leaf);
+  const isOwn =
+    hasCommonName(content.names, leaf.commonName) && (isOutdated || hasHosts(content.names, leaf.hosts));
+  return isOwn ? fact : { ...fact, hasOtherNames: true, annotationSet };
 }
 
 function accessOf(secret: Secret | undefined, caPem: string | undefined): MemberAccess | undefined {

@@ -46,8 +46,11 @@ export function cached<T>(read: (secret: Secret) => T): (secret: Secret) => T {
 /** Parses a Secret whose certificate must be signed by a CA in its own ca.crt. */
 export const secretFactOf = cached((secret) => factOf(secret, readPem(pemFilesOf(secret))));
 
+/** Parses tls.crt and tls.key. */
+export const keyPairOf = cached((secret) => readKeyPair(pemFilesOf(secret)));
+
 /** Parses a Secret that the operator writes. It does not need a valid ca.crt, because the record decides what is trusted. */
-export const leafFactOf = cached((secret) => factOf(secret, readKeyPair(pemFilesOf(secret))));
+export const leafFactOf = cached((secret) => factOf(secret, keyPairOf(secret)));
 
 export const caFactOf = cached((secret): SecretFact => {
   const { signer: _, ...fact } = factOf(secret, readCa(pemFilesOf(secret)));

@@ -76,7 +76,7 @@ export function isForeign({ trust }: Pick<Observation, "trust">, { plane, fact }
 
 /** Whether the holder has no certificate that it can use. An invalid Secret does not count, because it is never overwritten. */
 export function lacksCertificate(observation: Observation, leaf: Leaf): boolean {
-  return leaf.fact === undefined || isForeign(observation, leaf);
+  return leaf.fact === undefined || leaf.fact.hasOtherNames === true || isForeign(observation, leaf);
 }
 
 /** Whether the clients may not trust the leaf's CA yet. */
