@@ -46,6 +46,8 @@ export function groupBySharedIds<T>(
 /** What a user needs to know to choose a history. The time, revision and keys are those of its newest snapshot. */
 export interface HistorySummary {
   readonly id: string;
+  /** The name that the snapshot was taken under, as NAME or NAMESPACE/NAME. */
+  readonly cluster?: string;
   readonly snapshots: number;
   /** RFC 3339. */
   readonly takenAt: string;
@@ -53,7 +55,14 @@ export interface HistorySummary {
   readonly totalKeys?: number;
 }
 
-export function historyText({ id, snapshots, takenAt, revision, totalKeys }: HistorySummary): string {
+export function historyText({
+  id,
+  cluster,
+  snapshots,
+  takenAt,
+  revision,
+  totalKeys,
+}: HistorySummary): string {
   const count = (amount: number, noun: string) => `${amount} ${noun}${amount === 1 ? "" : "s"}`;
   const details = [
     count(snapshots, "snapshot"),
@@ -61,5 +70,5 @@ export function historyText({ id, snapshots, takenAt, revision, totalKeys }: His
     revision === undefined ? "unknown revision" : `revision ${revision}`,
     totalKeys === undefined ? "unknown number of keys" : count(totalKeys, "key"),
   ];
-  return `history ${id} (${details.join(", ")})`;
+  return `history ${id}${cluster === undefined ? "" : ` of ${cluster}`} (${details.join(", ")})`;
 }

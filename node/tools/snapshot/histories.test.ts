@@ -79,6 +79,13 @@ const cases: readonly (readonly [what: string, groups: string, ...manifests: Par
   ["a restore of other members' data", "a b", host("1:d1", 5), host("1:d3", 5, from("9", 5))],
   ["an etcd", "ab", host("1", 5), host("1", 9)],
   ["an etcd that was recreated", "a b", host("1", 5), host("1", 1)],
+  [
+    "an etcd that etcdutl has restored after it was recreated",
+    "a b c",
+    host("1", 11),
+    host("1", 1),
+    host("1", 13, { index: 6 }),
+  ],
   ["an etcd that etcdlike has taken over", "ab", host("1", 5), host("1:d1", 9)],
   [
     "files from etcdctl of one cluster",
@@ -154,6 +161,20 @@ test("latest does not take an empty cluster's snapshot because the other history
   assert.deepEqual(surveyOf(truncated, "b").damaged, ["a"]);
 });
 
+test("latest does not take an empty cluster's snapshot because the other history's manifest is unreadable", () => {
+  const unreadable = {
+    name: "old",
+    sizeBytes: 1,
+    modifiedMs: Date.UTC(2026, 1, 1),
+    problem: "it is not JSON",
+  };
+  const listed = [unreadable, ...snapshotsOf(empty)];
+  assert.throws(() => latestOf(listed), /history of old is unknown.*it is not JSON.*--history.*history b1 /);
+  assert.equal(latestOf(listed, { history: "b1" }), "a");
+  assert.equal(latestOf([...snapshotsOf(full), { ...unreadable, modifiedMs: Date.UTC(2026, 3, 1) }]), "a");
+  assert.equal(latestOf([unreadable, ...snapshotsOf(legacy("a1", 5))]), "a");
+});
+
 test("latest takes the newest snapshot if all manifests are from earlier releases", () => {
   assert.equal(latestOf(snapshotsOf(legacy("a1", 5), legacy("b1", 1))), "b");
   assert.throws(() => latestOf(snapshotsOf(legacy("a1", 5), empty)), /2 unrelated histories/);
@@ -167,6 +188,8 @@ test("a survey names the other histories only if it knows the new snapshot's own
   );
   assert.deepEqual(surveyOf(listed.slice(0, 1), "a"), { histories: [] });
   assert.deepEqual(surveyOf(listed, "c"), {});
+  const namesakes = snapshotsOf({ ...full, cluster: "prod/db" }, { ...empty, cluster: "test/db" });
+  assert.equal(surveyOf(namesakes, "b").histories?.[0]?.cluster, "prod/db");
 });
 
 test("a lineage keeps its first cluster through any number of restores", () => {

@@ -3,13 +3,16 @@
 //
 // - they share an ID that only one history has: that of a data directory, or one of their lineages;
 // - one was taken from a cluster that recorded a restore of the other's data; or
-// - they have the same cluster ID, and neither a new data directory nor a lower revision shows that the cluster was recreated.
+// - they have the same cluster ID, and no new data directory, lower revision or new Raft log shows that the cluster was recreated.
 //
 // The functions are pure.
 
 import { groupBySharedIds, type HistorySummary, joinLineages, type Lineage } from "../../common/lineage.ts";
 import { directoryIdsOf, fitsTimeline } from "./descent.ts";
 import type { Manifest, RestoredBackup } from "./manifest.ts";
+
+/** The longest NAMESPACE/NAME. A longer name could push a summary out of a container's termination message. */
+const clusterCharsMax = 107;
 
 interface Described {
   readonly manifest: Manifest;
@@ -67,9 +70,10 @@ function idsOf(manifest: Manifest): readonly string[] {
 export function summaryOf({ id, snapshots }: History<Described>): HistorySummary {
   const manifests = snapshots.map(({ manifest }) => manifest);
   const newest = manifests.findLast(({ verified }) => verified) ?? manifests.at(-1);
-  const { takenAt = "", revision, totalKeys } = newest ?? {};
+  const { cluster, takenAt = "", revision, totalKeys } = newest ?? {};
   return {
     id,
+    ...(cluster !== undefined && { cluster: cluster.slice(0, clusterCharsMax) }),
     snapshots: snapshots.length,
     takenAt,
     ...(revision !== undefined && { revision }),
@@ -83,8 +87,9 @@ interface Timeline {
   readonly key: string;
   readonly manifests: Manifest[];
   clusterId: string | undefined;
-  /** The last revision that is known. */
+  /** The last revision that is known, and its Raft index. */
   revision: number;
+  index: number | undefined;
   /** The ID of each member's data directory, by the member's ID. It is undefined if it is not known. */
   readonly directories: Map<string, string | undefined>;
 }
@@ -95,12 +100,22 @@ function timelinesOf(manifests: readonly Manifest[]): readonly Timeline[] {
     let timeline = timelines.findLast((one) => hasSameIds(manifest, one));
     if (timeline === undefined || isRecreated(manifest, timeline)) {
       const key = `timeline ${timelines.length}`;
-      timeline = { key, manifests: [], clusterId: undefined, revision: 0, directories: new Map() };
+      timeline = {
+        key,
+        manifests: [],
+        clusterId: undefined,
+        revision: 0,
+        index: undefined,
+        directories: new Map(),
+      };
       timelines.push(timeline);
     }
     timeline.manifests.push(manifest);
     timeline.clusterId ??= manifest.clusterId;
-    timeline.revision = manifest.revision ?? timeline.revision;
+    if (manifest.revision !== undefined) {
+      timeline.revision = manifest.revision;
+      timeline.index = manifest.index;
+    }
     for (const { id, directory } of membersOf(manifest))
       timeline.directories.set(id, directory ?? timeline.directories.get(id));
   }
@@ -121,11 +136,15 @@ function hasSameIds(manifest: Manifest, { clusterId, directories }: Timeline): b
   return members.length === 0 || directories.size === 0 || members.some(({ id }) => directories.has(id));
 }
 
-function isRecreated(manifest: Manifest, { revision, directories }: Timeline): boolean {
+function isRecreated(manifest: Manifest, { revision, index, directories }: Timeline): boolean {
   const hasNewDirectory = membersOf(manifest).some(
     ({ id, directory }) => directory !== undefined && (directories.get(id) ?? directory) !== directory,
   );
-  return hasNewDirectory || (manifest.revision ?? revision) < revision;
+  if (hasNewDirectory || manifest.revision === undefined) return hasNewDirectory;
+  if (manifest.revision < revision) return true;
+  // A restore keeps the revision, and resets the Raft log.
+  if (manifest.index === undefined || index === undefined) return false;
+  return !fitsTimeline({ index: manifest.index, revision: manifest.revision }, [{ index, revision }]);
 }
 
 /** Returns the earlier timeline that a cluster was restored from without its manifest, if exactly one matches. */

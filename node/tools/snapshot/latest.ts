@@ -46,6 +46,13 @@ export function latestVerified(listed: readonly ListedSnapshot[], filter: Latest
     const text = `the location has snapshots of ${histories.length} unrelated histories, so choose one with --history (latest.history in a custom resource)`;
     throw choiceError(text, histories);
   }
+  // So does a file with an unreadable manifest, if it is older than every history that is known.
+  const [oldest] = listed;
+  const isUnknown = oldest?.problem !== undefined && oldest.mismatchedManifest === undefined;
+  if (isUnknown && history === undefined && !isLegacy) {
+    const text = `the history of ${oldest.name} is unknown (${oldest.problem}), so restore that file by name, or choose another with --history (latest.history in a custom resource)`;
+    throw choiceError(text, histories);
+  }
   return latest;
 }
 
@@ -61,7 +68,7 @@ export function historyNamed(
 }
 
 /** Throws if the snapshots were taken under several names. A copy of a cluster has its history, and may run beside it. */
-export function rejectSeveralClusters(
+function rejectSeveralClusters(
   snapshots: readonly DescribedSnapshot[],
   histories: readonly History<DescribedSnapshot>[],
 ): void {
@@ -71,7 +78,7 @@ export function rejectSeveralClusters(
   throw histories.length < 2 ? new Error(text) : choiceError(`${text}. Their histories are`, histories);
 }
 
-function clusterNamesOf(snapshots: readonly ListedSnapshot[]): readonly string[] {
+export function clusterNamesOf(snapshots: readonly ListedSnapshot[]): readonly string[] {
   return [...new Set(snapshots.flatMap(({ manifest }) => manifest?.cluster ?? []))].sort();
 }
 

@@ -27,12 +27,44 @@ export interface MemberReport {
 }
 
 /** Returns the reports of the members that respond. It never rejects, because a snapshot is useful without them. */
-export async function askMembers(
+export async function askMembers(cluster: ClusterAccess, log: Logger): Promise<readonly MemberReport[]> {
+  const reports = await askEndpoints(cluster, log);
+  // A recreated cluster is recognized by a member's new directory, and its next upload may go through any member.
+  const endpoints = await otherEndpointsOf(cluster, reports).catch((error: Error) => {
+    log.info("cannot list the other members", { error: error.message });
+    return [];
+  });
+  return [...reports, ...(await askEndpoints({ ...cluster, endpoints }, log))];
+}
+
+/** Returns the client URLs of the members that have not been asked. They have the scheme of the given endpoint. */
+async function otherEndpointsOf(
+  { endpoints, access }: ClusterAccess,
+  reports: readonly EndpointReport[],
+): Promise<readonly string[]> {
+  const first = reports.find(({ origin }) => origin !== undefined);
+  const isMissing = (id: string) => !reports.some(({ memberId }) => memberId === id);
+  if (first === undefined || !first.members.some(isMissing)) return [];
+  return withClient(first.endpoint, access, async (client) => {
+    const { members } = await client.call(services.cluster.memberList, { linearizable: false }, timeoutMs);
+    const scheme = client.endpoint.slice(0, client.endpoint.indexOf(":") + 1);
+    return members
+      .filter(
+        ({ ID, clientURLs }) => isMissing(hexId(ID)) && !clientURLs.some((url) => endpoints.includes(url)),
+      )
+      .flatMap(({ clientURLs }) => clientURLs.find((url) => url.startsWith(scheme)) ?? []);
+  });
+}
+
+type EndpointReport = MemberReport & { readonly endpoint: string };
+
+async function askEndpoints(
   { endpoints, access }: ClusterAccess,
   log: Logger,
-): Promise<readonly MemberReport[]> {
+): Promise<readonly EndpointReport[]> {
   const ask = (endpoint: string) =>
-    withClient(endpoint, access, (client) => greetingOf(client).catch(() => memberListOf(client))).catch(
+    withClient(endpoint, access, (client) => greetingOf(client).catch(() => memberListOf(client))).then(
+      (report) => ({ ...report, endpoint }),
       (error: Error) => {
         log.info("a member did not report the origin of its data", { endpoint, error: error.message });
         return undefined;

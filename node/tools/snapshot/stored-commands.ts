@@ -15,7 +15,7 @@ import {
 import { serverOf, storageFlags, storageHelp } from "../object-store/flags.ts";
 import { isEmptyDir, openStore, parseDir, parseLocation } from "../object-store/location.ts";
 import { type ArtifactStore, uriOf } from "../object-store/store.ts";
-import { describedOf, isOfCluster, listSnapshots } from "./catalog.ts";
+import { type DescribedSnapshot, describedOf, isOfCluster, listSnapshots } from "./catalog.ts";
 import type { Digest } from "./digest.ts";
 import { bootstrapMember, type SnapshotFile } from "./first-member.ts";
 import {
@@ -28,7 +28,7 @@ import {
   packingFlags,
 } from "./flags.ts";
 import { historiesOf, lineageOf } from "./histories.ts";
-import { historyNamed, rejectSeveralClusters } from "./latest.ts";
+import { clusterNamesOf, historyNamed } from "./latest.ts";
 import { snapshotJson, snapshotTable } from "./list-output.ts";
 import { removeManifest } from "./manifest.ts";
 import { manifestIfReadable, recordDamage } from "./record.ts";
@@ -155,7 +155,10 @@ export const deleteCommand: Command = {
   wordCount: [1, 1],
   flags: {
     history: { value: "ID", help: "treat LOCATION as a folder, and delete all snapshots of this history" },
-    cluster: { value: "NAME", help: "with --history, only the snapshots that were taken under this name" },
+    cluster: {
+      value: "NAME",
+      help: "with --history, only the snapshots of this cluster; required if several share the folder",
+    },
     ...resultFlag,
     ...storageFlags,
   },
@@ -171,10 +174,19 @@ export const deleteCommand: Command = {
 
 async function deleteHistory({ given, words }: Context): Promise<Result> {
   const dir = await openStore(parseDir(words[0] ?? "", serverOf(given)));
-  const histories = historiesOf(describedOf(await listSnapshots(dir)));
-  const history = historyNamed(histories, given.text("history") ?? "");
-  const snapshots = history.snapshots.filter(({ manifest }) => isOfCluster(manifest, given.value("cluster")));
-  rejectSeveralClusters(snapshots, [history]);
+  const described = describedOf(await listSnapshots(dir));
+  const history = historyNamed(historiesOf(described), given.text("history") ?? "");
+  const isNamed = ({ manifest }: DescribedSnapshot) => isOfCluster(manifest, given.value("cluster"));
+  const snapshots = history.snapshots.filter(isNamed);
+  // In a shared folder, an unfamiliar history can be that of another cluster that is still running.
+  const isAmbiguous =
+    clusterNamesOf(snapshots).length > 0 && clusterNamesOf(described.filter(isNamed)).length > 1;
+  if (isAmbiguous || snapshots.length === 0) {
+    const names = clusterNamesOf(history.snapshots).join(", ");
+    throw new Error(
+      `history ${history.id} was taken from ${names}, so name the cluster whose snapshots you want to delete with --cluster`,
+    );
+  }
   // The oldest go first, so that an interruption leaves the history's newest snapshots.
   for (const { name } of snapshots) await deleteSnapshot(dir.extendedBy(name));
   return { history: history.id, deleted: snapshots.length };

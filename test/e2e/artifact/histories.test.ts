@@ -8,12 +8,13 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { runInProcess } from "../../../node/tools/testing/run.ts";
-import { etcdctl } from "../../tools/etcdctl.ts";
+import { etcdctl, tool } from "../../tools/etcdctl.ts";
 import { type Member, type MemberKind, startMember } from "../../tools/member.ts";
 import { startMinio } from "../../tools/minio.ts";
 import { freePorts } from "../../tools/ports.ts";
 import { releasedProgram } from "../../tools/released.ts";
 import { startArchiver } from "../archive/support.ts";
+import { TestCluster } from "../support/clusters.ts";
 import { nodePath, Running, runCommand } from "../support/command.ts";
 
 async function run(...argv: readonly string[]) {
@@ -51,13 +52,14 @@ async function hostOf(t: TestContext, kind: MemberKind = "etcdlike") {
     async put(...keys: readonly string[]): Promise<void> {
       for (const key of keys) await etcdctl(`127.0.0.1:${ports.client}`, "put", key, "x");
     },
-    async upload(name: string): Promise<void> {
+    async upload(name: string, ...flags: readonly string[]): Promise<void> {
       const { verification } = await run(
         "snapshot",
         "upload",
         join(bucket, name),
         endpoints,
         `--scratch-dir=${scratch}`,
+        ...flags,
       );
       assert.equal(verification?.isSound, true);
     },
@@ -106,6 +108,42 @@ for (const kind of ["etcdlike", "etcd"] as const) {
     assert.equal(await host.latest(), "2.db");
   });
 }
+
+test("a history is deleted from a folder that several clusters share only if its cluster is named", async (t) => {
+  const host = await hostOf(t);
+  for (const namespace of ["prod", "test"]) {
+    await host.recreate();
+    await host.upload(`${namespace}.db`, `--cluster=${namespace}/db`);
+  }
+  const remove = ["snapshot", "delete", host.bucket, "--history", await host.historyOf("prod.db")];
+  for (const flags of [[], ["--cluster=db"], ["--cluster=test/db"]])
+    assert.match((await run(...remove, ...flags)).error ?? "", /taken from prod\/db/, flags.join());
+  assert.equal((await run(...remove, "--cluster=prod/db")).deleted, 1);
+  assert.equal(await host.latest(), "test.db");
+});
+
+test("an upload through one member records the data directories of all members", async (t) => {
+  const cluster = await TestCluster.start(t, { kinds: ["etcdlike", "etcdlike", "etcdlike"] });
+  const path = join(scratchDir(t), "a.db");
+  await run("snapshot", "upload", path, `--endpoints=${cluster.member(0).process.clientUrl}`);
+  const { members } = JSON.parse(readFileSync(`${path}.manifest.json`, "utf8"));
+  assert.match(members.join(" "), /^\w+:\w+ \w+:\w+ \w+:\w+$/);
+});
+
+test("an etcd that etcdutl restores does not join the history of the empty cluster before it", async (t) => {
+  const host = await hostOf(t, "etcd");
+  await host.recreate();
+  await host.put(..."abcdefghij");
+  await host.upload("full.db");
+  await host.recreate();
+  await host.upload("empty.db");
+  await host.recreate((flags) =>
+    tool("etcdutl", "snapshot", "restore", join(host.bucket, "full.db"), host.initialCluster, ...flags),
+  );
+  await host.put("k");
+  await host.upload("restored.db");
+  assert.notEqual(await host.historyOf("restored.db"), await host.historyOf("empty.db"));
+});
 
 test("every kind of restore continues the history of its backup", async (t) => {
   const host = await hostOf(t);
