@@ -68,6 +68,8 @@ spec:
               x-kubernetes-validations:
                 - rule: "!(has(self.prefixQuotas) || has(self.leadership)) || !self.version.matches('^0[.][0-2][.]')"
                   message: prefixQuotas and leadership need version 0.3.0 or newer
+                - rule: "!(has(self.backup) && has(self.backup.continuous) && has(self.bootstrap) && has(self.bootstrap.restoreFrom) && has(self.bootstrap.restoreFrom.latest) && has(self.bootstrap.restoreFrom.ifNoBackup) && self.bootstrap.restoreFrom.ifNoBackup == 'StartEmpty')"
+                  message: "with backup.continuous and ifNoBackup: StartEmpty, restoreFrom needs archive in place of latest, because only the archive has the writes since the last snapshot"
               properties:
                 replicas:
                   type: integer
@@ -1371,6 +1373,8 @@ spec:
                           message: toTime and toRevision exclude each other
                         - rule: "!has(self.ifNoBackup) || self.ifNoBackup == 'Wait' || has(self.latest) || has(self.archive)"
                           message: "ifNoBackup: StartEmpty needs latest or archive"
+                        - rule: "!has(self.ifNoBackup) || self.ifNoBackup == 'Wait' || !(has(self.toTime) || has(self.toRevision) || has(self.timeline) || (has(self.archive) && has(self.archive.cluster)) || (has(self.latest) && (has(self.latest.cluster) || has(self.latest.before))))"
+                          message: "ifNoBackup: StartEmpty restores the cluster's own newest backup, so it excludes cluster, before, toTime, toRevision and timeline: remove ifNoBackup for this restore, and change the manifest back when the cluster is Ready"
                       properties:
                         snapshotRef:
                           type: object
@@ -1613,7 +1617,7 @@ spec:
                                 - claimName
                             cluster:
                               type: string
-                              description: "The cluster that the snapshots were taken from, as NAME or NAMESPACE/NAME. Defaults to the name of the cluster that is being restored, and with ifNoBackup: StartEmpty to its namespace and name."
+                              description: The cluster that the snapshots were taken from, as NAME or NAMESPACE/NAME. Defaults to the name of the cluster that is being restored.
                               maxLength: 107
                               pattern: ^([a-z0-9][-a-z0-9]*/)?[a-z][-a-z0-9]*$
                             before:
@@ -1772,7 +1776,7 @@ spec:
                           enum:
                             - Wait
                             - StartEmpty
-                          description: "What happens if the location of latest or archive holds no backup. Wait (the default): the cluster waits for one. StartEmpty: it starts without data, but only if the location can be listed and is empty. Requires spec.version 0.6.0 or newer."
+                          description: "What happens if the location of latest or archive holds no backup. Wait (the default): the cluster waits for one. StartEmpty: it starts without data, but only if the location can be listed and is empty. StartEmpty uses only backups of the cluster's own namespace and name, and only the newest. Requires spec.version 0.6.0 or newer."
                         bumpRevision:
                           type: integer
                           format: int64

@@ -308,7 +308,7 @@ spec:
                         - claimName
                     cluster:
                       type: string
-                      description: "The cluster that the snapshots were taken from, as NAME or NAMESPACE/NAME. Defaults to the name of the cluster that is being restored, and with ifNoBackup: StartEmpty to its namespace and name."
+                      description: The cluster that the snapshots were taken from, as NAME or NAMESPACE/NAME. Defaults to the name of the cluster that is being restored.
                       maxLength: 107
                       pattern: ^([a-z0-9][-a-z0-9]*/)?[a-z][-a-z0-9]*$
                     before:

@@ -299,6 +299,10 @@ spec:
                         description: ID of the history, for latest.history of a restore.
                         maxLength: 16
                         pattern: ^[0-9a-f]+$
+                      cluster:
+                        type: string
+                        description: The cluster that its newest snapshot was taken from, as NAMESPACE/NAME.
+                        maxLength: 253
                       snapshots:
                         type: integer
                         format: int64

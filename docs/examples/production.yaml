@@ -61,7 +61,8 @@ metadata:
 spec:
   clusterRef:
     name: production
-  # A restore can lose an hour of writes. To lose only seconds, add spec.backup from archive.yaml to the cluster.
+  # A restore can lose an hour of writes. To lose only seconds, add spec.backup from archive.yaml to the cluster,
+  # and give its restoreFrom that destination as "archive", in place of "latest".
   schedule: "0 * * * *"
   template:
     compression: Zstd

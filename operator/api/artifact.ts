@@ -259,7 +259,7 @@ const snapshotFilter = {
   cluster: optional(
     clusterName(
       "The cluster that the snapshots were taken from, as NAME or NAMESPACE/NAME. Defaults to the " +
-        "name of the cluster that is being restored, and with ifNoBackup: StartEmpty to its namespace and name.",
+        "name of the cluster that is being restored.",
     ),
   ),
   before: optional(dateTime("If set, only snapshots taken before this time (RFC 3339) are considered.")),
@@ -346,7 +346,7 @@ export const ifNoBackup = oneOf(["Wait", "StartEmpty"], {
   description:
     "What happens if the location of latest or archive holds no backup. Wait (the default): the cluster waits " +
     "for one. StartEmpty: it starts without data, but only if the location can be listed and is empty. " +
-    "Requires spec.version 0.6.0 or newer.",
+    "StartEmpty uses only backups of the cluster's own namespace and name, and only the newest. Requires spec.version 0.6.0 or newer.",
 });
 
 /** The source of a member's initial data. It is fixed when the member is created. */

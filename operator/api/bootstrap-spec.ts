@@ -61,6 +61,16 @@ export const bootstrapSpec = object(
               rule: "!has(self.ifNoBackup) || self.ifNoBackup == 'Wait' || has(self.latest) || has(self.archive)",
               message: "ifNoBackup: StartEmpty needs latest or archive",
             },
+            {
+              rule:
+                "!has(self.ifNoBackup) || self.ifNoBackup == 'Wait' || !(has(self.toTime) || has(self.toRevision) || " +
+                "has(self.timeline) || (has(self.archive) && has(self.archive.cluster)) || " +
+                "(has(self.latest) && (has(self.latest.cluster) || has(self.latest.before))))",
+              message:
+                "ifNoBackup: StartEmpty restores the cluster's own newest backup, so it excludes cluster, before, " +
+                "toTime, toRevision and timeline: remove ifNoBackup for this restore, and change the manifest back " +
+                "when the cluster is Ready",
+            },
           ],
         },
       ),

@@ -394,6 +394,15 @@ export const clusterSpec = object(
         rule: "!(has(self.prefixQuotas) || has(self.leadership)) || !self.version.matches('^0[.][0-2][.]')",
         message: "prefixQuotas and leadership need version 0.3.0 or newer",
       },
+      {
+        rule:
+          "!(has(self.backup) && has(self.backup.continuous) && has(self.bootstrap) && has(self.bootstrap.restoreFrom) && " +
+          "has(self.bootstrap.restoreFrom.latest) && has(self.bootstrap.restoreFrom.ifNoBackup) && " +
+          "self.bootstrap.restoreFrom.ifNoBackup == 'StartEmpty')",
+        message:
+          "with backup.continuous and ifNoBackup: StartEmpty, restoreFrom needs archive in place of latest, " +
+          "because only the archive has the writes since the last snapshot",
+      },
     ],
   },
 );

@@ -20,6 +20,9 @@ export const otherHistories = list(
   object(
     {
       id: historyId("ID of the history, for latest.history of a restore."),
+      cluster: optional(
+        shortString("The cluster that its newest snapshot was taken from, as NAMESPACE/NAME."),
+      ),
       snapshots: int64("Number of its snapshots."),
       takenAt: dateTime("Time of its newest snapshot."),
       revision: optional(int64("Revision of its newest snapshot.")),

@@ -77,9 +77,9 @@ export function damagedFilesOf(
     ...reports.flatMap((report) => report.files),
     ...failed.flatMap((one) => fileNameOf(one) ?? []),
   ];
-  // The names of a schedule's files sort by time, so the newest are kept.
+  // The agent's list is separated by commas. The names of a schedule's files sort by time, so the newest are kept.
   return [...new Set(files)]
-    .filter((file) => !repaired.has(file))
+    .filter((file) => !repaired.has(file) && !file.includes(","))
     .sort()
     .slice(-damagedFilesMax);
 }

@@ -31,6 +31,13 @@ export function otherHistoriesOf(histories: Histories): readonly HistorySummary[
   return [...new Map(summaries.map((one) => [one.id, one])).values()];
 }
 
+/** Whether the history's snapshots were taken from a cluster with another namespace or name, which may still need them. */
+export function isOfAnotherCluster({ metadata }: Cluster, { cluster }: HistorySummary): boolean {
+  return (
+    cluster !== undefined && ![metadata.name, `${metadata.namespace}/${metadata.name}`].includes(cluster)
+  );
+}
+
 /** Summarizes snapshots that are sorted oldest first. Returns undefined if there are none. */
 export function summaryOf(history: readonly Snapshot[]): HistorySummary | undefined {
   const [oldest] = history;
@@ -45,28 +52,38 @@ export function summaryOf(history: readonly Snapshot[]): HistorySummary | undefi
   };
 }
 
-/** Returns the last range of each history in the archive that no restore connects with the cluster. */
+/**
+ * Returns the last range of each history in the archive that no restore connects with the cluster. The cluster's lineage does
+ * not count, because a restore of the latest state has only the archive's own records.
+ */
 function otherTimelinesOf(cluster: Cluster): readonly ArchiveRange[] {
   const { archive, clusterId } = cluster.status ?? {};
   const ranges = archive?.ranges ?? [];
   // The relation is known only once this cluster has a timeline.
-  if (!ranges.some((range) => range.clusterId === clusterId)) return [];
+  if (clusterId === undefined || !ranges.some((range) => range.clusterId === clusterId)) return [];
   const idsOf = ({ clusterId: id, timeline, parentTimeline = timeline }: ArchiveRange) => [
     id,
     `timeline ${timeline}`,
     `timeline ${parentTimeline}`,
   ];
   const [, ...others] = groupBySharedIds([undefined, ...ranges], (range) =>
-    range === undefined ? lineageOfCluster(cluster) : idsOf(range),
+    range === undefined ? [clusterId] : idsOf(range),
   );
   return others.flatMap((history) => history.at(-1) ?? []);
 }
 
-/** Describes each other history in the cluster's snapshots and in its archive. */
-export function otherHistoryTextsOf(cluster: Cluster, histories: Histories): readonly string[] {
+/** Describes each other history in the cluster's snapshots and in its archive. With `isOwnNameOnly`, those of other clusters are left out. */
+export function otherHistoryTextsOf(
+  cluster: Cluster,
+  histories: Histories,
+  { isOwnNameOnly = false } = {},
+): readonly string[] {
   const timelines = otherTimelinesOf(cluster).map(
     ({ timeline, last }) =>
       `timeline ${timeline} of the archive (until ${last.time}, revision ${last.revision})`,
   );
-  return [...otherHistoriesOf(histories).map(historyText), ...timelines];
+  const summaries = otherHistoriesOf(histories).filter(
+    (one) => !isOwnNameOnly || !isOfAnotherCluster(cluster, one),
+  );
+  return [...summaries.map(historyText), ...timelines];
 }

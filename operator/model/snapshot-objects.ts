@@ -192,12 +192,13 @@ function parseList<T>(given: unknown, countMax: number, parse: (item: unknown) =
 }
 
 function parseHistory(given: unknown): HistorySummary | undefined {
-  const { id, snapshots, takenAt, revision, totalKeys } = (given ?? {}) as Fields;
+  const { id, cluster, snapshots, takenAt, revision, totalKeys } = (given ?? {}) as Fields;
   const takenMs = Date.parse(stringOf(takenAt) ?? "");
   if (typeof id !== "string" || !isLineage([id]) || !isCount(snapshots) || Number.isNaN(takenMs))
     return undefined;
   return {
     id,
+    ...(typeof cluster === "string" && { cluster: cluster.slice(0, 253) }),
     snapshots,
     takenAt: secondTime(takenMs),
     ...(isCount(revision) && { revision }),

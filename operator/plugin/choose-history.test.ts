@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decide } from "../clusters/decide/decide.ts";
 import { nowMs, observationOf } from "../clusters/decide/testing/situation.ts";
+import { conditionOf } from "../model/conditions.ts";
+import { otherHistoryTextsOf } from "../model/other-histories.ts";
 import type { Snapshot } from "../model/snapshot-objects.ts";
 import { planOf } from "./restore-plan.ts";
 import { backupProblems } from "./status/backup-problems.ts";
@@ -79,4 +81,33 @@ test("SingleHistory is True only after a destination has been listed", () => {
   const statusOf = (snapshot: Snapshot) =>
     clusterWith([snapshot]).cluster.status.conditions?.find(({ type }) => type === "SingleHistory")?.status;
   assert.deepEqual([statusOf(empty), statusOf(takenFrom("unlisted", 1, [ownId]))], ["True", undefined]);
+});
+
+test("the backups of a namesake in another namespace are reported as its own, without advice to delete them", () => {
+  const snapshots = [takenFrom("own", 1, [ownId], { otherHistories: [{ ...listed, cluster: "other/c" }] })];
+  const { message = "" } = conditionOf(clusterWith(snapshots).cluster, "SingleHistory") ?? {};
+  assert.match(message, /history aa of other\/c .* another prefix/);
+  assert.doesNotMatch(message, /delete them/);
+  assert.deepEqual(latestOf(snapshots).source, { snapshotRef: { name: "own" } });
+  assert.deepEqual(latestOf(snapshots, "aa").source.latest?.history, "aa");
+});
+
+test("a timeline counts as related only if the archive has recorded that, because its restore knows nothing else", () => {
+  const point = { time: "2026-01-01T11:00:00Z", revision: 5 };
+  const rangeOf = (timeline: number, clusterId: string) => ({
+    timeline,
+    clusterId,
+    first: point,
+    last: point,
+  });
+  const textsOf = (parent: object) => {
+    const ranges = [rangeOf(1, "aa"), { ...rangeOf(2, ownId), ...parent }];
+    const cluster = {
+      ...clusterIn({}),
+      status: { clusterId: ownId, lineage: [ownId, "aa"], archive: { uri: "", enabledAt: "", ranges } },
+    };
+    return otherHistoryTextsOf(cluster, { own: [], others: [] });
+  };
+  assert.deepEqual(textsOf({ parentTimeline: 1 }), []);
+  assert.match(textsOf({}).join(), /^timeline 1 of the archive/);
 });

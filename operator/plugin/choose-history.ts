@@ -34,7 +34,7 @@ export function chooseHistory(
     ownSummary === undefined ? `history ${lineage.at(-1)} (the archive)` : historyText(ownSummary);
   const texts = [
     ...(own.length > 0 || hasArchive ? [`${ownText}, which is the cluster's own`] : []),
-    ...otherHistoryTextsOf(cluster, histories),
+    ...otherHistoryTextsOf(cluster, histories, { isOwnNameOnly: wanted === undefined }),
   ];
   if (wanted === undefined) {
     const all = [...others.flat(), ...own];

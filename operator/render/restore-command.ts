@@ -21,9 +21,11 @@ export function restoreAccessOf(origin: RestoreOrigin, observation: Observation)
       : ["archive", "bootstrap", ...access.args, ...pointArgsOf(archive)];
   const { cluster, restores, snapshots } = observation;
   const damaged = latest === undefined ? [] : damagedFilesOf(snapshots, [cluster, ...restores]);
+  // A user who names a history expects its backups.
+  const allowsEmpty = ifNoBackup === "StartEmpty" && latest?.history === undefined;
   return {
     ...access,
-    args: [...args, ...(ifNoBackup === "StartEmpty" ? ["--allow-empty"] : [])],
+    args: [...args, ...(allowsEmpty ? ["--allow-empty"] : [])],
     env: [...access.env, ...identityEnvOf(identitySecretRef), ...damagedEnvOf(damaged)],
   };
 }

@@ -172,10 +172,7 @@ export function originOf(observation: Observation): DataSourceResult {
   const message = versionError(version, "histories", "ifNoBackup: StartEmpty");
   if (message !== undefined) return { ok: false, message };
   // Such a manifest is also applied to create a cluster, which must not get the data of its namesake in another namespace.
-  const latest = found.origin.latest && {
-    ...found.origin.latest,
-    cluster: declared.latest?.cluster ?? `${namespace}/${name}`,
-  };
+  const latest = found.origin.latest && { ...found.origin.latest, cluster: `${namespace}/${name}` };
   return { ok: true, origin: { ...found.origin, ...(latest && { latest }), ifNoBackup: "StartEmpty" } };
 }
 

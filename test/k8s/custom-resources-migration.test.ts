@@ -114,6 +114,31 @@ test("a formed cluster can get and lose a bootstrap that may start empty, unless
   assert.match(await errorOf("unfinished", recovering({ latest })), /cannot change/);
 });
 
+test("a bootstrap that may start empty is rejected unless it restores the cluster's own newest backup", async () => {
+  const folder = { pvc: { claimName: "backups" } };
+  const recovering = (source: object) => ({
+    bootstrap: { restoreFrom: { ifNoBackup: "StartEmpty", ...source } },
+  });
+  const time = "2026-01-01T00:00:00Z";
+  for (const source of [
+    { latest: { ...folder, cluster: "old/db" } },
+    { latest: { ...folder, before: time } },
+    { archive: { ...folder, cluster: "old/db" } },
+    { archive: folder, toTime: time },
+    { archive: folder, toRevision: 5 },
+    { archive: folder, timeline: 1 },
+  ])
+    assert.match(await errorOf("stale", recovering(source)), /own newest backup/, JSON.stringify(source));
+  const backup = { continuous: { destination: folder } };
+  assert.match(
+    await errorOf("stale", { ...recovering({ latest: folder }), backup }),
+    /archive in place of latest/,
+  );
+  assert.equal(await errorOf("stale", recovering({ latest: { ...folder, history: "a1" } })), "");
+  assert.equal(await errorOf("stale", { ...recovering({ archive: folder }), backup }), "");
+  assert.equal(await errorOf("stale", { bootstrap: { restoreFrom: { latest: folder } }, backup }), "");
+});
+
 test("migrateFrom can be removed only after the migration is completed and the source's password Secret is copied", async () => {
   const setStatus = (status: object) =>
     kubectl(

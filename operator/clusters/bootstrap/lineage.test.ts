@@ -40,6 +40,39 @@ for (const replicas of [1, 3]) {
   });
 }
 
+test("a cluster whose manifest names a history does not start empty", async () => {
+  const restoreFrom = { ...bootstrap.restoreFrom, latest: { ...latest, history: "a1" } };
+  const args = await restoreWith(new Run({ spec: { version: "0.6.0", bootstrap: { restoreFrom } } }), {});
+  assert.ok(args.includes("--history=a1") && !args.includes("--allow-empty"), args.join(" "));
+});
+
+test("with read-only credentials, a new cluster skips each file that it has found damaged", async () => {
+  const run = new Run({ spec: { version: "0.6.0", bootstrap } });
+  const { api, pods } = run.sim;
+  const skipped = () =>
+    pods.all
+      .flatMap((pod) => containerOf(pod, "initContainers")?.env ?? [])
+      .find(({ name }) => name === "ETCDLIKE_SKIP_DAMAGED")?.value;
+  await run.reconcileUntilIdle();
+  for (const [file, expected] of [
+    ["3.db", "3.db"],
+    ["2.db", "2.db,3.db"],
+  ]) {
+    const { name, uid } = must(pods.all[0], "it exists").metadata;
+    pods.lost.add(uid);
+    const terminated = {
+      exitCode: 1,
+      message: JSON.stringify({ error: "its SHA-256 differs", damaged: [file] }),
+    };
+    api.edit("pods", name, {
+      status: { initContainerStatuses: [{ name: "restore", restartCount: 0, state: { terminated } }] },
+    });
+    await run.reconcileUntilIdle();
+    pods.lost.delete(uid);
+    await run.until(() => skipped() === expected, 5);
+  }
+});
+
 test("a cluster whose image cannot tell an empty location from a failure does not start", async () => {
   const run = new Run({ spec: { version: "0.5.0", bootstrap } });
   await run.runFor(10);

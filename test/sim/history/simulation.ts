@@ -83,11 +83,11 @@ function applyRemedy(world: World): void {
     return;
   }
   const isGood = ({ isDamaged }: StoredFile) => !isDamaged;
-  if (bucket.histories.size === 1 && bucket.mayMark && [...bucket.files.values()].some(isGood))
+  if (bucket.histories.size === 1 && [...bucket.files.values()].some(isGood))
     throw new Violation(
       `liveness: the cluster waits although it has a good backup: ${run.condition("Progressing")?.message}`,
     );
-  const history = bucket.mayMark ? anyHistory(world) : undefined;
+  const history = anyHistory(world);
   world.note(history === undefined ? "remedy: start empty" : "remedy: choose a history");
   run.set({ bootstrap: history === undefined ? null : { restoreFrom: { latest: { history } } } });
 }

@@ -201,7 +201,7 @@ spec:
                       properties:
                         cluster:
                           type: string
-                          description: "The cluster that the snapshots were taken from, as NAME or NAMESPACE/NAME. Defaults to the name of the cluster that is being restored, and with ifNoBackup: StartEmpty to its namespace and name."
+                          description: The cluster that the snapshots were taken from, as NAME or NAMESPACE/NAME. Defaults to the name of the cluster that is being restored.
                           maxLength: 107
                           pattern: ^([a-z0-9][-a-z0-9]*/)?[a-z][-a-z0-9]*$
                         before:
@@ -253,7 +253,7 @@ spec:
                       enum:
                         - Wait
                         - StartEmpty
-                      description: "What happens if the location of latest or archive holds no backup. Wait (the default): the cluster waits for one. StartEmpty: it starts without data, but only if the location can be listed and is empty. Requires spec.version 0.6.0 or newer."
+                      description: "What happens if the location of latest or archive holds no backup. Wait (the default): the cluster waits for one. StartEmpty: it starts without data, but only if the location can be listed and is empty. StartEmpty uses only backups of the cluster's own namespace and name, and only the newest. Requires spec.version 0.6.0 or newer."
                     survivor:
                       type: object
                       description: The surviving member of the previous cluster whose data is restored.

@@ -8,12 +8,13 @@ import { must } from "../../../../node/common/lib.ts";
 import type { Operation } from "../../../api/cluster-status.ts";
 import { operationFlagsRevision } from "../../../api/group.ts";
 import { definedOf } from "../../../model/defined.ts";
+import { damagedFilesOf } from "../../../model/history.ts";
 import { foundersOf, peerUrlOf } from "../../../model/names.ts";
 import { isUsable } from "../../../model/volumes.ts";
 import { originOf } from "../../../render/restore-source.ts";
 import { stepBeforeServing, stepToRootPassword } from "../../accounts/decide/auth.ts";
 import type { Action } from "../../decide/action.ts";
-import { actTogether, type Step, wait } from "../../decide/decision.ts";
+import { act, actTogether, type Step, wait } from "../../decide/decision.ts";
 import { adviceOn, isStarting, waitForQuorum } from "../../decide/outage.ts";
 import {
   findMember,
@@ -116,8 +117,10 @@ export function stepToFormCluster(
       hasFailed && { kind: "DeletePod", name, uid: pod.uid, why: "its Pod terminated with phase Failed" }
     );
   });
-  if (!isFormed)
-    return volumes ?? stepToRecordClusterId(view, founders) ?? pods ?? stepToWaitFor(view, founders);
+  if (!isFormed) {
+    const step = volumes ?? stepToRecordClusterId(view, founders) ?? pods;
+    return step ?? stepToSkipDamage(view, founders) ?? stepToWaitFor(view, founders);
+  }
   if (!view.hasQuorum)
     return founders.some(({ pod }) => pod?.role === "voter") ? undefined : (pods ?? waitForQuorum(view));
   const labels = forAll(
@@ -144,6 +147,23 @@ function stepToRecordClusterId(view: View, founders: readonly MemberView[]): Ste
     clusterId: probe.clusterId,
     clusterToken: must(member, "a founder has an object").spec.clusterToken,
   };
+}
+
+/** Recreates a Pod whose `latest` has failed on a file that a new Pod would skip. The file's manifest may be read-only. */
+function stepToSkipDamage({ observation }: View, [seed]: readonly MemberView[]): Step | undefined {
+  const { member, pod } = seed ?? {};
+  if (member?.spec.restoreFrom?.latest === undefined || pod?.restoreError === undefined || pod.isTerminating)
+    return undefined;
+  const { cluster, restores, snapshots } = observation;
+  const skipped = damagedFilesOf(snapshots, [cluster, ...restores]);
+  const file = pod.restoreResult?.damaged?.find((one) => skipped.includes(one));
+  if (file === undefined) return undefined;
+  return act({
+    kind: "DeletePod",
+    name: pod.name,
+    uid: pod.uid,
+    why: `the restore must skip the damaged ${file}`,
+  });
 }
 
 function stepToWaitFor(view: View, founders: readonly MemberView[]): Step {

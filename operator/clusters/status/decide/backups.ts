@@ -2,6 +2,7 @@
 import { alerts } from "../../../../node/common/alerts.ts";
 import type { ClusterStatus } from "../../../api/cluster-status.ts";
 import { archiveConditionRevision, recordsRevision } from "../../../api/group.ts";
+import { damagedSnapshotsMax } from "../../../api/history.ts";
 import type { ClusterConditionOf } from "../../../api/reasons.ts";
 import { isWithin, secondTime } from "../../../lib/time.ts";
 import { definedOf } from "../../../model/defined.ts";
@@ -43,8 +44,11 @@ function damagedSnapshotsOf(observation: Observation): ClusterStatus["damagedSna
   const { cluster, pods, nowMs, crdRevision = recordsRevision } = observation;
   if (crdRevision < recordsRevision) return undefined;
   const before = cluster.status?.damagedSnapshots;
-  const files = pods.map(({ restoreResult }) => restoreResult?.damaged).find((one) => one !== undefined);
-  if (files === undefined || files.every((file) => before?.files.includes(file))) return before;
+  const found = pods.map(({ restoreResult }) => restoreResult?.damaged).find((one) => one !== undefined);
+  // Each attempt of a bootstrap finds one more file, and must also skip those of the attempts before it.
+  const earlier = cluster.status?.clusterId === undefined ? (before?.files ?? []) : [];
+  const files = [...new Set([...earlier, ...(found ?? [])])].slice(0, damagedSnapshotsMax);
+  if (files.every((file) => before?.files.includes(file))) return before;
   return { files, foundAt: secondTime(nowMs) };
 }
 

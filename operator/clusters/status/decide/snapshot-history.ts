@@ -4,7 +4,13 @@ import { recordsRevision } from "../../../api/group.ts";
 import type { ClusterConditionOf } from "../../../api/reasons.ts";
 import { lineageOfCluster } from "../../../model/history.ts";
 import type { Observation } from "../../../model/observation.ts";
-import { lastListingsOf, otherHistoryTextsOf, snapshotHistoriesOf } from "../../../model/other-histories.ts";
+import {
+  isOfAnotherCluster,
+  lastListingsOf,
+  otherHistoriesOf,
+  otherHistoryTextsOf,
+  snapshotHistoriesOf,
+} from "../../../model/other-histories.ts";
 
 const describedMax = 10;
 
@@ -19,10 +25,14 @@ export function singleHistoryConditionOf(
   const histories = snapshotHistoriesOf(cluster, snapshots);
   const others = otherHistoryTextsOf(cluster, histories);
   if (others.length > 0) {
+    const isShared = otherHistoriesOf(histories).some((one) => isOfAnotherCluster(cluster, one));
+    const advice = isShared
+      ? "Another cluster has used this folder. If it still exists, give one of the two another prefix"
+      : "Otherwise delete them, or a restore of the latest backup will ask you to choose";
     const message =
       `there are backups that this cluster (history ${lineageOfCluster(cluster).at(-1)}) is not known to descend from: ` +
       `${others.slice(0, describedMax).join("; ")}. Its own backups continue, and retention keeps the others. ` +
-      "If they hold your data, restore from them. Otherwise delete them, or a restore of the latest backup will ask you to choose";
+      `If they hold your data, restore from them. ${advice}`;
     return [{ type, isTrue: false, reason: "OtherHistory", message }];
   }
   const isArchived = status.archive?.ranges?.some(({ clusterId }) => clusterId === status.clusterId) === true;
