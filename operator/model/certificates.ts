@@ -42,6 +42,8 @@ export interface Overwrite {
 
 /** A Secret of the cluster whose labels or owner were removed or changed. */
 export interface DisownedSecret {
+  /** Set only for the copy of a binding Secret in another namespace. It has no owner. */
+  readonly namespace?: string;
   readonly name: string;
   readonly resourceVersion: string;
   /** The member or EtcdLikeUser that should own the Secret. Without either, the cluster should. */

@@ -1,7 +1,6 @@
 // Reads and writes binding Secrets.
 
 import { must } from "../../../node/common/lib.ts";
-import { annotations, labels } from "../../api/group.ts";
 import type { KubeClient } from "../../kube/client.ts";
 import { kinds, resourcePath } from "../../kube/objects.ts";
 import type * as k8s from "../../lib/manifests.ts";
@@ -18,6 +17,7 @@ import { desiredBindingsOf } from "../../render/binding.ts";
 import { create, done, type Outcome, remove } from "../requests.ts";
 import { type CertificatePorts, updateSecret } from "../tls/act.ts";
 import { encodeData, type Secret, textOf } from "../tls/secrets.ts";
+import { copyMetadataOf } from "./copies.ts";
 
 // The decoded entries of each Secret object. Informer objects are immutable, and a cluster may have 1,000 bindings.
 const entriesCache = new WeakMap<Secret, Entries>();
@@ -70,13 +70,8 @@ export async function writeBinding(
     const isWritten = await updateSecret(ports, observation, existing, { data: { ...removed, ...data } });
     return isWritten ? done : { kind: "NotYet", message: "the Secret has changed" };
   }
-  const { namespace, name, uid: clusterUid } = cluster.metadata;
-  // A copy in another namespace has no owner, so it must not have the instance label, or Argo CD would prune it.
   const ownership = isCopy
-    ? {
-        labels: { ...cluster.spec.objectLabels, [labels.cluster]: name },
-        annotations: { [annotations.deliveredFrom]: namespace, [annotations.clusterUid]: clusterUid },
-      }
+    ? copyMetadataOf(cluster)
     : {
         labels: secretLabelsOf(cluster),
         ownerReferences: [user === undefined ? ownerOf(cluster) : ownerRefTo("user", user)],

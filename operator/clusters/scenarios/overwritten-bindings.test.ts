@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ApiError } from "../../kube/client.ts";
+import { bindingType } from "../../model/bindings.ts";
 import { overwriteSecret } from "../testing/overwriter.ts";
 import type { Run } from "../testing/run.ts";
 import { secretOf, start } from "../testing/tls-scenarios.ts";
@@ -83,4 +84,45 @@ test("BindingsReady is False, and no binding is created, while the client Secret
   await run.runFor(3);
   assert.equal(api.get("secrets", "shop-user-binding"), undefined);
   assert.equal(entryOf(run, shopCopy, "password"), "another");
+});
+
+test("corrects a copy in another namespace that is replaced without its labels and annotations", async () => {
+  const run = await startWithPasswordUser();
+  const stateOf = () => {
+    const { data, metadata } = secretOf(run, shopCopy);
+    return [data, metadata.labels, metadata.annotations, metadata.ownerReferences];
+  };
+  const before = stateOf();
+  overwriteSecret(run.sim.api, shopCopy, "leaf", "removed");
+  await run.reconcileUntilIdle();
+  assert.deepEqual(stateOf(), before);
+  overwriteSecret(run.sim.api, shopCopy, "leaf", "removed");
+  await run.reconcileUntilIdle();
+  assert.equal(run.condition("BindingsReady")?.reason, "Overwritten");
+  await run.until(() => isCurrent(run), 600);
+  assert.deepEqual(stateOf(), before);
+});
+
+test("leaves another Secret unchanged that takes the name of a deleted copy", async () => {
+  const run = await startWithPasswordUser();
+  const { api } = run.sim;
+  api.erase("secrets", shopCopy);
+  const body = { kind: "Secret", metadata: { name: shopCopy }, type: bindingType, data: { uri: "eA==" } };
+  await api.request({ method: "POST", path: "/api/v1/namespaces/web/secrets", body });
+  const before = secretOf(run, shopCopy);
+  await run.runFor(3);
+  assert.deepEqual(secretOf(run, shopCopy), before);
+  assert.equal(run.condition("BindingsReady")?.reason, "NotWritten");
+});
+
+test("keeps reconciling if a copy's namespace is deleted together with the operator's RBAC permissions there", async () => {
+  const run = await startWithPasswordUser();
+  const { api } = run.sim;
+  const request = api.request.bind(api);
+  api.request = (one) =>
+    one.path.includes("/namespaces/web/")
+      ? Promise.reject(new ApiError({ status: 403, reason: "Forbidden", message: "no" }))
+      : request(one);
+  api.erase("secrets", shopCopy);
+  await run.until(() => run.isReady() && run.condition("BindingsReady")?.reason === "NotWritten", 10);
 });

@@ -18,6 +18,7 @@ import { isOwnedBy, ownerOf, ownerRefTo, secretLabelsOf } from "../../model/owne
 import { caSecretNameOf } from "../../model/tls-names.ts";
 import { pemOf } from "../../model/trust.ts";
 import { casOf } from "../../pki/read.ts";
+import { copyMetadataOf } from "../accounts/copies.ts";
 import type { CertificateAction } from "../decide/action.ts";
 import type { ActionOn } from "../decide/action-table.ts";
 import { inNamespaceOf, isUnlabelled, patch } from "../requests.ts";
@@ -46,8 +47,11 @@ export async function actOnCertificates(
     await patchIfPresent(kinds.pod, action.name, { metadata: { annotations: action.annotationSet } });
     return true;
   }
-  if (action.kind === "ReclaimSecret")
-    return updateSecret(ports, observation, action, { metadata: ownershipOf(observation, action) });
+  if (action.kind === "ReclaimSecret") {
+    const isCopy = action.namespace !== undefined;
+    const metadata = isCopy ? copyMetadataOf(cluster) : ownershipOf(observation, action);
+    return updateSecret(ports, observation, action, { metadata });
+  }
   const [namespace, name] = [cluster.metadata.namespace, caSecretNameOf(cluster, action.plane)];
   const isOnLeaf = action.kind === "IssueCertificate" || action.kind === "UpdateTrust";
   const { resourceVersion } = (isOnLeaf ? secrets.find((one) => one.name === name) : action) ?? {};

@@ -12,6 +12,7 @@ import { type ByPlane, fingerprintsOf, pemOf, type Trust } from "../../model/tru
 import { hasCommonName, hasHosts } from "../../pki/names.ts";
 import { signerOf } from "../../pki/read.ts";
 import { bindingsOf } from "../accounts/bindings.ts";
+import { findCopies } from "../accounts/copies.ts";
 import { loginSecretType } from "../accounts/passwords.ts";
 import { originalNameOf } from "../migration/secret-copies.ts";
 import type { SecretReader } from "../secret-reader.ts";
@@ -46,12 +47,17 @@ export async function observeCertificates(ports: Ports, state: ClusterState, own
   for (const { metadata } of state.secrets) ports.secrets.forget(namespace, metadata.name);
   const own = await findOwnSecrets(ports.client, state, owners, memory.ownNames);
   memory.ownNames = new Set(own.secrets.map(nameOf));
+  const copies = await findCopies(ports.client, cluster, {
+    listed: state.deliveries ?? [],
+    known: memory.copies ?? [],
+  });
+  memory.copies = copies.secrets;
   const bindingNames = new Set([
     clusterBindingNameOf(cluster),
     ...state.users.map(({ metadata }) => userBindingNameOf(metadata)),
   ]);
   const isBinding = (secret: Secret) => secret.type === bindingType || bindingNames.has(nameOf(secret));
-  const bindings = [...own.secrets.filter(isBinding), ...(state.deliveries ?? [])];
+  const bindings = [...own.secrets.filter(isBinding), ...copies.secrets];
   const issued = own.secrets.filter(
     (one) => one.type !== loginSecretType && !isBinding(one) && originalNameOf(one) === undefined,
   );
@@ -95,7 +101,7 @@ export async function observeCertificates(ports: Ports, state: ClusterState, own
   return {
     trust,
     secrets: [...issued.map(checkedFactOf), ...given.map((one) => userSecretFactOf(one, cluster))],
-    disownedSecrets: own.disowned,
+    disownedSecrets: [...own.disowned, ...copies.disowned],
     overwrites: ports.memory.secrets.overwritesOf(cluster, [...issued, ...bindings], ports.clock.wallMs()),
     access: hasTls(cluster, "client") ? accessOf(operatorSecret, caPem) : undefined,
     bindings: bindingsOf(bindings, usable, caPem),

@@ -1,0 +1,58 @@
+// Finds the copies of a cluster's binding Secrets in other namespaces, also after another writer has removed their metadata.
+
+import { annotations, labels } from "../../api/group.ts";
+import type { KubeClient } from "../../kube/client.ts";
+import { readSecret } from "../../kube/references.ts";
+import { ignoreStatuses } from "../../kube/requests.ts";
+import type { DisownedSecret } from "../../model/certificates.ts";
+import type { Cluster } from "../../model/objects.ts";
+import type { Secret } from "../tls/secrets.ts";
+
+interface Copies {
+  /** The copies that the cache has found by their label and annotation. */
+  readonly listed: readonly Secret[];
+  /** The copies of the last observation. */
+  readonly known: readonly Secret[];
+}
+
+/** A Secret that is no longer listed counts only if it has the UID of a known copy, so an unrelated one is left alone. */
+export async function findCopies(
+  client: KubeClient,
+  cluster: Cluster,
+  { listed, known }: Copies,
+): Promise<{ readonly secrets: readonly Secret[]; readonly disowned: readonly DisownedSecret[] }> {
+  const listedUids = new Set(listed.map(({ metadata }) => metadata.uid));
+  const missing = known.filter(({ metadata }) => !listedUids.has(metadata.uid));
+  const read = await Promise.all(
+    missing.map(async ({ metadata: { namespace = "", name, uid } }) => {
+      // Deleting a namespace also deletes the operator's RoleBinding in it.
+      const secret = await ignoreStatuses<Secret | undefined>([403], readSecret(client, namespace, name));
+      return secret !== undefined && secret.metadata.uid === uid ? [secret] : [];
+    }),
+  );
+  const unlisted = read.flat();
+  // A Secret that has its metadata was missing from a stale cache, and appears there soon.
+  const disowned = unlisted
+    .filter((secret) => !hasCopyMetadata(secret, cluster))
+    .map(({ metadata: { namespace = "", name, resourceVersion = "" } }) => ({
+      namespace,
+      name,
+      resourceVersion,
+    }));
+  return { secrets: [...listed, ...unlisted], disowned };
+}
+
+/** A copy has no owner, so it must not have the instance label, or Argo CD would prune it. */
+export function copyMetadataOf({ metadata: { namespace, name, uid }, spec }: Cluster) {
+  return {
+    labels: { ...spec.objectLabels, [labels.cluster]: name },
+    annotations: { [annotations.deliveredFrom]: namespace, [annotations.clusterUid]: uid },
+  };
+}
+
+function hasCopyMetadata({ metadata }: Secret, { metadata: { namespace, name } }: Cluster): boolean {
+  return (
+    metadata.labels?.[labels.cluster] === name &&
+    metadata.annotations?.[annotations.deliveredFrom] === namespace
+  );
+}
