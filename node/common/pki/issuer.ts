@@ -1,9 +1,8 @@
 // Issues certificates with WebCrypto and an X.509 library that is loaded on demand.
 import { createPrivateKey, KeyObject, webcrypto } from "node:crypto";
 import { isIP } from "node:net";
-import { must } from "../lib.ts";
 import type { CertificateRequest, KeyPair, Pki, Validity } from "./port.ts";
-import { keyTypeOf, signingAlgorithms } from "./signing-algorithms.ts";
+import { keyTypeOf, signingAlgorithms, signingProblemOf } from "./signing-algorithms.ts";
 
 const ecdsa = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 const rsa = {
@@ -111,7 +110,8 @@ function newKeys(algorithm: typeof ecdsa | typeof rsa) {
 
 async function signerOf(keyPem: string) {
   const key = createPrivateKey(keyPem);
-  const signingAlgorithm = must(signingAlgorithms.get(keyTypeOf(key)), "the CA has a supported key type");
+  const signingAlgorithm = signingAlgorithms.get(keyTypeOf(key));
+  if (signingAlgorithm === undefined) throw new Error(`the CA's key ${signingProblemOf(key)}`);
   const der = new Uint8Array(key.export({ format: "der", type: "pkcs8" }));
   const signingKey = await webcrypto.subtle.importKey("pkcs8", der, signingAlgorithm, false, ["sign"]);
   return { signingAlgorithm, signingKey };
