@@ -75,7 +75,7 @@ export const clusterReasons = {
   ],
   AllMembersUpdated: ["Updated", "Outdated"],
   VersionsCompatible: ["Compatible", "OperatorTooOld", "MemberTooOld"],
-  SpecPlausible: ["Plausible", "TinyQuantity", "ZoneWithoutMembers"],
+  SpecPlausible: ["Plausible", "TinyQuantity", "ZoneWithoutMembers", "BackupsElsewhere"],
   AuthReady: ["Enabled", "Disabled", "Changing", "SecretMissing", "SecretUnfit", "LoginRefused", "Unknown"],
   CertificatesReady: ["Valid", "Issuing", "Problem", "Overwritten", "TrustUnknown"],
   StorageReady: [

@@ -90,3 +90,29 @@ test("the result for the zones stays the same while a member's zone is unknown",
 test("leaves the condition out with CRDs that allow only 16 conditions", () => {
   assert.equal(conditionIn({ ...observationOf({}), crdRevision: 16 }), undefined);
 });
+
+test("reports a bootstrap for recovery that reads another place than the backups go to", () => {
+  const [here, there] = [{ pvc: { claimName: "here" } }, { pvc: { claimName: "there" } }];
+  const scheduled = (schedule: string, minute: number, destination: object) => ({
+    metadata: {
+      name: `${schedule}-${minute}`,
+      creationTimestamp: `2026-01-01T00:0${minute}:00Z`,
+      labels: { "etcdlike.io/schedule": schedule },
+    },
+    spec: { clusterRef: { name: "c" }, destination },
+  });
+  const reasonOf = (source: object, more: object, ...snapshots: readonly object[]) => {
+    const bootstrap = { restoreFrom: { ifNoBackup: "StartEmpty", bumpRevision: 1, ...source } };
+    const observation = observationOf({ spec: { bootstrap, ...more } as object });
+    return conditionIn({ ...observation, snapshots: snapshots as Observation["snapshots"] })?.reason;
+  };
+  const latest = { latest: here };
+  assert.equal(reasonOf(latest, {}), "Plausible");
+  assert.equal(reasonOf(latest, {}, scheduled("a", 1, here), scheduled("b", 2, there)), "Plausible");
+  assert.equal(reasonOf(latest, {}, scheduled("a", 2, there), scheduled("a", 1, here)), "BackupsElsewhere");
+  assert.equal(reasonOf({ ...latest, ifNoBackup: "Wait" }, {}, scheduled("a", 1, there)), "Plausible");
+  const archived = (destination: object) => ({ backup: { continuous: { destination } } });
+  assert.equal(reasonOf({ archive: here }, archived(here)), "Plausible");
+  assert.equal(reasonOf({ archive: here }, archived(there)), "BackupsElsewhere");
+  assert.equal(reasonOf({ archive: here }, {}), "BackupsElsewhere");
+});

@@ -1,10 +1,12 @@
 // Finds values in the spec that are valid but probably not meant. They are only reported, and still apply as written.
+import type { Destination } from "../../../api/artifact.ts";
 import type { ClusterSpec } from "../../../api/cluster-spec.ts";
-import { archiveConditionRevision } from "../../../api/group.ts";
+import { archiveConditionRevision, labels } from "../../../api/group.ts";
 import type { ClusterConditionOf } from "../../../api/reasons.ts";
 import { amountOf, milliValueOf } from "../../../lib/quantity.ts";
 import { conditionOf } from "../../../model/conditions.ts";
 import type { Observation } from "../../../model/observation.ts";
+import { sourceIn, uriOfSource } from "../../../render/artifact.ts";
 
 export function plausibilityConditionOf(
   observation: Observation,
@@ -16,6 +18,8 @@ export function plausibilityConditionOf(
   if (tiny !== "") return [{ type, isTrue: false, reason: "TinyQuantity", message: tiny }];
   const zone = zoneMistakeOf(observation);
   if (zone !== undefined) return [{ type, isTrue: false, reason: "ZoneWithoutMembers", message: zone }];
+  const recovery = recoveryMistakeOf(observation);
+  if (recovery !== undefined) return [{ type, isTrue: false, reason: "BackupsElsewhere", message: recovery }];
   return [{ type, isTrue: true, reason: "Plausible", message: "" }];
 }
 
@@ -68,4 +72,43 @@ function zoneMistakeOf({ cluster, members, zones }: Observation): string | undef
       ? "the members' nodes have no label topology.kubernetes.io/zone"
       : `the members are in ${names}`;
   return `spec.leadership.preferredZones names ${empty.join(", ")}, where no member runs; ${actual}`;
+}
+
+/** A bootstrap that may start empty is next read after a disaster, when it is too late to notice that the backups have moved. */
+function recoveryMistakeOf(observation: Observation): string | undefined {
+  const { bootstrap, backup } = observation.cluster.spec;
+  const { ifNoBackup, latest, archive } = bootstrap?.restoreFrom ?? {};
+  if (ifNoBackup !== "StartEmpty") return undefined;
+  const outcome = "so a recovery would restore old data or start empty";
+  if (archive !== undefined) {
+    const written = backup?.continuous && placeOf(backup.continuous.destination);
+    if (written === placeOf(archive)) return undefined;
+    const actual =
+      written === undefined ? "the cluster has no spec.backup.continuous" : `the archive goes to ${written}`;
+    return `spec.bootstrap.restoreFrom.archive names ${placeOf(archive)}, but ${actual}, ${outcome}`;
+  }
+  const written = scheduledPlacesOf(observation);
+  if (latest === undefined || written.length === 0 || written.includes(placeOf(latest))) return undefined;
+  return `spec.bootstrap.restoreFrom.latest names ${placeOf(latest)}, but the scheduled snapshots go to ${written[0]}, ${outcome}`;
+}
+
+/** Returns where the newest snapshot of each schedule goes, sorted. */
+function scheduledPlacesOf({ cluster, snapshots }: Observation): readonly string[] {
+  const oldestFirst = snapshots
+    .filter(
+      ({ metadata, spec }) =>
+        spec.clusterRef.name === cluster.metadata.name && metadata.labels?.[labels.schedule] !== undefined,
+    )
+    .toSorted((a, b) =>
+      (a.metadata.creationTimestamp ?? "").localeCompare(b.metadata.creationTimestamp ?? ""),
+    );
+  const bySchedule = new Map(
+    oldestFirst.map(({ metadata, spec }) => [metadata.labels?.[labels.schedule], placeOf(spec.destination)]),
+  );
+  return [...bySchedule.values()].sort();
+}
+
+function placeOf(destination: Destination): string {
+  const uri = uriOfSource(sourceIn(destination, ""));
+  return destination.s3?.endpoint === undefined ? uri : `${uri} at ${destination.s3.endpoint}`;
 }
