@@ -1,8 +1,9 @@
 // The clusters that restores have replaced in the simulated cluster. Their disks are unchanged, so a rollback brings one back.
 
 import type { MemberListEntry } from "../../model/observation.ts";
-import { isFirst } from "./kubelet.ts";
+import { foundersOf, isFirst } from "./kubelet.ts";
 import type { Disk } from "./member-model.ts";
+import type { StoredObject } from "./memory-api.ts";
 import type { Pods } from "./pods.ts";
 import { Violation } from "./violation.ts";
 
@@ -40,4 +41,12 @@ export function checkStopped(pods: Pods, runningUids: Iterable<string>): void {
   const isOld = (uid: string) => !discarded.some(({ metadata }) => metadata.uid === uid);
   if ([...runningUids].some(isOld) || left.length > 0)
     throw new Violation("members of before a restore still run");
+}
+
+/** Throws a Violation if a Pod exists that is not among the founders of the cluster that `founder` is about to form. */
+export function checkOnlyFounders(pods: Pods, founder: StoredObject): void {
+  const isAbandoned = (one: StoredObject) => isFirst(one) && one.metadata.deletionTimestamp !== undefined;
+  const other = pods.all.find((one) => !foundersOf(founder).has(one.metadata.name) && !isAbandoned(one));
+  if (other !== undefined)
+    throw new Violation(`${founder.metadata.name} is to form a cluster while ${other.metadata.name} may run`);
 }

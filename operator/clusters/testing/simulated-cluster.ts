@@ -11,7 +11,7 @@ import { volumeNameOf } from "../../model/names.ts";
 import type { MemberList, MemberListEntry } from "../../model/observation.ts";
 import { Accounts } from "./accounts.ts";
 import { Certificates } from "./certificates.ts";
-import { checkStopped, FormerClusters } from "./former-clusters.ts";
+import { checkOnlyFounders, checkStopped, FormerClusters } from "./former-clusters.ts";
 import { containerOf, foundersOf, isFirst, peerUrlOf, variableOf } from "./kubelet.ts";
 import {
   catchUpTicks,
@@ -317,12 +317,8 @@ export class SimulatedCluster
 
   /** Checks that all old members have stopped before a Pod bootstraps another cluster. */
   checkPodCreation(pod: StoredObject): void {
-    const isAbandoned = (one: StoredObject) => isFirst(one) && one.metadata.deletionTimestamp !== undefined;
-    const other = this.pods.all.find((one) => !foundersOf(pod).has(one.metadata.name) && !isAbandoned(one));
     this.source?.checkPodCreation(pod);
-    if (isFirst(pod) && this.#formations > 0 && other !== undefined) {
-      throw new Violation(`${pod.metadata.name} is to form a cluster while ${other.metadata.name} may run`);
-    }
+    if (isFirst(pod) && this.#formations > 0) checkOnlyFounders(this.pods, pod);
   }
 
   checkVolumeDeletion(name: string): void {
