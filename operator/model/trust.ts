@@ -60,7 +60,7 @@ export function namedCasOf({ metadata }: Cluster, which: "trustedCas" | "distrus
   );
 }
 
-/** Returns the record in the status, or else the newest copy. A PVC's copy can be behind, but never ahead of the status. */
+/** Returns the newest record. The status is behind if the PVCs were restored after it began, so they also win a tie. */
 export function storedTrustOf(
   { status }: Cluster,
   copies: readonly { readonly trust?: ByPlane<TrustRecord> }[],
@@ -68,7 +68,8 @@ export function storedTrustOf(
 ): TrustRecord | undefined {
   const inStatus = status?.certificates?.find((one) => one.plane.toLowerCase() === plane)?.trust;
   const onVolumes = copies.flatMap(({ trust }) => trust?.[plane] ?? []);
-  return inStatus ?? onVolumes.toSorted((a, b) => b.revision - a.revision)[0];
+  const all = inStatus === undefined ? onVolumes : [...onVolumes, inStatus];
+  return all.toSorted((a, b) => b.revision - a.revision)[0];
 }
 
 /** Parses the copy of a record. Returns undefined if it is invalid. */

@@ -6,6 +6,7 @@ import { annotations, labels, recordsRevision } from "../../api/group.ts";
 import { fingerprintsOf } from "../../model/trust.ts";
 import { casOf } from "../../pki/read.ts";
 import { mountCasFromSecrets, removeTrustRecord } from "../testing/before-trust-record.ts";
+import { restoreSecret } from "../testing/certificates.ts";
 import {
   foreignCa,
   foreignFingerprint,
@@ -13,7 +14,7 @@ import {
   overwriteMetadata,
   overwriteSecret,
 } from "../testing/overwriter.ts";
-import type { Run } from "../testing/run.ts";
+import { Run } from "../testing/run.ts";
 import { factOf, messageOf, phaseOf, secretOf, settle, start, until } from "../testing/tls-scenarios.ts";
 import { backUpAndDelete } from "../testing/velero.ts";
 import { encodeData, type Secret, textOf } from "../tls/secrets.ts";
@@ -312,4 +313,137 @@ test("stops trusting the CA that signs at once if the user distrusts it", async 
   );
   assert.deepEqual([...new Set(inPods)], casOfSecret(run, "c-binding"));
   assert.ok(!inPods.includes(old) && run.isReady());
+});
+
+const casOfPods = (run: Run) => [
+  ...new Set(
+    run.sim.pods.all.flatMap(({ metadata }) =>
+      fingerprintsOf(casOf(metadata.annotations?.[annotations.clientCaBundle])),
+    ),
+  ),
+];
+const recordOf = (run: Run) => run.cluster().status?.certificates?.[1]?.trust;
+
+/** Lets another controller overwrite NAME-client-tls again after each correction. */
+async function contestClientSecret(run: Run, seconds: number, isDone = () => false): Promise<void> {
+  for (let second = 0; second < seconds && !isDone(); second++) {
+    if (casOfSecret(run, "c-client-tls")[0] !== foreignFingerprint)
+      overwriteSecret(run.sim.api, "c-client-tls", "leaf", "taken over");
+    await run.runFor(1);
+  }
+}
+
+/** Creates a cluster a minute later, in a namespace that only has these Secrets of `before`. */
+function startWithSecretsOf(before: Run, names: readonly string[]): Run {
+  const run = new Run({ spec: { tls: before.cluster().spec.tls } });
+  run.sim.tick((before.sim.nowMs - run.sim.nowMs) / 1_000 + 60);
+  const creationTimestamp = new Date(run.sim.nowMs).toISOString();
+  run.sim.api.edit("etcdlikeclusters", "c", { metadata: { creationTimestamp } });
+  for (const name of names) restoreSecret(run.sim.api, secretOf(before, name));
+  return run;
+}
+
+for (const decision of ["trustedCas", "distrustedCas"] as const) {
+  test(`a new cluster leaves a CA Secret that it finds unchanged until its CA is in ${annotations[decision]}`, async () => {
+    const before = await start();
+    overwriteSecret(before.sim.api, "c-client-ca", "CA");
+    const run = startWithSecretsOf(before, ["c-client-ca"]);
+    await run.runFor(30);
+    assert.deepEqual([reasonOf(run), recordOf(run), run.sim.podNames()], ["TrustUnknown", undefined, []]);
+    assert.ok(messageOf(run).includes(foreignFingerprint));
+    assert.deepEqual(secretOf(run, "c-client-ca")["data"], secretOf(before, "c-client-ca")["data"]);
+    const isNamed = decision === "trustedCas";
+    run.sim.certificates.isForeignCaAllowed = isNamed;
+    run.annotate({ [annotations[decision]]: foreignFingerprint });
+    await run.until(() => run.isReady());
+    assert.equal(factOf(run, "c-binding").signer === foreignFingerprint, isNamed);
+  });
+}
+
+test("a new cluster does not trust a CA that operator 0.5.0 has added to a restored CA Secret", async () => {
+  const before = await start();
+  const [own = ""] = casOfSecret(before, "c-client-ca");
+  overwriteSecret(before.sim.api, "c-client-ca", "appended CA");
+  before.sim.api.edit("secrets", "c-client-ca", {
+    metadata: { annotations: { [annotations.authorityPhase]: "Introducing" } },
+  });
+  const run = startWithSecretsOf(before, ["c-client-ca"]);
+  run.annotate({ [annotations.trustedCas]: own });
+  await run.until(() => run.isReady());
+  assert.deepEqual([recordOf(run)?.trusted, casOfPods(run), isRemoved(run)], [[own], [own], true]);
+});
+
+test("replaces its first CAs without asking if it has stopped before it recorded them", async () => {
+  const run = new Run({ spec: { tls: (await start()).cluster().spec.tls, replicas: 0 } });
+  await run.reconcileUntilIdle();
+  for (const name of ["c-operator-tls", "c-client-tls"]) run.sim.api.erase("secrets", name);
+  removeTrustRecord(run);
+  run.set({ replicas: 3 });
+  await run.until(() => run.isReady());
+});
+
+test("takes the record from PVCs that are restored after an overwritten CA Secret and the cluster object", async () => {
+  const run = await start();
+  const { api } = run.sim;
+  const [own = ""] = casOfSecret(run, "c-client-ca");
+  overwriteSecret(api, "c-client-ca", "CA");
+  const restore = backUpAndDelete(api);
+  const pvcs = api.all("persistentvolumeclaims");
+  for (const { metadata } of pvcs) api.drop("persistentvolumeclaims", metadata.name);
+  run.sim.stopAll();
+  run.restartOperator();
+  await restore("secrets", "services", "etcdlikeclusters");
+  await run.runFor(4);
+  assert.deepEqual([reasonOf(run), recordOf(run)], ["TrustUnknown", undefined]);
+  for (const body of pvcs) {
+    await api.request({ method: "POST", path: "/api/v1/namespaces/default/persistentvolumeclaims", body });
+    // The simulated disks are found by the UID of their PVC.
+    api.edit("persistentvolumeclaims", body.metadata.name, { metadata: { uid: body.metadata.uid } });
+  }
+  await restore("etcdlikemembers", "etcdlikeusers");
+  await until(run, () => run.condition("Available")?.status === "True" && isRemoved(run));
+  assert.ok(casOfPods(run).includes(own));
+  assert.equal(run.sim.podNames().length, 3);
+});
+
+test("a newer record on the members' PVCs overrules the status", async () => {
+  const run = await start();
+  const { certificates } = run.cluster().status ?? {};
+  run.annotate({ [annotations.rotateAuthorities]: "1" });
+  await settle(run, "client");
+  const record = recordOf(run);
+  run.sim.api.edit("etcdlikeclusters", "c", { status: { certificates } });
+  run.restartOperator();
+  await run.runFor(5);
+  assert.deepEqual([recordOf(run), run.isReady()], [record, true]);
+});
+
+test("starts no member whose Secret has only CAs that the record lacks", async () => {
+  const run = await start();
+  run.set({ replicas: 0 });
+  await run.until(() => run.sim.podNames().length === 0);
+  for (const { metadata } of run.sim.api.all("secrets"))
+    if (!metadata.name.includes("-peer-") && !metadata.name.endsWith("-login"))
+      overwriteSecret(run.sim.api, metadata.name, "leaf");
+  run.set({ replicas: 3 });
+  await run.runFor(20);
+  assert.deepEqual([reasonOf(run), run.sim.podNames()], ["TrustUnknown", []]);
+});
+
+test("stops trusting a distrusted CA and replaces a member while another Secret is being overwritten", async () => {
+  const run = await start();
+  const [old = ""] = casOfSecret(run, "c-client-ca");
+  run.sim.certificates.skipTrustChecksUntilMs = Number.POSITIVE_INFINITY;
+  await contestClientSecret(run, 20);
+  run.annotate({ [annotations.distrustedCas]: old });
+  await contestClientSecret(run, 2);
+  assert.deepEqual(casOfPods(run), casOfSecret(run, "c-client-ca"));
+  assert.ok(!casOfPods(run).includes(old));
+  assert.equal(reasonOf(run), "Overwritten");
+  await contestClientSecret(run, 130);
+  const victim = run.sim.podNames()[1] ?? "";
+  const isReplaced = () => run.sim.api.get("etcdlikemembers", victim) === undefined;
+  run.sim.wipe(victim);
+  await contestClientSecret(run, 90, isReplaced);
+  assert.ok(isReplaced());
 });

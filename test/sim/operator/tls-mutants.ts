@@ -48,7 +48,7 @@ export const tlsMutants: readonly Mutant[] = [
     name: "the record is not read from the PVCs",
     breaks: "rule 1",
     ...inDecision("trust"),
-    from: "recordsOf(volumes), plane)",
+    from: "recordsOf(volumesWithRecordOf(input, plane)), plane)",
     to: "[], plane)",
   },
   {

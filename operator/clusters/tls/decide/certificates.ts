@@ -11,7 +11,7 @@ import type { Plane } from "../../../model/names.ts";
 import type { Observation } from "../../../model/observation.ts";
 import { caSecretNameOf, hasTls, memberSecretNameOf, planes } from "../../../model/tls-names.ts";
 import { areSameCas, fingerprintsOf, type Trust } from "../../../model/trust.ts";
-import { act, type Step } from "../../decide/decision.ts";
+import { act, type Step, wait } from "../../decide/decision.ts";
 import {
   certificateValidityMs,
   isRotationRequested,
@@ -35,11 +35,16 @@ import { isBackingOff, overwriteWarningOf } from "./overwrites.ts";
 
 /** Yields the steps that create the CAs for peer and client TLS, and that issue, renew or correct certificates. */
 export function* stepsToCertificates(observation: Observation): Generator<Step> {
+  let isUndecided = false;
   for (const plane of planes) {
     const trust = observation.trust?.[plane];
-    if (trust === undefined || (trust.bundle.length === 0 && trust.undecided.length > 0)) continue;
-    yield* stepsOfPlane(observation, plane, trust);
+    if (trust === undefined) continue;
+    if (trust.bundle.length === 0 && trust.undecided.length > 0) isUndecided = true;
+    else yield* stepsOfPlane(observation, plane, trust);
   }
+  // No member could start, and the members and PVCs that belong to these Secrets may be about to be restored.
+  if (isUndecided && observation.members.length === 0 && observation.cluster.status?.clusterId === undefined)
+    yield wait("waiting for you to name the trusted CAs: see CertificatesReady", "CertificateProblem");
 }
 
 function* stepsOfPlane(observation: Observation, plane: Plane, trust: Trust): Generator<Step> {
@@ -171,8 +176,22 @@ export function secretProblemOf(observation: Observation, member: string): strin
     .find((leaf) => leaf.member === member && isForeign(observation, leaf));
   if (foreign !== undefined) return `Secret ${foreign.name}: the certificate is not signed by a trusted CA`;
   return (
-    firstProblemOf(observation, names) ?? observation.jwtProblem ?? problemOfSourceCertificate(observation)
+    unrecordedCaProblemOf(observation, member) ??
+    firstProblemOf(observation, names) ??
+    observation.jwtProblem ??
+    problemOfSourceCertificate(observation)
   );
+}
+
+/** While no recorded CA is found, a new Pod would read its CAs from its Secret, and so trust whatever was written there. */
+function unrecordedCaProblemOf(observation: Observation, member: string): string | undefined {
+  for (const plane of planes) {
+    const { record, bundle = [] } = observation.trust?.[plane] ?? {};
+    const fact = factOf(observation, memberSecretNameOf(observation.cluster, plane, member));
+    if (record !== undefined && bundle.length === 0 && fact !== undefined)
+      return `Secret ${fact.name}: ca.crt contains no trusted CA`;
+  }
+  return undefined;
 }
 
 /** Returns why the peer certificate for the migration source cannot be used. */

@@ -31,23 +31,27 @@ interface Context extends TrustInput {
 const noCas: Lists = { trusted: [], pending: [], unconfirmed: [], former: [] };
 
 export function trustOf(input: TrustInput, plane: Plane): Trust {
-  const { cluster, volumes, found } = input;
+  const { cluster, found } = input;
   const distrusted = namedCasOf(cluster, "distrustedCas");
   const named = without(namedCasOf(cluster, "trustedCas"), distrusted);
   const ca = factOf(input, caSecretNameOf(cluster, plane));
   const context = { ...input, ca, leaves: leavesOf(input, plane), named, distrusted };
   const certificatesOf = (fingerprints: readonly string[]) =>
     fingerprints.flatMap((one) => found.get(one) ?? []);
-  const stored = storedTrustOf(cluster, recordsOf(volumes), plane);
-  let lists = withUserDecisions(stored ?? firstRecordOf(context), context);
+  const stored = storedTrustOf(cluster, recordsOf(volumesWithRecordOf(input, plane)), plane);
+  const recorded = stored ?? firstRecordOf(context);
+  let lists = withUserDecisions(recorded, context);
   if (certificatesOf(lists.trusted).length === 0) {
-    // The record is missing or out of date, or else every Secret was overwritten. Only the user knows which.
     const inUse = [...new Set(context.leaves.flatMap(({ fact }) => fingerprintsOf(fact?.cas ?? [])))];
-    const undecided = certificatesOf(without(inUse, [...named, ...distrusted, ...lists.former]));
+    const isAllDistrusted = certificatesOf(recorded.trusted).length > 0 || stored?.trusted.length === 0;
+    // Otherwise the record is missing or out of date, or else every Secret was overwritten. Only the user knows which.
+    const candidates = isAllDistrusted ? [] : [...new Set([...providedCaOf(context), ...inUse])];
+    const known = [...named, ...distrusted, ...lists.former];
+    const undecided = certificatesOf(without(candidates, known));
     if (undecided.length > 0)
       return { record: stored, hasChanged: false, bundle: [], isCaAccepted: false, undecided };
     const confirmed = inUse.filter((one) => named.includes(one));
-    if (confirmed.length > 0) lists = { ...lists, trusted: confirmed, pending: [] };
+    if (confirmed.length > 0 || isAllDistrusted) lists = { ...lists, trusted: confirmed, pending: [] };
   }
   const signer = ca?.certificate?.fingerprint ?? "";
   const isCaAccepted =
@@ -66,22 +70,42 @@ export function trustOf(input: TrustInput, plane: Plane): Trust {
   };
 }
 
+/** Returns the PVCs whose record counts. Once the status has a record, the PVCs of a deleted cluster cannot overrule it. */
+function volumesWithRecordOf({ cluster, members, volumes }: TrustInput, plane: Plane): TrustInput["volumes"] {
+  if (storedTrustOf(cluster, [], plane) === undefined) return volumes;
+  return volumes.filter(({ name }) => members.some(({ spec }) => spec.volumeName === name));
+}
+
 /**
- * Starts the record from the CA Secret, for a new cluster or one of an operator before 0.6.0. Operator 0.5.0 could add a foreign CA
+ * Starts the record, with the CA that the operator has just created, or else for a cluster of an operator before 0.6.0. That is one
+ * with a member whose PVC has no record, and whose certificate is from a CA in the CA Secret. Operator 0.5.0 could add a foreign CA
  * to ca.crt, which looks like the old CA of a rotation. Such CAs stay trusted, because clients may need them, but are reported.
  */
-function firstRecordOf({ ca, leaves, cluster, members, volumes }: Context): Lists {
+function firstRecordOf({ ca, created, leaves, members, volumes }: Context): Lists {
   if (ca?.certificate === undefined) return noCas;
   const { fingerprint: signer } = ca.certificate;
+  if (signer === created) return { ...noCas, trusted: [signer] };
   const own = [signer, ...(ca.next?.fingerprint === undefined ? [] : [ca.next.fingerprint])];
   const others = without(fingerprintsOf(ca.cas), own);
   const trusted = [...others, ...own];
-  // If the members use another CA, the CA Secret itself was overwritten or restored.
-  const ofMembers = leaves.flatMap(({ member, fact }) => (member === undefined ? [] : (fact?.signer ?? [])));
-  if (ofMembers.length > 0 && !ofMembers.some((one) => trusted.includes(one))) return noCas;
-  const isNew = cluster.status?.clusterId === undefined && members.length === 0 && volumes.length === 0;
+  const withPvc = members.filter(({ spec }) => volumes.some(({ name }) => name === spec.volumeName));
+  const ofMembers = leaves
+    .filter(({ member }) => withPvc.some(({ metadata }) => metadata.name === member))
+    .flatMap(({ fact }) => fact?.signer ?? []);
+  if (!ofMembers.some((one) => trusted.includes(one))) return noCas;
   const pending = isReplacement(ca) && !ofMembers.includes(signer) ? [signer] : own.slice(1);
-  return { trusted, pending, unconfirmed: isNew ? [] : others, former: [] };
+  return { trusted, pending, unconfirmed: others, former: [] };
+}
+
+/**
+ * Returns the CA in the CA Secret if a user may have created or restored it for this cluster, so that its key must not be overwritten
+ * unasked. A Secret that the operator has written for this cluster object is replaced instead, as after a crash. Neither is trusted.
+ */
+function providedCaOf({ ca, cluster, created }: Context): readonly string[] {
+  if (ca?.certificate === undefined || created !== undefined) return [];
+  const { writtenAtMs = 0 } = ca.annotationSet;
+  const isWrittenForCluster = writtenAtMs >= Date.parse(cluster.metadata.creationTimestamp ?? "");
+  return isWrittenForCluster ? [] : [ca.certificate.fingerprint];
 }
 
 function withUserDecisions(
