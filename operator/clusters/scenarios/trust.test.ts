@@ -447,3 +447,26 @@ test("stops trusting a distrusted CA and replaces a member while another Secret 
   await contestClientSecret(run, 90, isReplaced);
   assert.ok(isReplaced());
 });
+
+for (const [what, phase] of [
+  ["no phase", null],
+  ["the phase Steady", "Steady"],
+] as const) {
+  test(`keeps the old CA for a whole period if the CA Secret is applied again with ${what} while it retires`, async () => {
+    const run = await start();
+    const [old = ""] = casOfSecret(run, "c-client-ca");
+    run.annotate({ [annotations.rotateAuthorities]: "1" });
+    await until(run, () => phaseOf(run, "client") === "Retiring");
+    await run.runFor(2);
+    const { signer } = factOf(run, "c-client-ca");
+    const certPem = textOf(secretOf(run, "c-client-ca") as Secret, "tls.crt") ?? "";
+    run.sim.api.edit("secrets", "c-client-ca", {
+      data: encodeData({ "ca.crt": certPem }),
+      metadata: { annotations: { [annotations.authorityPhase]: phase } },
+    });
+    await run.runFor(200);
+    assert.deepEqual([phaseOf(run, "client"), casOfPods(run).includes(old)], ["Retiring", true]);
+    await settle(run, "client");
+    assert.deepEqual(casOfPods(run), [signer]);
+  });
+}

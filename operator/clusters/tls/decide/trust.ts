@@ -145,9 +145,11 @@ function withCaSecret(lists: Lists, ca: SecretFact, signer: string, context: Con
     ];
   const listed = [signer, next, ...fingerprintsOf(ca.cas)];
   trusted = [...without([...new Set(named)], trusted).filter((one) => listed.includes(one)), ...trusted];
-  if (!isReplacing(ca) && !isBehindRecord(ca, { trusted, pending }, inUse, leaves))
+  if (!isReplacing(ca) && !isBehindRecord(ca, { ...lists, trusted, pending }, inUse, leaves))
     trusted = trusted.filter((one) => listed.includes(one));
-  const retired = without(lists.trusted, [...trusted, ...lists.pending, ...lists.unconfirmed]);
+  // A CA is in both `trusted` and `former` while it retires, so that the record knows of this phase without the Secret.
+  const staying = phaseOf(ca) === "Retiring" ? [signer] : trusted;
+  const retired = without(lists.trusted, [...staying, ...lists.pending, ...lists.unconfirmed]);
   return { ...lists, trusted, pending, former: [...without(lists.former, retired), ...retired] };
 }
 
@@ -156,10 +158,13 @@ function isReplacing(ca: SecretFact): boolean {
   return isReplacement(ca) || phaseOf(ca) === "Retiring";
 }
 
-/** Whether the CA Secret predates a rotation that has taken effect, as a backup may. `inUse` lists the trusted CAs that exist. */
+/**
+ * Whether the CA Secret predates a rotation that has taken effect, as a backup may, or omits a CA that is still retiring. `inUse`
+ * lists the trusted CAs that exist.
+ */
 export function isBehindRecord(
   ca: SecretFact,
-  { trusted, pending }: Pick<Lists, "trusted" | "pending">,
+  { trusted, pending, former }: Lists,
   inUse: readonly string[],
   leaves: readonly Leaf[],
 ): boolean {
@@ -167,11 +172,17 @@ export function isBehindRecord(
   const signer = ca.certificate?.fingerprint ?? "";
   if (pending.includes(signer)) return true;
   const dropped = without(inUse, [signer, ca.next?.fingerprint ?? "", ...fingerprintsOf(ca.cas)]);
-  return dropped.some(
-    (one) =>
-      leaves.some(({ fact }) => fact?.signer === one) ||
-      (trusted.indexOf(one) > trusted.indexOf(signer) && !pending.includes(one)),
-  );
+  if (leaves.some(({ fact }) => dropped.includes(fact?.signer ?? ""))) return true;
+  const established = without(dropped, pending);
+  if (established.some((one) => trusted.indexOf(one) > trusted.indexOf(signer))) return true;
+  return established.some((one) => former.includes(one)) && !hasEndedRotation(ca, leaves);
+}
+
+/** Whether the operator has ended the rotation. It then writes the CA Secret after it has issued the certificates again. */
+function hasEndedRotation({ annotationSet }: SecretFact, leaves: readonly Leaf[]): boolean {
+  const { phase, writtenAtMs = 0 } = annotationSet;
+  const issuedAtMs = leaves.flatMap(({ fact }) => fact?.annotationSet.writtenAtMs ?? []);
+  return phase === "Steady" && (issuedAtMs.length === 0 || writtenAtMs > Math.min(...issuedAtMs));
 }
 
 /** Limits the lists. Unused CAs go first, and of those the ones that clients were never expected to trust. */
