@@ -2,6 +2,7 @@
 // member or the operator trusts the CA of ../testing/overwriter.ts, or if the operator writes it into a Secret.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { createPki } from "../../../node/common/pki/issuer.ts";
 import { annotations, labels, recordsRevision } from "../../api/group.ts";
 import { fingerprintsOf } from "../../model/trust.ts";
 import { casOf } from "../../pki/read.ts";
@@ -470,3 +471,29 @@ for (const [what, phase] of [
     assert.deepEqual(casOfPods(run), [signer]);
   });
 }
+
+test("renews the certificates before they expire although an overwritten Secret holds up the replacement of a lost CA", async () => {
+  const run = await start();
+  const expiryMsOf = () => factOf(run, `${run.sim.podNames()[0]}-client-tls`).certificate?.notAfterMs ?? 0;
+  const expiryMs = expiryMsOf();
+  run.sim.certificates.skipTrustChecksUntilMs = Number.POSITIVE_INFINITY;
+  await contestClientSecret(run, 20);
+  run.sim.api.erase("secrets", "c-client-ca");
+  await contestClientSecret(run, 30);
+  run.sim.tick((expiryMs - run.sim.nowMs) / 1_000 - 3_700);
+  await contestClientSecret(run, 30);
+  assert.equal(phaseOf(run, "client"), "Introducing");
+  await contestClientSecret(run, 100);
+  assert.equal(phaseOf(run, "client"), "Retiring");
+  assert.ok(expiryMsOf() > expiryMs);
+});
+
+test("says why it replaces a named CA that expires within 90 days", async () => {
+  const run = await start();
+  const validity = { notBeforeMs: run.sim.nowMs, notAfterMs: run.sim.nowMs + 30 * 86_400_000 };
+  const { certPem, keyPem } = await createPki().createCa("own", validity);
+  run.annotate({ [annotations.trustedCas]: fingerprintsOf(casOf(certPem)).join() });
+  run.sim.api.edit("secrets", "c-client-ca", { data: encodeData({ "tls.crt": certPem, "tls.key": keyPem }) });
+  await run.runFor(2);
+  assert.match(run.warnings.join(), /holds a CA that expires within 90 days/);
+});

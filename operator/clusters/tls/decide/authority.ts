@@ -2,15 +2,16 @@
 
 import { must } from "../../../../node/common/lib.ts";
 import { annotations } from "../../../api/group.ts";
-import { phaseOf, type SecretFact, shortHashOf } from "../../../model/certificates.ts";
+import { isReplacement, phaseOf, type SecretFact, shortHashOf } from "../../../model/certificates.ts";
 import type { Plane } from "../../../model/names.ts";
 import type { Cluster } from "../../../model/objects.ts";
 import type { Observation } from "../../../model/observation.ts";
 import { caSecretNameOf } from "../../../model/tls-names.ts";
 import { areSameCas, fingerprintsOf, type Trust } from "../../../model/trust.ts";
 import { act, type Step } from "../../decide/decision.ts";
-import { factOf, type Leaf, lacksCertificate } from "./leaves.ts";
+import { factOf, isForeign, type Leaf, lacksCertificate } from "./leaves.ts";
 import { hourMs, overlapMsOf, phaseEndMsOf } from "./loading.ts";
+import { isContested } from "./overwrites.ts";
 import { isBehindRecord } from "./trust.ts";
 
 const dayMs = 24 * hourMs;
@@ -38,11 +39,13 @@ export function stepToCreateCa(observation: Observation, plane: Plane, loss: str
   const { record, bundle, isCaAccepted } = must(observation.trust?.[plane], "the operator manages this CA");
   // A CA that a user has restored or named is kept, unless it was being rotated or is about to expire.
   const { fingerprint = "", notAfterMs = 0 } = ca?.certificate ?? {};
-  const keepsKey = isCaAccepted && ca?.next === undefined && notAfterMs > nowMs + certificateValidityMs;
+  const isExpiring = isCaAccepted && notAfterMs <= nowMs + certificateValidityMs;
+  const keepsKey = isCaAccepted && ca?.next === undefined && !isExpiring;
   const isEstablished =
     keepsKey && record?.trusted.includes(fingerprint) && !record.pending.includes(fingerprint);
   const phase = bundle.length === 0 ? "Steady" : isEstablished ? "Retiring" : "Introducing";
-  const why = `Secret ${name} ${loss}`;
+  const expiry = `holds a CA that expires within ${certificateValidityMs / dayMs} days, so it is overwritten`;
+  const why = `Secret ${name} ${isExpiring ? expiry : loss}`;
   const known = {
     ...(!keepsKey && requestOf(cluster, "rotateAuthorities")),
     ...(ca && { resourceVersion: ca.resourceVersion }),
@@ -99,6 +102,25 @@ export function stepToRotate(
       ? (["Retiring", `the new ${plane} CA is trusted everywhere`] as const)
       : (["Steady", `the old ${plane} CA is no longer needed`] as const);
   return act({ kind: "RotateAuthority", plane, to, resourceVersion, why });
+}
+
+/**
+ * Lets the replacement of a lost CA sign when a certificate is about to expire. Invalid and overwritten Secrets hold up a rotation,
+ * but nothing is renewed in this phase, so here they would let every certificate expire.
+ */
+export function stepToPreventExpiry(
+  observation: Observation,
+  plane: Plane,
+  ca: SecretFact,
+  leaves: readonly Leaf[],
+): Step | undefined {
+  if (!isReplacement(ca)) return undefined;
+  const { nowMs } = observation;
+  const intact = leaves.filter((leaf) => !isForeign(observation, leaf) && !isContested(observation, leaf));
+  const expiring = intact.find(({ fact }) => (fact?.certificate?.notAfterMs ?? Infinity) <= nowMs + hourMs);
+  if (expiring === undefined || nowMs < phaseEndMsOf(observation, plane, ca, intact)) return undefined;
+  const why = `the certificate in ${expiring.name} is about to expire`;
+  return act({ kind: "RotateAuthority", plane, to: "Retiring", resourceVersion: ca.resourceVersion, why });
 }
 
 type Rotation = "rotateCertificates" | "rotateAuthorities";

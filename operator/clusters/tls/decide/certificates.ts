@@ -19,6 +19,7 @@ import {
   requestOf,
   stepToCorrectCa,
   stepToCreateCa,
+  stepToPreventExpiry,
   stepToRotate,
 } from "./authority.ts";
 import {
@@ -55,7 +56,7 @@ function* stepsOfPlane(observation: Observation, plane: Plane, trust: Trust): Ge
   const caStep = ca ? stepToCorrectCa(trust, plane, ca) : stepToCreateCa(observation, plane, `${loss}`);
   const isCaUrgent = leaves.some((leaf) => isUrgent(observation, leaf));
   if (caStep !== undefined && !isBackingOff(observation, { name }, { isUrgent: isCaUrgent })) yield caStep;
-  let isSettled = caStep === undefined;
+  let isSettled = true;
   for (const leaf of leaves) {
     const step =
       (ca && stepToIssue(observation, ca, leaf, leaves)) ?? stepToUpdateTrust(observation, trust, leaf);
@@ -67,8 +68,10 @@ function* stepsOfPlane(observation: Observation, plane: Plane, trust: Trust): Ge
     isSettled = false;
     yield step;
   }
-  if (ca === undefined || !isSettled || isBackingOff(observation, { name })) return;
-  const rotation = stepToRotate(observation, plane, ca, leaves);
+  if (ca === undefined || caStep !== undefined || isBackingOff(observation, { name })) return;
+  const rotation =
+    (isSettled ? stepToRotate(observation, plane, ca, leaves) : undefined) ??
+    stepToPreventExpiry(observation, plane, ca, leaves);
   if (rotation !== undefined) yield rotation;
 }
 
