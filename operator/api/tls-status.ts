@@ -24,7 +24,7 @@ const trustRecord = object(
       trustedCasMax,
     ),
     former: fingerprints(
-      "CAs that were trusted earlier. A backup of their Secret can be restored.",
+      "CAs that are being retired or were trusted earlier. A backup of their Secret can be restored.",
       formerCasMax,
     ),
   },

@@ -44,6 +44,10 @@ test("issues a certificate again if its common name or its hosts are not the req
     run.restartOperator();
     await run.reconcileUntilIdle();
     assert.deepEqual(namesIn(run, name), before, name);
+    assert.match(
+      run.warnings.join("\n"),
+      new RegExp(`^Overwritten: correcting Secret ${name}\\b.*other names`, "m"),
+    );
   }
 });
 

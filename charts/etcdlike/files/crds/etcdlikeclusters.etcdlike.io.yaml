@@ -2150,7 +2150,7 @@ spec:
                               maxLength: 64
                           former:
                             type: array
-                            description: CAs that were trusted earlier. A backup of their Secret can be restored.
+                            description: CAs that are being retired or were trusted earlier. A backup of their Secret can be restored.
                             maxItems: 16
                             x-kubernetes-list-type: atomic
                             items:

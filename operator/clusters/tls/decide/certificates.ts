@@ -99,7 +99,8 @@ function stepToIssue(
     ...request,
     why: `${name}: ${why}`,
   });
-  return isForeign(observation, leaf) ? { ...step, ...overwriteWarningOf(observation, name, why) } : step;
+  const isOverwritten = isForeign(observation, leaf) || leaf.fact?.hasOtherNames === true;
+  return isOverwritten ? { ...step, ...overwriteWarningOf(observation, name, why) } : step;
 }
 
 /** Gives the Secret the trusted CAs. An invalid Secret is only changed to remove a CA that is not trusted. */
@@ -154,6 +155,7 @@ function reasonToIssue(observation: Observation, ca: SecretFact, leaf: Leaf): st
   const { fact } = leaf;
   if (fact?.certificate === undefined) return "the certificate does not exist";
   if (isForeign(observation, leaf)) return "the certificate is not signed by a trusted CA";
+  if (fact.hasOtherNames === true) return "the certificate was issued for other names";
   if (fact.annotationSet.hosts !== namesHashOf(leaf)) return "the certificate's host names have changed";
   if (isRotationRequested(cluster, "rotateCertificates", fact)) return "a rotation was requested";
   if (ca.certificate === undefined) return undefined;
