@@ -162,12 +162,13 @@ test("no cluster bootstraps from a snapshot with a corrupt byte, and a failed at
   bytes[offset] = (bytes[offset] as number) ^ 1;
   await minio.put(key, bytes);
   // The EtcdLikeSnapshot is still marked Verified, because it has not been checked again.
-  const third = restoredCluster("third", { snapshotRef: { name: "one" } });
-  await applyObjects(third);
+  await applyObjects(restoredCluster("third", { snapshotRef: { name: "one" } }));
   await untilRejected("third", "the artifact is rejected");
+  await until(t, "els/one", "Verified=False");
   await kubectl("delete", "elc", "third", "-n", namespace);
   await poll("the cluster's objects are gone", () => isGone("third", "elm", "pods", "pvc"));
-  await applyObjects(third);
+  const sha256 = await get("els/one", ".status.artifact.sha256");
+  await applyObjects(restoredCluster("third", { source: { s3: { ...s3(), key }, sha256 } }));
   await untilRejected("third", "the artifact is rejected");
 
   const file = join(directory, "etcd.db");
@@ -183,8 +184,6 @@ test("no cluster bootstraps from a snapshot with a corrupt byte, and a failed at
   assert.match(await etcdctl(counted, { cluster: "third" }), /"Count" : [1-9]/);
   await kubectl("delete", "elc", "third", "-n", namespace);
 
-  await kubectl("annotate", "els", "one", "-n", namespace, "etcdlike.io/verify=again");
-  await until(t, "els/one", "Verified=False");
   await applyObjects(restoredCluster("fourth", { snapshotRef: { name: "one" } }));
   await untilRejected("fourth", "EtcdLikeSnapshot one is damaged");
   await kubectl("delete", "elc", "fourth", "-n", namespace);
