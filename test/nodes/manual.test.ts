@@ -35,6 +35,7 @@ async function prepare(target: ClusterUnderTest, page: string): Promise<void> {
       value: 1_000_000,
     });
   }
+  if (page === "gitops.md") await target.useBucket(minio);
   if (page !== "backup-and-restore.md") return;
   const destination = { s3: await target.useBucket(minio) };
   await target.apply("EtcdLikeCluster", "example", { replicas: 1 });
