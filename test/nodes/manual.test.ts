@@ -15,7 +15,10 @@ import { applyAndWait, type Manifest, manifestsOf } from "./manual.ts";
 import { namespace } from "./namespaces.ts";
 
 const minio = await startMinio(gatewayOf("ipv4"));
-after(() => minio.stop());
+/** The cluster of gitops.md starts empty only if no cluster of another page has stored snapshots under its name. */
+const emptyMinio = await startMinio(gatewayOf("ipv4"));
+after(() => Promise.all([minio.stop(), emptyMinio.stop()]));
+const minioOf = (page: string) => (page === "gitops.md" ? emptyMinio : minio);
 
 /** Creates the prerequisites that a page's text lists. */
 async function prepare(target: ClusterUnderTest, page: string): Promise<void> {
@@ -35,7 +38,7 @@ async function prepare(target: ClusterUnderTest, page: string): Promise<void> {
       value: 1_000_000,
     });
   }
-  if (page === "gitops.md") await target.useBucket(minio);
+  if (page === "gitops.md") await target.useBucket(emptyMinio);
   if (page !== "backup-and-restore.md") return;
   const destination = { s3: await target.useBucket(minio) };
   await target.apply("EtcdLikeCluster", "example", { replicas: 1 });
@@ -69,7 +72,7 @@ before(async () => {
 /** In the short form, clusters have one member, except on the page about scheduling. */
 function sizedManifestsOf(page: string, inNamespace: string): readonly Manifest[] {
   const isFullSize = isFull || page === "scheduling-and-storage.md";
-  return manifestsOf(page, inNamespace, minio).map((manifest) =>
+  return manifestsOf(page, inNamespace, minioOf(page)).map((manifest) =>
     isFullSize || manifest.kind !== "EtcdLikeCluster"
       ? manifest
       : { ...manifest, spec: { ...manifest.spec, replicas: 1 } },
