@@ -1,5 +1,6 @@
 // One namespace with a simulated cluster, the real reconcilers, and kubelets that run the backup agent. It knows the true history
 // of each cluster from what that cluster was formed with, and never from the operator's record.
+
 import { SeededRandom } from "../../../node/lib/random.ts";
 import { lineageOf } from "../../../node/tools/snapshot/histories.ts";
 import { fileNameOf } from "../../../node/tools/snapshot/result.ts";
@@ -10,6 +11,7 @@ import { Violation } from "../../../operator/clusters/testing/violation.ts";
 import type { ApiRequest } from "../../../operator/kube/client.ts";
 import { kinds, type Resource, resourcePath } from "../../../operator/kube/objects.ts";
 import type { Snapshot } from "../../../operator/model/snapshot-objects.ts";
+import { type Choices, choicesOf } from "../choices.ts";
 import { BackupOperator } from "../operator/backup-operator.ts";
 import { Bucket, type Command, type Output, type Source, type StoredFile } from "./bucket.ts";
 
@@ -32,6 +34,8 @@ interface Beginning {
 
 export class World {
   readonly random: SeededRandom;
+  readonly oneIn: Choices["oneIn"];
+  readonly pick: Choices["pick"];
   readonly run: Run;
   readonly bucket: Bucket;
   readonly counts = new Map<string, number>();
@@ -49,6 +53,7 @@ export class World {
 
   constructor(seed: number, print?: (line: string) => void) {
     this.random = new SeededRandom(seed);
+    ({ oneIn: this.oneIn, pick: this.pick } = choicesOf(this.random));
     const spec = {
       version: "0.6.0",
       replicas: this.pick([1, 3]),
@@ -83,16 +88,6 @@ export class World {
       },
     );
     this.create(kinds.secret, "keys", { data: { AWS_ACCESS_KEY_ID: "YQ==", AWS_SECRET_ACCESS_KEY: "Yg==" } });
-  }
-
-  oneIn(count: number): boolean {
-    return this.random.below(count) === 0;
-  }
-
-  pick<const T>(items: readonly [T, ...T[]]): T;
-  pick<T>(items: readonly T[]): T | undefined;
-  pick<T>(items: readonly T[]): T | undefined {
-    return items.length === 0 ? undefined : items[this.random.below(items.length)];
   }
 
   note(what: string, detail = ""): void {

@@ -1,10 +1,12 @@
 // The state that the parts of the backup simulation share: the surrounding world, the active faults and the stored files.
+
 import type { Random } from "../../../node/lib/random.ts";
 import { labels } from "../../../operator/api/group.ts";
 import type { MemoryApi, StoredObject } from "../../../operator/clusters/testing/memory-api.ts";
 import type { KubeClient } from "../../../operator/kube/client.ts";
 import { kinds, type Resource, resourcePath } from "../../../operator/kube/objects.ts";
 import type { Restore, Schedule, Snapshot } from "../../../operator/model/snapshot-objects.ts";
+import { type Choices, choicesOf } from "../choices.ts";
 
 export interface BackupWorld {
   /** Holds the EtcdLikeCluster, which may be deleted, hibernated or without quorum. */
@@ -52,6 +54,8 @@ export interface StoredFile {
 
 export class BackupState {
   readonly world: BackupWorld;
+  readonly oneIn: Choices["oneIn"];
+  readonly pick: Choices["pick"];
   /** The stored files, by the location that the agent is given. */
   readonly files = new Map<string, StoredFile>();
   /** When each fault ends. */
@@ -62,21 +66,12 @@ export class BackupState {
   sidecar: Sidecar = "none";
 
   constructor(world: BackupWorld) {
+    ({ oneIn: this.oneIn, pick: this.pick } = choicesOf(world.random));
     this.world = world;
   }
 
   has(fault: LastingFault): boolean {
     return this.world.nowMs() < (this.faultEndsMs.get(fault) ?? 0);
-  }
-
-  oneIn(count: number): boolean {
-    return this.world.random.below(count) === 0;
-  }
-
-  pick<const Items extends readonly [unknown, ...unknown[]]>(items: Items): Items[number];
-  pick<T>(items: readonly T[]): T | undefined;
-  pick<T>(items: readonly T[]): T | undefined {
-    return items.length === 0 ? undefined : items[this.world.random.below(items.length)];
   }
 
   snapshots(): readonly Snapshot[] {

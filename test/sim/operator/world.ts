@@ -1,4 +1,5 @@
 // One seed's cluster, with its nodes, quota and spec, and the loop that advances its time and runs the operator.
+
 import { SeededRandom } from "../../../node/lib/random.ts";
 import type { ClusterSpec } from "../../../operator/api/cluster-spec.ts";
 import { reconcile } from "../../../operator/clusters/reconcile.ts";
@@ -9,6 +10,7 @@ import type { SimulatedCluster } from "../../../operator/clusters/testing/simula
 import { ApiError } from "../../../operator/kube/client.ts";
 import { canonical } from "../../../operator/lib/canonical.ts";
 import { MemberError } from "../../../operator/member/port.ts";
+import { type Choices, choicesOf } from "../choices.ts";
 import { backupSeedStep } from "./backup-mutants.ts";
 import { Backups } from "./backups.ts";
 import { type Theme, themeOf } from "./themes.ts";
@@ -43,6 +45,8 @@ export interface Observer {
 
 export class World {
   readonly random: SeededRandom;
+  readonly oneIn: Choices["oneIn"];
+  readonly pick: Choices["pick"];
   readonly run: Run;
   readonly sim: SimulatedCluster;
   readonly backups: Backups;
@@ -74,6 +78,7 @@ export class World {
 
   constructor(seed: number, print?: (line: string) => void) {
     this.random = new SeededRandom(seed);
+    ({ oneIn: this.oneIn, pick: this.pick } = choicesOf(this.random));
     this.isQuiet = this.oneIn(7);
     this.isAboutBackups = seed % backupSeedStep === 0;
     this.isAboutTls = seed % tlsSeedStep === 0 && !this.isAboutBackups && !this.isQuiet;
@@ -156,16 +161,6 @@ export class World {
 
   get spec(): ClusterSpec {
     return this.run.cluster().spec;
-  }
-
-  oneIn(count: number): boolean {
-    return this.random.below(count) === 0;
-  }
-
-  pick<const T>(items: readonly [T, ...T[]]): T;
-  pick<T>(items: readonly T[]): T | undefined;
-  pick<T>(items: readonly T[]): T | undefined {
-    return items.length === 0 ? undefined : items[this.random.below(items.length)];
   }
 
   count(what: string): void {
