@@ -1,7 +1,7 @@
 // Chooses which cluster at the endpoints to archive, and in which range. A location holds one cluster and its restores.
 
 import type { Backup } from "../../wire/rpc.ts";
-import { fitsTimeline } from "../snapshot/descent.ts";
+import { directoryIdsOf, fitsTimeline, isConsistentWith } from "../snapshot/descent.ts";
 import { unknownCluster } from "./catalog.ts";
 import type { RangeRecord } from "./format.ts";
 import { archivedMsOf, looksRestored } from "./lineage.ts";
@@ -122,9 +122,7 @@ async function candidateOf(
   const fork = copied === undefined && restoredFrom ? { revision: restoredFrom.revision } : undefined;
   if (range !== undefined)
     return { kind: "restored", member, range, fork, blocker: `it was restored from timeline ${timeline}` };
-  const isOwnMember = ranges.some(({ record }) =>
-    restoredFrom?.members.some((id) => record.members.includes(id)),
-  );
+  const isOwnMember = restoredFrom !== undefined && hasMemberOf(restoredFrom, ranges);
   const isOwnId = [member.clusterId, unknownCluster].includes(lastRanges[0]?.record.clusterId ?? "");
   const isRestored =
     restoredFrom !== undefined || looksRestored({ index: member.lastIndex, revision: member.revision });
@@ -151,15 +149,36 @@ async function blockerOf(
 /** Returns the timeline that a backup was taken on, if exactly one matches. Snapshots have member IDs but no cluster ID. */
 function timelineOf(backup: Backup, ranges: readonly RangeState[]): number | undefined {
   if (backup.range !== "") return ranges.find(({ record }) => record.id === backup.range)?.record.timeline;
-  const fitting = [...Map.groupBy(ranges, ({ record }) => record.timeline)].filter(([, own]) => {
-    const marks = own.flatMap(({ bases, tail }) => [
-      ...bases.map(({ mark }) => mark),
-      ...(tail?.lastMark ? [tail.lastMark] : []),
-    ]);
-    const isOwnMember = own.some(({ record }) => backup.members.some((id) => record.members.includes(id)));
-    return isOwnMember && fitsTimeline(backup, marks);
-  });
-  return fitting.length === 1 ? fitting[0]?.[0] : undefined;
+  const timelines = [...Map.groupBy(ranges, ({ record }) => record.timeline)];
+  const fitting = timelines.filter(
+    ([, own]) => hasMemberOf(backup, own) && fitsTimeline(backup, marksOf(own)),
+  );
+  // The lineage also places a snapshot that is older than the archive, or than its window.
+  const named = timelines.filter(
+    ([, own]) => isNamedBy(backup, own) && isConsistentWith(backup, marksOf(own)),
+  );
+  const [only, another] = fitting.length > 0 ? fitting : named;
+  return another === undefined ? only?.[0] : undefined;
+}
+
+function marksOf(ranges: readonly RangeState[]) {
+  return ranges.flatMap(({ bases, tail }) => [
+    ...bases.map(({ mark }) => mark),
+    ...(tail?.lastMark ? [tail.lastMark] : []),
+  ]);
+}
+
+function hasMemberOf({ members }: Backup, ranges: readonly RangeState[]): boolean {
+  return ranges.some(({ record }) => members.some((id) => record.members.includes(id)));
+}
+
+/** A lineage begins with the ID of the backup's own cluster, or with the IDs of its members' data directories. */
+function isNamedBy({ members, lineage }: Backup, ranges: readonly RangeState[]): boolean {
+  const ownIds = lineage.slice(0, members.length);
+  return ranges.some(
+    ({ record }) =>
+      record.clusterId === lineage[0] || directoryIdsOf(record.members).some((id) => ownIds.includes(id)),
+  );
 }
 
 /** Builds the metadata record for a new archive range that starts at the chosen member's last index. */

@@ -19,12 +19,16 @@ interface LogState {
 
 /** Whether a backup can come from the timeline that had these states. */
 export function fitsTimeline(backup: LogState, states: readonly LogState[]): boolean {
+  // A backup older than all known states could also come from a cluster that was recreated with the same IDs.
+  return states.some(({ index }) => index <= backup.index) && isConsistentWith(backup, states);
+}
+
+/** Whether one Raft log can have passed through the backup's state and through all the others. */
+export function isConsistentWith(backup: LogState, states: readonly LogState[]): boolean {
   // Each Raft entry creates at most one revision, so the revisions cannot differ by more than the indexes.
-  const fits = ({ index, revision }: LogState) => {
+  return states.every(({ index, revision }) => {
     const entries = backup.index - index;
     const revisions = backup.revision - revision;
     return entries * revisions >= 0 && Math.abs(revisions) <= Math.abs(entries);
-  };
-  // A backup older than all known states could also come from a cluster that was recreated with the same IDs.
-  return states.some(({ index }) => index <= backup.index) && states.every(fits);
+  });
 }

@@ -13,7 +13,7 @@ import { type Member, type MemberKind, startMember } from "../../tools/member.ts
 import { startMinio } from "../../tools/minio.ts";
 import { freePorts } from "../../tools/ports.ts";
 import { releasedProgram } from "../../tools/released.ts";
-import { startArchiver } from "../archive/support.ts";
+import { startArchiver, statusWhen, stopArchiver } from "../archive/support.ts";
 import { TestCluster } from "../support/clusters.ts";
 import { nodePath, Running, runCommand } from "../support/command.ts";
 
@@ -181,6 +181,26 @@ test("every kind of restore continues the history of its backup", async (t) => {
     dataDir = await host.recreate(restore);
     await host.upload(`${name}.db`);
     assert.equal(await host.latest(), `${name}.db`);
+  }
+});
+
+test("a restore from a snapshot that is older than the archive continues the archive only if it is of that history", async (t) => {
+  for (const isRecreated of [false, true]) {
+    const host = await hostOf(t);
+    const archive = host.newPath();
+    await host.recreate();
+    await host.put("a");
+    await host.upload("old.db");
+    if (isRecreated) await host.recreate();
+    await host.put("b", "c", "d");
+    const archiver = startArchiver(t, [archive, host.endpoints]);
+    await archiver.printed("stored a base snapshot");
+    await host.recreate((flags) => run("snapshot", "bootstrap", host.bucket, "--latest", ...flags));
+    await statusWhen([archive], ({ ranges }) => ranges.at(-1)?.timeline === 2);
+    await stopArchiver(archiver);
+    const { verification } = await run("archive", "rehearse", archive);
+    if (isRecreated) assert.match(verification.message, /timeline 2 is not known to replace timeline 1/);
+    else assert.deepEqual([verification.isSound, verification.totalKeys], [true, 1]);
   }
 });
 
