@@ -199,11 +199,16 @@ export async function withMembers(
     one.call(services.cluster.memberList, { linearizable: false }, shortTimeoutMs(connection)),
   );
   client.close();
-  const scheme = client.endpoint.slice(0, client.endpoint.indexOf(":") + 1);
   const endpoints = result.members.flatMap(
-    ({ clientURLs }) => clientURLs.find((url) => url.startsWith(scheme)) ?? clientURLs.slice(0, 1),
+    ({ clientURLs }) => urlLike(client.endpoint, clientURLs) ?? clientURLs.slice(0, 1),
   );
   return endpoints.length === 0 ? connection : { ...connection, endpoints };
+}
+
+/** Returns the first of a member's client URLs that has the scheme of `endpoint`, so that the same TLS settings apply. */
+export function urlLike(endpoint: string, clientUrls: readonly string[]): string | undefined {
+  const scheme = endpoint.slice(0, endpoint.indexOf(":") + 1);
+  return clientUrls.find((url) => url.startsWith(scheme));
 }
 
 /** Returns the timeout for a short request, plus the dial timeout, because the first request must also connect. */

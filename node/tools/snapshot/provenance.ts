@@ -9,6 +9,7 @@ import { dataDirPaths } from "../../storage/data-dir.ts";
 import { readOrigin } from "../../storage/origin.ts";
 import type { Origin } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
+import { urlLike } from "../connection.ts";
 import { lineageIdOf } from "./descent.ts";
 import type { Manifest } from "./manifest.ts";
 
@@ -47,12 +48,11 @@ async function otherEndpointsOf(
   if (first === undefined || !first.members.some(isMissing)) return [];
   return withClient(first.endpoint, access, async (client) => {
     const { members } = await client.call(services.cluster.memberList, { linearizable: false }, timeoutMs);
-    const scheme = client.endpoint.slice(0, client.endpoint.indexOf(":") + 1);
     return members
       .filter(
         ({ ID, clientURLs }) => isMissing(hexId(ID)) && !clientURLs.some((url) => endpoints.includes(url)),
       )
-      .flatMap(({ clientURLs }) => clientURLs.find((url) => url.startsWith(scheme)) ?? []);
+      .flatMap(({ clientURLs }) => urlLike(client.endpoint, clientURLs) ?? []);
   });
 }
 
