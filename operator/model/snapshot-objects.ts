@@ -119,6 +119,10 @@ export interface AgentResult {
   readonly histories?: readonly HistorySummary[];
   /** The names of the snapshot files that the agent has found damaged, without their directory. */
   readonly damaged?: readonly string[];
+  /** The names of newer files that `latest` has skipped, because they lack a manifest that says that they are verified. */
+  readonly unverified?: readonly string[];
+  /** The member starts empty, because its location has no file. */
+  readonly hasNoBackup?: true;
   /** The last Raft log position on a volume. All values are 0 if no member has ever started on it. */
   readonly log?: { readonly lastTerm: number; readonly lastIndex: number; readonly commit: number };
   readonly verification?:
@@ -160,7 +164,6 @@ function parseResult(given: Fields): AgentResult {
   const { name, uri } = (artifact ?? {}) as Fields;
   const { name: reused, takenAt } = (given["reused"] ?? {}) as Fields;
   const { uri: archiveUri } = (given["archive"] ?? {}) as Fields;
-  const damaged = parseList(given["damaged"], damagedSnapshotsMax, (file) => stringOf(file)?.slice(0, 253));
   return definedOf({
     error: stringOf(error),
     artifact: parseDigest(artifact),
@@ -172,7 +175,9 @@ function parseResult(given: Fields): AgentResult {
     clusterId: stringOf(clusterId),
     lineage: isLineage(given["lineage"]) ? given["lineage"] : undefined,
     histories: parseList(given["histories"], otherHistoriesMax, parseHistory),
-    damaged: damaged?.length === 0 ? undefined : damaged,
+    damaged: parseFileNames(given["damaged"]),
+    unverified: parseFileNames(given["unverified"]),
+    hasNoBackup: given["reason"] === "NoBackup" || undefined,
     log: parseLogPosition(given["log"]),
     verification: parseVerification(verification),
   });
@@ -189,6 +194,11 @@ function isCount(value: unknown): value is number {
 /** Returns the first valid items, or undefined if there is no list. */
 function parseList<T>(given: unknown, countMax: number, parse: (item: unknown) => T | undefined) {
   return Array.isArray(given) ? given.flatMap((item) => parse(item) ?? []).slice(0, countMax) : undefined;
+}
+
+function parseFileNames(given: unknown): readonly string[] | undefined {
+  const names = parseList(given, damagedSnapshotsMax, (file) => stringOf(file)?.slice(0, 253));
+  return names?.length === 0 ? undefined : names;
 }
 
 function parseHistory(given: unknown): HistorySummary | undefined {

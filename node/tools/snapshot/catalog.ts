@@ -3,6 +3,7 @@
 import { isArchiveFile } from "../archive/format.ts";
 import type { ArtifactStore, StoredFile } from "../object-store/store.ts";
 import { type Manifest, ManifestError, manifestSuffix, readManifest } from "./manifest.ts";
+import { reportedDamageMax } from "./result.ts";
 
 /** The maximum number of files to list, because the list is sorted in memory. */
 const filesMax = 200_000;
@@ -30,7 +31,23 @@ export function describedOf(listed: readonly ListedSnapshot[]): readonly Describ
 
 /** Returns all files under `dir` except manifests and continuous archive files, oldest first. */
 export async function listSnapshots(dir: ArtifactStore): Promise<readonly ListedSnapshot[]> {
+  return snapshotsAmong(dir, await filesOf(dir));
+}
+
+export interface Folder {
+  /** The result of `listSnapshots`. */
+  readonly listed: readonly ListedSnapshot[];
+  /** The newest few snapshots of which only the manifest is left, oldest first. */
+  readonly lost: readonly DescribedSnapshot[];
+}
+
+/** Lists the snapshots, and also finds those whose file is missing. */
+export async function readFolder(dir: ArtifactStore): Promise<Folder> {
   const files = await filesOf(dir);
+  return { listed: await snapshotsAmong(dir, files), lost: await lostAmong(dir, files) };
+}
+
+async function snapshotsAmong(dir: ArtifactStore, files: readonly StoredFile[]): Promise<ListedSnapshot[]> {
   const names = new Set(files.map(({ name }) => name));
   const snapshots = files.filter(({ name }) => !name.endsWith(manifestSuffix));
   const listed: ListedSnapshot[] = [];
@@ -40,7 +57,27 @@ export async function listSnapshots(dir: ArtifactStore): Promise<readonly Listed
       .map((file) => (names.has(file.name + manifestSuffix) ? withManifest(dir, file) : file));
     listed.push(...(await Promise.all(reads)));
   }
-  return listed.sort((a, b) => takenMsOf(a) - takenMsOf(b) || (a.name < b.name ? -1 : 1));
+  return listed.sort(byTime);
+}
+
+async function lostAmong(dir: ArtifactStore, files: readonly StoredFile[]): Promise<DescribedSnapshot[]> {
+  const names = new Set(files.map(({ name }) => name));
+  const missing = files
+    .filter(({ name }) => name.endsWith(manifestSuffix))
+    .map(({ name, modifiedMs }) => ({
+      name: name.slice(0, -manifestSuffix.length),
+      modifiedMs,
+      sizeBytes: 0,
+    }))
+    .filter(({ name }) => !names.has(name))
+    .sort(byTime)
+    .slice(-reportedDamageMax);
+  return describedOf(await Promise.all(missing.map((file) => withManifest(dir, file)))).toSorted(byTime);
+}
+
+/** Sorts the oldest snapshot first. */
+export function byTime(a: ListedSnapshot, b: ListedSnapshot): number {
+  return takenMsOf(a) - takenMsOf(b) || (a.name < b.name ? -1 : 1);
 }
 
 async function filesOf(dir: ArtifactStore): Promise<readonly StoredFile[]> {

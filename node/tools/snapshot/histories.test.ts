@@ -158,7 +158,7 @@ test("latest does not take an empty cluster's snapshot because the other history
   const { manifest: mismatchedManifest, ...file } = first;
   const truncated = [{ ...file, mismatchedManifest }, second];
   assert.throws(() => latestOf(truncated), /2 unrelated histories/);
-  assert.deepEqual(surveyOf(truncated, "b").damaged, ["a"]);
+  assert.deepEqual(surveyOf({ listed: truncated, lost: [] }, "b").damaged, ["a"]);
 });
 
 test("latest does not take an empty cluster's snapshot because the other history's manifest is unreadable", () => {
@@ -183,13 +183,21 @@ test("latest takes the newest snapshot if all manifests are from earlier release
 test("a survey names the other histories only if it knows the new snapshot's own", () => {
   const listed = snapshotsOf(full, empty);
   assert.deepEqual(
-    surveyOf(listed, "b").histories?.map(({ id, totalKeys }) => [id, totalKeys]),
+    surveyOf({ listed, lost: [] }, "b").histories?.map(({ id, totalKeys }) => [id, totalKeys]),
     [["a1", 30]],
   );
-  assert.deepEqual(surveyOf(listed.slice(0, 1), "a"), { histories: [] });
-  assert.deepEqual(surveyOf(listed, "c"), {});
+  assert.deepEqual(surveyOf({ listed: listed.slice(0, 1), lost: [] }, "a"), { histories: [] });
+  assert.deepEqual(surveyOf({ listed, lost: [] }, "c"), {});
   const namesakes = snapshotsOf({ ...full, cluster: "prod/db" }, { ...empty, cluster: "test/db" });
-  assert.equal(surveyOf(namesakes, "b").histories?.[0]?.cluster, "prod/db");
+  assert.equal(surveyOf({ listed: namesakes, lost: [] }, "b").histories?.[0]?.cluster, "prod/db");
+});
+
+test("a survey reports a snapshot whose file is missing as damaged, but not as a history", () => {
+  const all = snapshotsOf(full, empty);
+  assert.deepEqual(surveyOf({ listed: all.slice(1), lost: all.slice(0, 1) }, "b"), {
+    histories: [],
+    damaged: ["a"],
+  });
 });
 
 test("a lineage keeps its first cluster through any number of restores", () => {

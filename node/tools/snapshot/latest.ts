@@ -89,7 +89,8 @@ function choiceError(text: string, histories: readonly History<DescribedSnapshot
     const isRestorable = one.snapshots.some(({ manifest }) => manifest.verified);
     return historyText(summaryOf(one)) + (isRestorable ? "" : ", of which none is verified");
   });
-  const more = shown.length < histories.length ? ['and others, which "etcdlike snapshot list" shows'] : [];
+  const more =
+    shown.length < histories.length ? ['and others, which "etcdlike snapshot list --wide" shows'] : [];
   return new ResultError(`${text}: ${[...texts, ...more].join("; ")}`, { histories: shown.map(summaryOf) });
 }
 

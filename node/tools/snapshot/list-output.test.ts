@@ -1,7 +1,7 @@
 // Tests snapshot manifests: the output of `snapshot list`, and the file that `--latest` chooses.
 
 import assert from "node:assert/strict";
-import { mkdirSync, readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { scratchDir } from "../../lib/testing/scratch.ts";
@@ -46,11 +46,13 @@ test("list prints files with and without a manifest, oldest first, and escapes t
   await store("old\x1b[2J.db", 1);
   await store("broken.db", 2);
   writeFileSync(join(dir, "broken.db.manifest.json"), '{"format":2}');
-  const rows = (await run("list", dir)).stdout.trimEnd().split("\n");
-  const cells = rows.map((row) => row.split(/ {2,}/).toSpliced(6, 1));
-  assert.deepEqual(cells, [
-    ["TAKEN", "CLUSTER", "REVISION", "BYTES", "VERSION", "VERIFIED", "KEYS", "HISTORY", "FILE"],
-    ["2026-03-01T00:00:00Z", "-", "-", "20512", "-", "-", "-", "-", "old\\u001b[2J.db"],
+  const cellsOf = async (...flags: readonly string[]) => {
+    const rows = (await run("list", dir, ...flags)).stdout.trimEnd().split("\n");
+    return rows.map((row) => row.split(/ {2,}/).toSpliced(6, 1));
+  };
+  assert.deepEqual(await cellsOf(), [
+    ["TAKEN", "CLUSTER", "REVISION", "BYTES", "VERSION", "VERIFIED", "FILE"],
+    ["2026-03-01T00:00:00Z", "-", "-", "20512", "-", "-", "old\\u001b[2J.db"],
     [
       "2026-03-02T00:00:00Z",
       "-",
@@ -58,12 +60,13 @@ test("list prints files with and without a manifest, oldest first, and escapes t
       "20512",
       "-",
       "-",
-      "-",
-      "-",
       "broken.db (the manifest has format 2, expected 1)",
     ],
-    ["2026-03-03T00:00:00Z", "db/c", "4", "20512", "3.6.0", "yes", "1", "db840b7f7190aeb1", "c/new.db"],
+    ["2026-03-03T00:00:00Z", "db/c", "4", "20512", "3.6.0", "yes", "c/new.db"],
   ]);
+  const wide = (await cellsOf("--wide")).map((cells) => cells.slice(6));
+  assert.deepEqual(wide[0], ["KEYS", "HISTORY", "FILE"]);
+  assert.deepEqual(wide[3], ["1", "db840b7f7190aeb1", "c/new.db"]);
   const [, , last] = JSON.parse((await run("list", dir, "-w", "json")).stdout);
   assert.deepEqual([last.name, last.verified, last.sha256.length], ["c/new.db", true, 64]);
   const missing = await run("list", join(dir, "none"));
@@ -94,6 +97,44 @@ test("--latest chooses one cluster's newest verified snapshot, optionally before
   );
   assert.match((await run("list", dir)).stdout, /FAILED .* a\.db/);
   assert.equal(await latest("--cluster", "db/c"), "z.db");
+});
+
+test("--latest names the newer files that it skips, whichever part of them is lost", async (t) => {
+  const { dir, store } = bucketOf(t);
+  const names = ["old-gone", "chosen", "gone", "no-manifest", "empty-manifest", "cut"];
+  for (const [i, name] of names.entries()) await store(name, i + 1, "db/c");
+  await store("foreign-gone", 7, "test/c");
+  for (const name of ["old-gone", "gone", "foreign-gone", "no-manifest.manifest.json"])
+    rmSync(join(dir, name));
+  for (const name of ["empty-manifest.manifest.json", "cut"]) writeFileSync(join(dir, name), "");
+  const skipped = async (...argv: readonly string[]) => {
+    const { stdout } = await run(...argv, dir, "--latest", "--cluster=db/c");
+    const { artifact, damaged, unverified } = JSON.parse(stdout);
+    return [artifact.name, damaged, unverified];
+  };
+  const member = ["--name=a", "--initial-advertise-peer-urls=http://localhost:2380"];
+  for (const argv of [
+    ["fetch", `--out=${join(scratchDir(t), "out")}`],
+    ["verify", `--scratch-dir=${scratchDir(t)}`],
+    ["bootstrap", `--data-dir=${scratchDir(t)}`, ...member],
+  ])
+    assert.deepEqual(await skipped(...argv), ["chosen", ["gone", "cut"], ["no-manifest", "empty-manifest"]]);
+  const earlier = await skipped("verify", `--scratch-dir=${scratchDir(t)}`, "--before=2026-03-04T00:00:00Z");
+  assert.deepEqual(earlier, ["chosen", ["gone"], undefined]);
+});
+
+test("fetch fails if a named file differs from its manifest, and --latest then skips it", async (t) => {
+  const { dir, store, latest } = bucketOf(t);
+  await store("good.db", 1, "db/c");
+  await store("bad.db", 2, "db/c");
+  const bytes = readFileSync(join(dir, "bad.db"));
+  bytes[9_000] = (bytes[9_000] ?? 0) ^ 1;
+  writeFileSync(join(dir, "bad.db"), bytes);
+  const out = join(scratchDir(t), "out");
+  const { exitCode, stdout } = await run("fetch", join(dir, "bad.db"), "--out", out);
+  assert.deepEqual([exitCode, JSON.parse(stdout).damaged], [1, ["bad.db"]]);
+  assert.deepEqual(readFileSync(out), bytes);
+  assert.equal(await latest(), "good.db");
 });
 
 test("upload --reuse-before reuses only a snapshot of the same name taken before that time, and delete also removes the manifest", async (t) => {

@@ -5,23 +5,22 @@ import { plainText } from "../../lib/text/plain-text.ts";
 import { describedOf, type ListedSnapshot, takenMsOf } from "./catalog.ts";
 import { historiesOf } from "./histories.ts";
 
-const headings = [
-  "TAKEN",
-  "CLUSTER",
-  "REVISION",
-  "BYTES",
-  "VERSION",
-  "VERIFIED",
-  "SHA256",
-  "KEYS",
-  "HISTORY",
-  "FILE",
-];
+const headings = ["TAKEN", "CLUSTER", "REVISION", "BYTES", "VERSION", "VERIFIED", "SHA256", "FILE"];
 
-/** Returns one row for each snapshot. Without a manifest, unknown values are printed as `-`. */
-export function snapshotTable(listed: readonly ListedSnapshot[]): string {
+/**
+ * Returns one row for each snapshot. Without a manifest, unknown values are printed as `-`. Scripts read the default table by
+ * column, so further columns need `isWide`. They come before FILE, which may contain spaces.
+ */
+export function snapshotTable(
+  listed: readonly ListedSnapshot[],
+  { isWide }: { readonly isWide: boolean },
+): string {
+  if (!isWide) return tableText([headings, ...listed.map(cellsOf)]);
   const histories = historyIdsOf(listed);
-  return tableText([headings, ...listed.map((one) => cellsOf(one, histories.get(one.name)))]);
+  return tableText([
+    headings.toSpliced(-1, 0, "KEYS", "HISTORY"),
+    ...listed.map((one) => cellsOf(one).toSpliced(-1, 0, one.manifest?.totalKeys, histories.get(one.name))),
+  ]);
 }
 
 /** Maps the name of each snapshot with a manifest to the ID of its history. */
@@ -30,7 +29,7 @@ function historyIdsOf(listed: readonly ListedSnapshot[]): ReadonlyMap<string, st
   return new Map(histories.flatMap(({ id, snapshots }) => snapshots.map(({ name }) => [name, id] as const)));
 }
 
-function cellsOf(one: ListedSnapshot, history: string | undefined): readonly (string | number | undefined)[] {
+function cellsOf(one: ListedSnapshot): readonly (string | number | undefined)[] {
   const { name, sizeBytes, manifest, problem } = one;
   return [
     new Date(takenMsOf(one)).toISOString().replace(/\.\d+Z$/, "Z"),
@@ -40,8 +39,6 @@ function cellsOf(one: ListedSnapshot, history: string | undefined): readonly (st
     manifest?.storageVersion,
     manifest && (manifest.verified ? "yes" : manifest.verifiedAt === undefined ? "no" : "FAILED"),
     manifest?.sha256.slice(0, 12),
-    manifest?.totalKeys,
-    history,
     problem === undefined ? name : `${name} (${problem})`,
   ];
 }

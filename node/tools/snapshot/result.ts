@@ -14,6 +14,7 @@ export type Result = Readonly<Record<string, unknown>>;
 /** The limits on the lists in a result, which Kubernetes cuts off after 4,096 bytes. */
 export const reportedHistoriesMax = 5;
 export const reportedDamageMax = 8;
+export const reportedUnverifiedMax = 3;
 
 /** An error whose result has further fields, so that a program need not parse the message. */
 export class ResultError extends Error {

@@ -5,10 +5,10 @@ import { type Context, fail } from "../command.ts";
 import { serverOf } from "../object-store/flags.ts";
 import { locationIn, openStore, parseDir, parseLocation } from "../object-store/location.ts";
 import { type ArtifactStore, ColdStorageError, MissingArtifact, uriOf } from "../object-store/store.ts";
-import { listSnapshots } from "./catalog.ts";
+import { readFolder } from "./catalog.ts";
 import { latestVerified } from "./latest.ts";
 import { fileNameOf, ResultError } from "./result.ts";
-import { damageIn } from "./survey.ts";
+import { type SkippedFiles, skippedFilesOf } from "./survey.ts";
 
 export const selectionFlags: Flags = {
   sha256: { value: "HEX", help: "expected SHA-256 checksum of the snapshot file" },
@@ -35,8 +35,8 @@ export interface ChosenSnapshot {
   readonly sha256: string | undefined;
   /** With --latest, `name` is the chosen file's path relative to the directory. */
   readonly artifact: { readonly uri: string; readonly name?: string };
-  /** With --latest, the names of the damaged files that are newer. */
-  readonly damaged?: readonly string[];
+  /** Only with --latest. */
+  readonly skipped?: SkippedFiles;
 }
 
 export function checkSelection({ given }: Context): void {
@@ -64,13 +64,14 @@ export async function selectSnapshot(context: Context): Promise<ChosenSnapshot> 
   }
   const location = parseDir(text, serverOf(given));
   const dir = await openStore(location);
-  const listed = await listSnapshots(dir);
-  const { name, manifest } = latestVerified(listed, filter);
+  const folder = await readFolder(dir);
+  const latest = latestVerified(folder.listed, filter);
+  const { name, manifest } = latest;
   return {
     store: dir.extendedBy(name),
     sha256: sha256 ?? manifest.sha256,
     artifact: { uri: uriOf(locationIn(location, name)), name },
-    ...damageIn(listed.slice(listed.findIndex((one) => one.name === name))),
+    skipped: skippedFilesOf(folder, latest, filter),
   };
 }
 

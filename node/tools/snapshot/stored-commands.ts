@@ -60,18 +60,23 @@ export const list: Command = {
   summary: "Lists the snapshots in a folder, oldest first, with the details from their manifests.",
   details: `FOLDER is s3://BUCKET[/PREFIX] or a local directory.\n${storageHelp}`,
   wordCount: [1, 1],
-  flags: { ...formatFlag, ...storageFlags },
+  flags: {
+    wide: { help: "also print the number of keys and the history of each snapshot" },
+    ...formatFlag,
+    ...storageFlags,
+  },
   ignores: { ...legacyFlags, ...selectionFlags },
   async run({ given, words: [dir = ""] }) {
-    const format = wantsJson(given) ? snapshotJson : snapshotTable;
-    return printed(format(await listSnapshots(await openStore(parseDir(dir, serverOf(given))))));
+    const isJson = wantsJson(given);
+    const listed = await listSnapshots(await openStore(parseDir(dir, serverOf(given))));
+    return printed(isJson ? snapshotJson(listed) : snapshotTable(listed, { isWide: given.isSet("wide") }));
   },
 };
 
 export const fetchCommand: Command = {
   synopsis: "LOCATION --out FILE [flags]",
   summary: "Downloads a snapshot as it is stored.",
-  details: locationHelp,
+  details: `If its checksum differs from --sha256, or else from its manifest, the command fails and keeps the file.\n${locationHelp}`,
   wordCount: [1, 1],
   flags: {
     out: { value: "FILE", help: "path to write the snapshot to" },
@@ -84,8 +89,9 @@ export const fetchCommand: Command = {
     const chosen = await selectSnapshot(context);
     const digest = await fetchTo(chosen.store, context.given.required("out")).catch(rethrowAsDamage(chosen));
     const artifact = { ...chosen.artifact, ...digest };
-    const fault = digestFault(digest, chosen.sha256);
-    if (fault === undefined) return { artifact, damaged: chosen.damaged };
+    const expected = chosen.sha256 ?? (await manifestIfReadable(chosen.store, context.log))?.sha256;
+    const fault = digestFault(digest, expected);
+    if (fault === undefined) return { artifact, ...chosen.skipped };
     const isDamaged = await recordDamage(chosen.store, { digest }, context.log);
     return { artifact, error: fault.message, ...(isDamaged && damageOf(chosen)) };
   }),
@@ -130,8 +136,8 @@ async function runBootstrap(context: Context): Promise<Result> {
     throw new ResultError(error.message, damageOf(fetched.chosen));
   });
   if (fetched === undefined) return result;
-  const { artifact, damaged } = fetched.chosen;
-  return { ...result, ...(given.isSet("latest") && { artifact }), lineage: fetched.lineage, damaged };
+  const { artifact, skipped } = fetched.chosen;
+  return { ...result, ...(given.isSet("latest") && { artifact }), lineage: fetched.lineage, ...skipped };
 }
 
 interface FetchedSnapshot {

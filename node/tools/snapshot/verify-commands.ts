@@ -16,7 +16,7 @@ import {
 import { serverOf, storageFlags } from "../object-store/flags.ts";
 import { locationIn, openStore, parseLocation, splitLocation } from "../object-store/location.ts";
 import { type ArtifactLocation, type ArtifactStore, isUnlistable, uriOf } from "../object-store/store.ts";
-import { findEarlierUpload, listSnapshots, takenMsOf } from "./catalog.ts";
+import { findEarlierUpload, readFolder, takenMsOf } from "./catalog.ts";
 import { identitiesOf, identityFlag, loginCheckFlag, packingFlags, packingOf } from "./flags.ts";
 import { lineageOf } from "./histories.ts";
 import { askMembers, type MemberReport, type Provenance, provenanceOf } from "./provenance.ts";
@@ -105,7 +105,7 @@ export const verifyCommand: Command = {
     const digest = verdict.isSound ? verdict.digest : undefined;
     const findings = { digest, verdict, provenance: undefined, takenMs: undefined };
     const warning = given.isSet("record") ? await record(context, store, findings) : {};
-    const damage = isDamaged ? damageOf(chosen) : { damaged: chosen.damaged };
+    const damage = isDamaged ? damageOf(chosen) : chosen.skipped;
     return { artifact, verification: resultOf(verdict), ...damage, ...warning };
   }),
 };
@@ -198,11 +198,11 @@ async function reportOnHistory(
   const clusterId = (manifest ?? provenance)?.clusterId;
   const lineage = manifest === undefined ? provenance?.lineage : lineageOf(manifest);
   const [dir, name] = splitLocation(location);
-  const listed = await listSnapshots(await openStore(dir)).catch((error: Error) => {
+  const folder = await readFolder(await openStore(dir)).catch((error: Error) => {
     log.warn("cannot look for other histories in the folder", { error: error.message });
-    return [];
+    return { listed: [], lost: [] };
   });
-  return { ...(clusterId && { clusterId }), ...(lineage && { lineage }), ...surveyOf(listed, name) };
+  return { ...(clusterId && { clusterId }), ...(lineage && { lineage }), ...surveyOf(folder, name) };
 }
 
 /** Returns the file that --reuse-before finds. Returns undefined if listing is not permitted. */

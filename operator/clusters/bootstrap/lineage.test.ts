@@ -40,6 +40,24 @@ for (const replicas of [1, 3]) {
   });
 }
 
+test("one Event says that a cluster has started empty, or has skipped a newer file without a manifest", async () => {
+  const artifact = { name: "old.db", uri: "file:///artifacts/old.db" };
+  for (const [result, expected] of [
+    [{ restored: false, reason: "NoBackup" }, ["StartedEmpty"]],
+    [{ restored: true, artifact, unverified: ["newest.db"] }, ["SnapshotSkipped"]],
+    [{ restored: true, artifact }, []],
+  ] as const) {
+    const run = new Run({ spec: { version: "0.6.0", bootstrap } });
+    const reasons: string[] = [];
+    run.onEvent = (_, { reason }) => reasons.push(reason);
+    await restoreWith(run, result);
+    assert.deepEqual(
+      reasons.filter((one) => /Empty|Skipped/.test(one)),
+      expected,
+    );
+  }
+});
+
 test("a cluster whose manifest names a history does not start empty", async () => {
   const restoreFrom = { ...bootstrap.restoreFrom, latest: { ...latest, history: "a1" } };
   const args = await restoreWith(new Run({ spec: { version: "0.6.0", bootstrap: { restoreFrom } } }), {});

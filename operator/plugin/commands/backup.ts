@@ -126,12 +126,12 @@ export function storageOf(
 }
 
 export const backups: Command = {
-  synopsis: "[CLUSTER]",
+  synopsis: "[CLUSTER] [flags]",
   summary: "Lists the snapshots, newest first, and the timelines and gaps of the archive.",
   details:
     'Only snapshots that have an EtcdLikeSnapshot object are listed. "etcdlike snapshot list" reads a bucket.',
   wordCount: [0, 1],
-  flags: {},
+  flags: { wide: { help: "also print the history of each snapshot" } },
   async run(context) {
     const cluster = await context.api.cluster(context.words[0]);
     const objects = newestFirst(await context.api.listFor<Snapshot>(kinds.snapshot, cluster));
@@ -163,11 +163,22 @@ export const backups: Command = {
       };
     });
     const [nowMs, archive] = [Date.now(), cluster.status?.archive ?? null];
+    const ifWide = (cell: string | undefined) => (context.given.isSet("wide") ? [cell] : []);
     const table = tableLines([
-      ["NAME", "TAKEN", "AGE", "STATE", "REVISION", "KEYS", "SIZE", "HISTORY", "LOCATION OR PROBLEM"],
+      [
+        "NAME",
+        "TAKEN",
+        "AGE",
+        "STATE",
+        "REVISION",
+        "KEYS",
+        "SIZE",
+        ...ifWide("HISTORY"),
+        "LOCATION OR PROBLEM",
+      ],
       ...snapshots.map(({ name, takenAt, state, revision, totalKeys, sizeBytes, history, uri, problem }) => [
         ...[name, takenAt, durationText(nowMs - Date.parse(takenAt)), state, revision, totalKeys],
-        ...[sizeBytes && bytesText(sizeBytes), history, problem ?? uri],
+        ...[sizeBytes && bytesText(sizeBytes), ...ifWide(history), problem ?? uri],
       ]),
     ]);
     return finish(context, { snapshots, archive, otherHistories: otherHistoriesOf(histories) }, [

@@ -66,7 +66,7 @@ export function* backupProblems(facts: StatusFacts): Generator<Problem> {
     yield warning(
       history.reason,
       `SingleHistory is false: ${history.message}`,
-      `Check that the cluster has its data. ${commandText(cluster, "backups")} lists the histories with their numbers of keys.`,
+      `Check that the cluster has its data. ${commandText(cluster, "backups", "--wide")} lists the histories with their numbers of keys.`,
       `To delete one, run "etcdlike snapshot delete FOLDER --history ID --cluster ${cluster.metadata.namespace}/${cluster.metadata.name}", and delete its EtcdLikeSnapshots.`,
     );
   }

@@ -262,11 +262,13 @@ function decideAfterTrial(
     return failed(observation, "JobFailed", "the agent did not report which snapshot it chose");
   }
   const message = `the trial restore${file === undefined ? "" : ` of ${file.uri}`} succeeded, at revision ${revision}`;
-  const skipped = job.result?.damaged;
-  const condition =
-    skipped === undefined
-      ? verified("True", "Restored", message)
-      : verified("True", "RestoredOlder", `${message}. Newer snapshots are damaged: ${skipped.join(", ")}`);
+  const { damaged, unverified } = job.result ?? {};
+  const skipped = [
+    ...(damaged === undefined ? [] : [`Newer snapshots are damaged or missing: ${damaged.join(", ")}`]),
+    ...(unverified === undefined ? [] : [`Newer files have no verified manifest: ${unverified.join(", ")}`]),
+  ];
+  const reason = skipped.length === 0 ? "Restored" : "RestoredOlder";
+  const condition = verified("True", reason, [message, ...skipped].join(". "));
   return polling(observation, { revision, ...(chosen && { chosen }) }, condition);
 }
 

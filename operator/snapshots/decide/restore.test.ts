@@ -157,6 +157,11 @@ test("with spec.latest, the restore uses exactly the snapshot file that its tria
     origin: { source: { pvc: { claimName: "backups", path: "etcd/c/b.db" }, sha256 }, bumpRevision: 1_000 },
   });
   assert.match(decided({ spec }).status.conditions?.[0]?.message ?? "", /needs etcdlike 0\.2\.0/);
+  for (const skipped of [{ damaged: ["c.db"] }, { unverified: ["c.db"] }]) {
+    const older = decided({ spec, cluster, jobs: [{ result: { ...result, ...skipped } }] });
+    assert.equal(conditionOf(older, "Verified"), "True RestoredOlder");
+    assert.match(JSON.stringify(older.status.conditions), /Newer .*: c\.db/);
+  }
 });
 
 test("a recreated EtcdLikeRestore does not run again, and reports whether the original was already restored", () => {

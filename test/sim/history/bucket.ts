@@ -7,7 +7,7 @@ import { latestVerified } from "../../../node/tools/snapshot/latest.ts";
 import type { Manifest } from "../../../node/tools/snapshot/manifest.ts";
 import { type MemberReport, provenanceOf } from "../../../node/tools/snapshot/provenance.ts";
 import { fileNameOf, ResultError } from "../../../node/tools/snapshot/result.ts";
-import { damageIn, surveyOf } from "../../../node/tools/snapshot/survey.ts";
+import { skippedFilesOf, surveyOf } from "../../../node/tools/snapshot/survey.ts";
 import { Violation } from "../../../operator/clusters/testing/violation.ts";
 
 export interface StoredFile {
@@ -78,7 +78,7 @@ export class Bucket {
       clusterId: manifest.clusterId,
       lineage: lineageOf(manifest),
       verification: verificationOf(manifest),
-      ...surveyOf(this.#list(), name),
+      ...surveyOf({ listed: this.#list(), lost: [] }, name),
     };
   }
 
@@ -96,11 +96,13 @@ export class Bucket {
     const artifact = { uri: `s3://backups/c/${name}`, ...(command.args?.includes("--latest") && { name }) };
     if (!file.isDamaged) {
       const { manifest } = file;
-      const newer = this.#list().slice([...this.files.keys()].indexOf(name));
+      const chosen = { name, sizeBytes: 1, modifiedMs: 0, manifest };
+      const filter = { cluster: flagOf(command, "cluster"), beforeMs: undefined };
+      const skipped = skippedFilesOf({ listed: this.#list(), lost: [] }, chosen, filter);
       const details = isBootstrap
         ? { lineage: lineageOf(manifest) }
         : { verification: verificationOf(manifest) };
-      return { file, output: { artifact, ...details, ...("name" in artifact && damageIn(newer)) } };
+      return { file, output: { artifact, ...details, ...("name" in artifact && skipped) } };
     }
     this.findDamage(file, this.mayMark);
     const verification = { isSound: false, reason: "DigestDiffers", message: "its SHA-256 differs" };

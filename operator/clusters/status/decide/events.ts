@@ -101,3 +101,22 @@ export function* eventsOf(cluster: Cluster, status: ClusterStatus, step: Step): 
     }
   }
 }
+
+/** Reports what the restore init container has decided, when the status records its result. Its Pod does not last. */
+export function* restoreEventsOf(
+  { pods }: Observation,
+  cluster: Cluster,
+  status: ClusterStatus,
+): Generator<ClusterEvent> {
+  const results = pods.flatMap(({ restoreResult }) => restoreResult ?? []);
+  const isFormed = cluster.status?.clusterId === undefined && status.clusterId !== undefined;
+  if (isFormed && results.some(({ hasNoBackup }) => hasNoBackup)) {
+    const message = "the cluster has started empty, because spec.bootstrap.restoreFrom has no backup";
+    yield { type: "Normal", reason: "StartedEmpty", message };
+  }
+  const files = results.flatMap(({ unverified }) => unverified ?? []);
+  if (status.restoredFrom !== cluster.status?.restoredFrom && files.length > 0) {
+    const message = `the restore has skipped newer files that have no verified manifest: ${files.join(", ")}`;
+    yield { type: "Warning", reason: "SnapshotSkipped", message };
+  }
+}

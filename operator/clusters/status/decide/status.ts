@@ -39,7 +39,7 @@ import { certificatesReportOf } from "../../tls/decide/report.ts";
 import { backupStatusOf } from "./backups.ts";
 import { accessRecordOf } from "./client-access.ts";
 import { conditionsOf } from "./conditions.ts";
-import { eventsOf } from "./events.ts";
+import { eventsOf, restoreEventsOf } from "./events.ts";
 import { memberStatusesOf } from "./member-status.ts";
 import { lowestVersionsOf, releaseOf } from "./versions.ts";
 
@@ -111,7 +111,7 @@ export function statusOf(
   return {
     status,
     members: memberStatusesOf(view.observation, status),
-    events: [...eventsOf(stored, status, step)],
+    events: [...eventsOf(stored, status, step), ...restoreEventsOf(view.observation, stored, status)],
     action: step.kind === "Act" ? step.action : undefined,
     step,
     accounts: accounts.reports,
