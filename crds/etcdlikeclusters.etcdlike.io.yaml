@@ -6,7 +6,7 @@ metadata:
   labels:
     servicebinding.io/provisioned-service: "true"
   annotations:
-    etcdlike.io/schema-revision: "24"
+    etcdlike.io/schema-revision: "25"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -2725,6 +2725,31 @@ spec:
                       maxLength: 253
                   required:
                     - name
+                deliveries:
+                  type: array
+                  description: The copies of binding Secrets that the operator has created in other namespaces.
+                  maxItems: 64
+                  x-kubernetes-list-type: atomic
+                  items:
+                    type: object
+                    description: A copy of a binding Secret.
+                    properties:
+                      namespace:
+                        type: string
+                        description: Namespace of the copy.
+                        maxLength: 253
+                      name:
+                        type: string
+                        description: Name of the copy.
+                        maxLength: 253
+                      uid:
+                        type: string
+                        description: UID of the copy, by which the operator recognizes it without its labels.
+                        maxLength: 253
+                    required:
+                      - namespace
+                      - name
+                      - uid
                 plaintextMembers:
                   type: array
                   description: Members that do not serve client TLS yet, although spec.tls.client enables it.

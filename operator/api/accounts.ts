@@ -135,6 +135,13 @@ export const userStatus = object(
     ...ownership,
     secretName: optional(shortString("Name of the Secret that holds the user's password.")),
     binding: optional(bindingStatus),
+    hasBindingSecret: optional(
+      boolean({
+        description:
+          "Whether the operator has created the binding Secret. It then corrects that Secret even if another " +
+          "writer removes its labels and owner.",
+      }),
+    ),
     conditions: optional(conditions),
   },
   { description: "Observed state of the user." },

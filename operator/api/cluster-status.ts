@@ -1,7 +1,7 @@
 // The status of EtcdLikeCluster: the observed state, and the record of the operation in progress.
 
 import { archiveStatus } from "./backup-spec.ts";
-import { bindingStatus } from "./binding.ts";
+import { bindingStatus, deliveriesStatus } from "./binding.ts";
 import { conditions } from "./conditions.ts";
 import { damagedSnapshots, lineage } from "./history.ts";
 import { migrationStatus } from "./migration-status.ts";
@@ -361,6 +361,7 @@ export const clusterStatus = object(
     damagedSnapshots: optional(damagedSnapshots),
     archive: optional(archiveStatus),
     binding: optional(bindingStatus),
+    deliveries: optional(deliveriesStatus),
     plaintextMembers: optional(
       list(name("Name of a member."), {
         description: "Members that do not serve client TLS yet, although spec.tls.client enables it.",

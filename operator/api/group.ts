@@ -5,7 +5,7 @@ export const version = "v1alpha1";
 export const apiVersion = `${group}/${version}`;
 
 /** The revision of the CRD schemas. Increment it with every schema change. */
-export const schemaRevision = 24;
+export const schemaRevision = 25;
 /**
  * The oldest supported CRD schema revision, that of the first release. The operator does not act on older CRDs, which
  * would prune required fields such as status.operation. Fields added by later revisions are optional.
@@ -27,6 +27,8 @@ export const interruptionRevision = 22;
 export const operationFlagsRevision = 23;
 /** The first CRD schema revision with the records of trusted CAs, of lineages and of damaged snapshots. */
 export const recordsRevision = 24;
+/** The first CRD schema revision with status.deliveries, and with status.hasBindingSecret of users. */
+export const bindingRecordsRevision = 25;
 export const schemaRevisionAnnotation = `${group}/schema-revision`;
 
 /** Kind, plural and short name of every custom resource. */

@@ -8,23 +8,19 @@ import type { DisownedSecret } from "../../model/certificates.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { Secret } from "../tls/secrets.ts";
 
-interface Copies {
-  /** The copies that the cache has found by their label and annotation. */
-  readonly listed: readonly Secret[];
-  /** The copies of the last observation. */
-  readonly known: readonly Secret[];
-}
-
-/** A Secret that is no longer listed counts only if it has the UID of a known copy, so an unrelated one is left alone. */
+/**
+ * `listed` are the copies that the cache has found by their label and annotation. Another Secret counts only if it has the UID
+ * of a recorded copy, because the operator must not write credentials into a Secret that another team has created.
+ */
 export async function findCopies(
   client: KubeClient,
   cluster: Cluster,
-  { listed, known }: Copies,
+  listed: readonly Secret[],
 ): Promise<{ readonly secrets: readonly Secret[]; readonly disowned: readonly DisownedSecret[] }> {
   const listedUids = new Set(listed.map(({ metadata }) => metadata.uid));
-  const missing = known.filter(({ metadata }) => !listedUids.has(metadata.uid));
+  const missing = (cluster.status?.deliveries ?? []).filter(({ uid }) => !listedUids.has(uid));
   const read = await Promise.all(
-    missing.map(async ({ metadata: { namespace = "", name, uid } }) => {
+    missing.map(async ({ namespace, name, uid }) => {
       // Deleting a namespace also deletes the operator's RoleBinding in it.
       const secret = await ignoreStatuses<Secret | undefined>([403], readSecret(client, namespace, name));
       return secret !== undefined && secret.metadata.uid === uid ? [secret] : [];

@@ -49,6 +49,7 @@ function statusOf(report: AccountReport, nowMs: number): AccountStatus {
   const status = reason === "Applied" ? "True" : "False";
   const secretName = kind === "User" ? passwordRefOf(object as User)?.secret : undefined;
   const { clusterId = object.status?.clusterId } = report;
+  const { hasBindingSecret = kind === "User" && (object as User).status?.hasBindingSecret } = report;
   const name = reason === "Applied" ? (object.spec.name ?? object.metadata.name) : object.status?.name;
   const isManaged = clusterId !== undefined && name !== undefined && reason !== "NameTaken";
   return {
@@ -56,6 +57,7 @@ function statusOf(report: AccountReport, nowMs: number): AccountStatus {
     ...(isManaged ? { clusterId, name } : {}),
     ...(secretName === undefined ? {} : { secretName }),
     ...(kind === "User" && isManaged ? { binding: { name: userBindingNameOf(object.metadata) } } : {}),
+    ...(hasBindingSecret === true && { hasBindingSecret }),
     conditions: [nextCondition(object, { type: "Ready", status, reason, message }, nowMs)],
   };
 }

@@ -103,6 +103,34 @@ test("corrects a copy in another namespace that is replaced without its labels a
   assert.deepEqual(stateOf(), before);
 });
 
+test("corrects bindings and copies that lose all their metadata while the operator is not running", async () => {
+  for (const name of ["c-binding", "shop-user-binding", "app-user-binding", shopCopy]) {
+    const run = await startWithPasswordUser();
+    const stateOf = () => {
+      const { data, metadata } = secretOf(run, name);
+      return [data, metadata.labels, metadata.annotations, metadata.ownerReferences];
+    };
+    const before = stateOf();
+    run.restartOperator();
+    overwriteSecret(run.sim.api, name, "leaf", "removed");
+    await run.runFor(3);
+    assert.deepEqual([stateOf(), isCurrent(run)], [before, true], name);
+  }
+});
+
+test("leaves a Secret unchanged that had the name of a user's binding first, also after a restart", async () => {
+  const run = await start();
+  const { api } = run.sim;
+  const body = { kind: "Secret", metadata: { name: "shop-user-binding" }, data: { uri: "eA==" } };
+  await api.request({ method: "POST", path: "/api/v1/namespaces/default/secrets", body });
+  const before = secretOf(run, "shop-user-binding");
+  await run.declare("etcdlikeusers", "shop", { roles: [], authentication: "Password", adopt: false });
+  await run.until(() => run.condition("BindingsReady")?.reason === "NotWritten");
+  run.restartOperator();
+  await run.runFor(30);
+  assert.deepEqual(secretOf(run, "shop-user-binding"), before);
+});
+
 test("leaves another Secret unchanged that takes the name of a deleted copy", async () => {
   const run = await startWithPasswordUser();
   const { api } = run.sim;

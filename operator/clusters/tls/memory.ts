@@ -32,8 +32,6 @@ interface ClusterSecrets {
   readonly writes: Map<string, Write>;
   /** The names of the Secrets that were the cluster's own in the last observation. */
   ownNames: ReadonlySet<string>;
-  /** The copies of binding Secrets in other namespaces, as of the last observation. */
-  copies?: readonly Secret[];
   /** The last usable Secret with the operator's certificate, so that overwriting it does not cut the operator off. */
   operatorSecret?: Secret | undefined;
   /** That Secret as it was written last. */

@@ -77,10 +77,10 @@ function wantedOf(
     ]);
   const bindings = [
     { name: clusterBindingNameOf(cluster), wasWritten: cluster.status?.binding !== undefined },
-    ...users.map(({ metadata }) => ({
+    ...users.map(({ metadata, status }) => ({
       name: userBindingNameOf(metadata),
       user: metadata.name,
-      wasWritten: false,
+      wasWritten: status?.hasBindingSecret === true,
     })),
   ];
   const given = userSecretNamesOf(cluster);

@@ -6,7 +6,7 @@ metadata:
   labels:
     servicebinding.io/provisioned-service: "true"
   annotations:
-    etcdlike.io/schema-revision: "24"
+    etcdlike.io/schema-revision: "25"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -132,6 +132,9 @@ spec:
                       maxLength: 253
                   required:
                     - name
+                hasBindingSecret:
+                  type: boolean
+                  description: Whether the operator has created the binding Secret. It then corrects that Secret even if another writer removes its labels and owner.
                 conditions:
                   type: array
                   description: Current conditions of the resource, at most one of each type.

@@ -31,6 +31,8 @@ export interface AccountReport {
   readonly message: string;
   /** The cluster's ID, once the object is applied. */
   readonly clusterId?: string;
+  /** Whether the user's binding Secret exists. It is absent if that is not known. */
+  readonly hasBindingSecret?: boolean;
 }
 
 export interface AccountsPlan {

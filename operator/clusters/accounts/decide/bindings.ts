@@ -1,5 +1,7 @@
 // Keeps the binding Secrets up to date. A failed write blocks nothing else, and the BindingsReady condition reports it.
+import { deliveriesMax } from "../../../api/binding.ts";
 import type { ClusterStatus } from "../../../api/cluster-status.ts";
+import { bindingRecordsRevision } from "../../../api/group.ts";
 import type { ClusterConditionOf } from "../../../api/reasons.ts";
 import { canonical } from "../../../lib/canonical.ts";
 import {
@@ -14,6 +16,7 @@ import { act, type Step } from "../../decide/decision.ts";
 import { inRetryOrder, rejectionOfStep } from "../../decide/rejected-steps.ts";
 import type { View } from "../../decide/view.ts";
 import { contestsOf, isBackingOff } from "../../tls/decide/overwrites.ts";
+import type { AccountReport } from "./accounts.ts";
 
 const keyOf = ({ namespace, name }: BindingRef) => `${namespace}/${name}`;
 
@@ -78,11 +81,36 @@ export function stepToWriteBinding(
   return isClusterIdle || rejectionOfStep(view, next) === undefined ? next : undefined;
 }
 
-export function bindingStatusOf({ cluster, bindings }: Observation): Pick<ClusterStatus, "binding"> {
+/** Records the cluster's binding Secret and the copies, so that a restarted operator still knows them without their labels. */
+export function bindingStatusOf(observation: Observation): Pick<ClusterStatus, "binding" | "deliveries"> {
+  const { cluster, bindings, crdRevision = bindingRecordsRevision } = observation;
   const own = { namespace: cluster.metadata.namespace, name: clusterBindingNameOf(cluster) };
-  return bindings?.existing.some((one) => keyOf(one) === keyOf(own)) === true
-    ? { binding: { name: own.name } }
-    : {};
+  const existing = bindings?.existing ?? [];
+  const deliveries = existing
+    .filter(({ namespace }) => namespace !== own.namespace)
+    .map(({ namespace, name, uid }) => ({ namespace, name, uid }))
+    .sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
+    .slice(0, deliveriesMax);
+  return {
+    ...(existing.some((one) => keyOf(one) === keyOf(own)) && { binding: { name: own.name } }),
+    ...(deliveries.length > 0 && crdRevision >= bindingRecordsRevision && { deliveries }),
+  };
+}
+
+/** Adds to the report on each user whether its binding Secret exists, for the same purpose. */
+export function withBindingRecords(
+  { cluster, bindings, crdRevision = bindingRecordsRevision }: Observation,
+  reports: readonly AccountReport[],
+): readonly AccountReport[] {
+  if (crdRevision < bindingRecordsRevision) return reports;
+  const { namespace } = cluster.metadata;
+  const existing = new Set(bindings?.existing.map(keyOf));
+  return reports.map((report) => {
+    const name = userBindingNameOf(report.object.metadata);
+    return report.kind === "User"
+      ? { ...report, hasBindingSecret: existing.has(keyOf({ namespace, name })) }
+      : report;
+  });
 }
 
 export function bindingsConditionOf(view: View): ClusterConditionOf<"BindingsReady"> {

@@ -13,7 +13,7 @@ import { creationTimeOf } from "../../../model/restore-order.ts";
 import { revisionCeilingOf } from "../../../model/revisions.ts";
 import { hasTls } from "../../../model/tls-names.ts";
 import { accountsPlanOf } from "../../accounts/decide/accounts.ts";
-import { bindingStatusOf } from "../../accounts/decide/bindings.ts";
+import { bindingStatusOf, withBindingRecords } from "../../accounts/decide/bindings.ts";
 import { lineageRecordOf } from "../../bootstrap/decide/lineage.ts";
 import { creationRecordOf } from "../../bootstrap/decide/record.ts";
 import type { Decision, Step } from "../../decide/decision.ts";
@@ -114,7 +114,7 @@ export function statusOf(
     events: [...eventsOf(stored, status, step), ...restoreEventsOf(view.observation, stored, status)],
     action: step.kind === "Act" ? step.action : undefined,
     step,
-    accounts: accounts.reports,
+    accounts: withBindingRecords(view.observation, accounts.reports),
     requeueAfterMs: step.kind === "Idle" ? idleRequeueMs : step.kind === "Wait" ? waitMsOf(view, step) : 0,
   };
 }
