@@ -58,6 +58,22 @@ test("one Event says that a cluster has started empty, or has skipped a newer fi
   }
 });
 
+test("the first member is not stopped while it serves alone, even if the kubelet has not reported its start", async () => {
+  const run = new Run({ spec: { version: "0.6.0", bootstrap } });
+  const { api, pods } = run.sim;
+  const edit = api.edit.bind(api);
+  api.edit = (plural, name, patch) => {
+    const isStart = JSON.stringify(patch).includes('"running"') && pods.all.length === 1;
+    return edit(plural, name, isStart ? {} : patch);
+  };
+  await run.until(() => pods.all.length > 0);
+  const uid = pods.all[0]?.metadata.uid;
+  await run.until(() => pods.all.length > 1);
+  assert.equal(pods.all[0]?.metadata.uid, uid);
+  await run.until(() => run.isReady());
+  assert.deepEqual(run.warnings, []);
+});
+
 test("a cluster whose manifest names a history does not start empty", async () => {
   const restoreFrom = { ...bootstrap.restoreFrom, latest: { ...latest, history: "a1" } };
   const args = await restoreWith(new Run({ spec: { version: "0.6.0", bootstrap: { restoreFrom } } }), {});

@@ -56,7 +56,7 @@ const clusterMutants: readonly Mutant[] = [
     breaks: "rule 2",
     ...edit(
       "members/decide/updating",
-      "if (pod?.isIdle === true) return true;",
+      "if (pod?.isIdle === true && probe?.isParticipating !== true) return true;",
       "if (pod?.isIdle || !hasQuorum) return pod.isIdle;",
     ),
   },

@@ -48,7 +48,8 @@ export function* stepsToReplaceBrokenPods(view: View): Generator<Step> {
 /** Whether it is certain that the member's Pod neither serves nor restores a backup, so that stopping it costs nothing. */
 function isOutOfService({ members, hasQuorum, observation }: View, one: MemberView): boolean {
   const { pod, probe, health, sinceMs } = one;
-  if (pod?.isIdle === true) return true;
+  // The kubelet reports that a container has started up to a second later.
+  if (pod?.isIdle === true && probe?.isParticipating !== true) return true;
   if (pod?.isRestoring === true || pod?.isReady === true || health === "LoginRefused") return false;
   const given = observation.probes[one.name];
   if (probe === undefined) return given?.hasResponded !== false || given.needsVoter !== true;
