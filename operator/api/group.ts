@@ -27,7 +27,7 @@ export const interruptionRevision = 22;
 export const operationFlagsRevision = 23;
 /** The first CRD schema revision with the records of trusted CAs, of lineages and of damaged snapshots. */
 export const recordsRevision = 24;
-/** The first CRD schema revision with status.deliveries, and with status.hasBindingSecret of users. */
+/** The first CRD schema revision with status.deliveries of clusters and members, and with status.hasBindingSecret of users. */
 export const bindingRecordsRevision = 25;
 export const schemaRevisionAnnotation = `${group}/schema-revision`;
 

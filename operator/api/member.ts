@@ -1,6 +1,7 @@
 // EtcdLikeMember: one member with its Pod and volume. The operator writes it. A user reads it, or deletes it to have
 // the member replaced.
 import { restoreOrigin } from "./artifact.ts";
+import { deliveriesStatus } from "./binding.ts";
 import { shortString } from "./fields.ts";
 import { type Infer, integer, object, oneOf, optional, quantity, string } from "./schema.ts";
 
@@ -84,6 +85,7 @@ export const memberStatus = object(
     ),
     version: optional(shortString("The etcd version that the member is compatible with.")),
     release: optional(shortString("The etcdlike release that the member runs, or ran last.")),
+    deliveries: optional(deliveriesStatus),
   },
   { description: "Last observed state of the member." },
 );

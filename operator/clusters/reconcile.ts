@@ -22,7 +22,7 @@ import { blocksDeletion } from "../model/migration.ts";
 import type { Cluster, Defrag, Member } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
 import { isOwnedBy } from "../model/owner.ts";
-import { deleteBinding } from "./accounts/bindings.ts";
+import { deleteCopies } from "./accounts/copies.ts";
 import { reportsWithoutCluster, writeAccountStatuses } from "./accounts/status.ts";
 import { type ActPorts, attempt } from "./act.ts";
 import type { Action } from "./decide/action.ts";
@@ -65,14 +65,8 @@ export async function reconcile(
     const remaining = await ports.readRemainingObjects(namespace, name);
     if (!isGone(remaining)) return 0;
     if (hasOwnFinalizer(remaining.cluster)) return finalize(ports, remaining.cluster);
+    await deleteCopies(ports.client, cached.deliveries ?? [], remaining.members);
     await releaseMembers(ports, remaining.members);
-    for (const { metadata } of cached.deliveries ?? []) {
-      await deleteBinding(
-        ports.client,
-        { namespace: metadata.namespace ?? "", name: metadata.name },
-        metadata.uid ?? "",
-      );
-    }
     await reportMissingCluster(ports, remaining.defrags);
     await writeAccountStatuses(ports, reportsWithoutCluster(name, remaining));
     return undefined;

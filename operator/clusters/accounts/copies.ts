@@ -2,10 +2,12 @@
 
 import { annotations, labels } from "../../api/group.ts";
 import type { KubeClient } from "../../kube/client.ts";
+import { kinds, resourcePath } from "../../kube/objects.ts";
 import { readSecret } from "../../kube/references.ts";
 import { ignoreStatuses } from "../../kube/requests.ts";
 import type { DisownedSecret } from "../../model/certificates.ts";
-import type { Cluster } from "../../model/objects.ts";
+import type { Cluster, Member } from "../../model/objects.ts";
+import { remove } from "../requests.ts";
 import type { Secret } from "../tls/secrets.ts";
 
 /**
@@ -14,11 +16,13 @@ import type { Secret } from "../tls/secrets.ts";
  */
 export async function findCopies(
   client: KubeClient,
-  cluster: Cluster,
+  { cluster, members }: { readonly cluster: Cluster; readonly members: readonly Member[] },
   listed: readonly Secret[],
 ): Promise<{ readonly secrets: readonly Secret[]; readonly disowned: readonly DisownedSecret[] }> {
   const listedUids = new Set(listed.map(({ metadata }) => metadata.uid));
-  const missing = (cluster.status?.deliveries ?? []).filter(({ uid }) => !listedUids.has(uid));
+  const missing = (cluster.status?.deliveries ?? recordedCopiesOf(members)).filter(
+    ({ uid }) => !listedUids.has(uid),
+  );
   const read = await Promise.all(
     missing.map(async ({ namespace, name, uid }) => {
       // Deleting a namespace also deletes the operator's RoleBinding in it.
@@ -36,6 +40,31 @@ export async function findCopies(
       resourceVersion,
     }));
   return { secrets: [...listed, ...unlisted], disowned };
+}
+
+/** Returns the copies that the members' statuses name. They are still there when the cluster object is gone or new. */
+function recordedCopiesOf(members: readonly Member[]) {
+  const all = members.flatMap(({ status }) => status?.deliveries ?? []);
+  return [...new Map(all.map((copy) => [copy.uid, copy])).values()];
+}
+
+/** Deletes the copies of a cluster that is gone. */
+export async function deleteCopies(
+  client: KubeClient,
+  listed: readonly Secret[],
+  members: readonly Member[],
+): Promise<void> {
+  const labelled = listed.map(({ metadata: { namespace = "", name, uid = "" } }) => ({
+    namespace,
+    name,
+    uid,
+  }));
+  // The members of a cluster that was deleted with --cascade=orphan stay, and their record would be read again and again.
+  const recorded = recordedCopiesOf(
+    members.filter(({ metadata }) => (metadata.ownerReferences ?? []).length > 0),
+  );
+  for (const { uid, ...ref } of new Map([...recorded, ...labelled].map((copy) => [copy.uid, copy])).values())
+    await ignoreStatuses([403], remove(client, resourcePath(kinds.secret, ref), uid));
 }
 
 /** A copy has no owner, so it must not have the instance label, or Argo CD would prune it. */

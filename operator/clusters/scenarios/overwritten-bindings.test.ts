@@ -118,6 +118,26 @@ test("corrects bindings and copies that lose all their metadata while the operat
   }
 });
 
+test("deletes a copy that has lost its metadata together with its cluster, while the operator was not running", async () => {
+  const run = await startWithPasswordUser();
+  const { api } = run.sim;
+  run.restartOperator();
+  overwriteSecret(api, shopCopy, "leaf", "removed");
+  api.delete("etcdlikeclusters", "c");
+  await run.until(() => api.all("etcdlikemembers").length === 0, 120);
+  assert.equal(api.get("secrets", shopCopy), undefined);
+});
+
+test("corrects a copy that has lost its metadata while its cluster object was created again", async () => {
+  const run = await startWithPasswordUser();
+  const { data } = secretOf(run, shopCopy);
+  run.restartOperator();
+  overwriteSecret(run.sim.api, shopCopy, "leaf", "removed");
+  await run.recreateWithOrphans();
+  await run.until(() => isCurrent(run), 120);
+  assert.deepEqual(secretOf(run, shopCopy)["data"], data);
+});
+
 test("leaves a Secret unchanged that had the name of a user's binding first, also after a restart", async () => {
   const run = await start();
   const { api } = run.sim;

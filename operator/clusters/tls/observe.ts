@@ -47,7 +47,7 @@ export async function observeCertificates(ports: Ports, state: ClusterState, own
   for (const { metadata } of state.secrets) ports.secrets.forget(namespace, metadata.name);
   const own = await findOwnSecrets(ports.client, state, owners, memory.ownNames);
   memory.ownNames = new Set(own.secrets.map(nameOf));
-  const copies = await findCopies(ports.client, cluster, state.deliveries ?? []);
+  const copies = await findCopies(ports.client, owners, state.deliveries ?? []);
   const bindingNames = new Set([
     clusterBindingNameOf(cluster),
     ...state.users.map(({ metadata }) => userBindingNameOf(metadata)),

@@ -330,6 +330,31 @@ spec:
                   type: string
                   description: The etcdlike release that the member runs, or ran last.
                   maxLength: 253
+                deliveries:
+                  type: array
+                  description: The copies of binding Secrets that the operator has created in other namespaces.
+                  maxItems: 64
+                  x-kubernetes-list-type: atomic
+                  items:
+                    type: object
+                    description: A copy of a binding Secret.
+                    properties:
+                      namespace:
+                        type: string
+                        description: Namespace of the copy.
+                        maxLength: 253
+                      name:
+                        type: string
+                        description: Name of the copy.
+                        maxLength: 253
+                      uid:
+                        type: string
+                        description: UID of the copy, by which the operator recognizes it without its labels.
+                        maxLength: 253
+                    required:
+                      - namespace
+                      - name
+                      - uid
       subresources:
         status: {}
       additionalPrinterColumns:

@@ -2,6 +2,7 @@
 
 import type { ClusterStatus, MemberStatus } from "../../../api/cluster-status.ts";
 import type { MemberObjectStatus } from "../../../api/member.ts";
+import { canonical } from "../../../lib/canonical.ts";
 import { definedOf } from "../../../model/defined.ts";
 import type { Member } from "../../../model/objects.ts";
 import type { Observation } from "../../../model/observation.ts";
@@ -10,18 +11,22 @@ import type { Decision } from "../../decide/decision.ts";
 /** Returns the members whose status is out of date, each with its new status. */
 export function memberStatusesOf(
   { members }: Observation,
-  { members: statuses = [] }: ClusterStatus,
+  { members: statuses = [], deliveries = [] }: ClusterStatus,
 ): Decision["members"] {
   return members.flatMap((member) => {
     const reported = statuses.find((one) => one.name === member.metadata.name);
     if (reported === undefined) return [];
     const { id: memberId, version, release } = reported;
+    const now = member.status ?? {};
+    // A member outlasts its cluster until the operator releases it, so it has a copy of this record.
+    const hasDeliveries = canonical(now.deliveries ?? []) === canonical(deliveries);
     const status: MemberObjectStatus = {
       phase: phaseOf(member, reported),
       ...definedOf({ memberId, version, release }),
+      ...(!hasDeliveries && { deliveries }),
     };
-    const now = member.status ?? {};
     const isSame =
+      hasDeliveries &&
       now.phase === status.phase &&
       (status.memberId === undefined || now.memberId === status.memberId) &&
       (status.version === undefined || now.version === status.version) &&
