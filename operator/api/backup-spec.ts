@@ -60,6 +60,11 @@ const range = object(
     timeline: int64("The timeline that the range belongs to."),
     clusterId: clusterId("ID of the cluster that was archived, in hexadecimal."),
     parentTimeline: optional(int64("The timeline that this one was restored from.")),
+    isAbandoned: optional(
+      boolean({
+        description: "True if a later restore from an earlier timeline of its history has left it behind.",
+      }),
+    ),
     first: recoveryPoint("The earliest state that can be restored."),
     last: recoveryPoint("The latest state that can be restored."),
   },

@@ -61,7 +61,11 @@ function rangeOf(value: unknown): readonly ArchiveRange[] {
   const [timeline, parentTimeline] = [countOf(row.timeline), countOf(row.parentTimeline)];
   const [clusterId, first, last] = [idOf(row.clusterId), pointOf(row.first, Math.ceil), pointOf(row.last)];
   if (!timeline || !clusterId || !first || !last) return [];
-  return [{ timeline, clusterId, first, last, ...(parentTimeline && { parentTimeline }) }];
+  const relation = {
+    ...(parentTimeline && { parentTimeline }),
+    ...(row.isAbandoned === true && { isAbandoned: true }),
+  };
+  return [{ timeline, clusterId, first, last, ...relation }];
 }
 
 function textsOf(value: unknown, countMax: number): readonly string[] {

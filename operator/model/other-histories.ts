@@ -1,5 +1,5 @@
 // Finds the backups of a cluster's name and destinations that belong to other histories. The status and the plugin both use it.
-import { groupBySharedIds, type HistorySummary, historyText } from "../../node/common/lineage.ts";
+import { type HistorySummary, historyText } from "../../node/common/lineage.ts";
 import type { ArchiveRange } from "../api/backup-spec.ts";
 import { secondTime } from "../lib/time.ts";
 import { definedOf } from "./defined.ts";
@@ -53,23 +53,23 @@ export function summaryOf(history: readonly Snapshot[]): HistorySummary | undefi
 }
 
 /**
- * Returns the last range of each history in the archive that no restore connects with the cluster. The cluster's lineage does
- * not count, because a restore of the latest state has only the archive's own records.
+ * Returns the last range of each timeline in the archive that the cluster's own has neither descended from nor left behind. The
+ * cluster's lineage does not count, because a restore of the latest state has only the archive's own records.
  */
 function otherTimelinesOf(cluster: Cluster): readonly ArchiveRange[] {
   const { archive, clusterId } = cluster.status ?? {};
   const ranges = archive?.ranges ?? [];
-  // The relation is known only once this cluster has a timeline.
-  if (clusterId === undefined || !ranges.some((range) => range.clusterId === clusterId)) return [];
-  const idsOf = ({ clusterId: id, timeline, parentTimeline = timeline }: ArchiveRange) => [
-    id,
-    `timeline ${timeline}`,
-    `timeline ${parentTimeline}`,
-  ];
-  const [, ...others] = groupBySharedIds([undefined, ...ranges], (range) =>
-    range === undefined ? [clusterId] : idsOf(range),
+  const replaced = new Set(
+    ranges.filter((range) => range.clusterId === clusterId).map(({ timeline }) => timeline),
   );
-  return others.flatMap((history) => history.at(-1) ?? []);
+  // The relation is known only once this cluster has a timeline.
+  if (replaced.size === 0) return [];
+  for (const { timeline, parentTimeline } of ranges.toReversed())
+    if (replaced.has(timeline) && parentTimeline !== undefined) replaced.add(parentTimeline);
+  const others = ranges.filter(
+    ({ timeline, isAbandoned }) => !replaced.has(timeline) && isAbandoned !== true,
+  );
+  return [...new Map(others.map((range) => [range.timeline, range])).values()];
 }
 
 /** Describes each other history in the cluster's snapshots and in its archive. With `isOwnNameOnly`, those of other clusters are left out. */

@@ -100,8 +100,9 @@ test("a timeline counts as related only if the archive has recorded that, becaus
     first: point,
     last: point,
   });
-  const textsOf = (parent: object) => {
-    const ranges = [rangeOf(1, "aa"), { ...rangeOf(2, ownId), ...parent }];
+  const textsOf = (parent: object, ...siblings: readonly object[]) => {
+    const between = siblings.map((one) => ({ ...rangeOf(2, "bb"), parentTimeline: 1, ...one }));
+    const ranges = [rangeOf(1, "aa"), ...between, { ...rangeOf(3, ownId), ...parent }];
     const cluster = {
       ...clusterIn({}),
       status: { clusterId: ownId, lineage: [ownId, "aa"], archive: { uri: "", enabledAt: "", ranges } },
@@ -110,4 +111,6 @@ test("a timeline counts as related only if the archive has recorded that, becaus
   };
   assert.deepEqual(textsOf({ parentTimeline: 1 }), []);
   assert.match(textsOf({}).join(), /^timeline 1 of the archive/);
+  assert.deepEqual(textsOf({ parentTimeline: 1 }, { isAbandoned: true }), []);
+  assert.match(textsOf({ parentTimeline: 1 }, {}).join(), /^timeline 2 of the archive/);
 });

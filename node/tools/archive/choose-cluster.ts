@@ -1,10 +1,10 @@
 // Chooses which cluster at the endpoints to archive, and in which range. A location holds one cluster and its restores.
 
 import type { Backup } from "../../wire/rpc.ts";
-import { directoryIdsOf, fitsTimeline, isConsistentWith } from "../snapshot/descent.ts";
+import { directoriesOf, fitsTimeline, hasOtherDirectory, isConsistentWith } from "../snapshot/descent.ts";
 import { unknownCluster } from "./catalog.ts";
 import type { RangeRecord } from "./format.ts";
-import { archivedMsOf, looksRestored } from "./lineage.ts";
+import { abandonedByRestoreOf, endOf, looksRestored } from "./lineage.ts";
 import type { Overview } from "./overview.ts";
 import { type EntrySource, type MemberInfo, MismatchError, mismatchOf } from "./source.ts";
 import type { RangeState } from "./spans.ts";
@@ -149,11 +149,13 @@ async function blockerOf(
 /** Returns the timeline that a backup was taken on, if exactly one matches. Snapshots have member IDs but no cluster ID. */
 function timelineOf(backup: Backup, ranges: readonly RangeState[]): number | undefined {
   if (backup.range !== "") return ranges.find(({ record }) => record.id === backup.range)?.record.timeline;
-  const timelines = [...Map.groupBy(ranges, ({ record }) => record.timeline)];
+  const timelines = [...Map.groupBy(ranges, ({ record }) => record.timeline)].filter(
+    ([, own]) => !own.some(({ record }) => hasOtherDirectory(backup.members, record.members)),
+  );
   const fitting = timelines.filter(
     ([, own]) => hasMemberOf(backup, own) && fitsTimeline(backup, marksOf(own)),
   );
-  // The lineage also places a snapshot that is older than the archive, or than its window.
+  // A manifest also places a snapshot that is older than the archive, or than its window.
   const named = timelines.filter(
     ([, own]) => isNamedBy(backup, own) && isConsistentWith(backup, marksOf(own)),
   );
@@ -172,12 +174,13 @@ function hasMemberOf({ members }: Backup, ranges: readonly RangeState[]): boolea
   return ranges.some(({ record }) => members.some((id) => record.members.includes(id)));
 }
 
-/** A lineage begins with the ID of the backup's own cluster, or with the IDs of its members' data directories. */
+/**
+ * Whether the backup's manifest names a data directory of the ranges, or their cluster ID as one that is never reused. A manifest
+ * from before 0.6.0 names no directory, and the cluster ID in its lineage proves nothing.
+ */
 function isNamedBy({ members, lineage }: Backup, ranges: readonly RangeState[]): boolean {
-  const ownIds = lineage.slice(0, members.length);
-  return ranges.some(
-    ({ record }) =>
-      record.clusterId === lineage[0] || directoryIdsOf(record.members).some((id) => ownIds.includes(id)),
+  return directoriesOf(members).some((directory) =>
+    ranges.some(({ record }) => record.clusterId === lineage[0] || record.members.includes(directory)),
   );
 }
 
@@ -191,6 +194,7 @@ export function newRangeOf(
   const common = { ...fields, number: lastNumber + 1, clusterId, lastIndex, anchor };
   if (range !== undefined && kind !== "restored")
     return { ...common, timeline: range.record.timeline, reason: "gap", parent: range.record.parent };
+  const abandoned = range === undefined ? [] : abandonedByRestoreOf(ranges, range);
   return {
     ...common,
     // Skip the timeline numbers that unreadable ranges may use, which are at most their range numbers.
@@ -201,13 +205,6 @@ export function newRangeOf(
       ) + 1,
     reason: lastNumber === 0 ? "first" : "restore",
     parent:
-      range === undefined
-        ? null
-        : {
-            timeline: range.record.timeline,
-            rangeId: range.record.id,
-            coveredMs: archivedMsOf(range),
-            ...fork,
-          },
+      range === undefined ? null : { ...endOf(range), ...fork, ...(abandoned.length > 0 && { abandoned }) },
   };
 }

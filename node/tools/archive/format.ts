@@ -27,12 +27,18 @@ export interface LogPosition {
 
 const rangeReasons = ["first", "gap", "restore"] as const;
 
-/** The timeline that a cluster was restored from, and where it ended when the restored cluster was first seen. */
-export interface ParentTimeline {
+/** Where a timeline ended when a restored cluster was first seen. */
+export interface TimelineEnd {
   readonly timeline: number;
-  /** The ID of the parent timeline's last range. */
+  /** The ID of the timeline's last range. */
   readonly rangeId: string;
   readonly coveredMs: number;
+}
+
+/** The timeline that a cluster was restored from. */
+export interface ParentTimeline extends TimelineEnd {
+  /** The other timelines of the same history that this restore or an earlier one has left behind. Absent before 0.6.0. */
+  readonly abandoned?: readonly TimelineEnd[];
   /** The revision that was restored, before any bump. Absent if it is unknown, as in files from before release 0.4.0. */
   readonly revision?: number;
 }
@@ -219,10 +225,10 @@ const listOf =
   (value) =>
     Array.isArray(value) && value.every((one) => typeof one === "string" && pattern.test(one));
 const isBaseName: Check = (value) => listOf(/^bases\/[\d.-]+\.json$/)([value]);
+const endChecks: Checks<TimelineEnd> = { timeline: isCount, rangeId: isHex, coveredMs: isCount };
 const isParent = hasFields<ParentTimeline>({
-  timeline: isCount,
-  rangeId: isHex,
-  coveredMs: isCount,
+  ...endChecks,
+  abandoned: (value) => value === undefined || (Array.isArray(value) && value.every(hasFields(endChecks))),
   revision: (value) => value === undefined || isCount(value),
 });
 const isPeriod = hasFields<Period>({

@@ -1,8 +1,9 @@
 // Computes how an archive's ranges descend from each other, and which base snapshot is needed to cover the recovery
 // window. The functions are pure, and read no clock.
 
+import { groupBySharedIds } from "../../common/lineage.ts";
 import { unknownCluster } from "./catalog.ts";
-import type { BaseRecord, RangeRecord } from "./format.ts";
+import type { BaseRecord, RangeRecord, TimelineEnd } from "./format.ts";
 import type { RangeState, Span } from "./spans.ts";
 
 /** Returns the range that this range continues after a gap or a restore. `ranges` must be sorted by number. */
@@ -15,8 +16,44 @@ function predecessorOf(ranges: readonly RangeState[], { record }: RangeState): R
   if (parent === null || parent === "unknown") return undefined;
   const last = ranges.findLast((one) => one.record.timeline === parent.timeline);
   // If the original cluster kept running after the restore, the restored copy does not supersede it.
-  const hasEnded = last?.record.id === parent.rangeId && archivedMsOf(last) <= parent.coveredMs;
+  const hasEnded = last !== undefined && endsAt(last, parent);
   return hasEnded && last.record.number < number ? last : undefined;
+}
+
+function endsAt(last: RangeState, { rangeId, coveredMs }: TimelineEnd): boolean {
+  return last.record.id === rangeId && archivedMsOf(last) <= coveredMs;
+}
+
+export function endOf(last: RangeState): TimelineEnd {
+  return { timeline: last.record.timeline, rangeId: last.record.id, coveredMs: archivedMsOf(last) };
+}
+
+/** The limit keeps a range's record small. Only the newest of these timelines can make the latest state ambiguous. */
+const abandonedMax = 32;
+
+/** Returns the timelines that a restore from `parent` leaves behind: those of its history that it does not descend from. */
+export function abandonedByRestoreOf(
+  ranges: readonly RangeState[],
+  parent: RangeState,
+): readonly TimelineEnd[] {
+  const relativesOf = ({ record: { timeline, parent: link } }: RangeState) => {
+    const ends = typeof link === "object" && link !== null ? [link, ...(link.abandoned ?? [])] : [];
+    return [timeline, ...ends.map((end) => end.timeline)].map(String);
+  };
+  const history = groupBySharedIds(ranges, relativesOf).find((group) => group.includes(parent)) ?? [];
+  const lastRanges = new Map(history.map((range) => [range.record.timeline, range]));
+  for (const { record } of lineageOf(ranges, parent)) lastRanges.delete(record.timeline);
+  return [...lastRanges.values()].slice(-abandonedMax).map(endOf);
+}
+
+/** Returns the timelines that `newest` has recorded as left behind, and that have not grown since. */
+export function abandonedTimelinesOf(ranges: readonly RangeState[], newest: RangeState): readonly number[] {
+  const { parent } = newest.record;
+  const ends = (typeof parent === "object" && parent?.abandoned) || [];
+  return ends.flatMap((end) => {
+    const last = ranges.findLast(({ record }) => record.timeline === end.timeline);
+    return last !== undefined && endsAt(last, end) ? [end.timeline] : [];
+  });
 }
 
 /** Returns the range and its ancestors, newest first. */
@@ -57,7 +94,7 @@ export function firstRangeOf(ranges: readonly RangeState[], range: RangeState): 
   return lineage.find(({ record }) => record.reason !== "gap") ?? lineage.at(-1) ?? range;
 }
 
-export function archivedMsOf({ tail, spans }: RangeState): number {
+function archivedMsOf({ tail, spans }: RangeState): number {
   return tail?.coveredMs ?? spans.at(-1)?.coveredMs ?? 0;
 }
 

@@ -4,7 +4,7 @@ import { tableText } from "../../common/cli/table.ts";
 import { keyText } from "../../lib/text/key-text.ts";
 import { plainLine } from "../../lib/text/plain-text.ts";
 import type { Change } from "./changes.ts";
-import { lineageOf } from "./lineage.ts";
+import { abandonedTimelinesOf, lineageOf } from "./lineage.ts";
 import { type Overview, parentTimelineOf, type Row, rowsOf, timeText } from "./overview.ts";
 import type { Moment } from "./spans.ts";
 
@@ -45,12 +45,15 @@ export function statusText({ ranges }: Overview): string {
   const lineage = ranges
     .slice(-1)
     .flatMap((newest) => lineageOf(ranges, newest).map(({ record }) => record.timeline));
+  const abandoned = ranges.slice(-1).flatMap((newest) => abandonedTimelinesOf(ranges, newest));
   const kept = [...new Set(rows.map(({ range }) => range.record.timeline))]
     .filter((timeline) => !lineage.includes(timeline))
-    .map(
-      (timeline) =>
-        `Timeline ${timeline} is not known to be replaced by timeline ${lineage[0]}: it stays until "archive delete" removes it.\n`,
-    );
+    .map((timeline) => {
+      const fate = abandoned.includes(timeline)
+        ? "was abandoned by a later restore"
+        : `is not known to be replaced by timeline ${lineage[0]}`;
+      return `Timeline ${timeline} ${fate}: it stays until "archive delete" removes it.\n`;
+    });
   return tableText([headings, ...cells]) + [...gaps, ...clocks, ...kept].join("");
 }
 

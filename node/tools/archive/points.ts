@@ -4,7 +4,7 @@ import { must } from "../../lib/assert.ts";
 import type { Archive } from "./archive.ts";
 import { unknownCluster } from "./catalog.ts";
 import { ArchiveError, type BaseRecord, type RangeRecord } from "./format.ts";
-import { firstRangeOf, lineageOf, looksRestored } from "./lineage.ts";
+import { abandonedTimelinesOf, firstRangeOf, lineageOf, looksRestored } from "./lineage.ts";
 import { stateAt, timeOfRevision } from "./marks.ts";
 import { damageOf, type Overview, overviewOf, type Row, rowsOf, timeText } from "./overview.ts";
 import type { RangeState } from "./spans.ts";
@@ -104,13 +104,21 @@ function atLatest(overview: Overview, ranges: readonly RangeState[], { timeline 
       [...newest.damage, ...lost].map(({ text }) => text).join("; ") || "it has no base snapshot yet";
     return { candidates, problem: `the newest archived state cannot be restored: ${why}` };
   }
-  const rival = conflictingRangeOf(newest, ranges, overview);
-  if (rival === undefined) return { candidates: candidates.filter(({ row }) => row.range === newest) };
-  const timelines = `timeline ${newest.record.timeline} is not known to replace timeline ${rival.record.timeline}`;
-  return { candidates, problem: `the latest state is ambiguous, because ${timelines}` };
+  const problem = ambiguityOf(overview, ranges);
+  if (problem === undefined) return { candidates: candidates.filter(({ row }) => row.range === newest) };
+  return { candidates, problem };
 }
 
-/** Returns a range that makes "latest" ambiguous: it precedes or overlaps `newest`'s timeline but is no ancestor. */
+/** Returns why a restore of the latest state of these ranges would ask for a timeline, or undefined. */
+export function ambiguityOf(overview: Overview, ranges = overview.ranges): string | undefined {
+  const newest = ranges.at(-1);
+  const rival = newest && conflictingRangeOf(newest, ranges, overview);
+  if (newest === undefined || rival === undefined) return undefined;
+  const timelines = `timeline ${newest.record.timeline} is not known to replace timeline ${rival.record.timeline}`;
+  return `the latest state is ambiguous, because ${timelines}`;
+}
+
+/** Returns a range that makes "latest" ambiguous: it precedes or overlaps `newest`'s timeline, which has not replaced it. */
 function conflictingRangeOf(
   newest: RangeState,
   ranges: readonly RangeState[],
@@ -120,12 +128,16 @@ function conflictingRangeOf(
   const own = ranges.filter((range) => firstRangeOf(all, range) === start);
   const sinceMs = (rowsOf(own)[0]?.first.timeMs ?? 0) + clockToleranceMs;
   const others = ranges.filter((range) => !lineage.includes(range));
+  const abandoned = abandonedTimelinesOf(all, newest);
   const overlapping = rowsOf(others).findLast(
     ({ last, period }) => period.skewMs === 0 && last.timeMs > sinceMs,
   );
   if (overlapping !== undefined) return overlapping.range;
   const before = ranges.findLast(
-    (range) => !own.includes(range) && range.spans.length + range.damage.length > 0,
+    (range) =>
+      !own.includes(range) &&
+      !abandoned.includes(range.record.timeline) &&
+      range.spans.length + range.damage.length > 0,
   );
   return before !== undefined && others.includes(before) && !isLegacyRestore(start, before)
     ? before

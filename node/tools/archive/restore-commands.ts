@@ -173,9 +173,12 @@ async function runBootstrap(context: ArchiveContext): Promise<Result> {
   let reached: RestoredState | undefined;
   const member = shared.firstMemberOf(context);
   const isFromHighest = given.isSet("bump-from-highest") && member.bumpRevision > 0;
+  // A user who names a timeline or a point expects the archive to exist.
+  const mayStartEmpty =
+    given.isSet("allow-empty") && target.kind === "latest" && target.timeline === undefined;
   let clusterIds: Lineage | undefined;
   const result = await bootstrapMember(member, async (directory) => {
-    if (given.isSet("allow-empty") && (await isEmptyDir(location))) return undefined;
+    if (mayStartEmpty && (await isEmptyDir(location))) return undefined;
     const workspace = {
       directory,
       identities: shared.identitiesOf(context),

@@ -10,6 +10,7 @@ import { packedBytesOf, unpackEntries } from "../../wire/packed-entries.ts";
 import type { Entry } from "../../wire/raft.ts";
 import type { EntriesResponse, Greeting, TimeMark } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
+import { hasOtherDirectory } from "../snapshot/descent.ts";
 import { unknownCluster } from "./catalog.ts";
 import type { Anchor, LogPosition, RangeRecord } from "./format.ts";
 import { type ClockOffset, clockLeadMs, clockToleranceMs, offsetOf, sleep, type Time } from "./time.ts";
@@ -339,8 +340,7 @@ export function mismatchOf(
   const { memberId, directory } = member;
   if (![member.clusterId, unknownCluster].includes(clusterId))
     return `it belongs to cluster ${member.clusterId}, not ${clusterId}`;
-  const known = members.filter((one) => one.startsWith(`${memberId}:`));
-  const isOther = directory !== undefined && known.length > 0 && !known.includes(`${memberId}:${directory}`);
+  const isOther = directory !== undefined && hasOtherDirectory([`${memberId}:${directory}`], members);
   return isOther ? `member ${memberId} has a new data directory` : undefined;
 }
 

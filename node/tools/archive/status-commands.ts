@@ -8,7 +8,7 @@ import { listChanges } from "./changes.ts";
 import { checkFlags, stalenessOf, timeHelp, timelineFlag, withArchive } from "./flags.ts";
 import { changeHeading, changeJson, changeLine, statusJson, statusText } from "./output.ts";
 import { damageOf, isBlocking, overviewOf, rowsOf } from "./overview.ts";
-import { notFoundError } from "./points.ts";
+import { ambiguityOf, notFoundError } from "./points.ts";
 import { deleteRanges } from "./retention.ts";
 import { checkKeys, verifyArchive } from "./verify.ts";
 import { progressReporter, withWorkspace, workspaceFlags } from "./workspace.ts";
@@ -36,11 +36,13 @@ export const status = withArchive({
       .map(({ text }) => text)
       .filter(() => !given.isSet("check"));
     const identities = identitiesOf(context);
+    const ambiguity = given.isSet("check") ? ambiguityOf(overview) : undefined;
     const errors = [
       ...all.filter((text) => !oldDamage.includes(text)),
       ...(newest.bases.length === 0 ? [`range ${newest.record.number} has no base snapshot yet`] : []),
       ...(identities.length === 0 ? [] : await checkKeys(archive, overview, identities)),
       ...stalenessOf(given, overview),
+      ...(ambiguity === undefined ? [] : [ambiguity]),
     ];
     const result = withProblems(
       isJson ? statusJson(overview, [...oldDamage, ...errors]) : statusText(overview),

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { Gauge, Registry } from "prom-client";
 import { createServer } from "../../lib/net/node-http.ts";
 import type { ArchiverState } from "./archiver.ts";
+import { abandonedTimelinesOf } from "./lineage.ts";
 import { damageOf, parentTimelineOf, timeText } from "./overview.ts";
 import type { Moment } from "./spans.ts";
 
@@ -50,6 +51,9 @@ function statusText(state: ArchiverState): string {
   const time = (timeMs: number | undefined) => (timeMs === undefined ? undefined : timeText(timeMs));
   const moment = (one: Moment | undefined) => one && { time: timeText(one.timeMs), revision: one.revision };
   const recipients = overview.ranges.flatMap(({ bases }) => bases.map((base) => base.recipients));
+  const abandoned = overview.ranges
+    .slice(-1)
+    .flatMap((newest) => abandonedTimelinesOf(overview.ranges, newest));
   return JSON.stringify({
     first: moment(rows[0]?.first),
     last: moment(lastPointOf(state)),
@@ -62,6 +66,7 @@ function statusText(state: ArchiverState): string {
       timeline: record.timeline,
       clusterId: record.clusterId,
       parentTimeline: parentTimelineOf(overview.ranges, record),
+      isAbandoned: abandoned.includes(record.timeline) || undefined,
       ...{ first: moment(first), last: moment(last), keyCount: span.keyCount ?? undefined },
     })),
     recipients: [

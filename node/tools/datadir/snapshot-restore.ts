@@ -58,6 +58,8 @@ export interface RestoreOptions {
   readonly range?: string | undefined;
   /** The lineage of the backup, which the new cluster continues. */
   readonly lineage?: Lineage | undefined;
+  /** MEMBER:DIRECTORY for each member of the backup's cluster whose data directory ID is known. */
+  readonly directories?: readonly string[] | undefined;
   /** The age private keys for an encrypted snapshot. */
   readonly identities?: readonly string[] | undefined;
   readonly log: Logger;
@@ -207,8 +209,9 @@ async function build(reader: BoltReader, cluster: NewCluster, options: RestoreOp
   try {
     create(tempDir);
     const revision = await buildStore(reader, tempDir, cluster, options);
-    const { index, memberIds: members } = summaryOf(contentsOfBolt(reader));
-    const { range = "", lineage = [] } = options;
+    const { index, memberIds } = summaryOf(contentsOfBolt(reader));
+    const { range = "", lineage = [], directories = [] } = options;
+    const members = [...memberIds, ...directories];
     await writeOrigin(tempDir, { members, index, revision, range, lineage });
     if (walDir !== undefined && resolve(walDir) !== resolve(dataDir)) create(walDir);
     buildWal({ disk: nodeDisk, memberDir: tempDir, walDir }, cluster);

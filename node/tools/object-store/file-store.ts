@@ -2,8 +2,8 @@
 
 import { randomBytes } from "node:crypto";
 import { createReadStream, type Stats } from "node:fs";
-import { link, mkdir, open, readdir, rename, rmdir, stat, unlink } from "node:fs/promises";
-import { basename, dirname, join } from "node:path";
+import { link, lstat, mkdir, open, readdir, rename, rmdir, stat, unlink } from "node:fs/promises";
+import { basename, dirname, join, resolve } from "node:path";
 import { nodeDisk, syncParent } from "../../storage/disk.ts";
 import { rejectStaleFile } from "../datadir/open-snapshot.ts";
 import {
@@ -167,6 +167,28 @@ export class FileStore implements ArtifactStore {
         await unlink(join(dir, name)).catch(() => {});
     }
   }
+}
+
+/**
+ * Whether a directory is missing, or has only empty directories and partial files. A symbolic link counts as content, because
+ * `list` does not follow it. So does a dangling link on the way to the directory, which may lead to a disk that is not mounted.
+ */
+export async function isUnusedDir(path: string): Promise<boolean> {
+  const dir = resolve(path);
+  if ((await statIfExists(dir)) === undefined) return !(await hasDanglingLink(dir));
+  for (const entry of await readdir(dir, { withFileTypes: true }).catch(throwStoreError)) {
+    const isUnused = entry.isDirectory()
+      ? entry.name === "lost+found" || (await isUnusedDir(join(dir, entry.name)))
+      : entry.name.endsWith(partSuffix);
+    if (!isUnused) return false;
+  }
+  return true;
+}
+
+async function hasDanglingLink(path: string): Promise<boolean> {
+  if ((await statIfExists(path)) !== undefined) return false;
+  const link = await lstat(path).catch(ignoreMissing).catch(throwStoreError);
+  return link !== undefined || hasDanglingLink(dirname(path));
 }
 
 /** Lists the files under `dir` recursively. Does not follow symbolic links, which could form a cycle. */

@@ -2,8 +2,8 @@
 // parses their locations and opens the matching back end. A new back end is one file and one row of `backEnds`, and
 // must pass testing/store-contract.ts. Tested here on files and mocks, and in test/e2e/artifact on a real S3 server.
 
-import { FileStore } from "./file-store.ts";
-import { type ArtifactLocation, type ArtifactStore, type S3Server, StoreError } from "./store.ts";
+import { FileStore, isUnusedDir } from "./file-store.ts";
+import type { ArtifactLocation, ArtifactStore, S3Server } from "./store.ts";
 
 /** The back ends by their URI scheme. Their clients are large, so each is loaded only when it is needed. */
 const backEnds = new Map<string, (location: ArtifactLocation, stop: AbortSignal) => Promise<ArtifactStore>>([
@@ -53,10 +53,7 @@ export function locationIn(dir: ArtifactLocation, name: string): ArtifactLocatio
  * created with its first file, so a missing one is empty. Object storage lists an unused prefix without an error.
  */
 export async function isEmptyDir(dir: ArtifactLocation): Promise<boolean> {
-  try {
-    for await (const _ of (await openStore(dir)).list()) return false;
-  } catch (error) {
-    if (!(dir.scheme === "file" && error instanceof StoreError && error.reason === "missing")) throw error;
-  }
+  if (dir.scheme === "file") return isUnusedDir(dir.key);
+  for await (const _ of (await openStore(dir)).list()) return false;
   return true;
 }

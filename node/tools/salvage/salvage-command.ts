@@ -14,7 +14,7 @@ import { nearestDirectory } from "../datadir/snapshot-restore.ts";
 import { digestOf } from "../snapshot/digest.ts";
 import { bootstrapMember } from "../snapshot/first-member.ts";
 import { firstMemberFlags, firstMemberOf, rootPasswordOf } from "../snapshot/flags.ts";
-import { lineageOfDataDir } from "../snapshot/provenance.ts";
+import { inheritanceOfDataDir } from "../snapshot/provenance.ts";
 import { type Result, resultFlag, withJsonResult } from "../snapshot/result.ts";
 import { legacyFlags } from "../snapshot/stored-commands.ts";
 import type { Loss } from "./rebuild.ts";
@@ -75,12 +75,15 @@ async function createDataDir(context: Context, report: Report): Promise<Result> 
       "ignoring the other members in --initial-cluster: salvage on one member only, and add the others to it",
     );
   const result = await bootstrapMember(member, async (scratchDir) => {
-    const { path, bumpRevision } = await writeSnapshot(context, report, { scratchDir, isRestored: true });
+    const { path, bumpRevision, memberId } = await writeSnapshot(context, report, {
+      scratchDir,
+      isRestored: true,
+    });
     return {
       path,
       digest: await digestOf(createReadStream(path)),
       hashCheck: "skipped",
-      overrides: { bumpRevision, lineage: await lineageOfDataDir(context.words[0] ?? "", log) },
+      overrides: { bumpRevision, ...(await inheritanceOfDataDir(context.words[0] ?? "", memberId, log)) },
     };
   });
   if (result.restored) return result;
@@ -132,7 +135,7 @@ async function writeSnapshot(
     onSkip: (basis: string, reason: string) =>
       log.info("a base does not give the exact state", { basis, reason }),
   };
-  const bumpRevision = await withSalvagedStore(options, async (salvaged) => {
+  const outcome = await withSalvagedStore(options, async (salvaged) => {
     const [{ backend, store }, { lost }] = [salvaged.replay, report];
     log.info("read the member's data", {
       basis: salvaged.basis,
@@ -157,10 +160,10 @@ async function writeSnapshot(
       log.warn("the snapshot has no user root, so no password was set");
     if (!isRestored && bump > 0) writeBump(backend, store.currentRevision, bump);
     writeNewFile(withoutSyncs(nodeDisk), path, (file) => writeBuckets(backend, file));
-    return bump;
+    return { bumpRevision: bump, memberId: salvaged.memberId };
   });
   appendFileSync(path, (await digestOf(createReadStream(path))).sha256, "hex");
-  return { path, bumpRevision };
+  return { path, ...outcome };
 }
 
 function rejectOverlap({

@@ -14,6 +14,7 @@ import { revisionValue } from "../../core/mvcc/revision.ts";
 import { must } from "../../lib/assert.ts";
 import type { Backend } from "../../lib/backend.ts";
 import { FatalError } from "../../lib/fatal.ts";
+import type { NodeId } from "../../lib/ids.ts";
 import { dataDirPaths } from "../../storage/data-dir.ts";
 import { nodeDisk } from "../../storage/disk.ts";
 import { isLocked, rejectIfEtcdRuns } from "../../storage/etcd-lock.ts";
@@ -44,6 +45,8 @@ export interface Salvaged {
   readonly basis: string;
   /** The last applied entry. `term` is undefined if the WAL does not have it. */
   readonly position: { readonly term: number | undefined; readonly index: number; readonly revision: number };
+  /** The ID of the member whose data this is. Undefined if the WAL does not have it. */
+  readonly memberId: NodeId | undefined;
   readonly mayHavePeers: boolean;
   /** True if the WAL ends with an incomplete record, which is left out. */
   readonly isTorn: boolean;
@@ -268,6 +271,7 @@ class Search {
       replay,
       basis: name,
       position: { term: wal.termAt(replay.index), index: replay.index, revision },
+      memberId: wal.ownId,
       mayHavePeers: mayHavePeers(replay, wal, rebuild),
       isTorn: wal.isTorn,
       unverified: state?.hasChecksums === false ? rebuild?.unverified(replay) : undefined,

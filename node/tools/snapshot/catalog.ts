@@ -3,7 +3,6 @@
 import { isArchiveFile } from "../archive/format.ts";
 import type { ArtifactStore, StoredFile } from "../object-store/store.ts";
 import { type Manifest, ManifestError, manifestSuffix, readManifest } from "./manifest.ts";
-import { reportedDamageMax } from "./result.ts";
 
 /** The maximum number of files to list, because the list is sorted in memory. */
 const filesMax = 200_000;
@@ -14,8 +13,10 @@ export interface ListedSnapshot extends StoredFile {
   readonly manifest?: Manifest;
   /** The reason why the file's manifest was ignored. */
   readonly problem?: string;
-  /** The manifest that was ignored because the file has another size. It still says which history has lost a snapshot. */
+  /** The manifest that was ignored because the file is missing or has another size. It still names the history. */
   readonly mismatchedManifest?: Manifest;
+  /** Only the manifest exists. */
+  readonly isMissing?: true;
 }
 
 export type DescribedSnapshot = ListedSnapshot & { readonly manifest: Manifest };
@@ -29,27 +30,18 @@ export function describedOf(listed: readonly ListedSnapshot[]): readonly Describ
   });
 }
 
-/** Returns all files under `dir` except manifests and continuous archive files, oldest first. */
+/**
+ * Returns all files under `dir` except manifests and continuous archive files, oldest first. A snapshot of which only the manifest
+ * is left is included, because it still says which history has lost a snapshot.
+ */
 export async function listSnapshots(dir: ArtifactStore): Promise<readonly ListedSnapshot[]> {
-  return snapshotsAmong(dir, await filesOf(dir));
-}
-
-export interface Folder {
-  /** The result of `listSnapshots`. */
-  readonly listed: readonly ListedSnapshot[];
-  /** The newest few snapshots of which only the manifest is left, oldest first. */
-  readonly lost: readonly DescribedSnapshot[];
-}
-
-/** Lists the snapshots, and also finds those whose file is missing. */
-export async function readFolder(dir: ArtifactStore): Promise<Folder> {
   const files = await filesOf(dir);
-  return { listed: await snapshotsAmong(dir, files), lost: await lostAmong(dir, files) };
-}
-
-async function snapshotsAmong(dir: ArtifactStore, files: readonly StoredFile[]): Promise<ListedSnapshot[]> {
   const names = new Set(files.map(({ name }) => name));
-  const snapshots = files.filter(({ name }) => !name.endsWith(manifestSuffix));
+  const snapshots = files.flatMap((file): readonly ListedSnapshot[] => {
+    if (!file.name.endsWith(manifestSuffix)) return [file];
+    const name = file.name.slice(0, -manifestSuffix.length);
+    return names.has(name) ? [] : [{ ...file, name, sizeBytes: 0, isMissing: true }];
+  });
   const listed: ListedSnapshot[] = [];
   for (let i = 0; i < snapshots.length; i += parallelReads) {
     const reads = snapshots
@@ -57,26 +49,12 @@ async function snapshotsAmong(dir: ArtifactStore, files: readonly StoredFile[]):
       .map((file) => (names.has(file.name + manifestSuffix) ? withManifest(dir, file) : file));
     listed.push(...(await Promise.all(reads)));
   }
-  return listed.sort(byTime);
-}
-
-async function lostAmong(dir: ArtifactStore, files: readonly StoredFile[]): Promise<DescribedSnapshot[]> {
-  const names = new Set(files.map(({ name }) => name));
-  const missing = files
-    .filter(({ name }) => name.endsWith(manifestSuffix))
-    .map(({ name, modifiedMs }) => ({
-      name: name.slice(0, -manifestSuffix.length),
-      modifiedMs,
-      sizeBytes: 0,
-    }))
-    .filter(({ name }) => !names.has(name))
-    .sort(byTime)
-    .slice(-reportedDamageMax);
-  return describedOf(await Promise.all(missing.map((file) => withManifest(dir, file)))).toSorted(byTime);
+  // A deletion removes the file first, and may have removed the manifest since the listing.
+  return listed.filter(({ isMissing, problem }) => isMissing !== true || problem !== undefined).sort(byTime);
 }
 
 /** Sorts the oldest snapshot first. */
-export function byTime(a: ListedSnapshot, b: ListedSnapshot): number {
+function byTime(a: ListedSnapshot, b: ListedSnapshot): number {
   return takenMsOf(a) - takenMsOf(b) || (a.name < b.name ? -1 : 1);
 }
 
@@ -90,10 +68,11 @@ async function filesOf(dir: ArtifactStore): Promise<readonly StoredFile[]> {
   return files;
 }
 
-async function withManifest(dir: ArtifactStore, file: StoredFile): Promise<ListedSnapshot> {
+async function withManifest(dir: ArtifactStore, file: ListedSnapshot): Promise<ListedSnapshot> {
   try {
     const manifest = await readManifest(dir.extendedBy(file.name));
     if (manifest === undefined) return file;
+    if (file.isMissing) return { ...file, problem: "the file is missing", mismatchedManifest: manifest };
     if (manifest.sizeBytes === file.sizeBytes) return { ...file, manifest };
     const problem = `the file has ${file.sizeBytes} bytes, expected ${manifest.sizeBytes}`;
     return { ...file, problem, mismatchedManifest: manifest };

@@ -11,6 +11,19 @@ export function directoryIdsOf(members: readonly string[]): readonly string[] {
   return members.flatMap((member) => member.split(":")[1] ?? []).map(lineageIdOf);
 }
 
+/** Returns the entries that name a data directory. */
+export function directoriesOf(members: readonly string[]): readonly string[] {
+  return members.filter((member) => member.includes(":"));
+}
+
+/** Whether a member has different data directories in the two lists, which shows that its cluster was recreated. */
+export function hasOtherDirectory(members: readonly string[], known: readonly string[]): boolean {
+  return directoriesOf(members).some((member) => {
+    const prefix = member.slice(0, member.indexOf(":") + 1);
+    return !known.includes(member) && known.some((one) => one.startsWith(prefix));
+  });
+}
+
 /** A state of a cluster: a Raft index, and the revision after that entry. */
 interface LogState {
   readonly index: number;

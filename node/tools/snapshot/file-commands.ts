@@ -26,7 +26,7 @@ import { formatStatus, type OutputFormat, outputFormat, snapshotStatus } from ".
 import { FileStore } from "../object-store/file-store.ts";
 import { digestOf } from "./digest.ts";
 import { identitiesOf, identityFlag, ignoredByRestore, restoreFlags, restoreOptionsOf } from "./flags.ts";
-import { lineageOf } from "./histories.ts";
+import { inheritanceOf } from "./histories.ts";
 import { manifestSuffix } from "./manifest.ts";
 import { manifestIfReadable, recordDamage } from "./record.ts";
 
@@ -76,8 +76,10 @@ async function restoreWithManifest(options: RestoreOptions): Promise<number> {
   if (manifest === undefined) return restoreSnapshot(options);
   await checkRestore(options);
   const digest = await digestOf(store.read());
-  if (digest.sha256 === manifest.sha256) return restoreSnapshot({ ...options, lineage: lineageOf(manifest) });
+  if (digest.sha256 === manifest.sha256) return restoreSnapshot({ ...options, ...inheritanceOf(manifest) });
   await recordDamage(store, { digest }, log);
+  // As with etcdutl, only the file's own checksum decides here.
+  log.warn("the snapshot differs from its manifest", { sha256: digest.sha256, expected: manifest.sha256 });
   return restoreSnapshot(options);
 }
 

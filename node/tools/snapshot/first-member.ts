@@ -19,7 +19,7 @@ export interface FirstMemberOptions extends Omit<RestoreOptions, "path" | "hashC
 
 export interface SnapshotFile extends Pick<RestoreOptions, "path" | "hashCheck"> {
   readonly digest: Digest;
-  readonly overrides?: Partial<Pick<RestoreOptions, "range" | "lineage" | "bumpRevision">>;
+  readonly overrides?: Partial<Pick<RestoreOptions, "range" | "lineage" | "directories" | "bumpRevision">>;
 }
 
 export type BootstrapResult =

@@ -121,7 +121,9 @@ export const firstMemberFlags: Flags = {
 };
 
 export const allowEmptyFlag: Flags = {
-  "allow-empty": { help: "if LOCATION can be listed and has no file, restore nothing and exit with 0" },
+  "allow-empty": {
+    help: "if LOCATION can be listed and has no file, and no history, timeline or target is named, restore nothing and exit with 0",
+  },
 };
 
 export function firstMemberOf(context: Context): FirstMemberOptions {

@@ -8,7 +8,7 @@ import type { DescribedSnapshot, ListedSnapshot } from "./catalog.ts";
 import { historiesOf } from "./histories.ts";
 import { type LatestFilter, latestVerified } from "./latest.ts";
 import type { Manifest } from "./manifest.ts";
-import { surveyOf } from "./survey.ts";
+import { skippedFilesOf, surveyOf } from "./survey.ts";
 
 /** Returns snapshots with the names a, b, c and so on, which were taken on consecutive days. */
 function snapshotsOf(...manifests: readonly Partial<Manifest>[]): readonly DescribedSnapshot[] {
@@ -158,7 +158,7 @@ test("latest does not take an empty cluster's snapshot because the other history
   const { manifest: mismatchedManifest, ...file } = first;
   const truncated = [{ ...file, mismatchedManifest }, second];
   assert.throws(() => latestOf(truncated), /2 unrelated histories/);
-  assert.deepEqual(surveyOf({ listed: truncated, lost: [] }, "b").damaged, ["a"]);
+  assert.deepEqual(surveyOf(truncated, "b").damaged, ["a"]);
 });
 
 test("latest does not take an empty cluster's snapshot because the other history's manifest is unreadable", () => {
@@ -183,21 +183,40 @@ test("latest takes the newest snapshot if all manifests are from earlier release
 test("a survey names the other histories only if it knows the new snapshot's own", () => {
   const listed = snapshotsOf(full, empty);
   assert.deepEqual(
-    surveyOf({ listed, lost: [] }, "b").histories?.map(({ id, totalKeys }) => [id, totalKeys]),
+    surveyOf(listed, "b").histories?.map(({ id, totalKeys }) => [id, totalKeys]),
     [["a1", 30]],
   );
-  assert.deepEqual(surveyOf({ listed: listed.slice(0, 1), lost: [] }, "a"), { histories: [] });
-  assert.deepEqual(surveyOf({ listed, lost: [] }, "c"), {});
+  assert.deepEqual(surveyOf(listed.slice(0, 1), "a"), { histories: [] });
+  assert.deepEqual(surveyOf(listed, "c"), {});
   const namesakes = snapshotsOf({ ...full, cluster: "prod/db" }, { ...empty, cluster: "test/db" });
-  assert.equal(surveyOf({ listed: namesakes, lost: [] }, "b").histories?.[0]?.cluster, "prod/db");
+  assert.equal(surveyOf(namesakes, "b").histories?.[0]?.cluster, "prod/db");
 });
 
-test("a survey reports a snapshot whose file is missing as damaged, but not as a history", () => {
-  const all = snapshotsOf(full, empty);
-  assert.deepEqual(surveyOf({ listed: all.slice(1), lost: all.slice(0, 1) }, "b"), {
-    histories: [],
-    damaged: ["a"],
-  });
+test("latest does not take an empty cluster's snapshot because the other history has lost its files or manifests", () => {
+  const [real, newer] = snapshotsOf(full, empty) as [DescribedSnapshot, DescribedSnapshot];
+  const { manifest, ...file } = real;
+  const withoutFile = [
+    { ...file, isMissing: true, problem: "missing", mismatchedManifest: manifest } as const,
+    newer,
+  ];
+  assert.throws(() => latestOf(withoutFile), /2 unrelated histories/);
+  const { histories, damaged } = surveyOf(withoutFile, "b");
+  assert.deepEqual([histories?.map(({ id }) => id), damaged], [["a1"], ["a"]]);
+
+  assert.throws(
+    () => latestOf([file, newer]),
+    /the history of a is unknown \(it has no manifest, and b has no keys/,
+  );
+  const withKeys = { ...newer, manifest: { ...newer.manifest, totalKeys: 1 } };
+  assert.equal(latestOf([file, withKeys]), "b");
+});
+
+test("the files of another history do not count as skipped", () => {
+  const listed = snapshotsOf(full, { ...empty, verified: false, verifiedAt: "2026-03-10T00:00:00Z" });
+  assert.deepEqual(
+    skippedFilesOf(listed, "a", { cluster: undefined, beforeMs: undefined, history: "a1" }),
+    {},
+  );
 });
 
 test("a lineage keeps its first cluster through any number of restores", () => {

@@ -8,7 +8,7 @@
 // The functions are pure.
 
 import { groupBySharedIds, type HistorySummary, joinLineages, type Lineage } from "../../common/lineage.ts";
-import { directoryIdsOf, fitsTimeline } from "./descent.ts";
+import { directoriesOf, directoryIdsOf, fitsTimeline } from "./descent.ts";
 import type { Manifest, RestoredBackup } from "./manifest.ts";
 
 /** The longest NAMESPACE/NAME. A longer name could push a summary out of a container's termination message. */
@@ -60,6 +60,16 @@ export function lineageOf(manifest: Manifest): Lineage {
   const directories = directoryIdsOf(members);
   // etcd's data directories have no ID, so the file's checksum stands in.
   return joinLineages(directories.length > 0 ? directories : [sha256.slice(0, 16)], lineage);
+}
+
+/** Returns what the data directory of a cluster that is restored from this snapshot records about it. */
+export function inheritanceOf(manifest: Manifest): Inheritance {
+  return { lineage: lineageOf(manifest), directories: directoriesOf(manifest.members ?? []) };
+}
+
+export interface Inheritance {
+  readonly lineage: Lineage;
+  readonly directories: readonly string[];
 }
 
 function idsOf(manifest: Manifest): readonly string[] {

@@ -47,10 +47,19 @@ export function latestVerified(listed: readonly ListedSnapshot[], filter: Latest
     throw choiceError(text, histories);
   }
   // So does a file with an unreadable manifest, if it is older than every history that is known.
-  const [oldest] = listed;
-  const isUnknown = oldest?.problem !== undefined && oldest.mismatchedManifest === undefined;
-  if (isUnknown && history === undefined && !isLegacy) {
-    const text = `the history of ${oldest.name} is unknown (${oldest.problem}), so restore that file by name, or choose another with --history (latest.history in a custom resource)`;
+  const oldest = listed.find(
+    ({ isMissing, mismatchedManifest }) => !isMissing || mismatchedManifest !== undefined,
+  );
+  const isUnreadable = oldest?.problem !== undefined && oldest.mismatchedManifest === undefined;
+  // Files without a manifest, such as those of etcdctl, are common beside real backups, but must not lose to an empty snapshot.
+  const isUndescribed = oldest !== undefined && (oldest.manifest ?? oldest.mismatchedManifest) === undefined;
+  if (
+    (isUnreadable || (isUndescribed && latest.manifest.totalKeys === 0)) &&
+    history === undefined &&
+    !isLegacy
+  ) {
+    const why = oldest.problem ?? `it has no manifest, and ${latest.name} has no keys`;
+    const text = `the history of ${oldest.name} is unknown (${why}), so restore that file by name, or choose another with --history (latest.history in a custom resource)`;
     throw choiceError(text, histories);
   }
   return latest;
@@ -101,10 +110,14 @@ function absenceText(
   const of = cluster === undefined ? "" : ` of ${cluster}`;
   const within = history === undefined ? "" : ` in history ${history}`;
   const before = beforeMs === undefined ? "" : ` from before ${new Date(beforeMs).toISOString()}`;
-  const unknown = listed.filter(({ manifest }) => manifest === undefined).length;
+  const missing = listed.filter(({ isMissing }) => isMissing).length;
+  const unknown = listed.filter(({ manifest }) => manifest === undefined).length - missing;
   const others = clusterNamesOf(listed.filter(({ manifest }) => manifest && !isOfCluster(manifest, cluster)));
   return [
-    `there is no verified snapshot${of}${within}${before} among ${listed.length} files`,
+    `there is no verified snapshot${of}${within}${before} among ${listed.length - missing} files`,
+    ...(missing === 0
+      ? []
+      : [`${missing} manifests have lost their file, as "etcdlike snapshot list --wide" shows`]),
     ...(unknown === 0 ? [] : [`${unknown} have no manifest, and can only be restored by name`]),
     ...(others.length === 0
       ? []

@@ -121,6 +121,8 @@ test("--latest names the newer files that it skips, whichever part of them is lo
     assert.deepEqual(await skipped(...argv), ["chosen", ["gone", "cut"], ["no-manifest", "empty-manifest"]]);
   const earlier = await skipped("verify", `--scratch-dir=${scratchDir(t)}`, "--before=2026-03-04T00:00:00Z");
   assert.deepEqual(earlier, ["chosen", ["gone"], undefined]);
+  writeFileSync(join(dir, "gone.manifest.json"), "");
+  assert.deepEqual((await skipped("verify", `--scratch-dir=${scratchDir(t)}`))[1], ["cut", "gone"]);
 });
 
 test("fetch fails if a named file differs from its manifest, and --latest then skips it", async (t) => {
@@ -135,6 +137,37 @@ test("fetch fails if a named file differs from its manifest, and --latest then s
   assert.deepEqual([exitCode, JSON.parse(stdout).damaged], [1, ["bad.db"]]);
   assert.deepEqual(readFileSync(out), bytes);
   assert.equal(await latest(), "good.db");
+});
+
+test("a snapshot whose file is missing is listed only with --wide, and is deleted with its history", async (t) => {
+  const { dir, store } = bucketOf(t);
+  await store("gone.db", 1, "db/c");
+  rmSync(join(dir, "gone.db"));
+  assert.equal((await run("list", dir, "-w", "json")).stdout, "[]\n");
+  assert.doesNotMatch((await run("list", dir)).stdout, /gone/);
+  const [{ history, problem }] = JSON.parse((await run("list", dir, "--wide", "-w", "json")).stdout);
+  assert.equal(problem, "the file is missing");
+  await run("delete", dir, "--history", history);
+  assert.deepEqual(readdirSync(dir), []);
+});
+
+test("verify and bootstrap reject an intact snapshot that has replaced the file of a manifest", async (t) => {
+  const member = ["--name=a", "--initial-advertise-peer-urls=http://localhost:2380"];
+  for (const [command = "", ...flags] of [
+    ["verify", `--scratch-dir=${scratchDir(t)}`, "--check"],
+    ["bootstrap", `--data-dir=${scratchDir(t)}`, ...member],
+  ]) {
+    const { dir, store } = bucketOf(t);
+    await store("a.db", 1, "db/c");
+    const path = join(dir, "a.db.manifest.json");
+    writeFileSync(
+      path,
+      JSON.stringify({ ...JSON.parse(readFileSync(path, "utf8")), sha256: "0".repeat(64) }),
+    );
+    const { exitCode, stdout } = await run(command, join(dir, "a.db"), ...flags);
+    assert.deepEqual([exitCode, JSON.parse(stdout).damaged], [1, ["a.db"]], command);
+    assert.match((await run("list", dir)).stdout, /FAILED/);
+  }
 });
 
 test("upload --reuse-before reuses only a snapshot of the same name taken before that time, and delete also removes the manifest", async (t) => {

@@ -5,17 +5,21 @@ import { plainText } from "../../lib/text/plain-text.ts";
 import { describedOf, type ListedSnapshot, takenMsOf } from "./catalog.ts";
 import { historiesOf } from "./histories.ts";
 
+interface ListOptions {
+  /** Whether to include the snapshots whose file is missing, and all columns. */
+  readonly isWide: boolean;
+}
+
+const hasFile = ({ isMissing }: ListedSnapshot) => isMissing !== true;
+
 const headings = ["TAKEN", "CLUSTER", "REVISION", "BYTES", "VERSION", "VERIFIED", "SHA256", "FILE"];
 
 /**
  * Returns one row for each snapshot. Without a manifest, unknown values are printed as `-`. Scripts read the default table by
  * column, so further columns need `isWide`. They come before FILE, which may contain spaces.
  */
-export function snapshotTable(
-  listed: readonly ListedSnapshot[],
-  { isWide }: { readonly isWide: boolean },
-): string {
-  if (!isWide) return tableText([headings, ...listed.map(cellsOf)]);
+export function snapshotTable(listed: readonly ListedSnapshot[], { isWide }: ListOptions): string {
+  if (!isWide) return tableText([headings, ...listed.filter(hasFile).map(cellsOf)]);
   const histories = historyIdsOf(listed);
   return tableText([
     headings.toSpliced(-1, 0, "KEYS", "HISTORY"),
@@ -44,9 +48,9 @@ function cellsOf(one: ListedSnapshot): readonly (string | number | undefined)[] 
 }
 
 /** Returns a one-line JSON array with each manifest's fields, its `history`, and the file's `name` relative to the location. */
-export function snapshotJson(listed: readonly ListedSnapshot[]): string {
+export function snapshotJson(listed: readonly ListedSnapshot[], { isWide }: ListOptions): string {
   const histories = historyIdsOf(listed);
-  const items = listed.map((one) => {
+  const items = (isWide ? listed : listed.filter(hasFile)).map((one) => {
     const { name, sizeBytes, manifest, problem } = one;
     const takenAt = new Date(takenMsOf(one)).toISOString();
     return { name, takenAt, sizeBytes, ...manifest, history: histories.get(name), problem };

@@ -3,7 +3,7 @@
 
 import { type ClusterAccess, type MemberClient, withClient } from "../../common/etcd-client/member-client.ts";
 import { isLineage, joinLineages, type Lineage } from "../../common/lineage.ts";
-import { hexId } from "../../lib/ids.ts";
+import { hexId, type NodeId } from "../../lib/ids.ts";
 import type { Logger } from "../../lib/log.ts";
 import { dataDirPaths } from "../../storage/data-dir.ts";
 import { readOrigin } from "../../storage/origin.ts";
@@ -11,6 +11,7 @@ import type { Origin } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
 import { urlLike } from "../connection.ts";
 import { lineageIdOf } from "./descent.ts";
+import type { Inheritance } from "./histories.ts";
 import type { Manifest } from "./manifest.ts";
 
 export type Provenance = Pick<Manifest, "clusterId" | "members" | "lineage" | "restoredFrom">;
@@ -130,12 +131,18 @@ export function provenanceOf(
   };
 }
 
-/** Returns the lineage that a cluster inherits from a stopped member's directory, or undefined if that has no intact origin. */
-export async function lineageOfDataDir(dataDir: string, log: Logger): Promise<Lineage | undefined> {
+/** Returns what a cluster inherits from a stopped member's directory, or undefined if that has no intact origin. */
+export async function inheritanceOfDataDir(
+  dataDir: string,
+  memberId: NodeId | undefined,
+  log: Logger,
+): Promise<Inheritance | undefined> {
   const origin = await readOrigin(dataDirPaths(dataDir).member).catch((error: Error) => {
     log.info("cannot read member/origin", { error: error.message });
     return undefined;
   });
-  const lineage = origin && joinLineages([lineageIdOf(origin.directory)], origin.restoredFrom?.lineage ?? []);
-  return isLineage(lineage) ? lineage : undefined;
+  if (origin === undefined) return undefined;
+  const lineage = joinLineages([lineageIdOf(origin.directory)], origin.restoredFrom?.lineage ?? []);
+  const directories = memberId === undefined ? [] : [`${hexId(memberId)}:${origin.directory}`];
+  return isLineage(lineage) ? { lineage, directories } : undefined;
 }

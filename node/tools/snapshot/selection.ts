@@ -5,13 +5,18 @@ import { type Context, fail } from "../command.ts";
 import { serverOf } from "../object-store/flags.ts";
 import { locationIn, openStore, parseDir, parseLocation } from "../object-store/location.ts";
 import { type ArtifactStore, ColdStorageError, MissingArtifact, uriOf } from "../object-store/store.ts";
-import { readFolder } from "./catalog.ts";
+import { listSnapshots } from "./catalog.ts";
 import { latestVerified } from "./latest.ts";
+import type { Manifest } from "./manifest.ts";
+import { manifestIfReadable } from "./record.ts";
 import { fileNameOf, ResultError } from "./result.ts";
 import { type SkippedFiles, skippedFilesOf } from "./survey.ts";
 
 export const selectionFlags: Flags = {
-  sha256: { value: "HEX", help: "expected SHA-256 checksum of the snapshot file" },
+  sha256: {
+    value: "HEX",
+    help: "expected SHA-256 checksum of the snapshot file (default: that in its manifest)",
+  },
   latest: { help: "treat LOCATION as a folder, and use its newest verified snapshot" },
   before: {
     value: "TIME",
@@ -32,6 +37,8 @@ export const selectionFlags: Flags = {
 
 export interface ChosenSnapshot {
   readonly store: ArtifactStore;
+  readonly manifest: Manifest | undefined;
+  /** The expected checksum: that of --sha256, or else the manifest's. */
   readonly sha256: string | undefined;
   /** With --latest, `name` is the chosen file's path relative to the directory. */
   readonly artifact: { readonly uri: string; readonly name?: string };
@@ -60,18 +67,20 @@ export async function selectSnapshot(context: Context): Promise<ChosenSnapshot> 
   };
   if (!given.isSet("latest")) {
     const location = parseLocation(text, serverOf(given));
-    return { store: await openStore(location), sha256, artifact: { uri: uriOf(location) } };
+    const store = await openStore(location);
+    const manifest = await manifestIfReadable(store, context.log);
+    return { store, manifest, sha256: sha256 ?? manifest?.sha256, artifact: { uri: uriOf(location) } };
   }
   const location = parseDir(text, serverOf(given));
   const dir = await openStore(location);
-  const folder = await readFolder(dir);
-  const latest = latestVerified(folder.listed, filter);
-  const { name, manifest } = latest;
+  const listed = await listSnapshots(dir);
+  const { name, manifest } = latestVerified(listed, filter);
   return {
     store: dir.extendedBy(name),
+    manifest,
     sha256: sha256 ?? manifest.sha256,
     artifact: { uri: uriOf(locationIn(location, name)), name },
-    skipped: skippedFilesOf(folder, latest, filter),
+    skipped: skippedFilesOf(listed, name, filter),
   };
 }
 

@@ -2,7 +2,6 @@
 
 import { join } from "node:path";
 import type { Flags } from "../../common/cli/flags.ts";
-import type { Lineage } from "../../common/lineage.ts";
 import {
   type Command,
   type Context,
@@ -27,11 +26,11 @@ import {
   loginCheckFlag,
   packingFlags,
 } from "./flags.ts";
-import { historiesOf, lineageOf } from "./histories.ts";
+import { historiesOf, type Inheritance, inheritanceOf } from "./histories.ts";
 import { clusterNamesOf, historyNamed } from "./latest.ts";
 import { snapshotJson, snapshotTable } from "./list-output.ts";
 import { removeManifest } from "./manifest.ts";
-import { manifestIfReadable, recordDamage } from "./record.ts";
+import { recordDamage } from "./record.ts";
 import { type Result, ResultError, resultFlag, withJsonResult } from "./result.ts";
 import {
   type ChosenSnapshot,
@@ -61,15 +60,17 @@ export const list: Command = {
   details: `FOLDER is s3://BUCKET[/PREFIX] or a local directory.\n${storageHelp}`,
   wordCount: [1, 1],
   flags: {
-    wide: { help: "also print the number of keys and the history of each snapshot" },
+    wide: {
+      help: "also print each snapshot's number of keys and history, and the snapshots whose file is missing",
+    },
     ...formatFlag,
     ...storageFlags,
   },
   ignores: { ...legacyFlags, ...selectionFlags },
   async run({ given, words: [dir = ""] }) {
-    const isJson = wantsJson(given);
+    const format = wantsJson(given) ? snapshotJson : snapshotTable;
     const listed = await listSnapshots(await openStore(parseDir(dir, serverOf(given))));
-    return printed(isJson ? snapshotJson(listed) : snapshotTable(listed, { isWide: given.isSet("wide") }));
+    return printed(format(listed, { isWide: given.isSet("wide") }));
   },
 };
 
@@ -89,8 +90,7 @@ export const fetchCommand: Command = {
     const chosen = await selectSnapshot(context);
     const digest = await fetchTo(chosen.store, context.given.required("out")).catch(rethrowAsDamage(chosen));
     const artifact = { ...chosen.artifact, ...digest };
-    const expected = chosen.sha256 ?? (await manifestIfReadable(chosen.store, context.log))?.sha256;
-    const fault = digestFault(digest, expected);
+    const fault = digestFault(digest, chosen.sha256);
     if (fault === undefined) return { artifact, ...chosen.skipped };
     const isDamaged = await recordDamage(chosen.store, { digest }, context.log);
     return { artifact, error: fault.message, ...(isDamaged && damageOf(chosen)) };
@@ -119,17 +119,23 @@ async function runBootstrap(context: Context): Promise<Result> {
   const { given, words, log } = context;
   if (given.isSet("allow-empty") && !given.isSet("latest")) fail("--allow-empty needs --latest");
   const member = { ...firstMemberOf(context), identities: identitiesOf(context) };
+  // A user who names a history or a time expects its backups.
+  const mayStartEmpty = given.isSet("allow-empty") && !given.has("history") && !given.has("before");
   let fetched: FetchedSnapshot | undefined;
   // The storage is accessed only if a restore is needed, so a member can restart while the storage is unreachable.
   const fetchInto = async (dir: string): Promise<SnapshotFile | undefined> => {
-    if (given.isSet("allow-empty") && (await isEmptyDir(parseDir(words[0] ?? "", serverOf(given)))))
-      return undefined;
+    if (mayStartEmpty && (await isEmptyDir(parseDir(words[0] ?? "", serverOf(given))))) return undefined;
     const path = join(dir, "artifact.db");
     fetched = await fetchSnapshot(context, path);
-    const { chosen, digest, lineage } = fetched;
+    const { chosen, digest, inheritance } = fetched;
     const fault = digestFault(digest, chosen.sha256);
     if (fault !== undefined) throw new Error(`the artifact is rejected: ${fault.message}`);
-    return { path, digest, hashCheck: hashCheckOf(chosen.sha256 !== undefined), overrides: { lineage } };
+    return {
+      path,
+      digest,
+      hashCheck: hashCheckOf(chosen.sha256 !== undefined),
+      overrides: { ...inheritance },
+    };
   };
   const result = await bootstrapMember(member, fetchInto).catch(async (error: Error) => {
     if (fetched === undefined || !(await recordDamage(fetched.chosen.store, fetched, log))) throw error;
@@ -137,21 +143,30 @@ async function runBootstrap(context: Context): Promise<Result> {
   });
   if (fetched === undefined) return result;
   const { artifact, skipped } = fetched.chosen;
-  return { ...result, ...(given.isSet("latest") && { artifact }), lineage: fetched.lineage, ...skipped };
+  return {
+    ...result,
+    ...(given.isSet("latest") && { artifact }),
+    lineage: fetched.inheritance?.lineage,
+    ...skipped,
+  };
 }
 
 interface FetchedSnapshot {
   readonly chosen: ChosenSnapshot;
   readonly digest: Digest;
   /** Undefined unless a manifest describes exactly this file. */
-  readonly lineage: Lineage | undefined;
+  readonly inheritance: Inheritance | undefined;
 }
 
 async function fetchSnapshot(context: Context, path: string): Promise<FetchedSnapshot> {
   const chosen = await selectSnapshot(context);
   const digest = await fetchTo(chosen.store, path).catch(rethrowAsDamage(chosen));
-  const manifest = await manifestIfReadable(chosen.store, context.log);
-  return { chosen, digest, lineage: manifest?.sha256 === digest.sha256 ? lineageOf(manifest) : undefined };
+  const { manifest } = chosen;
+  return {
+    chosen,
+    digest,
+    inheritance: manifest?.sha256 === digest.sha256 ? inheritanceOf(manifest) : undefined,
+  };
 }
 
 export const deleteCommand: Command = {

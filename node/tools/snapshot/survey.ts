@@ -2,16 +2,9 @@
 // The operator cannot read the storage itself, so it learns of both from this report.
 
 import type { HistorySummary } from "../../common/lineage.ts";
-import {
-  byTime,
-  describedOf,
-  type Folder,
-  isOfCluster,
-  type ListedSnapshot,
-  type SnapshotFilter,
-  takenMsOf,
-} from "./catalog.ts";
+import { describedOf, isOfCluster, type ListedSnapshot, takenMsOf } from "./catalog.ts";
 import { historiesOf, summaryOf } from "./histories.ts";
+import type { LatestFilter } from "./latest.ts";
 import { fileNameOf, reportedDamageMax, reportedHistoriesMax, reportedUnverifiedMax } from "./result.ts";
 
 export interface Survey {
@@ -20,11 +13,11 @@ export interface Survey {
   readonly damaged?: readonly string[];
 }
 
-/** `name` is the new snapshot's name in the folder. Without its manifest, it is unknown which histories are unrelated. */
-export function surveyOf({ listed, lost }: Folder, name: string): Survey {
+/** `name` is the new snapshot's name in `listed`. Without its manifest, it is unknown which histories are unrelated. */
+export function surveyOf(listed: readonly ListedSnapshot[], name: string): Survey {
   const all = historiesOf(describedOf(listed));
   const others = all.filter(({ snapshots }) => !snapshots.some((one) => one.name === name));
-  const damaged = newestNamesOf([...listed.filter(isDamaged), ...lost], reportedDamageMax);
+  const damaged = newestNamesOf(listed.filter(isDamaged), reportedDamageMax);
   return {
     ...(others.length < all.length && { histories: others.slice(0, reportedHistoriesMax).map(summaryOf) }),
     ...(damaged.length > 0 && { damaged }),
@@ -40,30 +33,33 @@ export interface SkippedFiles {
 }
 
 export function skippedFilesOf(
-  { listed, lost }: Folder,
-  chosen: ListedSnapshot,
-  { cluster, beforeMs = Infinity }: SnapshotFilter,
+  listed: readonly ListedSnapshot[],
+  chosen: string,
+  { cluster, beforeMs = Infinity, history }: LatestFilter,
 ): SkippedFiles {
-  const isSkipped = (one: ListedSnapshot) => {
+  const others = historiesOf(describedOf(listed)).filter(
+    ({ snapshots }) => !snapshots.some(({ name }) => name === chosen),
+  );
+  const unrelated = new Set(
+    history === undefined ? [] : others.flatMap(({ snapshots }) => snapshots.map(({ name }) => name)),
+  );
+  const skipped = listed.slice(listed.findIndex(({ name }) => name === chosen) + 1).filter((one) => {
     const manifest = one.manifest ?? one.mismatchedManifest;
-    const isWanted = takenMsOf(one) < beforeMs && (manifest === undefined || isOfCluster(manifest, cluster));
-    return isWanted && byTime(one, chosen) > 0 && one.name !== chosen.name;
-  };
+    const isWanted = manifest === undefined || (isOfCluster(manifest, cluster) && !unrelated.has(one.name));
+    return isWanted && takenMsOf(one) < beforeMs;
+  });
   const isUnverified = (one: ListedSnapshot) => one.manifest?.verified !== true && !isDamaged(one);
-  const damaged = newestNamesOf([...listed.filter(isDamaged), ...lost].filter(isSkipped), reportedDamageMax);
-  const unverified = newestNamesOf(listed.filter(isUnverified).filter(isSkipped), reportedUnverifiedMax);
+  const damaged = newestNamesOf(skipped.filter(isDamaged), reportedDamageMax);
+  const unverified = newestNamesOf(skipped.filter(isUnverified), reportedUnverifiedMax);
   return { ...(damaged.length > 0 && { damaged }), ...(unverified.length > 0 && { unverified }) };
 }
 
-/** Whether the file has failed a check, or its size differs from that in its manifest. */
-function isDamaged({ manifest, mismatchedManifest }: ListedSnapshot): boolean {
+/** Whether the file has failed a check, is missing, or has another size than its manifest says. */
+function isDamaged({ manifest, mismatchedManifest, isMissing }: ListedSnapshot): boolean {
   const hasFailed = manifest?.verified === false && manifest.verifiedAt !== undefined;
-  return hasFailed || mismatchedManifest !== undefined;
+  return hasFailed || mismatchedManifest !== undefined || isMissing === true;
 }
 
 function newestNamesOf(snapshots: readonly ListedSnapshot[], countMax: number): readonly string[] {
-  return snapshots
-    .toSorted(byTime)
-    .slice(-countMax)
-    .map(({ name }) => fileNameOf(name));
+  return snapshots.slice(-countMax).map(({ name }) => fileNameOf(name));
 }

@@ -16,7 +16,7 @@ import {
 import { serverOf, storageFlags } from "../object-store/flags.ts";
 import { locationIn, openStore, parseLocation, splitLocation } from "../object-store/location.ts";
 import { type ArtifactLocation, type ArtifactStore, isUnlistable, uriOf } from "../object-store/store.ts";
-import { findEarlierUpload, readFolder, takenMsOf } from "./catalog.ts";
+import { findEarlierUpload, listSnapshots, takenMsOf } from "./catalog.ts";
 import { identitiesOf, identityFlag, loginCheckFlag, packingFlags, packingOf } from "./flags.ts";
 import { lineageOf } from "./histories.ts";
 import { askMembers, type MemberReport, type Provenance, provenanceOf } from "./provenance.ts";
@@ -198,11 +198,11 @@ async function reportOnHistory(
   const clusterId = (manifest ?? provenance)?.clusterId;
   const lineage = manifest === undefined ? provenance?.lineage : lineageOf(manifest);
   const [dir, name] = splitLocation(location);
-  const folder = await readFolder(await openStore(dir)).catch((error: Error) => {
+  const listed = await listSnapshots(await openStore(dir)).catch((error: Error) => {
     log.warn("cannot look for other histories in the folder", { error: error.message });
-    return { listed: [], lost: [] };
+    return [];
   });
-  return { ...(clusterId && { clusterId }), ...(lineage && { lineage }), ...surveyOf(folder, name) };
+  return { ...(clusterId && { clusterId }), ...(lineage && { lineage }), ...surveyOf(listed, name) };
 }
 
 /** Returns the file that --reuse-before finds. Returns undefined if listing is not permitted. */

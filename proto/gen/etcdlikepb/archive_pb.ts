@@ -196,7 +196,7 @@ export const OriginSchema: GenMessage<Origin> = /*@__PURE__*/
  */
 export type Backup = Message<"etcdlikepb.Backup"> & {
   /**
-   * The IDs of the members of its cluster, in hexadecimal.
+   * The IDs of the members of its cluster, in hexadecimal, and MEMBER:DIRECTORY for each whose data directory is known.
    *
    * @generated from field: repeated string members = 1;
    */

@@ -57,6 +57,8 @@ test("a cluster that restarts empty is archived only with --adopt-cluster, and i
   );
   assert.equal((await verdictOf(location, "--timeline=1")).totalKeys, 5);
   assert.match(await mustRun(["archive", "status", location]), /Timeline 1 is not known to be replaced/);
+  const checked = await runCommand(["archive", "status", location, "--check"]);
+  assert.deepEqual([checked.code, /the latest state is ambiguous/.test(checked.stderr)], [1, true]);
 
   const deletion = ["archive", "delete", location, "--timeline=1"];
   assert.equal((await runCommand(deletion)).code, 1);
@@ -113,6 +115,8 @@ test("the archiver follows a restored cluster with a new ID without --adopt-clus
     "--bump-from-highest",
   );
   assert.equal(third.revision, 2004);
+  assert.equal((await verdictOf(location)).revision, 2004, "timeline 3 has left its sibling behind");
+  assert.match(await mustRun(["archive", "status", location, "--check"]), /Timeline 2 was abandoned/);
   await stopArchiver(archiver);
 
   startArchiver(t, [location, "--endpoints", clientUrl, "--window=2s"]);
@@ -122,6 +126,10 @@ test("the archiver follows a restored cluster with a new ID without --adopt-clus
     [2, 3],
     "timeline 3 is only a sibling of timeline 2",
   );
+  assert.equal((await verdictOf(location)).revision, 2004, "the record outlasts their parent");
+  const fourth = await restore("fourth", "archive", "bootstrap", location, ...bump.slice(0, 1));
+  await statusWhen([location], (status) => !status.ranges.some(({ timeline }) => timeline === 3));
+  assert.equal((await verdictOf(location)).revision, fourth.revision, "and the timeline that wrote it");
 });
 
 test("a restore or undo by time gives the correct state or is rejected, even if a member's clock was wrong for a while", async (t) => {

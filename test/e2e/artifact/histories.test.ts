@@ -1,7 +1,15 @@
 // Real members that are wiped, restored and replaced at the same addresses, so that all of them have the same cluster ID.
 
 import assert from "node:assert/strict";
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -204,6 +212,27 @@ test("a restore from a snapshot that is older than the archive continues the arc
   }
 });
 
+test("a restore of a cluster that was recreated with the same IDs does not descend from the archived one", async (t) => {
+  for (const isSalvaged of [false, true]) {
+    const host = await hostOf(t);
+    const archive = host.newPath();
+    await host.recreate();
+    const archiver = startArchiver(t, [archive, host.endpoints]);
+    await archiver.printed("stored a base snapshot");
+    await host.put("a", "b", "c");
+    await statusWhen([archive], ({ ranges }) => ranges.at(-1)?.last.revision === 4);
+    const dataDir = await host.recreate();
+    await host.put("other");
+    await host.upload("other.db");
+    const source = isSalvaged ? ["salvage", dataDir] : ["bootstrap", host.bucket, "--latest"];
+    await host.recreate((flags) => run("snapshot", ...source, ...flags));
+    await statusWhen([archive], ({ ranges }) => ranges.at(-1)?.timeline === 2);
+    await stopArchiver(archiver);
+    const { verification } = await run("archive", "rehearse", archive);
+    assert.match(verification.message ?? "it is restored", /timeline 2 is not known to replace timeline 1/);
+  }
+});
+
 test("the snapshots of 0.5.0 restore as before, and the upgraded cluster continues their history", async (t) => {
   const host = await hostOf(t);
   const program = await releasedProgram("5515977b");
@@ -277,6 +306,9 @@ test("--allow-empty starts without data only if the listing succeeds and finds n
   await minio.put("orphan/a.db.manifest.json", new Uint8Array(10));
   const scratch = scratchDir(t);
   mkdirSync(join(scratch, "volume"));
+  mkdirSync(join(scratch, "links", "below"), { recursive: true });
+  symlinkSync(join(scratch, "volume"), join(scratch, "links", "below", "backups"));
+  symlinkSync(join(scratch, "nowhere"), join(scratch, "unmounted"));
   const bucket = `s3://${minio.bucket}`;
 
   for (const command of [
@@ -310,5 +342,9 @@ test("--allow-empty starts without data only if the listing succeeds and finds n
     assert.match(await bootstrap("s3://not-found/new", webUrl), /^1 listing /);
     for (const prefix of ["unverified", "orphan"])
       assert.match(await bootstrap(`${bucket}/${prefix}`), /^1 there is no /);
+    for (const path of ["links", "unmounted", "unmounted/new"])
+      assert.match(await bootstrap(join(scratch, path)), /^1 /, path);
+    command.push(command[0] === "snapshot" ? "--history=a1" : "--timeline=1");
+    assert.match(await bootstrap(`${bucket}/new`), /^1 /, "a user who names a history expects its backups");
   }
 });

@@ -81,6 +81,11 @@ export class History {
     return this === other || this.origin.parent?.descendsFrom(other) === true;
   }
 
+  /** Whether both descend from the same cluster. */
+  isRelatedTo(other: History): boolean {
+    return other.descendsFrom(this) || this.origin.parent?.isRelatedTo(other) === true;
+  }
+
   /** A request's ID encodes its history, so that a replay can identify the entry's origin. */
   append(kind: "write" | "request" | "empty"): void {
     const index = this.log.length + 1;

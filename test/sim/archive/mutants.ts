@@ -16,7 +16,7 @@ export const commonEdits: readonly Edit[] = [
 export const mutants: readonly Mutant[] = [
   {
     name: "the newest timeline is the latest state, whatever it descends from",
-    ...{ breaks: "rule 1", file: "points.ts", from: "if (rival === undefined)", to: "if (true)" },
+    ...{ breaks: "rule 1", file: "points.ts", from: "|| rival === undefined)", to: "|| true)" },
   },
   {
     name: "a member's clock is always trusted",

@@ -110,8 +110,8 @@ function mismatchOf(
   if (later !== undefined) return `${later.name} has later entries`;
   const before = rivals.toSorted((a, b) => numberOf(a) - numberOf(b)).at(-1);
   const isKnown = model.lossMs < 0 || before === undefined || numberOf(before) > newest;
-  return isKnown && before !== undefined && !history.descendsFrom(before.history)
-    ? `it does not descend from history ${before.history.origin.number}`
+  return isKnown && before !== undefined && !history.isRelatedTo(before.history)
+    ? `no restore connects it with history ${before.history.origin.number}`
     : undefined;
 }
 

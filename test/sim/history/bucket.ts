@@ -78,7 +78,7 @@ export class Bucket {
       clusterId: manifest.clusterId,
       lineage: lineageOf(manifest),
       verification: verificationOf(manifest),
-      ...surveyOf({ listed: this.#list(), lost: [] }, name),
+      ...surveyOf(this.#list(), name),
     };
   }
 
@@ -96,9 +96,12 @@ export class Bucket {
     const artifact = { uri: `s3://backups/c/${name}`, ...(command.args?.includes("--latest") && { name }) };
     if (!file.isDamaged) {
       const { manifest } = file;
-      const chosen = { name, sizeBytes: 1, modifiedMs: 0, manifest };
-      const filter = { cluster: flagOf(command, "cluster"), beforeMs: undefined };
-      const skipped = skippedFilesOf({ listed: this.#list(), lost: [] }, chosen, filter);
+      const filter = {
+        cluster: flagOf(command, "cluster"),
+        beforeMs: undefined,
+        history: flagOf(command, "history"),
+      };
+      const skipped = skippedFilesOf(this.#list(), name, filter);
       const details = isBootstrap
         ? { lineage: lineageOf(manifest) }
         : { verification: verificationOf(manifest) };

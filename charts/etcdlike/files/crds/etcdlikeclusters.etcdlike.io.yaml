@@ -2622,6 +2622,9 @@ spec:
                             format: int64
                             description: The timeline that this one was restored from.
                             minimum: 0
+                          isAbandoned:
+                            type: boolean
+                            description: True if a later restore from an earlier timeline of its history has left it behind.
                           first:
                             type: object
                             description: The earliest state that can be restored.
