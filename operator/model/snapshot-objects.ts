@@ -119,7 +119,7 @@ export interface AgentResult {
   readonly histories?: readonly HistorySummary[];
   /** The names of the snapshot files that the agent has found damaged, without their directory. */
   readonly damaged?: readonly string[];
-  /** The names of newer files that `latest` has skipped, because they lack a manifest that says that they are verified. */
+  /** The names of files that `latest` has skipped, because they lack a manifest that says that they are verified. */
   readonly unverified?: readonly string[];
   /** The member starts empty, because its location has no file. */
   readonly hasNoBackup?: true;

@@ -3,7 +3,7 @@
 import type { Backup } from "../../wire/rpc.ts";
 import { directoriesOf, fitsTimeline, hasOtherDirectory, isConsistentWith } from "../snapshot/descent.ts";
 import { unknownCluster } from "./catalog.ts";
-import type { RangeRecord } from "./format.ts";
+import type { RangeRecord, TimelineEnd } from "./format.ts";
 import { abandonedByRestoreOf, endOf, looksRestored } from "./lineage.ts";
 import type { Overview } from "./overview.ts";
 import { type EntrySource, type MemberInfo, MismatchError, mismatchOf } from "./source.ts";
@@ -28,6 +28,8 @@ export interface Candidate {
   readonly blocker?: string;
   /** The revision of `range`'s timeline that the member was restored to, if that is known. */
   readonly fork?: { readonly revision: number } | undefined;
+  /** The timelines that a restored member leaves behind. */
+  readonly abandoned?: readonly TimelineEnd[];
 }
 
 export interface Survey {
@@ -120,8 +122,12 @@ async function candidateOf(
   const timeline = copied?.record.timeline ?? (restoredFrom && timelineOf(restoredFrom, ranges));
   const range = lastRanges.find(({ record }) => record.timeline === timeline);
   const fork = copied === undefined && restoredFrom ? { revision: restoredFrom.revision } : undefined;
-  if (range !== undefined)
-    return { kind: "restored", member, range, fork, blocker: `it was restored from timeline ${timeline}` };
+  if (range !== undefined) {
+    const isProven = copied !== undefined || (restoredFrom !== undefined && identifiesData(restoredFrom));
+    const abandoned = abandonedByRestoreOf(ranges, range, { isProven });
+    const blocker = `it was restored from timeline ${timeline}`;
+    return { kind: "restored", member, range, fork, abandoned, blocker };
+  }
   const isOwnMember = restoredFrom !== undefined && hasMemberOf(restoredFrom, ranges);
   const isOwnId = [member.clusterId, unknownCluster].includes(lastRanges[0]?.record.clusterId ?? "");
   const isRestored =
@@ -163,6 +169,11 @@ function timelineOf(backup: Backup, ranges: readonly RangeState[]): number | und
   return another === undefined ? only?.[0] : undefined;
 }
 
+/** Member IDs and Raft positions alone can also fit a cluster that was recreated with the same flags. */
+function identifiesData({ range, members }: Backup): boolean {
+  return range !== "" || directoriesOf(members).length > 0;
+}
+
 function marksOf(ranges: readonly RangeState[]) {
   return ranges.flatMap(({ bases, tail }) => [
     ...bases.map(({ mark }) => mark),
@@ -186,7 +197,7 @@ function isNamedBy({ members, lineage }: Backup, ranges: readonly RangeState[]):
 
 /** Builds the metadata record for a new archive range that starts at the chosen member's last index. */
 export function newRangeOf(
-  { kind, member, range, fork }: Candidate,
+  { kind, member, range, fork, abandoned = [] }: Candidate,
   { ranges, lastNumber }: Overview,
   fields: Pick<RangeRecord, "id" | "startedMs" | "members">,
 ): RangeRecord {
@@ -194,7 +205,6 @@ export function newRangeOf(
   const common = { ...fields, number: lastNumber + 1, clusterId, lastIndex, anchor };
   if (range !== undefined && kind !== "restored")
     return { ...common, timeline: range.record.timeline, reason: "gap", parent: range.record.parent };
-  const abandoned = range === undefined ? [] : abandonedByRestoreOf(ranges, range);
   return {
     ...common,
     // Skip the timeline numbers that unreadable ranges may use, which are at most their range numbers.

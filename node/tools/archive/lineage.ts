@@ -3,7 +3,7 @@
 
 import { groupBySharedIds } from "../../common/lineage.ts";
 import { unknownCluster } from "./catalog.ts";
-import type { BaseRecord, RangeRecord, TimelineEnd } from "./format.ts";
+import type { BaseRecord, ParentTimeline, RangeRecord, TimelineEnd } from "./format.ts";
 import type { RangeState, Span } from "./spans.ts";
 
 /** Returns the range that this range continues after a gap or a restore. `ranges` must be sorted by number. */
@@ -14,10 +14,16 @@ function predecessorOf(ranges: readonly RangeState[], { record }: RangeState): R
     one.timeline === timeline && one.number < number && [clusterId, unknownCluster].includes(one.clusterId);
   if (reason === "gap") return ranges.findLast(isEarlier);
   if (parent === null || parent === "unknown") return undefined;
+  if (isUnproven(parent)) return undefined;
   const last = ranges.findLast((one) => one.record.timeline === parent.timeline);
   // If the original cluster kept running after the restore, the restored copy does not supersede it.
   const hasEnded = last !== undefined && endsAt(last, parent);
   return hasEnded && last.record.number < number ? last : undefined;
+}
+
+/** A parent that is only likely is also recorded as abandoned. It then is no rival, and retention does not delete it. */
+function isUnproven({ timeline, abandoned = [] }: ParentTimeline): boolean {
+  return abandoned.some((end) => end.timeline === timeline);
 }
 
 function endsAt(last: RangeState, { rangeId, coveredMs }: TimelineEnd): boolean {
@@ -31,10 +37,14 @@ export function endOf(last: RangeState): TimelineEnd {
 /** The limit keeps a range's record small. Only the newest of these timelines can make the latest state ambiguous. */
 const abandonedMax = 32;
 
-/** Returns the timelines that a restore from `parent` leaves behind: those of its history that it does not descend from. */
+/**
+ * Returns the timelines that a restore from `parent` leaves behind: those of its history that the restored
+ * cluster is not proven to descend from.
+ */
 export function abandonedByRestoreOf(
   ranges: readonly RangeState[],
   parent: RangeState,
+  { isProven }: { readonly isProven: boolean },
 ): readonly TimelineEnd[] {
   const relativesOf = ({ record: { timeline, parent: link } }: RangeState) => {
     const ends = typeof link === "object" && link !== null ? [link, ...(link.abandoned ?? [])] : [];
@@ -42,8 +52,9 @@ export function abandonedByRestoreOf(
   };
   const history = groupBySharedIds(ranges, relativesOf).find((group) => group.includes(parent)) ?? [];
   const lastRanges = new Map(history.map((range) => [range.record.timeline, range]));
-  for (const { record } of lineageOf(ranges, parent)) lastRanges.delete(record.timeline);
-  return [...lastRanges.values()].slice(-abandonedMax).map(endOf);
+  for (const { record } of isProven ? lineageOf(ranges, parent) : [parent])
+    lastRanges.delete(record.timeline);
+  return [...lastRanges.values(), ...(isProven ? [] : [parent])].slice(-abandonedMax).map(endOf);
 }
 
 /** Returns the timelines that `newest` has recorded as left behind, and that have not grown since. */
@@ -156,7 +167,8 @@ export function ancestryOf(ranges: readonly RangeState[], newest: RangeRecord): 
   const ancestry = [newest];
   for (const { record } of ranges.toReversed()) {
     const { timeline, number, parent } = ancestry.at(-1) ?? newest;
-    const isParent = typeof parent === "object" && parent?.timeline === record.timeline;
+    const isParent =
+      typeof parent === "object" && parent?.timeline === record.timeline && !isUnproven(parent);
     if (record.number < number && (record.timeline === timeline || isParent)) ancestry.push(record);
   }
   return ancestry;

@@ -1,6 +1,10 @@
 // Computes the size and SHA-256 of a stream as it passes through.
 
 import { createHash } from "node:crypto";
+import { createReadStream } from "node:fs";
+import { buffer } from "node:stream/consumers";
+
+const sha256Bytes = 32;
 
 export interface Digest {
   readonly sizeBytes: number;
@@ -31,4 +35,12 @@ export async function digestOf(chunks: AsyncIterable<Uint8Array>): Promise<Diges
   const digest = new Digester();
   for await (const _ of digest.through(chunks));
   return digest.result();
+}
+
+/** Whether the file ends with the SHA-256 of the rest, as an intact snapshot does that is neither compressed nor encrypted. */
+export async function endsWithOwnDigest(path: string, { sizeBytes }: Digest): Promise<boolean> {
+  const start = sizeBytes - sha256Bytes;
+  if (start <= 0) return false;
+  const { sha256 } = await digestOf(createReadStream(path, { end: start - 1 }));
+  return (await buffer(createReadStream(path, { start }))).toString("hex") === sha256;
 }

@@ -209,6 +209,8 @@ test("latest does not take an empty cluster's snapshot because the other history
   );
   const withKeys = { ...newer, manifest: { ...newer.manifest, totalKeys: 1 } };
   assert.equal(latestOf([file, withKeys]), "b");
+  const filter = { cluster: undefined, beforeMs: undefined };
+  assert.deepEqual(skippedFilesOf([file, withKeys], "b", filter), { unverified: ["a"] });
 });
 
 test("the files of another history do not count as skipped", () => {

@@ -1,6 +1,7 @@
 // Tests snapshot manifests: the output of `snapshot list`, and the file that `--latest` chooses.
 
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -151,9 +152,10 @@ test("a snapshot whose file is missing is listed only with --wide, and is delete
   assert.deepEqual(readdirSync(dir), []);
 });
 
-test("verify and bootstrap reject an intact snapshot that has replaced the file of a manifest", async (t) => {
+test("a command warns if an intact snapshot has replaced the file of a manifest, and --latest skips it", async (t) => {
   const member = ["--name=a", "--initial-advertise-peer-urls=http://localhost:2380"];
   for (const [command = "", ...flags] of [
+    ["fetch", `--out=${join(scratchDir(t), "out")}`],
     ["verify", `--scratch-dir=${scratchDir(t)}`, "--check"],
     ["bootstrap", `--data-dir=${scratchDir(t)}`, ...member],
   ]) {
@@ -165,9 +167,38 @@ test("verify and bootstrap reject an intact snapshot that has replaced the file 
       JSON.stringify({ ...JSON.parse(readFileSync(path, "utf8")), sha256: "0".repeat(64) }),
     );
     const { exitCode, stdout } = await run(command, join(dir, "a.db"), ...flags);
-    assert.deepEqual([exitCode, JSON.parse(stdout).damaged], [1, ["a.db"]], command);
+    assert.equal(exitCode, 0, command);
+    assert.match(JSON.parse(stdout).warning, /is not the snapshot from 2026-03-01/);
     assert.match((await run("list", dir)).stdout, /FAILED/);
   }
+});
+
+test("a manifest that was never verified does not stand in for a file's own checksum", async (t) => {
+  const { dir, store } = bucketOf(t);
+  await store("a.db", 1, "db/c");
+  const path = join(dir, "a.db");
+  const bytes = readFileSync(path).subarray(0, -32);
+  const manifest = JSON.parse(readFileSync(`${path}.manifest.json`, "utf8"));
+  const sha256 = createHash("sha256").update(bytes).digest("hex");
+  writeFileSync(path, bytes);
+  writeFileSync(
+    `${path}.manifest.json`,
+    JSON.stringify({ ...manifest, sha256, sizeBytes: bytes.length, verified: false }),
+  );
+  assert.match((await run("verify", path, `--scratch-dir=${scratchDir(t)}`)).stdout, /snapshot missing hash/);
+});
+
+test("verify --record with a wrong --sha256 leaves a snapshot verified", async (t) => {
+  const { dir, store, latest } = bucketOf(t);
+  await store("a.db", 1, "db/c");
+  await run(
+    "verify",
+    join(dir, "a.db"),
+    `--scratch-dir=${scratchDir(t)}`,
+    "--record",
+    `--sha256=${"0".repeat(64)}`,
+  );
+  assert.equal(await latest(), "a.db");
 });
 
 test("upload --reuse-before reuses only a snapshot of the same name taken before that time, and delete also removes the manifest", async (t) => {

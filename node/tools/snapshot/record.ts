@@ -27,6 +27,9 @@ export async function updateManifest(store: ArtifactStore, findings: ManifestInp
   const known = (await readManifest(store)) ?? (await newManifest(store, findings));
   if (known === undefined) return;
   if (verdict === undefined) return writeManifest(store, known);
+  // A wrong --sha256 says nothing about the file.
+  if (!verdict.isSound && verdict.reason === "DigestDiffers" && verdict.digest.sha256 === known.sha256)
+    return writeManifest(store, known);
   if (!verdict.isSound || verdict.digest.sha256 !== known.sha256)
     return writeManifest(store, checked(known, false));
   const { revision, totalKeys, storageVersion } = verdict.content;

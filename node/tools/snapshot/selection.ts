@@ -6,16 +6,17 @@ import { serverOf } from "../object-store/flags.ts";
 import { locationIn, openStore, parseDir, parseLocation } from "../object-store/location.ts";
 import { type ArtifactStore, ColdStorageError, MissingArtifact, uriOf } from "../object-store/store.ts";
 import { listSnapshots } from "./catalog.ts";
+import type { Digest } from "./digest.ts";
 import { latestVerified } from "./latest.ts";
 import type { Manifest } from "./manifest.ts";
-import { manifestIfReadable } from "./record.ts";
+import { manifestIfReadable, recordDamage } from "./record.ts";
 import { fileNameOf, ResultError } from "./result.ts";
 import { type SkippedFiles, skippedFilesOf } from "./survey.ts";
 
 export const selectionFlags: Flags = {
   sha256: {
     value: "HEX",
-    help: "expected SHA-256 checksum of the snapshot file (default: that in its manifest)",
+    help: "expected SHA-256 checksum of the snapshot file",
   },
   latest: { help: "treat LOCATION as a folder, and use its newest verified snapshot" },
   before: {
@@ -38,7 +39,7 @@ export const selectionFlags: Flags = {
 export interface ChosenSnapshot {
   readonly store: ArtifactStore;
   readonly manifest: Manifest | undefined;
-  /** The expected checksum: that of --sha256, or else the manifest's. */
+  /** The expected checksum: that of --sha256, or with --latest the manifest's. */
   readonly sha256: string | undefined;
   /** With --latest, `name` is the chosen file's path relative to the directory. */
   readonly artifact: { readonly uri: string; readonly name?: string };
@@ -69,7 +70,7 @@ export async function selectSnapshot(context: Context): Promise<ChosenSnapshot> 
     const location = parseLocation(text, serverOf(given));
     const store = await openStore(location);
     const manifest = await manifestIfReadable(store, context.log);
-    return { store, manifest, sha256: sha256 ?? manifest?.sha256, artifact: { uri: uriOf(location) } };
+    return { store, manifest, sha256, artifact: { uri: uriOf(location) } };
   }
   const location = parseDir(text, serverOf(given));
   const dir = await openStore(location);
@@ -87,6 +88,22 @@ export async function selectSnapshot(context: Context): Promise<ChosenSnapshot> 
 /** Returns the part of a result that names the chosen file as damaged. */
 export function damageOf({ artifact }: ChosenSnapshot): { readonly damaged: readonly string[] } {
   return { damaged: [fileNameOf(artifact.uri)] };
+}
+
+/**
+ * Returns a warning if a file that has passed its checks differs from its manifest, and marks that manifest. The command still
+ * succeeds, because a job may save each day's snapshot under the same name.
+ */
+export async function warningOfReplacedFile(
+  { log }: Context,
+  { store, manifest }: ChosenSnapshot,
+  digest: Digest,
+): Promise<{ readonly warning?: string }> {
+  if (manifest === undefined || manifest.sha256 === digest.sha256) return {};
+  await recordDamage(store, { digest }, log);
+  const warning = `the file is intact, but is not the snapshot from ${manifest.takenAt} that its manifest describes, so --latest skips it: if it was replaced on purpose, delete the manifest`;
+  log.warn("the snapshot differs from its manifest", { sha256: digest.sha256, expected: manifest.sha256 });
+  return { warning };
 }
 
 /** Returns a handler for a failed read. It rethrows the error, and names the file as damaged if it is gone. */

@@ -15,7 +15,7 @@ import { serverOf, storageFlags, storageHelp } from "../object-store/flags.ts";
 import { isEmptyDir, openStore, parseDir, parseLocation } from "../object-store/location.ts";
 import { type ArtifactStore, uriOf } from "../object-store/store.ts";
 import { type DescribedSnapshot, describedOf, isOfCluster, listSnapshots } from "./catalog.ts";
-import type { Digest } from "./digest.ts";
+import { type Digest, endsWithOwnDigest } from "./digest.ts";
 import { bootstrapMember, type SnapshotFile } from "./first-member.ts";
 import {
   allowEmptyFlag,
@@ -39,6 +39,7 @@ import {
   rethrowAsDamage,
   selectionFlags,
   selectSnapshot,
+  warningOfReplacedFile,
 } from "./selection.ts";
 import { digestFault, fetchTo, hashCheckOf } from "./verify.ts";
 
@@ -77,7 +78,7 @@ export const list: Command = {
 export const fetchCommand: Command = {
   synopsis: "LOCATION --out FILE [flags]",
   summary: "Downloads a snapshot as it is stored.",
-  details: `If its checksum differs from --sha256, or else from its manifest, the command fails and keeps the file.\n${locationHelp}`,
+  details: `If the file is damaged according to --sha256 or its manifest, the command fails and keeps the file.\n${locationHelp}`,
   wordCount: [1, 1],
   flags: {
     out: { value: "FILE", help: "path to write the snapshot to" },
@@ -88,10 +89,12 @@ export const fetchCommand: Command = {
   ignores: legacyFlags,
   run: withJsonResult(async (context) => {
     const chosen = await selectSnapshot(context);
-    const digest = await fetchTo(chosen.store, context.given.required("out")).catch(rethrowAsDamage(chosen));
+    const out = context.given.required("out");
+    const digest = await fetchTo(chosen.store, out).catch(rethrowAsDamage(chosen));
     const artifact = { ...chosen.artifact, ...digest };
-    const fault = digestFault(digest, chosen.sha256);
-    if (fault === undefined) return { artifact, ...chosen.skipped };
+    const fault = digestFault(digest, chosen.sha256 ?? chosen.manifest?.sha256);
+    if (fault === undefined || (chosen.sha256 === undefined && (await endsWithOwnDigest(out, digest))))
+      return { artifact, ...chosen.skipped, ...(await warningOfReplacedFile(context, chosen, digest)) };
     const isDamaged = await recordDamage(chosen.store, { digest }, context.log);
     return { artifact, error: fault.message, ...(isDamaged && damageOf(chosen)) };
   }),
@@ -148,6 +151,7 @@ async function runBootstrap(context: Context): Promise<Result> {
     ...(given.isSet("latest") && { artifact }),
     lineage: fetched.inheritance?.lineage,
     ...skipped,
+    ...(await warningOfReplacedFile(context, fetched.chosen, fetched.digest)),
   };
 }
 

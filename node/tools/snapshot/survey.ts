@@ -24,7 +24,10 @@ export function surveyOf(listed: readonly ListedSnapshot[], name: string): Surve
   };
 }
 
-/** The files that are newer than the one that --latest has chosen, by their names without the directory. */
+/**
+ * The files that are newer than the one that --latest has chosen, by their names without the directory. Files that are older than
+ * every manifest count too, because they may be all that is left of another history.
+ */
 export interface SkippedFiles {
   /** They have failed a check, have the wrong size, or are missing. */
   readonly damaged?: readonly string[];
@@ -43,7 +46,9 @@ export function skippedFilesOf(
   const unrelated = new Set(
     history === undefined ? [] : others.flatMap(({ snapshots }) => snapshots.map(({ name }) => name)),
   );
-  const skipped = listed.slice(listed.findIndex(({ name }) => name === chosen) + 1).filter((one) => {
+  const firstKnown = listed.findIndex((one) => (one.manifest ?? one.mismatchedManifest) !== undefined);
+  const newer = listed.slice(listed.findIndex(({ name }) => name === chosen) + 1);
+  const skipped = [...listed.slice(0, firstKnown), ...newer].filter((one) => {
     const manifest = one.manifest ?? one.mismatchedManifest;
     const isWanted = manifest === undefined || (isOfCluster(manifest, cluster) && !unrelated.has(one.name));
     return isWanted && takenMsOf(one) < beforeMs;

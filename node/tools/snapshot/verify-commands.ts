@@ -28,6 +28,7 @@ import {
   rethrowAsDamage,
   selectionFlags,
   selectSnapshot,
+  warningOfReplacedFile,
 } from "./selection.ts";
 import { legacyFlags, locationHelp } from "./stored-commands.ts";
 import { type Survey, surveyOf } from "./survey.ts";
@@ -105,8 +106,9 @@ export const verifyCommand: Command = {
     const digest = verdict.isSound ? verdict.digest : undefined;
     const findings = { digest, verdict, provenance: undefined, takenMs: undefined };
     const warning = given.isSet("record") ? await record(context, store, findings) : {};
+    const replaced = digest && (await warningOfReplacedFile(context, chosen, digest));
     const damage = isDamaged ? damageOf(chosen) : chosen.skipped;
-    return { artifact, verification: resultOf(verdict), ...damage, ...warning };
+    return { artifact, verification: resultOf(verdict), ...damage, ...replaced, ...warning };
   }),
 };
 

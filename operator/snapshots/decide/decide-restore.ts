@@ -265,7 +265,9 @@ function decideAfterTrial(
   const { damaged, unverified } = job.result ?? {};
   const skipped = [
     ...(damaged === undefined ? [] : [`Newer snapshots are damaged or missing: ${damaged.join(", ")}`]),
-    ...(unverified === undefined ? [] : [`Newer files have no verified manifest: ${unverified.join(", ")}`]),
+    ...(unverified === undefined
+      ? []
+      : [`These files were skipped, because they have no verified manifest: ${unverified.join(", ")}`]),
   ];
   const reason = skipped.length === 0 ? "Restored" : "RestoredOlder";
   const condition = verified("True", reason, [message, ...skipped].join(". "));

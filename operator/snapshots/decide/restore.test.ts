@@ -160,7 +160,7 @@ test("with spec.latest, the restore uses exactly the snapshot file that its tria
   for (const skipped of [{ damaged: ["c.db"] }, { unverified: ["c.db"] }]) {
     const older = decided({ spec, cluster, jobs: [{ result: { ...result, ...skipped } }] });
     assert.equal(conditionOf(older, "Verified"), "True RestoredOlder");
-    assert.match(JSON.stringify(older.status.conditions), /Newer .*: c\.db/);
+    assert.match(JSON.stringify(older.status.conditions), /(damaged or missing|no verified manifest): c\.db/);
   }
 });
 

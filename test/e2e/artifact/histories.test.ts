@@ -233,6 +233,25 @@ test("a restore of a cluster that was recreated with the same IDs does not desce
   }
 });
 
+test("retention keeps a parent timeline that only a snapshot's member IDs and revision suggest", async (t) => {
+  const host = await hostOf(t);
+  const [archive, saved] = [host.newPath(), host.newPath()];
+  await host.recreate();
+  const archiver = startArchiver(t, [archive, host.endpoints, "--window=2s"]);
+  await archiver.printed("stored a base snapshot");
+  await host.put("a");
+  await etcdctl(host.endpoints.split("=")[1] ?? "", "snapshot", "save", saved);
+  await statusWhen([archive], ({ ranges }) => ranges.at(-1)?.last.revision === 2);
+  await host.recreate((flags) => run("snapshot", "restore", saved, host.initialCluster, ...flags));
+  const ownStart = ({ ranges }: Awaited<ReturnType<typeof statusWhen>>) =>
+    ranges.find(({ timeline }) => timeline === 2)?.first.time;
+  const first = ownStart(await statusWhen([archive], (status) => ownStart(status) !== undefined));
+  const { ranges } = await statusWhen([archive], (status) => ownStart(status) !== first);
+  await stopArchiver(archiver);
+  assert.equal(ranges[0]?.timeline, 1);
+  assert.equal((await run("archive", "rehearse", archive)).verification.isSound, true);
+});
+
 test("the snapshots of 0.5.0 restore as before, and the upgraded cluster continues their history", async (t) => {
   const host = await hostOf(t);
   const program = await releasedProgram("5515977b");

@@ -116,7 +116,7 @@ export function* restoreEventsOf(
   }
   const files = results.flatMap(({ unverified }) => unverified ?? []);
   if (status.restoredFrom !== cluster.status?.restoredFrom && files.length > 0) {
-    const message = `the restore has skipped newer files that have no verified manifest: ${files.join(", ")}`;
+    const message = `the restore has skipped files that have no verified manifest: ${files.join(", ")}`;
     yield { type: "Warning", reason: "SnapshotSkipped", message };
   }
 }
