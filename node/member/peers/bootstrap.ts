@@ -2,6 +2,7 @@
 // cluster. In both cases it queries the other members first. A member that has run before and lost its data has
 // forgotten its vote, and must never rejoin under its old ID.
 
+import { setTimeout as sleep } from "node:timers/promises";
 import type { InitialMember, MemberConfig } from "../../config/member-config.ts";
 import { checkOwnMember } from "../../config/member-config.ts";
 import { isSameList, SameUrls } from "../../config/same-urls.ts";
@@ -20,6 +21,13 @@ import type { PeerCalls } from "../../network/peer/peer-calls.ts";
 import type { Entry } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import { anonymousCalls, describe, fetchClusterFrom } from "./running-cluster.ts";
+
+/**
+ * A manager starts a new member at once. etcd rejects its peer certificate until DNS knows its address, which for a Pod takes a
+ * moment. Without a manager, a member exits after the first attempt, as etcd does.
+ */
+const managedJoinRetries = 5;
+const joinRetryMs = 1_000;
 
 export interface Bootstrap {
   readonly nodeId: NodeId;
@@ -121,7 +129,12 @@ async function joinCluster(
 ): Promise<Bootstrap> {
   const byName = urlsByName(config.initialCluster);
   const others = [...byName].filter(([name]) => name !== config.name).flatMap(([, urls]) => urls);
-  const running = await fetchClusterFrom(others, calls, log);
+  let running = await fetchClusterFrom(others, calls, log);
+  const retries = config.membershipManager === "" ? 0 : managedJoinRetries;
+  for (let retry = 0; running === undefined && retry < retries; retry++) {
+    await sleep(joinRetryMs);
+    running = await fetchClusterFrom(others, calls, log);
+  }
   if (running === undefined) {
     throw new Error(
       "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs",

@@ -7,10 +7,11 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import type { Message } from "../../conformance/messages.ts";
 import { etcdctl, etcdctlLines } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
-import { freePort } from "../../tools/ports.ts";
+import { freePort, freePorts } from "../../tools/ports.ts";
 import { expectAgreement, membersOf, TestCluster } from "../support/clusters.ts";
 import { clientOf, succeed } from "../support/kv.ts";
 
@@ -129,4 +130,24 @@ test("a leader with --membership-manager accepts membership changes that an etcd
   await expectAgreement(cluster);
   await cluster.remove(joined, etcd);
   assert.equal((await membersOf(ours.client)).length, 2);
+});
+
+test("a new member with --membership-manager waits a few seconds for its peers before it exits", {
+  timeout,
+}, async (t) => {
+  const peer = await startMember(t, { kind: "etcd", dataDir: scratchDir(t) });
+  const ports = await freePorts();
+  const peerUrl = `http://127.0.0.1:${ports.peer}`;
+  await etcdctl(peer, "member", "add", "new", "--learner", `--peer-urls=${peerUrl}`);
+  await peer.kill();
+  const flags = [
+    ...["--name=new", `--initial-cluster=default=${peer.peerUrl},new=${peerUrl}`],
+    ...["--initial-cluster-state=existing", `--membership-manager=${manager}`],
+  ];
+  const readyText = "failed to get cluster response";
+  const joining = await startMember(t, { kind: "etcdlike", ports, flags, readyText });
+  await startMember(t, { kind: "etcd", dataDir: peer.dataDir, ports: peer.ports });
+  await eventually("it has joined", async () =>
+    (await etcdctl(peer, "member", "list")).includes(joining.clientUrl),
+  );
 });
