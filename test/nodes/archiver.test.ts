@@ -131,7 +131,10 @@ test("restores the deleted cluster's timeline by its number, and deletes the emp
   const list = await plugin("backups first");
   t.diagnostic(list);
   assert.match(list, /^TIMELINE .*^1 +- .*^2 +- /ms);
-  await assertFails("restore first --latest --yes", /the latest state is ambiguous/);
+  await assertFails(
+    "restore first --latest --yes",
+    /2 unrelated histories, so choose one .* timeline 1 of the archive/,
+  );
   assert.match(await plugin("restore first --latest --timeline 1 --yes"), /was restored/);
   assert.deepEqual(await first.keys(), ["a", "b", "c"]);
   await putAndArchive("d");
