@@ -1,6 +1,6 @@
 // Binding Secrets: one Secret with everything that an application needs to connect, in the layout of the Service Binding
 // specification (servicebinding.io).
-import type { Cluster, User } from "./objects.ts";
+import type { Cluster, Member, User } from "./objects.ts";
 
 export const bindingType = "servicebinding.io/etcd";
 
@@ -47,7 +47,7 @@ export function userBindingNameOf(user: Pick<User["metadata"], "name">): string 
 }
 
 /** Returns the name of a binding's copy in another namespace. The source namespace is a prefix to avoid collisions. */
-export function copyNameOf({ metadata }: Cluster, name: string): string {
+export function copyNameOf({ metadata }: Cluster | Member, name: string): string {
   return `${metadata.namespace}.${name}`;
 }
 

@@ -5,6 +5,7 @@ import type { KubeClient } from "../../kube/client.ts";
 import { kinds, resourcePath } from "../../kube/objects.ts";
 import { readSecret } from "../../kube/references.ts";
 import { ignoreStatuses } from "../../kube/requests.ts";
+import { copyNameOf } from "../../model/bindings.ts";
 import type { DisownedSecret } from "../../model/certificates.ts";
 import type { Cluster, Member } from "../../model/objects.ts";
 import { remove } from "../requests.ts";
@@ -20,9 +21,8 @@ export async function findCopies(
   listed: readonly Secret[],
 ): Promise<{ readonly secrets: readonly Secret[]; readonly disowned: readonly DisownedSecret[] }> {
   const listedUids = new Set(listed.map(({ metadata }) => metadata.uid));
-  const missing = (cluster.status?.deliveries ?? recordedCopiesOf(members)).filter(
-    ({ uid }) => !listedUids.has(uid),
-  );
+  const recorded = recordedCopiesOf(cluster.status?.deliveries === undefined ? members : [cluster]);
+  const missing = recorded.filter(({ uid }) => !listedUids.has(uid));
   const read = await Promise.all(
     missing.map(async ({ namespace, name, uid }) => {
       // Deleting a namespace also deletes the operator's RoleBinding in it.
@@ -42,9 +42,14 @@ export async function findCopies(
   return { secrets: [...listed, ...unlisted], disowned };
 }
 
-/** Returns the copies that the members' statuses name. They are still there when the cluster object is gone or new. */
-function recordedCopiesOf(members: readonly Member[]) {
-  const all = members.flatMap(({ status }) => status?.deliveries ?? []);
+/**
+ * Returns the copies that the statuses name. The members are still there when the cluster object is gone or new. Only a name with
+ * the object's namespace counts, so that nobody who may write a status can point the operator at another team's Secret.
+ */
+function recordedCopiesOf(holders: readonly (Cluster | Member)[]) {
+  const all = holders.flatMap((holder) =>
+    (holder.status?.deliveries ?? []).filter(({ name }) => name.startsWith(copyNameOf(holder, ""))),
+  );
   return [...new Map(all.map((copy) => [copy.uid, copy])).values()];
 }
 

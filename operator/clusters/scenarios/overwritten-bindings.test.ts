@@ -138,6 +138,18 @@ test("corrects a copy that has lost its metadata while its cluster object was cr
   assert.deepEqual(secretOf(run, shopCopy)["data"], data);
 });
 
+test("leaves a Secret unchanged that an edited status lists as a copy", async () => {
+  const run = await startWithPasswordUser();
+  const { api } = run.sim;
+  const body = { kind: "Secret", metadata: { name: "database" }, data: { uri: "eA==" } };
+  await api.request({ method: "POST", path: "/api/v1/namespaces/web/secrets", body });
+  const before = secretOf(run, "database");
+  const deliveries = [{ namespace: "web", name: "database", uid: before.metadata.uid }];
+  api.edit("etcdlikeclusters", "c", { status: { deliveries } });
+  await run.runFor(3);
+  assert.deepEqual(api.get("secrets", "database"), before);
+});
+
 test("leaves a Secret unchanged that had the name of a user's binding first, also after a restart", async () => {
   const run = await start();
   const { api } = run.sim;
