@@ -28,7 +28,8 @@ import { digestOf } from "./digest.ts";
 import { identitiesOf, identityFlag, ignoredByRestore, restoreFlags, restoreOptionsOf } from "./flags.ts";
 import { inheritanceOf } from "./histories.ts";
 import { manifestSuffix } from "./manifest.ts";
-import { manifestIfReadable, recordDamage } from "./record.ts";
+import { manifestIfReadable } from "./record.ts";
+import { warningOfReplacedFile } from "./selection.ts";
 
 const fileCommand = {
   details:
@@ -77,9 +78,8 @@ async function restoreWithManifest(options: RestoreOptions): Promise<number> {
   await checkRestore(options);
   const digest = await digestOf(store.read());
   if (digest.sha256 === manifest.sha256) return restoreSnapshot({ ...options, ...inheritanceOf(manifest) });
-  await recordDamage(store, { digest }, log);
-  // As with etcdutl, only the file's own checksum decides here.
-  log.warn("the snapshot differs from its manifest", { sha256: digest.sha256, expected: manifest.sha256 });
+  // As with etcdutl, only the file's own checksum decides here, and only the log has the warning.
+  await warningOfReplacedFile({ log }, { store, manifest }, digest);
   return restoreSnapshot(options);
 }
 

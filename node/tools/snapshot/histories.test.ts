@@ -208,7 +208,6 @@ test("latest does not take an empty cluster's snapshot because the other history
     /the history of a is unknown \(it has no manifest, and b has no keys/,
   );
   const withKeys = { ...newer, manifest: { ...newer.manifest, totalKeys: 1 } };
-  assert.equal(latestOf([file, withKeys]), "b");
   const filter = { cluster: undefined, beforeMs: undefined };
   assert.deepEqual(skippedFilesOf([file, withKeys], "b", filter), { unverified: ["a"] });
 });

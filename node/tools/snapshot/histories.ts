@@ -8,7 +8,7 @@
 // The functions are pure.
 
 import { groupBySharedIds, type HistorySummary, joinLineages, type Lineage } from "../../common/lineage.ts";
-import { directoriesOf, directoryIdsOf, fitsTimeline } from "./descent.ts";
+import { directoriesOf, directoryIdsOf, fitsTimeline, hasOtherDirectory } from "./descent.ts";
 import type { Manifest, RestoredBackup } from "./manifest.ts";
 
 /** The longest NAMESPACE/NAME. A longer name could push a summary out of a container's termination message. */
@@ -50,6 +50,11 @@ export function historiesOf<T extends Described>(snapshots: readonly T[]): reado
 /** Whether a release before 0.6.0 wrote the manifest, which then says nothing about restores. */
 export function lacksHistory({ members, lineage }: Manifest): boolean {
   return members === undefined && lineage === undefined;
+}
+
+/** Whether the snapshot's cluster has recorded that it was restored from a backup. */
+export function wasRestored({ clusterId, lineage = [], restoredFrom }: Manifest): boolean {
+  return restoredFrom !== undefined || lineage.some((id) => id !== clusterId);
 }
 
 /** Returns the lineage that a cluster inherits when it is restored from this snapshot. It is never empty. */
@@ -100,8 +105,8 @@ interface Timeline {
   /** The last revision that is known, and its Raft index. */
   revision: number;
   index: number | undefined;
-  /** The ID of each member's data directory, by the member's ID. It is undefined if it is not known. */
-  readonly directories: Map<string, string | undefined>;
+  /** Every entry of the manifests' `members`, and each member's ID alone. */
+  readonly members: Set<string>;
 }
 
 function timelinesOf(manifests: readonly Manifest[]): readonly Timeline[] {
@@ -116,7 +121,7 @@ function timelinesOf(manifests: readonly Manifest[]): readonly Timeline[] {
         clusterId: undefined,
         revision: 0,
         index: undefined,
-        directories: new Map(),
+        members: new Set(),
       };
       timelines.push(timeline);
     }
@@ -126,31 +131,26 @@ function timelinesOf(manifests: readonly Manifest[]): readonly Timeline[] {
       timeline.revision = manifest.revision;
       timeline.index = manifest.index;
     }
-    for (const { id, directory } of membersOf(manifest))
-      timeline.directories.set(id, directory ?? timeline.directories.get(id));
+    for (const member of [...memberIdsOf(manifest), ...(manifest.members ?? [])])
+      timeline.members.add(member);
   }
   return timelines;
 }
 
-function membersOf({ members = [] }: Manifest) {
-  return members.map((member) => {
-    const [id = "", directory] = member.split(":");
-    return { id, directory };
-  });
+function memberIdsOf({ members = [] }: Manifest): readonly string[] {
+  return members.map((member) => member.split(":")[0] ?? "");
 }
 
 /** A file that was not uploaded by etcdlike has no cluster ID. Before 0.6.0, its manifest has no member IDs either. */
-function hasSameIds(manifest: Manifest, { clusterId, directories }: Timeline): boolean {
+function hasSameIds(manifest: Manifest, { clusterId, members }: Timeline): boolean {
   if (manifest.clusterId !== undefined && clusterId !== undefined) return manifest.clusterId === clusterId;
-  const members = membersOf(manifest);
-  return members.length === 0 || directories.size === 0 || members.some(({ id }) => directories.has(id));
+  const ids = memberIdsOf(manifest);
+  return ids.length === 0 || members.size === 0 || ids.some((id) => members.has(id));
 }
 
-function isRecreated(manifest: Manifest, { revision, index, directories }: Timeline): boolean {
-  const hasNewDirectory = membersOf(manifest).some(
-    ({ id, directory }) => directory !== undefined && (directories.get(id) ?? directory) !== directory,
-  );
-  if (hasNewDirectory || manifest.revision === undefined) return hasNewDirectory;
+function isRecreated(manifest: Manifest, { revision, index, members }: Timeline): boolean {
+  if (hasOtherDirectory(manifest.members ?? [], [...members])) return true;
+  if (manifest.revision === undefined) return false;
   if (manifest.revision < revision) return true;
   // A restore keeps the revision, and resets the Raft log.
   if (manifest.index === undefined || index === undefined) return false;
@@ -170,13 +170,13 @@ function parentOf(timeline: Timeline, timelines: readonly Timeline[]): Timeline 
 function describes(manifest: Manifest, { members, index, revision }: RestoredBackup): boolean {
   if (manifest.revision !== revision) return false;
   if (lacksHistory(manifest)) return true;
-  return manifest.index === index && membersOf(manifest).some(({ id }) => members.includes(id));
+  return manifest.index === index && memberIdsOf(manifest).some((id) => members.includes(id));
 }
 
 /** Whether the backup may be a state of the timeline that has no snapshot here, such as one from `etcdctl snapshot save`. */
-function passedThrough({ manifests, directories }: Timeline, backup: RestoredBackup): boolean {
+function passedThrough({ manifests, members }: Timeline, backup: RestoredBackup): boolean {
   const states = manifests.flatMap(({ index, revision }) =>
     index === undefined || revision === undefined ? [] : [{ index, revision }],
   );
-  return backup.members.some((id) => directories.has(id)) && fitsTimeline(backup, states);
+  return backup.members.some((id) => members.has(id)) && fitsTimeline(backup, states);
 }

@@ -23,14 +23,9 @@ export interface LatestFilter extends SnapshotFilter {
  * snapshots belong to several clusters or histories.
  */
 export function latestVerified(listed: readonly ListedSnapshot[], filter: LatestFilter): DescribedSnapshot {
-  const { cluster, beforeMs = Infinity, history, skipped = [] } = filter;
+  const { history, skipped = [] } = filter;
   const described = describedOf(listed);
-  const isWanted = ({ manifest }: DescribedSnapshot) =>
-    isOfCluster(manifest, cluster) && Date.parse(manifest.takenAt) < beforeMs;
-  const all = historiesOf(described);
-  const histories = (history === undefined ? all : [historyNamed(all, history)])
-    .map((one) => ({ ...one, snapshots: one.snapshots.filter(isWanted) }))
-    .filter(({ snapshots }) => snapshots.length > 0);
+  const histories = wantedHistoriesOf(described, filter);
   const wanted = new Set(histories.flatMap(({ snapshots }) => snapshots));
   const candidates = described.filter(
     (one) => wanted.has(one) && one.manifest.verified && !skipped.includes(fileNameOf(one.name)),
@@ -39,9 +34,7 @@ export function latestVerified(listed: readonly ListedSnapshot[], filter: Latest
   const latest = candidates.at(-1);
   if (latest === undefined) throw new Error(absenceText(listed, filter));
   // A history without a verified snapshot counts too. Otherwise damage would make an empty cluster's snapshot the only choice.
-  const isLegacy = described.every(
-    ({ manifest }) => lacksHistory(manifest) || !isOfCluster(manifest, cluster),
-  );
+  const isLegacy = isLegacyLocation(listed, filter);
   if (histories.length > 1 && !isLegacy) {
     const text = `the location has snapshots of ${histories.length} unrelated histories, so choose one with --history (latest.history in a custom resource)`;
     throw choiceError(text, histories);
@@ -51,7 +44,7 @@ export function latestVerified(listed: readonly ListedSnapshot[], filter: Latest
     ({ isMissing, mismatchedManifest }) => !isMissing || mismatchedManifest !== undefined,
   );
   const isUnreadable = oldest?.problem !== undefined && oldest.mismatchedManifest === undefined;
-  // Files without a manifest, such as those of etcdctl, are common beside real backups, but must not lose to an empty snapshot.
+  // A file without a manifest must not lose to an empty snapshot, even if it is damaged. Intact ones are read (unrecorded.ts).
   const isUndescribed = oldest !== undefined && (oldest.manifest ?? oldest.mismatchedManifest) === undefined;
   if (
     (isUnreadable || (isUndescribed && latest.manifest.totalKeys === 0)) &&
@@ -59,10 +52,40 @@ export function latestVerified(listed: readonly ListedSnapshot[], filter: Latest
     !isLegacy
   ) {
     const why = oldest.problem ?? `it has no manifest, and ${latest.name} has no keys`;
-    const text = `the history of ${oldest.name} is unknown (${why}), so restore that file by name, or choose another with --history (latest.history in a custom resource)`;
-    throw choiceError(text, histories);
+    throw unknownHistoryError(listed, filter, oldest.name, why);
   }
   return latest;
+}
+
+/** Returns the histories with only those snapshots that the filter selects, whether they are verified or not. */
+function wantedHistoriesOf(
+  described: readonly DescribedSnapshot[],
+  { cluster, beforeMs = Infinity, history }: LatestFilter,
+): readonly History<DescribedSnapshot>[] {
+  const isWanted = ({ manifest }: DescribedSnapshot) =>
+    isOfCluster(manifest, cluster) && Date.parse(manifest.takenAt) < beforeMs;
+  const all = historiesOf(described);
+  return (history === undefined ? all : [historyNamed(all, history)])
+    .map((one) => ({ ...one, snapshots: one.snapshots.filter(isWanted) }))
+    .filter(({ snapshots }) => snapshots.length > 0);
+}
+
+/** Whether all manifests of the cluster are from releases before 0.6.0, so that its newest snapshot is the latest. */
+export function isLegacyLocation(listed: readonly ListedSnapshot[], { cluster }: LatestFilter): boolean {
+  return describedOf(listed).every(
+    ({ manifest }) => lacksHistory(manifest) || !isOfCluster(manifest, cluster),
+  );
+}
+
+/** Returns the error for a file that may be all that is left of another history. It lists the histories that are known. */
+export function unknownHistoryError(
+  listed: readonly ListedSnapshot[],
+  filter: LatestFilter,
+  name: string,
+  why: string,
+): ResultError {
+  const text = `the history of ${name} is unknown (${why}), so restore that file by name, or choose another with --history (latest.history in a custom resource)`;
+  return choiceError(text, wantedHistoriesOf(describedOf(listed), filter));
 }
 
 /** Returns the history that has this ID. Throws an Error that lists the histories if there is none. */

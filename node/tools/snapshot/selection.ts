@@ -7,11 +7,13 @@ import { locationIn, openStore, parseDir, parseLocation } from "../object-store/
 import { type ArtifactStore, ColdStorageError, MissingArtifact, uriOf } from "../object-store/store.ts";
 import { listSnapshots } from "./catalog.ts";
 import type { Digest } from "./digest.ts";
+import { identitiesOf } from "./flags.ts";
 import { latestVerified } from "./latest.ts";
 import type { Manifest } from "./manifest.ts";
 import { manifestIfReadable, recordDamage } from "./record.ts";
 import { fileNameOf, ResultError } from "./result.ts";
 import { type SkippedFiles, skippedFilesOf } from "./survey.ts";
+import { rejectUnrecordedHistory } from "./unrecorded.ts";
 
 export const selectionFlags: Flags = {
   sha256: {
@@ -54,8 +56,8 @@ export function checkSelection({ given }: Context): void {
   if (given.text("history") === "") fail("--history is empty");
 }
 
-/** Returns the snapshot that the arguments name, directly or with --latest. */
-export async function selectSnapshot(context: Context): Promise<ChosenSnapshot> {
+/** Returns the snapshot that the arguments name, directly or with --latest, which may need a directory for temporary files. */
+export async function selectSnapshot(context: Context, scratchDir: () => string): Promise<ChosenSnapshot> {
   checkSelection(context);
   const { given } = context;
   const text = context.words[0] ?? "";
@@ -75,7 +77,10 @@ export async function selectSnapshot(context: Context): Promise<ChosenSnapshot> 
   const location = parseDir(text, serverOf(given));
   const dir = await openStore(location);
   const listed = await listSnapshots(dir);
-  const { name, manifest } = latestVerified(listed, filter);
+  const chosen = latestVerified(listed, filter);
+  const identities = () => identitiesOf(context);
+  await rejectUnrecordedHistory({ dir, listed, chosen, filter, identities, scratchDir, log: context.log });
+  const { name, manifest } = chosen;
   return {
     store: dir.extendedBy(name),
     manifest,
@@ -95,8 +100,8 @@ export function damageOf({ artifact }: ChosenSnapshot): { readonly damaged: read
  * succeeds, because a job may save each day's snapshot under the same name.
  */
 export async function warningOfReplacedFile(
-  { log }: Context,
-  { store, manifest }: ChosenSnapshot,
+  { log }: Pick<Context, "log">,
+  { store, manifest }: Pick<ChosenSnapshot, "store" | "manifest">,
   digest: Digest,
 ): Promise<{ readonly warning?: string }> {
   if (manifest === undefined || manifest.sha256 === digest.sha256) return {};

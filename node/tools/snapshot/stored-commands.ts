@@ -1,6 +1,6 @@
 // The commands `snapshot list|fetch|bootstrap|delete`, and helpers that they share with verify-commands.ts.
 
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import type { Flags } from "../../common/cli/flags.ts";
 import {
   type Command,
@@ -88,7 +88,7 @@ export const fetchCommand: Command = {
   },
   ignores: legacyFlags,
   run: withJsonResult(async (context) => {
-    const chosen = await selectSnapshot(context);
+    const chosen = await selectSnapshot(context, () => dirname(context.given.required("out")));
     const out = context.given.required("out");
     const digest = await fetchTo(chosen.store, out).catch(rethrowAsDamage(chosen));
     const artifact = { ...chosen.artifact, ...digest };
@@ -163,7 +163,7 @@ interface FetchedSnapshot {
 }
 
 async function fetchSnapshot(context: Context, path: string): Promise<FetchedSnapshot> {
-  const chosen = await selectSnapshot(context);
+  const chosen = await selectSnapshot(context, () => dirname(path));
   const digest = await fetchTo(chosen.store, path).catch(rethrowAsDamage(chosen));
   const { manifest } = chosen;
   return {

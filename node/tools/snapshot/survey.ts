@@ -15,13 +15,19 @@ export interface Survey {
 
 /** `name` is the new snapshot's name in `listed`. Without its manifest, it is unknown which histories are unrelated. */
 export function surveyOf(listed: readonly ListedSnapshot[], name: string): Survey {
-  const all = historiesOf(describedOf(listed));
-  const others = all.filter(({ snapshots }) => !snapshots.some((one) => one.name === name));
+  const others = otherHistoriesOf(listed, name);
   const damaged = newestNamesOf(listed.filter(isDamaged), reportedDamageMax);
   return {
-    ...(others.length < all.length && { histories: others.slice(0, reportedHistoriesMax).map(summaryOf) }),
+    ...(others && { histories: others.slice(0, reportedHistoriesMax).map(summaryOf) }),
     ...(damaged.length > 0 && { damaged }),
   };
+}
+
+/** Returns undefined if the named snapshot has no manifest. */
+function otherHistoriesOf(listed: readonly ListedSnapshot[], name: string) {
+  const all = historiesOf(describedOf(listed));
+  const others = all.filter(({ snapshots }) => !snapshots.some((one) => one.name === name));
+  return others.length < all.length ? others : undefined;
 }
 
 /**
@@ -40,12 +46,8 @@ export function skippedFilesOf(
   chosen: string,
   { cluster, beforeMs = Infinity, history }: LatestFilter,
 ): SkippedFiles {
-  const others = historiesOf(describedOf(listed)).filter(
-    ({ snapshots }) => !snapshots.some(({ name }) => name === chosen),
-  );
-  const unrelated = new Set(
-    history === undefined ? [] : others.flatMap(({ snapshots }) => snapshots.map(({ name }) => name)),
-  );
+  const others = history === undefined ? [] : otherHistoriesOf(listed, chosen);
+  const unrelated = new Set(others?.flatMap(({ snapshots }) => snapshots.map(({ name }) => name)));
   const firstKnown = listed.findIndex((one) => (one.manifest ?? one.mismatchedManifest) !== undefined);
   const newer = listed.slice(listed.findIndex(({ name }) => name === chosen) + 1);
   const skipped = [...listed.slice(0, firstKnown), ...newer].filter((one) => {

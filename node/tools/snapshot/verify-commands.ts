@@ -89,7 +89,7 @@ export const verifyCommand: Command = {
   ignores: legacyFlags,
   run: withJsonResult(async (context) => {
     const { given } = context;
-    const chosen = await selectSnapshot(context);
+    const chosen = await selectSnapshot(context, () => given.required("scratch-dir"));
     const { store, sha256, artifact } = chosen;
     // Compare only if --endpoints is passed: ETCDCTL_ENDPOINTS may point to a different cluster than the snapshot's.
     const isCompared = given.list("endpoints").some(Boolean) || given.has("discovery-srv");
