@@ -10,14 +10,14 @@ import { damageOf, type Overview, overviewOf, type Row, rowsOf } from "./overvie
 import { writeSettleMs } from "./range-writer.ts";
 import { type ArchiveSettings, type Component, runSession, type Session } from "./session.ts";
 import { EntrySource, isRejectedLogin, membersOf, type SourceOptions } from "./source.ts";
-import type { ListScope } from "./spans.ts";
+import type { ListScope, RangeState } from "./spans.ts";
 import { type ClockOffset, clockToleranceMs, offsetOf, sleep } from "./time.ts";
 
 const backoffMs = { first: 250, max: 5_000 };
 /** The wait before archiving another cluster while an endpoint, possibly of the archived cluster, does not respond. */
 const takeoverDelayMs = 30_000;
-/** If a timeline was last written less than this long ago, another archiver is assumed to be still writing it. */
-const activeWindowMs = 10_000;
+/** An archiver is assumed to be still writing its timeline until its next write is this late. */
+const writeSlackMs = 10_000;
 const warningIntervalMs = 60_000;
 
 export interface ArchiverOptions
@@ -159,8 +159,9 @@ export class Archiver {
       const rejections = failures.filter(isRejectedLogin);
       const isOffline = best === undefined && rejections.length === 0;
       waitingSinceMs = isOffline ? undefined : (waitingSinceMs ?? time.nowMs());
-      const mayWait = failures.length > 0 && time.nowMs() - (waitingSinceMs ?? 0) < takeoverDelayMs;
-      const verdict = best && this.#decide(best, mayWait);
+      const waitedMs = time.nowMs() - (waitingSinceMs ?? 0);
+      const mayWait = failures.length > 0 && waitedMs < takeoverDelayMs;
+      const verdict = best && this.#decide(best, mayWait, waitedMs);
       this.#foreignCluster = verdict === "reject" ? best?.member.clusterId : undefined;
       this.#report("cluster", verdict === "reject" ? best && this.#foreignError(best) : undefined);
       this.#report("member", verdict === "archive" ? undefined : (rejections[0] ?? failures[0]));
@@ -176,7 +177,7 @@ export class Archiver {
     }
   }
 
-  #decide(option: Candidate, mayWait: boolean): "archive" | "wait" | "reject" {
+  #decide(option: Candidate, mayWait: boolean, waitedMs: number): "archive" | "wait" | "reject" {
     const {
       kind,
       member: { clusterId },
@@ -184,17 +185,25 @@ export class Archiver {
     const isUnclaimed =
       this.#overview.ranges.length === 0 &&
       clusterId === ((this.#session?.record ?? this.#newestRange)?.clusterId ?? clusterId);
-    if (isUnclaimed || clusterId === this.#options.adoptedCluster || kind === "continued" || kind === "gap")
-      return "archive";
-    if (kind === "foreign" || this.#isCopy(option)) return "reject";
-    return mayWait ? "wait" : "archive";
+    if (isUnclaimed || kind === "continued" || kind === "gap") return "archive";
+    const isAdopted = clusterId === this.#options.adoptedCluster;
+    if (!isAdopted && (kind === "foreign" || this.#isCopy(option))) return "reject";
+    // Only time tells whether the archiver of an abandoned timeline is idle, or was killed.
+    const isUndecided = option.abandoned?.some(
+      (range) => this.#isWritten(range, option) && waitedMs < silenceMaxMsOf(range),
+    );
+    return isUndecided || (mayWait && !isAdopted) ? "wait" : "archive";
   }
 
   /** Whether the candidate is a restored copy, as from a recovery drill, of a cluster that is still being archived. */
-  #isCopy({ kind, range, member }: Candidate): boolean {
-    const lastMs = range?.tail?.completeMs ?? 0;
-    const isRecent = Math.abs((member.greeting?.nowMs ?? 0) - lastMs) < activeWindowMs;
-    return kind === "restored" && isRecent && range?.record.id !== this.#session?.record.id;
+  #isCopy(option: Candidate): boolean {
+    return option.kind === "restored" && option.range !== undefined && this.#isWritten(option.range, option);
+  }
+
+  /** Whether another archiver may still be writing the range, by the clock of the candidate's member. */
+  #isWritten(range: RangeState, { member }: Candidate): boolean {
+    const silenceMs = Math.abs((member.greeting?.nowMs ?? 0) - (range.tail?.completeMs ?? 0));
+    return silenceMs < silenceMaxMsOf(range) && range.record.id !== this.#session?.record.id;
   }
 
   async #survey(stop: AbortSignal) {
@@ -231,8 +240,9 @@ export class Archiver {
     );
     const members = [...new Set(peers.flatMap(({ member }) => membersOf(member)))];
     const lastNumber = Math.max(this.#overview.lastNumber, this.#newestRange?.number ?? 0);
+    const abandoned = option.abandoned?.filter((range) => !this.#isWritten(range, option)) ?? [];
     const record = newRangeOf(
-      option,
+      { ...option, abandoned },
       { ...this.#overview, lastNumber },
       { id: newId(), startedMs: time.wallMs(), members },
     );
@@ -308,6 +318,12 @@ export class Archiver {
     if (!isLogged) log.warn("failed; retrying", { part, error: error.message });
     this.#problems.set(part, { text: error.message, loggedMs: isLogged ? known.loggedMs : time.nowMs() });
   }
+}
+
+/** Returns how old the end of the range can be while its archiver is running. */
+function silenceMaxMsOf({ head }: RangeState): number {
+  const intervalMs = head instanceof Error ? undefined : head?.intervalMs;
+  return (intervalMs ?? 0) + writeSlackMs;
 }
 
 /** Returns an error message if the newest base snapshot has disappeared since `before`. Retention never deletes it. */

@@ -3,7 +3,7 @@
 import type { Backup } from "../../wire/rpc.ts";
 import { directoriesOf, fitsTimeline, hasOtherDirectory, isConsistentWith } from "../snapshot/descent.ts";
 import { unknownCluster } from "./catalog.ts";
-import type { RangeRecord, TimelineEnd } from "./format.ts";
+import type { RangeRecord } from "./format.ts";
 import { abandonedByRestoreOf, endOf, looksRestored } from "./lineage.ts";
 import type { Overview } from "./overview.ts";
 import { type EntrySource, type MemberInfo, MismatchError, mismatchOf } from "./source.ts";
@@ -28,8 +28,10 @@ export interface Candidate {
   readonly blocker?: string;
   /** The revision of `range`'s timeline that the member was restored to, if that is known. */
   readonly fork?: { readonly revision: number } | undefined;
-  /** The timelines that a restored member leaves behind. */
-  readonly abandoned?: readonly TimelineEnd[];
+  /** Whether a restored member's backup only fits `range`'s timeline, and names none of its data directories. */
+  readonly isUnproven?: boolean;
+  /** The last range of each timeline that a restored member leaves behind. */
+  readonly abandoned?: readonly RangeState[];
 }
 
 export interface Survey {
@@ -123,10 +125,11 @@ async function candidateOf(
   const range = lastRanges.find(({ record }) => record.timeline === timeline);
   const fork = copied === undefined && restoredFrom ? { revision: restoredFrom.revision } : undefined;
   if (range !== undefined) {
-    const isProven = copied !== undefined || (restoredFrom !== undefined && identifiesData(restoredFrom));
+    const own = ranges.filter(({ record }) => record.timeline === timeline);
+    const isProven = copied !== undefined || (restoredFrom !== undefined && isProvenBy(restoredFrom, own));
     const abandoned = abandonedByRestoreOf(ranges, range, { isProven });
     const blocker = `it was restored from timeline ${timeline}`;
-    return { kind: "restored", member, range, fork, abandoned, blocker };
+    return { kind: "restored", member, range, fork, isUnproven: !isProven, abandoned, blocker };
   }
   const isOwnMember = restoredFrom !== undefined && hasMemberOf(restoredFrom, ranges);
   const isOwnId = [member.clusterId, unknownCluster].includes(lastRanges[0]?.record.clusterId ?? "");
@@ -170,8 +173,8 @@ function timelineOf(backup: Backup, ranges: readonly RangeState[]): number | und
 }
 
 /** Member IDs and Raft positions alone can also fit a cluster that was recreated with the same flags. */
-function identifiesData({ range, members }: Backup): boolean {
-  return range !== "" || directoriesOf(members).length > 0;
+function isProvenBy(backup: Backup, timeline: readonly RangeState[]): boolean {
+  return backup.range !== "" || isNamedBy(backup, timeline);
 }
 
 function marksOf(ranges: readonly RangeState[]) {
@@ -197,7 +200,7 @@ function isNamedBy({ members, lineage }: Backup, ranges: readonly RangeState[]):
 
 /** Builds the metadata record for a new archive range that starts at the chosen member's last index. */
 export function newRangeOf(
-  { kind, member, range, fork, abandoned = [] }: Candidate,
+  { kind, member, range, fork, isUnproven, abandoned = [] }: Candidate,
   { ranges, lastNumber }: Overview,
   fields: Pick<RangeRecord, "id" | "startedMs" | "members">,
 ): RangeRecord {
@@ -205,6 +208,11 @@ export function newRangeOf(
   const common = { ...fields, number: lastNumber + 1, clusterId, lastIndex, anchor };
   if (range !== undefined && kind !== "restored")
     return { ...common, timeline: range.record.timeline, reason: "gap", parent: range.record.parent };
+  const descent = {
+    ...fork,
+    ...(isUnproven && { isUnproven }),
+    ...(abandoned.length > 0 && { abandoned: abandoned.map(endOf) }),
+  };
   return {
     ...common,
     // Skip the timeline numbers that unreadable ranges may use, which are at most their range numbers.
@@ -214,7 +222,6 @@ export function newRangeOf(
         ...ranges.map(({ record }) => record.timeline),
       ) + 1,
     reason: lastNumber === 0 ? "first" : "restore",
-    parent:
-      range === undefined ? null : { ...endOf(range), ...fork, ...(abandoned.length > 0 && { abandoned }) },
+    parent: range === undefined ? null : { ...endOf(range), ...descent },
   };
 }

@@ -39,6 +39,8 @@ export interface TimelineEnd {
 export interface ParentTimeline extends TimelineEnd {
   /** The other timelines of the same history that this restore or an earlier one has left behind. Absent before 0.6.0. */
   readonly abandoned?: readonly TimelineEnd[];
+  /** The backup only fits this timeline, and could also be from a recreated cluster with the same IDs. Absent before 0.6.0. */
+  readonly isUnproven?: true;
   /** The revision that was restored, before any bump. Absent if it is unknown, as in files from before release 0.4.0. */
   readonly revision?: number;
 }
@@ -141,6 +143,8 @@ export interface HeadRecord {
   readonly endIndex: number | null;
   /** The file name of the newest base snapshot's record. */
   readonly base: string | null;
+  /** The longest time between the archiver's writes. It is null once the archiver has stopped, and before 0.6.0. */
+  readonly intervalMs: number | null;
 }
 
 export function headIntervalMsOf(windowMs: number): number {
@@ -229,6 +233,7 @@ const endChecks: Checks<TimelineEnd> = { timeline: isCount, rangeId: isHex, cove
 const isParent = hasFields<ParentTimeline>({
   ...endChecks,
   abandoned: (value) => value === undefined || (Array.isArray(value) && value.every(hasFields(endChecks))),
+  isUnproven: (value) => value === undefined || value === true,
   revision: (value) => value === undefined || isCount(value),
 });
 const isPeriod = hasFields<Period>({
@@ -251,7 +256,7 @@ const rangeChecks: Checks<RangeRecord> = {
 };
 const headChecks: Checks<HeadRecord> = {
   ...{ rangeId: isHex, sequence: isCount, completeMs: isTime },
-  ...{ coveredMs: isCount, endIndex: orNull(isCount), base: orNull(isBaseName) },
+  ...{ coveredMs: isCount, endIndex: orNull(isCount), base: orNull(isBaseName), intervalMs: orNull(isCount) },
 };
 const baseChecks: Checks<BaseRecord> = {
   ...packedChecks,
@@ -272,7 +277,7 @@ const segmentChecks: Checks<SegmentHeader> = {
     marks.every((mark) => Array.isArray(mark) && mark.length === 3 && mark.every(isTime)),
 };
 
-/** Defaults for the fields that release 0.2.0 did not write. */
+/** Defaults for the fields that earlier releases did not write. */
 export const legacyDefaults = {
   ...{
     parent: "unknown",
@@ -281,6 +286,7 @@ export const legacyDefaults = {
     keyCount: null,
     base: null,
     endIndex: null,
+    intervalMs: null,
     storedBytes: null,
   },
   ...{ copy: 0, range: null, previousBase: null, windowMs: null, recipients: [] },

@@ -3,7 +3,7 @@
 
 import { groupBySharedIds } from "../../common/lineage.ts";
 import { unknownCluster } from "./catalog.ts";
-import type { BaseRecord, ParentTimeline, RangeRecord, TimelineEnd } from "./format.ts";
+import type { BaseRecord, RangeRecord, TimelineEnd } from "./format.ts";
 import type { RangeState, Span } from "./spans.ts";
 
 /** Returns the range that this range continues after a gap or a restore. `ranges` must be sorted by number. */
@@ -14,16 +14,19 @@ function predecessorOf(ranges: readonly RangeState[], { record }: RangeState): R
     one.timeline === timeline && one.number < number && [clusterId, unknownCluster].includes(one.clusterId);
   if (reason === "gap") return ranges.findLast(isEarlier);
   if (parent === null || parent === "unknown") return undefined;
-  if (isUnproven(parent)) return undefined;
   const last = ranges.findLast((one) => one.record.timeline === parent.timeline);
   // If the original cluster kept running after the restore, the restored copy does not supersede it.
   const hasEnded = last !== undefined && endsAt(last, parent);
   return hasEnded && last.record.number < number ? last : undefined;
 }
 
-/** A parent that is only likely is also recorded as abandoned. It then is no rival, and retention does not delete it. */
-function isUnproven({ timeline, abandoned = [] }: ParentTimeline): boolean {
-  return abandoned.some((end) => end.timeline === timeline);
+/** Returns the part of the range's lineage that retention may delete. It ends before the first parent that is only likely. */
+export function provenLineageOf(ranges: readonly RangeState[], newest: RangeState): readonly RangeState[] {
+  const lineage = lineageOf(ranges, newest);
+  const last = lineage.findIndex(
+    ({ record: { reason, parent } }) => reason !== "gap" && typeof parent === "object" && parent?.isUnproven,
+  );
+  return last < 0 ? lineage : lineage.slice(0, last + 1);
 }
 
 function endsAt(last: RangeState, { rangeId, coveredMs }: TimelineEnd): boolean {
@@ -38,23 +41,23 @@ export function endOf(last: RangeState): TimelineEnd {
 const abandonedMax = 32;
 
 /**
- * Returns the timelines that a restore from `parent` leaves behind: those of its history that the restored
+ * Returns the last range of each timeline that a restore from `parent` leaves behind: those of its history that the restored
  * cluster is not proven to descend from.
  */
 export function abandonedByRestoreOf(
   ranges: readonly RangeState[],
   parent: RangeState,
   { isProven }: { readonly isProven: boolean },
-): readonly TimelineEnd[] {
+): readonly RangeState[] {
   const relativesOf = ({ record: { timeline, parent: link } }: RangeState) => {
     const ends = typeof link === "object" && link !== null ? [link, ...(link.abandoned ?? [])] : [];
     return [timeline, ...ends.map((end) => end.timeline)].map(String);
   };
   const history = groupBySharedIds(ranges, relativesOf).find((group) => group.includes(parent)) ?? [];
   const lastRanges = new Map(history.map((range) => [range.record.timeline, range]));
-  for (const { record } of isProven ? lineageOf(ranges, parent) : [parent])
+  for (const { record } of isProven ? provenLineageOf(ranges, parent) : [parent])
     lastRanges.delete(record.timeline);
-  return [...lastRanges.values(), ...(isProven ? [] : [parent])].slice(-abandonedMax).map(endOf);
+  return [...lastRanges.values()].slice(-abandonedMax);
 }
 
 /** Returns the timelines that `newest` has recorded as left behind, and that have not grown since. */
@@ -130,7 +133,7 @@ export function windowStartOf(
   newest: RangeState,
   windowMs: number,
 ): WindowStart | undefined {
-  const lineage = lineageOf(ranges, newest);
+  const lineage = provenLineageOf(ranges, newest);
   let coveredMs = 0;
   for (const [i, range] of lineage.entries()) {
     if (overlaps(range, lineage[i - 1])) continue;
@@ -168,7 +171,7 @@ export function ancestryOf(ranges: readonly RangeState[], newest: RangeRecord): 
   for (const { record } of ranges.toReversed()) {
     const { timeline, number, parent } = ancestry.at(-1) ?? newest;
     const isParent =
-      typeof parent === "object" && parent?.timeline === record.timeline && !isUnproven(parent);
+      typeof parent === "object" && parent?.timeline === record.timeline && parent.isUnproven !== true;
     if (record.number < number && (record.timeline === timeline || isParent)) ancestry.push(record);
   }
   return ancestry;

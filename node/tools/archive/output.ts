@@ -4,7 +4,7 @@ import { tableText } from "../../common/cli/table.ts";
 import { keyText } from "../../lib/text/key-text.ts";
 import { plainLine } from "../../lib/text/plain-text.ts";
 import type { Change } from "./changes.ts";
-import { abandonedTimelinesOf, lineageOf } from "./lineage.ts";
+import { abandonedTimelinesOf, lineageOf, provenLineageOf } from "./lineage.ts";
 import { type Overview, parentTimelineOf, type Row, rowsOf, timeText } from "./overview.ts";
 import type { Moment } from "./spans.ts";
 
@@ -42,19 +42,28 @@ export function statusText({ ranges }: Overview): string {
       ({ period, first, last }) =>
         `The member's clock was ${period.skewMs / 1000} s off from ${momentText(first)} to ${momentText(last)}: restore these by revision.\n`,
     );
-  const lineage = ranges
-    .slice(-1)
-    .flatMap((newest) => lineageOf(ranges, newest).map(({ record }) => record.timeline));
-  const abandoned = ranges.slice(-1).flatMap((newest) => abandonedTimelinesOf(ranges, newest));
-  const kept = [...new Set(rows.map(({ range }) => range.record.timeline))]
-    .filter((timeline) => !lineage.includes(timeline))
-    .map((timeline) => {
-      const fate = abandoned.includes(timeline)
-        ? "was abandoned by a later restore"
-        : `is not known to be replaced by timeline ${lineage[0]}`;
-      return `Timeline ${timeline} ${fate}: it stays until "archive delete" removes it.\n`;
-    });
-  return tableText([headings, ...cells]) + [...gaps, ...clocks, ...kept].join("");
+  return tableText([headings, ...cells]) + [...gaps, ...clocks, ...keptTimelineLines(ranges)].join("");
+}
+
+/** Returns a line for each timeline that the retention of the newest one never deletes. */
+function keptTimelineLines(ranges: Overview["ranges"]): readonly string[] {
+  const newest = ranges.at(-1);
+  if (newest === undefined) return [];
+  const timelinesOf = (some: Overview["ranges"]) => some.map(({ record }) => record.timeline);
+  const expiring = timelinesOf(provenLineageOf(ranges, newest));
+  const ancestors = timelinesOf(lineageOf(ranges, newest));
+  const abandoned = abandonedTimelinesOf(ranges, newest);
+  const fateOf = (timeline: number) => {
+    const newestText = `timeline ${newest.record.timeline}`;
+    if (ancestors.includes(timeline)) return `is a likely, but not a proven, ancestor of ${newestText}`;
+    if (abandoned.includes(timeline)) return "was abandoned by a later restore";
+    return `is not known to be replaced by ${newestText}`;
+  };
+  return [...new Set(rowsOf(ranges).map(({ range }) => range.record.timeline))]
+    .filter((timeline) => !expiring.includes(timeline))
+    .map(
+      (timeline) => `Timeline ${timeline} ${fateOf(timeline)}: it stays until "archive delete" removes it.\n`,
+    );
 }
 
 export function statusJson({ ranges }: Overview, problems: readonly string[]): string {

@@ -141,7 +141,7 @@ export class RangeWriter {
       const hasProgress = isDue || this.#idleTimes.completeMs > this.#tail.completeMs;
       const isHeadDue =
         newestBase() !== this.#headBase || (hasProgress && time.nowMs() - this.#lastHeadMs >= headIntervalMs);
-      if (isLast || isHeadDue) await this.#writeHead();
+      if (isLast || isHeadDue) await this.#writeHead(isLast);
       else if (!isDue) {
         const timer = waitMs === undefined ? undefined : time.after(waitMs, () => this.#notify());
         await this.#changed.promise;
@@ -258,8 +258,8 @@ export class RangeWriter {
     return { header, count };
   }
 
-  async #writeHead(): Promise<void> {
-    const { archive, range, time, newestBase } = this.#options;
+  async #writeHead(isLast: boolean): Promise<void> {
+    const { archive, range, time, newestBase, headIntervalMs, segmentIntervalMs } = this.#options;
     const { tail } = this;
     const { sequence, completeMs, coveredMs, lastIndex: endIndex } = tail;
     this.#headBase = newestBase();
@@ -270,6 +270,7 @@ export class RangeWriter {
       coveredMs,
       endIndex,
       base: this.#headBase,
+      intervalMs: isLast ? null : Math.ceil(Math.max(headIntervalMs, segmentIntervalMs)),
     });
     this.#lastHeadMs = time.nowMs();
     await archive

@@ -101,11 +101,7 @@ export async function stateOf(archive: Archive, range: Range, scope: ListScope):
       last = await tailAt(sequence);
     // Without a segment after the base snapshot, only the head record says how long the cluster has been idle.
     const untilMs = base.sequence > lastSequence ? (idle?.completeMs ?? 0) : 0;
-    const span = await spanOf(
-      rest,
-      last !== undefined && last.lastIndex >= base.mark.index ? last : untilMs,
-      tailAt,
-    );
+    const span = await spanOf(rest, last !== undefined && canFollow(last, base) ? last : untilMs, tailAt);
     spans.push(span);
     rest = rest.slice(span.bases.length);
   }
@@ -117,6 +113,11 @@ export async function stateOf(archive: Archive, range: Range, scope: ListScope):
   }
   const isRestorable = (spans.at(-1)?.lastSequence ?? -1) >= lastSequence && !(head instanceof ArchiveError);
   return { ...range, lastSequence, damage, spans, holes, tail, isRestorable };
+}
+
+/** If lost segments were written again by a second archiver, a base snapshot can be ahead of them, or of their clock period. */
+function canFollow({ lastIndex, period }: Tail, base: BaseRecord): boolean {
+  return lastIndex >= base.mark.index && (period ?? base.period).sequence >= base.period.sequence;
 }
 
 /** Builds the span that begins at `bases[0]`. `end` is its last segment or, if it has none, its end time. */

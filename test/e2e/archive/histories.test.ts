@@ -102,6 +102,10 @@ test("the archiver follows a restored cluster with a new ID without --adopt-clus
   const bump = ["--bump-revision=1000", "--mark-compacted"];
   assert.equal((await restore("second", "snapshot", "restore", join(dir, "s.db"), ...bump)).revision, 1003);
   assert.equal((await verdictOf(location)).revision, 1003);
+  assert.match(await mustRun(["archive", "status", location]), /Timeline 1 is a likely, but not a proven/);
+  const [change = ""] = (await mustRun(["archive", "log", location, "-w", "json"])).split("\n");
+  const { timeline, fate } = JSON.parse(change);
+  assert.deepEqual([timeline, fate], [1, "kept"]);
 
   const early = [location, "--timeline=1", "--to-revision=2"];
   const warned = await runCommand(["archive", "restore", ...early, "--data-dir", join(dir, "low"), ...bump]);
@@ -130,6 +134,27 @@ test("the archiver follows a restored cluster with a new ID without --adopt-clus
   const fourth = await restore("fourth", "archive", "bootstrap", location, ...bump.slice(0, 1));
   await statusWhen([location], (status) => !status.ranges.some(({ timeline }) => timeline === 3));
   assert.equal((await verdictOf(location)).revision, fourth.revision, "and the timeline that wrote it");
+});
+
+test("a drill that archives into the location of an idle cluster does not become the latest state", async (t) => {
+  const dir = scratchDir(t);
+  const location = join(dir, "archive");
+  const member = await startMember(t, { kind: "etcdlike" });
+  const original = startArchiver(t, [location, "--endpoints", member.clientUrl]);
+  await untilArchived([location], 1);
+  const revision = await put(connect(t, member.clientUrl), "a", "real");
+  await untilArchived([location], revision);
+  const dataDir = join(dir, "drill");
+  await mustRun(["archive", "restore", location, "--data-dir", dataDir, "--initial-cluster-token=drill"]);
+  const drill = await startMember(t, { kind: "etcdlike", dataDir });
+  const drillRevision = await put(connect(t, drill.clientUrl), "a", "drill");
+  // The original's archiver is silent for a minute. A busy one would count as gone after 10 s.
+  await sleep(11_000);
+  await startArchiver(t, [location, "--endpoints", drill.clientUrl]).printed("it is a copy of a cluster");
+  assert.equal((await verdictOf(location)).revision, revision);
+
+  await stopArchiver(original);
+  await statusWhen([location], ({ ranges }) => ranges.at(-1)?.last.revision === drillRevision);
 });
 
 test("a restore or undo by time gives the correct state or is rejected, even if a member's clock was wrong for a while", async (t) => {

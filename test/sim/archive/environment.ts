@@ -43,6 +43,8 @@ export class SimEnvironment {
   /** One in N storage requests fails, or kills its process; 0 disables the fault. */
   readonly odds = { failure: 0, kill: 0 };
   isStorageDown = false;
+  /** When the last fault began or was repaired. It is infinite while one lasts. */
+  faultMs = Number.NEGATIVE_INFINITY;
   readonly failures: string[] = [];
   readonly counts = new Map<string, number>();
   readonly #scheduler = new Scheduler();
@@ -52,7 +54,8 @@ export class SimEnvironment {
   constructor(seed: number, hooks: Pick<Bucket, "onWrite" | "onRemove">, print?: (line: string) => void) {
     this.random = new SeededRandom(seed);
     this.#print = print;
-    this.windowMs = this.between(20_000, 40_000);
+    // An idle archiver writes four times per window, so only a long window leaves it silent for long.
+    this.windowMs = this.chance(6) ? this.between(80_000, 120_000) : this.between(20_000, 40_000);
     this.baseIntervalMs = this.between(10_000, 20_000);
     this.segmentIntervalMs = this.between(1_000, 3_000);
     const lockMs = this.chance(5) ? this.between(5_000, 90_000) : 0;

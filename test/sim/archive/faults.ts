@@ -18,8 +18,17 @@ export interface FaultContext extends CheckContext {
 
 /** Undoes a fault after `durationMs`, or at the latest when the fault-free phase begins. */
 function undoAfter(context: FaultContext, durationMs: number, repair: () => void): void {
-  context.repairs.add(repair);
-  context.env.after(durationMs, () => context.repairs.delete(repair) && repair());
+  const undo = () => {
+    if (!context.repairs.delete(undo)) return;
+    repair();
+    noteFault(context);
+  };
+  context.repairs.add(undo);
+  context.env.after(durationMs, undo);
+}
+
+export function noteFault({ env, repairs }: FaultContext): void {
+  env.faultMs = repairs.size > 0 ? Number.POSITIVE_INFINITY : env.trueMs;
 }
 
 function shift(
@@ -97,6 +106,13 @@ const unrelated = ({ env }: FaultContext) =>
   env.create({ clusterId: BigInt(env.histories.length + 1), size: 1, revision: 1 });
 const endpointOf = (history: History) => new Map([["other", () => history.members]]);
 
+/** Starts a recovery drill whose archiver uses the location. It restores the cluster or the one before it. */
+export function startDrill(context: FaultContext): void {
+  const { env } = context;
+  const parent = (env.chance(2) ? env.main.origin.parent : undefined) ?? env.main;
+  env.addHost(endpointOf(restoreOf(context, parent, false)));
+}
+
 export const faults: Readonly<Record<string, (context: FaultContext) => void>> = {
   // The jump sizes differ, so that two wrong clocks agree only if they are the same clock.
   "a member's clock jumps": (context) =>
@@ -142,8 +158,7 @@ export const faults: Readonly<Record<string, (context: FaultContext) => void>> =
     if (context.env.hosts.length < 3) context.env.addHost(endpointOf(unrelated(context)));
   },
   "a copy of the cluster uses the location": (context) => {
-    if (context.env.hosts.length < 3)
-      context.env.addHost(endpointOf(restoreOf(context, context.env.main, false)));
+    if (context.env.hosts.length < 3) startDrill(context);
   },
   "a second archiver starts": ({ env, host }) => {
     if (env.hosts.length < 3) env.addHost(host.endpoints);

@@ -105,9 +105,11 @@ export class Model {
     const isRelated = [...this.#ranges.values()].some(
       (owner) => rootOf(owner) === rootOf(history) || isOfMembers(owner),
     );
-    const wasEmptied =
-      this.lossMs > env.trueMs - 2_000 ||
-      (this.lossMs > 0 && !owners.some((owner) => owner.origin.clusterId !== history.origin.clusterId));
+    // An archiver lists the location before it writes its record, so it cannot know what has changed in between.
+    const listedMs = env.trueMs - 2_000;
+    const isClaimed = ({ kind, writtenMs, history: owner }: FileInfo) =>
+      kind === "base" && writtenMs <= listedMs && owner.origin.clusterId !== history.origin.clusterId;
+    const wasEmptied = this.lossMs > listedMs || (this.lossMs > 0 && !this.present.some(isClaimed));
     if (owners.length > 0 && !isRelated && !wasEmptied && !this.adopted.has(history.origin.clusterId))
       env.fail("rule 3", `history ${history.origin.number} is archived without consent`);
     this.#ranges.set(id, history);

@@ -53,6 +53,19 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
+    name: "an idle cluster counts as ended",
+    ...{
+      breaks: "rule 1",
+      file: "archiver.ts",
+      from: "(intervalMs ?? 0) + writeSlackMs",
+      to: "writeSlackMs",
+    },
+  },
+  {
+    name: "a drill abandons a timeline that is still being archived",
+    ...{ breaks: "rule 1", file: "archiver.ts", from: "=> !this.#isWritten(range, option)", to: "=> true" },
+  },
+  {
     name: "an idle cluster gets no new base",
     breaks: "rule 4",
     file: "bases.ts",

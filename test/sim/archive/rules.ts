@@ -17,6 +17,8 @@ import { type File, MemoryStore } from "./storage.ts";
 
 /** Time marks have a resolution of 100 ms. */
 const exactMs = 100;
+/** The archiver waits 30 s for an unresponsive endpoint, and then takes a base snapshot. */
+export const recoveryMs = 45_000;
 
 export interface CheckContext {
   readonly env: SimEnvironment;
@@ -110,9 +112,12 @@ function mismatchOf(
   if (later !== undefined) return `${later.name} has later entries`;
   const before = rivals.toSorted((a, b) => numberOf(a) - numberOf(b)).at(-1);
   const isKnown = model.lossMs < 0 || before === undefined || numberOf(before) > newest;
-  return isKnown && before !== undefined && !history.isRelatedTo(before.history)
-    ? `no restore connects it with history ${before.history.origin.number}`
-    : undefined;
+  if (!isKnown || before === undefined) return undefined;
+  const { origin, endedMs } = before.history;
+  if (!history.isRelatedTo(before.history)) return `no restore connects it with history ${origin.number}`;
+  // A cluster that a fault has cut off from the archive cannot be told from one that has ended.
+  const wasInterrupted = env.faultMs > history.createdMs - recoveryMs;
+  return endedMs > env.trueMs && !wasInterrupted ? `history ${origin.number} has not ended` : undefined;
 }
 
 function timeIn({ env }: CheckContext, { first, last }: Row): number {

@@ -10,7 +10,7 @@
 import { ArchiveError } from "../../../node/tools/archive/format.ts";
 import { verifyArchive } from "../../../node/tools/archive/verify.ts";
 import { SimEnvironment } from "./environment.ts";
-import { consent, type FaultContext, faults } from "./faults.ts";
+import { consent, type FaultContext, faults, noteFault, startDrill } from "./faults.ts";
 import { Model } from "./model.ts";
 import {
   checkLocalDamage,
@@ -18,13 +18,12 @@ import {
   checkSteadyState,
   isFork,
   lifecycleMsOf,
+  recoveryMs,
   restore,
   viewOf,
 } from "./rules.ts";
 
 const stepCount = 6;
-/** The archiver waits 30 s for an unresponsive endpoint, and then takes a base snapshot. */
-const recoveryMs = 45_000;
 
 export interface Outcome {
   readonly failure: string | undefined;
@@ -73,6 +72,7 @@ async function runFaults(context: FaultContext): Promise<void> {
       env.trace(name);
       env.count(name);
       faults[name]?.(context);
+      noteFault(context);
     }
     if (env.chance(8)) verifySlowly(context);
     await env.runFor(env.random.below(env.chance(4) ? 40_000 : 12_000));
@@ -120,7 +120,7 @@ async function runWithoutFaults(context: FaultContext): Promise<void> {
   const { env, host, repairs } = context;
   if (env.failures.length > 0) return;
   env.trace("the faults end");
-  for (const repair of repairs) repairs.delete(repair) && repair();
+  for (const repair of repairs) repair();
   env.start(host);
   const archived = () => context.model.historyOf(host.process?.archiver.state.current?.id ?? "");
   const isHealthy = () =>
@@ -157,4 +157,29 @@ async function runWithoutFaults(context: FaultContext): Promise<void> {
     return env.fail("rule 5", `the archiver does not recover: ${problems}`);
   await checkSteadyState(context, env.main, current.timeline);
   await checkRestores(context, await viewOf(context));
+  if (env.hosts.length === 1) await runDrill(context);
+}
+
+/** A drill beside a healthy cluster must never become the latest state, however idle that cluster is. */
+async function runDrill(context: FaultContext): Promise<void> {
+  const { env } = context;
+  // Retention has deleted the earlier timelines by now, so only another restore gives the drill a sibling.
+  if (env.windowMs > recoveryMs && env.chance(2)) {
+    env.trace("the cluster is restored");
+    faults["the cluster is restored"]?.(context);
+    for (const repair of context.repairs) repair();
+    await env.runFor(recoveryMs + 5_000);
+    if (context.model.historyOf(context.host.process?.archiver.state.current?.id ?? "") !== env.main) return;
+  }
+  env.trace("a drill begins");
+  env.count("drill");
+  startDrill(context);
+  for (
+    let elapsedMs = 0;
+    elapsedMs < env.windowMs / 4 + 24_000 && env.failures.length === 0;
+    elapsedMs += 4_000
+  ) {
+    await env.runFor(4_000);
+    await restore(context, await viewOf(context), { kind: "latest" });
+  }
 }
