@@ -184,9 +184,12 @@ export class RangeWriter {
       return false;
     }
     this.#writtenMs = time.nowMs();
+    // Another archiver's segment without entries may be older than the progress that this one has seen.
+    const { lastIndex, period } = stored.header;
+    if (lastIndex !== this.#tail.lastIndex || period.sequence !== this.#tail.period?.sequence)
+      this.#idleTimes = { completeMs: 0, coveredMs: 0 };
     this.#tail = tailAfter(stored);
     this.#isOwnTail = stored.checksum === checksum;
-    this.#idleTimes = { completeMs: 0, coveredMs: 0 };
     this.#queue = this.#queue
       .slice(this.#isOwnTail ? count : 0)
       .map((batch) => batchAfter(batch, this.#tail.lastIndex))

@@ -69,10 +69,12 @@ function isAmbiguity({ message }: ArchiveError): boolean {
   return /ambiguous|uncertain|on several timelines/.test(message);
 }
 
-/** A known limit: if a segment is lost and a second archiver writes it again, only `verify` sees that the chain is broken. */
+/** A known limit: if a segment is lost and then written again, only `verify` sees that the chain is broken. */
 export function isFork({ env, model }: CheckContext, { message }: ArchiveError): boolean {
-  const isForked = message.includes("does not follow") && env.hosts.length > 1 && model.lossMs > 0;
-  if (isForked) env.count("chain broken by a loss and a second archiver");
+  if (!message.includes("does not follow") || model.lossMs < 0) return false;
+  const written = [...model.infos.values()].filter(({ kind }) => kind === "segment").map(({ name }) => name);
+  const isForked = new Set(written).size < written.length;
+  if (isForked) env.count("chain broken by a lost segment that was written again");
   return isForked;
 }
 
