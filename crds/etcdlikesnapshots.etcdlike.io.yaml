@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: etcdlikesnapshots.etcdlike.io
   annotations:
-    etcdlike.io/schema-revision: "25"
+    etcdlike.io/schema-revision: "26"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -326,6 +326,11 @@ spec:
                       - id
                       - snapshots
                       - takenAt
+                filesWithoutManifest:
+                  type: integer
+                  format: int64
+                  description: Number of files in the destination that were older than this snapshot's history and had no manifest.
+                  minimum: 0
                 damagedSnapshots:
                   type: object
                   description: Snapshot files that were found damaged. Their EtcdLikeSnapshots no longer count as verified.

@@ -94,6 +94,11 @@ export const snapshotStatus = object(
       lineage("ID of that cluster, followed by the IDs of the clusters that its data was restored from."),
     ),
     otherHistories: optional(otherHistories),
+    filesWithoutManifest: optional(
+      int64(
+        "Number of files in the destination that were older than this snapshot's history and had no manifest.",
+      ),
+    ),
     damagedSnapshots: optional(damagedSnapshots),
     member: optional(shortString("Name of the member that the snapshot was taken from.")),
     startedAt: optional(dateTime("Time when the snapshot Job was created.")),

@@ -117,6 +117,8 @@ export interface AgentResult {
   readonly lineage?: Lineage;
   /** The unrelated histories beside the snapshot that was taken. With an error, those that `latest` cannot choose from. */
   readonly histories?: readonly HistorySummary[];
+  /** The number of files without a manifest that are older than the snapshot's history. */
+  readonly filesWithoutManifest?: number;
   /** The names of the snapshot files that the agent has found damaged, without their directory. */
   readonly damaged?: readonly string[];
   /** The names of files that `latest` has skipped, because they lack a manifest that says that they are verified. */
@@ -160,7 +162,7 @@ export function agentResultOf(message: string): AgentResult | undefined {
 type Fields = Readonly<Record<string, unknown>>;
 
 function parseResult(given: Fields): AgentResult {
-  const { error, artifact, endpoint, clusterId, verification, warning } = given;
+  const { error, artifact, endpoint, clusterId, verification, warning, filesWithoutManifest } = given;
   const { name, uri } = (artifact ?? {}) as Fields;
   const { name: reused, takenAt } = (given["reused"] ?? {}) as Fields;
   const { uri: archiveUri } = (given["archive"] ?? {}) as Fields;
@@ -175,6 +177,7 @@ function parseResult(given: Fields): AgentResult {
     clusterId: stringOf(clusterId),
     lineage: isLineage(given["lineage"]) ? given["lineage"] : undefined,
     histories: parseList(given["histories"], otherHistoriesMax, parseHistory),
+    filesWithoutManifest: isCount(filesWithoutManifest) ? filesWithoutManifest : undefined,
     damaged: parseFileNames(given["damaged"]),
     unverified: parseFileNames(given["unverified"]),
     hasNoBackup: given["reason"] === "NoBackup" || undefined,

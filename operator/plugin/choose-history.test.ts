@@ -58,6 +58,14 @@ test("--latest also knows of a history whose objects were lost with the namespac
   assert.deepEqual(latestOf([emptyBesideFiles], "aa").source, { latest });
 });
 
+test("--latest leaves the choice to the restore if the destination has older files without a manifest", () => {
+  const snapshots = [takenFrom("empty", 1, [ownId], { otherHistories: [], filesWithoutManifest: 2 })];
+  const { source, restores } = latestOf(snapshots);
+  assert.deepEqual(source, { latest: { pvc: { claimName: "empty" } } });
+  assert.match(restores, /^snapshot empty, .* another history in 2 older files/);
+  assert.deepEqual(latestOf(snapshots, ownId).source, { snapshotRef: { name: "empty" } });
+});
+
 test("another history is reported in a condition, a Warning and the plugin, and is not the last backup", () => {
   for (const snapshots of [[full], [full, empty], [emptyBesideFiles]]) {
     const { cluster, events } = clusterWith(snapshots);

@@ -48,19 +48,23 @@ export function chooseHistory(
   if (lineage.includes(wanted) || own.some(isWanted)) return ownChoice;
   const other = others.find((history) => history.some(isWanted));
   if (other !== undefined) return { kind: "objects", snapshots: other, isOwn: false };
-  for (const { spec, status } of lastListingsOf(histories)) {
-    const found = status?.otherHistories?.find(({ id }) => id === wanted);
-    if (found === undefined) continue;
-    const identity = spec.encryption?.identitySecretRef;
-    const source = {
-      latest: { ...spec.destination, history: wanted },
-      ...(identity && { identitySecretRef: identity }),
-    };
-    return { kind: "files", source, description: historyText(found) };
+  for (const listing of lastListingsOf(histories)) {
+    const found = listing.status?.otherHistories?.find(({ id }) => id === wanted);
+    if (found !== undefined)
+      return { kind: "files", source: latestBeside(listing, wanted), description: historyText(found) };
   }
   throw new Error(
     `cluster ${cluster.metadata.name} has no backups of history "${wanted}"; it has: ${texts.join("; ") || "none"}`,
   );
+}
+
+/** Returns the source of a restore that chooses among the files in the snapshot's destination. */
+export function latestBeside({ spec }: Snapshot, history?: string): Partial<RestoreSpec> {
+  const identity = spec.encryption?.identitySecretRef;
+  return {
+    latest: { ...spec.destination, ...(history && { history }) },
+    ...(identity && { identitySecretRef: identity }),
+  };
 }
 
 /** Whether only releases before 0.6.0 have made the backups. They did not record restores, so the newest one is taken. */

@@ -7,7 +7,7 @@ import { damageReportsOf, historiesOf, isGoodBackup, lineageOfCluster } from "..
 import type { Cluster } from "../model/objects.ts";
 import { type Snapshot, takenMsOf } from "../model/snapshot-objects.ts";
 import { namesOf } from "./api.ts";
-import { chooseHistory } from "./choose-history.ts";
+import { chooseHistory, latestBeside } from "./choose-history.ts";
 import { failureOf, newestFirst } from "./status/facts.ts";
 import { countText, timeText } from "./text.ts";
 
@@ -151,8 +151,14 @@ function latestPlan(history: string | undefined, current: CurrentState): Plan {
       loses: `at most the writes since ${timeText(last, nowMs)}${revisionsText(lastRecoverableRevision, revision)}`,
     };
   }
-  if (snapshot !== undefined) return snapshotPlan(snapshot.metadata.name, current);
-  throw new Error(`cluster ${cluster.metadata.name} has neither a verified snapshot nor a recovery window`);
+  if (snapshot === undefined)
+    throw new Error(`cluster ${cluster.metadata.name} has neither a verified snapshot nor a recovery window`);
+  const plan = snapshotPlan(snapshot.metadata.name, current);
+  const count = snapshot.status?.filesWithoutManifest;
+  if (history !== undefined || count === undefined) return plan;
+  // Only a restore that reads these files can tell whether they are of another history.
+  const caveat = `unless the restore finds another history in ${countText(count, "older file")} without a manifest`;
+  return { ...plan, source: latestBeside(snapshot), restores: `${plan.restores}, ${caveat}` };
 }
 
 function timelinePlan(timeline: number, { cluster, nowMs }: CurrentState): Plan {

@@ -192,7 +192,7 @@ test("a survey names the other histories only if it knows the new snapshot's own
   assert.equal(surveyOf(namesakes, "b").histories?.[0]?.cluster, "prod/db");
 });
 
-test("latest does not take an empty cluster's snapshot because the other history has lost its files or manifests", () => {
+test("latest does not take an empty cluster's snapshot because the other history has lost its files", () => {
   const [real, newer] = snapshotsOf(full, empty) as [DescribedSnapshot, DescribedSnapshot];
   const { manifest, ...file } = real;
   const withoutFile = [
@@ -203,10 +203,7 @@ test("latest does not take an empty cluster's snapshot because the other history
   const { histories, damaged } = surveyOf(withoutFile, "b");
   assert.deepEqual([histories?.map(({ id }) => id), damaged], [["a1"], ["a"]]);
 
-  assert.throws(
-    () => latestOf([file, newer]),
-    /the history of a is unknown \(it has no manifest, and b has no keys/,
-  );
+  assert.equal(surveyOf([file, newer], "b").filesWithoutManifest, 1);
   const withKeys = { ...newer, manifest: { ...newer.manifest, totalKeys: 1 } };
   const filter = { cluster: undefined, beforeMs: undefined };
   assert.deepEqual(skippedFilesOf([file, withKeys], "b", filter), { unverified: ["a"] });

@@ -7,8 +7,9 @@
 //
 // The functions are pure.
 
+import { createHash } from "node:crypto";
 import { groupBySharedIds, type HistorySummary, joinLineages, type Lineage } from "../../common/lineage.ts";
-import { directoriesOf, directoryIdsOf, fitsTimeline, hasOtherDirectory } from "./descent.ts";
+import { directoriesOf, directoryIdsOf, fitsTimeline, hasOtherDirectory, lineageIdOf } from "./descent.ts";
 import type { Manifest, RestoredBackup } from "./manifest.ts";
 
 /** The longest NAMESPACE/NAME. A longer name could push a summary out of a container's termination message. */
@@ -59,12 +60,14 @@ export function wasRestored({ clusterId, lineage = [], restoredFrom }: Manifest)
 
 /** Returns the lineage that a cluster inherits when it is restored from this snapshot. It is never empty. */
 export function lineageOf(manifest: Manifest): Lineage {
-  const { clusterId, lineage = [], members = [], sha256 } = manifest;
+  const { clusterId, lineage = [], members = [], sha256, takenAt } = manifest;
   if (clusterId !== undefined && lacksHistory(manifest)) return [clusterId];
   if (clusterId !== undefined && lineage[0] === clusterId) return lineage;
   const directories = directoryIdsOf(members);
-  // etcd's data directories have no ID, so the file's checksum stands in.
-  return joinLineages(directories.length > 0 ? directories : [sha256.slice(0, 16)], lineage);
+  if (directories.length > 0) return joinLineages(directories, lineage);
+  // etcd's data directories have no ID, so the file stands in. A recreated cluster's first snapshot can have the same bytes.
+  const fileId = createHash("sha256").update(`${sha256} ${takenAt}`).digest("hex");
+  return joinLineages([lineageIdOf(fileId)], lineage);
 }
 
 /** Returns what the data directory of a cluster that is restored from this snapshot records about it. */

@@ -43,17 +43,9 @@ export function latestVerified(listed: readonly ListedSnapshot[], filter: Latest
   const oldest = listed.find(
     ({ isMissing, mismatchedManifest }) => !isMissing || mismatchedManifest !== undefined,
   );
-  const isUnreadable = oldest?.problem !== undefined && oldest.mismatchedManifest === undefined;
-  // A file without a manifest must not lose to an empty snapshot, even if it is damaged. Intact ones are read (unrecorded.ts).
-  const isUndescribed = oldest !== undefined && (oldest.manifest ?? oldest.mismatchedManifest) === undefined;
-  if (
-    (isUnreadable || (isUndescribed && latest.manifest.totalKeys === 0)) &&
-    history === undefined &&
-    !isLegacy
-  ) {
-    const why = oldest.problem ?? `it has no manifest, and ${latest.name} has no keys`;
-    throw unknownHistoryError(listed, filter, oldest.name, why);
-  }
+  const problem = oldest?.mismatchedManifest === undefined ? oldest?.problem : undefined;
+  if (oldest !== undefined && problem !== undefined && history === undefined && !isLegacy)
+    throw unknownHistoryError(listed, filter, oldest.name, problem);
   return latest;
 }
 

@@ -67,7 +67,7 @@ test("list prints files with and without a manifest, oldest first, and escapes t
   ]);
   const wide = (await cellsOf("--wide")).map((cells) => cells.slice(6));
   assert.deepEqual(wide[0], ["KEYS", "HISTORY", "FILE"]);
-  assert.deepEqual(wide[3], ["1", "db840b7f7190aeb1", "c/new.db"]);
+  assert.deepEqual(wide[3], ["1", "741f3b2593104197", "c/new.db"]);
   const [, , last] = JSON.parse((await run("list", dir, "-w", "json")).stdout);
   assert.deepEqual([last.name, last.verified, last.sha256.length], ["c/new.db", true, 64]);
   const missing = await run("list", join(dir, "none"));

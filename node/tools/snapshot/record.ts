@@ -23,10 +23,8 @@ export interface ManifestInput {
 
 /** Creates or updates the manifest. An existing manifest keeps its cluster, history, time and checksum. Rejects with an Error. */
 export async function updateManifest(store: ArtifactStore, findings: ManifestInput): Promise<void> {
-  const { digest, takenMs, verdict } = findings;
-  const known =
-    (await readManifest(store)) ??
-    (digest && newManifest({ ...findings, digest, takenMs: takenMs ?? (await store.modifiedMs()) }));
+  const { verdict } = findings;
+  const known = (await readManifest(store)) ?? (await newManifest(store, findings));
   if (known === undefined) return;
   if (verdict === undefined) return writeManifest(store, known);
   // A wrong --sha256 says nothing about the file.
@@ -34,34 +32,25 @@ export async function updateManifest(store: ArtifactStore, findings: ManifestInp
     return writeManifest(store, known);
   if (!verdict.isSound || verdict.digest.sha256 !== known.sha256)
     return writeManifest(store, checked(known, false));
-  await writeManifest(store, checked({ ...known, ...contentOf(verdict) }, true));
-}
-
-type SoundVerdict = Verdict & { readonly isSound: true };
-
-function contentOf({ content: { revision, totalKeys, storageVersion }, source: { index } }: SoundVerdict) {
-  return { revision, index, totalKeys, storageVersion };
-}
-
-/** Describes a verified file of which nothing else is known. `takenMs` is a Unix time. */
-export function manifestOf(verdict: SoundVerdict, takenMs: number): Manifest {
-  const findings = { digest: verdict.digest, cluster: undefined, provenance: undefined, takenMs, verdict };
-  return checked({ ...newManifest(findings), ...contentOf(verdict) }, true);
+  const { revision, totalKeys, storageVersion } = verdict.content;
+  const { index } = verdict.source;
+  await writeManifest(store, checked({ ...known, revision, index, totalKeys, storageVersion }, true));
 }
 
 function checked(manifest: Manifest, verified: boolean): Manifest {
   return { ...manifest, verified, verifiedAt: new Date().toISOString() };
 }
 
-function newManifest(
-  findings: ManifestInput & { readonly digest: Digest; readonly takenMs: number },
-): Manifest {
-  const { digest, cluster, provenance, takenMs, verdict } = findings;
+async function newManifest(
+  store: ArtifactStore,
+  { digest, cluster, provenance, takenMs, verdict }: ManifestInput,
+): Promise<Manifest | undefined> {
+  if (digest === undefined) return undefined;
   return {
     ...(cluster === undefined ? {} : { cluster }),
     members: verdict?.isSound === true ? verdict.source.members : [],
     ...provenance,
-    takenAt: new Date(takenMs).toISOString(),
+    takenAt: new Date(takenMs ?? (await store.modifiedMs())).toISOString(),
     sizeBytes: digest.sizeBytes,
     sha256: digest.sha256,
     release: buildVersion,

@@ -1,5 +1,6 @@
 // The commands `snapshot list|fetch|bootstrap|delete`, and helpers that they share with verify-commands.ts.
 
+import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { Flags } from "../../common/cli/flags.ts";
 import {
@@ -83,12 +84,17 @@ export const fetchCommand: Command = {
   flags: {
     out: { value: "FILE", help: "path to write the snapshot to" },
     ...selectionFlags,
+    "scratch-dir": {
+      value: "DIR",
+      help: "with --latest, directory for older files without a manifest (default: the system's)",
+    },
+    "age-identity": { value: "FILE", help: "with --latest, private key for older files without a manifest" },
     ...resultFlag,
     ...storageFlags,
   },
   ignores: legacyFlags,
   run: withJsonResult(async (context) => {
-    const chosen = await selectSnapshot(context, () => dirname(context.given.required("out")));
+    const chosen = await selectSnapshot(context, () => context.given.value("scratch-dir") || tmpdir());
     const out = context.given.required("out");
     const digest = await fetchTo(chosen.store, out).catch(rethrowAsDamage(chosen));
     const artifact = { ...chosen.artifact, ...digest };

@@ -6,18 +6,23 @@ import { describedOf, isOfCluster, type ListedSnapshot, takenMsOf } from "./cata
 import { historiesOf, summaryOf } from "./histories.ts";
 import type { LatestFilter } from "./latest.ts";
 import { fileNameOf, reportedDamageMax, reportedHistoriesMax, reportedUnverifiedMax } from "./result.ts";
+import { unrecordedFilesOf } from "./unrecorded.ts";
 
 export interface Survey {
   readonly histories?: readonly HistorySummary[];
   /** File names without their directory. */
   readonly damaged?: readonly string[];
+  /** The number of files without a manifest that are older than the snapshot's history. */
+  readonly filesWithoutManifest?: number;
 }
 
 /** `name` is the new snapshot's name in `listed`. Without its manifest, it is unknown which histories are unrelated. */
 export function surveyOf(listed: readonly ListedSnapshot[], name: string): Survey {
   const others = otherHistoriesOf(listed, name);
   const damaged = newestNamesOf(listed.filter(isDamaged), reportedDamageMax);
+  const filesWithoutManifest = unrecordedFilesOf(listed, name).length;
   return {
+    ...(filesWithoutManifest > 0 && { filesWithoutManifest }),
     ...(others && { histories: others.slice(0, reportedHistoriesMax).map(summaryOf) }),
     ...(damaged.length > 0 && { damaged }),
   };

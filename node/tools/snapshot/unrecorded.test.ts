@@ -50,17 +50,18 @@ function folderOf(t: TestContext) {
 }
 
 test("--latest does not take a recreated cluster's snapshot because the real backups have lost their manifests", async (t) => {
-  const recreated = [snapshotOf("a1", 1), snapshotOf("b1", 1), snapshotOf("b1", 100)];
+  const recreated = [snapshotOf("a1", 0), snapshotOf("a1", 1), snapshotOf("b1", 1), snapshotOf("b1", 100)];
   for (const bytes of recreated) {
     const { dir, store, run, latest } = folderOf(t);
     await store("README", utf8("backups of the shop"));
+    await store("first-day.db", snapshotOf("a1", 0));
     await store("real.db", snapshotOf("a1", 30));
     await store("first-of-recreated.db", bytes);
     await store("recreated.db", bytes, {});
     const before = readdirSync(dir);
     const scratch = scratchDir(t);
     for (const [command = "", ...flags] of [
-      ["fetch", `--out=${join(scratch, "out")}`],
+      ["fetch", `--out=${join(scratch, "out")}`, `--scratch-dir=${scratch}`],
       ["verify", `--scratch-dir=${scratch}`],
       [
         "bootstrap",
@@ -72,7 +73,7 @@ test("--latest does not take a recreated cluster's snapshot because the real bac
       const { error, histories } = await run(command, ...flags);
       assert.match(
         error,
-        /history of real\.db is unknown .* from 2026-03-02\S+ at revision 31, with 30 keys/,
+        /history of real\.db is unknown .* from 2026-03-03\S+ at revision 31, with 30 keys/,
       );
       assert.deepEqual([readdirSync(dir), readdirSync(scratch)], [before, []], command);
       assert.equal(await latest(`--history=${histories[0].id}`), "recreated.db");
@@ -87,6 +88,21 @@ test("--latest works beside earlier snapshots of the same cluster, and beside fi
   await store("etcdctl.db", snapshotOf("a1", 5));
   await store("uploaded.db", snapshotOf("a1", 30), { clusterId: "c1", members: ["a1:d1"] });
   assert.equal(await latest(), "uploaded.db");
+});
+
+test("--latest finds the real backups among many files, and does not take an empty snapshot even if they are damaged", async (t) => {
+  const { store, latest } = folderOf(t);
+  for (let count = 0; count < 20; count++) {
+    await store(`real-${count}.db`, snapshotOf("a1", count));
+    await store(`real-${count}.db.sha256`, utf8("0".repeat(64)));
+  }
+  await store("recreated.db", snapshotOf("a1", 2), {});
+  assert.match(await latest(), /history of real-19\.db is unknown .* with 19 keys/);
+
+  const other = folderOf(t);
+  await other.store("cut.db", snapshotOf("a1", 50).subarray(0, 9_000));
+  await other.store("empty.db", snapshotOf("a1", 0), {});
+  assert.match(await other.latest(), /history of cut\.db is unknown .*empty\.db has no keys/);
 });
 
 test("--latest ignores an older file of another cluster in the folder, but not the files behind it", async (t) => {
@@ -115,7 +131,7 @@ test("--latest takes the snapshot of a restored cluster, or of an earlier releas
 });
 
 test("--latest needs the key of an older encrypted file to know its history", async (t) => {
-  const { store, latest } = folderOf(t);
+  const { store, run, latest } = folderOf(t);
   const { identity, recipient } = await newIdentity([]);
   const packed = pack([snapshotOf("a1", 5)], { compression: "zstd", recipients: [recipient] });
   await store("old.db", await buffer(packed));
@@ -124,4 +140,6 @@ test("--latest needs the key of an older encrypted file to know its history", as
   const keyFile = join(scratchDir(t), "key.txt");
   writeFileSync(keyFile, identity);
   assert.equal(await latest(`--age-identity=${keyFile}`), "new.db");
+  const fetched = await run("fetch", `--out=${join(scratchDir(t), "out")}`, `--age-identity=${keyFile}`);
+  assert.equal(fetched.artifact.name, "new.db");
 });

@@ -1,17 +1,26 @@
 // Reads the files without a manifest that are older than the history which --latest has chosen. They are usually earlier
 // snapshots of the same cluster, as from etcdctl, or no snapshots at all. But they may be all that is left of the real backups.
 
+import { mkdir, mkdtemp, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { mainOf } from "../../core/mvcc/revision.ts";
+import { contentsOfBolt, summaryOf } from "../../datadir/store-summary.ts";
 import type { Logger } from "../../lib/log.ts";
+import { buildVersion } from "../../lib/version.ts";
+import { BoltReader } from "../../storage/bbolt/reader.ts";
+import { type OpenedSnapshot, withSnapshot } from "../datadir/open-snapshot.ts";
+import { snapshotStatus } from "../datadir/snapshot-status.ts";
 import type { ArtifactStore } from "../object-store/store.ts";
 import { type DescribedSnapshot, describedOf, type ListedSnapshot } from "./catalog.ts";
 import { historiesOf, wasRestored } from "./histories.ts";
 import { isLegacyLocation, type LatestFilter, unknownHistoryError } from "./latest.ts";
 import type { Manifest } from "./manifest.ts";
-import { manifestOf } from "./record.ts";
-import { verify } from "./verify.ts";
+import { fetchTo, isFaultOfFile } from "./verify.ts";
 
-/** Each file is downloaded and restored. Any further ones are only named as skipped. */
+/** Each of these files is downloaded. Any others are only named as skipped. */
 const filesMax = 8;
+/** Even an empty, compressed snapshot is larger. A file with the checksum of a snapshot is not. */
+const snapshotBytesMin = 256;
 
 export interface UnrecordedOptions {
   readonly dir: ArtifactStore;
@@ -25,59 +34,94 @@ export interface UnrecordedOptions {
   readonly log: Logger;
 }
 
-/** Rejects with a ResultError if an older file is a snapshot of another history, or cannot be read. It writes no manifest. */
+/** Returns the files without a manifest that are older than the named snapshot's history, oldest first. */
+export function unrecordedFilesOf(
+  listed: readonly ListedSnapshot[],
+  name: string,
+): readonly ListedSnapshot[] {
+  const history = historiesOf(describedOf(listed)).find(({ snapshots }) =>
+    snapshots.some((one) => one.name === name),
+  );
+  const first = listed.findIndex((one) => one.name === history?.snapshots[0]?.name);
+  return listed
+    .slice(0, Math.max(0, first))
+    .filter(({ manifest, problem }) => manifest === undefined && problem === undefined);
+}
+
+/** Rejects with a ResultError if an older file is a snapshot of another history, or may be. It writes no manifest. */
 export async function rejectUnrecordedHistory(options: UnrecordedOptions): Promise<void> {
   const { listed, chosen, filter } = options;
+  const isEmpty = chosen.manifest.totalKeys === 0;
+  if (filter.history !== undefined || isLegacyLocation(listed, filter)) return;
   // A restored cluster has new IDs, so its own past would look like another history once that has expired.
-  if (filter.history !== undefined || isLegacyLocation(listed, filter) || wasRestored(chosen.manifest))
-    return;
-  const described = describedOf(listed);
-  const hasChosen = (snapshots: readonly DescribedSnapshot[]) =>
-    snapshots.some(({ name }) => name === chosen.name);
-  const first = historiesOf(described).find(({ snapshots }) => hasChosen(snapshots))?.snapshots[0];
-  const older = listed.slice(
-    0,
-    listed.findIndex(({ name }) => name === first?.name),
-  );
-  for (const file of older.filter(hasNoManifest).slice(0, filesMax)) {
-    const reject = (why: string) =>
-      unknownHistoryError(listed, filter, file.name, `it has no manifest, and ${why}`);
+  if (wasRestored(chosen.manifest) && !isEmpty) return;
+  const errorOf = ({ name }: ListedSnapshot, why: string) =>
+    unknownHistoryError(listed, filter, name, `it has no manifest, and ${why}`);
+  const older = unrecordedFilesOf(listed, chosen.name);
+  const found = new Map<string, DescribedSnapshot>();
+  for (const file of sampleOf(older.filter(({ sizeBytes }) => sizeBytes >= snapshotBytesMin))) {
     const manifest = await inspect(options, file).catch((error: Error) => {
-      throw reject(`cannot be checked: ${error.message}`);
+      throw errorOf(file, `cannot be checked: ${error.message}`);
     });
-    if (manifest === undefined) continue;
-    const found = { ...file, manifest };
-    const all = describedOf(listed.map((one) => (one === file ? found : one)));
-    const history = historiesOf(all).find(({ snapshots }) =>
-      snapshots.some(({ name }) => name === file.name),
-    );
-    if (hasChosen(history?.snapshots ?? [])) return;
-    // If the file continues another history, the filter has excluded that one.
-    if (history?.snapshots.length !== 1) continue;
-    const { takenAt, revision, totalKeys } = manifest;
-    throw reject(
+    if (manifest !== undefined) found.set(file.name, { ...file, manifest });
+  }
+  const all = describedOf(listed.map((one) => found.get(one.name) ?? one));
+  // A history that has a manifest is either the chosen one, or one that the filter has excluded.
+  const lost = historiesOf(all).find(({ snapshots }) => snapshots.every(({ name }) => found.has(name)));
+  const last = lost?.snapshots.at(-1);
+  if (last !== undefined) {
+    const { takenAt, revision, totalKeys } = last.manifest;
+    throw errorOf(
+      last,
       `no snapshot here continues it: it is from ${takenAt}, at revision ${revision}, with ${totalKeys} keys`,
     );
   }
+  // An empty snapshot must not win even against a file that is damaged, or was not read.
+  const unknown = older.findLast(({ name }) => !found.has(name));
+  if (isEmpty && unknown !== undefined) throw errorOf(unknown, `${chosen.name} has no keys`);
 }
 
-function hasNoManifest({ manifest, problem }: ListedSnapshot): boolean {
-  return manifest === undefined && problem === undefined;
+/** Returns up to `filesMax` files at even distances, including the first and the last. */
+function sampleOf(files: readonly ListedSnapshot[]): readonly ListedSnapshot[] {
+  const step = (files.length - 1) / (filesMax - 1);
+  const indexes = new Set(Array.from({ length: filesMax }, (_, i) => Math.round(i * step)));
+  return files.filter((_, index) => indexes.has(index));
 }
 
-/** Returns the manifest that `verify --record` would write, or undefined if the file is not an intact snapshot. */
+/** Describes the file as a manifest would. Returns undefined if it is not an intact snapshot. */
 async function inspect(
-  { dir, identities, scratchDir, log }: UnrecordedOptions,
+  options: UnrecordedOptions,
   { name, modifiedMs }: ListedSnapshot,
 ): Promise<Manifest | undefined> {
-  log.info("checking the history of an older file without a manifest", { file: name });
-  const verdict = await verify({
-    store: dir.extendedBy(name),
-    expected: { sha256: undefined, revision: undefined, hash: undefined },
-    identities: identities(),
-    scratchDir: scratchDir(),
-    hashOfCluster: async () => undefined,
-    log,
-  });
-  return verdict.isSound ? manifestOf(verdict, modifiedMs) : undefined;
+  const [parent, identities] = [options.scratchDir(), options.identities()];
+  options.log.info("checking the history of an older file without a manifest", { file: name });
+  await mkdir(parent, { recursive: true });
+  const scratchDir = await mkdtemp(join(parent, "inspect-"));
+  try {
+    const path = join(scratchDir, "snapshot");
+    const digest = await fetchTo(options.dir.extendedBy(name), path);
+    const content = await withSnapshot({ path, scratchDir, identities }, contentOf).catch((error: Error) => {
+      if (isFaultOfFile(error)) return undefined;
+      throw new Error(error.message.replaceAll(path, "the file"));
+    });
+    const takenAt = new Date(modifiedMs).toISOString();
+    return content && { ...content, ...digest, takenAt, release: buildVersion, verified: false };
+  } finally {
+    await rm(scratchDir, { recursive: true, force: true });
+  }
+}
+
+function contentOf({ file }: OpenedSnapshot) {
+  if (file.hasDigest) file.verifyDigest();
+  const contents = contentsOfBolt(new BoltReader(file));
+  const { index, memberIds: members } = summaryOf(contents);
+  const { revision, totalKey: totalKeys } = snapshotStatus(file);
+  // A compaction may have removed the record of the last revision.
+  const compacted = contents.small("meta").get("scheduledCompactRev");
+  return {
+    members,
+    index,
+    totalKeys,
+    revision: Math.max(1, revision, compacted === undefined ? 0 : mainOf(compacted)),
+  };
 }

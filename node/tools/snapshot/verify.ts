@@ -166,10 +166,14 @@ async function restoredContent(
       };
     });
   } catch (error) {
-    // A disk error or a missing or wrong private key does not mean that the snapshot is bad, so rethrow it.
-    if (!(error instanceof Error) || isSystemError(error) || error instanceof KeyError) throw error;
+    if (!(error instanceof Error) || !isFaultOfFile(error)) throw error;
     return { isSound: false, reason: "NotRestorable", message: error.message };
   }
+}
+
+/** A disk error or a missing or wrong private key does not mean that the snapshot is bad. */
+export function isFaultOfFile(error: Error): boolean {
+  return !isSystemError(error) && !(error instanceof KeyError);
 }
 
 function isSystemError(error: Error): boolean {
