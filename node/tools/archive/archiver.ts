@@ -6,18 +6,18 @@ import type { Logger } from "../../lib/log.ts";
 import { isRejectedCredentials, type ProbeResult } from "../object-store/store.ts";
 import { type Candidate, newRangeOf, survey } from "./choose-cluster.ts";
 import { encodeRecord, names, type RangeRecord } from "./format.ts";
+import { lastRangesOf } from "./lineage.ts";
+import { OtherWriters, type Writers } from "./other-writers.ts";
 import { damageOf, type Overview, overviewOf, type Row, rowsOf } from "./overview.ts";
 import { writeSettleMs } from "./range-writer.ts";
 import { type ArchiveSettings, type Component, runSession, type Session } from "./session.ts";
 import { EntrySource, isRejectedLogin, membersOf, type SourceOptions } from "./source.ts";
-import type { ListScope, RangeState } from "./spans.ts";
+import type { ListScope } from "./spans.ts";
 import { type ClockOffset, clockToleranceMs, offsetOf, sleep } from "./time.ts";
 
 const backoffMs = { first: 250, max: 5_000 };
 /** The wait before archiving another cluster while an endpoint, possibly of the archived cluster, does not respond. */
 const takeoverDelayMs = 30_000;
-/** An archiver is assumed to be still writing its timeline until its next write is this late. */
-const writeSlackMs = 10_000;
 const warningIntervalMs = 60_000;
 
 export interface ArchiverOptions
@@ -65,6 +65,8 @@ export class Archiver {
   #newestRange: RangeRecord | undefined;
   #lastDamageMs: number | undefined;
   #foreignCluster: string | undefined;
+  /** What has been seen of other archivers since the restored cluster with this identity appeared. */
+  #watched: { readonly identity: string; readonly others: OtherWriters } | undefined;
 
   constructor(options: ArchiverOptions) {
     this.#options = options;
@@ -152,6 +154,7 @@ export class Archiver {
   async #chooseRange(stop: AbortSignal) {
     const { time, onRejected, endpoints } = this.#options;
     let waitingSinceMs: number | undefined;
+    this.#watched = undefined;
     for (let attempts = 0; ; attempts++) {
       await this.#withRetry(() => this.#refresh("base"), stop);
       const { options, failures } = await this.#survey(stop);
@@ -159,16 +162,17 @@ export class Archiver {
       const rejections = failures.filter(isRejectedLogin);
       const isOffline = best === undefined && rejections.length === 0;
       waitingSinceMs = isOffline ? undefined : (waitingSinceMs ?? time.nowMs());
-      const waitedMs = time.nowMs() - (waitingSinceMs ?? 0);
-      const mayWait = failures.length > 0 && waitedMs < takeoverDelayMs;
-      const verdict = best && this.#decide(best, mayWait, waitedMs);
+      const mayWait = failures.length > 0 && time.nowMs() - (waitingSinceMs ?? 0) < takeoverDelayMs;
+      const writers = this.#writersBeside(best);
+      const verdict = best && this.#decide(best, mayWait, writers);
       this.#foreignCluster = verdict === "reject" ? best?.member.clusterId : undefined;
       this.#report("cluster", verdict === "reject" ? best && this.#foreignError(best) : undefined);
+      this.#report("timeline", verdict === "wait" ? waitErrorOf(writers) : undefined);
       this.#report("member", verdict === "archive" ? undefined : (rejections[0] ?? failures[0]));
       if (best !== undefined && verdict === "archive") {
         if (best.range !== undefined && best.blocker === undefined)
           return { range: best.range, member: best.member };
-        await this.#startRange(best, options, stop);
+        await this.#startRange({ ...best, concurrent: writers.concurrent }, options, stop);
         if (attempts < 3) continue;
       } else if (rejections[0] !== undefined && (!mayWait || rejections.length === endpoints.length)) {
         onRejected(rejections[0]);
@@ -177,7 +181,7 @@ export class Archiver {
     }
   }
 
-  #decide(option: Candidate, mayWait: boolean, waitedMs: number): "archive" | "wait" | "reject" {
+  #decide(option: Candidate, mayWait: boolean, writers: Writers): "archive" | "wait" | "reject" {
     const {
       kind,
       member: { clusterId },
@@ -187,23 +191,21 @@ export class Archiver {
       clusterId === ((this.#session?.record ?? this.#newestRange)?.clusterId ?? clusterId);
     if (isUnclaimed || kind === "continued" || kind === "gap") return "archive";
     const isAdopted = clusterId === this.#options.adoptedCluster;
-    if (!isAdopted && (kind === "foreign" || this.#isCopy(option))) return "reject";
-    // Only time tells whether the archiver of an abandoned timeline is idle, or was killed.
-    const isUndecided = option.abandoned?.some(
-      (range) => this.#isWritten(range, option) && waitedMs < silenceMaxMsOf(range),
+    if (!isAdopted && (kind === "foreign" || isCopy(option, writers))) return "reject";
+    return undecidedOf(writers).length > 0 || (mayWait && !isAdopted) ? "wait" : "archive";
+  }
+
+  /** Looks at the timelines that a restored cluster could replace. Any other candidate replaces none. */
+  #writersBeside(option: Candidate | undefined): Writers {
+    if (option?.kind !== "restored") return { active: [], concurrent: [] };
+    const { clusterId, greeting } = option.member;
+    const identity = `${clusterId} ${option.range?.record.timeline} ${option.fork?.revision}`;
+    if (this.#watched?.identity !== identity) this.#watched = { identity, others: new OtherWriters() };
+    const ranges = lastRangesOf(this.#overview.ranges).filter(
+      ({ record }) => record.id !== this.#session?.record.id,
     );
-    return isUndecided || (mayWait && !isAdopted) ? "wait" : "archive";
-  }
-
-  /** Whether the candidate is a restored copy, as from a recovery drill, of a cluster that is still being archived. */
-  #isCopy(option: Candidate): boolean {
-    return option.kind === "restored" && option.range !== undefined && this.#isWritten(option.range, option);
-  }
-
-  /** Whether another archiver may still be writing the range, by the clock of the candidate's member. */
-  #isWritten(range: RangeState, { member }: Candidate): boolean {
-    const silenceMs = Math.abs((member.greeting?.nowMs ?? 0) - (range.tail?.completeMs ?? 0));
-    return silenceMs < silenceMaxMsOf(range) && range.record.id !== this.#session?.record.id;
+    const clocks = { memberMs: greeting?.nowMs ?? 0, monotonicMs: this.#options.time.nowMs() };
+    return this.#watched.others.observe(ranges, clocks);
   }
 
   async #survey(stop: AbortSignal) {
@@ -240,9 +242,8 @@ export class Archiver {
     );
     const members = [...new Set(peers.flatMap(({ member }) => membersOf(member)))];
     const lastNumber = Math.max(this.#overview.lastNumber, this.#newestRange?.number ?? 0);
-    const abandoned = option.abandoned?.filter((range) => !this.#isWritten(range, option)) ?? [];
     const record = newRangeOf(
-      { ...option, abandoned },
+      option,
       { ...this.#overview, lastNumber },
       { id: newId(), startedMs: time.wallMs(), members },
     );
@@ -320,10 +321,22 @@ export class Archiver {
   }
 }
 
-/** Returns how old the end of the range can be while its archiver is running. */
-function silenceMaxMsOf({ head }: RangeState): number {
-  const intervalMs = head instanceof Error ? undefined : head?.intervalMs;
-  return (intervalMs ?? 0) + writeSlackMs;
+/** Whether the candidate is a restored copy, as from a recovery drill, of a cluster that is still being archived. */
+function isCopy({ range }: Candidate, { active, concurrent }: Writers): boolean {
+  return active.some((timeline) => timeline === range?.record.timeline && concurrent.includes(timeline));
+}
+
+/** Returns the timelines whose archiver may be idle, or may have been killed. */
+function undecidedOf({ active, concurrent }: Writers): readonly number[] {
+  return active.filter((timeline) => !concurrent.includes(timeline));
+}
+
+function waitErrorOf(writers: Writers): Error | undefined {
+  const [timeline] = undecidedOf(writers);
+  if (timeline === undefined) return undefined;
+  return new Error(
+    `the restored cluster is not archived yet: waiting to see whether another archiver still writes timeline ${timeline}`,
+  );
 }
 
 /** Returns an error message if the newest base snapshot has disappeared since `before`. Retention never deletes it. */

@@ -5,10 +5,11 @@ import { equalBytes } from "../../lib/bytes.ts";
 import { KeyValueScan } from "../../wire/hot-kv.ts";
 import type { Archive } from "./archive.ts";
 import { ArchiveError, type BaseRecord } from "./format.ts";
-import { type Fate, fatesOf } from "./lineage.ts";
+import { type Fate, fatesOf, lineageOf, provenLineageOf } from "./lineage.ts";
 import { overviewOf, rowsOf } from "./overview.ts";
 import { notFoundError } from "./points.ts";
 import { type ReplayedEntry, type Workspace, withReplay } from "./replay.ts";
+import type { RangeState } from "./spans.ts";
 
 export interface Change {
   /** An upper bound on the time of the change. Undefined if the archive has no timestamp for it. */
@@ -35,12 +36,12 @@ export interface ChangeFilter {
 
 const sliceLimits = { recordsMax: 1_000, bytesMax: 4 << 20 };
 
-/** Calls `onChange` for each change, oldest first. Rejects as `withReplay` does. */
+/** Calls `onChange` for each change, oldest first. Returns a warning if the fates rest on a likely parent. Rejects as `withReplay` does. */
 export async function listChanges(
   { archive, workspace }: { readonly archive: Archive; readonly workspace: Workspace },
   { prefix, sinceMs, untilMs, timeline }: ChangeFilter,
   onChange: (change: Change) => void,
-): Promise<void> {
+): Promise<string | undefined> {
   const overview = await overviewOf(archive);
   const ranges = overview.ranges.filter(({ record }) => (timeline ?? record.timeline) === record.timeline);
   if (rowsOf(ranges).length === 0) throw notFoundError(overview, { kind: "latest", timeline });
@@ -79,6 +80,14 @@ export async function listChanges(
   const lost = damaged.flatMap(({ damage }) => damage.filter(({ sequence }) => sequence !== undefined));
   if (lost.length > 0)
     throw new ArchiveError(`changes may be missing: ${lost.map(({ text }) => text).join("; ")}`);
+  return doubtOf(overview.ranges);
+}
+
+function doubtOf(ranges: readonly RangeState[]): string | undefined {
+  const newest = ranges.at(-1);
+  const likely = newest && lineageOf(ranges, newest)[provenLineageOf(ranges, newest).length];
+  if (likely === undefined) return undefined;
+  return `timeline ${likely.record.timeline} is not a proven ancestor of the newest timeline, which may lack changes that are not marked as abandoned`;
 }
 
 function* lastEventsOf({ history, currentRevision: revision }: Store) {

@@ -4,7 +4,7 @@ import type { Backup } from "../../wire/rpc.ts";
 import { directoriesOf, fitsTimeline, hasOtherDirectory, isConsistentWith } from "../snapshot/descent.ts";
 import { unknownCluster } from "./catalog.ts";
 import type { RangeRecord } from "./format.ts";
-import { abandonedByRestoreOf, endOf, looksRestored } from "./lineage.ts";
+import { abandonedByRestoreOf, endOf, lastRangesOf, looksRestored } from "./lineage.ts";
 import type { Overview } from "./overview.ts";
 import { type EntrySource, type MemberInfo, MismatchError, mismatchOf } from "./source.ts";
 import type { RangeState } from "./spans.ts";
@@ -32,6 +32,8 @@ export interface Candidate {
   readonly isUnproven?: boolean;
   /** The last range of each timeline that a restored member leaves behind. */
   readonly abandoned?: readonly RangeState[];
+  /** The timelines whose cluster has been seen running beside a restored member. */
+  readonly concurrent?: readonly number[];
 }
 
 export interface Survey {
@@ -100,9 +102,7 @@ async function candidateOf(
   source: EntrySource,
   stop: AbortSignal,
 ): Promise<Candidate> {
-  const lastRanges = [...new Map(ranges.map((range) => [range.record.timeline, range])).values()].sort(
-    (a, b) => b.record.number - a.record.number,
-  );
+  const lastRanges = lastRangesOf(ranges).toSorted((a, b) => b.record.number - a.record.number);
   const sameIds = lastRanges.filter(({ record }) => mismatchOf(member, record) === undefined);
   let afterGap: Candidate | undefined;
   for (const range of sameIds) {
@@ -200,7 +200,7 @@ function isNamedBy({ members, lineage }: Backup, ranges: readonly RangeState[]):
 
 /** Builds the metadata record for a new archive range that starts at the chosen member's last index. */
 export function newRangeOf(
-  { kind, member, range, fork, isUnproven, abandoned = [] }: Candidate,
+  { kind, member, range, fork, isUnproven, abandoned = [], concurrent = [] }: Candidate,
   { ranges, lastNumber }: Overview,
   fields: Pick<RangeRecord, "id" | "startedMs" | "members">,
 ): RangeRecord {
@@ -208,10 +208,12 @@ export function newRangeOf(
   const common = { ...fields, number: lastNumber + 1, clusterId, lastIndex, anchor };
   if (range !== undefined && kind !== "restored")
     return { ...common, timeline: range.record.timeline, reason: "gap", parent: range.record.parent };
+  const ended = abandoned.filter(({ record }) => !concurrent.includes(record.timeline));
   const descent = {
     ...fork,
     ...(isUnproven && { isUnproven }),
-    ...(abandoned.length > 0 && { abandoned: abandoned.map(endOf) }),
+    ...(ended.length > 0 && { abandoned: ended.map(endOf) }),
+    ...(concurrent.length > 0 && { concurrent }),
   };
   return {
     ...common,

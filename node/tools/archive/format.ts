@@ -39,6 +39,8 @@ export interface TimelineEnd {
 export interface ParentTimeline extends TimelineEnd {
   /** The other timelines of the same history that this restore or an earlier one has left behind. Absent before 0.6.0. */
   readonly abandoned?: readonly TimelineEnd[];
+  /** The timelines, possibly this one, whose cluster was running beside the restored one. Absent before 0.6.0. */
+  readonly concurrent?: readonly number[];
   /** The backup only fits this timeline, and could also be from a recreated cluster with the same IDs. Absent before 0.6.0. */
   readonly isUnproven?: true;
   /** The revision that was restored, before any bump. Absent if it is unknown, as in files from before release 0.4.0. */
@@ -233,6 +235,7 @@ const endChecks: Checks<TimelineEnd> = { timeline: isCount, rangeId: isHex, cove
 const isParent = hasFields<ParentTimeline>({
   ...endChecks,
   abandoned: (value) => value === undefined || (Array.isArray(value) && value.every(hasFields(endChecks))),
+  concurrent: (value) => value === undefined || (Array.isArray(value) && value.every(isCount)),
   isUnproven: (value) => value === undefined || value === true,
   revision: (value) => value === undefined || isCount(value),
 });

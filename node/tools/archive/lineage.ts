@@ -16,7 +16,8 @@ function predecessorOf(ranges: readonly RangeState[], { record }: RangeState): R
   if (parent === null || parent === "unknown") return undefined;
   const last = ranges.findLast((one) => one.record.timeline === parent.timeline);
   // If the original cluster kept running after the restore, the restored copy does not supersede it.
-  const hasEnded = last !== undefined && endsAt(last, parent);
+  const hasEnded =
+    last !== undefined && endsAt(last, parent) && !parent.concurrent?.includes(parent.timeline);
   return hasEnded && last.record.number < number ? last : undefined;
 }
 
@@ -31,6 +32,15 @@ export function provenLineageOf(ranges: readonly RangeState[], newest: RangeStat
 
 function endsAt(last: RangeState, { rangeId, coveredMs }: TimelineEnd): boolean {
   return last.record.id === rangeId && archivedMsOf(last) <= coveredMs;
+}
+
+export function lastRangesOf(ranges: readonly RangeState[]): readonly RangeState[] {
+  return [...new Map(ranges.map((range) => [range.record.timeline, range])).values()];
+}
+
+/** Returns the timelines whose cluster was running when the range's timeline began. */
+export function concurrentTimelinesOf({ record: { parent } }: RangeState): readonly number[] {
+  return (typeof parent === "object" && parent?.concurrent) || [];
 }
 
 export function endOf(last: RangeState): TimelineEnd {

@@ -4,7 +4,7 @@
 import type { Archive } from "./archive.ts";
 import { type Catalog, catalogOf, type Damage } from "./catalog.ts";
 import { type BaseRecord, headIntervalMsOf, names, type RangeRecord, rangeNumberOf } from "./format.ts";
-import { type WindowStart, windowStartOf } from "./lineage.ts";
+import { lastRangesOf, type WindowStart, windowStartOf } from "./lineage.ts";
 import { type ListScope, type PeriodTimes, type RangeState, type Span, stateOf } from "./spans.ts";
 
 export interface Overview extends Pick<Catalog, "unreadable" | "lastNumber"> {
@@ -95,13 +95,13 @@ function withoutExpiredDamage(ranges: readonly RangeState[]): readonly RangeStat
   const windowMs = newest?.bases.at(-1)?.windowMs ?? undefined;
   if (newest === undefined || windowMs === undefined) return ranges;
   // Several clusters may be archived at once, each with its own retention.
-  const lastRanges = new Map(ranges.map((range) => [range.record.timeline, range]));
+  const lastRanges = lastRangesOf(ranges);
   // Allow some slack: an idle archive's end time is in its head record, which two archivers may overwrite in turn.
   const checkedMsOf = (base: BaseRecord | undefined) => {
     const own = base?.windowMs ?? windowMs;
     return own - headIntervalMsOf(own);
   };
-  const starts = [...lastRanges.values()].flatMap(
+  const starts = lastRanges.flatMap(
     (last) => windowStartOf(ranges, last, checkedMsOf(last.bases.at(-1))) ?? [],
   );
   const endMs = rowsOf([newest]).at(-1)?.last.timeMs ?? 0;

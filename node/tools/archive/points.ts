@@ -4,7 +4,13 @@ import { must } from "../../lib/assert.ts";
 import type { Archive } from "./archive.ts";
 import { unknownCluster } from "./catalog.ts";
 import { ArchiveError, type BaseRecord, type RangeRecord } from "./format.ts";
-import { abandonedTimelinesOf, firstRangeOf, lineageOf, looksRestored } from "./lineage.ts";
+import {
+  abandonedTimelinesOf,
+  concurrentTimelinesOf,
+  firstRangeOf,
+  lineageOf,
+  looksRestored,
+} from "./lineage.ts";
 import { stateAt, timeOfRevision } from "./marks.ts";
 import { damageOf, type Overview, overviewOf, type Row, rowsOf, timeText } from "./overview.ts";
 import type { RangeState } from "./spans.ts";
@@ -133,6 +139,9 @@ function conflictingRangeOf(
     ({ last, period }) => period.skewMs === 0 && last.timeMs > sinceMs,
   );
   if (overlapping !== undefined) return overlapping.range;
+  // An idle cluster's timeline overlaps only with its archiver's next write.
+  const concurrent = others.findLast(({ record }) => concurrentTimelinesOf(newest).includes(record.timeline));
+  if (concurrent !== undefined) return concurrent;
   const before = ranges.findLast(
     (range) =>
       !own.includes(range) &&

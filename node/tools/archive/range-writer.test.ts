@@ -2,13 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import { SeededRandom } from "../../lib/random.ts";
+import { eventually } from "../../lib/testing/eventually.ts";
 import { scratchDir } from "../../lib/testing/scratch.ts";
 import { realClock } from "../../observe/real-clock.ts";
 import { packEntries, unpackEntries } from "../../wire/packed-entries.ts";
 import type { Entry } from "../../wire/raft.ts";
 import { FileStore } from "../object-store/file-store.ts";
 import { Archive, checkHashChain, emptyTailOf, entriesOf } from "./archive.ts";
-import { names, type RangeRecord } from "./format.ts";
+import { decodeHead, legacyDefaults, names, type RangeRecord } from "./format.ts";
 import { RangeWriter, type RangeWriterOptions } from "./range-writer.ts";
 import type { Batch } from "./source.ts";
 
@@ -41,7 +42,11 @@ function batchOf(entries: readonly Entry[]): Batch {
   };
 }
 
-function writerOn(archive: Archive, withRetry: RangeWriterOptions["withRetry"]): RangeWriter {
+function writerOn(
+  archive: Archive,
+  withRetry: RangeWriterOptions["withRetry"],
+  more: Partial<RangeWriterOptions> = {},
+): RangeWriter {
   const packing = { compression: "none", recipients: [] } as const;
   return new RangeWriter({
     archive,
@@ -55,6 +60,7 @@ function writerOn(archive: Archive, withRetry: RangeWriterOptions["withRetry"]):
     newestBase: () => null,
     onFork: assert.fail,
     withRetry,
+    ...more,
   });
 }
 
@@ -120,4 +126,27 @@ test("a writer buffers a bounded amount during a storage outage, and loses no en
   writer.end();
   await running;
   assert.equal((await storedEntries(archive)).length, count);
+});
+
+test("a writer that resumes an idle range stores the first progress at once", async (t) => {
+  const archive = new Archive(new FileStore(`${scratchDir(t)}/`));
+  const tail = { ...emptyTailOf(range), completeMs: 1_000, period: legacyDefaults.period };
+  const base = "bases/000001-0000000000000000.json";
+  const writer = writerOn(archive, (request) => request(), {
+    tail,
+    newestBase: () => base,
+    headIntervalMs: 3_600_000,
+  });
+  const running = writer.run();
+  const headOf = async () => {
+    const bytes = await archive.read(names.head(1));
+    return bytes && decodeHead(bytes, "the head");
+  };
+  await eventually("the head names the base", async () => (await headOf())?.base === base);
+  await writer.add({ ...batchOf([]), completeMs: 90_000, sent: { timeMs: 90_000, revision: 0 } });
+  await eventually("the head has the new time", async () => (await headOf())?.completeMs === 90_000);
+  assert.equal((await headOf())?.intervalMs, 3_600_000);
+  writer.end();
+  await running;
+  assert.equal((await headOf())?.intervalMs, null);
 });

@@ -4,6 +4,7 @@
 // one writes each segment, and the other reads it and continues after it. On storage without conditional writes, the
 // later write wins, so each archiver reads its last segment back before it writes the next.
 
+import { equalBytes } from "../../lib/bytes.ts";
 import { GarbageLimit } from "../../lib/memory/garbage.ts";
 import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
 import { packedBytesOf, unpackEntries } from "../../wire/packed-entries.ts";
@@ -11,6 +12,7 @@ import { type Packing, pack, packedBy } from "../snapshot/packing.ts";
 import { type Archive, asArchiveError, type Tail, tailAfter } from "./archive.ts";
 import {
   ArchiveError,
+  decodeHead,
   encodeRecord,
   encodeSegment,
   names,
@@ -60,6 +62,9 @@ export class RangeWriter {
   #idleTimes = { completeMs: 0, coveredMs: 0 };
   #lastHeadMs = Number.NEGATIVE_INFINITY;
   #headBase: string | null = null;
+  #ownHead: Uint8Array | undefined;
+  /** Whether the head that this writer last replaced was that of another running archiver. */
+  #isShared = false;
   #writtenMs: number;
   #isOwnTail = false;
   #isNextUrgent = false;
@@ -141,6 +146,8 @@ export class RangeWriter {
       const hasProgress = isDue || this.#idleTimes.completeMs > this.#tail.completeMs;
       const isHeadDue =
         newestBase() !== this.#headBase || (hasProgress && time.nowMs() - this.#lastHeadMs >= headIntervalMs);
+      // A head without progress, as at the start, must not delay the one that shows that the cluster is running.
+      if (isHeadDue && hasProgress) this.#lastHeadMs = time.nowMs();
       if (isLast || isHeadDue) await this.#writeHead(isLast);
       else if (!isDue) {
         const timer = waitMs === undefined ? undefined : time.after(waitMs, () => this.#notify());
@@ -261,8 +268,26 @@ export class RangeWriter {
     return { header, count };
   }
 
+  /** Whether another archiver has written the head, and has not stopped since. If the read fails, that is assumed. */
+  async #hasForeignHead(): Promise<boolean> {
+    const { archive, range } = this.#options;
+    const name = names.head(range.number);
+    try {
+      const bytes = await archive.read(name);
+      if (bytes === undefined || (this.#ownHead !== undefined && equalBytes(bytes, this.#ownHead)))
+        return false;
+      return decodeHead(bytes, name).intervalMs !== null;
+    } catch {
+      return true;
+    }
+  }
+
   async #writeHead(isLast: boolean): Promise<void> {
-    const { archive, range, time, newestBase, headIntervalMs, segmentIntervalMs } = this.#options;
+    const { archive, range, newestBase, headIntervalMs, segmentIntervalMs } = this.#options;
+    const wasShared = this.#isShared;
+    this.#isShared = await this.#hasForeignHead();
+    // The archivers take turns, but this one may have written twice in a row.
+    const isClosed = isLast && !wasShared && !this.#isShared;
     const { tail } = this;
     const { sequence, completeMs, coveredMs, lastIndex: endIndex } = tail;
     this.#headBase = newestBase();
@@ -273,12 +298,14 @@ export class RangeWriter {
       coveredMs,
       endIndex,
       base: this.#headBase,
-      intervalMs: isLast ? null : Math.ceil(Math.max(headIntervalMs, segmentIntervalMs)),
+      intervalMs: isClosed ? null : Math.ceil(Math.max(headIntervalMs, segmentIntervalMs)),
     });
-    this.#lastHeadMs = time.nowMs();
     await archive
       .at(names.head(range.number))
       .replace(head)
+      .then(() => {
+        this.#ownHead = head;
+      })
       // Object Lock may forbid the overwrite. Store the times in an empty segment instead; that write reports failures.
       .catch(() => {
         this.#isNextUrgent ||= completeMs > this.#tail.completeMs;

@@ -4,10 +4,18 @@
 import { must } from "../../lib/assert.ts";
 import type { Logger } from "../../lib/log.ts";
 import { type Packing, packedBy } from "../snapshot/packing.ts";
-import type { Archive } from "./archive.ts";
+import { type Archive, asArchiveError } from "./archive.ts";
 import { isBaseDue, takeBase } from "./bases.ts";
 import { unknownCluster } from "./catalog.ts";
-import { type BaseRecord, encodeRecord, headIntervalMsOf, names, type RangeRecord } from "./format.ts";
+import {
+  ArchiveError,
+  type BaseRecord,
+  decodeRange,
+  encodeRecord,
+  headIntervalMsOf,
+  names,
+  type RangeRecord,
+} from "./format.ts";
 import type { Overview } from "./overview.ts";
 import { RangeWriter } from "./range-writer.ts";
 import { prune } from "./retention.ts";
@@ -24,7 +32,8 @@ const scan = { segmentIntervals: 20, deepEvery: 5 };
 /** On shutdown, the archiver waits this long to receive the entries that are already committed. */
 const drainTimeoutMs = 5_000;
 
-export type Component = "cluster" | "member" | "clock" | "storage" | "base snapshot" | "retention";
+export type Component =
+  "cluster" | "timeline" | "member" | "clock" | "storage" | "base snapshot" | "retention";
 
 export interface ArchiveSettings {
   readonly archive: Archive;
@@ -149,6 +158,17 @@ async function rewriteLostRecords({ archive, record, overview, state }: Context)
     await archive.at(names.range(one.number)).replace(encodeRecord(one));
 }
 
+/** Replaces the range's record, unless that is another archive's, as after a volume was mounted over this one. */
+async function renewRecord(archive: Archive, record: RangeRecord): Promise<void> {
+  const name = names.range(record.number);
+  const stored = await archive
+    .read(name)
+    .then((bytes) => bytes && decodeRange(bytes, name))
+    .catch(asArchiveError);
+  if (stored instanceof ArchiveError || (stored ?? record).id === record.id)
+    await archive.at(name).replace(encodeRecord(record));
+}
+
 async function takeBases(context: Context): Promise<never> {
   const { archive, record, writer, packing, baseIntervalMs, windowMs, time, log, report, state, needs } =
     context;
@@ -176,10 +196,7 @@ async function takeBases(context: Context): Promise<never> {
           stop,
         });
         // Rewrite the range record so that lifecycle rules keep it. If Object Lock forbids that, the base has a copy.
-        await archive
-          .at(names.range(record.number))
-          .replace(encodeRecord(base.range ?? record))
-          .catch(() => {});
+        await renewRecord(archive, base.range ?? record).catch(() => {});
         await context.withRetry(() => context.refresh("end"));
         log.info("stored a base snapshot", { revision: base.mark.revision, bytes: base.snapshotBytes });
         report("base snapshot", undefined);

@@ -75,13 +75,14 @@ export const log = withArchive({
       timeline: given.integer("timeline", 0),
     };
     let needsHeading = !isJson;
-    await withWorkspace(context, (workspace) =>
+    const warning = await withWorkspace(context, (workspace) =>
       listChanges({ archive, workspace }, filter, (change) => {
         if (needsHeading) write(1, changeHeading(change));
         needsHeading = false;
         write(1, isJson ? changeJson(change) : changeLine(change));
       }),
     );
+    if (warning !== undefined) write(2, `Warning: ${warning}\n`);
     return printed(needsHeading ? changeHeading() : "");
   },
 });

@@ -147,14 +147,20 @@ test("a drill that archives into the location of an idle cluster does not become
   const dataDir = join(dir, "drill");
   await mustRun(["archive", "restore", location, "--data-dir", dataDir, "--initial-cluster-token=drill"]);
   const drill = await startMember(t, { kind: "etcdlike", dataDir });
-  const drillRevision = await put(connect(t, drill.clientUrl), "a", "drill");
-  // The original's archiver is silent for a minute. A busy one would count as gone after 10 s.
+  await put(connect(t, drill.clientUrl), "a", "drill");
+  // The original's archiver is silent for a minute. One that has stopped counts as gone after 10 s.
   await sleep(11_000);
-  await startArchiver(t, [location, "--endpoints", drill.clientUrl]).printed("it is a copy of a cluster");
+  const archiver = startArchiver(t, [location, "--endpoints", drill.clientUrl]);
+  await archiver.printed("waiting to see whether another archiver still writes timeline 1");
+  await sleep(6_000);
   assert.equal((await verdictOf(location)).revision, revision);
 
+  await put(connect(t, member.clientUrl), "b", "late");
+  await archiver.printed("it is a copy of a cluster");
   await stopArchiver(original);
-  await statusWhen([location], ({ ranges }) => ranges.at(-1)?.last.revision === drillRevision);
+  await statusWhen([location], ({ ranges }) => ranges.at(-1)?.timeline === 2);
+  const { code, stderr } = await runCommand(["archive", "restore", location, "--out", `${location}.db`]);
+  assert.deepEqual([code, /the latest state is ambiguous/.test(stderr)], [1, true]);
 });
 
 test("a restore or undo by time gives the correct state or is rejected, even if a member's clock was wrong for a while", async (t) => {

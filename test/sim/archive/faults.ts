@@ -106,11 +106,19 @@ const unrelated = ({ env }: FaultContext) =>
   env.create({ clusterId: BigInt(env.histories.length + 1), size: 1, revision: 1 });
 const endpointOf = (history: History) => new Map([["other", () => history.members]]);
 
-/** Starts a recovery drill whose archiver uses the location. It restores the cluster or the one before it. */
-export function startDrill(context: FaultContext): void {
+/**
+ * Starts a recovery drill whose archiver uses the location. It restores the cluster or the one before it. Returns a
+ * function that restores the drill's cluster again.
+ */
+export function startDrill(context: FaultContext): () => void {
   const { env } = context;
   const parent = (env.chance(2) ? env.main.origin.parent : undefined) ?? env.main;
-  env.addHost(endpointOf(restoreOf(context, parent, false)));
+  let drill = restoreOf(context, parent, false);
+  env.addHost(new Map([["other", () => drill.members]]));
+  return () => {
+    drill.end();
+    drill = restoreOf(context, drill, false);
+  };
 }
 
 export const faults: Readonly<Record<string, (context: FaultContext) => void>> = {

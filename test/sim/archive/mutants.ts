@@ -48,22 +48,31 @@ export const mutants: readonly Mutant[] = [
     ...{
       breaks: "rule 3",
       file: "archiver.ts",
-      from: 'kind === "foreign" || this.#isCopy(option)',
+      from: 'kind === "foreign" || isCopy(option, writers)',
       to: "false",
     },
   },
   {
     name: "an idle cluster counts as ended",
+    ...{ breaks: "rule 1", file: "other-writers.ts", from: "(writeIntervalMsOf(range) ?? 0) + ", to: "" },
+  },
+  {
+    name: "a drill replaces a timeline that it has seen being written",
     ...{
       breaks: "rule 1",
       file: "archiver.ts",
-      from: "(intervalMs ?? 0) + writeSlackMs",
-      to: "writeSlackMs",
+      from: "concurrent: writers.concurrent",
+      to: "concurrent: []",
     },
   },
   {
-    name: "a drill abandons a timeline that is still being archived",
-    ...{ breaks: "rule 1", file: "archiver.ts", from: "=> !this.#isWritten(range, option)", to: "=> true" },
+    name: "one of two archivers closes the head",
+    ...{
+      breaks: "rule 1",
+      file: "range-writer.ts",
+      from: "isLast && !wasShared && !this.#isShared",
+      to: "isLast",
+    },
   },
   {
     name: "an idle cluster gets no new base",

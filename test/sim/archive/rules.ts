@@ -119,7 +119,8 @@ function mismatchOf(
   if (!history.isRelatedTo(before.history)) return `no restore connects it with history ${origin.number}`;
   // A cluster that a fault has cut off from the archive cannot be told from one that has ended.
   const wasInterrupted = env.faultMs > history.createdMs - recoveryMs;
-  return endedMs > env.trueMs && !wasInterrupted ? `history ${origin.number} has not ended` : undefined;
+  const ranBeside = endedMs > Math.min(env.trueMs, history.createdMs + recoveryMs);
+  return ranBeside && !wasInterrupted ? `history ${origin.number} has run beside it` : undefined;
 }
 
 function timeIn({ env }: CheckContext, { first, last }: Row): number {

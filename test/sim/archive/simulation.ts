@@ -9,8 +9,9 @@
 
 import { ArchiveError } from "../../../node/tools/archive/format.ts";
 import { verifyArchive } from "../../../node/tools/archive/verify.ts";
+import { runDrill } from "./drill.ts";
 import { SimEnvironment } from "./environment.ts";
-import { consent, type FaultContext, faults, noteFault, startDrill } from "./faults.ts";
+import { consent, type FaultContext, faults, noteFault } from "./faults.ts";
 import { Model } from "./model.ts";
 import {
   checkLocalDamage,
@@ -158,28 +159,4 @@ async function runWithoutFaults(context: FaultContext): Promise<void> {
   await checkSteadyState(context, env.main, current.timeline);
   await checkRestores(context, await viewOf(context));
   if (env.hosts.length === 1) await runDrill(context);
-}
-
-/** A drill beside a healthy cluster must never become the latest state, however idle that cluster is. */
-async function runDrill(context: FaultContext): Promise<void> {
-  const { env } = context;
-  // Retention has deleted the earlier timelines by now, so only another restore gives the drill a sibling.
-  if (env.windowMs > recoveryMs && env.chance(2)) {
-    env.trace("the cluster is restored");
-    faults["the cluster is restored"]?.(context);
-    for (const repair of context.repairs) repair();
-    await env.runFor(recoveryMs + 5_000);
-    if (context.model.historyOf(context.host.process?.archiver.state.current?.id ?? "") !== env.main) return;
-  }
-  env.trace("a drill begins");
-  env.count("drill");
-  startDrill(context);
-  for (
-    let elapsedMs = 0;
-    elapsedMs < env.windowMs / 4 + 24_000 && env.failures.length === 0;
-    elapsedMs += 4_000
-  ) {
-    await env.runFor(4_000);
-    await restore(context, await viewOf(context), { kind: "latest" });
-  }
 }

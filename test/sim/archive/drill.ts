@@ -1,0 +1,61 @@
+// The last phase of a seed: a recovery drill archives into the location of a cluster whose archiver is running. However idle
+// that cluster is, the drill must never become the latest state (rule 1). No step here counts as a fault that excuses it.
+
+import { type FaultContext, faults, startDrill } from "./faults.ts";
+import { recoveryMs, restore, viewOf } from "./rules.ts";
+
+const checkIntervalMs = 4_000;
+
+/** What can precede the drill. */
+const preludes: Readonly<Record<string, (context: FaultContext) => Promise<void>>> = {
+  // Retention has deleted the earlier timelines by now, so only another restore gives the drill a sibling.
+  async "the cluster is restored"(context) {
+    faults["the cluster is restored"]?.(context);
+    for (const repair of context.repairs) repair();
+    await context.env.runFor(recoveryMs + 5_000);
+  },
+  async "the archiver returns from an outage"({ env, host }) {
+    env.restart(host, recoveryMs);
+    await env.runFor(recoveryMs + 6_000);
+  },
+  async "one of two archivers stops"({ env, host }) {
+    const second = env.addHost(host.endpoints);
+    await env.runFor(env.between(2_000, env.windowMs));
+    second.process?.stopping.abort();
+    await env.runFor(11_000);
+  },
+};
+
+export async function runDrill(context: FaultContext): Promise<void> {
+  const { env, model, host } = context;
+  const prelude = env.pick(Object.keys(preludes)) ?? "";
+  // With a short window, an idle archiver writes as often as a busy one must.
+  const isSlow = env.windowMs > recoveryMs;
+  if (isSlow) {
+    env.trace(prelude);
+    await preludes[prelude]?.(context);
+  }
+  if (model.historyOf(host.process?.archiver.state.current?.id ?? "") !== env.main) return;
+  env.trace("a drill begins");
+  env.count("drill");
+  const restoreAgain = startDrill(context);
+  await checkLatest(context, isSlow ? recoveryMs + checkIntervalMs : env.windowMs);
+  if (!isSlow) return;
+  if (env.chance(2)) {
+    env.trace("the drill is restored again");
+    restoreAgain();
+  } else {
+    env.trace("the cluster and its archiver are lost");
+    env.main.end();
+    env.kill(host);
+  }
+  await checkLatest(context, 2 * recoveryMs);
+}
+
+async function checkLatest(context: FaultContext, durationMs: number): Promise<void> {
+  const { env } = context;
+  for (let waitedMs = 0; waitedMs < durationMs && env.failures.length === 0; waitedMs += checkIntervalMs) {
+    await env.runFor(checkIntervalMs);
+    await restore(context, await viewOf(context), { kind: "latest" });
+  }
+}
