@@ -154,6 +154,7 @@ export class Archiver {
   async #chooseRange(stop: AbortSignal) {
     const { time, onRejected, endpoints } = this.#options;
     let waitingSinceMs: number | undefined;
+    let awaitedId: string | undefined;
     this.#watched = undefined;
     for (let attempts = 0; ; attempts++) {
       await this.#withRetry(() => this.#refresh("base"), stop);
@@ -170,9 +171,17 @@ export class Archiver {
       this.#report("timeline", verdict === "wait" ? waitErrorOf(writers) : undefined);
       this.#report("member", verdict === "archive" ? undefined : (rejections[0] ?? failures[0]));
       if (best !== undefined && verdict === "archive") {
-        if (best.range !== undefined && best.blocker === undefined)
-          return { range: best.range, member: best.member };
-        await this.#startRange({ ...best, concurrent: writers.concurrent }, options, stop);
+        if (best.range !== undefined && best.blocker === undefined) {
+          const { range, member } = best;
+          // Without conditional writes, another archiver can still overwrite the record of a new range.
+          const isSettled =
+            this.#storageProbe?.isExclusive || range.lastSequence > 0 || range.record.id === awaitedId;
+          if (isSettled) return { range, member };
+          awaitedId = range.record.id;
+          await sleep(time, writeSettleMs, stop);
+          continue;
+        }
+        await this.#startRange({ ...best, concurrent: writers.concurrent }, options);
         if (attempts < 3) continue;
       } else if (rejections[0] !== undefined && (!mayWait || rejections.length === endpoints.length)) {
         onRejected(rejections[0]);
@@ -235,7 +244,7 @@ export class Archiver {
   }
 
   /** Writes a new range's record. Does nothing if another archiver is first or the storage fails; the caller rereads. */
-  async #startRange(option: Candidate, others: readonly Candidate[], stop: AbortSignal): Promise<void> {
+  async #startRange(option: Candidate, others: readonly Candidate[]): Promise<void> {
     const { archive, time, newId, log } = this.#options;
     const peers = others.filter(
       ({ member, kind }) => member.clusterId === option.member.clusterId && kind === option.kind,
@@ -266,7 +275,6 @@ export class Archiver {
         "starting a new timeline that is not known to descend from the others, so retention keeps them",
         fields,
       );
-    if (this.#storageProbe?.isExclusive === false) await sleep(time, writeSettleMs, stop);
   }
 
   /** Rereads the overview. Reads are serialized, so that an older result never replaces a newer result. */

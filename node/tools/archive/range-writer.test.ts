@@ -128,6 +128,11 @@ test("a writer buffers a bounded amount during a storage outage, and loses no en
   assert.equal((await storedEntries(archive)).length, count);
 });
 
+async function headOf(archive: Archive) {
+  const bytes = await archive.read(names.head(1));
+  return bytes && decodeHead(bytes, "the head");
+}
+
 test("a writer that resumes an idle range stores the first progress at once", async (t) => {
   const archive = new Archive(new FileStore(`${scratchDir(t)}/`));
   const tail = { ...emptyTailOf(range), completeMs: 1_000, period: legacyDefaults.period };
@@ -138,15 +143,30 @@ test("a writer that resumes an idle range stores the first progress at once", as
     headIntervalMs: 3_600_000,
   });
   const running = writer.run();
-  const headOf = async () => {
-    const bytes = await archive.read(names.head(1));
-    return bytes && decodeHead(bytes, "the head");
-  };
-  await eventually("the head names the base", async () => (await headOf())?.base === base);
+  await eventually("the head names the base", async () => (await headOf(archive))?.base === base);
   await writer.add({ ...batchOf([]), completeMs: 90_000, sent: { timeMs: 90_000, revision: 0 } });
-  await eventually("the head has the new time", async () => (await headOf())?.completeMs === 90_000);
-  assert.equal((await headOf())?.intervalMs, 3_600_000);
+  await eventually("the head has the new time", async () => (await headOf(archive))?.completeMs === 90_000);
+  assert.equal((await headOf(archive))?.intervalMs, 3_600_000);
   writer.end();
   await running;
-  assert.equal((await headOf())?.intervalMs, null);
+  assert.equal((await headOf(archive))?.intervalMs, null);
+});
+
+test("the head keeps its interval when either of two writers stops", async (t) => {
+  for (const stopped of [0, 1]) {
+    const archive = new Archive(new FileStore(`${scratchDir(t)}/`));
+    const stops: (() => Promise<void>)[] = [];
+    for (const base of ["bases/000001-1.json", "bases/000001-2.json"]) {
+      const writer = writerOn(archive, (request) => request(), { newestBase: () => base });
+      const running = writer.run();
+      stops.push(() => {
+        writer.end();
+        return running;
+      });
+      await eventually("the writer has written the head", async () => (await headOf(archive))?.base === base);
+    }
+    await stops[stopped]?.();
+    assert.equal((await headOf(archive))?.intervalMs, 60_000, `writer ${stopped}`);
+    await stops[1 - stopped]?.();
+  }
 });

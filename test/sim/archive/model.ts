@@ -57,6 +57,12 @@ export class Model {
     return [...this.#env().bucket.files.values()].flatMap((file) => this.infos.get(file) ?? []);
   }
 
+  /** The segments that were written under the name of an earlier one. */
+  get rewritten(): readonly FileInfo[] {
+    const segments = [...this.infos.values()].filter(({ kind }) => kind === "segment");
+    return [...Map.groupBy(segments, ({ name }) => name).values()].flatMap((versions) => versions.slice(1));
+  }
+
   historyOf(rangeId: string): History | undefined {
     return this.#ranges.get(rangeId);
   }

@@ -66,15 +66,6 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: "one of two archivers closes the head",
-    ...{
-      breaks: "rule 1",
-      file: "range-writer.ts",
-      from: "isLast && !wasShared && !this.#isShared",
-      to: "isLast",
-    },
-  },
-  {
     name: "an idle cluster gets no new base",
     breaks: "rule 4",
     file: "bases.ts",

@@ -17,6 +17,8 @@ import { type File, MemoryStore } from "./storage.ts";
 
 /** Time marks have a resolution of 100 ms. */
 const exactMs = 100;
+/** The archivers write their next segment within this time. */
+const forkMs = 5_000;
 /** The archiver waits 30 s for an unresponsive endpoint, and then takes a base snapshot. */
 export const recoveryMs = 45_000;
 
@@ -72,8 +74,7 @@ function isAmbiguity({ message }: ArchiveError): boolean {
 /** A known limit: if a segment is lost and then written again, only `verify` sees that the chain is broken. */
 export function isFork({ env, model }: CheckContext, { message }: ArchiveError): boolean {
   if (!message.includes("does not follow") || model.lossMs < 0) return false;
-  const written = [...model.infos.values()].filter(({ kind }) => kind === "segment").map(({ name }) => name);
-  const isForked = new Set(written).size < written.length;
+  const isForked = model.rewritten.length > 0;
   if (isForked) env.count("chain broken by a lost segment that was written again");
   return isForked;
 }
@@ -111,7 +112,10 @@ function mismatchOf(
   const later = present.find(
     (info) => numberOf(info) === newest && info.history === history && info.index > entry.index,
   );
-  if (later !== undefined) return `${later.name} has later entries`;
+  // A lost segment that was just written again can be ahead of its successor, until the archivers have noticed the fork.
+  const isOrphan =
+    later && model.lossMs > 0 && model.rewritten.includes(later) && later.writtenMs > env.trueMs - forkMs;
+  if (later !== undefined && !isOrphan) return `${later.name} has later entries`;
   const before = rivals.toSorted((a, b) => numberOf(a) - numberOf(b)).at(-1);
   const isKnown = model.lossMs < 0 || before === undefined || numberOf(before) > newest;
   if (!isKnown || before === undefined) return undefined;
