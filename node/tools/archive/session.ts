@@ -158,14 +158,14 @@ async function rewriteLostRecords({ archive, record, overview, state }: Context)
     await archive.at(names.range(one.number)).replace(encodeRecord(one));
 }
 
-/** Replaces the range's record, unless that is another archive's, as after a volume was mounted over this one. */
+/** Replaces the range's record, unless that is another cluster's, as after a volume was mounted over this one. */
 async function renewRecord(archive: Archive, record: RangeRecord): Promise<void> {
   const name = names.range(record.number);
   const stored = await archive
     .read(name)
     .then((bytes) => bytes && decodeRange(bytes, name))
     .catch(asArchiveError);
-  if (stored instanceof ArchiveError || (stored ?? record).id === record.id)
+  if (stored instanceof ArchiveError || (stored ?? record).clusterId === record.clusterId)
     await archive.at(name).replace(encodeRecord(record));
 }
 

@@ -162,6 +162,11 @@ export class Model {
       env.fail("rule 2", `${name} of history ${info.history.origin.number} is deleted too early`);
     if (info.kind === "base" && info.history !== env.main) env.count("retention of an ancestor");
     info.isPruned = true;
+    // A copy can replace a running cluster while its archiver is down. That archiver then finds its files lost.
+    const hasBase = this.present.some(
+      (one) => one.kind === "base" && one.history === info.history && !one.isPruned,
+    );
+    if (info.kind === "base" && !hasBase && info.history.endedMs > env.trueMs) this.lossMs = env.trueMs;
     env.count("deleted file");
   }
 

@@ -149,6 +149,8 @@ async function runWithoutFaults(context: FaultContext): Promise<void> {
     await recover();
   }
   await env.runFor(lifecycleMsOf(env));
+  // One of several archivers may just have resumed from an idle cluster's last segment, and learns the time within a second.
+  if (!isHealthy() && env.hosts.length > 1) await env.runFor(2_000);
   // While the location was empty, another cluster may have claimed it.
   if (!isHealthy() && context.model.lossMs > 0 && env.hosts.length > 1 && host.adopted !== env.main)
     return runWithoutFaults(context);
