@@ -25,6 +25,8 @@ export class Feeds {
   read(member: SimMember): void {
     const { replica } = member;
     if (replica === undefined) return;
+    // A sole voter that starts can apply entries whose commit it did not live to see. This checks that they are durable.
+    this.#cluster.oracle.follow(replica, replica.appliedIndex);
     const open = (start: number) =>
       new EntryFeed(
         () => replica.appliedLog,
