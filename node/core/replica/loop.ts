@@ -101,7 +101,7 @@ export class ReplicaLoop implements Loop {
     this.maintenance = new Maintenance(options, { ...parts, rawNode: raft.rawNode });
     this.timeMarks = new TimeMarks(options.wallMs, () => options.clock.nowMs());
     this.#background = new Background(options, { ...parts, maintenance: this.maintenance });
-    this.#publisher = new Publisher(options, parts);
+    this.#publisher = new Publisher(options, { ...parts, reads: this.reads });
     this.#leaseKeeper = new LeaseKeeper(options, parts);
     this.#autoCompactor = new AutoCompactor(options, parts);
     this.#placement = new LeaderPlacement(options, raft.rawNode, reports);

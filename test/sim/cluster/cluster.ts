@@ -189,7 +189,8 @@ export class SimCluster {
       onReplica: (one, replica, loggedCommit) => this.#onStart(one, replica, loggedCommit),
       onReady: (one) => {
         const [applied, committed] = [one.replica?.appliedIndex ?? 0, this.#committedAtStart.get(one) ?? 0];
-        const what = () => `${hexId(id)} is ready at index ${applied}, but had committed ${committed}`;
+        const what = () =>
+          `${hexId(id)} is ready at index ${applied}, but ${committed} was committed before its start`;
         this.guarantees.check("readyMeansCaughtUp", applied >= committed, what);
       },
       onRemoved: (one) => {
@@ -309,7 +310,7 @@ export class SimCluster {
   #onStart(member: SimMember, replica: Replica, loggedCommit: number): void {
     const { oracle } = this;
     this.#memberByIncarnation.set(member.incarnation, member);
-    this.#committedAtStart.set(member, oracle.voters.join() === `${member.id}` ? oracle.committedIndex : 0);
+    this.#committedAtStart.set(member, oracle.committedIndex);
     this.guarantees.check(
       "storeIsNotAheadOfTheLog",
       replica.appliedIndex <= loggedCommit,

@@ -1,17 +1,19 @@
-// Publishes this member's name and client URLs through the Raft log and, on the leader, the cluster version. The member
-// is ready to serve once these are applied.
+// Decides when a member that has started is ready to serve. It first catches up with its cluster. Then it publishes its
+// name and client URLs through the Raft log and, on the leader, the cluster version.
 
 import { hexId, noNode } from "../../../lib/ids.ts";
 import type { AppliedPosition } from "../applied.ts";
 import type { StateMachines } from "../machines.ts";
 import { type Loop, offeredDataVersion, type ReplicaOptions } from "../options.ts";
 import type { RaftNode } from "../raft-node.ts";
+import type { ReadBarrier } from "../read-barrier.ts";
 import type { Operation, Proposer } from "./proposer.ts";
 
 interface Parts extends StateMachines {
   readonly applied: AppliedPosition;
   readonly raft: RaftNode;
   readonly proposer: Proposer;
+  readonly reads: Pick<ReadBarrier, "add">;
   readonly loop: Loop;
 }
 
@@ -19,6 +21,7 @@ export class Publisher {
   readonly #options: ReplicaOptions;
   readonly #parts: Parts;
   #isWaiting = false;
+  #hasPassedBarrier = false;
   #whenReady: (() => void)[] = [];
 
   constructor(options: ReplicaOptions, parts: Parts) {
@@ -32,7 +35,11 @@ export class Publisher {
 
   /** Proposes the next unpublished value (attributes, then cluster version). Called whenever state may have changed. */
   check(): void {
-    if (this.#isWaiting || !this.#parts.loop.isRunning || !this.#hasCaughtUp()) return;
+    if (this.#isWaiting || !this.#parts.loop.isRunning || !this.#isInLeadersTerm()) return;
+    if (!this.#hasPassedBarrier) {
+      this.#passBarrier();
+      return;
+    }
     const { nodeId, name, clientUrls, logger } = this.#options;
     const { members, applier } = this.#parts;
     const known = members.get(nodeId);
@@ -59,21 +66,38 @@ export class Publisher {
    * Says whether an entry of the current leader's term is applied. Before that, entries that were acknowledged before a
    * restart may not even be known as committed, and a read would miss them.
    */
-  #hasCaughtUp(): boolean {
+  #isInLeadersTerm(): boolean {
     const { raft, applied } = this.#parts;
     return raft.leader !== noNode && applied.term === raft.term;
   }
 
+  /**
+   * Waits for all that was committed before the start. A member that returns within the same term has entries of that
+   * term already, but its WAL may lack the commit index of the last ones, even of those that it has acknowledged.
+   */
+  #passBarrier(): void {
+    this.#parts.reads.add(
+      this.#nextStep(() => {
+        this.#hasPassedBarrier = true;
+      }),
+    );
+  }
+
   #propose(request: Operation, onDone: () => void): void {
+    this.#parts.proposer.propose(request, this.#nextStep(onDone));
+  }
+
+  /** Begins a step, and returns its completion. A step that fails is repeated after a heartbeat interval. */
+  #nextStep(onDone: () => void): (outcome: { readonly ok: boolean }) => void {
     const { clock, heartbeatIntervalMs: retryMs } = this.#options;
     this.#isWaiting = true;
-    this.#parts.proposer.propose(request, (outcome) => {
+    return ({ ok }) => {
       this.#isWaiting = false;
-      if (outcome.ok) {
+      if (ok) {
         onDone();
         this.check();
       } else clock.after(retryMs, () => this.check());
-    });
+    };
   }
 }
 

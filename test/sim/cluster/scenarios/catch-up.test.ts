@@ -47,7 +47,7 @@ test("after a leader has sent a snapshot, a follower catches up from its log unt
   assert.equal(needsSnapshot(cluster, leader, lagging), true);
 });
 
-test("a restarted follower is ready before its snapshot arrives, but serves linearizable reads only afterwards", () => {
+test("a restarted follower is ready only when it has the snapshot with the writes that it has missed", () => {
   const cluster = new ScriptedCluster({
     voters: 3,
     settings: shortLog,
@@ -62,8 +62,23 @@ test("a restarted follower is ready before its snapshot arrives, but serves line
   cluster.runFor(1_000);
   member.start();
   cluster.runUntil(() => member.phase === "ready", "the follower is ready");
-  assert.equal(valueIn(cluster.replica(lagging), "k"), "old");
-  assert.equal(cluster.readServed(lagging, "k"), "new");
+  assert.equal(valueIn(cluster.replica(lagging), "k"), "new");
+});
+
+test("a follower that is killed after it has acknowledged a write is not ready without that write", () => {
+  const cluster = new ScriptedCluster({ voters: 3, settings: { flushIntervalMs: 1_000_000 } });
+  const [leader, follower] = [cluster.awaitLeader(), followerOf(cluster)];
+  cluster.runFor(1_000);
+  cluster.write(follower, "k", "before");
+  const heartbeat = cluster.sent.find(({ type, to }) => type === "MsgHeartbeat" && to === follower);
+  cluster.write(follower, "k", "acknowledged");
+  const member = cluster.member(follower);
+  member.crash(false);
+  member.start();
+  // A delayed heartbeat names the leader, but has an old commit index.
+  member.receive({ ...(heartbeat ?? assert.fail()), term: leader.term }, undefined);
+  cluster.runUntil(() => member.phase === "ready", "the follower is ready");
+  assert.equal(valueIn(cluster.replica(follower), "k"), "acknowledged");
 });
 
 test("a learner stays one until it has applied its promotion, and can then lead and remove itself", () => {
