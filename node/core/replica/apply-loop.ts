@@ -150,7 +150,7 @@ export class ApplyLoop {
   }
 
   #apply(entry: Entry): void {
-    const { applied, renewals, confChanges, proposer, flusher } = this.#parts;
+    const { applied, raft, renewals, confChanges, proposer, flusher } = this.#parts;
     const { index, term } = entry;
     assert(index === applied.index + 1, "entries are applied in order, each once", {
       index,
@@ -169,7 +169,8 @@ export class ApplyLoop {
       case "EntryConfChange": {
         const change = raftCodecs.ConfChange.decode(entry.data);
         const { outcome, confState } = confChanges.apply(change);
-        proposer.onChangeApplied(change.id, outcome);
+        // A member that forgot a removal in a crash would wait for the vote of the removed member for ever.
+        raft.whenSynced(index, () => proposer.onChangeDurable(change.id, index, outcome));
         applied.confState = confState;
         break;
       }
@@ -229,9 +230,16 @@ export class ApplyLoop {
     // An Authenticate entry changes no visible state, so it skips the failpoints.
     const failpoints = request.authenticate === undefined ? this.#options.failpoints : undefined;
     failpoints?.beforeVisible();
-    proposer.onApplied(request.idLow, request.idHigh, outcome);
+    if (isAdministrative(outcome)) this.#respondWhenDurable(index, request, outcome);
+    else proposer.onApplied(request.idLow, request.idHigh, outcome);
     flusher.onApplied();
     failpoints?.afterVisible();
+  }
+
+  /** Every member syncs its commit index at once, also one on which no client waits. */
+  #respondWhenDurable(index: number, { idLow, idHigh }: DecodedEntry, outcome: Outcome): void {
+    const { raft, proposer } = this.#parts;
+    raft.whenSynced(index, () => proposer.onApplied(idLow, idHigh, outcome));
   }
 
   #notifyWaiters(): void {
@@ -240,6 +248,14 @@ export class ApplyLoop {
     this.#waiters = [];
     for (const fn of waiting) fn();
   }
+}
+
+/**
+ * Says whether an entry has changed users, roles, member attributes, the cluster version or a downgrade. A member may need
+ * these at its next start before it has a quorum, or without ever getting one. etcd also syncs them before it responds.
+ */
+function isAdministrative(outcome: Outcome): boolean {
+  return outcome.ok && (outcome.applied.case === "membership" || outcome.applied.case === "authChange");
 }
 
 /** Returns the operation's label in etcd's metric: its capitalized field name. Put and Txn are the hot path. */
