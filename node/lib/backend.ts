@@ -142,6 +142,11 @@ export interface UpcomingRecords {
 export interface ReadAhead {
   /** False while all reads hit the page cache. Loading ahead would then only copy every record twice. */
   readonly isNeeded: boolean;
+  /**
+   * Reads the pages that the removal of this record needs, on the calling thread. Returns true if that has read from the
+   * disk, after which `isNeeded` is true too.
+   */
+  probe(key: Uint8Array): boolean;
   /** Loads some of the first records, and calls `done` later with their number. */
   load(records: UpcomingRecords, done: (count: number) => void): void;
 }

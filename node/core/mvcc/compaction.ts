@@ -151,6 +151,11 @@ export class Compaction {
     return run.sweep.isBatch ? "removing" : "reading";
   }
 
+  /** See `Sweep.isRemovingRecords`. */
+  get isRemovingRecords(): boolean {
+    return this.#running?.sweep.isRemovingRecords === true;
+  }
+
   upcoming(countMax: number): UpcomingRecords | undefined {
     const run = this.#running;
     return run === undefined || this.#hasReaders(run) ? undefined : run.sweep.upcoming(countMax);

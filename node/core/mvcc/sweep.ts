@@ -78,6 +78,11 @@ export class Sweep {
     return this.#steps.next().done === true;
   }
 
+  /** True if the next slice removes records, whose pages the sweep has not read. */
+  get isRemovingRecords(): boolean {
+    return this.#isRemovingRecords;
+  }
+
   /** To free the pages of a large value, LMDB reads the header of the first one. */
   upcoming(countMax: number): UpcomingRecords | undefined {
     if (!this.#isRemovingRecords) return undefined;

@@ -2,6 +2,7 @@
 // It advances the applied position, which goes into every flush together with the entries' changes.
 
 import { assert, never } from "../../lib/assert.ts";
+import type { Timer } from "../../lib/clock.ts";
 import type { Entry, Message } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import type { Applier } from "../apply/applier.ts";
@@ -50,6 +51,8 @@ export class ApplyLoop {
   #isRunning = false;
   #isDeferred = false;
   #isSuspended = false;
+  /** The timer that ends the current `pause`. */
+  #pause: Timer | undefined;
   /** The index of the last entry for which the `pauseBefore` failpoint was called. */
   #pausedIndex = 0;
 
@@ -68,6 +71,27 @@ export class ApplyLoop {
   push(message: Message): void {
     this.#queue.push(message);
   }
+
+  /**
+   * Applies nothing for at most `durationMs`. A call during a pause does not prolong it. A slice runs as soon as the time
+   * is over, so repeated pauses slow the writes down, but do not stop them.
+   */
+  pause(durationMs: number): void {
+    this.#pause ??= this.#options.clock.after(durationMs, this.#applyAfterPause);
+  }
+
+  /** Ends a pause early. */
+  endPause(): void {
+    if (this.#pause === undefined) return;
+    this.#pause.cancel();
+    this.#pause = undefined;
+    this.#deferSlice();
+  }
+
+  readonly #applyAfterPause = (): void => {
+    this.#pause = undefined;
+    this.#parts.loop.apply();
+  };
 
   /** Suspends applying until `restart`. */
   hold(): void {
@@ -89,6 +113,7 @@ export class ApplyLoop {
   /** Applies one slice of entries, and has `Loop.apply` called for the rest. Returns false if no slice may run now. */
   runSlice(): boolean {
     if (this.#isRunning || this.#isDeferred || this.#isSuspended || !this.#parts.loop.isRunning) return false;
+    if (this.#pause !== undefined) return false;
     this.#isRunning = true;
     this.#applyQueued();
     this.#isRunning = false;
@@ -106,8 +131,7 @@ export class ApplyLoop {
       // When the write buffer is full, the end of the flush resumes applying.
       if (entry === undefined || flusher.isFull) return;
       if (applier.budget.isSpent || clock.nowMs() > endMs) {
-        this.#isDeferred = true;
-        clock.defer(this.#applyMore);
+        this.#deferSlice();
         return;
       }
       if (this.#longEntry !== undefined) this.#resume(this.#longEntry);
@@ -118,6 +142,12 @@ export class ApplyLoop {
         this.#apply(entry);
       }
     }
+  }
+
+  #deferSlice(): void {
+    if (this.#isDeferred) return;
+    this.#isDeferred = true;
+    this.#options.clock.defer(this.#applyMore);
   }
 
   readonly #applyMore = (): void => {

@@ -98,7 +98,11 @@ export class ReplicaLoop implements Loop {
     this.applyLoop = new ApplyLoop(options, parts);
     this.installer = new SnapshotInstaller(options, { ...parts, applyLoop: this.applyLoop });
     this.inbox = new Inbox(options, { ...parts, installer: this.installer });
-    this.maintenance = new Maintenance(options, { ...parts, rawNode: raft.rawNode });
+    this.maintenance = new Maintenance(options, {
+      ...parts,
+      applyLoop: this.applyLoop,
+      rawNode: raft.rawNode,
+    });
     this.timeMarks = new TimeMarks(options.wallMs, () => options.clock.nowMs());
     this.#background = new Background(options, { ...parts, maintenance: this.maintenance });
     this.#publisher = new Publisher(options, { ...parts, reads: this.reads });

@@ -101,7 +101,11 @@ test("an error of a job unpins it, and is thrown unless its owner takes it", () 
 
 test("a slice of a cold store waits for its records, uses only those, and does not run if the store is replaced meanwhile", () => {
   const loads: ((count: number) => void)[] = [];
-  const { clock, store, events, start } = setUp({ isNeeded: true, load: (_, done) => loads.push(done) });
+  const { clock, store, events, start } = setUp({
+    isNeeded: true,
+    probe: () => false,
+    load: (_, done) => loads.push(done),
+  });
   const upcoming = () => ({ keys: Array(10).fill(Uint8Array.of(1)) });
   start("a", {}, { upcoming, step: ({ recordsMax }) => events.push(`${recordsMax} records`) < 0 });
   assert.equal(events.length, 0);

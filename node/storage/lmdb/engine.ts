@@ -74,7 +74,11 @@ export class LmdbEngine implements Engine {
   readonly pageBytes = pageBytes;
   readonly readAhead = new PageReadAhead(() => {
     const { file, reader } = this.#store;
-    return { file, leafOf: (key) => reader.leafOf("key", key) };
+    return {
+      file,
+      leafOf: (key) => reader.leafOf("key", key),
+      readHead: (key) => reader.readHead("key", key),
+    };
   });
   readonly #onFatal: (error: FatalError) => void;
   readonly #onPhases: ((phases: FlushPhases) => void) | undefined;

@@ -18,11 +18,13 @@ import { BucketTree } from "./pages/bucket-tree.ts";
 import { type Meta, readDataFile } from "./pages/data-file.ts";
 import { checkFile } from "./pages/file-check.ts";
 import { checkedValue, valueOfNode } from "./pages/node-value.ts";
-import { nodeBytesMax, type Page } from "./pages/page.ts";
+import { nodeBytesMax, type Page, pageBuffer } from "./pages/page.ts";
 import { CheckedPages } from "./pages/page-check.ts";
 import { sparseBytesOf } from "./pages/sparse-pages.ts";
 import { TreeFile } from "./pages/tree.ts";
 import type { TreePath, TreeWalk } from "./pages/tree-walk.ts";
+
+const discardedPage = pageBuffer(1);
 
 const { copy } = Buffer.prototype;
 
@@ -108,6 +110,20 @@ export class StoreReader implements BackendReader {
   leafOf(bucket: Bucket, key: Uint8Array): number | undefined {
     try {
       return this.#treeFile.leafOf(bucket, key);
+    } catch (error) {
+      throw this.#readError(error);
+    }
+  }
+
+  /** Reads the leaf in which a key belongs and, if its value is large, the first page of that. */
+  readHead(bucket: Bucket, key: Uint8Array): void {
+    try {
+      const file = this.#treeFile;
+      const number = file.leafOf(bucket, key);
+      if (number === undefined) return;
+      const leaf = file.page(number, file.read(number, 1, discardedPage), 0, "leaf");
+      const first = leaf.overflowPageOf(leaf.node(Math.min(leaf.lowerBound(key), leaf.count - 1)));
+      if (first !== undefined) file.read(first, 1, discardedPage);
     } catch (error) {
       throw this.#readError(error);
     }

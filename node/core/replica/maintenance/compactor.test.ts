@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Engine, ReadAhead } from "../../../lib/backend.ts";
+import type { Engine, ReadAhead, UpcomingRecords } from "../../../lib/backend.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { noLease } from "../../../lib/ids.ts";
 import { silentLogger } from "../../../lib/log.ts";
@@ -68,7 +68,10 @@ test("a compaction takes a quarter of the time under writes, half once the next 
   assert.deepEqual(run({ ms: 50, hasWrites: true }), [sliceMs]);
 });
 
-/** Compacts 5,000 versions while clients write 200 records in each event loop iteration. Returns how many they wrote. */
+/**
+ * Compacts 5,000 versions while clients write 200 records in each event loop iteration, unless applying is paused. Returns
+ * how many they wrote.
+ */
 function writesDuringCompaction(options: Partial<ReplicaOptions>): number {
   const due: (() => void)[] = [];
   const later = (fn: () => void) => {
@@ -76,8 +79,7 @@ function writesDuringCompaction(options: Partial<ReplicaOptions>): number {
     return { cancel() {} };
   };
   const clock: Clock = { nowMs: () => 0, after: (_, fn) => later(fn), defer: later };
-  const engine = engineWithReadAhead(true);
-  const { store, compactor, flusher } = compactorOf({ clock, engine, ...options });
+  const { store, compactor, flusher, applyLoop } = compactorOf({ clock, ...options });
   const write = (count: number): void => {
     const txn = store.beginWrite();
     for (let i = 0; i < count; i++)
@@ -88,15 +90,49 @@ function writesDuringCompaction(options: Partial<ReplicaOptions>): number {
   for (let i = 0; i < 26; i++) write(200);
   store.compact(store.currentRevision);
   compactor.run();
-  for (; store.compaction.finishedRevision < store.compactRevision; due.shift()?.()) write(200);
+  for (; store.compaction.finishedRevision < store.compactRevision; due.shift()?.())
+    if (!applyLoop.isPaused) write(200);
   assert.equal(store.compaction.removed, 5_000);
+  assert.equal(applyLoop.isPaused, false);
   return store.counters.puts - 5_200;
 }
 
 test("a compaction ends before clients have written as much again, unless a fixed pause limits it", () => {
-  const [paced, fixed] = [writesDuringCompaction({}), writesDuringCompaction({ compactionPauseMs: 10 })];
+  const paced = writesDuringCompaction({ engine: engineWithReadAhead(true) });
+  const fixed = writesDuringCompaction({ engine: engineWithReadAhead(true), compactionPauseMs: 10 });
   assert.ok(paced > 2_500 && paced <= 5_000, `${paced} writes`);
   assert.ok(fixed > 7_500, `${fixed} writes`);
+});
+
+/** Returns an engine whose records are on the disk from revision `coldFrom` on, and counts those removed without a load. */
+function coldEngine(coldFrom: number, isNeeded: boolean) {
+  const loaded = new Set<string>();
+  const isOnDisk = (key: Uint8Array): boolean => mainOf(key) >= coldFrom && !loaded.has(key.join());
+  const readAhead = {
+    isNeeded,
+    probe(key: Uint8Array): boolean {
+      readAhead.isNeeded ||= isOnDisk(key);
+      return isOnDisk(key);
+    },
+    load({ keys }: UpcomingRecords, done: (count: number) => void): void {
+      for (const key of keys) loaded.add(key.join());
+      done(keys.length);
+    },
+  };
+  return { engine: Object.assign(new MemoryEngine(), { readAhead }), loadedCount: () => loaded.size };
+}
+
+test("a compaction in debt loads every record ahead while reads miss the page cache", () => {
+  const { engine, loadedCount } = coldEngine(0, true);
+  writesDuringCompaction({ engine });
+  assert.equal(loadedCount(), 5_000);
+});
+
+test("a compaction notices within 40 removals that its records are on the disk, although nothing else reads from it", () => {
+  // The first ten revisions have 2,000 records.
+  const { engine, loadedCount } = coldEngine(12, false);
+  writesDuringCompaction({ engine });
+  assert.ok(loadedCount() >= 3_000 - 40 && loadedCount() < 3_000, `${loadedCount()} records were loaded`);
 });
 
 test("a small compaction does not pause under writes, unless reads miss the page cache", () => {
@@ -174,7 +210,9 @@ test("a compaction removes no more records in a batch than were loaded for it, a
     write();
     done(Math.min(keys.length, 7));
   };
-  const engine = Object.assign(new MemoryEngine(), { readAhead: { isNeeded: true, load } });
+  const engine = Object.assign(new MemoryEngine(), {
+    readAhead: { isNeeded: true, load, probe: () => false },
+  });
   const { compactor, time, write, run } = setUp({ engine });
   compactor.finish(51, () => {});
   assert.deepEqual(run(), []);
@@ -183,7 +221,7 @@ test("a compaction removes no more records in a batch than were loaded for it, a
 
 function engineWithReadAhead(isNeeded: boolean) {
   const load: ReadAhead["load"] = ({ keys }, done) => done(keys.length);
-  return Object.assign(new MemoryEngine(), { readAhead: { isNeeded, load } });
+  return Object.assign(new MemoryEngine(), { readAhead: { isNeeded, load, probe: () => false } });
 }
 
 test("a long compaction takes half of the time, unless reads miss the page cache and no other one is queued", () => {

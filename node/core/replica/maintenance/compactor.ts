@@ -12,10 +12,12 @@ import {
 import { formatDuration } from "../../../lib/text/duration.ts";
 import type { Overlay } from "../../mvcc/overlay/overlay.ts";
 import type { Store } from "../../mvcc/store.ts";
+import type { ApplyLoop } from "../apply-loop.ts";
 import type { Flusher } from "../flusher.ts";
 import type { ReplicaOptions } from "../options.ts";
 import type { Pace, Scheduler } from "../scheduler.ts";
 import { sizeFields } from "../size-fields.ts";
+import { ColdRemovals } from "./cold-removals.ts";
 import { RewrittenPages } from "./rewritten-pages.ts";
 import type { Space } from "./space.ts";
 
@@ -23,6 +25,7 @@ export interface CompactorParts {
   readonly store: Store;
   readonly overlay: Overlay;
   readonly flusher: Pick<Flusher, "isFull" | "flushAll" | "flushIfIdle">;
+  readonly applyLoop: Pick<ApplyLoop, "pause" | "endPause">;
   readonly scheduler: Scheduler;
   readonly space: Space;
 }
@@ -37,6 +40,7 @@ export class Compactor {
   readonly #options: ReplicaOptions;
   readonly #parts: CompactorParts;
   readonly #pages: RewrittenPages;
+  readonly #removals: ColdRemovals;
   #isStopped = false;
   #isRunning = false;
   #isFlushing = false;
@@ -60,6 +64,7 @@ export class Compactor {
     this.#options = options;
     this.#parts = parts;
     this.#pages = new RewrittenPages(options, parts.overlay);
+    this.#removals = new ColdRemovals(options.engine.readAhead, this.#pages);
     this.#flushedRevision = parts.store.compaction.finishedRevision;
   }
 
@@ -140,15 +145,29 @@ export class Compactor {
     return this.#parts.flusher.isFull || this.#pages.isReached;
   }
 
-  /** Returns true when no compaction is left. Records of further batches are not loaded ahead, so the flush waits for them. */
+  /** Runs one batch, or in urgent debt as many as fit into a slice. Returns true when no compaction is left. */
   #slice(limits: SliceLimits): boolean {
     const { clock } = this.#options;
+    const { applyLoop } = this.#parts;
     const endMs = clock.nowMs() + compactionDebt.sliceMs;
     this.#charge();
-    for (let isDone = this.#batch(limits); ; isDone = this.#batch(this.#limits)) {
-      const isUrgent = this.#debt > compactionDebt.urgent && this.#pauseMs === undefined;
-      if (isDone || !isUrgent || clock.nowMs() >= endMs) return isDone;
-    }
+    let isDone = this.#batch(limits);
+    while (!isDone && this.#isUrgent && !this.#needsLoad && clock.nowMs() < endMs)
+      isDone = this.#batch(this.#limits);
+    // The scheduler loads the next records in the background. Writes wait for that as long as they would for a slice.
+    if (!isDone && this.#isUrgent && this.#needsLoad) applyLoop.pause(compactionDebt.sliceMs);
+    else applyLoop.endPause();
+    return isDone;
+  }
+
+  get #isUrgent(): boolean {
+    return this.#debt > compactionDebt.urgent && this.#pauseMs === undefined;
+  }
+
+  /** True if the records of the next batch must be loaded first. Otherwise the flush would read them one at a time. */
+  get #needsLoad(): boolean {
+    const { scheduler, store } = this.#parts;
+    return store.compaction.isRemovingRecords && scheduler.isCold;
   }
 
   #batch(limits: SliceLimits): boolean {
@@ -163,7 +182,8 @@ export class Compactor {
     const { removed, finishedRevision } = compaction;
     const startedMs = clock.nowMs();
     failpoints?.beforeCompactionSlice();
-    const progress = compaction.runBatch(limits, this.#pages);
+    this.#removals.beginBatch();
+    const progress = compaction.runBatch(limits, this.#removals);
     if (progress === "idle") return true;
     if (progress === "waiting for readers") {
       this.#pressReaders(startedMs);

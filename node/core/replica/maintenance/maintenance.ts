@@ -6,7 +6,7 @@ import type { RawNode } from "../../raft/raw-node.ts";
 import type { WatchHub } from "../../watch/watch-hub.ts";
 import { defragmentationStates, type MemberReport } from "../leader/member-reports.ts";
 import { electionTimeoutMs, type ReplicaOptions, requestTimeoutMs } from "../options.ts";
-import { Compactor } from "./compactor.ts";
+import { Compactor, type CompactorParts } from "./compactor.ts";
 import { type DefragmentDone, Defragmenter } from "./defragmenter.ts";
 import { checkIndex } from "./index-check.ts";
 import { Permits } from "./permits.ts";
@@ -19,6 +19,7 @@ export interface MaintenanceParts
     SpaceKeeperParts,
     "store" | "overlay" | "flusher" | "applier" | "reports" | "scheduler" | "raft" | "proposer" | "loop"
   > {
+  readonly applyLoop: CompactorParts["applyLoop"];
   readonly hub: WatchHub;
   readonly rawNode: RawNode;
 }

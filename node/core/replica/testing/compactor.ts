@@ -17,10 +17,20 @@ export function compactorOf(given: Partial<ReplicaOptions> & Pick<ReplicaOptions
     flushAll: (done: () => void) => overlay.flush(done),
     flushIfIdle: () => overlay.flush(() => {}),
   };
+  const applyLoop = {
+    isPaused: false,
+    pause(): void {
+      applyLoop.isPaused = true;
+    },
+    endPause(): void {
+      applyLoop.isPaused = false;
+    },
+  };
   const parts = {
     store,
     overlay,
     flusher,
+    applyLoop,
     scheduler: new Scheduler(options, store),
     space: new Space(options, overlay),
   };

@@ -49,6 +49,18 @@ test("records are loaded only for a second after the process has read from a dis
   assert.deepEqual(seen, [false, true, true, false]);
 });
 
+test("a probe that reads from the disk makes records be loaded, however little it reads", (t) => {
+  let fsRead = 0;
+  t.mock.method(process, "resourceUsage", () => ({ fsRead }));
+  t.mock.method(performance, "now", () => 0);
+  const readHead = (key: Uint8Array): void => {
+    fsRead += key.length;
+  };
+  const readAhead = new PageReadAhead(() => ({ file: "", leafOf: () => 0, readHead }));
+  assert.deepEqual([readAhead.probe(utf8("")), readAhead.isNeeded], [false, false]);
+  assert.deepEqual([readAhead.probe(utf8("a")), readAhead.isNeeded], [true, true]);
+});
+
 test("a range announces the records that it then reads, and gets 32 large values at a time", async (t) => {
   const { store, load } = await open(t, 5000);
   const started = store.startRange(codecs.RangeRequest.create({ key: utf8("k"), rangeEnd: utf8("l") }));
@@ -104,7 +116,7 @@ test("adjacent large values share reads, so that a range gets more than 32 at a 
 
 test("a file that is gone, or a page that is no leaf any more, is left to the slice", async () => {
   for (const file of [`${import.meta.filename}.missing`, import.meta.filename]) {
-    const readAhead = new PageReadAhead(() => ({ file, leafOf: () => 0 }));
+    const readAhead = new PageReadAhead(() => ({ file, leafOf: () => 0, readHead() {} }));
     assert.equal(await new Promise((resolve) => readAhead.load({ keys: [utf8("a")] }, resolve)), 1);
   }
 });

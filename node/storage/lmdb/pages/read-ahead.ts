@@ -20,8 +20,14 @@ const headerReadsMax = 128;
 /** Only the start of a longer value is read, after which the kernel reads ahead by itself. */
 const readPagesMax = 32;
 
-/** The live store's file, and a function that returns the leaf page in which a record belongs. */
-type Store = () => { readonly file: string; leafOf(key: Uint8Array): number | undefined };
+/** Returns the live store. */
+type Store = () => {
+  readonly file: string;
+  /** Returns the leaf page in which a record belongs. */
+  leafOf(key: Uint8Array): number | undefined;
+  /** Reads that leaf, and the first page of a large value. */
+  readHead(key: Uint8Array): void;
+};
 
 export class PageReadAhead implements ReadAhead {
   readonly #store: Store;
@@ -46,6 +52,14 @@ export class PageReadAhead implements ReadAhead {
       this.#checkedMs = nowMs;
     }
     return nowMs < this.#coldUntilMs;
+  }
+
+  probe(key: Uint8Array): boolean {
+    const blocksBefore = process.resourceUsage().fsRead;
+    this.#store().readHead(key);
+    if (process.resourceUsage().fsRead === blocksBefore) return false;
+    this.#coldUntilMs = performance.now() + coldMs;
+    return true;
   }
 
   load({ keys, valueBytesMax }: UpcomingRecords, done: (count: number) => void): void {
