@@ -27,6 +27,9 @@ import { ApiError, apiError, apiErrors, revisionError } from "./errors.ts";
 import { moveLeadership } from "./leadership.ts";
 import type { MemberApi } from "./member-api.ts";
 
+/** etcd loses its leader in this situation, and reports that instead. */
+const commitStalledText = "etcdserver: entries are not being committed";
+
 export class MaintenanceService {
   readonly #api: MemberApi;
 
@@ -105,16 +108,12 @@ export class MaintenanceService {
     return { header: undefined };
   }
 
+  /** As in etcd, even a list goes through the Raft log. `etcdctl endpoint health` relies on that to test writes. */
   async alarm(request: AlarmRequest, call: Call): Promise<AlarmResponse> {
-    const { replica } = this.#api;
-    if (request.action === AlarmAction.GET) {
-      // After the read barrier, this member has applied any alarm change that was just made through another member.
-      await this.#api.readBarrier();
-      const alarms = replica.applier.alarms.raised(request.alarm);
-      return { header: this.#api.header(this.#api.currentRevision), alarms };
-    }
     const who = this.#api.callers.userOf(call);
     const { revision, applied } = await this.#api.propose({ alarm: request }, "alarm", who);
+    // The others can commit the entry while this member's disk hangs.
+    if (request.action === AlarmAction.GET) await this.#api.entriesFinished();
     return { header: this.#api.header(revision), alarms: applied.alarms };
   }
 
@@ -131,7 +130,8 @@ export class MaintenanceService {
   #errors(): readonly string[] {
     const { replica } = this.#api;
     const alarms = replica.applier.alarms.raised().map(alarmText);
-    return replica.leader === noNode ? [apiErrors.noLeader.message, ...alarms] : alarms;
+    if (replica.leader === noNode) return [apiErrors.noLeader.message, ...alarms];
+    return replica.stalls.stalledMs("commit") > 0 ? [commitStalledText, ...alarms] : alarms;
   }
 }
 

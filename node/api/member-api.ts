@@ -17,7 +17,7 @@ import type { Call, Reply } from "./call.ts";
 import { apiError, responseDropped } from "./errors.ts";
 import { jobError } from "./jobs.ts";
 
-const walPollMs = 5;
+const entriesPollMs = 5;
 
 export interface MemberApiOptions {
   readonly replica: ServingReplica;
@@ -225,11 +225,16 @@ export class MemberApi {
     return new Promise((resolve) => this.options.clock.after(ms, resolve));
   }
 
-  /** Resolves when the WAL has synced all earlier writes. Rejects with an ApiError after the request timeout. */
-  async walSynced(): Promise<void> {
+  /**
+   * Resolves when this member's WAL and a quorum have synced the entries that it has now. Rejects with an ApiError once
+   * an entry has waited for the request timeout.
+   */
+  async entriesFinished(): Promise<void> {
     const { clock } = this.options;
-    const deadlineMs = clock.nowMs() + this.replica.requestTimeoutMs;
-    for (const isSynced = this.replica.markWal(); !isSynced(); await this.delay(walPollMs)) {
+    const { stalls, requestTimeoutMs } = this.replica;
+    const waitedMs = Math.max(stalls.stalledMs("wal"), stalls.stalledMs("commit"));
+    const deadlineMs = clock.nowMs() + requestTimeoutMs - waitedMs;
+    for (const isFinished = stalls.markEntries(); !isFinished(); await this.delay(entriesPollMs)) {
       if (clock.nowMs() >= deadlineMs) throw apiError("timeout");
     }
   }

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { confChangeOf, type MembershipChange } from "../core/membership/change.ts";
 import type { DurableState } from "../core/replica/durable-state.ts";
@@ -6,6 +7,7 @@ import { emptyBytes, utf8 } from "../lib/bytes.ts";
 import { type NodeId, nodeId } from "../lib/ids.ts";
 import { silentLogger } from "../lib/log.ts";
 import { scratchDir } from "../lib/testing/scratch.ts";
+import { CommitHintWriter } from "../storage/commit-hint.ts";
 import { nodeDisk } from "../storage/disk.ts";
 import { createLog, type LogOptions, openLog } from "../storage/wal/open-log.ts";
 import { SyncWal } from "../storage/wal/testing/sync-wal.ts";
@@ -115,6 +117,36 @@ test("forcing a single-member cluster drops only uncommitted entries, and is ide
     [true, false],
   );
   assert.equal(entries[1]?.data.length, emptyBytes.length);
+});
+
+const hints = [
+  { what: "names an entry of the WAL", hint: { index: 2, term }, kept: 2 },
+  { what: "is ahead of the WAL in the same term", hint: { index: 70, term }, kept: 4 },
+  {
+    what: "is of a later term, whose leader may have replaced the entries",
+    hint: { index: 4, term: term + 1 },
+    kept: 1,
+  },
+  { what: "is outdated", hint: { index: 1, term: term - 1 }, kept: 1 },
+];
+
+for (const { what, hint, kept } of hints)
+  test(`keeps the entries up to ${kept} when member/commit ${what}`, async (t) => {
+    const update: MembershipChange = { kind: "update", id: self, peerUrls: ["http://127.0.0.1:9"] };
+    const options = logWith(t, { changes: [member(self), update, update], commit: 1 });
+    const writer = new CommitHintWriter(options.memberDir, silentLogger);
+    writer.write({ index: 1_000_000, term });
+    writer.write(hint);
+    await writer.close();
+    assert.deepEqual(forced(options, kept), kept === 4 ? [] : ["empty"]);
+    const { entries } = openLog(options).contents;
+    assert.equal(entries.filter(({ data }) => data.length > 0).length, kept);
+  });
+
+test("ignores a damaged member/commit", (t) => {
+  const options = logWith(t, { changes: [member(self)], commit: 1 });
+  writeFileSync(`${options.memberDir}/commit`, new Uint8Array(45));
+  assert.deepEqual(forced(options, 1), ["empty"]);
 });
 
 test("rejects a member that was removed from the cluster", (t) => {

@@ -9,6 +9,7 @@ import type { LogContents } from "../core/replica/log-store.ts";
 import { emptyBytes } from "../lib/bytes.ts";
 import { hexId, type NodeId, noNode } from "../lib/ids.ts";
 import type { Logger } from "../lib/log.ts";
+import { type CommitHint, readCommitHint } from "../storage/commit-hint.ts";
 import { runSteps } from "../storage/disk-steps.ts";
 import { type LogOptions, type OpenedLog, openLog, walOptions } from "../storage/wal/open-log.ts";
 import { Wal } from "../storage/wal/wal.ts";
@@ -26,7 +27,8 @@ export function forceNewCluster(
   log: Logger,
 ): OpenedLog {
   const { contents, position } = opened;
-  const commit = Math.max(contents.hardState.commit, stored?.index ?? 0);
+  const hinted = hintedCommit(contents, readCommitHint(location.memberDir));
+  const commit = Math.max(contents.hardState.commit, stored?.index ?? 0, hinted);
   const roles = rolesAt(contents, stored, commit);
   const last = contents.snapshot.index + contents.entries.length;
   const term = termOf(contents, commit);
@@ -44,13 +46,22 @@ export function forceNewCluster(
     "discarded-entries": last - commit,
     "removed-members": [...roles.keys()].filter((id) => id !== contents.nodeId).map(hexId),
   });
-  if (entries.length === 0) return opened;
+  if (entries.length === 0 && commit === contents.hardState.commit) return opened;
   const wal = new Wal(walOptions(location), position);
   for (const entry of entries) wal.appendEntry(entry);
   const vote = term === contents.hardState.term ? contents.hardState.vote : noNode;
   wal.appendHardState({ term, vote, commit: commit + entries.length });
   runSteps(location.disk, wal.close());
   return openLog(location, contents.omittedIndex);
+}
+
+/**
+ * Returns the last index of the WAL that the hint proves to be committed, or 0. The hint may be ahead of the WAL. An entry
+ * of the hint's term is then committed too, because the same leader has appended it earlier.
+ */
+function hintedCommit({ entries }: LogContents, hint: CommitHint | undefined): number {
+  if (hint === undefined) return 0;
+  return entries.findLast(({ index, term }) => term === hint.term && index <= hint.index)?.index ?? 0;
 }
 
 type Role = "voter" | "learner";

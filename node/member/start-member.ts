@@ -19,6 +19,7 @@ import { descriptorLimit } from "../observe/descriptors.ts";
 import { realClock } from "../observe/real-clock.ts";
 import { createMetrics, type MemberMetrics } from "../observe/registry.ts";
 import { nodeAsyncDisk } from "../storage/async-disk.ts";
+import { CommitHintWriter } from "../storage/commit-hint.ts";
 import { openDataDir } from "../storage/data-dir.ts";
 import { nodeDisk, withoutSyncs } from "../storage/disk.ts";
 import { LmdbEngine } from "../storage/lmdb/engine.ts";
@@ -148,6 +149,8 @@ function createReplica(startup: Startup, storage: Storage) {
     metrics: walWriteReporter(metrics.core, log),
     onFatal,
   });
+  const commitHint = new CommitHintWriter(dataDir.member, log);
+  stops.defer(() => commitHint.close());
   // The store's thread starts early, because starting it under load delays requests, by seconds on a busy host.
   const engineStarted = engine.start();
   const snapshots = new PeerSnapshots({
@@ -179,6 +182,7 @@ function createReplica(startup: Startup, storage: Storage) {
     contents,
     bootstrap: storage.first,
     log: startup.wrapLog?.(logStore) ?? logStore,
+    hintCommit: (entry) => commitHint.write(entry),
     engine: startup.wrapEngine?.(engine) ?? engine,
     network: peers.transport,
     clock: realClock,

@@ -2,6 +2,7 @@
 
 import { alarmName } from "../api/alarm-text.ts";
 import type { ServingReplica } from "../core/replica/replica.ts";
+import { writeStages } from "../core/replica/stall-monitor.ts";
 import { noNode } from "../lib/ids.ts";
 import type { StatusReading } from "../observe/status.ts";
 import type { StoreChecker } from "./corruption/store-checker.ts";
@@ -27,6 +28,7 @@ export function statusReading(replica: ServingReplica, checker: StoreChecker): S
     appliedIndex: replica.appliedIndex,
     lastLogEntry: replica.lastLogEntry,
     pendingProposals: replica.writes.pendingCount,
+    stalls: writeStages.map((stage) => ({ stage, stalledMs: replica.stalls.stalledMs(stage) })),
     quotaBackendBytes: replica.maintenance.space.reportedQuotaBytes,
     dbSizeBytes: sizeBytes,
     dbSizeInUseBytes: sizeInUseBytes,

@@ -17,6 +17,7 @@ const reading: StatusReading = {
   isLearner: false,
   isInstalling: false,
   isDefragmenting: false,
+  stalls: [],
 
   committedIndex: 12,
   appliedIndex: 11,

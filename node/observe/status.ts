@@ -23,6 +23,8 @@ export interface StatusReading {
   /** The last entry of the Raft log, committed or not. */
   readonly lastLogEntry: { readonly term: number; readonly index: number };
   readonly pendingProposals: number;
+  /** For each stage of a write, how long it has been stalled, or 0. */
+  readonly stalls: readonly { readonly stage: string; readonly stalledMs: number }[];
   readonly quotaBackendBytes: number;
 
   readonly dbSizeBytes: number;
@@ -107,6 +109,9 @@ export function statusFamilies(latest: () => StatusReading): readonly Family[] {
     }),
     gaugeFamily("etcd_network_known_peers", "The members: one for those there are.", () =>
       knownPeers(latest()),
+    ),
+    gaugeFamily("etcdlike_write_stall_seconds", "How long writes have been stalled in a stage, or 0.", () =>
+      latest().stalls.map(({ stage, stalledMs }) => ({ labels: { stage }, value: stalledMs / 1000 })),
     ),
     alarmFamily(latest),
   ];

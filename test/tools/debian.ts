@@ -16,6 +16,7 @@ const programs: Readonly<Record<string, Program>> = {
   "etcdctl-3.4": { path: "/usr/bin/etcdctl", debianPackage: "etcd-client" },
   musl: { path: `/lib/ld-musl-${machine}.so.1`, debianPackage: "musl" },
   unzip: { path: "/usr/bin/unzip", debianPackage: "unzip" },
+  strace: { path: "/usr/bin/strace", debianPackage: "strace" },
   age: { path: "/usr/bin/age", debianPackage: "age" },
   zstd: { path: "/usr/bin/zstd", debianPackage: "zstd" },
   chromium: { path: "/usr/bin/chromium", debianPackage: "chromium" },

@@ -75,12 +75,13 @@ export class Reads {
 
   /**
    * Reads the first key for a health check, without a permission check. Rejects with the error that a client would get.
-   * As in etcd, a linearizable read also waits for the WAL: a member whose disk hangs must not count as healthy.
+   * A linearizable read also waits for the pending writes. Reads need no disk here, unlike in etcd, and a member must not
+   * count as healthy while its own disk or those of a majority hang.
    */
   async probe({ isSerializable }: { readonly isSerializable: boolean }): Promise<void> {
     const startedMs = this.#api.options.clock.nowMs();
     try {
-      if (!isSerializable) await Promise.all([this.#api.readBarrier(), this.#api.walSynced()]);
+      if (!isSerializable) await Promise.all([this.#api.readBarrier(), this.#api.entriesFinished()]);
       const found = this.#readSingleKey(firstKeyRequest);
       if (this.#slowReads.isSlow(startedMs)) {
         const response = rangeResponse(this.#api.header(found.revision), found);

@@ -297,7 +297,7 @@ export class RawNode {
   }
 
   /** Read access to the Raft log in memory, including entries that are not on disk yet. */
-  get log(): Pick<RaftLog, "firstIndex" | "term" | "slice"> {
+  get log(): Pick<RaftLog, "firstIndex" | "lastIndex" | "term" | "slice"> {
     return this.#raft.log;
   }
 

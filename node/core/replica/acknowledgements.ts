@@ -44,12 +44,6 @@ export class AppendAcks {
     else this.#lastAppend.responses = [...this.#lastAppend.responses, ...due];
   }
 
-  /** Returns a function that says whether all appends up to now are durable. */
-  mark(): () => boolean {
-    const count = this.#submittedCount;
-    return () => this.#syncedCount >= count;
-  }
-
   /** Records a response. Returns false for an acknowledgement that tells the leader nothing new. */
   #recordIfNew({ type, reject, term, index }: Message): boolean {
     if (type !== "MsgAppResp" || reject) return true;

@@ -41,6 +41,9 @@ export class Flusher {
   #durableIndex: number;
   #flushedState: AppliedState | undefined;
   #isIdle = true;
+  /** The backend commits that have begun, which is after the wait for the WAL, and those that have finished. */
+  #begunCount = 0;
+  #finishedCount = 0;
   #isStopped = false;
   #isSuspended = false;
   #timer: Timer | undefined;
@@ -92,6 +95,12 @@ export class Flusher {
   /** True while the write buffer is full and a flush is pending. No entry may be applied until that flush finishes. */
   get isFull(): boolean {
     return !this.#isIdle && this.#parts.overlay.activeBytes >= this.#options.flushBytesMax;
+  }
+
+  /** Returns a function that says whether the backend commit that is running now, if any, has finished. */
+  mark(): () => boolean {
+    const count = this.#begunCount;
+    return () => this.#finishedCount >= count;
   }
 
   /** Called after every entry, and after every slice of a long one. */
@@ -159,7 +168,9 @@ export class Flusher {
     const { startedIndex } = applied;
     raft.whenSynced(startedIndex, () => {
       const startedMs = clock.nowMs();
+      this.#begunCount++;
       overlay.flush(() => {
+        this.#finishedCount++;
         assert(state.index >= this.#durableIndex, "a flush never goes back", { index: state.index });
         metrics.backendCommitSeconds.observe((clock.nowMs() - startedMs) / 1000);
         this.#durableIndex = state.index;

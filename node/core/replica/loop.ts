@@ -28,7 +28,7 @@ import { LeaderPlacement } from "./leader/leader-placement.ts";
 import { LeaseKeeper } from "./leader/lease-keeper.ts";
 import { MemberReports } from "./leader/member-reports.ts";
 import { LeaseRenewals } from "./leader/renewals.ts";
-import { DiskStallMonitor } from "./leader/stalled-leader.ts";
+import { StalledLeader } from "./leader/stalled-leader.ts";
 import { createStateMachines, type StateMachines } from "./machines.ts";
 import { Maintenance } from "./maintenance/maintenance.ts";
 import type { Loop, ReplicaOptions } from "./options.ts";
@@ -41,6 +41,7 @@ import { recover } from "./recover.ts";
 import { Scheduler } from "./scheduler.ts";
 import { Snapshotter } from "./snapshot/snapshotter.ts";
 import { SnapshotInstaller } from "./snapshot/store-installation.ts";
+import { StallMonitor } from "./stall-monitor.ts";
 import { TimeMarks } from "./time-marks.ts";
 
 export class ReplicaLoop implements Loop {
@@ -60,6 +61,7 @@ export class ReplicaLoop implements Loop {
   readonly inbox: Inbox;
   readonly maintenance: Maintenance;
   readonly timeMarks: TimeMarks;
+  readonly stalls: StallMonitor;
   readonly #options: ReplicaOptions;
   readonly #confChanges: ConfChanges;
   readonly #background: Background;
@@ -68,7 +70,7 @@ export class ReplicaLoop implements Loop {
   readonly #autoCompactor: AutoCompactor;
   readonly #placement: LeaderPlacement;
   readonly #heartbeats: HeartbeatMonitor;
-  readonly #diskStall: DiskStallMonitor;
+  readonly #stalledLeader: StalledLeader;
   #lifecycle: "created" | "running" | "stopping" | "stopped" = "created";
   #isDriving = false;
   #isDriveScheduled = false;
@@ -110,7 +112,8 @@ export class ReplicaLoop implements Loop {
     this.#autoCompactor = new AutoCompactor(options, parts);
     this.#placement = new LeaderPlacement(options, raft.rawNode, reports);
     this.#heartbeats = new HeartbeatMonitor(options);
-    this.#diskStall = new DiskStallMonitor(options, raft);
+    this.#stalledLeader = new StalledLeader(options, raft);
+    this.stalls = new StallMonitor(options, parts);
   }
 
   get isRunning(): boolean {
@@ -155,8 +158,9 @@ export class ReplicaLoop implements Loop {
   }
 
   #tick(): void {
-    this.raft.rawNode.tick();
-    this.#diskStall.onTick();
+    this.raft.onTick();
+    this.stalls.onTick();
+    this.#stalledLeader.onTick();
     this.renewals.onTick();
     this.proposer.expire();
     const priority = this.#options.leaderPriority();

@@ -51,6 +51,8 @@ export interface ReplicaIdentity {
 /** Everything that is not deterministic. A real member and the simulator differ only in these. */
 export interface ReplicaPorts {
   readonly log: LogStore;
+  /** Records, without a sync, a committed entry that is beyond the commit index in the WAL. It must not block. */
+  readonly hintCommit: (entry: Pick<Entry, "index" | "term">) => void;
   readonly engine: Engine;
   readonly network: Network;
   readonly clock: Clock;

@@ -38,6 +38,11 @@ export class RaftNode {
   #writtenCommit: number;
   /** The highest commit index that the WAL has synced, together with every entry up to it. */
   #syncedCommit: number;
+  /** The appends that have asked for a sync, and those that are synced. */
+  #submittedCount = 0;
+  #syncedCount = 0;
+  /** The highest commit index that was passed to the port `hintCommit`. */
+  #hintedCommit = 0;
   /** The WAL's responses since `holdResponses`. Raft's inflight limit bounds their number. */
   #held: Message[] | undefined;
 
@@ -87,9 +92,23 @@ export class RaftNode {
     return this.rawNode.status().progress.map(({ match }) => match);
   }
 
-  /** See `Replica.markWal`. */
+  /** Returns a function that says whether the WAL has synced all appends that were submitted before this call. */
   markWal(): () => boolean {
-    return this.#acknowledgements.mark();
+    const count = this.#submittedCount;
+    return () => this.#syncedCount >= count;
+  }
+
+  /** Returns a function that says whether the entries that are in the Raft log now are committed, or were replaced. */
+  markCommit(): () => boolean {
+    const { log } = this.rawNode;
+    const index = log.lastIndex();
+    const term = log.term(index);
+    return () => this.committedIndex >= index || log.term(index) !== term;
+  }
+
+  onTick(): void {
+    this.rawNode.tick();
+    this.#hintCommit();
   }
 
   /** Calls `done` once a new cluster's bootstrap entries and their commit index are on disk, as Raft assumes they are. */
@@ -110,6 +129,8 @@ export class RaftNode {
   takeReady(): Ready {
     const ready = this.rawNode.ready();
     if (ready.hardState !== undefined) this.#hardState = ready.hardState;
+    // A single entry waits for the next tick, so that a sequential writer causes no second system call for each write.
+    if (this.committedIndex > this.#syncedCommit + 1) this.#hintCommit();
     if (ready.softState !== undefined) this.#onSoftState(ready.softState);
     return ready;
   }
@@ -132,7 +153,9 @@ export class RaftNode {
       return;
     }
     const hardState = this.#stateForWal();
+    this.#submittedCount++;
     this.#options.log.append({ hardState, entries: [] }, () => {
+      this.#syncedCount++;
       this.onSynced(hardState.commit);
       done();
     });
@@ -181,7 +204,9 @@ export class RaftNode {
         : undefined;
     const commit = this.#writtenCommit;
     const respond = this.#acknowledgements.afterSync(responses);
+    this.#submittedCount++;
     this.#options.log.append({ hardState, entries }, () => {
+      this.#syncedCount++;
       this.storage.append(entries);
       this.onSynced(commit);
       respond();
@@ -197,6 +222,14 @@ export class RaftNode {
     const { term, vote, commit } = this.#hardState;
     this.#writtenCommit = Math.max(this.#writtenCommit, commit, committed);
     return { term, vote, commit: this.#writtenCommit };
+  }
+
+  /** Reports a commit index that the WAL lacks. A WAL write for it alone would delay the next entries by a sync. */
+  #hintCommit(): void {
+    const index = this.committedIndex;
+    if (index <= Math.max(this.#syncedCommit, this.#hintedCommit)) return;
+    this.#hintedCommit = index;
+    this.#options.hintCommit({ index, term: this.rawNode.log.term(index) ?? 0 });
   }
 
   #onAppendDone(responses: readonly Message[]): void {

@@ -33,6 +33,7 @@ import type { Proposer } from "./proposals/proposer.ts";
 import type { ReadDone } from "./read-barrier.ts";
 import type { Scheduler } from "./scheduler.ts";
 import { SnapshotSource } from "./snapshot/snapshot-source.ts";
+import type { StallMonitor } from "./stall-monitor.ts";
 import type { TimeMarks } from "./time-marks.ts";
 
 /** Proposes changes to the replicated state. */
@@ -60,6 +61,7 @@ export class Replica {
   readonly usage: RecentUsage;
   readonly scheduler: Scheduler;
   readonly maintenance: Maintenance;
+  readonly stalls: Omit<StallMonitor, "onTick">;
   readonly timeMarks: Omit<TimeMarks, "note" | "reset">;
   readonly #options: ReplicaOptions;
   readonly #loop: ReplicaLoop;
@@ -74,6 +76,7 @@ export class Replica {
     this.renewals = loop.renewals;
     this.scheduler = loop.scheduler;
     this.maintenance = loop.maintenance;
+    this.stalls = loop.stalls;
     this.timeMarks = loop.timeMarks;
     this.members = loop.machines.members;
     this.lessor = loop.machines.lessor;
@@ -84,8 +87,8 @@ export class Replica {
   }
 
   /**
-   * Starts the replica. `onReady` runs once the member has applied an entry of its leader's term, and therefore every
-   * write that was acknowledged before, and has published its name and client URLs.
+   * Starts the replica. `onReady` runs once the member has applied every write that was acknowledged before, and has
+   * published its name and client URLs.
    */
   start(onReady: () => void): void {
     this.#loop.start(onReady);
@@ -125,11 +128,6 @@ export class Replica {
   /** Keeps the Raft entries after `index` in memory while a snapshot is sent, until the returned function is called. */
   pinLog(index: number): () => void {
     return this.#loop.snapshotter.pin(index);
-  }
-
-  /** Returns a function that says whether the WAL has synced all appends that were submitted before this call. */
-  markWal(): () => boolean {
-    return this.#loop.raft.markWal();
   }
 
   /** Asks Raft to transfer leadership to a voter. `leader` shows whether the transfer succeeded. */

@@ -80,6 +80,7 @@ export function localOptions({ voters = [nodeId(1n)], ...given }: LocalOptions):
     contents,
     bootstrap: [],
     log: instantLog(given.clock),
+    hintCommit() {},
     engine: new MemoryEngine(),
     network: noNetwork,
     wallMs: () => 0,

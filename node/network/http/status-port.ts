@@ -12,8 +12,8 @@ export interface HttpStatus {
   hasLeader(): boolean;
   isLearner(): boolean;
   /**
-   * Reads at most one key, without checking permissions. The read is linearizable unless `isSerializable` is true.
-   * Rejects with the error that a client would get, at the latest after the request timeout.
+   * Reads at most one key, without checking permissions. Unless `isSerializable` is true, the read is linearizable and
+   * waits for the pending writes. Rejects with the error that a client would get, at the latest after the request timeout.
    */
   probeRead(options: { readonly isSerializable: boolean }): Promise<void>;
   /** The etcd version that this member reports, such as "3.6.14". */

@@ -1,13 +1,15 @@
 // --force-new-cluster recovers a cluster from one member's data directory after the other members are permanently lost.
 
 import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
 import { test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import type { MemberKind } from "../../tools/member.ts";
 import { freePort } from "../../tools/ports.ts";
 import { membersOf, TestCluster } from "../support/clusters.ts";
-import { hashKv, keyValue, put } from "../support/kv.ts";
+import { hashKv, keyValue, put, revisionOf, succeed } from "../support/kv.ts";
 
 const timeout = 300_000;
 
@@ -87,4 +89,28 @@ test("--force-new-cluster turns a surviving learner into the voter of the new cl
   );
   assert.equal(await keyValue(learner.client, "key"), "value");
   await put(learner.client, "key", "goes on");
+});
+
+test("--force-new-cluster keeps a burst of acknowledged writes whose commit index was not in the WAL at the kill", {
+  timeout,
+}, async (t) => {
+  // Without backend commits, only a further entry would bring the commit index into the WAL.
+  const flags = ["--backend-batch-interval", "1h"];
+  const cluster = await TestCluster.start(t, { kinds: ["etcdlike", "etcdlike", "etcdlike"], flags });
+  const { client } = await cluster.leader();
+  const revisions = await Promise.all(Array.from({ length: 100 }, (_, i) => put(client, `key${i}`, "value")));
+  const { raftIndex } = await succeed(client, "Status", {});
+  for (const { dataDir } of cluster.members)
+    await eventually("member/commit has the last entry", async () => {
+      const hint = await readFile(join(dataDir, "member", "commit"), "utf8").catch(() => "");
+      return hint.endsWith(`0${raftIndex}\n`);
+    });
+  await Promise.all(cluster.members.map((member) => member.kill()));
+
+  for (const survivor of cluster.members) {
+    await survivor.start("new", { flags: ["--force-new-cluster"] });
+    const found = await succeed(survivor.client, "Range", { key: "key", range_end: "kez", count_only: true });
+    assert.deepEqual([found["count"], revisionOf(found)], [100n, Math.max(...revisions)]);
+    await survivor.kill();
+  }
 });

@@ -5,11 +5,9 @@
 import { hexId } from "../../../lib/ids.ts";
 import type { ReplicaOptions } from "../options.ts";
 import type { RaftNode } from "../raft-node.ts";
+import { stallElectionTimeouts } from "../stall-monitor.ts";
 
-/** The election timeouts for which the WAL may lag before a leader transfer. Followers would campaign after 1 to 2. */
-const stallElectionTimeouts = 2;
-
-export class DiskStallMonitor {
+export class StalledLeader {
   readonly #options: ReplicaOptions;
   readonly #raft: RaftNode;
   /** The commit index of `#stalledTicks` ticks ago, which the WAL has yet to sync. */

@@ -1,0 +1,226 @@
+// A table of faults against probes, on a cluster of etcd and on one of etcdlike. Where a probe calls the member of etcd
+// unhealthy and no put succeeds through ours, it must call ours unhealthy too.
+
+import assert from "node:assert/strict";
+import { describe, type TestContext, test } from "node:test";
+import { Client, credentials } from "@grpc/grpc-js";
+import { eventually } from "../../../node/lib/testing/eventually.ts";
+import { TestClient } from "../../conformance/client.ts";
+import { tool } from "../../tools/etcdctl.ts";
+import type { MemberKind } from "../../tools/member.ts";
+import { TestCluster, type TestMember } from "../support/clusters.ts";
+import { put, succeed } from "../support/kv.ts";
+import { type DiskFault, injectDiskFault } from "../support/traced-disk.ts";
+
+const timeout = 300_000;
+/** Longer than the request timeout of 7 s, after which a member fails a request by itself. */
+const probeTimeoutMs = 10_000;
+const hangMs = 600_000;
+/** The encoded HealthCheckResponse with the status SERVING. */
+const servingResponse = Buffer.of(8, 1);
+
+/** `members` has the leader first. */
+type Fault = (t: TestContext, members: readonly TestMember[]) => Promise<unknown>;
+
+interface Row {
+  readonly what: string;
+  readonly size?: number;
+  readonly fault: Fault;
+  /** The members of ours through which a put must still succeed. They must pass every probe, unless `faulty` lists them. */
+  readonly serving: readonly number[];
+  readonly faulty?: readonly number[];
+  /** The members that stay alive and responsive, by default all. The kubelet must not restart them. */
+  readonly live?: readonly number[];
+}
+
+function on(positions: readonly number[], fault: (t: TestContext, member: TestMember) => unknown): Fault {
+  return (t, members) => Promise.all(positions.map((i) => fault(t, members[i] ?? assert.fail())));
+}
+
+function disks(positions: readonly number[], fault: DiskFault): Fault {
+  return on(positions, (t, member) => injectDiskFault(t, member.process, fault));
+}
+
+function alarm(name: string): Fault {
+  return on([0], (_, { client }) =>
+    succeed(client, "Alarm", { action: "ACTIVATE", memberID: 1n, alarm: name }),
+  );
+}
+
+const all = [0, 1, 2];
+const hung: DiskFault = { part: "wal", delayMs: hangMs };
+const full: DiskFault = { part: "wal" };
+
+const rows: readonly Row[] = [
+  { what: "the disk of a sole member hangs", size: 1, fault: disks([0], hung), serving: [], live: [0] },
+  { what: "the disk of a follower hangs", fault: disks([1], hung), serving: all, faulty: [1] },
+  { what: "the disk of the leader hangs", fault: disks([0], hung), serving: all, faulty: [0] },
+  { what: "the disks of both followers hang", fault: disks([1, 2], hung), serving: [] },
+  { what: "the disks of the leader and a follower hang", fault: disks([0, 1], hung), serving: [] },
+  { what: "all disks hang", fault: disks(all, hung), serving: [] },
+  { what: "all stores hang, but not the WALs", fault: disks(all, { ...hung, part: "store" }), serving: all },
+  {
+    what: "the disk of a follower is slow",
+    fault: disks([1], { part: "wal", delayMs: 3_000 }),
+    serving: all,
+    faulty: [1],
+  },
+  { what: "all disks are slow", fault: disks(all, { part: "wal", delayMs: 200 }), serving: all },
+  {
+    what: "the disks of both followers are too slow for any put",
+    fault: disks([1, 2], { part: "wal", delayMs: 30_000 }),
+    serving: [],
+  },
+  { what: "the disk of a follower is full", fault: disks([1], full), serving: [0, 2], live: [0, 2] },
+  { what: "the disks of both followers are full", fault: disks([1, 2], full), serving: [], live: [0] },
+  { what: "all disks are full", fault: disks(all, full), serving: [], live: [] },
+  {
+    what: "both followers are killed",
+    fault: on([1, 2], (_, one) => one.process.kill()),
+    serving: [],
+    live: [0],
+  },
+  {
+    what: "the leader and a follower are frozen",
+    fault: on([0, 1], (_, one) => process.kill(one.process.pid, "SIGSTOP")),
+    serving: [],
+    live: [2],
+  },
+  { what: "NOSPACE is active", fault: alarm("NOSPACE"), serving: [] },
+  { what: "CORRUPT is active", fault: alarm("CORRUPT"), serving: [] },
+];
+
+/** Resolves to undefined if etcdctl fails. */
+function etcdctlOutput({ endpoint }: TestMember, ...args: string[]): Promise<string | undefined> {
+  const flags = [`--endpoints=${endpoint}`, `--command-timeout=${probeTimeoutMs}ms`, "--dial-timeout=10s"];
+  return tool("etcdctl", ...flags, ...args).catch(() => undefined);
+}
+
+async function isOk({ process }: TestMember, path: string): Promise<boolean> {
+  const signal = AbortSignal.timeout(probeTimeoutMs);
+  const response = await fetch(`${process.clientUrl}${path}`, { signal }).catch(() => undefined);
+  await response?.body?.cancel();
+  return response?.status === 200;
+}
+
+function isServing({ endpoint }: TestMember): Promise<boolean> {
+  const client = new Client(endpoint, credentials.createInsecure());
+  const pass = (bytes: Buffer) => bytes;
+  const options = { deadline: Date.now() + probeTimeoutMs };
+  return new Promise<boolean>((resolve) =>
+    client.makeUnaryRequest(
+      "/grpc.health.v1.Health/Check",
+      pass,
+      pass,
+      Buffer.alloc(0),
+      options,
+      (_, bytes) => resolve(bytes?.equals(servingResponse) === true),
+    ),
+  ).finally(() => client.close());
+}
+
+const probes: Readonly<Record<string, (member: TestMember) => Promise<boolean>>> = {
+  "endpoint health": async (member) => (await etcdctlOutput(member, "endpoint", "health")) !== undefined,
+  "endpoint status": async (member) => {
+    const output = await etcdctlOutput(member, "endpoint", "status", "-w", "json");
+    return output !== undefined && JSON.parse(output)[0].Status.errors === undefined;
+  },
+  "/health": (member) => isOk(member, "/health"),
+  "/readyz": (member) => isOk(member, "/readyz"),
+  "gRPC health": isServing,
+};
+
+async function failingProbes(member: TestMember): Promise<readonly string[]> {
+  const results = await Promise.all(Object.values(probes).map((probe) => probe(member)));
+  return Object.keys(probes).filter((_, i) => !results[i]);
+}
+
+async function serves({ endpoint, name }: TestMember): Promise<boolean> {
+  const client = new TestClient(endpoint, probeTimeoutMs);
+  return (await client.call("Put", { key: "key", value: name }).finally(() => client.close())).ok;
+}
+
+/** Resolves to the members, with the leader first. */
+async function startMembers(t: TestContext, kind: MemberKind, size = 3): Promise<readonly TestMember[]> {
+  const cluster = await TestCluster.start(t, { kinds: Array(size).fill(kind) });
+  await eventually("the cluster version is set", async () => {
+    const versions = await Promise.all(
+      cluster.members.map(({ process }) => fetch(`${process.clientUrl}/version`)),
+    );
+    const texts = await Promise.all(versions.map((response) => response.text()));
+    return texts.every((text) => text.includes('"etcdcluster":"3.6'));
+  });
+  const leader = await cluster.leader();
+  await put(leader.client, "key", "before");
+  return [leader, ...cluster.members.filter((member) => member !== leader)];
+}
+
+/** Injects the fault, and lets puts run into it. */
+async function observe(t: TestContext, kind: MemberKind, { fault, size }: Row) {
+  const members = await startMembers(t, kind, size);
+  await fault(t, members);
+  await Promise.all(members.map(serves));
+  await Promise.all(members.map(serves));
+  return { members, failing: await Promise.all(members.map(failingProbes)) };
+}
+
+describe("no probe is greener than on etcd", { concurrency: 3 }, () => {
+  for (const row of rows)
+    test(`when ${row.what}`, { timeout }, async (t) => {
+      const [etcd, ours] = await Promise.all([observe(t, "etcd", row), observe(t, "etcdlike", row)]);
+      t.diagnostic(
+        `failing on etcd: ${JSON.stringify(etcd.failing)}; on ours: ${JSON.stringify(ours.failing)}`,
+      );
+      for (const [i, member] of ours.members.entries()) {
+        if (row.serving.includes(i)) {
+          await eventually(`a put succeeds through member ${i}`, () => serves(member));
+          if (row.faulty?.includes(i) !== true)
+            await eventually(
+              `member ${i} passes every probe`,
+              async () => (await failingProbes(member)).length === 0,
+            );
+        } else {
+          assert.notDeepEqual(etcd.failing[i], [], `the fault shows on member ${i} of etcd`);
+          const greener = etcd.failing[i]?.filter((probe) => !ours.failing[i]?.includes(probe));
+          assert.deepEqual(greener, [], `the probes that only member ${i} of etcd fails`);
+        }
+        if ((row.live ?? all).includes(i))
+          for (const path of ["/livez", "/health?serializable=true&exclude=NOSPACE&exclude=CORRUPT"])
+            assert.ok(await isOk(member, path), `${path} of member ${i}`);
+      }
+    });
+});
+
+test("etcdctl finds the hung disks of an idle cluster, and the members log the stall and its end", {
+  timeout,
+}, async (t) => {
+  const members = await startMembers(t, "etcdlike");
+  const [leader, ...followers] = members as [TestMember, ...TestMember[]];
+  const ends = await Promise.all(followers.map(({ process }) => injectDiskFault(t, process, hung)));
+  assert.equal(await etcdctlOutput(leader, "endpoint", "health"), undefined);
+  const logs = (member: TestMember, pattern: RegExp) =>
+    eventually(`${member.name} logs ${pattern}`, async () => pattern.test(await member.log()));
+  await logs(leader, /"warn".*entries are not being committed.*"lagging-member-ids":\["\w+","\w+"\]/);
+  for (const follower of followers) await logs(follower, /"warn".*a write to the WAL has not finished/);
+  const metrics = async () => (await fetch(`${leader.process.clientUrl}/metrics`)).text();
+  assert.match(await metrics(), /^etcdlike_write_stall_seconds\{stage="commit"\} [1-9]/m);
+  assert.match(await metrics(), /^etcdlike_write_stall_seconds\{stage="wal"\} 0$/m);
+
+  for (const end of ends) await end();
+  await logs(leader, /entries are being committed again/);
+  for (const follower of followers) await logs(follower, /the stalled write to the WAL has finished/);
+  for (const member of members)
+    await eventually(
+      `${member.name} passes every probe`,
+      async () => (await failingProbes(member)).length === 0,
+    );
+});
+
+test("a hung store is logged, and so is its recovery", { timeout }, async (t) => {
+  const [member] = (await startMembers(t, "etcdlike", 1)) as [TestMember];
+  const end = await injectDiskFault(t, member.process, { ...hung, part: "store" });
+  await put(member.client, "key", "value");
+  await eventually(async () => (await member.log()).includes("a backend commit has not finished"));
+  await end();
+  await eventually(async () => (await member.log()).includes("the stalled backend commit has finished"));
+});
