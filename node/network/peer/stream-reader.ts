@@ -148,7 +148,8 @@ export class StreamReader {
   /** Returns the error for a response that is not a stream. */
   #statusError(response: IncomingMessage, text: string): Error {
     const { settings, peerId } = this.#options;
-    if (response.statusCode === 410) {
+    // As in etcd, this counts only with a version header, because any web server at the URL may respond with 410.
+    if (response.statusCode === 410 && servesStreams(response.headers)) {
       settings.raft.onRemoved();
       return new Error("the member has been permanently removed from the cluster");
     }

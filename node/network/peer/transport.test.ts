@@ -296,6 +296,18 @@ test("a removed member learns of its removal from both stream and pipeline respo
   assert.deepEqual(one.received, []);
 });
 
+test("status 410 from a web server at a peer's URL is not taken for this member's removal", async (t) => {
+  let streams = 0;
+  const url = await fakePeer(t, (request, response) => {
+    if (request.url?.startsWith("/raft/stream/message")) streams++;
+    response.writeHead(410).end("Gone");
+  });
+  const one = await startMember(t, 1);
+  one.transport.addPeer(other, [url]);
+  await eventually(() => streams >= 3);
+  assert.equal(one.removedCount, 0);
+});
+
 test("members of two different clusters never exchange a message", async (t) => {
   const one = await startMember(t, 1);
   const two = await startMember(t, 2, { clusterId: 1n });
