@@ -11,6 +11,7 @@ import { ignoreSignals } from "./lib/ignore-signals.ts";
 import type { Logger } from "./lib/log.ts";
 import { configureCollector } from "./lib/memory/garbage.ts";
 import { memoryLimit } from "./lib/memory-limit.ts";
+import { installLookup } from "./lib/net/lookup.ts";
 import { humanBytes } from "./lib/text/human-bytes.ts";
 import { describeSystemError } from "./lib/text/system-errors.ts";
 import { causeOfBusError } from "./member/corruption/bus-error-cause.ts";
@@ -42,6 +43,7 @@ const shutdownSecondsMax = 60;
 export async function main(argv: readonly string[], environment: Environment): Promise<void> {
   ignoreSignals();
   configureCollector();
+  installLookup();
   const decision = decisionOf(argv, environment);
   // A command's name is not a valid argument of a member, so a member that starts never loads the tools.
   if (decision.kind !== "run") {

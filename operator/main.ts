@@ -1,6 +1,6 @@
 // The operator's entry point: flags, logging, signals and the exit code.
 import { destination, pino } from "pino";
-import { exitProcess, plainLine } from "../node/common/lib.ts";
+import { exitProcess, installLookup, plainLine, sizeThreadPool } from "../node/common/lib.ts";
 import { defaultAccess } from "./kube/access.ts";
 import { createTransport } from "./kube/transport.ts";
 import { describeError, type LogFields, type Logger } from "./lib/log.ts";
@@ -8,6 +8,9 @@ import { realClock } from "./lib/real-clock.ts";
 import { runOperator } from "./operator.ts";
 import { removeAll } from "./remove-all.ts";
 import { settingsOf, usage } from "./settings.ts";
+
+sizeThreadPool();
+installLookup();
 
 // Go programs ignore these signals. Node would exit, or on SIGUSR1 open its inspector, which asks for no password.
 for (const signal of ["SIGUSR1", "SIGUSR2", "SIGALRM", "SIGVTALRM", "SIGXCPU", "SIGIO", "SIGPWR"]) {

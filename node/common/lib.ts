@@ -2,5 +2,7 @@
 
 export { assert, must, never } from "../lib/assert.ts";
 export { exitProcess } from "../lib/exit-process.ts";
+export { installLookup } from "../lib/net/lookup.ts";
 export { plainLine } from "../lib/text/plain-text.ts";
 export { decodeText, readTextFile } from "../lib/text/text-file.ts";
+export { sizeThreadPool } from "../lib/thread-pool.ts";

@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "../lib/log.ts";
-import { resolver } from "../lib/net/resolver.ts";
+import { hostLookups } from "../lib/net/host-lookups.ts";
 
 export interface SameUrlsOptions {
   /** Returns the first address of a host. Rejects when the host cannot be resolved. */
@@ -16,7 +16,7 @@ export interface SameUrlsOptions {
 
 /** etcd waits 30 s in total, and 1 s between attempts. */
 const optionsDefault: SameUrlsOptions = {
-  addressOf: async (host) => (await resolver.addressesOf(host))[0] as string,
+  addressOf: async (host) => (await hostLookups.addressesOf(host))[0] as string,
   deadlineMs: 30_000,
   retryMs: 1_000,
 };

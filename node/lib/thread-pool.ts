@@ -8,8 +8,8 @@ import fs from "node:fs/promises";
 export const poolShares = {
   wal: 1,
   passwords: 3,
-  /** A slice of a range needs this many reads. With fewer threads, the rest would wait for the busy main thread. */
-  readAhead: 32,
+  /** Name lookups and the read-ahead of the store, which are rarely both busy. */
+  lookupsAndReads: 32,
   /** The functions below. */
   files: 4,
   /** The worker thread that converts a snapshot from etcd syncs its file. */
@@ -18,22 +18,62 @@ export const poolShares = {
   logCompression: 3,
 } as const;
 
-/** Runs at most `threads` calls at a time, in order. Each caller bounds the calls that it has waiting. */
-export function poolQueue(threads: number): <T>(call: () => Promise<T>) => Promise<T> {
-  let freeCount = threads;
-  const waiting: (() => void)[] = [];
-  return async (call) => {
-    if (freeCount > 0) freeCount--;
-    else await new Promise<void>((resolve) => waiting.push(resolve));
-    try {
-      return await call();
-    } finally {
-      const next = waiting.shift();
-      if (next === undefined) freeCount++;
-      else next();
-    }
-  };
+/** libuv runs getaddrinfo on at most half of its threads. This leaves 8 threads to the read-ahead. */
+export const lookupThreadsMax = 22;
+/** The read-ahead starts no read while this many threads of its share are busy, so that hung reads leave two for lookups. */
+export const readAheadThreadsMax = 30;
+
+/**
+ * Gives the pool enough threads, in a program that bin.mjs has not started. It has no effect once the pool has been used,
+ * because libuv then has created its threads.
+ */
+export function sizeThreadPool(): void {
+  const threads = Object.values(poolShares).reduce((sum, share) => sum + share, 0);
+  if (!(Number(process.env["UV_THREADPOOL_SIZE"]) > threads))
+    process.env["UV_THREADPOOL_SIZE"] = `${threads}`;
 }
+
+type Queue = <T>(call: () => Promise<T>) => Promise<T>;
+
+/** Threads that one or more queues draw on. Each caller bounds the calls that it has waiting. */
+class Share {
+  /** A free thread goes to the first queue that may take it. */
+  readonly #queues: { readonly busyMax: number; readonly waiting: (() => void)[] }[] = [];
+  #busyCount = 0;
+
+  /** Adds a queue whose calls start in order, while fewer than `busyMax` calls of all queues run. */
+  addQueue(busyMax: number): Queue {
+    const waiting: (() => void)[] = [];
+    this.#queues.push({ busyMax, waiting });
+    return async (call) => {
+      if (this.#busyCount < busyMax) this.#busyCount++;
+      else await new Promise<void>((resolve) => waiting.push(resolve));
+      try {
+        return await call();
+      } finally {
+        this.#passThreadOn();
+      }
+    };
+  }
+
+  #passThreadOn(): void {
+    const next = this.#queues.find(
+      ({ busyMax, waiting }) => waiting.length > 0 && this.#busyCount <= busyMax,
+    );
+    if (next === undefined) this.#busyCount--;
+    else next.waiting.shift()?.();
+  }
+}
+
+/** Runs at most `threads` calls at a time, in order. */
+export function poolQueue(threads: number): Queue {
+  return new Share().addQueue(threads);
+}
+
+const lookupsAndReads = new Share();
+/** Runs a getaddrinfo call. The caller has at most `lookupThreadsMax` of them. */
+export const inLookupShare = lookupsAndReads.addQueue(poolShares.lookupsAndReads);
+export const inReadAheadShare = lookupsAndReads.addQueue(readAheadThreadsMax);
 
 /** Runs a file operation that uses one thread at a time. */
 export const inFileShare = poolQueue(poolShares.files);

@@ -5,7 +5,7 @@ import { createHash } from "node:crypto";
 import dns from "node:dns/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
-import { Channel, type Headers, replaceNodeLookup } from "../../node/common/etcd-client/channel.ts";
+import { Channel, type Headers } from "../../node/common/etcd-client/channel.ts";
 import { RequestError } from "../../node/common/etcd-client/request-error.ts";
 import { authFailed, type Login, needsToken, Session } from "../../node/common/etcd-client/session.ts";
 import { must } from "../../node/common/lib.ts";
@@ -72,8 +72,6 @@ export class GrpcMembers implements Members {
 
   constructor(clock: Pick<Clock, "nowMs"> = realClock) {
     this.#clock = clock;
-    // This also covers the requests to the API server.
-    replaceNodeLookup();
   }
 
   async resolve(host: string): Promise<readonly string[]> {

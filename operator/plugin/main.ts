@@ -12,7 +12,7 @@ import {
   type Program,
   readArguments,
 } from "../../node/common/cli/program.ts";
-import { exitProcess } from "../../node/common/lib.ts";
+import { exitProcess, installLookup } from "../../node/common/lib.ts";
 import { apiServerOf } from "./access/api-server.ts";
 import { Api, explain } from "./api.ts";
 import type { Command } from "./command.ts";
@@ -46,6 +46,7 @@ const requestTimeoutMs = 30_000;
 
 /** Runs one command and exits. `argv` holds the arguments after `kubectl etcdlike`. */
 export async function main(argv: readonly string[], environment: NodeJS.ProcessEnv): Promise<never> {
+  installLookup();
   // Without these handlers, a signal would skip the exit handlers that remove the credential files.
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const)
     process.on(signal, () => passToChild(signal) || exitProcess(128 + constants.signals[signal]));

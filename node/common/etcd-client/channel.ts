@@ -6,12 +6,8 @@ import { isIP } from "node:net";
 import { Readable, type Writable } from "node:stream";
 import { checkServerIdentity, type SecureContext, type SecureContextOptions } from "node:tls";
 import { type ChannelOptions, Client, credentials, Metadata } from "@grpc/grpc-js";
-import { replaceNodeLookup } from "../../lib/net/lookup.ts";
 import { readCertificates, secureContextOf } from "../../lib/pem-files.ts";
 import { RequestError } from "./request-error.ts";
-
-// The operator may import only from common/.
-export { replaceNodeLookup };
 
 export interface MemberTls {
   /** The CA bundle's file. If neither this nor `pem.ca` is set, Node's default CAs are trusted. */
@@ -70,7 +66,6 @@ export class Channel {
             rejectUnauthorized: tls?.skipsVerification !== true,
             checkServerIdentity: (_, certificate) => checkServerIdentity(serverName, certificate),
           });
-    replaceNodeLookup();
     this.#endpoint = endpoint;
     this.#client = new Client(`${host}:${port}`, security, {
       ...(scheme === "https" && sniName !== undefined && { "grpc.ssl_target_name_override": sniName }),

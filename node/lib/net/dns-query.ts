@@ -1,70 +1,70 @@
-// Sends DNS queries with c-ares, which runs on the event loop and needs no thread.
+// Sends one DNS query by the rules of Go's resolver (`tryOneName` in net/dnsclient_unix.go). Node's own queries cannot
+// follow them, because they expose neither a response's flags nor EDNS. A query needs a socket, but no thread.
 
-import { Resolver } from "node:dns/promises";
-import { setTimeout as sleep } from "node:timers/promises";
+import { randomInt } from "node:crypto";
+import { on } from "node:events";
+import { connect, isIPv4 } from "node:net";
+import { decodeResponse, encodeQuery, isResponseTo, isTruncated, type Question } from "./dns-message.ts";
+import type { ResolvConf } from "./name-files.ts";
 
-export interface QuerySettings {
-  readonly timeoutMs: number;
-  readonly attempts: number;
-  /** The default is the name servers in /etc/resolv.conf. */
-  readonly servers: readonly string[] | undefined;
-}
-
-/** The records, of which there are none if the name does not exist. Undefined if DNS failed to tell. */
+/** The records, of which there are none if the name does not exist. Undefined if no server could tell. */
 export type Answer<T> = readonly T[] | undefined;
 
-/** How long one address family waits for the other. Some networks drop AAAA queries. */
-const otherFamilyMs = 1_000;
-/** Each query has a socket. At this limit the oldest query fails, because it is the least likely to succeed. */
-const queriesMax = 2_048;
-const running = new Set<Resolver>();
-const noSuchName: readonly never[] = [];
+interface Exchange {
+  readonly host: string;
+  readonly port: number;
+  readonly signal: AbortSignal;
+}
 
-/**
- * Each query has a c-ares channel of its own. A shared channel derives its timeout from earlier response times, and so
- * gives up on a slow name after fast ones.
- */
+/** Asks the servers in order, `attempts` times, until one of them has an answer. */
 export async function query<T>(
-  { timeoutMs, attempts, servers }: QuerySettings,
-  send: (channel: Resolver) => Promise<T[]>,
+  question: Question<T>,
+  { servers, port, attempts, timeoutMs, usesTcp }: ResolvConf & { readonly port: number },
+  stop: AbortSignal = new AbortController().signal,
 ): Promise<Answer<T>> {
-  const channel = new Resolver({ timeout: timeoutMs, maxTimeout: timeoutMs, tries: attempts });
-  const [oldest] = running;
-  if (running.size >= queriesMax && oldest !== undefined && running.delete(oldest)) oldest.cancel();
-  running.add(channel);
+  for (const host of Array.from({ length: attempts }, () => servers).flat()) {
+    const request = encodeQuery(randomInt(0x1_0000), question);
+    if (request === undefined) return [];
+    if (stop.aborted) break;
+    const timeout = new AbortController();
+    const timer = setTimeout(() => timeout.abort(), timeoutMs);
+    const exchange = { host, port, signal: AbortSignal.any([stop, timeout.signal]) };
+    try {
+      let response = usesTcp ? undefined : await overUdp(request, exchange);
+      if (response === undefined || isTruncated(response)) response = await overTcp(request, exchange);
+      return decodeResponse(response, question.kind);
+    } catch {
+      // The server is unreachable or silent, or its response is unusable. The next one may do better.
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+  return undefined;
+}
+
+async function overUdp(request: Buffer, { host, port, signal }: Exchange): Promise<Buffer> {
+  const socket = process.getBuiltinModule("node:dgram").createSocket(isIPv4(host) ? "udp4" : "udp6");
   try {
-    if (servers !== undefined) channel.setServers(servers);
-    return await send(channel);
-  } catch (error) {
-    const { code = "" } = error as NodeJS.ErrnoException;
-    if (code === "ENODATA") return [];
-    if (code === "ENOTFOUND" || code === "EBADNAME") return noSuchName;
-    // c-ares tries the next server after a timeout, but not after an error response.
-    const rest = ["ESERVFAIL", "EREFUSED", "ENOTIMP"].includes(code) ? channel.getServers().slice(1) : [];
-    return rest.length === 0 ? undefined : query({ timeoutMs, attempts, servers: rest }, send);
+    // A connected socket receives only from the server, and reports a closed port at once.
+    socket.once("connect", () => socket.send(request)).connect(port, host);
+    for await (const [response] of on(socket, "message", { signal }))
+      if (isResponseTo(request, response)) return response;
+    throw new Error("the socket was closed");
   } finally {
-    running.delete(channel);
+    socket.close();
   }
 }
 
-/** Queries A and AAAA records at the same time. */
-export async function queryAddresses(settings: QuerySettings, name: string): Promise<Answer<string>> {
-  let ipv4: Answer<string>;
-  let ipv6: Answer<string>;
-  const { promise: hasWaited, resolve } = Promise.withResolvers<void>();
-  const limitWait = () => void sleep(otherFamilyMs, undefined, { ref: false }).then(resolve);
-  const both = Promise.all([
-    query(settings, (channel) => channel.resolve4(name)).then((answer) => {
-      ipv4 = answer;
-      if (answer?.length || answer === noSuchName) limitWait();
-    }),
-    query(settings, (channel) => channel.resolve6(name)).then((answer) => {
-      ipv6 = answer;
-      if (answer?.length) limitWait();
-    }),
-  ]);
-  await Promise.race([both, hasWaited]);
-  const addresses = [...(ipv4 ?? []), ...(ipv6 ?? [])];
-  // Some servers respond to AAAA queries for an existing name with NXDOMAIN, so only the A response is believed.
-  return addresses.length > 0 || ipv4 === noSuchName || (ipv4 && ipv6) ? addresses : undefined;
+/** Over TCP, each message is preceded by its length. */
+async function overTcp(request: Buffer, exchange: Exchange): Promise<Buffer> {
+  const socket = connect(exchange);
+  socket.write(Buffer.concat([Buffer.of(request.length >> 8, request.length), request]));
+  let received = Buffer.alloc(0);
+  for await (const chunk of socket) {
+    received = Buffer.concat([received, chunk]);
+    if (received.length >= 2 && received.length >= 2 + received.readUInt16BE()) break;
+  }
+  const response = received.subarray(2);
+  if (!isResponseTo(request, response)) throw new Error("the server did not respond to the query");
+  return response;
 }

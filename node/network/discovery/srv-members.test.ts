@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { silentLogger } from "../../lib/log.ts";
-import { NameResolver } from "../../lib/net/resolver.ts";
+import { lookupError } from "../../lib/net/host-lookups.ts";
 import { findSrvMembers } from "./srv-members.ts";
-import { type Records, startNameServer } from "./testing/name-server.ts";
+import type { Records } from "./testing/name-server.ts";
 
 const three = [
   { port: 2380, target: "a.example.test" },
   { port: 2380, target: "b.example.test" },
   { port: 2480, target: "c.example.test" },
 ];
-const addresses = {
+const addresses: Readonly<Record<string, string>> = {
   "a.example.test": "10.0.0.1",
   "b.example.test": "10.0.0.2",
   "c.example.test": "10.0.0.3",
@@ -22,13 +22,13 @@ async function find(
   services: Records["services"],
   { own = localMember, discovery = domain as Parameters<typeof findSrvMembers>[0] } = {},
 ): Promise<string> {
-  const server = await startNameServer({ services, addresses });
-  const resolver = new NameResolver({ etcDir: "/nonexistent", servers: [`127.0.0.1:${server.port}`] });
-  try {
-    return await findSrvMembers(discovery, own, silentLogger, resolver);
-  } finally {
-    server.close();
-  }
+  const notFound = (name: string) => Promise.reject(lookupError(name, "ENOTFOUND", "not found"));
+  return findSrvMembers(discovery, own, silentLogger, {
+    servicesOf: async (name) =>
+      services[name]?.map(({ priority = 0, port, target }) => ({ priority, port, name: target })) ??
+      notFound(name),
+    addressesOf: async (host) => [addresses[host] ?? (await notFound(host))],
+  });
 }
 
 test("a member identifies its own SRV record by address, and names the other members 0, 1 and so on", async () => {

@@ -1,11 +1,22 @@
 // Finds the members of a new cluster in DNS SRV records. One record must resolve to this member's own peer URL, which
 // identifies the local member. The other members are named "0", "1" and so on until they publish their real names.
 
-import type { SrvRecord } from "node:dns";
 import { isIPv4 } from "node:net";
 import type { SrvDiscovery } from "../../config/discovery-config.ts";
 import type { Logger } from "../../lib/log.ts";
-import { type NameResolver, resolver as systemResolver } from "../../lib/net/resolver.ts";
+import type { Service } from "../../lib/net/dns-message.ts";
+import { dnsRecords } from "../../lib/net/dns-records.ts";
+import { hostLookups } from "../../lib/net/host-lookups.ts";
+
+export interface NameResolver {
+  servicesOf(name: string): Promise<readonly Service[]>;
+  addressesOf(host: string): Promise<readonly string[]>;
+}
+
+const systemResolver: NameResolver = {
+  servicesOf: (name) => dnsRecords.servicesOf(name),
+  addressesOf: (host) => hostLookups.addressesOf(host),
+};
 
 export interface LocalMember {
   readonly name: string;
@@ -77,7 +88,7 @@ async function lookupMembers(
     const address = await addressOf(hostname.replace(/^\[|\]$/g, ""), resolver);
     ownSchemes.set(`${address} ${port || (protocol === "https:" ? 443 : 80)}`, protocol.slice(0, -1));
   }
-  let hosts: readonly SrvRecord[];
+  let hosts: readonly Service[];
   try {
     hosts = await resolver.servicesOf(`_${service}._tcp.${domain}`);
   } catch (error) {

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type TestContext, test } from "node:test";
 import { silentLogger } from "../../lib/log.ts";
-import { resolver } from "../../lib/net/resolver.ts";
+import { hostLookups } from "../../lib/net/host-lookups.ts";
+import { installLookup } from "../../lib/net/lookup.ts";
 import { eventually } from "../../lib/testing/eventually.ts";
 import { freePort } from "../../lib/testing/scratch.ts";
 import { connectWith } from "./connect.ts";
@@ -11,7 +12,8 @@ import { createHarness, serve } from "./testing/harness.ts";
 
 /** Servers listen at the second address only. */
 function resolveToTwoAddresses(t: TestContext): void {
-  t.mock.method(resolver, "addressesOf", async () => ["127.0.0.2", "127.0.0.1"]);
+  installLookup();
+  t.mock.method(hostLookups, "addressesOf", async () => ["127.0.0.2", "127.0.0.1"]);
 }
 
 test("a peer is reached at its second address after ECONNREFUSED at the first", async (t) => {

@@ -3,7 +3,6 @@
 import { writeSync } from "node:fs";
 import { connect as connectPlain, isIP, type Socket, type TcpNetConnectOpts } from "node:net";
 import { connect as connectTls, type TLSSocket } from "node:tls";
-import { peerLookup } from "../../lib/net/lookup.ts";
 import { AlertRecords, explainTlsError } from "./alert.ts";
 import type { Credentials } from "./credentials.ts";
 import { serverCertificateError } from "./peer-check.ts";
@@ -34,7 +33,6 @@ export function connectWith(
       : {
           host,
           port: Number(url.port) || (isSecure ? 443 : 80),
-          lookup: peerLookup,
           ...(localAddress === undefined ? {} : { localAddress, family: isIP(localAddress) }),
         };
     if (!isSecure) return connectPlain({ ...target, noDelay: true }).on("error", fillAggregateMessage);

@@ -1,13 +1,19 @@
 // Checks in DNS whether an IP address belongs to one of a certificate's names. Callers never wait longer than the
-// deadline. While DNS fails or is slow, the last good answers count, so that a known peer can reconnect.
+// deadline.
 
-import { resolver as systemResolver } from "../../lib/net/resolver.ts";
+import { dnsRecords } from "../../lib/net/dns-records.ts";
+import { hostLookups } from "../../lib/net/host-lookups.ts";
 
 /** Does DNS lookups, and shares concurrent ones. Both methods reject when the name or address does not resolve. */
 export interface NameLookups {
-  addressesOf(host: string, options: { readonly allowsStale: boolean }): Promise<readonly string[]>;
+  addressesOf(host: string): Promise<readonly string[]>;
   namesOf(address: string): Promise<readonly string[]>;
 }
+
+const systemResolver: NameLookups = {
+  addressesOf: (host) => hostLookups.addressesOf(host, "certificate"),
+  namesOf: (address) => dnsRecords.namesOf(address),
+};
 
 /** The default timeout for DNS lookups, which equals the TLS handshake timeout. */
 const deadlineMsDefault = 10_000;
@@ -42,9 +48,7 @@ export class HostNames {
   async #matchesDns(hosts: readonly string[], address: string): Promise<"yes" | "no"> {
     const wildcards = hosts.filter((host) => host.startsWith("*.")).map((host) => host.slice(1));
     const names = hosts.filter((host) => !host.startsWith("*."));
-    const forward = names.map(async (name) =>
-      (await this.#resolver.addressesOf(name, { allowsStale: true })).includes(address),
-    );
+    const forward = names.map(async (name) => (await this.#resolver.addressesOf(name)).includes(address));
     const reverse = this.#resolver
       .namesOf(address)
       .then((found) =>

@@ -7,7 +7,6 @@ import { Client, credentials } from "@grpc/grpc-js";
 import type { Call } from "../../api/call.ts";
 import type { CallTracer, EndSpan } from "../../api/call-tracer.ts";
 import type { Logger } from "../../lib/log.ts";
-import { replaceNodeLookup } from "../../lib/net/lookup.ts";
 import { encodeSpans, type Resource, type Span } from "./otlp.ts";
 
 export interface TracerOptions extends Resource {
@@ -45,7 +44,6 @@ export class Tracer implements CallTracer {
   constructor(options: TracerOptions, log: Logger) {
     this.#options = options;
     this.#log = log;
-    replaceNodeLookup();
     this.#client = new Client(options.address, credentials.createInsecure());
     this.#timer = setInterval(() => this.#send(), exportIntervalMs).unref();
   }

@@ -9,7 +9,8 @@ import { pipeline } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { setDefaultCACertificates } from "node:tls";
-import { resolver } from "../../lib/net/resolver.ts";
+import { hostLookups } from "../../lib/net/host-lookups.ts";
+import { installLookup } from "../../lib/net/lookup.ts";
 import { scratchDir } from "../../lib/testing/scratch.ts";
 import { TestCa } from "../../network/tls/testing/test-ca.ts";
 import { S3Store } from "./s3-store.ts";
@@ -95,7 +96,8 @@ test("the error for a malformed proxy URL does not show its password", async (t)
 });
 
 test("an entry of NO_PROXY covers its subdomains", async (t) => {
-  t.mock.method(resolver, "addressesOf", async () => ["127.0.0.1"]);
+  installLookup();
+  t.mock.method(hostLookups, "addressesOf", async () => ["127.0.0.1"]);
   const { proxyUrl, writeWith } = await serverBehindProxy(t, "http", "s3.example.invalid");
   const routeWith = async (NO_PROXY: string) => (await writeWith({ HTTP_PROXY: proxyUrl, NO_PROXY }))[0];
   for (const list of ["example.invalid", "other, example.invalid", ".example.invalid", "*"])

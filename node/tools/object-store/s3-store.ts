@@ -21,7 +21,6 @@ import {
   UploadPartCommand,
 } from "@aws-sdk/client-s3";
 import { concatBytes } from "../../lib/bytes.ts";
-import { replaceNodeLookup } from "../../lib/net/lookup.ts";
 import { Agent } from "../../lib/net/node-http.ts";
 import { withExpectContinue } from "./expect-continue.ts";
 import {
@@ -327,7 +326,6 @@ export class S3Store implements ArtifactStore {
 
 /** Creates an S3 client. If the bucket is in another region, the client retries there and keeps using that region. */
 function clientOf({ endpoint, region, isPathStyle }: S3Server): S3Client {
-  replaceNodeLookup();
   const client = new S3Client({
     region: async () => region,
     forcePathStyle: isPathStyle,

@@ -1,17 +1,21 @@
 // Members and clients with slow, dead and changing host names. Needs root, for mount namespaces and port 53.
 
 import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { connect } from "node:tls";
 import { must } from "../../../node/lib/assert.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
+import { lookupThreadsMax } from "../../../node/lib/thread-pool.ts";
 import { TestCa } from "../../../node/network/tls/testing/test-ca.ts";
+import { bundledProgram } from "../../tools/bundle.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import { type Member, type MemberOptions, startMember } from "../../tools/member.ts";
-import { freePorts } from "../../tools/ports.ts";
+import { freePort, freePorts } from "../../tools/ports.ts";
 import { untilArchived } from "../archive/support.ts";
 import { binPath, checkout, nodePath, Running } from "../support/command.ts";
 import { clientOf, put } from "../support/kv.ts";
@@ -19,7 +23,8 @@ import { type PrivateDns, startPrivateDns } from "../support/private-dns.ts";
 
 /** Shorter than the lookup of a dead name, which takes 150 s, and than the timeouts for all dead names in turn. */
 const patienceMs = 60_000;
-const deadNames = Array.from({ length: 40 }, (_, i) => `dead${i}.test`);
+/** This many names may be slow without delaying a healthy one. */
+const deadNames = Array.from({ length: 16 }, (_, i) => `dead${i}.test`);
 
 /** Like a Pod, the processes use short names with a search domain. */
 async function startDns(t: TestContext): Promise<PrivateDns> {
@@ -63,7 +68,7 @@ async function startThree(t: TestContext, dns: PrivateDns, hostsOf?: (name: stri
       ...more,
     });
   };
-  return { start, members: await Promise.all([start(0), start(1), start(2)]) };
+  return { ca, start, members: await Promise.all([start(0), start(1), start(2)]) };
 }
 
 function untilWritable(member: Member): Promise<unknown> {
@@ -71,8 +76,14 @@ function untilWritable(member: Member): Promise<unknown> {
   return eventually(`a write at ${member.endpoint}`, write, patienceMs);
 }
 
-function run(t: TestContext, dns: PrivateDns, args: readonly string[]): Running {
-  const running = new Running([...dns.prefix, nodePath, ...args]);
+/** The process is killed if it still runs after `patienceMs`. */
+function run(
+  t: TestContext,
+  dns: PrivateDns,
+  args: readonly string[],
+  env: Record<string, string> = {},
+): Running {
+  const running = new Running([...dns.prefix, nodePath, ...args], { env, timeoutMs: patienceMs });
   t.after(() => {
     running.child.kill("SIGKILL");
     return running.finished;
@@ -83,7 +94,8 @@ function run(t: TestContext, dns: PrivateDns, args: readonly string[]): Running 
 for (const hasTls of [false, true]) {
   test(`a member restarts and restores the quorum while a third one's name is dead${hasTls ? ", with peer mTLS" : ""}`, async (t) => {
     const dns = await startDns(t);
-    const hostsOf = (name: string) => [...deadNames, `${name}.cluster.test`];
+    // The third member's name is the last of the dead ones.
+    const hostsOf = (name: string) => [...deadNames.slice(1), `${name}.cluster.test`];
     const { members, start } = await startThree(t, dns, hasTls ? hostsOf : undefined);
     dns.server.faults.set("m2.test", "silent").set("m2.cluster.test", "silent");
     await members[2].kill();
@@ -98,13 +110,15 @@ for (const [kind, hostsOf] of [
   ["with host names in their certificates", (name: string) => [`${name}.cluster.test`]],
   ["with wildcard certificates", () => ["*.cluster.test"]],
 ] as const) {
-  test(`members ${kind} reconnect while the name server is down`, async (t) => {
+  test(`members ${kind} reconnect without DNS if the hosts file lists them`, async (t) => {
     const dns = await startDns(t);
-    dns.write("hosts", "");
-    dns.server.pointers["1.0.0.127.in-addr.arpa"] = "m0.cluster.test";
+    dns.write(
+      "hosts",
+      `127.0.0.1 localhost ${["m0", "m1", "m2"].map((name) => `${name} ${name}.cluster.test`).join(" ")}`,
+    );
+    dns.server.faults.set("*", "silent");
     const { members } = await startThree(t, dns, hostsOf);
     for (const member of members) await untilWritable(member);
-    dns.server.faults.set("*", "silent");
     await members[2].kill();
     // The others close their connections to a member that is silent for 5 s.
     process.kill(members[1].pid, "SIGSTOP");
@@ -113,6 +127,20 @@ for (const [kind, hostsOf] of [
     await untilWritable(members[1]);
   });
 }
+
+test("a client certificate with many dead names does not keep peers from reconnecting", async (t) => {
+  const dns = await startDns(t);
+  const { ca, members, start } = await startThree(t, dns, (name) => [`${name}.cluster.test`]);
+  const hosts = Array.from({ length: 300 }, (_, i) => `flood${i}.a.test`);
+  for (const name of hosts) dns.server.faults.set(name, "silent");
+  const { certFile, keyFile } = await ca.issue({ name: "flood", hosts });
+  const pair = { cert: readFileSync(certFile), key: readFileSync(keyFile), rejectUnauthorized: false };
+  const socket = connect({ host: "127.0.0.1", port: members[0].ports.peer, ...pair }).on("error", () => {});
+  t.after(() => socket.destroy());
+  await eventually(() => dns.server.queried.includes("flood16.a.test"));
+  await Promise.all([members[1].kill(), members[2].kill()]);
+  await untilWritable(await start(1));
+});
 
 test("a cluster forms although every lookup takes longer than the dial timeout, and follows a changed address", async (t) => {
   const dns = await startDns(t);
@@ -213,13 +241,72 @@ test("the operator probes a member and resolves a name while other names are dea
   const dns = await startDns(t);
   const { ports } = await startMember(t, { kind: "etcdlike" });
   const script = `
+    import { exitProcess, installLookup, sizeThreadPool } from ${JSON.stringify(join(checkout, "node/common/lib.ts"))};
     import { GrpcMembers } from ${JSON.stringify(join(checkout, "operator/member/grpc-members.ts"))};
+    sizeThreadPool();
+    installLookup();
     const members = new GrpcMembers();
     for (const name of ${JSON.stringify(deadNames)}) members.probeMember({ address: name + ":1" });
     await new Promise((resolve) => setTimeout(resolve, 100));
     const { probe } = await members.probeMember({ address: "m0:${ports.client}" });
     if (probe.hasResponded) console.log((await members.resolve("m1")).join());
-    process.exit(0);`;
+    exitProcess(0);`;
   const { stdout, stderr } = await run(t, dns, ["--input-type=module", "--eval", script]).finished;
   assert.equal(stdout, "127.0.0.1\n", stderr);
+});
+
+test("a member exits cleanly on SIGTERM while a lookup hangs", async (t) => {
+  const dns = await startDns(t);
+  const member = await startMember(t, { kind: "etcdlike", prefix: dns.prefix });
+  await etcdctl(member, "member", "add", "learner", "--learner", "--peer-urls", "http://dead0.test:1");
+  await eventually(() => dns.server.queried.includes("dead0.test"));
+  process.kill(member.pid, "SIGTERM");
+  assert.equal(await member.exited, 0);
+});
+
+test("the exported run reaches a member that is listed after dead names, and exits", async (t) => {
+  const dns = await startDns(t);
+  const { ports } = await startMember(t, { kind: "etcdlike" });
+  const endpoints = [...deadNames, "m0"].map((name) => `http://${name}:${ports.client}`).join();
+  const file = join(scratchDir(t), "program.mjs");
+  writeFileSync(
+    file,
+    `import { run } from ${JSON.stringify(join(binPath, "..", "index.js"))};
+    await run(["put", "key", "value", "--endpoints=${endpoints}"]);`,
+  );
+  const { code, stdout, stderr } = await run(t, dns, [file]).finished;
+  assert.deepEqual([code, stdout], [0, "OK\n"], stderr);
+});
+
+function kubeconfigFor(t: TestContext, server: string): Record<string, string> {
+  const file = join(scratchDir(t), "kubeconfig");
+  const config = {
+    clusters: [{ name: "c", cluster: { server, "insecure-skip-tls-verify": true } }],
+    users: [{ name: "u", user: {} }],
+    contexts: [{ name: "c", context: { cluster: "c", user: "u" } }],
+    "current-context": "c",
+  };
+  writeFileSync(file, JSON.stringify(config));
+  return { KUBECONFIG: file };
+}
+
+test("the operator has the threads for dead names, and exits while a lookup hangs", async (t) => {
+  const dns = await startDns(t);
+  const args = [bundledProgram("operator/main.js"), `--listen=127.0.0.1:${await freePort()}`];
+  const { child, finished } = run(t, dns, args, kubeconfigFor(t, "https://dead0.test:1"));
+  await eventually(() => dns.server.queried.includes("dead0.test"));
+  const threadCount = Number(
+    /^Threads:\s+(\d+)/m.exec(readFileSync(`/proc/${child.pid}/status`, "latin1"))?.[1],
+  );
+  assert.ok(threadCount > 2 * lookupThreadsMax, `${threadCount} threads`);
+  child.kill("SIGTERM");
+  assert.notEqual((await finished).code, null);
+});
+
+test("the kubectl plugin exits after its request timeout while a lookup hangs", async (t) => {
+  const dns = await startDns(t);
+  const args = [join(checkout, "node/kubectl-bin.mjs"), "status", "--request-timeout=1s"];
+  const { code, stderr } = await run(t, dns, args, kubeconfigFor(t, "https://dead0.test:1")).finished;
+  assert.equal(code, 1, stderr);
+  assert.ok(dns.server.queried.includes("dead0.test"));
 });

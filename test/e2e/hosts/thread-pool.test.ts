@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
-import { poolShares } from "../../../node/lib/thread-pool.ts";
+import { lookupThreadsMax, readAheadThreadsMax } from "../../../node/lib/thread-pool.ts";
 import { TestClient } from "../../conformance/client.ts";
 import { loopback, startMember } from "../../tools/member.ts";
 import { preloadLibrary } from "../../tools/preload.ts";
@@ -25,13 +25,13 @@ function hangingReads(reads: string): string[] {
   return ["env", `LD_PRELOAD=${library}`, `HUNG_READS=${reads}`];
 }
 
-async function fillReadShare(reads: string, startRange: () => void): Promise<void> {
+async function fillReadShare(reads: string, count: number, startRange: () => void): Promise<void> {
   writeFileSync(reads, "");
   await eventually(
     "the reads fill their share",
     () => {
       startRange();
-      return readFileSync(reads).length === poolShares.readAhead;
+      return readFileSync(reads).length === count;
     },
     waitMs,
   );
@@ -52,7 +52,12 @@ test("the WAL rotates and saves snapshots while password hashes, dead names, col
     kind: "etcdlike",
     prefix: [...dns.prefix, ...hangingReads(reads)],
     // One hash of this cost takes days.
-    flags: ["--bcrypt-cost=31", "--snapshot-count=10", `--leader-priority-file=${settings}`],
+    flags: [
+      "--bcrypt-cost=31",
+      "--snapshot-count=10",
+      `--max-learners=${floodCount}`,
+      `--leader-priority-file=${settings}`,
+    ],
   });
   try {
     const [client, patient] = [
@@ -61,8 +66,10 @@ test("the WAL rotates and saves snapshots while password hashes, dead names, col
     ];
     t.after(() => [client, patient].map((one) => one.close()));
     await fill(client, 5_000, 4_000);
-    const peerURLs = Array.from({ length: floodCount }, (_, i) => `http://dead${i}.test:2380`);
-    await succeed(client, "MemberAdd", { peerURLs, isLearner: true });
+    for (let i = 0; i < floodCount; i++)
+      await succeed(client, "MemberAdd", { peerURLs: [`http://dead${i}.test:2380`], isLearner: true });
+    const deadCount = () => new Set(dns.server.queried.filter((name) => /^dead\d+\.test$/.test(name))).size;
+    await eventually("the lookups fill their share", () => deadCount() === lookupThreadsMax);
     await succeed(client, "Defragment", {});
 
     let endedCount = 0;
@@ -72,7 +79,8 @@ test("the WAL rotates and saves snapshots while password hashes, dead names, col
     renameSync(fifo, settings);
     for (let i = 0; i < floodCount; i++)
       flood(succeed(patient, "UserAdd", { name: `user${i}`, password: "secret" }));
-    await fillReadShare(reads, () => flood(succeed(patient, "Range", wholeBulk)));
+    const readCount = readAheadThreadsMax - lookupThreadsMax;
+    await fillReadShare(reads, readCount, () => flood(succeed(patient, "Range", wholeBulk)));
     const endedBefore = endedCount;
 
     const watch = client.watch();
@@ -92,9 +100,9 @@ test("the WAL rotates and saves snapshots while password hashes, dead names, col
     for (const path of ["/livez", "/readyz", "/metrics"])
       assert.equal((await fetch(member.clientUrl + path)).status, 200, path);
 
-    assert.equal(readFileSync(reads).length, poolShares.readAhead);
+    assert.equal(readFileSync(reads).length, readCount);
     assert.equal(endedCount, endedBefore);
-    assert.ok(dns.server.queried.some((name) => name.startsWith("dead")));
+    assert.equal(deadCount(), lookupThreadsMax);
   } finally {
     rmSync(reads, { force: true });
     await member.kill();
@@ -115,7 +123,11 @@ test("three members elect a new leader and commit while their cold reads hang", 
       await succeed(client, "Defragment", {});
       const patient = new TestClient(endpoint, 10 * waitMs);
       t.after(() => patient.close());
-      await fillReadShare(readsOf(i), () => void patient.call("Range", wholeBulk).catch(() => {}));
+      await fillReadShare(
+        readsOf(i),
+        readAheadThreadsMax,
+        () => void patient.call("Range", wholeBulk).catch(() => {}),
+      );
     }
     await (await cluster.leader()).kill();
     const [follower] = await cluster.followers();

@@ -28,12 +28,20 @@ export async function startPrivateDns(t: TestContext): Promise<PrivateDns> {
   const host = `127.53.${randomInt(256)}.${randomInt(1, 255)}`;
   const server = await startNameServer({}, { host, port: 53 });
   t.after(() => server.close());
-  const dir = scratchDir(t);
+  const etc = privateEtc(t);
   const write = (file: EtcFile, text: string): void =>
-    writeFileSync(join(dir, file), `${file === "resolv.conf" ? `nameserver ${host}\n` : ""}${text}\n`);
+    etc.write(file, file === "resolv.conf" ? `nameserver ${host}\n${text}` : text);
+  write("resolv.conf", "");
+  return { server, prefix: etc.prefix, write };
+}
+
+/** Returns only the mount namespace, for a test that starts its own name servers and lists them in resolv.conf. */
+export function privateEtc(t: TestContext): Omit<PrivateDns, "server"> {
+  const dir = scratchDir(t);
+  const write = (file: EtcFile, text: string): void => writeFileSync(join(dir, file), `${text}\n`);
   write("hosts", "127.0.0.1 localhost");
   write("resolv.conf", "");
   write("nsswitch.conf", "hosts: files dns");
   const script = `for f in hosts resolv.conf nsswitch.conf; do mount --bind "$0/$f" "/etc/$f" || exit; done; exec "$@"`;
-  return { server, prefix: ["unshare", "--mount", "sh", "-c", script, dir], write };
+  return { prefix: ["unshare", "--mount", "sh", "-c", script, dir], write };
 }

@@ -1,8 +1,9 @@
-// A DNS server for tests. It serves SRV, A, AAAA and PTR queries from tables, over UDP on loopback. A test may change the
+// A DNS server for tests. It serves SRV, A, AAAA and PTR queries from tables, on loopback. A test may change the
 // tables, and the faults, while the server runs.
 
 import { createSocket } from "node:dgram";
-import { isIP } from "node:net";
+import { once } from "node:events";
+import { createServer, isIP } from "node:net";
 
 export interface ServiceRecord {
   readonly priority?: number;
@@ -17,11 +18,14 @@ export interface Records {
   /** IPv4 and IPv6 addresses. */
   readonly addresses: Record<string, string | readonly string[]>;
   /** PTR records, by names such as "1.0.0.127.in-addr.arpa". */
-  readonly pointers: Record<string, string>;
+  readonly pointers: Record<string, string | readonly string[]>;
 }
 
-/** No response, an error response, or the right response after a delay. */
-export type Fault = "silent" | "SERVFAIL" | "REFUSED" | { readonly delayMs: number };
+/**
+ * No response, a referral to other servers, an error response, SERVFAIL for every other query with the same question,
+ * or the right response after a delay.
+ */
+export type Fault = "silent" | "referral" | keyof typeof errorCodes | "flaky" | { readonly delayMs: number };
 
 export interface NameServer extends Records {
   readonly port: number;
@@ -34,12 +38,14 @@ export interface NameServer extends Records {
 }
 
 const typeNames: Readonly<Record<number, string>> = { 1: "A", 12: "PTR", 28: "AAAA", 33: "SRV" };
-const responseCodes = { NOERROR: 0, SERVFAIL: 2, NXDOMAIN: 3, REFUSED: 5 } as const;
+const errorCodes = { FORMERR: 1, SERVFAIL: 2, NXDOMAIN: 3, REFUSED: 5, NOTAUTH: 9 } as const;
+/** The flags of a response. A referral is not authoritative, and its server does not offer recursion. */
+const flags = { answer: 0x8580, referral: 0x8100, truncated: 0x200 } as const;
 const headerBytes = 12;
 
 export async function startNameServer(
   { services = {}, addresses = {}, pointers = {} }: Partial<Records> = {},
-  { host = "127.0.0.1", port = 0 } = {},
+  { host = "127.0.0.1", port = 0, servesTcp = false } = {},
 ): Promise<NameServer> {
   const queried: string[] = [];
   const faults = new Map<string, Fault>();
@@ -50,35 +56,66 @@ export async function startNameServer(
     const all = [addresses[name] ?? []].flat();
     return all.filter((address) => isIP(address) === family).map(addressData);
   };
-  const socket = createSocket({ type: "udp4", recvBufferSize: 4 << 20 });
+  const failedQuestions = new Set<string>();
+  const faultFor = (name: string, type: string | undefined): Exclude<Fault, "flaky"> | undefined => {
+    const question = `${name} ${type}`;
+    const fault = [question, name, `${type}`, "*"].map((key) => faults.get(key)).find(Boolean);
+    if (fault !== "flaky") return fault;
+    if (failedQuestions.delete(question)) return undefined;
+    failedQuestions.add(question);
+    return "SERVFAIL";
+  };
   let isClosed = false;
-  socket.on("message", (query, from) => {
+  const serve = (query: Buffer, bytesMax: number, send: (response: Buffer) => void): void => {
     const { name, type, end } = questionOf(query);
     queried.push(name);
-    const typeName = typeNames[type];
-    const fault = [`${name} ${typeName}`, name, `${typeName}`, "*"]
-      .map((key) => faults.get(key))
-      .find(Boolean);
+    const fault = faultFor(name, typeNames[type]);
     if (fault === "silent") return;
     const isKnown = name in services || name in addresses || name in pointers;
-    const code = typeof fault === "string" ? fault : isKnown ? "NOERROR" : "NXDOMAIN";
-    const records = code === "NOERROR" ? recordsFor(name, typeName).map((data) => record(type, data)) : [];
-    const header = Buffer.from(query.subarray(0, headerBytes));
-    header.writeUInt16BE(0x8580 | responseCodes[code], 2);
-    header.writeUInt16BE(1, 4);
-    header.writeUInt16BE(records.length, 6);
-    header.writeUInt32BE(0, 8);
-    const response = Buffer.concat([header, query.subarray(headerBytes, end), ...records]);
-    const send = () => isClosed || socket.send(response, from.port, from.address);
-    if (typeof fault === "object") setTimeout(send, fault.delayMs).unref();
-    else send();
+    const failure = typeof fault === "string" ? fault : isKnown ? undefined : "NXDOMAIN";
+    const records = failure ? [] : recordsFor(name, typeNames[type]).map((data) => record(type, data));
+    const bits = failure === "referral" ? flags.referral : flags.answer | (failure ? errorCodes[failure] : 0);
+    let response = responseOf(query.subarray(0, end), bits, records);
+    if (response.length > bytesMax) response = responseOf(query.subarray(0, end), bits | flags.truncated, []);
+    if (typeof fault === "object") setTimeout(() => isClosed || send(response), fault.delayMs).unref();
+    else send(response);
+  };
+  const socket = createSocket({ type: isIP(host) === 4 ? "udp4" : "udp6", recvBufferSize: 4 << 20 });
+  socket.on("message", (query, from) =>
+    serve(query, udpBytesMaxOf(query), (response) => socket.send(response, from.port, from.address)),
+  );
+  await once(socket.bind(port, host), "listening");
+  // A chunk is expected to hold whole queries, each after its length.
+  const tcp = createServer((connection) => {
+    const send = (response: Buffer) =>
+      connection.write(Buffer.concat([Buffer.of(response.length >> 8, response.length), response]));
+    connection.on("error", () => {});
+    connection.on("data", (chunk: Buffer) => {
+      for (let at = 0; at < chunk.length; at += 2 + chunk.readUInt16BE(at))
+        serve(chunk.subarray(at + 2), 0xffff, send);
+    });
   });
-  await new Promise<void>((resolve, reject) => socket.once("error", reject).bind(port, host, resolve));
+  if (servesTcp) await once(tcp.listen(socket.address().port, host), "listening");
   const close = (): void => {
     if (!isClosed) socket.close();
+    tcp.close();
     isClosed = true;
   };
   return { port: socket.address().port, services, addresses, pointers, queried, faults, close };
+}
+
+/** A query's only additional record is for EDNS, and has the size limit in place of a class. */
+function udpBytesMaxOf(query: Buffer): number {
+  return query.readUInt16BE(10) === 0 ? 512 : query.readUInt16BE(questionOf(query).end + 3);
+}
+
+/** `query` ends with its question. */
+function responseOf(query: Buffer, bits: number, records: readonly Buffer[]): Buffer {
+  const response = Buffer.concat([query, ...records]);
+  response.writeUInt16BE(bits, 2);
+  response.writeUInt16BE(records.length, 6);
+  response.writeUInt32BE(0, 8);
+  return response;
 }
 
 function questionOf(query: Buffer): { readonly name: string; readonly type: number; readonly end: number } {

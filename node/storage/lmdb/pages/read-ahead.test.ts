@@ -61,7 +61,7 @@ test("a probe that reads from the disk makes records be loaded, however little i
   assert.deepEqual([readAhead.probe(utf8("a")), readAhead.isNeeded], [true, true]);
 });
 
-test("a range announces the records that it then reads, and gets 32 large values at a time", async (t) => {
+test("a range announces the records that it then reads, and gets 30 large values at a time", async (t) => {
   const { store, load } = await open(t, 5000);
   const started = store.startRange(codecs.RangeRequest.create({ key: utf8("k"), rangeEnd: utf8("l") }));
   assert.ok(started.ok);
@@ -69,7 +69,7 @@ test("a range announces the records that it then reads, and gets 32 large values
   const revisions: number[] = [];
   while (!job.isDone) {
     const recordsMax = await load(job);
-    assert.equal(recordsMax, Math.min(32, keyCount - revisions.length));
+    assert.equal(recordsMax, Math.min(30, keyCount - revisions.length));
     revisions.push(...(job.upcoming(recordsMax)?.keys.map(mainOf) ?? []));
     job.step({ recordsMax, bytesMax: Number.POSITIVE_INFINITY });
   }
@@ -107,7 +107,7 @@ test("a compaction loads the whole first page of each large value, which its flu
   assert.deepEqual([...new Set(sizes)], [pageBytes]);
 });
 
-test("adjacent large values share reads, so that a range gets more than 32 at a time", async (t) => {
+test("adjacent large values share reads, so that a range gets more than 30 at a time", async (t) => {
   const { store, load } = await open(t, 15_000, (i) => keyCount - (i % keyCount));
   const started = store.startRange(codecs.RangeRequest.create({ key: utf8("k"), rangeEnd: utf8("l") }));
   assert.ok(started.ok);

@@ -4,7 +4,7 @@
 
 import { closeSync, openSync, read } from "node:fs";
 import type { ReadAhead, UpcomingRecords } from "../../../lib/backend.ts";
-import { poolQueue, poolShares } from "../../../lib/thread-pool.ts";
+import { inReadAheadShare, readAheadThreadsMax } from "../../../lib/thread-pool.ts";
 import { headerBytes, Page, pageBuffer } from "./page.ts";
 import { pageBytes } from "./page-size.ts";
 
@@ -14,7 +14,7 @@ const coldMs = 1000;
 const coldBlocksMin = 256;
 const checkIntervalMs = 10;
 /** The most reads of leaves, and of large values, for one slice. Adjacent values share a read. */
-const readsMax = 32;
+const readsMax = readAheadThreadsMax;
 /** The same for the headers of large values. With 32, a compaction removes a third as many records a second. */
 const headerReadsMax = 128;
 /** Only the start of a longer value is read, after which the kernel reads ahead by itself. */
@@ -35,7 +35,7 @@ export class PageReadAhead implements ReadAhead {
   #checkedMs = performance.now();
   #coldUntilMs = 0;
   #discarded: Uint8Array | undefined;
-  readonly #inPool = poolQueue(poolShares.readAhead);
+  readonly #inPool = inReadAheadShare;
   /** Loads run one at a time, so that the oldest ends first. */
   #queue: Promise<unknown> = Promise.resolve();
 
