@@ -275,7 +275,7 @@ test("the exported run reaches a member that is listed after dead names, and exi
     await run(["put", "key", "value", "--endpoints=${endpoints}"]);`,
   );
   const { code, stdout, stderr } = await run(t, dns, [file]).finished;
-  assert.deepEqual([code, stdout], [0, "OK\n"], stderr);
+  assert.deepEqual([code, stdout, stderr], [0, "OK\n", ""]);
 });
 
 function kubeconfigFor(t: TestContext, server: string): Record<string, string> {
