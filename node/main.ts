@@ -20,7 +20,7 @@ import { withNextStep } from "./member/next-step.ts";
 import { startMember } from "./member/start-member.ts";
 import { onBusError } from "./observe/bus-error.ts";
 import { exitWith, type FatalExitOptions, installFatalExit } from "./observe/fatal-exit.ts";
-import { createLogger } from "./observe/logger.ts";
+import { createLogger, type LimitedLogger } from "./observe/logger.ts";
 import { exitWithParent, parentVariable, readyPrefix } from "./observe/parent-link.ts";
 import { notifySystemd } from "./observe/service-manager.ts";
 import { limitShutdown } from "./observe/shutdown-limit.ts";
@@ -63,12 +63,15 @@ function decisionOf(argv: readonly string[], environment: Environment): Decision
 
 /** Runs a member until it receives a stop signal or fails. */
 async function runMember({ config, log, fatalExit }: Started, environment: Environment): Promise<void> {
-  const exit = (error: unknown): never => exitWith(withNextStep(error, config), fatalExit);
+  const exit = (error: unknown): never => {
+    log.limiter.report();
+    return exitWith(withNextStep(error, config), fatalExit);
+  };
   onBusError(config.dataDir, (error) => exit(causeOfBusError(error, config.dataDir)));
   const parentTempDir = environment[parentVariable];
   if (parentTempDir !== undefined) exitWithParent(parentTempDir);
   const starting = openFailpoints(environment, log).then(() =>
-    startMember({ config, log, onFatal: exit, onUnexpected: exit }),
+    startMember({ config, log, suppressedLines: log.limiter.totals, onFatal: exit, onUnexpected: exit }),
   );
   let isStopping = false;
   // A supervisor may send a signal as soon as it sees "ready" in the log, before startup has finished.
@@ -80,6 +83,7 @@ async function runMember({ config, log, fatalExit }: Started, environment: Envir
     notifySystemd("STOPPING=1", environment["NOTIFY_SOCKET"], log);
     Promise.race([starting, delay(startGraceMs)])
       .then((member) => member?.stop())
+      .then(() => log.limiter.report())
       .then(() => exitProcess(0), exit);
   };
   process.on("SIGTERM", stop);
@@ -95,7 +99,7 @@ async function runMember({ config, log, fatalExit }: Started, environment: Envir
 
 export interface Started {
   readonly config: MemberConfig;
-  readonly log: Logger;
+  readonly log: LimitedLogger;
   /** For `exitWith`. */
   readonly fatalExit: FatalExitOptions;
 }
@@ -132,7 +136,7 @@ export function start(
 }
 
 /** Exits with an error on stderr if a log output cannot be opened. */
-function openLog(config: LogConfig): Logger {
+function openLog(config: LogConfig): LimitedLogger {
   try {
     return createLogger(config);
   } catch (error) {

@@ -5,6 +5,7 @@ import { bootstrapMemberId } from "../core/membership/identity.ts";
 import { decodeMembers, type Member } from "../core/membership/member.ts";
 import { parsePeerUrls } from "../core/membership/peer-urls.ts";
 import { hexId, type NodeId, nodeId } from "../lib/ids.ts";
+import type { LogFields } from "../lib/log.ts";
 import { sha1 } from "../lib/sha1.ts";
 import { codecs } from "../wire/codecs.ts";
 import type {
@@ -22,7 +23,7 @@ import type {
   ResponseHeader,
 } from "../wire/rpc.ts";
 import { type Call, membershipOverride } from "./call.ts";
-import { apiError, blockedPeerUrl, managedMembership, throwIf } from "./errors.ts";
+import { type ApiErrorName, apiError, blockedPeerUrl, managedMembership, throwIf } from "./errors.ts";
 import type { LeaderCalls, LeaderClient } from "./leader-calls.ts";
 import type { MemberApi } from "./member-api.ts";
 import { Reconfiguration } from "./reconfiguration.ts";
@@ -35,6 +36,20 @@ const promoteErrors = {
   notFound: "memberNotFound",
   notLearner: "memberNotLearner",
   notReady: "learnerNotReady",
+} as const;
+
+/** etcd's messages about a change that `--strict-reconfig-check` rejects. */
+const unsafeMessages = {
+  add: {
+    notStarted: "rejecting member add request; not enough healthy members",
+    unhealthy:
+      "rejecting member add request; local member has not been connected to majority peers, reconfigure breaks active quorum",
+  },
+  remove: {
+    notStarted: "rejecting member remove request; not enough healthy members",
+    unhealthy:
+      "rejecting member remove request; local member has not been connected to all peers, reconfigure breaks active quorum",
+  },
 } as const;
 
 export interface ClusterServiceOptions {
@@ -82,7 +97,8 @@ export class ClusterService {
     if (blocked !== undefined) throw blockedPeerUrl(blocked);
     this.#rejectIfManaged("add", peerUrls.join(","), call);
     const id = bootstrapMemberId(peerUrls, String(Math.floor(nowSeconds())), sha1);
-    throwIf(this.#reconfiguration.checkAdd({ isLearner }));
+    const requested = { "requested-member-add": peerUrls.join(",").slice(0, loggedMemberCharsMax) };
+    this.#rejectIfUnsafe("add", this.#reconfiguration.checkAdd({ isLearner }), requested);
     const member: Member = { id, name: "", peerUrls, clientUrls: [], isLearner };
     const limit = isLearner ? { learnersMax: this.#api.replica.settings.learnersMax } : {};
     const members = await this.#change({ kind: "add", member, ...limit });
@@ -92,7 +108,9 @@ export class ClusterService {
   async memberRemove({ ID }: MemberRemoveRequest, call: Call): Promise<MemberRemoveResponse> {
     this.#rejectIfManaged("remove", hexId(ID), call);
     const id = nodeId(ID);
-    throwIf(this.#reconfiguration.checkRemove(id));
+    const rejection = this.#reconfiguration.checkRemove(id);
+    const field = rejection === "unhealthy" ? "requested-member-remove" : "requested-member-remove-id";
+    this.#rejectIfUnsafe("remove", rejection, { [field]: hexId(id) });
     const members = await this.#change({ kind: "remove", id });
     return { header: this.#header(), members };
   }
@@ -137,6 +155,20 @@ export class ClusterService {
       const isUp = isLearner && name !== "" && replica.activeSinceMs(id) !== undefined;
       return isUp && this.#reconfiguration.hasCaughtUp(id);
     })?.id;
+  }
+
+  /** Logs and throws the rejection of `--strict-reconfig-check`, if there is one. */
+  #rejectIfUnsafe(
+    change: keyof typeof unsafeMessages,
+    rejection: ApiErrorName | undefined,
+    fields: LogFields,
+  ): void {
+    if (rejection === undefined) return;
+    const { replica, options } = this.#api;
+    const error = apiError(rejection);
+    const message = unsafeMessages[change][rejection === "unhealthy" ? "unhealthy" : "notStarted"];
+    options.log.warn(message, { "local-member-id": hexId(replica.nodeId), ...fields, error });
+    throw error;
   }
 
   /** Rejects a change if `--membership-manager` is set and the override header is missing. Peer requests bypass this. */

@@ -103,7 +103,7 @@ export class KvService {
   }
 
   #put(operation: { put: PutRequest }, call: Call, reply: Reply<OutgoingPutResponse>): void {
-    this.#api.proposeAndReply(operation, "put", this.#api.callers.userOf(call), reply, putResponse);
+    this.#api.proposeAndReply(operation, "put", this.#api.callers.userOf(call), call, reply, putResponse);
   }
 
   /** A deletion adds no data, so no quota applies to it. */
@@ -113,7 +113,7 @@ export class KvService {
     const ops = request.rangeEnd.length > 0 ? opsOfDelete(request) : [];
     const operation = { deleteRange: request };
     const propose = (to: typeof reply): void =>
-      this.#api.proposeAndReply(operation, "deleteRange", who, to, deleteRangeResponse);
+      this.#api.proposeAndReply(operation, "deleteRange", who, call, to, deleteRangeResponse);
     if (ops.length === 0) propose(reply);
     else this.#sizeCheck.run({ request: operation, ops, call, propose, bytesOf: deletedBytes }, reply);
   }
@@ -135,7 +135,8 @@ export class KvService {
   #proposeTxn(request: TxnRequest, who: Requester, call: Call, reply: Reply<OutgoingTxnResponse>): void {
     const operation = { txn: withRevisionGuards(request) };
     const respond = operation.txn === request ? txnResponse : txnResponseWithoutGuard(request);
-    const propose = (to: typeof reply): void => this.#api.proposeAndReply(operation, "txn", who, to, respond);
+    const propose = (to: typeof reply): void =>
+      this.#api.proposeAndReply(operation, "txn", who, call, to, respond);
     if (returnsFewRecords(request, this.#smallTxnKeysMax)) propose(reply);
     else {
       const ops = opsOfTxn(request);
@@ -145,7 +146,7 @@ export class KvService {
 
   async compact(request: CompactionRequest, call: Call): Promise<CompactionResponse> {
     const who = this.#api.callers.userOf(call);
-    const { revision } = await this.#api.propose({ compaction: request }, "compaction", who);
+    const { revision } = await this.#api.propose({ compaction: request }, "compaction", who, call);
     const header = this.#api.header(revision);
     if (request.physical) await this.#api.finishCompaction(request.revision, call);
     return { header };

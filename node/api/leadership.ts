@@ -2,7 +2,8 @@
 
 import type { ServingReplica } from "../core/replica/replica.ts";
 import { hexId, type NodeId, noNode } from "../lib/ids.ts";
-import type { Logger } from "../lib/log.ts";
+import type { LogFields, Logger } from "../lib/log.ts";
+import { formatDuration } from "../lib/text/duration.ts";
 import { AlarmAction, AlarmType } from "../wire/rpc.ts";
 import { apiError } from "./errors.ts";
 import type { MemberApi } from "./member-api.ts";
@@ -17,23 +18,36 @@ export async function moveLeadership(
   call?: { readonly isCancelled: boolean },
 ): Promise<void> {
   const { replica, options } = api;
-  const { clock } = options;
-  const deadlineMs = clock.nowMs() + replica.requestTimeoutMs;
+  const { clock, log } = options;
+  const startedMs = clock.nowMs();
+  const deadlineMs = startedMs + replica.requestTimeoutMs;
+  const fields = leaderFields(replica);
+  log.info("leadership transfer starting", { ...fields, "transferee-member-id": hexId(to) });
   replica.transferLeadership(to);
   while (replica.leader !== to) {
     if (call?.isCancelled === true) throw apiError("canceled");
     if (clock.nowMs() >= deadlineMs) throw apiError("timeoutLeaderTransfer");
     await api.delay(replica.settings.heartbeatIntervalMs);
   }
+  log.info("leadership transfer finished", { ...fields, ...finishedFields(api, startedMs) });
+}
+
+function leaderFields({ nodeId, leader }: MemberApi["replica"]): LogFields {
+  return { "local-member-id": hexId(nodeId), "current-leader-member-id": hexId(leader) };
+}
+
+function finishedFields({ replica, options }: MemberApi, startedMs: number): LogFields {
+  return {
+    "old-leader-member-id": hexId(replica.nodeId),
+    "new-leader-member-id": hexId(replica.leader),
+    took: formatDuration(options.clock.nowMs() - startedMs),
+  };
 }
 
 /** Transfers leadership before this member stops. It tries each voter at most once, within the request timeout. */
 export async function handOffLeadership(api: MemberApi, log: Logger): Promise<void> {
   const { replica } = api;
-  const fields = {
-    "local-member-id": hexId(replica.nodeId),
-    "current-leader-member-id": hexId(replica.leader),
-  };
+  const fields = leaderFields(replica);
   if (!replica.isLeader) {
     log.info("skipped leadership transfer; local server is not leader", fields);
     return;
@@ -44,7 +58,8 @@ export async function handOffLeadership(api: MemberApi, log: Logger): Promise<vo
     return;
   }
   const { clock } = api.options;
-  const deadlineMs = clock.nowMs() + replica.requestTimeoutMs;
+  const startedMs = clock.nowMs();
+  const deadlineMs = startedMs + replica.requestTimeoutMs;
   const untried = new Set(others.map(({ id }) => id));
   const isPending = () =>
     (replica.leader === noNode || replica.raftStatus.leadTransferee !== noNode) &&
@@ -63,7 +78,7 @@ export async function handOffLeadership(api: MemberApi, log: Logger): Promise<vo
       ...fields,
       error: "no connected voter with a current log took over",
     });
-  else log.info("leadership transfer finished", { ...fields, "new-leader-member-id": hexId(replica.leader) });
+  else log.info("leadership transfer finished", { ...fields, ...finishedFields(api, startedMs) });
 }
 
 /** Resolves to the best of the voters that have this leader's log, or to undefined if there is none. */

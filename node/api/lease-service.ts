@@ -69,13 +69,18 @@ export class LeaseService {
     checkLeaseQuota(this.#api);
     const id = ID === 0n ? leaseId(this.#newLeaseId()) : leaseId(ID);
     const who = this.#api.callers.userOf(call);
-    const { revision, applied } = await this.#api.propose({ leaseGrant: { ID: id, TTL } }, "leaseGrant", who);
+    const { revision, applied } = await this.#api.propose(
+      { leaseGrant: { ID: id, TTL } },
+      "leaseGrant",
+      who,
+      call,
+    );
     return { header: this.#api.header(revision), ID: applied.id, TTL: applied.ttlSeconds, error: "" };
   }
 
   async leaseRevoke({ ID }: LeaseRevokeRequest, call: Call): Promise<LeaseRevokeResponse> {
     const who = this.#api.callers.requireUser(call);
-    const { revision } = await this.#api.propose({ leaseRevoke: { ID } }, "leaseRevoke", who);
+    const { revision } = await this.#api.propose({ leaseRevoke: { ID } }, "leaseRevoke", who, call);
     return { header: this.#api.header(revision) };
   }
 

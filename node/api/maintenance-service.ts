@@ -98,20 +98,22 @@ export class MaintenanceService {
 
   /** Defragments the store of this member only. The member keeps serving requests meanwhile. */
   async defragment(_request: DefragmentRequest, call: Call): Promise<DefragmentResponse> {
-    const { replica } = this.#api;
+    const { replica, options } = this.#api;
+    options.log.info("starting defragment", { remote: call.address });
     const outcome = await new Promise<DefragmentOutcome>((resolve) =>
       call.metadata.get(defragmentInTurn) === "true"
         ? replica.maintenance.defragmentWithPermit(resolve)
         : replica.defragment(resolve),
     );
     if (!outcome.ok) throw defragmentError(outcome);
+    options.log.info("finished defragment");
     return { header: undefined };
   }
 
   /** As in etcd, even a list goes through the Raft log. `etcdctl endpoint health` relies on that to test writes. */
   async alarm(request: AlarmRequest, call: Call): Promise<AlarmResponse> {
     const who = this.#api.callers.userOf(call);
-    const { revision, applied } = await this.#api.propose({ alarm: request }, "alarm", who);
+    const { revision, applied } = await this.#api.propose({ alarm: request }, "alarm", who, call);
     // The others can commit the entry while this member's disk hangs.
     if (request.action === AlarmAction.GET) await this.#api.entriesFinished();
     return { header: this.#api.header(revision), alarms: applied.alarms };

@@ -12,6 +12,7 @@ import type { Logger } from "../lib/log.ts";
 import type { Metrics } from "../lib/metrics.ts";
 import type { InternalRaftRequest, ResponseHeader } from "../wire/rpc.ts";
 import { Callers } from "./auth/callers.ts";
+import { RejectionLog } from "./auth/rejection-log.ts";
 import type { Tokens } from "./auth/tokens.ts";
 import type { Call, Reply } from "./call.ts";
 import { apiError, responseDropped } from "./errors.ts";
@@ -42,12 +43,14 @@ export class MemberApi {
   readonly options: MemberApiOptions;
   readonly replica: ServingReplica;
   readonly callers: Callers;
+  readonly rejections: RejectionLog;
   #fencedUntilMs: number | undefined;
 
   constructor(options: MemberApiOptions) {
     this.options = options;
     this.replica = options.replica;
-    this.callers = new Callers(options);
+    this.rejections = new RejectionLog(options);
+    this.callers = new Callers(options, this.rejections);
   }
 
   /** Returns a response header with the given store revision. */
@@ -77,6 +80,7 @@ export class MemberApi {
     operation: Partial<Omit<InternalRaftRequest, "header">>,
     expected: C,
     who: Requester,
+    call: Call,
     reply: Reply<Response>,
     respond: (header: ResponseHeader, applied: AppliedOf<C>) => Response,
   ): void {
@@ -87,7 +91,7 @@ export class MemberApi {
         reply.fail(new Error(`a request was applied as ${outcome.applied.case}, expected ${expected}`));
       } else reply.succeed(respond(this.header(outcome.revision), outcome.applied as AppliedOf<C>));
     };
-    this.#propose(operation, done, who);
+    this.#propose(operation, done, who, call);
   }
 
   /**
@@ -108,11 +112,12 @@ export class MemberApi {
     });
   }
 
-  /** Proposes a request and waits until it is applied locally. Rejects with an ApiError. */
+  /** Proposes a request and waits until it is applied locally. Rejects with an ApiError. `call` is for the log. */
   propose<C extends Case>(
     operation: Partial<Omit<InternalRaftRequest, "header">>,
     expected: C,
     who: Requester,
+    call?: Call,
   ): Promise<{ readonly revision: number; readonly applied: AppliedOf<C> }> {
     return new Promise((resolve, reject) => {
       const done = (outcome: Outcome): void => {
@@ -121,7 +126,7 @@ export class MemberApi {
           reject(new Error(`a request was applied as ${outcome.applied.case}, expected ${expected}`));
         } else resolve({ revision: outcome.revision, applied: outcome.applied as AppliedOf<C> });
       };
-      this.#propose(operation, done, who);
+      this.#propose(operation, done, who, call);
     });
   }
 
@@ -130,6 +135,7 @@ export class MemberApi {
     operation: Partial<Omit<InternalRaftRequest, "header">>,
     done: (outcome: Outcome) => void,
     who: Requester,
+    call: Call | undefined,
   ): void {
     // Authenticate is allowed while writes are blocked, because the archiver may need a new token to catch up.
     if (this.isFenced && operation.authenticate === undefined) {
@@ -138,14 +144,14 @@ export class MemberApi {
     }
     const end = this.timeOperation(operation);
     if (end === undefined) {
-      this.replica.writes.propose(operation, done, who);
+      this.replica.writes.propose(operation, done, who, call);
       return;
     }
     const timed = (outcome: Outcome): void => {
       end(outcome.ok || outcome.rejection !== "notProposed");
       done(outcome);
     };
-    this.replica.writes.propose(operation, timed, who);
+    this.replica.writes.propose(operation, timed, who, call);
   }
 
   /** Starts timing a Raft request for etcd 3.7's duration metric. Returns the stop function, or undefined below 3.7. */

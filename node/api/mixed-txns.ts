@@ -16,7 +16,7 @@ import { noLease } from "../lib/ids.ts";
 import { codecs } from "../wire/codecs.ts";
 import type { RequestOp, TxnRequest } from "../wire/rpc.ts";
 import type { Call } from "./call.ts";
-import { apiError, throwIf } from "./errors.ts";
+import { apiError } from "./errors.ts";
 import type { MemberApi } from "./member-api.ts";
 
 /**
@@ -39,7 +39,10 @@ export async function precheck(api: MemberApi, txn: TxnRequest, who: Requester, 
   if (codecs.TxnRequest.encode(txn).length > api.options.requestBytesMax) throw apiError("requestTooLarge");
   await api.readBarrier();
   await api.run({ step: () => applier.access.prepare({ txn }, who) }, call);
-  throwIf(applier.precheckTxn(txn, who));
+  const rejection = applier.precheckTxn(txn, who);
+  if (rejection === undefined) return;
+  api.rejections.write({ request: { txn }, who, rejection }, call);
+  throw apiError(rejection);
 }
 
 /**

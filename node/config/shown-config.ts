@@ -15,11 +15,7 @@ export function configLogFields(config: MemberConfig): Readonly<Record<string, u
     "initial-election-tick-advance": config.initialElectionTickAdvance,
     "snapshot-count": config.snapshotCount,
     "snapshot-catchup-entries": config.snapshotCatchupEntries,
-    "initial-advertise-peer-urls": config.initialAdvertisePeerUrls,
-    "listen-peer-urls": texts(config.listenPeerUrls),
-    "advertise-client-urls": config.advertiseClientUrls,
-    "listen-client-urls": texts(config.listenClientUrls),
-    "listen-metrics-urls": texts(config.listenMetricsUrls),
+    ...urlLogFields(config),
     cors: config.corsOrigins,
     "host-whitelist": config.hostWhitelist,
     "initial-cluster": config.initialCluster
@@ -40,6 +36,26 @@ export function configLogFields(config: MemberConfig): Readonly<Record<string, u
     "max-learners": config.learnersMax,
     // etcd reports only these two values, regardless of the flag.
     "v2-deprecation": config.skipsV2Check ? "write-only-skip-check" : "write-only",
+  };
+}
+
+export function urlLogFields(config: MemberConfig): Readonly<Record<string, unknown>> {
+  return {
+    "initial-advertise-peer-urls": config.initialAdvertisePeerUrls,
+    "listen-peer-urls": texts(config.listenPeerUrls),
+    "advertise-client-urls": config.advertiseClientUrls,
+    "listen-client-urls": texts(config.listenClientUrls),
+    "listen-metrics-urls": texts(config.listenMetricsUrls),
+  };
+}
+
+/** Returns the fields of etcd's lines about its shutdown. */
+export function identityLogFields(config: MemberConfig): Readonly<Record<string, unknown>> {
+  return {
+    name: config.name,
+    "data-dir": config.dataDir,
+    "advertise-peer-urls": config.initialAdvertisePeerUrls,
+    "advertise-client-urls": config.advertiseClientUrls,
   };
 }
 

@@ -6,7 +6,7 @@ import { handOffLeadership } from "../api/leadership.ts";
 import { MemberApi } from "../api/member-api.ts";
 import { featureGates, gatesAddedIn37 } from "../config/feature-gates.ts";
 import type { MemberConfig } from "../config/member-config.ts";
-import { configLogFields } from "../config/shown-config.ts";
+import { configLogFields, identityLogFields, urlLogFields } from "../config/shown-config.ts";
 import type { LogStore } from "../core/replica/log-store.ts";
 import { Replica } from "../core/replica/replica.ts";
 import type { Engine } from "../lib/backend.ts";
@@ -41,7 +41,7 @@ import { localAddressOf } from "./peers/local-address.ts";
 import { peerHandlers } from "./peers/peer-requests.ts";
 import { PeerSnapshots } from "./peers/peer-snapshots.ts";
 import { connectToPeers, openPeerTls } from "./peers/peer-tls.ts";
-import { Peers, removedError } from "./peers/peers.ts";
+import { exitAsRemoved, Peers } from "./peers/peers.ts";
 import { VersionMonitor } from "./peers/version-monitor.ts";
 import { quotaFamilies } from "./quota-metrics.ts";
 import { replicaSettings } from "./replica-settings.ts";
@@ -55,6 +55,8 @@ import { walWriteReporter } from "./wal-writes.ts";
 export interface MemberOptions {
   readonly config: MemberConfig;
   readonly log: Logger;
+  /** The live count of the lines that `log` has suppressed, by message. */
+  readonly suppressedLines?: ReadonlyMap<string, number>;
   /** Exits the process. */
   readonly onFatal: (error: FatalError) => never;
   readonly onUnexpected: (error: unknown) => never;
@@ -85,7 +87,7 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
   const { config, log } = options;
   const startup: Startup = {
     ...options,
-    metrics: memberMetrics(config),
+    metrics: memberMetrics(options),
     files: openSettingsFiles(config),
     connections: new ConnectionLimit({ descriptorLimit: descriptorLimit(), log }),
     stops: new AsyncDisposableStack(),
@@ -94,6 +96,11 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
   const core = createReplica(startup, storage);
   const joined = await joinPeers(startup, storage, core);
   await serveClients(startup, storage, core, joined);
+  startup.stops.defer(() => log.info("closing etcd server", identityLogFields(config)));
+  log.info("now serving peer/client/metrics", {
+    "local-member-id": hexId(core.replica.nodeId),
+    ...urlLogFields(config),
+  });
   log.info("ready to serve client requests");
   return { stop: () => startup.stops.disposeAsync() };
 }
@@ -103,7 +110,7 @@ async function openStorage({ config, log, metrics, onFatal, stops }: Startup) {
   const dataDir = openDataDir(config.dataDir, log);
   stops.defer(() => {
     dataDir.unlock();
-    log.info("closed etcd server", { name: config.name, "data-dir": config.dataDir });
+    log.info("closed etcd server", identityLogFields(config));
   });
   const clientTls = await openTls({
     config: config.clientTls,
@@ -190,7 +197,7 @@ function createReplica(startup: Startup, storage: Storage) {
     wasBusy: load.wasBusy,
     afterInput: load.afterInput,
     leaderPriority: () => files.priority?.value ?? config.leaderPriority,
-    onRemoved: () => onFatal(removedError(contents)),
+    onRemoved: () => exitAsRemoved(startup, contents),
     random: new SeededRandom(randomBytes(4).readUInt32LE()),
     logger: log,
     metrics: metrics.core,
@@ -209,6 +216,12 @@ function createReplica(startup: Startup, storage: Storage) {
     "local-member-id": hexId(replica.nodeId),
     "cluster-id": hexId(replica.clusterId),
     ...configLogFields(config),
+  });
+  log.info("starting etcd server", {
+    "local-member-id": hexId(replica.nodeId),
+    "local-server-version": replica.compatibleVersion,
+    "cluster-id": hexId(replica.clusterId),
+    "cluster-version": replica.members.clusterVersion?.replace(/\.0$/, "") ?? "to_be_decided",
   });
   return { replica, peers, snapshots, checker, tokens: login.tokens, engineStarted };
 }
@@ -281,8 +294,10 @@ async function serveClients(startup: Startup, storage: Storage, core: Core, join
   });
 }
 
-function memberMetrics({ metrics, featureGates: gates }: MemberConfig): MemberMetrics {
+function memberMetrics({ config, suppressedLines }: MemberOptions): MemberMetrics {
+  const { metrics, featureGates: gates } = config;
   return createMetrics({
+    suppressedLines,
     isExtensive: metrics === "extensive",
     features: Object.entries(gates).map(([name, isOn]) => ({
       name,

@@ -8,7 +8,9 @@ import { hexId } from "../lib/ids.ts";
 import type { LogFields, Logger } from "../lib/log.ts";
 import { plainLine, plainText } from "../lib/text/plain-text.ts";
 import { JournalOutput } from "./journal.ts";
+import { LogLimiter } from "./log-limiter.ts";
 import { type LogOutput, nonBlocking, StreamOutput } from "./log-output.ts";
+import { realClock } from "./real-clock.ts";
 import { RotatingFile, type Rotation } from "./rotating-file.ts";
 
 export interface LoggerOptions {
@@ -21,10 +23,14 @@ export interface LoggerOptions {
   readonly rotation: Rotation | undefined;
 }
 
+export interface LimitedLogger extends Logger {
+  readonly limiter: Pick<LogLimiter, "totals" | "report">;
+}
+
 const levelValues = { debug: 20, info: 30, warn: 40, error: 50, dpanic: 60, panic: 60, fatal: 60 } as const;
 
 /** Throws the system's error when an output cannot be opened. */
-export function createLogger({ level, format, outputs: names, rotation }: LoggerOptions): Logger {
+export function createLogger({ level, format, outputs: names, rotation }: LoggerOptions): LimitedLogger {
   const minLevel = levelValues[level];
   const onDropped = (lines: number): void => {
     const message = "log lines were dropped because an output did not take them in time";
@@ -38,12 +44,25 @@ export function createLogger({ level, format, outputs: names, rotation }: Logger
     },
   };
   const write = format === "json" ? jsonWriter(toAll, level) : consoleWriter(toAll);
+  const limiter = new LogLimiter(realClock, ({ message, error, count }) => {
+    const fields = { "suppressed-msg": message, "suppressed-error": error, lines: count };
+    // At level "error", only errors were suppressed, and their count must not be filtered out.
+    const reportLevel = minLevel > levelValues.warn ? "error" : "warn";
+    write(reportLevel, "observe/logger.ts", "log lines were suppressed by the rate limit", fields);
+  });
   const method =
     (name: "debug" | "info" | "warn" | "error") =>
     (message: string, fields?: LogFields): void => {
-      if (levelValues[name] >= minLevel) write(name, callerOfMethod(), message, fields);
+      if (levelValues[name] < minLevel) return;
+      if (name === "debug" || limiter.admit(message, fields)) write(name, callerOfMethod(), message, fields);
     };
-  return { debug: method("debug"), info: method("info"), warn: method("warn"), error: method("error") };
+  return {
+    debug: method("debug"),
+    info: method("info"),
+    warn: method("warn"),
+    error: method("error"),
+    limiter,
+  };
 }
 
 type LineWriter = (level: Level, caller: string, message: string, fields: LogFields | undefined) => void;
@@ -102,6 +121,7 @@ function printable(fields: LogFields | undefined): Record<string, unknown> {
 }
 
 function printableValue(value: unknown): unknown {
+  if (typeof value === "function") return printableValue(value());
   if (typeof value === "bigint") return hexId(value);
   if (value instanceof Error) return value.message;
   return Array.isArray(value) ? value.map(printableValue) : value;

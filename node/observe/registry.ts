@@ -29,6 +29,8 @@ export interface RegistryOptions {
     readonly isOn: boolean;
     readonly isAddedIn37?: boolean;
   }[];
+  /** The live count of the log lines that the rate limit has suppressed, by message. */
+  readonly suppressedLines?: ReadonlyMap<string, number> | undefined;
 }
 
 export interface MemberMetrics {
@@ -51,7 +53,7 @@ export interface MemberMetrics {
 
 export const metricsContentType = "text/plain; version=0.0.4; charset=utf-8";
 
-export function createMetrics({ isExtensive, features }: RegistryOptions): MemberMetrics {
+export function createMetrics({ isExtensive, features, suppressedLines }: RegistryOptions): MemberMetrics {
   const factory = createFactory();
   const factoryOf37 = createFactory();
   const { families, gauge } = factory;
@@ -80,6 +82,12 @@ export function createMetrics({ isExtensive, features }: RegistryOptions): Membe
     "etcdlike_server_internal_errors_total",
     "Client requests that failed because of a bug in the member.",
   );
+  families.push({
+    name: "etcdlike_log_lines_suppressed_total",
+    help: "Log lines that the rate limit suppressed, by message.",
+    type: "counter",
+    samples: () => [...(suppressedLines ?? [])].map(([msg, value]) => ({ labels: { msg }, value })),
+  });
   const scrapes = scrapeMetrics(factory);
 
   const registry = new Registry();

@@ -89,6 +89,7 @@ export class AuthService {
         { authenticate: login },
         "authenticate",
         anonymous,
+        call,
       );
       if (applied.authRevision !== checkedRevision) continue;
       return { header: this.#api.header(revision), token: tokens.issue({ ...applied, username: name }) };
@@ -98,7 +99,7 @@ export class AuthService {
 
   /** Proposes a change to users, roles or the enabled flag. Changes that need more than this have their own methods. */
   async change(request: Request, call: Call): Promise<{ readonly header: ResponseHeader }> {
-    const { revision } = await this.#api.propose(request, "authChange", this.#api.callers.userOf(call));
+    const { revision } = await this.#api.propose(request, "authChange", this.#api.callers.userOf(call), call);
     return { header: this.#api.header(revision) };
   }
 
@@ -162,23 +163,28 @@ export class AuthService {
   ): Promise<AuthRoleGrantPermissionResponse> {
     const { name, perm } = request;
     const who = this.#api.callers.userOf(call);
-    const { revision } = await this.#api.propose({ authRoleGrantPermission: request }, "authChange", who);
+    const { revision } = await this.#api.propose(
+      { authRoleGrantPermission: request },
+      "authChange",
+      who,
+      call,
+    );
     if (perm !== undefined && this.#api.replica.applier.auth.hasWiderDuplicate(name, perm)) {
-      const replace = (): Promise<void> => this.#replacePermission(name, perm, who);
+      const replace = (): Promise<void> => this.#replacePermission(name, perm, who, call);
       this.#lastReplacement = this.#lastReplacement.then(replace, replace);
       await this.#lastReplacement;
     }
     return { header: this.#api.header(revision) };
   }
 
-  async #replacePermission(name: string, perm: Permission, who: Requester): Promise<void> {
+  async #replacePermission(name: string, perm: Permission, who: Requester, call: Call): Promise<void> {
     const authRoleRevokePermission = { role: name, key: perm.key, rangeEnd: perm.rangeEnd };
     for (let attempt = 0; attempt < replaceAttemptsMax; attempt++) {
-      await this.#api.propose({ authRoleRevokePermission }, "authChange", who).catch((error: Error) => {
+      await this.#api.propose({ authRoleRevokePermission }, "authChange", who, call).catch((error: Error) => {
         // A concurrent request may have revoked the permission first.
         if (error.message !== apiErrors.permissionNotGranted.message) throw error;
       });
-      await this.#api.propose({ authRoleGrantPermission: { name, perm } }, "authChange", who);
+      await this.#api.propose({ authRoleGrantPermission: { name, perm } }, "authChange", who, call);
       if (!this.#api.replica.applier.auth.hasWiderDuplicate(name, perm)) return;
     }
     throw apiError("authOldRevision");
@@ -198,10 +204,13 @@ export class AuthService {
     const { isEnabled, revision, records } = this.#api.replica.applier.auth;
     if (!isEnabled) throw apiError("authNotEnabled");
     const user = records.user(name);
-    if (user?.options?.noPassword === true) throw apiError("noPasswordUser");
-    const isCorrect = await this.#passwords.matches(password, user?.password, call);
-    if (!isCorrect) throw apiError("authFailed");
-    return revision;
+    if (user?.options?.noPassword === true) {
+      this.#api.rejections.login(name, "noPasswordUser", call);
+      throw apiError("noPasswordUser");
+    }
+    if (await this.#passwords.matches(password, user?.password, call)) return revision;
+    this.#api.rejections.login(name, user === undefined ? "unknownUser" : "wrongPassword", call);
+    throw apiError("authFailed");
   }
 
   /**

@@ -5,6 +5,8 @@
 // is checked in the event loop iteration that serves it. member/access.test.ts calls every method as every kind of
 // client.
 
+import { authChanges } from "../../core/apply/access.ts";
+import { isReadOnly } from "../../core/apply/txn.ts";
 import type { AuthStore } from "../../core/auth/auth-store.ts";
 import type { KeyRanges } from "../../core/auth/key-ranges.ts";
 import { anonymous, type Requester } from "../../core/auth/requester.ts";
@@ -13,9 +15,10 @@ import type { LeaseId } from "../../lib/ids.ts";
 import type { InternalRaftRequest } from "../../wire/rpc.ts";
 import type { Call } from "../call.ts";
 import { apiError, throwIf } from "../errors.ts";
+import type { RejectionLog } from "./rejection-log.ts";
 import type { Tokens } from "./tokens.ts";
 
-export type Caller = Pick<Call, "metadata" | "commonName">;
+export type Caller = Pick<Call, "metadata" | "commonName" | "address">;
 
 export interface CallersOptions {
   readonly replica: Pick<Replica, "applier" | "appliedIndex">;
@@ -26,9 +29,11 @@ export interface CallersOptions {
 
 export class Callers {
   readonly #options: CallersOptions;
+  readonly #rejections: RejectionLog;
 
-  constructor(options: CallersOptions) {
+  constructor(options: CallersOptions, rejections: RejectionLog) {
     this.#options = options;
+    this.#rejections = rejections;
   }
 
   get isAuthEnabled(): boolean {
@@ -41,8 +46,9 @@ export class Callers {
    */
   userOf(caller: Caller): Requester {
     const who = this.#identify(caller);
-    if (who === undefined) throw apiError("invalidAuthToken");
-    return who;
+    if (who !== undefined) return who;
+    this.#rejections.token(tokenOf(caller) ?? "", caller);
+    throw apiError("invalidAuthToken");
   }
 
   /** Returns the name of the caller's user. It is empty if there is none, also for an invalid token. */
@@ -110,8 +116,11 @@ export class Callers {
   requirePermission(request: Partial<InternalRaftRequest>, caller: Caller): Requester {
     if (!this.#auth.isEnabled) return anonymous;
     const who = this.userOf(caller);
-    throwIf(this.#options.replica.applier.access.authorize(request, who));
-    return who;
+    const rejection = this.#options.replica.applier.access.authorize(request, who);
+    if (rejection === undefined) return who;
+    if (isWrite(request)) this.#rejections.write({ request, who, rejection }, caller);
+    else this.#rejections.read({ request, who, rejection }, caller);
+    throw apiError(rejection);
   }
 
   /** Throws ApiError if the caller lacks permission for any key that is attached to the lease. */
@@ -149,6 +158,14 @@ export class Callers {
   get #auth(): AuthStore {
     return this.#options.replica.applier.auth;
   }
+}
+
+function isWrite(request: Partial<InternalRaftRequest>): boolean {
+  if (request.txn !== undefined) return !isReadOnly(request.txn);
+  return (
+    (request.put ?? request.deleteRange) !== undefined ||
+    authChanges.some((name) => request[name] !== undefined)
+  );
 }
 
 /** Returns the token of a call. gRPC clients send it as `token`, clients of the JSON gateway as `authorization`. */

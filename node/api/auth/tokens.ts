@@ -24,6 +24,8 @@ export interface Tokens {
    * This runs for every request.
    */
   read(token: string, authRevision: number): Requester | undefined;
+  /** Returns why `read` rejects a token, without any part of the token. Only the provider of JWTs has this method. */
+  jwtErrorOf?(token: string): string;
   /** Returns the index of the log entry that created the token, or zero if none did. */
   indexOf(token: string): number;
 }

@@ -3,24 +3,30 @@
 
 import { assert, never } from "../../lib/assert.ts";
 import type { Timer } from "../../lib/clock.ts";
+import type { LogLine } from "../../lib/log.ts";
+import { logText } from "../../lib/text/log-text.ts";
 import type { Entry, Message } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import type { Applier } from "../apply/applier.ts";
 import { type DecodedEntry, readEntry, unknownEntry } from "../apply/entry.ts";
+import { failureLines } from "../apply/failure-lines.ts";
 import type { ApplySteps } from "../apply/long-requests.ts";
-import type { Outcome } from "../apply/outcome.ts";
+import type { Outcome, Rejection } from "../apply/outcome.ts";
+import type { Members } from "../membership/members.ts";
 import type { AppliedPosition } from "./applied.ts";
 import type { ConfChanges } from "./conf-changes.ts";
 import type { DurableState } from "./durable-state.ts";
+import { changeLines, noLines } from "./entry-lines.ts";
 import type { Flusher } from "./flusher.ts";
 import type { LeaseRenewals } from "./leader/renewals.ts";
-import type { FailpointHooks, Loop, ReplicaPorts, ReplicaSettings } from "./options.ts";
+import type { FailpointHooks, Loop, ReplicaOptions } from "./options.ts";
 import type { Proposer } from "./proposals/proposer.ts";
 import type { RaftNode } from "./raft-node.ts";
 import { slowApplyFields, slowApplyLine } from "./slow-apply.ts";
 
 interface Parts {
   readonly applier: Applier;
+  readonly members: Members;
   readonly applied: AppliedPosition;
   readonly raft: RaftNode;
   readonly proposer: Proposer;
@@ -40,7 +46,7 @@ interface LongEntry {
 }
 
 export class ApplyLoop {
-  readonly #options: ReplicaPorts & ReplicaSettings;
+  readonly #options: ReplicaOptions;
   readonly #parts: Parts;
   #queue: Message[] = [];
   /** The number of applied entries in the first message of the queue. */
@@ -55,10 +61,15 @@ export class ApplyLoop {
   #pause: Timer | undefined;
   /** The index of the last entry for which the `pauseBefore` failpoint was called. */
   #pausedIndex = 0;
+  /** The last entry of the WAL at the start. An earlier process may have applied and logged the entries up to it. */
+  readonly #lastRecovered: { readonly index: number; readonly term: number };
 
-  constructor(options: ReplicaPorts & ReplicaSettings, parts: Parts) {
+  constructor(options: ReplicaOptions, parts: Parts) {
     this.#options = options;
     this.#parts = parts;
+    const { storage } = parts.raft;
+    const index = storage.lastIndex();
+    this.#lastRecovered = { index, term: storage.term(index) ?? 0 };
   }
 
   /** Runs `fn` between two entries: immediately, or once the partly applied entry is finished. */
@@ -221,12 +232,17 @@ export class ApplyLoop {
       const { Method: method, Path: path } = request.v2;
       logger.warn("ignored a write to the v2 store, which this member does not have", { method, path });
     }
+    const isHot = request.put !== undefined || request.txn !== undefined;
+    const lines = isHot ? noLines : changeLines(request, this.#parts, this.#options);
     const startedMs = clock.nowMs();
     const started = applier.begin(request, entry.index, () =>
       proposer.isAwaited(request.idLow, request.idHigh),
     );
-    if ("ok" in started) this.#finish(entry, request, started, clock.nowMs() - startedMs);
-    else {
+    if ("ok" in started) {
+      const tookMs = clock.nowMs() - startedMs;
+      if (started.ok && lines.length > 0) this.#log(entry, request, lines);
+      this.#finish(entry, request, started, tookMs);
+    } else {
       this.#longEntry = { entry, request, work: started, tookMs: 0 };
       this.#resume(this.#longEntry);
     }
@@ -247,7 +263,8 @@ export class ApplyLoop {
     this.#notifyWaiters();
   }
 
-  #finish({ index, term, data }: Entry, request: DecodedEntry, outcome: Outcome, tookMs: number): void {
+  #finish(entry: Entry, request: DecodedEntry, outcome: Outcome, tookMs: number): void {
+    const { index, term, data } = entry;
     const { metrics, logger, slowApplyMs } = this.#options;
     const { applied, proposer, flusher } = this.#parts;
     metrics.observeApply(operationOf(request), outcome.ok, tookMs / 1000);
@@ -255,6 +272,7 @@ export class ApplyLoop {
       metrics.slowApplies.increment();
       logger.warn(slowApplyLine, slowApplyFields({ data, outcome, tookMs, expectedMs: slowApplyMs }));
     }
+    if (!outcome.ok) this.#logFailure(entry, request, outcome.rejection, tookMs);
     applied.index = index;
     applied.term = term;
     // An Authenticate entry changes no visible state, so it skips the failpoints.
@@ -270,6 +288,23 @@ export class ApplyLoop {
   #respondWhenDurable(index: number, { idLow, idHigh }: DecodedEntry, outcome: Outcome): void {
     const { raft, proposer } = this.#parts;
     raft.whenSynced(index, () => proposer.onApplied(idLow, idHigh, outcome));
+  }
+
+  #logFailure(entry: Entry, request: DecodedEntry, rejection: Rejection, tookMs: number): void {
+    const failure = { request, who: request, rejection, encoded: () => entry.data, tookMs };
+    this.#log(entry, request, failureLines(failure, this.#parts.applier.auth));
+  }
+
+  /** Logs lines about an entry, with its user and, on the member that got the request, the client's address. */
+  #log({ index, term }: Entry, { username, idLow, idHigh }: DecodedEntry, lines: readonly LogLine[]): void {
+    const isReplayed = index <= this.#lastRecovered.index && term <= this.#lastRecovered.term;
+    const source = {
+      "requested-by": username === "" ? undefined : logText(username),
+      remote: this.#parts.proposer.remoteOf(idLow, idHigh),
+      replayed: isReplayed ? true : undefined,
+    };
+    for (const { level, message, fields } of lines)
+      this.#options.logger[level](message, { ...fields, ...source });
   }
 
   #notifyWaiters(): void {

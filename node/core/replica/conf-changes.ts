@@ -97,8 +97,12 @@ export class ConfChanges {
         this.#log("promote member", { "promoted-member-id": hexId(change.id) });
         return;
       case "remove":
+        this.#log("removed member", {
+          "removed-remote-peer-id": hexId(change.id),
+          "removed-remote-peer-urls": members.get(change.id)?.peerUrls,
+          "removed-remote-peer-is-learner": members.get(change.id)?.isLearner,
+        });
         members.remove(change.id);
-        this.#log("removed member", { "removed-remote-peer-id": hexId(change.id) });
         if (change.id === nodeId) this.#onRemoved();
         else network.removePeer(change.id);
         return;
@@ -108,6 +112,7 @@ export class ConfChanges {
         this.#log("updated member", {
           "updated-remote-peer-id": hexId(change.id),
           "updated-remote-peer-urls": change.peerUrls,
+          "updated-remote-peer-is-learner": members.get(change.id)?.isLearner,
         });
         return;
       default:

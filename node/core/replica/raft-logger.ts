@@ -6,6 +6,9 @@ import type { RaftLogger } from "../raft/logger.ts";
 /** The end of the line that Raft logs when a MsgStorageAppendResp refers to entries that are already stable. */
 const alreadyStable = "missing from unstable log; ignoring";
 
+/** The field by which etcd marks the lines of Raft. */
+export const raftFields = { logger: "raft" } as const;
+
 /**
  * Logs the `alreadyStable` line at debug level. With overlapping storage writes, every in-flight append acknowledges
  * the newest entry, and all responses but the first are no-ops. At Raft's info level, a busy follower would log that
@@ -13,9 +16,9 @@ const alreadyStable = "missing from unstable log; ignoring";
  */
 export function raftLogger(logger: Logger): RaftLogger {
   return {
-    debug: (line) => logger.debug(line),
-    info: (line) => (line.endsWith(alreadyStable) ? logger.debug(line) : logger.info(line)),
-    warning: (line) => logger.warn(line),
-    error: (line) => logger.error(line),
+    debug: (line) => logger.debug(line, raftFields),
+    info: (line) => logger[line.endsWith(alreadyStable) ? "debug" : "info"](line, raftFields),
+    warning: (line) => logger.warn(line, raftFields),
+    error: (line) => logger.error(line, raftFields),
   };
 }

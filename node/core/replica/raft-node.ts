@@ -9,7 +9,7 @@ import { RawNode } from "../raft/raw-node.ts";
 import type { Ready, SoftState } from "../raft/ready.ts";
 import { AppendAcks, areAppendAcks } from "./acknowledgements.ts";
 import type { Loop, ReplicaOptions } from "./options.ts";
-import { raftLogger } from "./raft-logger.ts";
+import { raftFields, raftLogger } from "./raft-logger.ts";
 import type { RecoveredState } from "./recover.ts";
 
 const messageBytesMax = 1024 * 1024;
@@ -255,9 +255,9 @@ export class RaftNode {
     const { nodeId, logger } = this.#options;
     const prefix = `raft.node: ${hexId(nodeId)}`;
     const at = `at term ${this.term}`;
-    if (lead === noNode) logger.info(`${prefix} lost leader ${hexId(before)} ${at}`);
-    else if (before === noNode) logger.info(`${prefix} elected leader ${hexId(lead)} ${at}`);
-    else logger.info(`${prefix} changed leader from ${hexId(before)} to ${hexId(lead)} ${at}`);
+    if (lead === noNode) logger.info(`${prefix} lost leader ${hexId(before)} ${at}`, raftFields);
+    else if (before === noNode) logger.info(`${prefix} elected leader ${hexId(lead)} ${at}`, raftFields);
+    else logger.info(`${prefix} changed leader from ${hexId(before)} to ${hexId(lead)} ${at}`, raftFields);
   }
 }
 

@@ -24,6 +24,7 @@ interface VerifiedToken {
 const cacheSizeMax = 10_000;
 /** The maximum length of a token. A token with all supported claims is far shorter. */
 const tokenBytesMax = 16 * 1024;
+const invalidClaims = "token has invalid claims";
 
 export class JwtProvider implements Tokens {
   readonly #options: JwtProviderOptions;
@@ -51,8 +52,9 @@ export class JwtProvider implements Tokens {
   read(token: string): Requester | undefined {
     let verified = this.#cache.get(token);
     if (verified === undefined) {
-      verified = this.#verify(token);
-      if (verified === undefined) return undefined;
+      const result = this.#verify(token);
+      if (typeof result === "string") return undefined;
+      verified = result;
       if (this.#cache.size >= cacheSizeMax) this.#cache.clear();
       this.#cache.set(token, verified);
     }
@@ -60,21 +62,31 @@ export class JwtProvider implements Tokens {
     return verified.notBeforeMs <= now && now < verified.expiresMs ? verified.who : undefined;
   }
 
+  jwtErrorOf(token: string): string {
+    const verified = this.#cache.get(token) ?? this.#verify(token);
+    if (typeof verified === "string") return verified;
+    const isExpired = this.#options.nowMs() >= verified.expiresMs;
+    return `${invalidClaims}: token is ${isExpired ? "expired" : "not valid yet"}`;
+  }
+
   indexOf(): number {
     return 0;
   }
 
-  #verify(token: string): VerifiedToken | undefined {
+  /** Returns the error, in the words of etcd's JWT library, if the token is invalid at any time. */
+  #verify(token: string): VerifiedToken | string {
     const { signing } = this.#options;
     const [head, body, signature, ...more] = token.split(".");
     if (head === undefined || body === undefined || signature === undefined || more.length > 0)
-      return undefined;
-    if (token.length > tokenBytesMax || decodePart(head)?.["alg"] !== signing.method) return undefined;
-    if (!signing.verify(`${head}.${body}`, Buffer.from(signature, "base64url"))) return undefined;
+      return "token is malformed: token contains an invalid number of segments";
+    if (token.length > tokenBytesMax) return "token is malformed: token is too long";
+    if (decodePart(head)?.["alg"] !== signing.method) return "token is unverifiable: invalid signing method";
+    if (!signing.verify(`${head}.${body}`, Buffer.from(signature, "base64url")))
+      return "token signature is invalid";
     const claims = decodePart(body) ?? {};
     const { username, revision, exp = Number.POSITIVE_INFINITY, nbf = 0 } = claims;
-    if (typeof username !== "string" || typeof revision !== "number") return undefined;
-    if (typeof exp !== "number" || typeof nbf !== "number" || !(revision >= 0)) return undefined;
+    if (typeof username !== "string" || typeof revision !== "number") return invalidClaims;
+    if (typeof exp !== "number" || typeof nbf !== "number" || !(revision >= 0)) return invalidClaims;
     const who = { username, authRevision: Math.min(Math.floor(revision), Number.MAX_SAFE_INTEGER) };
     return { who, notBeforeMs: nbf * 1000, expiresMs: exp * 1000 };
   }

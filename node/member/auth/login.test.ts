@@ -185,3 +185,20 @@ test("an unknown user can be checked again after a full queue has rejected the f
   await logins;
   assert.equal(await passwords.matches("a", undefined, client), false);
 });
+
+test("says why a JWT is invalid, for the log", () => {
+  let now = 0;
+  const tokens = jwt("HS256", secret, () => now);
+  const token = tokens.issue(login);
+  const ofOtherKey = jwt("HS256", { publicKey: none, privateKey: Buffer.from("other") }).issue(login);
+  now = 60_000;
+  assert.deepEqual(
+    [token, ofOtherKey, jwt("HS512", secret).issue(login), "a.b"].map((one) => tokens.jwtErrorOf(one)),
+    [
+      "token has invalid claims: token is expired",
+      "token signature is invalid",
+      "token is unverifiable: invalid signing method",
+      "token is malformed: token contains an invalid number of segments",
+    ],
+  );
+});

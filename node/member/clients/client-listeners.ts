@@ -122,6 +122,14 @@ function checkUrls(config: MemberConfig, tls: Credentials | undefined, log: Logg
         "client-url": url.text,
       });
     }
+    if (!hasTls(url) && config.clientTls.requiresClientCert) {
+      log.warn(
+        "scheme is http or unix while --client-cert-auth is enabled; ignoring client cert auth for this URL",
+        {
+          "client-url": url.text,
+        },
+      );
+    }
     if (hasTls(url) && tls === undefined) {
       throw new Error(
         `TLS key/cert (--cert-file, --key-file) must be provided for client url ${url.text} with HTTPS scheme`,

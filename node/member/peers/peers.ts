@@ -85,7 +85,7 @@ export class Peers {
         reportUnreachable: (id) => this.#replica?.peers.reportUnreachable(id),
         reportGone: (id) => this.#replica?.peers.reportGone(id),
         reportSnapshot: (id, ok, index) => this.#replica?.peers.reportSnapshot(id, ok, index),
-        onRemoved: () => options.onFatal(removedError(contents)),
+        onRemoved: () => exitAsRemoved(options, contents),
       },
       snapshots,
       clock: realClock,
@@ -161,9 +161,13 @@ export class Peers {
   }
 }
 
-export function removedError({ nodeId, clusterId }: Pick<LogContents, "nodeId" | "clusterId">): FatalError {
-  return new FatalError(
-    "REMOVED",
-    `the member has been permanently removed from the cluster: member ${hexId(nodeId)} of cluster ${hexId(clusterId)}`,
-  );
+/** Logs etcd's warnings about a removed member, and exits. */
+export function exitAsRemoved(
+  { log, onFatal }: Pick<PeersOptions, "log" | "onFatal">,
+  { nodeId, clusterId }: Pick<LogContents, "nodeId" | "clusterId">,
+): void {
+  const error = "the member has been permanently removed from the cluster";
+  log.warn("server error", { error });
+  log.warn("data-dir used by this member must be removed");
+  onFatal(new FatalError("REMOVED", `${error}: member ${hexId(nodeId)} of cluster ${hexId(clusterId)}`));
 }

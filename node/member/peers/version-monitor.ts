@@ -88,17 +88,18 @@ export class VersionMonitor {
   }
 
   async #versionOf({ id, peerUrls }: Member): Promise<string | undefined> {
+    const { log } = this.#options;
+    const member = { "remote-member-id": hexId(id) };
+    let lastError: unknown;
     for (const url of peerUrls) {
       try {
         return (await this.#options.calls.versions(new URL(url))).server;
       } catch (error) {
-        this.#options.log.debug("failed to get version from remote member", {
-          "remote-member-id": hexId(id),
-          url,
-          error,
-        });
+        lastError = error;
+        log.warn("failed to reach the peer URL", { address: `${url}/version`, ...member, error });
       }
     }
+    log.warn("failed to get version", { ...member, error: lastError });
     return undefined;
   }
 }

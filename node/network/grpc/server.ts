@@ -108,6 +108,8 @@ export class GrpcServer implements ConnectionHost, StreamHost {
 
   /** Serves an HTTP/2 connection. Bytes already read from the socket must have been pushed back with `unshift`. */
   serve(socket: Socket): void {
+    // A closed socket only knows its address if that was read before, and a client may be gone when its request is logged.
+    void socket.remoteAddress;
     const connection = new Connection(socket, {
       host: this,
       flushQueue: this.#flushQueue,

@@ -75,7 +75,12 @@ export function serveStream(
     sendError(response, { status: 404, text: "invalid from" });
     return;
   }
-  const fields = { "local-member-id": hexId(local.nodeId), "remote-peer-id-from": hexId(from) };
+  const fields = {
+    "local-member-id": hexId(local.nodeId),
+    "remote-peer-id-stream-handler": hexId(local.nodeId),
+    "remote-peer-id-from": hexId(from),
+    "cluster-id": hexId(local.clusterId),
+  };
   if (raft.isRemoved(from)) {
     logger.warn("rejected stream from remote peer because it was removed", fields);
     sendError(response, { status: 410, text: "removed member" });

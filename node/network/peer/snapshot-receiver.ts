@@ -169,26 +169,30 @@ async function receive(
 
 /** Logs the start of a snapshot transfer, and opens the destination for its bytes. */
 export async function beginReceiving(
-  { logger, snapshots }: PeerSettings,
+  { logger, snapshots, local }: PeerSettings,
   message: Message,
   format: SnapshotFormat,
   sizeBytes: number | undefined,
 ): Promise<IncomingSnapshot> {
   if (snapshots === undefined) throw new Error("this member takes no snapshots");
-  logger.info("receiving database snapshot", fieldsOf(message));
+  logger.info("receiving database snapshot", fieldsOf(message, local));
   return snapshots.begin(message, format, sizeBytes);
 }
 
-export function logReceived({ logger }: PeerSettings, message: Message, bytes: number): void {
+export function logReceived({ logger, local }: PeerSettings, message: Message, bytes: number): void {
   logger.info("received and saved database snapshot", {
-    ...fieldsOf(message),
+    ...fieldsOf(message, local),
     "incoming-snapshot-size-bytes": bytes,
     "incoming-snapshot-size": humanBytes(bytes),
   });
 }
 
-function fieldsOf({ from, snapshot }: Message): Record<string, unknown> {
-  return { "remote-snapshot-sender-id": hexId(from), "incoming-snapshot-index": snapshot?.metadata.index };
+function fieldsOf({ from, snapshot }: Message, local: PeerSettings["local"]): Record<string, unknown> {
+  return {
+    "local-member-id": hexId(local.nodeId),
+    "remote-snapshot-sender-id": hexId(from),
+    "incoming-snapshot-index": snapshot?.metadata.index,
+  };
 }
 
 /** Returns the size that the sender announced, or undefined if the header is missing (as from etcd) or invalid. */

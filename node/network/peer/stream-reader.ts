@@ -8,7 +8,7 @@ import { hexId, type NodeId } from "../../lib/ids.ts";
 import { WireError } from "../../wire/error.ts";
 import type { Message } from "../../wire/raft.ts";
 import { readAll } from "./call.ts";
-import { headerOf, identityHeaders, servesStreams } from "./compatibility.ts";
+import { clusterMismatchText, headerOf, identityHeaders, servesStreams } from "./compatibility.ts";
 import { FrameError } from "./frames.ts";
 import { errorText, type PeerStatus } from "./peer-status.ts";
 import type { PeerSettings } from "./settings.ts";
@@ -158,6 +158,14 @@ export class StreamReader {
     }
     if (response.statusCode === 412) {
       const clusterId = headerOf(response.headers, "x-etcd-cluster-id") ?? "unnamed";
+      if (text === clusterMismatchText) {
+        settings.logger.warn("request sent was ignored by remote peer due to cluster ID mismatch", {
+          ...this.#logFields,
+          "remote-peer-cluster-id": clusterId,
+          "local-member-cluster-id": hexId(settings.local.clusterId),
+          error: text,
+        });
+      }
       return new Error(`${text} (the peer's cluster is ${clusterId})`);
     }
     return new Error(`unhandled http status ${response.statusCode}`);

@@ -416,3 +416,10 @@ test("a peer is not reported as gone if it was never reachable or if it resets c
   await Promise.all([dials.more(1), dials.more(port)]);
   assert.deepEqual(one.gone, []);
 });
+
+test("logs etcd's warning when a peer of another cluster rejects a stream", async (t) => {
+  const one = await startMember(t, 1);
+  introduce(one, await startMember(t, 2, { clusterId: 7n }));
+  const warning = "request sent was ignored by remote peer due to cluster ID mismatch: cluster ID mismatch";
+  await eventually("the warning", () => one.warnings.includes(warning));
+});

@@ -59,7 +59,10 @@ export class Transport {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
     peer.update(urls);
-    this.#log("updated remote peer", id, { "updated-remote-peer-urls": urls });
+    this.#log("updated remote peer", id, {
+      "updated-remote-peer-id": hexId(id),
+      "updated-remote-peer-urls": urls,
+    });
   }
 
   removePeer(id: NodeId): void {
@@ -67,7 +70,7 @@ export class Transport {
     if (peer === undefined) return;
     peer.stop();
     this.#peers.delete(id);
-    this.#log("removed remote peer", id);
+    this.#log("removed remote peer", id, { "removed-remote-peer-id": hexId(id) });
   }
 
   /** Returns the clock time at which the peer became reachable, or undefined if it is unreachable. */

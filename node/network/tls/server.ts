@@ -5,6 +5,7 @@ import { createServer, type Server, type Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import type { Logger } from "../../lib/log.ts";
 import { remoteAddressOf } from "../../lib/net/ip-address.ts";
+import { logText } from "../../lib/text/log-text.ts";
 import { AlertRecords, explainTlsError } from "./alert.ts";
 import type { Credentials } from "./credentials.ts";
 import { HandshakeGate } from "./handshake-gate.ts";
@@ -16,6 +17,8 @@ const handshakeTimeoutMsDefault = 10_000;
 const lingerMs = 1_000;
 /** The default limit on concurrent handshakes. Each takes tens of kilobytes of memory, and rejected clients retry. */
 const handshakesMaxDefault = 1_000;
+/** An error may quote the names in the client's certificate. */
+const errorCharactersMax = 2048;
 
 export interface TlsServerOptions {
   readonly credentials: Credentials;
@@ -66,11 +69,17 @@ function accept(raw: Socket, options: AcceptOptions): void {
     ALPNProtocols: [...protocols],
   });
   const alerts = credentials.needsClientCert ? new AlertRecords(socket, "SERVER") : undefined;
+  // A closed socket no longer has its address.
+  const remoteAddress = remoteAddressOf(raw);
   let isDecided = false;
   const logRejection = (error: string): void => {
     // TCP probes of load balancers and kubelets connect and close. As in etcd, these are not logged as warnings.
     const level = error === "EOF" ? "debug" : "warn";
-    log[level](`rejected connection on ${endpoint} endpoint`, { "remote-addr": remoteAddressOf(raw), error });
+    log[level](`rejected connection on ${endpoint} endpoint`, {
+      "remote-addr": remoteAddress,
+      "server-name": logText(socket.servername || ""),
+      error: logText(error, errorCharactersMax),
+    });
   };
   const decide = (rejection: Rejection | undefined): void => {
     if (isDecided) return;

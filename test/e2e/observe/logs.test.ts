@@ -110,7 +110,7 @@ test("a leader logs etcd's messages for snapshots, compactions, late heartbeats,
   });
   const leader = cluster.member(0);
   for (let i = 0; i < 20; i++) await put(leader.client, "key", "value");
-  assert.equal(await fieldsOf(leader, "elected leader"), "level");
+  assert.equal(await fieldsOf(leader, "elected leader"), "level logger");
   const follower = await cluster.join("etcdlike", leader, { isLearner: true });
   assert.equal(
     await fieldsOf(leader, "sent database snapshot"),

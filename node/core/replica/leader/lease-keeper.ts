@@ -1,7 +1,7 @@
 // On the leader, periodically proposes the revocation of expired leases and, if enabled, checkpoints of their remaining
 // TTL. Both take effect through the Raft log. On a follower it does nothing.
 
-import type { LeaseId } from "../../../lib/ids.ts";
+import { hexId, type LeaseId } from "../../../lib/ids.ts";
 import type { Lessor } from "../../lease/lessor.ts";
 import type { Loop, ReplicaPorts, ReplicaSettings } from "../options.ts";
 import type { Proposer } from "../proposals/proposer.ts";
@@ -65,7 +65,7 @@ export class LeaseKeeper {
   }
 
   #revokeNext(): void {
-    const { clock, metrics } = this.#options;
+    const { clock, metrics, logger } = this.#options;
     const { lessor, raft, proposer } = this.#parts;
     while (this.#inFlight.size < revokesInFlightMax) {
       const id = this.#revokeQueue.shift();
@@ -74,8 +74,14 @@ export class LeaseKeeper {
       if (!raft.isLeader || !lessor.isExpired(id, clock.nowMs())) continue;
       this.#inFlight.add(id);
       metrics.leasesExpired.increment();
-      proposer.proposeAsLeader({ leaseRevoke: { ID: id } }, () => {
-        // The outcome is ignored: if the revocation failed, a later scan reports the expired lease again.
+      proposer.proposeAsLeader({ leaseRevoke: { ID: id } }, (outcome) => {
+        // If the revocation failed, a later scan reports the expired lease again.
+        if (!outcome.ok && outcome.rejection !== "stopped") {
+          logger.warn("failed to revoke lease", {
+            "lease-id": hexId(id).padStart(16, "0"),
+            error: outcome.rejection,
+          });
+        }
         this.#inFlight.delete(id);
         this.#revokeNext();
       });

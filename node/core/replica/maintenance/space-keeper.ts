@@ -4,6 +4,7 @@
 import { hexId, type NodeId } from "../../../lib/ids.ts";
 import { type Job, shortSlice } from "../../../lib/job.ts";
 import { defragmentationRetryMs } from "../../../lib/maintenance-limits.ts";
+import { humanBytes } from "../../../lib/text/human-bytes.ts";
 import { AlarmAction, AlarmType } from "../../../wire/rpc.ts";
 import type { Applier } from "../../apply/applier.ts";
 import { HistoryProfile } from "../../mvcc/usage/history-profile.ts";
@@ -77,6 +78,7 @@ export class SpaceKeeper {
     if (write === "fits") space.blocked = undefined;
     else if (write === "noSpace") {
       space.blocked = { bytes, sinceMs: clock.nowMs(), isWaiting: false };
+      if (!this.#parts.applier.alarms.has(AlarmType.NOSPACE)) this.#logQuotaExceeded();
       // The response does not wait for the alarm. If raising it fails, the next write that does not fit tries again.
       proposer.propose(
         { alarm: { action: AlarmAction.ACTIVATE, memberID, alarm: AlarmType.NOSPACE } },
@@ -84,6 +86,15 @@ export class SpaceKeeper {
       );
     }
     return write;
+  }
+
+  #logQuotaExceeded(): void {
+    const { logger, quotaBytes } = this.#options;
+    logger.warn("message exceeded backend quota; raising alarm", {
+      "quota-size-bytes": quotaBytes,
+      "quota-size": humanBytes(quotaBytes),
+      error: "etcdserver: no space",
+    });
   }
 
   /** Takes the steps that are due, except for a defragmentation, which needs the leader's permit. */

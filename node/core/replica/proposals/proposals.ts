@@ -8,16 +8,22 @@ import type { Outcome } from "../../apply/outcome.ts";
 
 export type ProposalDone = (outcome: Outcome) => void;
 
+/** The client that sent a request. Its address is only read for a log line. */
+export interface Origin {
+  readonly address?: string | undefined;
+}
+
 /** The number of completed requests at the front of the arrays that triggers their removal. */
 const trimThreshold = 4096;
 
 export class Proposals {
   readonly #countMax: number;
-  // Invariant: the three arrays have the same length. Numbers ascend, and so do deadlines, since all requests have the
+  // Invariant: the four arrays have the same length. Numbers ascend, and so do deadlines, since all requests have the
   // same timeout. Requests before #first are completed, and so are those without `done`.
   readonly #requests: number[] = [];
   readonly #deadlinesMs: number[] = [];
   readonly #callbacks: (ProposalDone | undefined)[] = [];
+  readonly #origins: (Origin | undefined)[] = [];
   #first = 0;
   #count = 0;
 
@@ -33,13 +39,14 @@ export class Proposals {
     return this.#count >= this.#countMax;
   }
 
-  add(request: number, deadlineMs: number, done: ProposalDone): void {
+  add(request: number, deadlineMs: number, done: ProposalDone, origin?: Origin): void {
     assert(!this.isFull, "a proposal is added only while the queue is not full");
     const last = this.#requests.length - 1;
     assert(last < 0 || (this.#requests[last] as number) < request, "numbers of requests ascend", { request });
     this.#requests.push(request);
     this.#deadlinesMs.push(deadlineMs);
     this.#callbacks.push(done);
+    this.#origins.push(origin);
     this.#count++;
   }
 
@@ -49,6 +56,12 @@ export class Proposals {
     return position >= 0 && this.#callbacks[position] !== undefined;
   }
 
+  /** Returns the client of a request that a caller on this member waits for. */
+  originOf(request: number): Origin | undefined {
+    const position = this.#positionOf(request);
+    return position < 0 ? undefined : this.#origins[position];
+  }
+
   /** Completes the request, at most once. Does nothing if no caller waits for it. */
   complete(request: number, outcome: Outcome): void {
     const position = this.#positionOf(request);
@@ -56,6 +69,7 @@ export class Proposals {
     const done = this.#callbacks[position];
     if (done === undefined) return;
     this.#callbacks[position] = undefined;
+    this.#origins[position] = undefined;
     this.#count--;
     if (position === this.#first) this.#skipCompleted();
     done(outcome);
@@ -100,6 +114,7 @@ export class Proposals {
       this.#requests.splice(0, first);
       this.#deadlinesMs.splice(0, first);
       this.#callbacks.splice(0, first);
+      this.#origins.splice(0, first);
       first = 0;
     }
     this.#first = first;

@@ -18,7 +18,7 @@ import type { StateMachines } from "../machines.ts";
 import { electionTimeoutMs, type Loop, type ReplicaOptions, requestTimeoutMs } from "../options.ts";
 import type { RaftNode } from "../raft-node.ts";
 import { ProposalQueue } from "./proposal-queue.ts";
-import { type ProposalDone, Proposals } from "./proposals.ts";
+import { type Origin, type ProposalDone, Proposals } from "./proposals.ts";
 import type { RequestIds } from "./request-ids.ts";
 import { timeoutReason } from "./timeout-reason.ts";
 
@@ -78,7 +78,7 @@ export class Proposer {
    * proposed, or timed out (in which case it may still be applied later). The requester's permissions are checked when
    * the request is applied.
    */
-  propose(operation: Operation, done: ProposalDone, requester: Requester = anonymous): void {
+  propose(operation: Operation, done: ProposalDone, requester: Requester = anonymous, origin?: Origin): void {
     if (!this.#loop.isRunning) {
       done(rejected("stopped"));
       return;
@@ -99,7 +99,7 @@ export class Proposer {
       done(rejected("tooManyRequests"));
       return;
     }
-    this.#await(request, done);
+    this.#await(request, done, origin);
     this.#queue.push(request, data);
     if (this.#queue.count % proposalBatchMax === 0) this.#loop.drive();
     else this.#loop.driveSoon();
@@ -156,6 +156,12 @@ export class Proposer {
     return request !== undefined && this.#proposals.has(request);
   }
 
+  /** Returns the address of the client that sent the request, if it sent it to this member. */
+  remoteOf(idLow: number, idHigh: number): string | undefined {
+    const request = this.#requestIds.request(idLow, idHigh);
+    return request === undefined ? undefined : this.#proposals.originOf(request)?.address;
+  }
+
   /** Completes the caller on this member, if any, that waits for the applied request. */
   onApplied(idLow: number, idHigh: number, outcome: Outcome): void {
     const request = this.#requestIds.request(idLow, idHigh);
@@ -192,9 +198,9 @@ export class Proposer {
     this.#proposals.failAll(rejected("stopped"));
   }
 
-  #await(request: number, done: ProposalDone): void {
+  #await(request: number, done: ProposalDone, origin?: Origin): void {
     const deadlineMs = this.#options.clock.nowMs() + requestTimeoutMs(this.#options);
-    this.#proposals.add(request, deadlineMs, done);
+    this.#proposals.add(request, deadlineMs, done, origin);
   }
 
   /** Proposes the queued membership changes, and drops those whose request has timed out meanwhile. */

@@ -2,6 +2,7 @@
 // name and client URLs through the Raft log and, on the leader, the cluster version.
 
 import { hexId, noNode } from "../../../lib/ids.ts";
+import type { Outcome } from "../../apply/outcome.ts";
 import type { AppliedPosition } from "../applied.ts";
 import type { StateMachines } from "../machines.ts";
 import { type Loop, offeredDataVersion, type ReplicaOptions } from "../options.ts";
@@ -40,21 +41,19 @@ export class Publisher {
       this.#passBarrier();
       return;
     }
-    const { nodeId, name, clientUrls, logger } = this.#options;
+    const { nodeId, name, clientUrls } = this.#options;
     const { members, applier } = this.#parts;
     const known = members.get(nodeId);
     if (known === undefined) return;
     if (known.name !== name || !areSame(known.clientUrls, clientUrls)) {
       const memberAttributes = { name, clientUrls };
-      this.#propose({ clusterMemberAttrSet: { memberID: nodeId, memberAttributes } }, () =>
-        logger.info("published local member to cluster through raft", { "local-member-id": hexId(nodeId) }),
+      this.#propose({ clusterMemberAttrSet: { memberID: nodeId, memberAttributes } }, (outcome) =>
+        this.#logPublished(outcome),
       );
     } else if (this.#parts.raft.isLeader && members.clusterVersion === undefined && members.count === 1) {
       // Only a single-member cluster gets its version here. A larger cluster needs every member's version.
       const ver = offeredDataVersion(this.#options, applier.dataVersion);
-      this.#propose({ clusterVersionSet: { ver } }, () =>
-        logger.info("set initial cluster version", { "cluster-version": ver }),
-      );
+      this.#propose({ clusterVersionSet: { ver } });
     } else {
       const waiting = this.#whenReady;
       this.#whenReady = [];
@@ -71,32 +70,50 @@ export class Publisher {
     return raft.leader !== noNode && applied.term === raft.term;
   }
 
+  #logPublished(outcome: Outcome): void {
+    const { nodeId, name, clientUrls, contents, logger } = this.#options;
+    const fields = {
+      "local-member-id": hexId(nodeId),
+      "local-member-attributes": `{Name:${name} ClientURLs:[${clientUrls.join(" ")}]}`,
+      "cluster-id": hexId(contents.clusterId),
+    };
+    if (outcome.ok) logger.info("published local member to cluster through raft", fields);
+    else if (outcome.rejection !== "stopped") {
+      logger.warn("failed to publish local member to cluster through raft", {
+        ...fields,
+        error: outcome.rejection,
+      });
+    }
+  }
+
   /**
    * Waits for all that was committed before the start. A member that returns within the same term has entries of that
    * term already, but its WAL may lack the commit index of the last ones, even of those that it has acknowledged.
    */
   #passBarrier(): void {
-    this.#parts.reads.add(
-      this.#nextStep(() => {
-        this.#hasPassedBarrier = true;
-      }),
-    );
+    const finish = this.#beginStep();
+    this.#parts.reads.add(({ ok }) => {
+      this.#hasPassedBarrier = ok;
+      finish(ok);
+    });
   }
 
-  #propose(request: Operation, onDone: () => void): void {
-    this.#parts.proposer.propose(request, this.#nextStep(onDone));
+  #propose(request: Operation, onDone?: (outcome: Outcome) => void): void {
+    const finish = this.#beginStep();
+    this.#parts.proposer.propose(request, (outcome) => {
+      onDone?.(outcome);
+      finish(outcome.ok);
+    });
   }
 
-  /** Begins a step, and returns its completion. A step that fails is repeated after a heartbeat interval. */
-  #nextStep(onDone: () => void): (outcome: { readonly ok: boolean }) => void {
+  /** Returns the function that ends the step. A step that fails is repeated after a heartbeat interval. */
+  #beginStep(): (isOk: boolean) => void {
     const { clock, heartbeatIntervalMs: retryMs } = this.#options;
     this.#isWaiting = true;
-    return ({ ok }) => {
+    return (isOk) => {
       this.#isWaiting = false;
-      if (ok) {
-        onDone();
-        this.check();
-      } else clock.after(retryMs, () => this.check());
+      if (isOk) this.check();
+      else clock.after(retryMs, () => this.check());
     };
   }
 }

@@ -1,6 +1,6 @@
 // Rate-limits client actions that only waste the server's work. A connection that exceeds a limit is closed.
 
-import { TokenBucket } from "./token-bucket.ts";
+import { TokenBucket } from "../../../lib/token-bucket.ts";
 
 /** The rate limit for stream resets that the client sends or provokes. It stops the "rapid reset" attack. */
 const resetRateLimit = { burst: 2000, perSecond: 200 } as const;

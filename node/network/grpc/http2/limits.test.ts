@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { TokenBucket } from "../../../lib/token-bucket.ts";
 import { Keepalive } from "./keepalive.ts";
 import { PingPolicy } from "./ping-policy.ts";
-import { TokenBucket } from "./token-bucket.ts";
 
 const options = { intervalMs: 60_000, timeoutMs: 20_000, minIntervalMs: 5000 };
 const quiet = { isInHandshake: false, isMidFrame: false, isStalled: false };

@@ -50,7 +50,7 @@ class Flood {
         },
       };
       const run = (to: Reply<unknown>) =>
-        api.proposeAndReply(operation, "put", api.callers.userOf(call), to, () => {});
+        api.proposeAndReply(operation, "put", api.callers.userOf(call), call, to, () => {});
       gate.admit({ operation, bytes: 1, call, reply, run });
     };
     for (let i = 0; i < writersPerMember; i++) write();
