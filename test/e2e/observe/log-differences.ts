@@ -71,6 +71,10 @@ export const omittedWarnings: readonly Omission[] = [
     messages: ["failed to get hashKV|rejecting promote learner|failed to send database snapshot to writer"],
   },
   {
+    reason: "etcd updates its storage version in a task that can run too early. etcdlike has no such task.",
+    messages: ["Failed to detect schema version|failed to update storage version"],
+  },
+  {
     reason: "These are normal while a downgrade waits for the members, or just after the leader has changed.",
     messages: [
       "remotes server has mismatching etcd version|failed to get downgrade enabled status",
