@@ -78,3 +78,24 @@ test("logging does not block a process whose stdout is not read", async (t) => {
   await eventually("the process to get past its lines", () => existsSync(file));
   assert.equal(child.stdout.readableFlowing, null);
 });
+
+test("two outputs on one pipe never write into each other's lines", (t) => {
+  const path = join(scratchDir(t), "pipe");
+  execFileSync("mkfifo", [path]);
+  const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  const writers = ["a", "b"].map(() => openSync(path, constants.O_WRONLY | constants.O_NONBLOCK));
+  t.after(() => [reader, ...writers].map(closeSync));
+  const outputs = writers.map((writer) => new StreamOutput(writer, {}));
+  // A pipe splits a write of more than 4 KiB when it is nearly full.
+  const lines = ["a".repeat(30_000), "b".repeat(7_000)];
+  const count = 25;
+  for (let i = 0; i < count; i++) for (const [n, output] of outputs.entries()) output.write(`${lines[n]}\n`);
+  const buffer = Buffer.alloc(10_000);
+  let text = "";
+  for (let turn = 0; text.length < count * (lines.join("\n").length + 1); turn++) {
+    outputs[turn % 2]?.flush();
+    outputs[(turn + 1) % 2]?.flush();
+    text += buffer.toString("latin1", 0, readSync(reader, buffer));
+  }
+  assert.deepEqual(new Set(text.trimEnd().split("\n")), new Set(lines));
+});

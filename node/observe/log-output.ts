@@ -19,82 +19,152 @@ export interface LogOutput {
 
 /** The default size of the log buffer. It holds a few thousand lines, enough for a reader that stalls for seconds. */
 const bufferBytesMaxDefault = 1024 * 1024;
-const retryMs = 50;
+/** A pipe takes only 64 KiB at a time, so retries are fast while its reader makes progress, and slow down otherwise. */
+const retryMsMin = 1;
+const retryMsMax = 50;
 /** The number of flush attempts at exit, which gives a slow reader up to 1 s. */
 const exitFlushAttempts = 20;
+const lineFeed = 0x0a;
 
 export interface StreamOutputOptions {
   /** Called with the number of dropped lines when the output accepts lines again. */
-  readonly onDropped: (lines: number) => void;
+  readonly onDropped?: (lines: number) => void;
+  /** Called with the bytes that are lost because of a closed pipe or a full disk. */
+  readonly onFailed?: (bytes: Uint8Array, error: unknown) => void;
   readonly bufferBytesMax?: number;
 }
 
+/**
+ * The output whose last line is half written, by the pipe that it writes to. The log and the audit log may share a pipe,
+ * also through two descriptors, so every writer completes that line before it writes its own.
+ */
+const midLineOutputs = new Map<string, StreamOutput>();
+
 export class StreamOutput implements LogOutput {
   readonly #descriptor: number;
+  readonly #pipe: string;
   readonly #options: StreamOutputOptions;
   /** The unwritten lines. The first may be partly written. */
   readonly #buffer: Uint8Array[] = [];
   #bufferBytes = 0;
   #dropped = 0;
   #timer: NodeJS.Timeout | undefined;
+  #retryMs = retryMsMin;
   #flushesAtExit = false;
 
   constructor(descriptor: number, options: StreamOutputOptions) {
     this.#descriptor = descriptor;
+    this.#pipe = pipeOf(descriptor);
     this.#options = options;
   }
 
+  /** Tries to complete the half-written line on the pipe of `descriptor`. Returns true if no such line is left. */
+  static completeLineOn(descriptor: number): boolean {
+    const output = midLineOutputs.size === 0 ? undefined : midLineOutputs.get(pipeOf(descriptor));
+    return output === undefined || output.#completeLine();
+  }
+
+  get bufferBytes(): number {
+    return this.#bufferBytes;
+  }
+
   write(line: string): void {
-    const bytes = Buffer.from(line);
-    if (this.#buffer.length > 0 && this.#bufferBytes + bytes.length > this.#bufferBytesMax) {
-      this.#dropped++;
+    if (!this.writeBytes(Buffer.from(line))) this.#dropped++;
+  }
+
+  /** Writes whole lines, and copies those that have to wait. Returns false if the buffer has no space for them. */
+  writeBytes(lines: Uint8Array): boolean {
+    if (this.#buffer.length > 0 && this.#bufferBytes + lines.length > this.#bufferBytesMax) return false;
+    this.#buffer.push(lines);
+    this.#bufferBytes += lines.length;
+    if (this.#timer === undefined) this.flush();
+    const waiting = this.#buffer.at(-1);
+    if (waiting?.buffer === lines.buffer) this.#buffer[this.#buffer.length - 1] = Buffer.from(waiting);
+    return true;
+  }
+
+  /** Writes as much as the output takes without blocking, and retries later with the rest. */
+  flush(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    for (let next = this.#buffer[0]; next !== undefined; next = this.#buffer[0]) {
+      const other = midLineOutputs.get(this.#pipe);
+      const isFree = other === undefined || other === this || other.#completeLine();
+      if (isFree && this.#writeFirst(next.length)) continue;
+      this.#timer = setTimeout(() => this.flush(), this.#retryMs).unref();
+      this.#retryMs = Math.min(2 * this.#retryMs, retryMsMax);
+      this.#flushesAtExit ||= process.once("exit", () => this.#flushBlocking()) === process;
       return;
     }
-    this.#buffer.push(bytes);
-    this.#bufferBytes += bytes.length;
-    if (this.#timer === undefined) this.#flush();
+    const dropped = this.#dropped;
+    this.#dropped = 0;
+    if (dropped > 0) this.#options.onDropped?.(dropped);
+  }
+
+  /** Removes and returns the unwritten lines. The rest of a half-written line stays, so that others can still complete it. */
+  discard(): readonly Uint8Array[] {
+    const discarded = this.#buffer.splice(0);
+    const [first] = discarded;
+    this.#bufferBytes = 0;
+    if (first === undefined || midLineOutputs.get(this.#pipe) !== this) return discarded;
+    this.#bufferBytes = first.indexOf(lineFeed) + 1;
+    this.#buffer.push(first.subarray(0, this.#bufferBytes));
+    return discarded;
   }
 
   get #bufferBytesMax(): number {
     return this.#options.bufferBytesMax ?? bufferBytesMaxDefault;
   }
 
-  #flush(): void {
-    this.#timer = undefined;
-    for (let next = this.#buffer[0]; next !== undefined; next = this.#buffer[0]) {
-      const written = tryWrite(this.#descriptor, next);
-      this.#bufferBytes -= written;
-      if (written < next.length) {
-        this.#buffer[0] = next.subarray(written);
-        this.#timer = setTimeout(() => this.#flush(), retryMs).unref();
-        this.#flushesAtExit ||= process.once("exit", () => this.#flushBlocking()) === process;
-        return;
-      }
-      this.#buffer.shift();
+  #completeLine(): boolean {
+    return this.#writeFirst((this.#buffer[0] as Uint8Array).indexOf(lineFeed) + 1);
+  }
+
+  /** Writes the first `length` buffered bytes, which end a line. Returns true if they were all written, or are lost. */
+  #writeFirst(length: number): boolean {
+    const first = this.#buffer[0] as Uint8Array;
+    let failure: unknown;
+    let written = length;
+    try {
+      written = writeSync(this.#descriptor, first, 0, length);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "EAGAIN") return false;
+      failure = error;
     }
-    const dropped = this.#dropped;
-    this.#dropped = 0;
-    if (dropped > 0) this.#options.onDropped(dropped);
+    if (written === 0) return false;
+    this.#retryMs = retryMsMin;
+    this.#bufferBytes -= written;
+    if (written === first.length) this.#buffer.shift();
+    else this.#buffer[0] = first.subarray(written);
+    if (first[written - 1] === lineFeed) midLineOutputs.delete(this.#pipe);
+    else midLineOutputs.set(this.#pipe, this);
+    if (failure !== undefined) this.#options.onFailed?.(first.subarray(0, length), failure);
+    return written === length;
   }
 
   /** Blocks briefly at exit, so that a slow reader also gets the last lines. */
   #flushBlocking(): void {
     const pause = new Int32Array(new SharedArrayBuffer(4));
     for (let left = exitFlushAttempts; left > 0 && this.#buffer.length > 0; left--) {
-      this.#flush();
-      if (this.#buffer.length > 0) Atomics.wait(pause, 0, 0, retryMs);
+      this.flush();
+      if (this.#buffer.length > 0) Atomics.wait(pause, 0, 0, retryMsMax);
     }
   }
 }
 
-/** Writes without blocking, and returns the byte count. On a closed pipe or full disk, the bytes count as written. */
-function tryWrite(descriptor: number, bytes: Uint8Array): number {
-  try {
-    return writeSync(descriptor, bytes);
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === "EAGAIN" ? 0 : bytes.length;
-  }
+/** Returns a name that is the same for all descriptors of one pipe, socket, terminal or file. */
+function pipeOf(descriptor: number): string {
+  const { dev, ino } = fstatSync(descriptor);
+  return `${dev}:${ino}`;
 }
+
+/** Returns true if a write to the result of `nonBlocking` can still block: for a file, or another user's terminal. */
+export function mayBlock(descriptor: 1 | 2): boolean {
+  const stat = fstatSync(descriptor);
+  return stat.isFile() || (stat.isCharacterDevice() && nonBlocking(descriptor) === descriptor);
+}
+
+const nonBlockingDescriptors = new Map<number, number>();
 
 /**
  * Returns a non-blocking descriptor for stdout or stderr. O_NONBLOCK belongs to the open file description, which the
@@ -102,6 +172,12 @@ function tryWrite(descriptor: number, bytes: Uint8Array): number {
  * user, cannot be reopened; but service managers and container runtimes do not share those with other processes.
  */
 export function nonBlocking(descriptor: 1 | 2): number {
+  const opened = nonBlockingDescriptors.get(descriptor) ?? openNonBlocking(descriptor);
+  nonBlockingDescriptors.set(descriptor, opened);
+  return opened;
+}
+
+function openNonBlocking(descriptor: 1 | 2): number {
   const stat = fstatSync(descriptor);
   if (stat.isFile()) return descriptor;
   try {
