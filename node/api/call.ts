@@ -1,5 +1,6 @@
 // The context of an RPC as a service handler sees it, independent of the transport and the protobuf runtime.
 
+import type { RemoteClient } from "../lib/net/remote-client.ts";
 import type { ApiError } from "./errors.ts";
 
 /** One RPC in progress. */
@@ -12,6 +13,8 @@ export interface Call {
   readonly peer?: { readonly address: string; readonly port: number } | undefined;
   /** The client's address without its port. Unlike `peer`, it is also set for requests through the JSON gateway. */
   readonly address?: string | undefined;
+  /** The client for the audit log. Its common name is also set through the JSON gateway, where it grants no permissions. */
+  readonly client?: RemoteClient | undefined;
   /** The connection that the call shares with others, if the transport multiplexes calls. */
   readonly connection?: ClientConnection | undefined;
   /** Tracks the delivery of a unary response to the client. */

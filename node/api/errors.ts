@@ -28,7 +28,7 @@ export const errorCodes = [
 /** The wire number of a code is its position in `errorCodes`. */
 export type ErrorCode = (typeof errorCodes)[number];
 
-interface ErrorEntry {
+export interface ErrorEntry {
   readonly code: ErrorCode;
   readonly message: string;
 }

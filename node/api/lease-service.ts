@@ -1,5 +1,6 @@
 // The Lease service. Grants and revocations go through Raft. Keepalives do not, because only the leader tracks expiry.
 
+import type { RevokedKeys } from "../core/apply/outcome.ts";
 import { anonymous, type Requester } from "../core/auth/requester.ts";
 import type { ReadOutcome } from "../core/replica/read-barrier.ts";
 import { compareBytes, equalBytes } from "../lib/bytes.ts";
@@ -51,6 +52,9 @@ export interface LeaseStatus {
   readonly keys: readonly Uint8Array[];
 }
 
+/** `revoked` is for the audit log, and is not sent to the client. */
+export type RevokeResponse = LeaseRevokeResponse & { readonly revoked?: RevokedKeys };
+
 export class LeaseService {
   readonly #api: MemberApi;
   readonly #leader: LeaderClient;
@@ -78,10 +82,11 @@ export class LeaseService {
     return { header: this.#api.header(revision), ID: applied.id, TTL: applied.ttlSeconds, error: "" };
   }
 
-  async leaseRevoke({ ID }: LeaseRevokeRequest, call: Call): Promise<LeaseRevokeResponse> {
+  async leaseRevoke({ ID }: LeaseRevokeRequest, call: Call): Promise<RevokeResponse> {
     const who = this.#api.callers.requireUser(call);
-    const { revision } = await this.#api.propose({ leaseRevoke: { ID } }, "leaseRevoke", who, call);
-    return { header: this.#api.header(revision) };
+    const { revision, applied } = await this.#api.propose({ leaseRevoke: { ID } }, "leaseRevoke", who, call);
+    const header = this.#api.header(revision);
+    return applied.revoked === undefined ? { header } : { header, revoked: applied.revoked };
   }
 
   leaseKeepAlive(

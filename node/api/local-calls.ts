@@ -1,5 +1,6 @@
 // In-process RPCs. They have the same requests, responses, checks and metrics as a client's RPCs, but no connection.
 
+import type { RemoteClient } from "../lib/net/remote-client.ts";
 import type { Pieces } from "../wire/codec.ts";
 import type { Delivery, MessagePiece } from "./call.ts";
 
@@ -11,6 +12,8 @@ export interface LocalCall {
   readonly timeoutMs: number | undefined;
   /** The name of the caller in log lines. */
   readonly peer: string;
+  /** Set only while the audit log is on. */
+  readonly client?: RemoteClient | undefined;
   /** Aborted when the caller stops waiting for the response. */
   readonly signal: AbortSignal;
   readonly delivery?: Delivery;

@@ -8,8 +8,9 @@ import { type Failpoints, failpoints } from "../lib/failpoints.ts";
 import { codecs } from "../wire/codecs.ts";
 import { encodedEvents, watchEventsSize } from "../wire/hot-responses.ts";
 import type { OutgoingWatchResponse, WatchCreateRequest, WatchRequest } from "../wire/rpc.ts";
+import type { AuditLog } from "./audit/audit-log.ts";
 import { type Call, MessagePiece } from "./call.ts";
-import { ApiError, apiErrors, rpcErrorText } from "./errors.ts";
+import { ApiError, apiErrors, type ErrorEntry, rpcErrorText } from "./errors.ts";
 import type { MemberApi } from "./member-api.ts";
 import type { TrafficMeter } from "./usage/traffic-meter.ts";
 
@@ -29,12 +30,14 @@ export class WatchService {
   readonly #api: MemberApi;
   readonly #traffic: TrafficMeter;
   readonly #watcherBytesMax: number;
+  readonly #audit: AuditLog | undefined;
 
   /** `watcherBytesMax` is the memory budget that all watchers share. */
-  constructor(api: MemberApi, traffic: TrafficMeter, watcherBytesMax: number) {
+  constructor(api: MemberApi, traffic: TrafficMeter, watcherBytesMax: number, audit?: AuditLog) {
     this.#api = api;
     this.#traffic = traffic;
     this.#watcherBytesMax = watcherBytesMax;
+    this.#audit = audit;
   }
 
   async *watch(
@@ -132,13 +135,8 @@ export class WatchService {
     for await (const { requestUnion } of requests) {
       switch (requestUnion?.case) {
         case "createRequest": {
-          const reason = this.#denialReason(requestUnion.value, call);
-          const hasSpace = this.#api.replica.hub.hasSpaceForWatcher(stream, this.#watcherBytesMax);
-          if (reason !== undefined || !hasSpace) stream.reject(reason ?? cancelReasons.tooManyWatches);
-          else {
-            stream.client = this.#traffic.clientOfStream(call);
-            stream.create(requestUnion.value);
-          }
+          const error = this.#create(requestUnion.value, session);
+          this.#audit?.watchRequested(call, requestUnion.value, error);
           break;
         }
         case "cancelRequest":
@@ -158,11 +156,26 @@ export class WatchService {
     }
   }
 
+  /** Creates a watch, or queues the response that rejects it and returns the reason. */
+  #create(request: WatchCreateRequest, { call, stream }: Session): ErrorEntry | undefined {
+    const denial = this.#denial(request, call);
+    if (denial !== undefined) {
+      stream.reject(rpcErrorText(denial));
+      return denial;
+    }
+    if (!this.#api.replica.hub.hasSpaceForWatcher(stream, this.#watcherBytesMax)) {
+      stream.reject(tooManyWatches.message);
+      return tooManyWatches;
+    }
+    stream.client = this.#traffic.clientOfStream(call);
+    return stream.create(request).ok ? undefined : invalidWatch;
+  }
+
   /**
-   * Returns the cancel reason if the caller may not watch the range. Clients compare this text. The permission is
-   * checked only when the watch is created.
+   * Returns the error if the caller may not watch the range. Clients compare its text. The permission is checked only
+   * when the watch is created.
    */
-  #denialReason({ key, rangeEnd, startRevision }: WatchCreateRequest, call: Call): string | undefined {
+  #denial({ key, rangeEnd, startRevision }: WatchCreateRequest, call: Call): ErrorEntry | undefined {
     const { callers } = this.#api;
     // A negative start revision is rejected later, when the watch is created, regardless of permissions.
     if (!callers.isAuthEnabled || startRevision < 0) return undefined;
@@ -175,7 +188,7 @@ export class WatchService {
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       const isExposed = exposedErrors.some(({ message }) => message === error.message);
-      return rpcErrorText(isExposed ? error : apiErrors.permissionDenied);
+      return isExposed ? error : apiErrors.permissionDenied;
     }
   }
 
@@ -201,6 +214,13 @@ function interruptedError({ compactRevision }: WatchResponse): ApiError {
     `etcdlike: a watch response was cut off, because revision ${compactRevision} was compacted before the client had read it`,
   );
 }
+
+const tooManyWatches: ErrorEntry = { code: "ResourceExhausted", message: cancelReasons.tooManyWatches };
+/** The audit log's reason for a watch that the hub has rejected. The client gets the hub's own cancel reason. */
+const invalidWatch: ErrorEntry = {
+  code: "InvalidArgument",
+  message: "etcdlike: the watch has an empty range, a duplicate ID or a negative revision",
+};
 
 /** Only these errors are sent to the client as they are. As in etcd, any other error becomes "permission denied". */
 const exposedErrors = [apiErrors.invalidAuthToken, apiErrors.authOldRevision, apiErrors.userEmpty] as const;

@@ -58,6 +58,7 @@ function sampleOf({ name, kind, default: fallback }: FlagSpec): readonly [string
   let others: Given = {};
   if (name.startsWith("discovery-") && name !== "discovery-srv") others = service;
   if (name.startsWith("distributed-tracing-")) others = { "enable-distributed-tracing": "true" };
+  if (/^audit-log-(?!output)/.test(name)) others = { "audit-log-output": "stdout" };
   switch (kind) {
     case "boolean":
       return [fallback === "true" ? "false" : "true", others];

@@ -4,7 +4,7 @@
 import { discoveryFlags } from "./discovery-flags.ts";
 import { type FeatureGate, featureGates } from "./feature-gates.ts";
 import { choice, type FlagSpec, flag, inert, unsupported } from "./flag-spec.ts";
-import { observabilityFlags } from "./observability-flags.ts";
+import { auditFlags, observabilityFlags } from "./observability-flags.ts";
 import { secondaryPeerFlags, securityFlags } from "./security-flags.ts";
 
 /** Returns a deprecated alias, which has the kind, default and support of the current flag. */
@@ -426,6 +426,7 @@ const currentFlags: readonly FlagSpec[] = [
   ...securityFlags,
   ...observabilityFlags,
   ...etcdlikeFlags,
+  ...auditFlags,
 ];
 
 const experimental = [
@@ -485,6 +486,7 @@ export const flagGroups: readonly (readonly [title: string, specs: readonly Flag
   ["Security", securityFlags],
   ["Logging, metrics and tracing", observabilityFlags],
   ["Specific to etcdlike", etcdlikeFlags],
+  ["Audit log, specific to etcdlike", auditFlags],
   ["Ignored flags", inertFlags],
   ["Deprecated aliases", aliasFlags],
 ];

@@ -2,6 +2,7 @@
 
 import { formatDuration } from "../lib/text/duration.ts";
 import type { DataVersion } from "../lib/version.ts";
+import { type AuditConfig, buildAudit } from "./audit-config.ts";
 import { buildDiscovery, type Discovery } from "./discovery-config.ts";
 import type { FeatureGates } from "./feature-gates.ts";
 import { defaultOf, reader } from "./flag-reader.ts";
@@ -122,6 +123,8 @@ export interface MemberConfig {
   /** Whether /debug/pprof is served. */
   readonly enablePprof: boolean;
   readonly log: LogConfig;
+  /** Undefined turns the audit log off. */
+  readonly audit: AuditConfig | undefined;
   /** The file for the termination message. If undefined, /dev/termination-log is used if it exists. */
   readonly terminationLog: string | undefined;
 }
@@ -303,6 +306,7 @@ export function buildConfig(settings: Settings, { notices, isFile }: ConfigSourc
     blockedPeerUrls: get<readonly EndpointUrl[]>("blocked-peer-urls").map((url) => url.text),
     metrics: get<string>("metrics") === "extensive" ? "extensive" : "basic",
     log,
+    audit: buildAudit(settings, log, notices),
     tracing: buildTracing(settings),
     enablePprof: get<boolean>("enable-pprof") || log.level === "debug",
     terminationLog: terminationLog === "" ? undefined : terminationLog,

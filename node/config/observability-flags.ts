@@ -1,4 +1,4 @@
-// The flags for logs, metrics, profiles and traces.
+// The flags for logs, metrics, profiles, traces and the audit log.
 
 import { choice, type FlagSpec, flag } from "./flag-spec.ts";
 
@@ -61,4 +61,22 @@ export const observabilityFlags: readonly FlagSpec[] = [
     "0",
     "Number of requests per million that start a new trace. A request that is already part of a trace follows that trace's sampling decision.",
   ),
+];
+
+export const auditFlags: readonly FlagSpec[] = [
+  flag(
+    "audit-log-output",
+    "string",
+    "",
+    "Write one JSON line for each write, login, rejection and administrative request to stdout, stderr or this file. By default, there is no audit log.",
+  ),
+  flag("audit-log-reads", "boolean", "false", "Also log reads and watches in the audit log."),
+  flag(
+    "audit-log-prefixes",
+    "words",
+    "",
+    "Comma-separated list of key prefixes. The audit log then has only the reads and writes that touch one of them. Write \\x2c for a comma in a prefix.",
+  ),
+  flag("audit-log-max-size", "uint32", "100", "Size in MiB at which the audit log file is rotated."),
+  flag("audit-log-max-backups", "uint32", "10", "Number of rotated audit log files to keep. 0 keeps all."),
 ];

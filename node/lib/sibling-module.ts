@@ -1,14 +1,20 @@
 // Locates the entry modules of threads and child processes. The build does not rewrite .ts to .js in their names.
 
-import { Worker } from "node:worker_threads";
+import { type Transferable, Worker } from "node:worker_threads";
 import { smallYoungGeneration } from "./memory/garbage.ts";
 
 /** Starts the thread whose entry module is `NAME-worker`, next to the caller, whose `import.meta.url` is given. */
-export function startWorker<Data>(url: string, name: string, workerData: Data): Worker {
+export function startWorker<Data>(
+  url: string,
+  name: string,
+  workerData: Data,
+  transferList: Transferable[] = [],
+): Worker {
   return new Worker(siblingModule(url, `${name}-worker`), {
     name,
     resourceLimits: smallYoungGeneration,
     workerData,
+    transferList,
   });
 }
 

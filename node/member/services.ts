@@ -3,6 +3,7 @@
 import { randomBytes } from "node:crypto";
 import { getHeapStatistics } from "node:v8";
 import { ArchiveService } from "../api/archive-service.ts";
+import type { AuditLog } from "../api/audit/audit-log.ts";
 import { AuthService } from "../api/auth/auth-service.ts";
 import type { Passwords } from "../api/auth/tokens.ts";
 import { ClusterService } from "../api/cluster-service.ts";
@@ -41,6 +42,7 @@ export interface ServicesOptions {
   readonly snapshotFiles: SnapshotFiles;
   readonly passwords: Passwords;
   readonly walPath: string;
+  readonly audit?: AuditLog | undefined;
 }
 
 /** Returns the services that clients and other members use. */
@@ -52,6 +54,7 @@ export function createServices({
   snapshotFiles,
   passwords,
   walPath,
+  audit,
 }: ServicesOptions): MemberServices {
   const leader = new LeaderClient({ replica: api.replica, clock: realClock });
   const admission = new Admission(responseBudgets(), { clock: realClock, log });
@@ -63,7 +66,7 @@ export function createServices({
     admission,
     traffic,
     kv,
-    watch: new WatchService(api, traffic, watcherBytesMax()),
+    watch: new WatchService(api, traffic, watcherBytesMax(), audit),
     lease,
     lock: new LockService({ api, kv, lease }),
     election: new ElectionService({ api, kv, lease }),

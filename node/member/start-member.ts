@@ -2,6 +2,7 @@
 // stops in the reverse order. The caller can wrap the log store and the engine; the power-cut test injects its faults that way.
 
 import { randomBytes } from "node:crypto";
+import type { AuditLog } from "../api/audit/audit-log.ts";
 import { handOffLeadership } from "../api/leadership.ts";
 import { MemberApi } from "../api/member-api.ts";
 import { featureGates, gatesAddedIn37 } from "../config/feature-gates.ts";
@@ -75,6 +76,8 @@ interface Startup extends MemberOptions {
   readonly metrics: MemberMetrics;
   readonly files: ReturnType<typeof openSettingsFiles>;
   readonly connections: ConnectionLimit;
+  /** Undefined if the audit log is off. */
+  readonly audit: AuditLog | undefined;
   readonly stops: AsyncDisposableStack;
 }
 
@@ -85,12 +88,16 @@ type Joined = Awaited<ReturnType<typeof joinPeers>>;
 /** Resolves when the member serves clients. If it rejects, the caller must exit the process. */
 export async function startMember(options: MemberOptions): Promise<RunningMember> {
   const { config, log } = options;
+  const metrics = memberMetrics(options);
+  const stops = new AsyncDisposableStack();
   const startup: Startup = {
     ...options,
-    metrics: memberMetrics(options),
+    metrics,
     files: openSettingsFiles(config),
     connections: new ConnectionLimit({ descriptorLimit: descriptorLimit(), log }),
-    stops: new AsyncDisposableStack(),
+    // It is opened first and so closed last, after the replica has failed the writes that were still waiting.
+    audit: await openAudit({ config, log, metrics, stops }),
+    stops,
   };
   const storage = await openStorage(startup);
   const core = createReplica(startup, storage);
@@ -103,6 +110,13 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
   });
   log.info("ready to serve client requests");
   return { stop: () => startup.stops.disposeAsync() };
+}
+
+/** The audit log's code is imported only when it is on. */
+async function openAudit({ config, ...rest }: Pick<Startup, "config" | "log" | "metrics" | "stops">) {
+  if (config.audit === undefined) return undefined;
+  const { openAuditLog } = await import("./open-audit-log.ts");
+  return openAuditLog({ ...rest, config: config.audit, memberName: config.name });
 }
 
 /** Locks the data directory, loads the certificates, and opens the WAL and the store. A new member bootstraps here. */
@@ -143,7 +157,7 @@ async function openStorage({ config, log, metrics, onFatal, stops }: Startup) {
 
 /** Creates the replica with its ports, and checks its store. Nothing is received or applied yet. */
 function createReplica(startup: Startup, storage: Storage) {
-  const { config, log, metrics, files, onFatal, stops } = startup;
+  const { config, log, metrics, files, audit, onFatal, stops } = startup;
   const { dataDir, engine, opened } = storage;
   const { contents } = opened;
   const logStore = new WalWriter({
@@ -198,6 +212,7 @@ function createReplica(startup: Startup, storage: Storage) {
     afterInput: load.afterInput,
     leaderPriority: () => files.priority?.value ?? config.leaderPriority,
     onRemoved: () => exitAsRemoved(startup, contents),
+    onLeaseExpired: audit && ((id, outcome) => audit.leaseExpired(id, outcome)),
     random: new SeededRandom(randomBytes(4).readUInt32LE()),
     logger: log,
     metrics: metrics.core,
@@ -227,7 +242,8 @@ function createReplica(startup: Startup, storage: Storage) {
 }
 
 /** Creates the services, which peers call too, listens for peers, and runs the replica until it has caught up. */
-async function joinPeers({ config, log, metrics, files, stops }: Startup, storage: Storage, core: Core) {
+async function joinPeers(startup: Startup, storage: Storage, core: Core) {
+  const { config, log, metrics, files, audit, stops } = startup;
   const { replica, peers } = core;
   const api = new MemberApi({
     replica,
@@ -240,8 +256,10 @@ async function joinPeers({ config, log, metrics, files, stops }: Startup, storag
     tokens: core.tokens,
     usesCertificates: config.clientTls.requiresClientCert,
   });
+  audit?.attach(api);
   const services = createServices({
     api,
+    audit,
     calls: peers.calls,
     config,
     log,

@@ -5,12 +5,14 @@ import {
   closeSync,
   createReadStream,
   createWriteStream,
+  existsSync,
   fstatSync,
   mkdirSync,
   openSync,
   readdirSync,
   renameSync,
   rmSync,
+  statSync,
   writeSync,
 } from "node:fs";
 import { basename, dirname, extname, join } from "node:path";
@@ -64,6 +66,21 @@ export class RotatingFile implements LogOutput {
     }
   }
 
+  /**
+   * Returns the descriptor to which the caller appends `byteCount` bytes itself. The file is first rotated if they would
+   * not fit, or created again if another program has moved or deleted it. Throws the system's error.
+   */
+  descriptorFor(byteCount: number): number {
+    const named = statSync(this.#path, { throwIfNoEntry: false });
+    if (named?.ino !== fstatSync(this.#descriptor).ino) {
+      mkdirSync(dirname(this.#path), { recursive: true });
+      this.#reopen(modeDefault);
+    }
+    const size = named?.size ?? 0;
+    if (size > 0 && size + byteCount > this.#rotation.fileBytesMax) this.#rotate();
+    return this.#descriptor;
+  }
+
   /** Resolves when old files are compressed and removed. */
   async cleanedUp(): Promise<void> {
     while (this.#cleanup !== undefined) await this.#cleanup;
@@ -72,17 +89,24 @@ export class RotatingFile implements LogOutput {
   #rotate(): void {
     const { prefix, extension } = partsOf(this.#path);
     const time = timeText(this.#now(), this.#rotation.usesLocalTime);
+    const rotatedPath = join(dirname(this.#path), `${prefix}${time}${extension}`);
+    // A second rotation within one millisecond would overwrite the first file, so it waits for the next write.
+    if (existsSync(rotatedPath)) return;
     try {
       const { mode } = fstatSync(this.#descriptor);
-      renameSync(this.#path, join(dirname(this.#path), `${prefix}${time}${extension}`));
-      const next = openSync(this.#path, "a", mode & 0o777);
-      closeSync(this.#descriptor);
-      this.#descriptor = next;
+      renameSync(this.#path, rotatedPath);
+      this.#reopen(mode & 0o777);
     } catch {
       // The rotation failed. Keep writing to the open file, and retry after another `fileBytesMax` bytes.
     }
     this.#bytes = 0;
     this.#startCleanup();
+  }
+
+  #reopen(mode: number): void {
+    const previous = this.#descriptor;
+    this.#descriptor = openSync(this.#path, "a", mode);
+    closeSync(previous);
   }
 
   #startCleanup(): void {

@@ -3,6 +3,7 @@
 import { writeSync } from "node:fs";
 import { isatty } from "node:tty";
 import { plainText } from "../lib/text/plain-text.ts";
+import { StreamOutput } from "./log-output.ts";
 
 const retryMs = 10;
 
@@ -20,6 +21,10 @@ export function writeAll(
   const bytes = isRaw ? data : Buffer.from(plainText(Buffer.from(data).toString()));
   const pause = new Int32Array(new SharedArrayBuffer(4));
   let waitedMs = 0;
+  for (; !StreamOutput.completeLineOn(descriptor); waitedMs += retryMs) {
+    if (waitedMs >= timeoutMs) return false;
+    Atomics.wait(pause, 0, 0, retryMs);
+  }
   for (let written = 0; written < bytes.length; ) {
     try {
       written += writeSync(descriptor, bytes, written);

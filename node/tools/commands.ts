@@ -59,6 +59,7 @@ export const program: Program<Command> = {
     console: async () => (await import("./console/console-command.ts")).consoleCommand,
     usage: async () => (await import("./usage/usage-command.ts")).usage,
     top: async () => (await import("./usage/usage-command.ts")).top,
+    "audit who-deleted": async () => (await import("./audit/who-deleted-command.ts")).whoDeleted,
     "check-peers": async () => (await import("./check-peers-command.ts")).checkPeersCommand,
     inspect: async () => (await import("./datadir/commands.ts")).inspect,
     "export-datadir": async () => (await import("./datadir/commands.ts")).exportCommand,

@@ -76,6 +76,8 @@ export interface ApplierDependencies {
   readonly turnRecordsMax?: number;
   /** The memory limit for one entry's response. It affects no state, so it may differ between members. */
   readonly responseBytesMax?: number | undefined;
+  /** Whether the outcome of a revocation lists the deleted keys. It affects no state. */
+  readonly listsRevokedKeys?: boolean;
   /** This member's simple tokens. Undefined when another token type is configured. */
   readonly tokens?: SimpleTokens | undefined;
 }
@@ -162,8 +164,10 @@ export class Applier {
         : this.#deleteRange(request.deleteRange);
     }
     if (request.leaseGrant !== undefined) return this.#leaseGrant(request.leaseGrant);
-    if (request.leaseRevoke !== undefined)
-      return this.#longRequests.leaseRevoke(leaseId(request.leaseRevoke.ID));
+    if (request.leaseRevoke !== undefined) {
+      const listsKeys = this.#deps.listsRevokedKeys === true && isAwaited();
+      return this.#longRequests.leaseRevoke(leaseId(request.leaseRevoke.ID), listsKeys);
+    }
     if (request.leaseCheckpoint !== undefined) return this.#leaseCheckpoint(request.leaseCheckpoint);
     if (request.compaction !== undefined) return this.#compact(request.compaction);
     if (request.alarm !== undefined) return this.#alarm(request.alarm);

@@ -51,6 +51,10 @@ export interface LongRequestsDependencies {
   readonly commit: (txn: WriteTxn, applied: Applied) => Outcome;
 }
 
+/** A line of the audit log has space for fewer and shorter keys than these, and marks the cut. */
+const listedKeysMax = 1000;
+const listedKeyBytesMax = 2048;
+
 /** How many event loop iterations a request's watch events stay buffered. Later, watchers read them from the store. */
 const bufferedTurnsMax = 2;
 /**
@@ -173,15 +177,23 @@ export class LongRequests {
   }
 
   /** Deletes the keys that are attached to a lease, in key order and as one revision, and then the lease. */
-  *leaseRevoke(id: LeaseId): ApplySteps {
+  *leaseRevoke(id: LeaseId, listsKeys: boolean): ApplySteps {
     const { lessor, metrics, commit } = this.#deps;
     if (!lessor.has(id)) return rejected("leaseNotFound");
+    const keys = listsKeys ? this.#firstKeysOf(id) : undefined;
     const txn = this.#begin();
     const deleted = yield* this.#deleteKeysOf(txn, id);
     lessor.revoke(id);
     metrics.leasesRevoked.increment();
     countDeletes(metrics, deleted);
-    return commit(txn, { case: "leaseRevoke" });
+    if (keys === undefined) return commit(txn, { case: "leaseRevoke" });
+    return commit(txn, { case: "leaseRevoke", revoked: { keys, count: deleted } });
+  }
+
+  /** Returns copies, because the store's pages may be reused before the revocation has finished. */
+  #firstKeysOf(id: LeaseId): readonly Uint8Array[] {
+    const { keys } = this.#deps.lessor.keysFrom(id, undefined, listedKeysMax);
+    return keys.map((key) => new Uint8Array(key.subarray(0, listedKeyBytesMax)));
   }
 
   /** Returns the number of deleted keys. */

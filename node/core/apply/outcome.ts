@@ -33,6 +33,13 @@ export type Rejection =
   | "timeoutLeaderFailure"
   | "tooManyRequests";
 
+/** The keys that a lease's revocation has deleted. They are listed only for the audit log of the proposing member. */
+export interface RevokedKeys {
+  /** The first keys, each cut to a bounded length. */
+  readonly keys: readonly Uint8Array[];
+  readonly count: number;
+}
+
 /** The response to an applied request, by request type. Its header has no cluster ID, member ID or term yet. */
 export type Applied =
   | { readonly case: "put"; readonly value: OutgoingPutResponse }
@@ -42,7 +49,7 @@ export type Applied =
   | { readonly case: "responseDropped" }
   | { readonly case: "compaction"; readonly revision: number }
   | { readonly case: "leaseGrant"; readonly id: LeaseId; readonly ttlSeconds: number }
-  | { readonly case: "leaseRevoke" }
+  | { readonly case: "leaseRevoke"; readonly revoked?: RevokedKeys }
   | { readonly case: "leaseCheckpoint" }
   | { readonly case: "alarm"; readonly alarms: readonly AlarmMember[] }
   | { readonly case: "membership" }

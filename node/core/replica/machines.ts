@@ -59,6 +59,7 @@ export function createStateMachines(
     metrics: options.metrics,
     turnRecordsMax,
     responseBytesMax: options.responseBytesMax,
+    listsRevokedKeys: options.onLeaseExpired !== undefined,
     tokens: options.tokens,
   });
   return { members, lessor, store, hub, applier, usage };

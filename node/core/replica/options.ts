@@ -2,12 +2,13 @@
 
 import type { Engine } from "../../lib/backend.ts";
 import type { Clock } from "../../lib/clock.ts";
-import type { NodeId } from "../../lib/ids.ts";
+import type { LeaseId, NodeId } from "../../lib/ids.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { Metrics } from "../../lib/metrics.ts";
 import type { Random } from "../../lib/random.ts";
 import { type DataVersion, highestDataVersion } from "../../lib/version.ts";
 import type { Entry, EntryType, Message } from "../../wire/raft.ts";
+import type { Outcome } from "../apply/outcome.ts";
 import type { SimpleTokens } from "../auth/simple-tokens.ts";
 import type { PostponingOptions } from "../mvcc/index/postponed-index.ts";
 import type { LogContents, LogStore } from "./log-store.ts";
@@ -69,6 +70,11 @@ export interface ReplicaPorts {
   readonly leaderPriority: () => number;
   /** Called after this member has applied its own removal from the cluster and responded to the removal request. */
   readonly onRemoved: () => void;
+  /**
+   * Gets the outcome of each revocation that this member has proposed for an expired lease. While it is set, the outcomes
+   * of all revocations that this member proposes list their keys.
+   */
+  readonly onLeaseExpired?: ((id: LeaseId, outcome: Outcome) => void) | undefined;
   readonly random: Random;
   readonly logger: Logger;
   readonly metrics: Metrics;

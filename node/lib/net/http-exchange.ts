@@ -1,5 +1,6 @@
 // Transport-independent HTTP request and response types, with which transports other than HTTP/1.1 call the routes.
 
+import type { Socket } from "node:net";
 import { Readable } from "node:stream";
 
 export interface HttpRequest {
@@ -11,6 +12,8 @@ export interface HttpRequest {
   /** The request body. The route handler may stream it or leave it unread. */
   readonly body: Readable;
   readonly remoteAddress: string;
+  /** The client's connection, which identifies it in the audit log. */
+  readonly socket?: Socket;
   /** Aborted when the client has disconnected. */
   readonly signal: AbortSignal;
 }

@@ -8,6 +8,20 @@ export function keyText(key: Uint8Array): string {
   return withBytesEscaped(plainLine(stringOfBytes(key).replaceAll("\\", "\\\\")));
 }
 
+/** Ends a key that was cut. No whole key ends like this, because `keyText` doubles a backslash. */
+const cutMark = "\\...";
+
+/** Like `keyText`, but cuts a key that is longer than `bytesMax`, and marks the cut. */
+export function cutKeyText(key: Uint8Array, bytesMax: number): string {
+  return key.length <= bytesMax ? keyText(key) : `${keyText(key.subarray(0, bytesMax))}${cutMark}`;
+}
+
+/** The inverse of `cutKeyText`. */
+export function keyOfCutText(text: string): { readonly key: Uint8Array; readonly isCut: boolean } {
+  const isCut = text.replaceAll("\\\\", "").endsWith(cutMark);
+  return { key: keyOfText(isCut ? text.slice(0, -cutMark.length) : text), isCut };
+}
+
 /** Writes each invalid byte in a result of `stringOfBytes` as \xNN. */
 export function withBytesEscaped(text: string): string {
   return text.replace(

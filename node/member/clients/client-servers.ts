@@ -2,6 +2,7 @@
 
 import { Readable } from "node:stream";
 import { alarmName, alarmText } from "../../api/alarm-text.ts";
+import type { AuditLog } from "../../api/audit/audit-log.ts";
 import { LeaderMonitor } from "../../api/leader-monitor.ts";
 import type { MemberApi } from "../../api/member-api.ts";
 import type { MemberConfig } from "../../config/member-config.ts";
@@ -13,6 +14,7 @@ import { withAccessChecks } from "../../network/grpc/access-gate.ts";
 import { HealthService } from "../../network/grpc/health.ts";
 import { withLearnerChecks } from "../../network/grpc/learner-gate.ts";
 import { type MemberServices, memberRoutes } from "../../network/grpc/member-routes.ts";
+import type { Route } from "../../network/grpc/routes.ts";
 import { GrpcServer } from "../../network/grpc/server.ts";
 import { traced } from "../../network/grpc/traced-routes.ts";
 import { Gateway } from "../../network/http/gateway/gateway.ts";
@@ -46,10 +48,11 @@ export interface ClientServersOptions {
   /** The TLS credentials of the client listeners; undefined if no certificate is configured. */
   readonly tls: Credentials | undefined;
   readonly connections: ConnectionLimit;
+  readonly audit?: AuditLog | undefined;
 }
 
 export async function openClientServers(options: ClientServersOptions): Promise<ClientServers> {
-  const { config, log, api, services, metrics, tls, connections } = options;
+  const { config, log, api, services, metrics, tls, connections, audit } = options;
   const { replica } = api;
   const monitor = new LeaderMonitor(replica, realClock, config.electionTimeoutMs);
   const onUnexpected = reportRequestFailures({
@@ -76,6 +79,7 @@ export async function openClientServers(options: ClientServersOptions): Promise<
   const common = {
     admission: services.admission,
     traffic: services.traffic,
+    audit,
     leader: monitor,
     metrics: metrics.grpc,
     log,
@@ -88,10 +92,11 @@ export async function openClientServers(options: ClientServersOptions): Promise<
     warningUnaryRequestDurationMs: config.warningUnaryRequestDurationMs,
     logsEveryCall: config.log.level === "debug",
   };
-  const routes = withLearnerChecks(
+  const checked = withLearnerChecks(
     withAccessChecks([...memberRoutes(services), ...health.routes()], api),
     () => replica.isLearner,
   );
+  const routes = audit === undefined ? checked : await withAuditLog(checked, audit);
   const tracer = config.tracing === undefined ? undefined : await startTracer(config.tracing, log);
   const hasHttpUrls = config.listenClientHttpUrls.length > 0;
   const grpc = new GrpcServer({
@@ -100,7 +105,9 @@ export async function openClientServers(options: ClientServersOptions): Promise<
     http: async (request) => (hasHttpUrls ? notGrpc() : clientHttp.inject(request)),
   });
   const { maxRequestBytes } = config;
-  const gateway = config.enableGrpcGateway ? new Gateway({ calls: grpc.local, maxRequestBytes }) : undefined;
+  const gateway = config.enableGrpcGateway
+    ? new Gateway({ calls: grpc.local, audit, maxRequestBytes })
+    : undefined;
   const clientHttp = http("client", gateway);
   const metricsHttp = http("metrics");
   const overHttp2 = {
@@ -129,6 +136,12 @@ export async function openClientServers(options: ClientServersOptions): Promise<
       await tracer?.stop();
     },
   };
+}
+
+/** The wrappers are outside of all checks, so that they see the rejections. They are imported only when they are needed. */
+async function withAuditLog(routes: readonly Route[], audit: AuditLog): Promise<readonly Route[]> {
+  const { audited } = await import("../../network/grpc/audited-routes.ts");
+  return audited(routes, audit);
 }
 
 /** The tracer and its gRPC client are imported only when tracing is enabled. */

@@ -1,6 +1,7 @@
 // Code shared by unary and streaming calls: their interface to the server, cancellation listeners, and the decoding of
 // requests and framing of responses.
 
+import type { AuditLog } from "../../api/audit/audit-log.ts";
 import type { TrafficPort } from "../../api/call.ts";
 import { ApiError } from "../../api/errors.ts";
 import type { Admission } from "../../api/limits/admission.ts";
@@ -23,6 +24,8 @@ export interface CallHost {
   readonly deadlines: Deadlines;
   readonly admission: Admission;
   readonly traffic: TrafficPort;
+  /** Gets the requests that fail before their handler runs. Undefined if the audit log is off. */
+  readonly audit: AuditLog | undefined;
   /**
    * Runs the checks that apply to every call, and throws ApiError if one fails. Returns true if the client requires a
    * leader (`hasleader`), so that the call must fail when the leader is lost.
@@ -80,6 +83,15 @@ export function decodeRequest(route: Route, bytes: Uint8Array): unknown {
     return route.decode(bytes);
   } catch (error) {
     throw malformedMessage(route.kind === "bidi" || route.kind === "serverStream", error);
+  }
+}
+
+/** Decodes a request that has already been rejected. Returns undefined if it is missing or malformed. */
+export function decodedIfValid(route: Route, bytes: Uint8Array | undefined): unknown {
+  try {
+    return bytes === undefined ? undefined : route.decode(bytes);
+  } catch {
+    return undefined;
   }
 }
 

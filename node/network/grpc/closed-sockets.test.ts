@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TLSSocket } from "node:tls";
+import { commonNameOf } from "../../lib/net/remote-client.ts";
 import { ask, createHarness, serve } from "../tls/testing/harness.ts";
-import { commonNameOf } from "./common-name.ts";
 
 test("a client that disconnects before its first request is handled has no common name", async (t) => {
   const harness = await createHarness(t);

@@ -94,6 +94,7 @@ export class HttpExchange implements StreamOwner {
       headers,
       body: this.#body,
       remoteAddress: remoteAddressOf(socket) ?? "",
+      socket,
       isSecure: "encrypted" in socket,
       signal: this.#abortController.signal,
     };

@@ -4,6 +4,7 @@
 import { type Call, type Delivery, MessagePiece } from "../../api/call.ts";
 import { ApiError, apiError, type ErrorCode } from "../../api/errors.ts";
 import type { LocalCall, LocalCalls, LocalResponse, LocalStream } from "../../api/local-calls.ts";
+import type { RemoteClient } from "../../lib/net/remote-client.ts";
 import { onePiece, type Pieces } from "../../wire/codec.ts";
 import { CancelListeners, deadlineExceeded, decodeRequest, secondsSince } from "./call.ts";
 import type { Expirable } from "./deadlines.ts";
@@ -27,6 +28,7 @@ export class LocalCaller implements LocalCalls {
       const message = run.decode(request);
       this.#host.admit(call, "unary");
       if (run.deadlineMs <= performance.now()) throw deadlineExceeded();
+      run.hasCalledHandler = true;
       const work = runUnary(run, message);
       // Release the response of a cancelled call here, because the caller never receives it.
       run.onCancel(() => work.then((response) => response.release(), noop));
@@ -89,6 +91,7 @@ class RpcState implements Call, Expirable {
   readonly deadlineMs: number;
   isCancelled = false;
   isEnded = false;
+  hasCalledHandler = false;
   /** The decoded request and the response, for the slow request log. */
   request: unknown;
   response: unknown;
@@ -120,6 +123,10 @@ class RpcState implements Call, Expirable {
 
   get address(): string {
     return this.#call.peer;
+  }
+
+  get client(): RemoteClient | undefined {
+    return this.#call.client;
   }
 
   get delivery(): Delivery | undefined {
@@ -192,6 +199,10 @@ class RpcState implements Call, Expirable {
 
   fail(error: unknown): ApiError {
     const known = this.#host.asApiError(error);
+    const { audit } = this.#host;
+    const { path, kind } = this.target.route;
+    if (!this.hasCalledHandler) audit?.rejected(this, path, this.request, known);
+    else if (kind === "bidi" && !this.isEnded) audit?.streamFailed(this, path, known);
     this.end(known.code);
     return known;
   }
@@ -265,6 +276,7 @@ class RpcStream implements LocalStream {
 
   #open(request: unknown): AsyncIterable<unknown> {
     const { route } = this.#run.target;
+    this.#run.hasCalledHandler = true;
     if (route.kind === "bidi") return route.handler(this.#decodedRequests(), this.#run);
     if (route.kind === "serverStream") return route.handler(request, this.#run);
     throw unknownMethod(route.path);

@@ -8,11 +8,13 @@
 // is closed a second later.
 
 import type { Socket } from "node:net";
+import type { AuditLog } from "../../api/audit/audit-log.ts";
 import type { TrafficPort } from "../../api/call.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
 import type { Admission } from "../../api/limits/admission.ts";
 import type { LocalCalls } from "../../api/local-calls.ts";
 import type { Logger } from "../../lib/log.ts";
+import { remoteClientOf } from "../../lib/net/remote-client.ts";
 import { Deadlines } from "./deadlines.ts";
 import { trailersOnly } from "./error-trailers.ts";
 import { type GrpcHead, type Head, headOf, type Target } from "./head.ts";
@@ -42,6 +44,7 @@ export interface GrpcServerOptions {
   readonly leader: LeaderWatch;
   readonly metrics: GrpcMetrics;
   readonly traffic: TrafficPort;
+  readonly audit?: AuditLog | undefined;
   readonly log: Logger;
   /** Serves requests that are not gRPC. */
   readonly http: ServeHttp;
@@ -77,6 +80,7 @@ export class GrpcServer implements ConnectionHost, StreamHost {
   readonly slowCallMs: number;
   readonly admission: Admission;
   readonly traffic: TrafficPort;
+  readonly audit: AuditLog | undefined;
   readonly deadlines = new Deadlines();
   readonly openStreams = new Set<OpenStream>();
   readonly #options: GrpcServerOptions;
@@ -94,6 +98,7 @@ export class GrpcServer implements ConnectionHost, StreamHost {
     this.#options = options;
     this.admission = options.admission;
     this.traffic = options.traffic;
+    this.audit = options.audit;
     this.messageBytesMax = options.maxRequestBytes + requestOverheadBytes;
     this.#unsent = { bytes: 0, bytesMax: options.unsentBytesMax ?? unsentBytesMaxDefault };
     this.slowCallMs = options.logsEveryCall ? -1 : options.warningUnaryRequestDurationMs;
@@ -110,6 +115,8 @@ export class GrpcServer implements ConnectionHost, StreamHost {
   serve(socket: Socket): void {
     // A closed socket only knows its address if that was read before, and a client may be gone when its request is logged.
     void socket.remoteAddress;
+    // The client is identified now, because a write may be applied after its connection has closed.
+    if (this.audit !== undefined) remoteClientOf(socket);
     const connection = new Connection(socket, {
       host: this,
       flushQueue: this.#flushQueue,
@@ -240,6 +247,13 @@ export class GrpcServer implements ConnectionHost, StreamHost {
     }
     const { target } = head;
     if (target.kind === "rejection") {
+      const { metadata } = head;
+      this.audit?.rejected(
+        { metadata, client: remoteClientOf(connection.socket) },
+        request.path,
+        undefined,
+        target.error,
+      );
       const fields = trailersOnly(target.error, head.contentType, target.httpStatus);
       connection.respondHeaders(streamId, fields, isRemoteOpen);
       return undefined;

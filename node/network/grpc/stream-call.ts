@@ -4,6 +4,7 @@
 import { type Call, MessagePiece } from "../../api/call.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
 import { remoteAddressOf } from "../../lib/net/ip-address.ts";
+import { commonNameOf, type RemoteClient, remoteClientOf } from "../../lib/net/remote-client.ts";
 import {
   type CallHost,
   CancelListeners,
@@ -14,7 +15,6 @@ import {
   secondsSince,
   withPrefix,
 } from "./call.ts";
-import { commonNameOf } from "./common-name.ts";
 import { isKnownEncoding, unknownEncoding } from "./compression.ts";
 import type { Expirable } from "./deadlines.ts";
 import { trailersOf, trailersOnly } from "./error-trailers.ts";
@@ -52,6 +52,7 @@ export class StreamCall implements Call, StreamOwner, Expirable {
   #iterator: AsyncIterator<unknown> | undefined;
   /** The request of a server-streaming call, kept for the traffic statistics. */
   #request: unknown;
+  #hasCalledHandler = false;
   #hasSentHeaders = false;
   #isCancelled = false;
   #isEnded = false;
@@ -105,6 +106,7 @@ export class StreamCall implements Call, StreamOwner, Expirable {
         () => this.#takeRequest(),
         () => this.#dropRequests(),
       );
+      this.#hasCalledHandler = true;
       this.#begin(route.handler(this.#reader, this));
     } catch (error) {
       this.#fail(error);
@@ -117,6 +119,10 @@ export class StreamCall implements Call, StreamOwner, Expirable {
 
   get commonName(): string | undefined {
     return commonNameOf(this.#connection.socket);
+  }
+
+  get client(): RemoteClient {
+    return remoteClientOf(this.#connection.socket);
   }
 
   get address(): string | undefined {
@@ -216,6 +222,7 @@ export class StreamCall implements Call, StreamOwner, Expirable {
       if (request === undefined) throw cardinalityViolation("no request message from");
       if (this.#incoming.hasNext) throw cardinalityViolation("multiple request messages for");
       this.#dropRequests();
+      this.#hasCalledHandler = true;
       this.#begin(route.handler(request.value, this));
     } catch (error) {
       this.#fail(error);
@@ -328,6 +335,9 @@ export class StreamCall implements Call, StreamOwner, Expirable {
   #fail(error: unknown): void {
     const known = this.#host.asApiError(error);
     if (this.#isEnded) return;
+    const { audit } = this.#host;
+    if (!this.#hasCalledHandler) audit?.rejected(this, this.path, this.#request, known);
+    else if (this.#target.route.kind === "bidi") audit?.streamFailed(this, this.path, known);
     this.#end(known.code);
     if (!this.#hasSentHeaders)
       this.#connection.endWithFields(this.#stream, trailersOnly(known, this.#head.contentType));

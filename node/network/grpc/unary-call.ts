@@ -5,19 +5,20 @@ import type { Call, Delivery, Reply } from "../../api/call.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
 import { remoteAddressOf } from "../../lib/net/ip-address.ts";
+import { commonNameOf, type RemoteClient, remoteClientOf } from "../../lib/net/remote-client.ts";
 import { onePiece, type Pieces } from "../../wire/codec.ts";
 import {
   bodySource,
   type CallHost,
   CancelListeners,
   deadlineExceeded,
+  decodedIfValid,
   decodeRequest,
   decompressRequest,
   framedPieces,
   headerBlock,
   withPrefix,
 } from "./call.ts";
-import { commonNameOf } from "./common-name.ts";
 import { isKnownEncoding, unknownEncoding } from "./compression.ts";
 import type { Expirable } from "./deadlines.ts";
 import { trailersOnly } from "./error-trailers.ts";
@@ -44,6 +45,8 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
   /** The decoded request, for the traffic statistics and the slow request log. */
   #request: unknown;
   #requestBytes = 0;
+  /** The encoded request until its handler runs. If it is rejected before that, the audit log gets its keys from it. */
+  #encodedRequest: Uint8Array | undefined;
   #isCancelled = false;
   #delivery: Delivery | undefined;
   /** True when the call is finished: the handler responded, or the client or the transport aborted the call. */
@@ -76,6 +79,7 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
       if (this.deadlineMs <= this.#startMs) throw deadlineExceeded();
       const bytes = decompressRequest(this.#host, this.#head, this.#target, message);
       this.#requestBytes = bytes.length;
+      this.#encodedRequest = bytes;
       const request = decodeRequest(this.#target.route, bytes);
       this.#host.admit(this.#head, "unary");
       if (this.#connection.isOverloaded) this.#enqueue(bytes);
@@ -92,6 +96,10 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
 
   get commonName(): string | undefined {
     return commonNameOf(this.#connection.socket);
+  }
+
+  get client(): RemoteClient {
+    return remoteClientOf(this.#connection.socket);
   }
 
   get address(): string | undefined {
@@ -178,12 +186,18 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
   fail(error: unknown): void {
     if (this.#isEnded) return;
     const known = this.#host.asApiError(error);
+    if (this.#request === undefined) this.#auditRejection(known);
     const tookMs = performance.now() - this.#startMs;
     this.#end(known.code, tookMs);
     if (tookMs > this.#host.slowCallMs) this.#reportSlow(tookMs, undefined, 0);
     const fields = trailersOnly(known, this.#head.contentType);
     if (this.#stream === undefined) this.#connection.respondHeaders(this.#streamId, fields, false);
     else this.#connection.endWithFields(this.#stream, fields);
+  }
+
+  #auditRejection(error: ApiError): void {
+    const { route } = this.#target;
+    this.#host.audit?.rejected(this, route.path, decodedIfValid(route, this.#encodedRequest), error);
   }
 
   onDeadline(): void {
@@ -238,6 +252,7 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
 
   #handle(request: unknown): void {
     this.#request = request;
+    this.#encodedRequest = undefined;
     const { route } = this.#target;
     if (route.kind === "direct") route.handler(request, this, this);
     else if (route.kind === "unary") {

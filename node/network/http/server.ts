@@ -252,6 +252,7 @@ function requestOf(raw: IncomingMessage, response: ServerResponse): HttpRequest 
     headers,
     body: raw,
     remoteAddress: remoteAddressOf(raw.socket) ?? "",
+    socket: raw.socket,
     signal: aborter.signal,
   };
 }

@@ -75,6 +75,7 @@ export class LeaseKeeper {
       this.#inFlight.add(id);
       metrics.leasesExpired.increment();
       proposer.proposeAsLeader({ leaseRevoke: { ID: id } }, (outcome) => {
+        this.#options.onLeaseExpired?.(id, outcome);
         // If the revocation failed, a later scan reports the expired lease again.
         if (!outcome.ok && outcome.rejection !== "stopped") {
           logger.warn("failed to revoke lease", {

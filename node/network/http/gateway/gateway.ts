@@ -6,11 +6,13 @@
 
 import { posix } from "node:path";
 import { Readable } from "node:stream";
+import type { AuditLog } from "../../../api/audit/audit-log.ts";
 import { membershipOverride, timeoutUnitMs } from "../../../api/call.ts";
 import { ApiError } from "../../../api/errors.ts";
 import type { LocalCall, LocalCalls } from "../../../api/local-calls.ts";
 import { emptyBytes } from "../../../lib/bytes.ts";
 import { bufferedResponse, type HttpRequest, type HttpResponse } from "../../../lib/net/http-exchange.ts";
+import { remoteClientOf } from "../../../lib/net/remote-client.ts";
 import { jsonMessageOf } from "../../../wire/json-fields.ts";
 import { JsonText } from "../../../wire/json-response.ts";
 import { JsonError } from "../../../wire/json-scanner.ts";
@@ -25,6 +27,8 @@ import { asApiError, errorResponse, streamErrorResponse, successHeaders } from "
 
 export interface GatewayOptions {
   readonly calls: LocalCalls;
+  /** Gets the requests that are rejected before they become calls. Undefined if the audit log is off. */
+  readonly audit?: AuditLog | undefined;
   /** The largest request message, measured as protobuf. */
   readonly maxRequestBytes: number;
   /** The timeout for receiving one request message, and for the client to read one chunk of a response. */
@@ -44,10 +48,12 @@ export class Gateway {
   /** The memory budget for partially received messages. */
   readonly requestBudget: RequestBudget;
   readonly #calls: LocalCalls;
+  readonly #audit: AuditLog | undefined;
   readonly #limits: MessageLimits;
 
-  constructor({ calls, maxRequestBytes, ioTimeoutMs = ioTimeoutMsDefault }: GatewayOptions) {
+  constructor({ calls, audit, maxRequestBytes, ioTimeoutMs = ioTimeoutMsDefault }: GatewayOptions) {
     this.#calls = calls;
+    this.#audit = audit;
     this.jsonBytesMax = jsonBytesPerByte * maxRequestBytes + jsonOverheadBytes;
     this.requestBudget = new RequestBudget(Math.max(requestBudgetBytes, this.jsonBytesMax));
     this.#limits = { jsonBytesMax: this.jsonBytesMax, ioTimeoutMs, budget: this.requestBudget };
@@ -78,20 +84,31 @@ export class Gateway {
     const aborter = new AbortController();
     if (request.signal.aborted) aborter.abort();
     else request.signal.addEventListener("abort", () => aborter.abort(), { once: true });
-    const call = {
+    const { socket } = request;
+    const caller = {
       path: method.path,
       metadata: metadataOf(request),
-      timeoutMs: timeoutOf(request),
       peer: request.remoteAddress,
+      client: this.#audit === undefined || socket === undefined ? undefined : remoteClientOf(socket),
       signal: aborter.signal,
     };
+    const call = { ...caller, timeoutMs: this.#timeout(request, caller) };
     return method.kind === "unary"
       ? this.#unary(request, method, call)
       : this.#stream(request, method, call, () => aborter.abort());
   }
 
+  #timeout(request: HttpRequest, call: Omit<LocalCall, "timeoutMs">): number | undefined {
+    try {
+      return timeoutOf(request);
+    } catch (error) {
+      this.#audit?.rejected(call, call.path, undefined, asApiError(error));
+      throw error;
+    }
+  }
+
   async #unary(request: HttpRequest, method: Method, call: LocalCall): Promise<HttpResponse> {
-    const message = await this.#firstMessage(request, method);
+    const message = await this.#firstMessage(request, method, call);
     const delivery = new BodyDelivery(call.peer);
     const { pieces, release } = await this.#calls.unary({ ...call, delivery }, message);
     const text = new JsonText(jsonMessageOf(method.responseType), pieces);
@@ -113,13 +130,14 @@ export class Gateway {
   }
 
   /** Returns the first message of the body. If the body has none, it returns an empty message. */
-  async #firstMessage(request: HttpRequest, method: Method): Promise<Uint8Array> {
+  async #firstMessage(request: HttpRequest, method: Method, call: LocalCall): Promise<Uint8Array> {
     const messages = this.#messages(request, method);
     try {
       const first = await messages.next();
       return first.done === true ? emptyBytes : first.value;
     } catch (error) {
       if (isTruncated(request.body)) throw new ApiError("Canceled", "context canceled");
+      this.#audit?.rejected(call, call.path, undefined, asApiError(error));
       throw error;
     } finally {
       await messages.return(undefined);
@@ -138,8 +156,8 @@ export class Gateway {
   ): Promise<HttpResponse> {
     const requests =
       method.kind === "bidi"
-        ? untilMalformed(this.#messages(request, method), request.body)
-        : singleMessage(await this.#firstMessage(request, method));
+        ? this.#untilMalformed(this.#messages(request, method), request.body, call)
+        : singleMessage(await this.#firstMessage(request, method, call));
     const lines = new ResponseLines(this.#calls.stream(call, requests), jsonMessageOf(method.responseType));
     let fields: readonly string[];
     try {
@@ -153,22 +171,24 @@ export class Gateway {
     const body = new PulledBody({ next: () => lines.next(), onDone: cancel, stallMs, signal: call.signal });
     return { status: 200, fields, body };
   }
+
+  /** Ends a stream's requests at invalid JSON, as etcd does, or when the body is truncated. */
+  async *#untilMalformed(
+    messages: AsyncIterable<Uint8Array>,
+    body: Readable,
+    call: LocalCall,
+  ): AsyncIterable<Uint8Array> {
+    try {
+      yield* messages;
+    } catch (error) {
+      if (error instanceof JsonError) this.#audit?.rejected(call, call.path, undefined, asApiError(error));
+      else if (!isTruncated(body)) throw error;
+    }
+  }
 }
 
 async function* singleMessage(message: Uint8Array): AsyncIterable<Uint8Array> {
   yield message;
-}
-
-/** Ends a stream's requests at invalid JSON, as etcd does, or when the body is truncated. */
-async function* untilMalformed(
-  messages: AsyncIterable<Uint8Array>,
-  body: Readable,
-): AsyncIterable<Uint8Array> {
-  try {
-    yield* messages;
-  } catch (error) {
-    if (!(error instanceof JsonError || isTruncated(body))) throw error;
-  }
 }
 
 /** True when the client disconnected before the end of the body. */

@@ -117,6 +117,7 @@ export class GatewaySockets {
       authority: headers.host ?? "",
       headers: authorization === undefined ? {} : { authorization },
       remoteAddress: remoteAddressOf(socket) ?? "",
+      socket,
       ...sent,
     });
     // Terminate on abort: `sendLines` would not notice it while blocked on a client that does not read.

@@ -1,0 +1,233 @@
+// Tests the output with both kinds of destination, on real files and named pipes.
+
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import fs, { constants } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { ManualClock } from "../../api/testing/member.ts";
+import { type LogFields, silentLogger } from "../../lib/log.ts";
+import { eventually } from "../../lib/testing/eventually.ts";
+import { scratchDir } from "../../lib/testing/scratch.ts";
+import { AuditOutput } from "./audit-output.ts";
+import type { Destination, DestinationOptions } from "./destination.ts";
+import { FileDestination } from "./file-destination.ts";
+import { streamDestination } from "./stream-destination.ts";
+import { entryOf } from "./testing/entries.ts";
+
+type Open = (options: DestinationOptions) => Destination;
+
+const rotation = {
+  fileBytesMax: 1 << 30,
+  keepFiles: 0,
+  keepDays: 0,
+  usesLocalTime: false,
+  compresses: false,
+};
+
+function fileAt(path: string, limits = {}): Open {
+  return (options) => new FileDestination({ path, rotation: { ...rotation, ...limits } }, options);
+}
+
+function outputOf(t: TestContext, open: Open, closeTimeoutMs = 60_000) {
+  const clock = new ManualClock();
+  const warnings: (LogFields | undefined)[] = [];
+  const log = { ...silentLogger, warn: (_: string, fields?: LogFields) => void warnings.push(fields) };
+  const queueBytesMax = 1024 * 1024;
+  const output = new AuditOutput({
+    memberName: "m1",
+    open,
+    log,
+    clock,
+    wallMs: Date.now,
+    queueBytesMax,
+    closeTimeoutMs,
+  });
+  t.after(() => output.close());
+  let writtenCount = 0;
+  const fire = (delayMs: number): void => {
+    for (const timer of [...clock.timers].filter((one) => one.delayMs === delayMs)) {
+      clock.timers.delete(timer);
+      timer.fn();
+    }
+  };
+  return {
+    output,
+    warnings,
+    fire,
+    /** Writes lines whose revisions count from 1, and hands them to the destination. */
+    write(count: number): void {
+      for (let i = 0; i < count; i++) output.write(entryOf({ revision: ++writtenCount }));
+      fire(100);
+    },
+    drained: () => eventually("an empty queue", () => output.destination.queuedBytes === 0),
+    dropped: () => [...(output.families[0]?.samples() ?? [])][0]?.value,
+  };
+}
+
+function revisionsIn(text: string): number[] {
+  assert.ok(text === "" || text.endsWith("\n"));
+  return text
+    .split("\n")
+    .slice(0, -1)
+    .map((line) => JSON.parse(line).revision);
+}
+
+const upTo = (count: number) => Array.from({ length: count }, (_, i) => i + 1);
+
+/** A named pipe that is read only when the test says so. */
+function pipeOf(t: TestContext) {
+  const path = join(scratchDir(t), "pipe");
+  execFileSync("mkfifo", [path]);
+  const reader = fs.openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  const writer = fs.openSync(path, constants.O_WRONLY | constants.O_NONBLOCK);
+  const buffer = Buffer.alloc(1 << 16);
+  let text = "";
+  return {
+    opens: {
+      thread: fileAt(path),
+      "main thread": (options) => streamDestination(writer, options),
+    } satisfies Record<string, Open>,
+    closeReader: () => fs.closeSync(reader),
+    /** Reads what is there, and returns all text so far. */
+    read(): string {
+      try {
+        text += buffer.toString("utf8", 0, fs.readSync(reader, buffer));
+      } catch (error) {
+        assert.equal((error as NodeJS.ErrnoException).code, "EAGAIN");
+      }
+      return text;
+    },
+  };
+}
+
+test("a file gets every line by the time that the output is closed, and only its owner may read it", (t) => {
+  const path = join(scratchDir(t), "new", "audit.log");
+  const { output, dropped } = outputOf(t, fileAt(path));
+  for (const revision of upTo(3000)) output.write(entryOf({ revision }));
+  output.close();
+  assert.deepEqual(revisionsIn(fs.readFileSync(path, "utf8")), upTo(3000));
+  assert.deepEqual([fs.statSync(path).mode & 0o777, dropped()], [0o600, 0]);
+});
+
+test("the first line after a pause is written at once, and the following ones wait for the interval", (t) => {
+  const batches: number[][] = [];
+  const write = (lines: Uint8Array) => batches.push(revisionsIn(Buffer.from(lines).toString())) > 0;
+  const { output, fire } = outputOf(t, () => ({
+    batchBytes: 4096,
+    queuedBytes: 0,
+    write,
+    poll() {},
+    close() {},
+  }));
+  for (const revision of [1, 2, 3]) output.write(entryOf({ revision }));
+  assert.deepEqual(batches, [[1]]);
+  fire(100);
+  fire(100);
+  output.write(entryOf({ revision: 4 }));
+  assert.deepEqual(batches, [[1], [2, 3], [4]]);
+});
+
+test("a file is rotated between lines, and the oldest rotated files are removed", async (t) => {
+  const dir = scratchDir(t);
+  const { write, drained } = outputOf(
+    t,
+    fileAt(join(dir, "audit.log"), { fileBytesMax: 30_000, keepFiles: 2 }),
+  );
+  for (let i = 0; i < 6; i++) {
+    write(100);
+    await drained();
+  }
+  const paths = fs
+    .readdirSync(dir)
+    .sort()
+    .map((name) => join(dir, name));
+  assert.deepEqual(
+    paths.map((path) => fs.statSync(path).mode & 0o777),
+    [0o600, 0o600, 0o600],
+  );
+  assert.deepEqual(
+    paths.flatMap((path) => revisionsIn(fs.readFileSync(path, "utf8"))),
+    upTo(600).slice(300),
+  );
+});
+
+test("a file that is deleted is created again", async (t) => {
+  const path = join(scratchDir(t), "logs", "audit.log");
+  const { write, drained } = outputOf(t, fileAt(path));
+  write(1);
+  await drained();
+  fs.rmSync(join(path, ".."), { recursive: true });
+  write(1);
+  await drained();
+  assert.deepEqual(revisionsIn(fs.readFileSync(path, "utf8")), [2]);
+});
+
+test("an incomplete line from before a crash does not damage the next line", async (t) => {
+  const path = join(scratchDir(t), "audit.log");
+  fs.writeFileSync(path, '{"ts":"20');
+  const { write, drained } = outputOf(t, fileAt(path));
+  write(1);
+  await drained();
+  assert.deepEqual(revisionsIn(fs.readFileSync(path, "utf8").replace('{"ts":"20\n', "")), [1]);
+});
+
+test("lines that a full disk rejects are counted, and reported once per interval", async (t) => {
+  const { write, drained, dropped, warnings, fire } = outputOf(t, fileAt("/dev/full"));
+  for (const count of [3, 4, 5]) {
+    write(count);
+    await drained();
+  }
+  assert.equal(dropped(), 12);
+  fire(10_000);
+  fire(10_000);
+  const reason = "no space left on device";
+  assert.deepEqual(warnings, [
+    { lines: 1, "total-lines": 1, reason },
+    { lines: 11, "total-lines": 12, reason },
+  ]);
+});
+
+for (const writer of ["thread", "main thread"] as const) {
+  test(`a slow reader gets whole lines in order, and all others are counted (${writer})`, async (t) => {
+    const pipe = pipeOf(t);
+    const { output, write, dropped } = outputOf(t, pipe.opens[writer]);
+    write(20_000);
+    assert.ok(output.destination.queuedBytes <= 1024 * 1024);
+    const droppedAtOnce = dropped() ?? 0;
+    assert.ok(droppedAtOnce > 0);
+    // The queue stays nearly full while it moves, so the ring wraps around several times.
+    for (let i = 0; i < 100; i++) {
+      const before = pipe.read().length;
+      write(400);
+      await eventually("more lines", () => pipe.read().length > before);
+    }
+    await eventually("an empty queue", () => pipe.read() !== "" && output.destination.queuedBytes === 0);
+    const revisions = revisionsIn(pipe.read());
+    assert.equal(revisions.length + (dropped() ?? 0), 60_000);
+    assert.ok(revisions.length > 20_000);
+    assert.ok(revisions.every((revision, i) => revision > (revisions[i - 1] ?? 0)));
+  });
+
+  test(`lines for a closed pipe are counted (${writer})`, async (t) => {
+    const pipe = pipeOf(t);
+    const { write, drained, dropped, warnings } = outputOf(t, pipe.opens[writer]);
+    write(1);
+    await drained();
+    pipe.closeReader();
+    write(7);
+    await drained();
+    assert.deepEqual([dropped(), warnings[0]?.["reason"]], [7, "broken pipe"]);
+  });
+
+  test(`closing gives up on a reader that takes nothing, and reports the lost lines (${writer})`, (t) => {
+    const { output, write, dropped, warnings } = outputOf(t, pipeOf(t).opens[writer], 50);
+    write(2000);
+    output.close();
+    assert.ok((dropped() ?? 0) > 1500);
+    assert.deepEqual(
+      warnings.map((fields) => fields?.["lines"]),
+      [dropped()],
+    );
+  });
+}

@@ -1,0 +1,139 @@
+// The output of the audit log. It collects lines into batches, hands them to a destination that never blocks, and counts
+// the lines that are lost. This directory does not know what a request is; api/audit decides what is logged. It is tested
+// with real files and pipes.
+
+import type { AuditEntry, AuditSink } from "../../api/audit/entry.ts";
+import type { Clock, Timer } from "../../lib/clock.ts";
+import type { Logger } from "../../lib/log.ts";
+import { type Family, valueFamily } from "../instruments.ts";
+import type { Destination, DestinationOptions } from "./destination.ts";
+import { LineEncoder } from "./line-encoder.ts";
+
+export const droppedLinesMessage = "dropped audit log lines";
+
+/** The longest time that a line waits for its batch, and so the span of lines that a SIGKILL loses. */
+const flushIntervalMs = 100;
+/** About 40,000 lines. */
+const queueBytesMaxDefault = 8 * 1024 * 1024;
+const reportIntervalMs = 10_000;
+const closeTimeoutMsDefault = 2000;
+const closePollMs = 2;
+const lineFeed = 0x0a;
+
+export interface AuditOutputOptions {
+  readonly memberName: string;
+  readonly open: (options: DestinationOptions) => Destination;
+  readonly log: Logger;
+  readonly clock: Clock;
+  readonly wallMs: () => number;
+  readonly queueBytesMax?: number;
+  readonly closeTimeoutMs?: number;
+}
+
+export class AuditOutput implements AuditSink {
+  readonly destination: Destination;
+  readonly #options: AuditOutputOptions;
+  readonly #encoder: LineEncoder;
+  #flushTimer: Timer | undefined;
+  #reportTimer: Timer | undefined;
+  #droppedCount = 0;
+  #reportedCount = 0;
+  #lastDropReason = "";
+  #isClosed = false;
+
+  constructor(options: AuditOutputOptions) {
+    this.#options = options;
+    this.destination = options.open({
+      queueBytesMax: options.queueBytesMax ?? queueBytesMaxDefault,
+      onLost: (bytes, reason) => this.#drop(countLines(bytes), reason),
+    });
+    this.#encoder = new LineEncoder(options.memberName, this.destination.batchBytes);
+  }
+
+  get families(): Family[] {
+    return [
+      valueFamily(
+        "counter",
+        "etcdlike_audit_log_dropped_lines_total",
+        "Audit log lines that were lost because their destination was too slow or failed.",
+        () => this.#droppedCount,
+      ),
+      valueFamily(
+        "gauge",
+        "etcdlike_audit_log_queued_bytes",
+        "The size of the audit log lines that wait for their destination.",
+        () => this.destination.queuedBytes,
+      ),
+    ];
+  }
+
+  write(entry: AuditEntry): void {
+    if (this.#isClosed) {
+      this.#drop(1, "the member has stopped");
+      return;
+    }
+    this.#encoder.append(entry, this.#options.wallMs());
+    if (this.#flushTimer === undefined) this.#flushPeriodically();
+    else if (this.#encoder.length >= this.destination.batchBytes) this.#flush();
+  }
+
+  fail(error: unknown): void {
+    this.#drop(1, `internal error: ${String(error)}`);
+  }
+
+  /** Writes the remaining lines. It blocks for a bounded time, so call it only when the member has stopped or exits. */
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#flushTimer?.cancel();
+    this.#flush();
+    const deadlineMs = performance.now() + (this.#options.closeTimeoutMs ?? closeTimeoutMsDefault);
+    const pause = new Int32Array(new SharedArrayBuffer(4));
+    while (this.destination.queuedBytes > 0 && performance.now() < deadlineMs) {
+      Atomics.wait(pause, 0, 0, closePollMs);
+      this.destination.poll();
+    }
+    this.destination.close("the destination did not take the lines before the member stopped");
+    this.#reportTimer?.cancel();
+    this.#report();
+  }
+
+  /** Flushes now, and then once per interval until an interval has no line. So a line after a pause does not wait. */
+  readonly #flushPeriodically = (): void => {
+    const isIdle = this.#encoder.length === 0;
+    const { clock } = this.#options;
+    this.#flushTimer = isIdle ? undefined : clock.after(flushIntervalMs, this.#flushPeriodically, "periodic");
+    this.#flush();
+  };
+
+  #flush(): void {
+    const lines = this.#encoder.take();
+    if (lines.length > 0 && !this.destination.write(lines))
+      this.#drop(countLines(lines), "the destination is too slow, and the queue is full");
+  }
+
+  #drop(lineCount: number, reason: string): void {
+    this.#droppedCount += lineCount;
+    this.#lastDropReason = reason;
+    if (this.#reportTimer === undefined && !this.#isClosed) this.#report();
+  }
+
+  /** Logs the lines that were dropped since the last report, and then waits before it logs again. */
+  #report(): void {
+    const { log, clock } = this.#options;
+    const lines = this.#droppedCount - this.#reportedCount;
+    this.#reportTimer = undefined;
+    if (lines === 0) return;
+    this.#reportedCount = this.#droppedCount;
+    if (!this.#isClosed) this.#reportTimer = clock.after(reportIntervalMs, () => this.#report());
+    log.warn(droppedLinesMessage, { lines, "total-lines": this.#droppedCount, reason: this.#lastDropReason });
+  }
+}
+
+function countLines(bytes: Uint8Array): number {
+  // Buffer searches with memchr, whereas a plain Uint8Array compares byte by byte.
+  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  let count = 0;
+  for (let at = buffer.indexOf(lineFeed); at >= 0; at = buffer.indexOf(lineFeed, at + 1)) count++;
+  return count;
+}

@@ -1,0 +1,227 @@
+// Encodes audit entries as JSON lines, one after the other in one buffer. This is the hot path of every put while the
+// audit log is on (test/bench/audit-cost.ts), so it builds no strings: it copies cached fragments and the key's bytes.
+
+import type { AuditEntry, KeyOperation, Subject } from "../../api/audit/entry.ts";
+import { utf8 } from "../../lib/bytes.ts";
+import { hexId } from "../../lib/ids.ts";
+import type { RemoteClient } from "../../lib/net/remote-client.ts";
+import { bytesOfString } from "../../lib/text/go-string.ts";
+import { cutKeyText } from "../../lib/text/key-text.ts";
+
+/** It holds 128 operations, the default of `--max-txn-ops`, with keys of the length that Kubernetes uses. */
+export const lineBytesMax = 32 * 1024;
+/** Longer keys and names are cut. Escapes make a text up to 7 times as long, and the other fields still fit in a line. */
+const keyBytesMax = 1024;
+const nameBytesMax = 256;
+/** The part of a line that is kept free for the fields after the keys, of which the longest is the error. */
+const tailBytesMax = 2 * 1024;
+/** An operation is encoded before it is known to fit, so the buffer has space for one more. */
+const operationBytesMax = 15 * keyBytesMax;
+
+const ops = ["put", "delete", "get", "compare", "watch", "list"] as const;
+const operationStarts = fragments(ops, (op) => `{"op":"${op}","key":"`);
+const outcomes = fragments(
+  ["ok", "rejected", "unknown", "failed"] as const,
+  (outcome) => `,"outcome":"${outcome}","revision":`,
+);
+const keysStart = utf8(`,"keys":[`);
+const [quote, comma, backslash, zero] = [0x22, 0x2c, 0x5c, 0x30];
+const [closingBracket, closingBrace, lineFeed] = [0x5d, 0x7d, 0x0a];
+
+/** The part of a line between its time and its subject. It is the same for most requests of a connection. */
+interface Head extends Pick<AuditEntry, "kind" | "method" | "user" | "client"> {
+  readonly bytes: Uint8Array;
+}
+
+export class LineEncoder {
+  readonly #buffer: Buffer;
+  readonly #member: string;
+  /** The end of the last complete line. */
+  #length = 0;
+  #at = 0;
+  #second = Number.NaN;
+  #secondFragment: Uint8Array = new Uint8Array();
+  #lastHead: Head | undefined;
+  /** The heads of each connection, by method. */
+  readonly #heads = new WeakMap<RemoteClient, Map<string, Head>>();
+
+  /** The caller must take the lines once they have reached `batchBytes`. */
+  constructor(member: string, batchBytes: number) {
+    this.#member = member;
+    this.#buffer = Buffer.alloc(batchBytes + lineBytesMax + operationBytesMax);
+  }
+
+  get length(): number {
+    return this.#length;
+  }
+
+  /** Returns the lines and empties the buffer. The bytes are valid until the next `append`. */
+  take(): Uint8Array {
+    const lines = this.#buffer.subarray(0, this.#length);
+    this.#length = 0;
+    return lines;
+  }
+
+  append(entry: AuditEntry, wallMs: number): void {
+    const { subject, error } = entry;
+    this.#at = this.#length;
+    this.#time(wallMs);
+    if (this.#lastHead === undefined || !isHeadOf(this.#lastHead, entry))
+      this.#lastHead = this.#headOf(entry);
+    this.#bytes(this.#lastHead.bytes);
+    if (subject.details !== undefined) this.#details(subject.details);
+    if (subject.keys !== undefined) this.#keys(subject.keys, subject.omittedKeys ?? 0);
+    this.#bytes(outcomes[entry.outcome]);
+    this.#integer(entry.revision);
+    if (error !== undefined) this.#details({ code: error.code, error: error.message });
+    this.#byte(closingBrace);
+    this.#byte(lineFeed);
+    this.#length = this.#at;
+  }
+
+  /** Writes the start of the line, up to the milliseconds of its time. */
+  #time(wallMs: number): void {
+    const second = Math.floor(wallMs / 1000);
+    if (second !== this.#second) {
+      this.#second = second;
+      this.#secondFragment = utf8(`{"ts":"${new Date(wallMs).toISOString().slice(0, -"000Z".length)}`);
+    }
+    this.#bytes(this.#secondFragment);
+    this.#digits(wallMs - second * 1000, 3);
+  }
+
+  #headOf(entry: AuditEntry): Head {
+    const { kind, method, user, client } = entry;
+    const heads = client === undefined ? undefined : this.#heads.get(client);
+    const known = heads?.get(method);
+    if (known !== undefined && isHeadOf(known, entry)) return known;
+    const request = `Z","audit":"${kind}","method":"${method}","member":${nameJson(this.#member)}`;
+    const bytes = Buffer.from(
+      `${request},"user":${nameJson(user)},"remote":${nameJson(client?.remote ?? "")}`,
+    );
+    const head = { kind, method, user, client, bytes };
+    if (client !== undefined) this.#heads.set(client, (heads ?? new Map()).set(method, head));
+    return head;
+  }
+
+  #details(details: NonNullable<Subject["details"]>): void {
+    for (const name in details) {
+      const value = details[name];
+      if (value === undefined) continue;
+      if (value instanceof Uint8Array) this.#text(`,"${name}":${keyJson(value)}`);
+      else this.#text(`,"${name}":${typeof value === "string" ? nameJson(value) : value}`);
+    }
+  }
+
+  /** If the operations do not all fit, the deletes come first, so that other operations cannot hide them. */
+  #keys(operations: readonly KeyOperation[], unknownCount: number): void {
+    this.#bytes(keysStart);
+    const start = this.#at;
+    let count = this.#operations(operations);
+    if (count < operations.length) {
+      this.#at = start;
+      count = this.#operations(operations.toSorted((a, b) => rankOf(a) - rankOf(b)));
+    }
+    this.#byte(closingBracket);
+    const omittedCount = unknownCount + operations.length - count;
+    if (omittedCount > 0) this.#text(`,"omittedKeys":${omittedCount}`);
+  }
+
+  /** Writes as many operations as fit in the line, and returns their number. */
+  #operations(operations: readonly KeyOperation[]): number {
+    const end = this.#length + lineBytesMax - tailBytesMax;
+    let count = 0;
+    for (const operation of operations) {
+      const start = this.#at;
+      if (count > 0) this.#byte(comma);
+      this.#operation(operation);
+      if (this.#at > end) {
+        this.#at = start;
+        break;
+      }
+      count++;
+    }
+    return count;
+  }
+
+  #operation({ op, key, rangeEnd, lease, deleted }: KeyOperation): void {
+    this.#bytes(operationStarts[op]);
+    if (this.#plainKey(key)) this.#byte(quote);
+    else this.#text(keyJson(key).slice(1));
+    if (rangeEnd.length > 0) this.#text(`,"rangeEnd":${keyJson(rangeEnd)}`);
+    if (lease !== undefined) this.#text(`,"lease":"${hexId(lease)}"`);
+    if (deleted !== undefined) this.#text(`,"deleted":${deleted}`);
+    this.#byte(closingBrace);
+  }
+
+  /** Copies a key that needs neither escapes nor a cut. Returns false for any other key. */
+  #plainKey(key: Uint8Array): boolean {
+    const { length } = key;
+    if (length > keyBytesMax) return false;
+    const buffer = this.#buffer;
+    const at = this.#at;
+    for (let i = 0; i < length; i++) {
+      const byte = key[i] as number;
+      if (byte < 0x20 || byte > 0x7e || byte === quote || byte === backslash) return false;
+      buffer[at + i] = byte;
+    }
+    this.#at = at + length;
+    return true;
+  }
+
+  #integer(value: number): void {
+    let count = 1;
+    for (let limit = 10; value >= limit; limit *= 10) count++;
+    this.#digits(value, count);
+  }
+
+  #digits(value: number, count: number): void {
+    let rest = value;
+    for (let i = this.#at + count - 1; i >= this.#at; i--) {
+      const higher = Math.floor(rest / 10);
+      this.#buffer[i] = zero + (rest - higher * 10);
+      rest = higher;
+    }
+    this.#at += count;
+  }
+
+  #byte(byte: number): void {
+    this.#buffer[this.#at++] = byte;
+  }
+
+  #bytes(bytes: Uint8Array): void {
+    this.#buffer.set(bytes, this.#at);
+    this.#at += bytes.length;
+  }
+
+  #text(text: string): void {
+    this.#at += this.#buffer.write(text, this.#at);
+  }
+}
+
+function isHeadOf(head: Head, { kind, method, user, client }: AuditEntry): boolean {
+  return head.client === client && head.method === method && head.user === user && head.kind === kind;
+}
+
+function rankOf({ op }: KeyOperation): number {
+  return op === "delete" ? 0 : op === "put" ? 1 : 2;
+}
+
+function keyJson(key: Uint8Array): string {
+  return JSON.stringify(cutKeyText(key, keyBytesMax));
+}
+
+/** Matches a name of printable ASCII without quotes and backslashes. */
+const plainName = /^[ !#-[\]-~]*$/;
+
+function nameJson(name: string): string {
+  if (name.length <= nameBytesMax && plainName.test(name)) return `"${name}"`;
+  return JSON.stringify(cutKeyText(bytesOfString(name.slice(0, nameBytesMax + 1)), nameBytesMax));
+}
+
+function fragments<Name extends string>(
+  names: readonly Name[],
+  textOf: (name: Name) => string,
+): Readonly<Record<Name, Uint8Array>> {
+  return Object.fromEntries(names.map((name) => [name, utf8(textOf(name))])) as Record<Name, Uint8Array>;
+}

@@ -1,0 +1,123 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { scratchDir } from "../../lib/testing/scratch.ts";
+import { runInProcess } from "../testing/run.ts";
+
+function lineOf(fields: object, second = 0): string {
+  const ts = `2027-01-05T09:00:${String(second).padStart(2, "0")}.000Z`;
+  const common = {
+    method: "KV.Txn",
+    member: "m1",
+    user: "alice",
+    remote: "10.0.0.7:1",
+    outcome: "ok",
+    revision: 5,
+  };
+  return JSON.stringify({ ts, audit: "write", ...common, ...fields });
+}
+
+function run(t: TestContext, key: string, lines: readonly string[], ...flags: readonly string[]) {
+  const path = join(scratchDir(t), "audit.log");
+  writeFileSync(path, `${lines.join("\n")}\n`);
+  return runInProcess(["audit", "who-deleted", key, path, ...flags]);
+}
+
+const deletes = (fields: object, more: object = {}) => ({ keys: [{ op: "delete", ...fields }], ...more });
+const expired = { method: "Lease.Expired", lease: "7" };
+const putWith = (lease?: string) => ({ keys: [{ op: "put", key: "/a/b", lease }] });
+const unlisted = "maybe: lease 7 expired, and the line does not list all its keys";
+
+const cases: readonly (readonly [name: string, lines: readonly object[], effect: string | undefined])[] = [
+  ["a delete of the key", [deletes({ key: "/a/b", deleted: 1 })], "deleted the key"],
+  ["a delete that found nothing", [deletes({ key: "/a/b", deleted: 0 })], undefined],
+  ["a delete of a shorter key", [deletes({ key: "/a", deleted: 1 })], undefined],
+  ["a rejected delete", [deletes({ key: "/a/b" }, { outcome: "rejected" })], undefined],
+  ["a prefix", [deletes({ key: "/a/", rangeEnd: "/a0", deleted: 2 })], "deleted 2 keys in [/a/, /a0)"],
+  ["a range that ends at the key", [deletes({ key: "/a", rangeEnd: "/a/b", deleted: 2 })], undefined],
+  [
+    "a range that ends with a byte above ASCII",
+    [deletes({ key: "/", rangeEnd: "/\\xff", deleted: 1 })],
+    "deleted 1 key in [/, /\\xff)",
+  ],
+  [
+    "a range without an end",
+    [deletes({ key: "\\u0000", rangeEnd: "\\u0000", deleted: 9 })],
+    "deleted 9 keys from \\u0000 on",
+  ],
+  [
+    "a timeout",
+    [deletes({ key: "/a/b" }, { outcome: "unknown" })],
+    "maybe: deleted the key if it existed, but the outcome is unknown",
+  ],
+  [
+    "a key that was cut",
+    [deletes({ key: "/a\\...", deleted: 1 })],
+    "maybe: deleted the key, but the line has only the start of a long key",
+  ],
+  ["a key that ends like the mark of a cut", [deletes({ key: "/a\\\\...", deleted: 1 })], undefined],
+  [
+    "omitted deletes",
+    [deletes({ key: "/x", deleted: 1 }, { omittedKeys: 3 })],
+    "maybe: the line does not list all its deletes",
+  ],
+  ["omitted puts", [{ keys: [{ op: "put", key: "/x" }], omittedKeys: 3 }], undefined],
+  ["an expiry", [deletes({ key: "/a/b" }, expired)], "lease 7 expired"],
+  ["an expiry of other keys", [putWith("7"), deletes({ key: "/x" }, expired)], undefined],
+  ["a large lease that the key was put with", [putWith("7"), { ...expired, omittedKeys: 3 }], unlisted],
+  ["a large lease that the key was not put with", [putWith(), { ...expired, omittedKeys: 3 }], undefined],
+  ["a large lease, without any put of the key", [{ ...expired, omittedKeys: 3 }], unlisted],
+  ["an expiry with an unknown outcome", [putWith("7"), { ...expired, outcome: "unknown" }], unlisted],
+];
+
+for (const [name, lines, effect] of cases) {
+  test(`${effect === undefined ? "does not report" : "reports"} ${name}`, async (t) => {
+    const { stdout, exitCode } = await run(
+      t,
+      "/a/b",
+      lines.map((line) => lineOf(line)),
+      "-w",
+      "json",
+    );
+    assert.deepEqual(
+      [exitCode, stdout === "" ? undefined : JSON.parse(stdout).effect],
+      [effect ? 0 : 3, effect],
+    );
+  });
+}
+
+test("sorts the lines of several members, skips other output, and says what it has searched", async (t) => {
+  const deletion = deletes({ key: "/a\\xff", deleted: 1 });
+  const { stdout, stderr } = await run(t, "/a\\xff", [
+    `[pod/m2/etcdlike] ${lineOf({ ...deletion, member: "m2", user: "" }, 30)}`,
+    '{"level":"warn","msg":"dropped audit log lines","lines":3}',
+    lineOf(deletion, 20).slice(0, 80),
+    lineOf(deletion, 10),
+    lineOf({}, 40),
+  ]);
+  assert.deepEqual(stdout.split("\n"), [
+    "TIME                      REVISION  USER   CLIENT      MEMBER  METHOD  EFFECT",
+    "2027-01-05T09:00:10.000Z  5         alice  10.0.0.7:1  m1      KV.Txn  deleted the key",
+    "2027-01-05T09:00:30.000Z  5         -      10.0.0.7:1  m2      KV.Txn  deleted the key",
+    "",
+  ]);
+  assert.deepEqual(stderr.split("\n"), [
+    "Searched m1 from 2027-01-05T09:00:10.000Z to 2027-01-05T09:00:40.000Z.",
+    "Searched m2 from 2027-01-05T09:00:30.000Z to 2027-01-05T09:00:30.000Z.",
+    "Warning: skipped incomplete audit log lines: 1.",
+    "Warning: a member has dropped audit log lines, so a deletion may be missing.",
+    "",
+  ]);
+});
+
+test("fails if the input is no audit log, or cannot be read", async (t) => {
+  const noLines = await run(t, "/a", ['{"level":"info","msg":"ready"}']);
+  assert.deepEqual(
+    [noLines.exitCode, noLines.stderr],
+    [1, "Error: the input has no audit log lines: is --audit-log-output set?\n"],
+  );
+  const missing = await runInProcess(["audit", "who-deleted", "/a", join(scratchDir(t), "none")]);
+  assert.equal(missing.exitCode, 1);
+  assert.match(missing.stderr, /^Error: cannot read .*none: no such file or directory/);
+});
