@@ -1,6 +1,7 @@
 // The spec of EtcdLikeCluster.
 
 import type * as k8s from "../lib/manifests.ts";
+import { auditLogSpec } from "./audit-log-spec.ts";
 import { authSpec } from "./auth-spec.ts";
 import { backupSpec } from "./backup-spec.ts";
 import { bootstrapSpec } from "./bootstrap-spec.ts";
@@ -343,6 +344,7 @@ export const clusterSpec = object(
     options: optionsSpec,
     prefixQuotas: optional(prefixQuotasSpec),
     leadership: optional(leadershipSpec),
+    auditLog: optional(auditLogSpec),
     updateStrategy,
     healing,
     maintenance,

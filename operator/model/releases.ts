@@ -39,6 +39,7 @@ export const firstReleaseWith = {
   acceptLoss: "0.4.0",
   /** It depends on the release that created the cluster, not on the image. */
   defaultRequests: "0.5.0",
+  auditLog: "0.6.0",
   /** Choosing a history, and starting empty if there is no backup. */
   histories: "0.6.0",
 } as const;

@@ -44,7 +44,26 @@ export function declaredVariablesOf(cluster: Cluster): Variables {
     ETCD_COMPATIBLE_VERSION: compatibleVersion,
     ETCD_CORRUPT_CHECK_TIME: intervalSeconds === undefined ? undefined : `${intervalSeconds}s`,
     ETCD_FEATURE_GATES: afterCompaction === undefined ? undefined : `CompactHashCheck=${afterCompaction}`,
+    ...auditVariablesOf(cluster),
   };
+}
+
+function auditVariablesOf({ spec: { auditLog, version } }: Cluster): Variables {
+  if (auditLog?.enabled !== true || !supports(version, "auditLog")) return {};
+  const { reads, prefixes = [] } = auditLog;
+  return {
+    ETCD_AUDIT_LOG_OUTPUT: "stdout",
+    ETCD_AUDIT_LOG_READS: reads === true ? "true" : undefined,
+    ETCD_AUDIT_LOG_PREFIXES: prefixes.length === 0 ? undefined : prefixes.map(escapedPrefix).join(),
+  };
+}
+
+/** Escapes the characters that a member would take for syntax, and the $ that the kubelet would expand. */
+function escapedPrefix(prefix: string): string {
+  return prefix.replace(
+    /[\\,*$\s\p{Cc}]/gu,
+    (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
 }
 
 /** Returns the variables that every new Pod gets. They are not in the Pod template hash, so they restart no member. */

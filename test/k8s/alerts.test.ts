@@ -59,6 +59,7 @@ const healthy: Series = {
       [syncs(pod, "1.024"), grows(100)],
       [syncs(pod, "+Inf"), grows(100)],
       [`etcdlike_settings_files_valid${ofPod(pod)}`, always(1)],
+      [`etcdlike_audit_log_dropped_lines_total${ofPod(pod)}`, always(7)],
       [handled(pod, "OK"), grows(100)],
       [handled(pod, "Unavailable"), grows(1)],
       // A request that the client got wrong is no failure of the member.
@@ -209,6 +210,13 @@ const faults: readonly Fault[] = [
     silent: 285,
     fires: 330,
     series: { [`etcdlike_settings_files_valid${ofPod("c-2")}`]: becomes(1, 0) },
+    text: "default/c-2",
+  },
+  {
+    alert: "EtcdlikeAuditLinesDropped",
+    silent: -30,
+    fires: 60,
+    series: { [`etcdlike_audit_log_dropped_lines_total${ofPod("c-2")}`]: becomes(7, 8) },
     text: "default/c-2",
   },
   {

@@ -101,6 +101,13 @@ groups:
         annotations:
           summary: "Member {{ $labels.namespace }}/{{ $labels.pod }} cannot load a settings file"
           description: "The member keeps its previous prefix quotas or leader priority."
+      - alert: EtcdlikeAuditLinesDropped
+        expr: "increase(etcdlike_audit_log_dropped_lines_total[10m]) > 0"
+        labels:
+          severity: warning
+        annotations:
+          summary: "Member {{ $labels.namespace }}/{{ $labels.pod }} has dropped audit log lines"
+          description: "The destination of its audit log is too slow or has failed."
       - alert: EtcdlikeOperationStuck
         expr: "max by (namespace, cluster, reason) (etcdlike_cluster_condition{condition=\"Progressing\", reason!~\"Idle|MigrationPaused\"}) == 0"
         for: 10m

@@ -835,6 +835,28 @@ spec:
                         minLength: 1
                   required:
                     - preferredZones
+                auditLog:
+                  type: object
+                  description: The members' audit log. It needs spec.version 0.6.0 or newer. A change triggers a rolling update.
+                  properties:
+                    enabled:
+                      type: boolean
+                      description: Whether each member writes one JSON line to its standard output for each write, login, rejection and administrative request that it receives. Defaults to false.
+                      default: false
+                    reads:
+                      type: boolean
+                      description: Whether reads and watches are logged too. Defaults to false.
+                    prefixes:
+                      type: array
+                      description: If set, reads and writes are logged only if they touch a key with one of these prefixes. Logins, leases and administrative requests are always logged.
+                      maxItems: 100
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
+                        description: A key prefix. It is matched literally, and must not contain *.
+                        maxLength: 256
+                        minLength: 1
+                        pattern: ^[^*]*$
                 updateStrategy:
                   type: object
                   description: How changes to the member Pods are rolled out.

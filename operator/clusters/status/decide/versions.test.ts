@@ -87,6 +87,7 @@ const settings = [
   [{ membershipProtection: true }, "0.2.0", "0.3.0"],
   [{ prefixQuotas: [{ prefix: "/a", keys: 1 }] }, "0.2.0", "0.3.0"],
   [{ leadership: { preferredZones: ["a"] } }, "0.2.0", "0.3.0"],
+  [{ auditLog: { enabled: true } }, "0.5.0", "0.6.0"],
 ] as const;
 
 function versionsMessageOf(situation: Situation): string {

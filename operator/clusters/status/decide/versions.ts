@@ -41,6 +41,7 @@ function podSettingsOf({ cluster: { spec } }: Observation): readonly Setting[] {
     ["spec.membershipProtection", "membershipProtection", spec.membershipProtection === true],
     ["spec.prefixQuotas", "liveSettings", spec.prefixQuotas !== undefined],
     ["spec.leadership", "liveSettings", spec.leadership !== undefined],
+    ["spec.auditLog", "auditLog", spec.auditLog?.enabled === true],
   ];
 }
 
