@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { utf8 } from "../../lib/bytes.ts";
+import type { Timer } from "../../lib/clock.ts";
+import { localOptions } from "../../member/testing/local-replica.ts";
 import { codecs } from "../../wire/codecs.ts";
+import { ReplicaLoop } from "./loop.ts";
 import { ManualWal, startSoleLeader } from "./testing/manual-wal.ts";
 import { TurnClock } from "./testing/turn-clock.ts";
 
@@ -32,4 +35,40 @@ test("applying yields to the event loop once it has taken a heartbeat interval",
   assert.deepEqual(appliedPerTurn(0), [10]);
   assert.deepEqual(appliedPerTurn(30), [4, 4, 2]);
   assert.deepEqual(appliedPerTurn(5_000), Array(10).fill(1));
+});
+
+/** Starts a sole leader whose pauses of 20 ms end only when the test calls the function in `timeouts`. */
+function pausableLeader() {
+  const timeouts = new Set<() => void>();
+  const after = (delayMs: number, fn: () => void): Timer => {
+    if (delayMs === 20) timeouts.add(fn);
+    return { cancel: () => timeouts.delete(fn) };
+  };
+  const clock = Object.assign(new TurnClock(), { after });
+  const loop = new ReplicaLoop(localOptions({ clock }));
+  loop.start(() => {});
+  clock.runDeferred();
+  const put = { isApplied: false };
+  loop.applyLoop.pause(20);
+  loop.proposer.propose({ put: codecs.PutRequest.create({ key: utf8("k") }) }, ({ ok }) => {
+    put.isApplied = ok;
+  });
+  clock.runDeferred();
+  assert.equal(put.isApplied, false);
+  return { clock, applyLoop: loop.applyLoop, timeouts, put };
+}
+
+test("a pause is not prolonged, and a slice runs as soon as it is over", () => {
+  const { applyLoop, timeouts, put } = pausableLeader();
+  applyLoop.pause(20);
+  assert.equal(timeouts.size, 1);
+  for (const timeout of [...timeouts]) timeout();
+  assert.equal(put.isApplied, true);
+});
+
+test("a pause can be ended early", () => {
+  const { clock, applyLoop, timeouts, put } = pausableLeader();
+  applyLoop.endPause();
+  clock.runDeferred();
+  assert.deepEqual([put.isApplied, timeouts.size], [true, 0]);
 });
