@@ -29,6 +29,9 @@ import type { MemberApi } from "./member-api.ts";
 
 /** etcd loses its leader in this situation, and reports that instead. */
 const commitStalledText = "etcdserver: entries are not being committed";
+/** etcd does not respond to a Status request in this situation. */
+const applyStalledText =
+  "etcdserver: entries are not being applied, because a backend commit has not finished";
 
 export class MaintenanceService {
   readonly #api: MemberApi;
@@ -133,7 +136,8 @@ export class MaintenanceService {
     const { replica } = this.#api;
     const alarms = replica.applier.alarms.raised().map(alarmText);
     if (replica.leader === noNode) return [apiErrors.noLeader.message, ...alarms];
-    return replica.stalls.stalledMs("commit") > 0 ? [commitStalledText, ...alarms] : alarms;
+    if (replica.stalls.stalledMs("commit") > 0) return [commitStalledText, ...alarms];
+    return replica.stalls.isApplyStalled ? [applyStalledText, ...alarms] : alarms;
   }
 }
 

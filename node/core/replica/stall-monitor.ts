@@ -29,15 +29,17 @@ interface Watched {
 
 interface Parts {
   readonly raft: RaftNode;
-  readonly flusher: Pick<Flusher, "mark">;
+  readonly flusher: Pick<Flusher, "mark" | "isFull">;
 }
 
 export class StallMonitor {
   readonly #raft: RaftNode;
+  readonly #flusher: Parts["flusher"];
   readonly #stages: Readonly<Record<WriteStage, StageMonitor>>;
 
   constructor(options: ReplicaOptions, { raft, flusher }: Parts) {
     this.#raft = raft;
+    this.#flusher = flusher;
     this.#stages = {
       wal: new StageMonitor(options, {
         mark: () => raft.markWal(),
@@ -46,7 +48,8 @@ export class StallMonitor {
       }),
       commit: new StageMonitor(options, {
         mark: () => raft.markCommit(),
-        stalledText: "entries are not being committed; a majority of the members has not synced them",
+        stalledText:
+          "entries are not being committed; a majority has not synced them, or this member has fallen behind",
         recoveredText: "entries are being committed again",
         fields: () => commitFields(raft),
       }),
@@ -65,6 +68,11 @@ export class StallMonitor {
   /** Returns for how long work has waited in this stage, or 0 if it does not count as stalled. */
   stalledMs(stage: WriteStage): number {
     return this.#stages[stage].stalledMs;
+  }
+
+  /** True if no entry can be applied, because the write buffer has filled up behind a stalled backend commit. */
+  get isApplyStalled(): boolean {
+    return this.#flusher.isFull && this.stalledMs("store") > 0;
   }
 
   /** Returns a mark for the entries that this member has now. They finish when its WAL and a quorum have synced them. */

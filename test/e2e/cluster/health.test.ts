@@ -20,7 +20,7 @@ const hangMs = 600_000;
 const servingResponse = Buffer.of(8, 1);
 
 /** `members` has the leader first. */
-type Fault = (t: TestContext, members: readonly TestMember[]) => Promise<unknown>;
+type Fault = (faults: AsyncDisposableStack, members: readonly TestMember[]) => Promise<unknown>;
 
 interface Row {
   readonly what: string;
@@ -33,18 +33,30 @@ interface Row {
   readonly live?: readonly number[];
 }
 
-function on(positions: readonly number[], fault: (t: TestContext, member: TestMember) => unknown): Fault {
-  return (t, members) => Promise.all(positions.map((i) => fault(t, members[i] ?? assert.fail())));
+function on(
+  positions: readonly number[],
+  fault: (faults: AsyncDisposableStack, member: TestMember) => unknown,
+): Fault {
+  return (faults, members) => Promise.all(positions.map((i) => fault(faults, members[i] ?? assert.fail())));
 }
 
 function disks(positions: readonly number[], fault: DiskFault): Fault {
-  return on(positions, (t, member) => injectDiskFault(t, member.process, fault));
+  return on(positions, (faults, member) => injectDiskFault(faults, member.process, fault));
 }
 
 function alarm(name: string): Fault {
   return on([0], (_, { client }) =>
     succeed(client, "Alarm", { action: "ACTIVATE", memberID: 1n, alarm: name }),
   );
+}
+
+/** Puts large values until one times out, which takes more than a member's write buffer holds. */
+async function fillWriteBuffers({ endpoint }: TestMember): Promise<void> {
+  const client = new TestClient(endpoint, probeTimeoutMs);
+  const request = { key: "large", value: "x".repeat(1_000_000) };
+  let count = 0;
+  while (count < 1_000 && (await client.call("Put", request)).ok) count++;
+  client.close();
 }
 
 const all = [0, 1, 2];
@@ -54,11 +66,19 @@ const full: DiskFault = { part: "wal" };
 const rows: readonly Row[] = [
   { what: "the disk of a sole member hangs", size: 1, fault: disks([0], hung), serving: [], live: [0] },
   { what: "the disk of a follower hangs", fault: disks([1], hung), serving: all, faulty: [1] },
-  { what: "the disk of the leader hangs", fault: disks([0], hung), serving: all, faulty: [0] },
+  { what: "the disk of the leader hangs", fault: disks([0], hung), serving: [1, 2] },
   { what: "the disks of both followers hang", fault: disks([1, 2], hung), serving: [] },
   { what: "the disks of the leader and a follower hang", fault: disks([0, 1], hung), serving: [] },
   { what: "all disks hang", fault: disks(all, hung), serving: [] },
   { what: "all stores hang, but not the WALs", fault: disks(all, { ...hung, part: "store" }), serving: all },
+  {
+    what: "all stores hang until no put succeeds",
+    async fault(faults, members) {
+      await disks(all, { ...hung, part: "store" })(faults, members);
+      await Promise.all(members.map(fillWriteBuffers));
+    },
+    serving: [],
+  },
   {
     what: "the disk of a follower is slow",
     fault: disks([1], { part: "wal", delayMs: 3_000 }),
@@ -156,9 +176,9 @@ async function startMembers(t: TestContext, kind: MemberKind, size = 3): Promise
 }
 
 /** Injects the fault, and lets puts run into it. */
-async function observe(t: TestContext, kind: MemberKind, { fault, size }: Row) {
+async function observe(t: TestContext, faults: AsyncDisposableStack, kind: MemberKind, { fault, size }: Row) {
   const members = await startMembers(t, kind, size);
-  await fault(t, members);
+  await fault(faults, members);
   await Promise.all(members.map(serves));
   await Promise.all(members.map(serves));
   return { members, failing: await Promise.all(members.map(failingProbes)) };
@@ -167,7 +187,11 @@ async function observe(t: TestContext, kind: MemberKind, { fault, size }: Row) {
 describe("no probe is greener than on etcd", { concurrency: 3 }, () => {
   for (const row of rows)
     test(`when ${row.what}`, { timeout }, async (t) => {
-      const [etcd, ours] = await Promise.all([observe(t, "etcd", row), observe(t, "etcdlike", row)]);
+      await using faults = new AsyncDisposableStack();
+      const [etcd, ours] = await Promise.all([
+        observe(t, faults, "etcd", row),
+        observe(t, faults, "etcdlike", row),
+      ]);
       t.diagnostic(
         `failing on etcd: ${JSON.stringify(etcd.failing)}; on ours: ${JSON.stringify(ours.failing)}`,
       );
@@ -196,7 +220,8 @@ test("etcdctl finds the hung disks of an idle cluster, and the members log the s
 }, async (t) => {
   const members = await startMembers(t, "etcdlike");
   const [leader, ...followers] = members as [TestMember, ...TestMember[]];
-  const ends = await Promise.all(followers.map(({ process }) => injectDiskFault(t, process, hung)));
+  await using faults = new AsyncDisposableStack();
+  await Promise.all(followers.map(({ process }) => injectDiskFault(faults, process, hung)));
   assert.equal(await etcdctlOutput(leader, "endpoint", "health"), undefined);
   const logs = (member: TestMember, pattern: RegExp) =>
     eventually(`${member.name} logs ${pattern}`, async () => pattern.test(await member.log()));
@@ -206,7 +231,7 @@ test("etcdctl finds the hung disks of an idle cluster, and the members log the s
   assert.match(await metrics(), /^etcdlike_write_stall_seconds\{stage="commit"\} [1-9]/m);
   assert.match(await metrics(), /^etcdlike_write_stall_seconds\{stage="wal"\} 0$/m);
 
-  for (const end of ends) await end();
+  await faults.disposeAsync();
   await logs(leader, /entries are being committed again/);
   for (const follower of followers) await logs(follower, /the stalled write to the WAL has finished/);
   for (const member of members)
@@ -218,9 +243,10 @@ test("etcdctl finds the hung disks of an idle cluster, and the members log the s
 
 test("a hung store is logged, and so is its recovery", { timeout }, async (t) => {
   const [member] = (await startMembers(t, "etcdlike", 1)) as [TestMember];
-  const end = await injectDiskFault(t, member.process, { ...hung, part: "store" });
+  await using faults = new AsyncDisposableStack();
+  await injectDiskFault(faults, member.process, { ...hung, part: "store" });
   await put(member.client, "key", "value");
   await eventually(async () => (await member.log()).includes("a backend commit has not finished"));
-  await end();
+  await faults.disposeAsync();
   await eventually(async () => (await member.log()).includes("the stalled backend commit has finished"));
 });

@@ -3,9 +3,7 @@
 
 import { globSync } from "node:fs";
 import { join } from "node:path";
-import type { TestContext } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
-import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { startInBackground } from "../../tools/background.ts";
 import { debianTool } from "../../tools/debian.ts";
 import type { Member } from "../../tools/member.ts";
@@ -22,12 +20,15 @@ export interface DiskFault {
   readonly delayMs?: number;
 }
 
-/** Resolves when the fault is active, with the function that ends it. That also releases the delayed calls. */
+/**
+ * Resolves when the fault is active. Disposing of `faults` ends it, and releases the delayed calls. Do that before you
+ * kill the member, because strace also delays the exit of a thread that it holds.
+ */
 export async function injectDiskFault(
-  t: TestContext,
-  { pid, dataDir }: Member,
+  faults: AsyncDisposableStack,
+  { pid, dataDir, logFile }: Member,
   { part, delayMs }: DiskFault,
-): Promise<() => Promise<void>> {
+): Promise<void> {
   const paths = globSync(files[part].map((pattern) => join(dataDir, "member", pattern)));
   if (paths.length === 0) throw new Error(`${dataDir} has no file of the ${part}`);
   const calls = `${writes},${syncs}`;
@@ -36,9 +37,8 @@ export async function injectDiskFault(
   const tracer = startInBackground(
     await debianTool("strace"),
     [...args, ...paths.flatMap((path) => ["-P", path]), "-p", String(pid)],
-    { logFile: join(scratchDir(t), "strace.log") },
+    { logFile: `${logFile}.strace` },
   );
-  t.after(() => tracer.kill());
+  faults.defer(() => tracer.kill());
   await eventually(`strace has attached to process ${pid}`, () => tracer.tail().includes("attached"));
-  return () => tracer.kill();
 }
