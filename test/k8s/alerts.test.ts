@@ -178,6 +178,13 @@ const faults: readonly Fault[] = [
     text: "default/c-0",
   },
   {
+    alert: "EtcdlikeWritesStalled",
+    silent: 45,
+    fires: 90,
+    series: { [`etcdlike_write_stall_seconds${ofPod("c-1", ',stage="wal"')}`]: becomes(0, 30) },
+    text: "default/c-1",
+  },
+  {
     alert: "EtcdlikeLeaderChanges",
     silent: 285,
     fires: 600,

@@ -61,6 +61,14 @@ groups:
         annotations:
           summary: "The disk of member {{ $labels.namespace }}/{{ $labels.pod }} is slow"
           description: "The p99 WAL fsync latency is {{ $value | humanizeDuration }}. Every write waits for an fsync."
+      - alert: EtcdlikeWritesStalled
+        expr: "max by (namespace, cluster, pod, stage) (etcdlike_write_stall_seconds) > 0"
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Writes are stalled on member {{ $labels.namespace }}/{{ $labels.pod }}"
+          description: "They have waited in the stage {{ $labels.stage }} for {{ $value | humanizeDuration }}."
       - alert: EtcdlikeLeaderChanges
         expr: "increase(etcd_server_leader_changes_seen_total[15m]) > 4 and on (namespace, pod) etcdlike_build_info"
         for: 5m
