@@ -308,7 +308,13 @@ const release: readonly Omit<Suite, "tier">[] = [
       "Real members, alone and with etcd members, with etcdctl, client libraries, a browser, S3 and Patroni.",
     command: "node test/e2e/main.ts",
     minutes: 28,
-    covers: [...operator, "Dockerfile", "test/e2e/", "docs/operations/etcd-does-not-start.md"],
+    covers: [
+      ...operator,
+      "Dockerfile",
+      "test/e2e/",
+      "docs/operations/etcd-does-not-start.md",
+      "docs/operations/audit-log.md",
+    ],
     needs: ["Go", "root", "Chromium"],
   },
   // This suite does not share the CPU, because it needs a minimum request rate, and its failpoints have a fixed timeout
