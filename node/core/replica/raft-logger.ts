@@ -17,7 +17,8 @@ export const raftFields = { logger: "raft" } as const;
 export function raftLogger(logger: Logger): RaftLogger {
   return {
     debug: (line) => logger.debug(line, raftFields),
-    info: (line) => logger[line.endsWith(alreadyStable) ? "debug" : "info"](line, raftFields),
+    info: (line) =>
+      line.endsWith(alreadyStable) ? logger.debug(line, raftFields) : logger.info(line, raftFields),
     warning: (line) => logger.warn(line, raftFields),
     error: (line) => logger.error(line, raftFields),
   };

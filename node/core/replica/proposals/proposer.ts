@@ -53,12 +53,8 @@ export class Proposer {
   /** Requests not yet passed to Raft. They are proposed as a batch per event loop iteration, once there is a leader. */
   readonly #queue = new ProposalQueue(queuedBytesMax);
   readonly #queuedChanges: { readonly request: number; readonly change: ConfChange }[] = [];
-  /** Membership changes that are applied and durable, but not yet reported to Raft as applied. */
-  readonly #durableChanges: {
-    readonly request: number;
-    readonly index: number;
-    readonly outcome: Outcome;
-  }[] = [];
+  /** Membership changes that are applied, but not yet reported to Raft as applied. */
+  #appliedChanges: { readonly request: number; readonly outcome: Outcome }[] = [];
 
   constructor(options: ReplicaOptions, parts: Parts) {
     this.#options = options;
@@ -168,21 +164,18 @@ export class Proposer {
     if (request !== undefined) this.#proposals.complete(request, outcome);
   }
 
-  /** Records a membership change that is applied, and whose commit index is in the WAL. */
-  onChangeDurable(changeId: bigint, index: number, outcome: Outcome): void {
+  /** Records an applied membership change. `completeChanges` completes its caller later. */
+  onChangeApplied(changeId: bigint, outcome: Outcome): void {
     const request = this.#requestIds.requestOf(changeId);
-    if (request === undefined) return;
-    this.#durableChanges.push({ request, index, outcome });
-    this.completeChanges();
+    if (request !== undefined) this.#appliedChanges.push({ request, outcome });
   }
 
-  /** Responds to the durable changes that Raft knows as applied. Before that, Raft would drop the client's next change. */
+  /** Responds to applied membership changes. Call it after Raft knows they are applied, or Raft drops the next change. */
   completeChanges(): void {
-    for (let first = this.#durableChanges[0]; first !== undefined; first = this.#durableChanges[0]) {
-      if (first.index > this.#raft.appliedIndex) return;
-      this.#durableChanges.shift();
-      this.#proposals.complete(first.request, first.outcome);
-    }
+    if (this.#appliedChanges.length === 0) return;
+    const applied = this.#appliedChanges;
+    this.#appliedChanges = [];
+    for (const { request, outcome } of applied) this.#proposals.complete(request, outcome);
   }
 
   /** Fails the requests that are past their deadline. */
