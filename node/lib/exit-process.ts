@@ -3,9 +3,10 @@
 // runs no GC, so the process would hang forever with its sockets open (github.com/nodejs/node/issues/54918). A GC right
 // before the exit frees more heap than the threads can still use.
 
-import { existsSync } from "node:fs";
+import { accessSync, constants } from "node:fs";
 import { majorGc } from "./memory/garbage.ts";
 import { hostLookups } from "./net/host-lookups.ts";
+import { systemFunction } from "./system-library.ts";
 
 const shell = "/bin/sh";
 
@@ -16,9 +17,20 @@ export function exitProcess(exitCode: number): never {
 }
 
 /**
- * Node also waits for libuv's threads, and a getaddrinfo call can take minutes. An exec ends all threads at once. Unlike
- * `_exit`, it does not need the FFI package, which the operator's image lacks.
+ * Node also waits for libuv's threads, and a getaddrinfo call can take minutes. `_exit` ends all threads at once. So does an
+ * exec, for programs without the FFI package, such as the operator. Without either, the exit waits for the lookup.
  */
 function exitWithoutThreads(exitCode: number): void {
-  if (existsSync(shell)) process.execve?.(shell, [shell, "-c", `exit ${exitCode}`], {});
+  systemFunction("void _exit(int)")?.(exitCode);
+  if (isExecutable(shell)) process.execve?.(shell, [shell, "-c", `exit ${exitCode}`], {});
+}
+
+/** Node aborts if an exec fails. */
+function isExecutable(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK);
+    return true;
+  } catch {
+    return false;
+  }
 }

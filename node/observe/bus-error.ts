@@ -5,7 +5,7 @@
 import { statfsSync } from "node:fs";
 import { constants } from "node:os";
 import { FatalError } from "../lib/fatal.ts";
-import { type Koffi, loadKoffi } from "./system-library.ts";
+import { type Koffi, loadKoffi } from "../lib/system-library.ts";
 
 /** Installs the SIGBUS handler. It calls `exit` on the main thread, while the faulting thread is blocked. */
 export function onBusError(dataDir: string, exit: (error: FatalError) => never): void {

@@ -1,6 +1,6 @@
 // Sends datagrams to unix sockets. Node does not support these, so the C library is called through koffi (FFI).
 
-import { loadKoffi } from "./system-library.ts";
+import { loadKoffi } from "../lib/system-library.ts";
 
 /** The Linux values of AF_UNIX, SOCK_DGRAM, SOCK_CLOEXEC, MSG_NOSIGNAL and MSG_DONTWAIT. */
 const unixFamily = 1;

@@ -4,9 +4,9 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { exitProcess } from "../lib/exit-process.ts";
 import { exitCodes, FatalError } from "../lib/fatal.ts";
+import { systemFunction } from "../lib/system-library.ts";
 import { plainText } from "../lib/text/plain-text.ts";
 import { timestamp } from "./logger.ts";
-import { systemFunction } from "./system-library.ts";
 import { writeAll } from "./write-all.ts";
 
 /** The file from which Kubernetes reads a container's termination message. */

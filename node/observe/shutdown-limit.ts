@@ -2,7 +2,7 @@
 // moment.
 
 import { constants } from "node:os";
-import { systemFunction } from "./system-library.ts";
+import { systemFunction } from "../lib/system-library.ts";
 
 /**
  * Calls `onTimeout` if the process still runs after `seconds`. A timer cannot fire while the main thread is blocked,

@@ -17,7 +17,7 @@ const nodeLookup = dns.lookup;
  */
 export function installLookup(): void {
   // A template can leave this variable empty. Go ignores it, whereas glibc would drop all search domains.
-  if (process.env["LOCALDOMAIN"] === "") delete process.env["LOCALDOMAIN"];
+  if (process.env["LOCALDOMAIN"]?.trim() === "") delete process.env["LOCALDOMAIN"];
   // dgram also passes IP addresses and empty hosts, in other call forms. These need no thread.
   const lookup = (host: string, ...rest: [LookupOptions, Parameters<LookupFunction>[2]]) =>
     (!host || isIP(host) !== 0 || typeof rest[0] !== "object" ? nodeLookup : sharedLookup)(host, ...rest);

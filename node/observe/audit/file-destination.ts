@@ -6,7 +6,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { MessageChannel, type MessagePort, receiveMessageOnPort, type Worker } from "node:worker_threads";
 import { must } from "../../lib/assert.ts";
 import { startWorker } from "../../lib/sibling-module.ts";
-import { systemFunction } from "../system-library.ts";
+import { systemFunction } from "../../lib/system-library.ts";
 import type { Destination, DestinationOptions } from "./destination.ts";
 import type { FileFailure, FileTarget, WriteResult } from "./line-file.ts";
 

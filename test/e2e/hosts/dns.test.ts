@@ -255,9 +255,17 @@ test("the operator probes a member and resolves a name while other names are dea
   assert.equal(stdout, "127.0.0.1\n", stderr);
 });
 
-test("a member exits cleanly on SIGTERM while a lookup hangs", async (t) => {
+test("a member exits cleanly on SIGTERM while a lookup hangs, although it may not run a shell", async (t) => {
   const dns = await startDns(t);
-  const member = await startMember(t, { kind: "etcdlike", prefix: dns.prefix });
+  const hideShell = [
+    "unshare",
+    "--mount",
+    "bash",
+    "-c",
+    'mount --bind /dev/null /bin/sh && exec "$@"',
+    "bash",
+  ];
+  const member = await startMember(t, { kind: "etcdlike", prefix: [...dns.prefix, ...hideShell] });
   await etcdctl(member, "member", "add", "learner", "--learner", "--peer-urls", "http://dead0.test:1");
   await eventually(() => dns.server.queried.includes("dead0.test"));
   process.kill(member.pid, "SIGTERM");

@@ -6,6 +6,7 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { get } from "node:https";
 import { before, type TestContext, test } from "node:test";
+import { systemFunction } from "../../../node/lib/system-library.ts";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import {
   type Fault,
@@ -13,7 +14,6 @@ import {
   startNameServer,
 } from "../../../node/network/discovery/testing/name-server.ts";
 import { type IssuedPair, TestCa } from "../../../node/network/tls/testing/test-ca.ts";
-import { systemFunction } from "../../../node/observe/system-library.ts";
 import { type MemberKind, startMember } from "../../tools/member.ts";
 import { freePorts } from "../../tools/ports.ts";
 import { toolPath } from "../../tools/toolchain.ts";
