@@ -54,9 +54,17 @@ export const compactionBehindMs = 30_000;
  * A running compaction owes `perWrite` removals for each record that clients write, and twice that once the next one is
  * queued. Reading an entry pays `perRead`. So it ends before clients have written as much again, and the file stops
  * growing. In debt, it does not pause. Above `urgent`, its slices last up to `sliceMs`, which slows all writes evenly.
+ * While records are loaded from the disk instead, writes wait as long, or up to `behindMs` once the next one is queued.
  * Debt above `max` is dropped, so that a burst of writes does not slow down the later ones.
  */
-export const compactionDebt = { perWrite: 2, perRead: 1 / 8, urgent: 500, max: 10_000, sliceMs: 20 } as const;
+export const compactionDebt = {
+  perWrite: 2,
+  perRead: 1 / 8,
+  urgent: 500,
+  max: 10_000,
+  sliceMs: 20,
+  behindMs: 200,
+} as const;
 
 /**
  * The pages that a compaction may change in one flush: a share of the file, but for a small file up to `bytesMin`. LMDB

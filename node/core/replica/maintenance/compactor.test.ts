@@ -68,11 +68,8 @@ test("a compaction takes a quarter of the time under writes, half once the next 
   assert.deepEqual(run({ ms: 50, hasWrites: true }), [sliceMs]);
 });
 
-/**
- * Compacts 5,000 versions while clients write 200 records in each event loop iteration, unless applying is paused. Returns
- * how many they wrote.
- */
-function writesDuringCompaction(options: Partial<ReplicaOptions>): number {
+/** Starts to compact 5,000 versions. In each `turn` of the event loop, clients write 200 records unless applying is paused. */
+function startCompaction(options: Partial<ReplicaOptions>) {
   const due: (() => void)[] = [];
   const later = (fn: () => void) => {
     due.push(fn);
@@ -90,8 +87,17 @@ function writesDuringCompaction(options: Partial<ReplicaOptions>): number {
   for (let i = 0; i < 26; i++) write(200);
   store.compact(store.currentRevision);
   compactor.run();
-  for (; store.compaction.finishedRevision < store.compactRevision; due.shift()?.())
+  const turn = (): void => {
     if (!applyLoop.isPaused) write(200);
+    due.shift()?.();
+  };
+  return { store, applyLoop, turn };
+}
+
+/** Returns how many records the clients wrote. */
+function writesDuringCompaction(options: Partial<ReplicaOptions>): number {
+  const { store, applyLoop, turn } = startCompaction(options);
+  while (store.compaction.finishedRevision < store.compactRevision) turn();
   assert.equal(store.compaction.removed, 5_000);
   assert.equal(applyLoop.isPaused, false);
   return store.counters.puts - 5_200;
@@ -126,6 +132,15 @@ test("a compaction in debt loads every record ahead while reads miss the page ca
   const { engine, loadedCount } = coldEngine(0, true);
   writesDuringCompaction({ engine });
   assert.equal(loadedCount(), 5_000);
+});
+
+test("writes wait longer for a load once the next compaction is queued", () => {
+  const { store, applyLoop, turn } = startCompaction({ engine: coldEngine(0, true).engine });
+  while (applyLoop.pauses.size === 0) turn();
+  assert.deepEqual([...applyLoop.pauses], [20]);
+  store.compact(store.currentRevision);
+  while (store.compaction.finishedRevision < store.compactRevision) turn();
+  assert.deepEqual([...applyLoop.pauses], [20, 200]);
 });
 
 test("a compaction notices within 40 removals that its records are on the disk, although nothing else reads from it", () => {

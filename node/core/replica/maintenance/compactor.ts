@@ -121,23 +121,21 @@ export class Compactor {
 
   /** Adds the debt for the writes since the last call. */
   #charge(): void {
-    const { counters, compactRevision } = this.#parts.store;
+    const { counters } = this.#parts.store;
     const writes = counters.puts + counters.deletes;
-    const perWrite = compactionDebt.perWrite * (compactRevision > this.#start.revision ? 2 : 1);
+    const perWrite = compactionDebt.perWrite * (this.#isNextQueued ? 2 : 1);
     this.#debt = Math.min(this.#debt + (writes - this.#chargedWrites) * perWrite, compactionDebt.max);
     this.#chargedWrites = writes;
   }
 
   get #pace(): Pace {
-    const { store, space, scheduler } = this.#parts;
+    const { space, scheduler } = this.#parts;
     // Faster reads from the disk would push the key index, which every write needs, out of the page cache.
     const ageMs = scheduler.isCold ? undefined : this.#options.clock.nowMs() - this.#start.atMs;
     const isNew = ageMs !== undefined && ageMs < compactionQuickMs;
     if (isNew || this.#debt > 0 || this.#callers.length > 0 || space.isNearlyFull) return "awaited";
     const isLate = ageMs !== undefined && ageMs > compactionBehindMs;
-    return isLate || store.compactRevision > this.#start.revision || space.hasInUse("compactAt")
-      ? "behind"
-      : "usual";
+    return isLate || this.#isNextQueued || space.hasInUse("compactAt") ? "behind" : "usual";
   }
 
   #awaitsFlush(): boolean {
@@ -154,10 +152,15 @@ export class Compactor {
     let isDone = this.#batch(limits);
     while (!isDone && this.#isUrgent && !this.#needsLoad && clock.nowMs() < endMs)
       isDone = this.#batch(this.#limits);
-    // The scheduler loads the next records in the background. Writes wait for that as long as they would for a slice.
-    if (!isDone && this.#isUrgent && this.#needsLoad) applyLoop.pause(compactionDebt.sliceMs);
+    // The scheduler loads the next records in the background. Only under churn may that cost writes more than a slice would.
+    const waitMs = this.#isNextQueued ? compactionDebt.behindMs : compactionDebt.sliceMs;
+    if (!isDone && this.#isUrgent && this.#needsLoad) applyLoop.pause(waitMs);
     else applyLoop.endPause();
     return isDone;
+  }
+
+  get #isNextQueued(): boolean {
+    return this.#parts.store.compactRevision > this.#start.revision;
   }
 
   get #isUrgent(): boolean {

@@ -19,7 +19,9 @@ export function compactorOf(given: Partial<ReplicaOptions> & Pick<ReplicaOptions
   };
   const applyLoop = {
     isPaused: false,
-    pause(): void {
+    pauses: new Set<number>(),
+    pause(durationMs: number): void {
+      applyLoop.pauses.add(durationMs);
       applyLoop.isPaused = true;
     },
     endPause(): void {
