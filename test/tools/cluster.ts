@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must } from "../../node/lib/assert.ts";
 import type { TestCa } from "../../node/network/tls/testing/test-ca.ts";
-import { loopback, type Member, type MemberKind, start } from "./member.ts";
+import { loopback, type Member, type MemberKind, type MemberOptions, start } from "./member.ts";
 import { freePorts } from "./ports.ts";
 
 export interface ClusterOptions {
@@ -140,9 +140,11 @@ export class Cluster {
     member: ClusterMember,
     state: "new" | "existing",
     flags: readonly string[] = [],
+    until: Pick<MemberOptions, "readyText"> = {},
   ): Promise<Member> {
     const initialCluster = state === "new" ? this.#initialCluster : this.#initialClusterText();
     const process = await start({
+      ...until,
       kind: member.kind,
       tool: this.#options.tool ?? "etcd",
       program: member.program,

@@ -48,7 +48,8 @@ async function startInterrupted(t: TestContext, member: TestMember, onHalf: () =
     server.listen(Number(new URL(member.peerUrl).port), loopback, resolve),
   );
   t.after(() => server.close());
-  await member.start("new", { flags: proxy.flags });
+  // The member is ready for clients only when it has the snapshot.
+  await member.start("new", { flags: proxy.flags, readyText: "serving peer traffic" });
   await half.promise;
   await onHalf();
   isDown = false;
@@ -57,8 +58,8 @@ async function startInterrupted(t: TestContext, member: TestMember, onHalf: () =
 
 function hasApplied(follower: TestMember): Promise<unknown> {
   return eventually(
-    "the snapshot is applied",
-    async () => (await follower.log()).includes('"applied snapshot"'),
+    "the snapshot is applied, and the member is ready only after that",
+    async () => /"applied snapshot".*"ready to serve client requests"/s.test(await follower.log()),
     120_000,
   );
 }

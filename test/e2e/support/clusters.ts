@@ -12,7 +12,7 @@ import { TestClient } from "../../conformance/client.ts";
 import type { Message } from "../../conformance/messages.ts";
 import { Cluster, type ClusterMember, type ClusterOptions, type Host } from "../../tools/cluster.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
-import { type Member, type MemberKind, showLogIfFailed } from "../../tools/member.ts";
+import { type Member, type MemberKind, type MemberOptions, showLogIfFailed } from "../../tools/member.ts";
 import { hashKv, revisionOf, succeed } from "./kv.ts";
 
 const leaderTimeoutMs = 60_000;
@@ -78,10 +78,14 @@ export class TestMember {
   /** Starts the member on its existing data directory. `kind` switches between etcd and etcdlike. */
   async start(
     state: "new" | "existing" = "new",
-    { kind = this.kind, flags = [] }: { readonly kind?: MemberKind; readonly flags?: readonly string[] } = {},
+    {
+      kind = this.kind,
+      flags = [],
+      ...until
+    }: Partial<Pick<MemberOptions, "kind" | "flags" | "readyText">> = {},
   ): Promise<void> {
     this.#config.kind = kind;
-    await this.#cluster.run(this.#config, state, flags);
+    await this.#cluster.run(this.#config, state, flags, until);
   }
 
   /** SIGKILL. */
