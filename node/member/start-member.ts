@@ -238,10 +238,10 @@ function createReplica(startup: Startup, storage: Storage) {
     "cluster-id": hexId(replica.clusterId),
     "cluster-version": replica.members.clusterVersion?.replace(/\.0$/, "") ?? "to_be_decided",
   });
-  return { replica, peers, snapshots, checker, tokens: login.tokens, engineStarted };
+  return { replica, peers, removal, snapshots, checker, tokens: login.tokens, engineStarted };
 }
 
-/** Creates the services, which peers call too, listens for peers, and runs the replica until it has caught up. */
+/** Creates the services, which peers call too, listens for peers, and starts the replica. */
 async function joinPeers(startup: Startup, storage: Storage, core: Core) {
   const { config, log, metrics, files, audit, stops } = startup;
   const { replica, peers } = core;
@@ -279,28 +279,33 @@ async function joinPeers(startup: Startup, storage: Storage, core: Core) {
     realClock,
     processMemory(() => storage.engine.pages.path),
   );
-  await new Promise<void>((resolve) => replica.start(resolve));
+  const ready = new Promise<void>((resolve) => replica.start(resolve));
   stops.defer(() => new Promise((resolve) => replica.stop(resolve)));
   stops.defer(() => memory.stop());
-  await core.engineStarted;
-  return { api, services, hashes };
+  return { api, services, hashes, ready };
 }
 
-/** Starts the monitors and listens for clients. A leader hands off its leadership before it stops serving them. */
+/**
+ * Serves metrics and health checks at once, so that a liveness probe passes without a quorum. Once the replica has caught
+ * up, it starts the monitors and listens for clients. A leader hands off its leadership before it stops serving them.
+ */
 async function serveClients(startup: Startup, storage: Storage, core: Core, joined: Joined): Promise<void> {
   const { config, log, stops } = startup;
   const { replica, peers, checker } = core;
   const { api, services, hashes } = joined;
-  defragmentAtStartup(replica, config.bootstrapDefragmentBytes, log);
-  const versions = new VersionMonitor({ replica, calls: peers.calls, log });
-  const promoter = new AutoPromoter(services.cluster, log);
-  const running = [versions.run(), hashes.run(), config.autoPromote ? promoter.run() : undefined];
   const clientServers = await openClientServers({
     ...startup,
     api,
     services,
     tls: storage.clientTls?.server,
   });
+  await joined.ready;
+  await core.engineStarted;
+  defragmentAtStartup(replica, config.bootstrapDefragmentBytes, log);
+  const versions = new VersionMonitor({ replica, calls: peers.calls, log });
+  const promoter = new AutoPromoter(services.cluster, log);
+  const running = [versions.run(), hashes.run(), config.autoPromote ? promoter.run() : undefined];
+  await clientServers.listen();
   stops.defer(async () => {
     for (const monitor of [versions, hashes, checker, promoter]) monitor.stop();
     const wasLeader = replica.isLeader;

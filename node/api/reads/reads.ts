@@ -81,6 +81,7 @@ export class Reads {
   async probe({ isSerializable }: { readonly isSerializable: boolean }): Promise<void> {
     const startedMs = this.#api.options.clock.nowMs();
     try {
+      if (this.#isStoreHung) throw apiError("timeout");
       if (!isSerializable) await Promise.all([this.#api.readBarrier(), this.#api.entriesFinished()]);
       const found = this.#readSingleKey(firstKeyRequest);
       if (this.#slowReads.isSlow(startedMs)) {
@@ -91,6 +92,12 @@ export class Reads {
       if (this.#slowReads.isSlow(startedMs)) this.#slowReads.logRange(firstKeyRequest, startedMs, { error });
       throw error;
     }
+  }
+
+  /** In etcd, even a serializable read times out behind a hung backend commit. No peer can cause this. */
+  get #isStoreHung(): boolean {
+    const { stalls, requestTimeoutMs } = this.#api.replica;
+    return stalls.isApplyStalled && stalls.stalledMs("store") >= requestTimeoutMs;
   }
 
   /** Serves a read-only transaction. */

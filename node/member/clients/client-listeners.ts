@@ -30,6 +30,8 @@ export interface Listeners {
   close(): void;
 }
 
+type ListenerKind = "client" | "metrics";
+
 /** The protocols that are served at an address, and their servers. */
 interface Traffic
   extends Pick<ClientPortOptions, "http2" | "http2OverTls" | "http1" | "allowsProhibitedSuites"> {
@@ -42,11 +44,12 @@ interface Binding {
   readonly traffic: Traffic;
 }
 
-/** Opens all client and metrics listeners. If an address cannot be bound, closes the others and rejects. */
+/** Opens the listeners of the given kinds. If an address cannot be bound, closes the others and rejects. */
 export async function openListeners(
   config: MemberConfig,
   { grpc, http, metrics, overHttp2, tls, connections }: ListenerServers,
   log: Logger,
+  kinds: readonly ListenerKind[] = ["client", "metrics"],
 ): Promise<Listeners> {
   const hasHttpUrls = config.listenClientHttpUrls.length > 0;
   const serveHttp: ClientPortOptions["http1"] = (socket) => http.serve(socket);
@@ -69,12 +72,18 @@ export async function openListeners(
     http2OverTls: (socket) => overHttp2.metrics.serve(socket),
     http1: (socket) => metrics.serve(socket),
   };
-  checkUrls(config, tls, log);
-  const bindings = [
-    ...bindingsOf(config.listenClientUrls, client),
-    ...bindingsOf(config.listenClientHttpUrls, httpOnly),
-    ...bindingsOf(config.listenMetricsUrls, metricsOnly),
-  ];
+  if (kinds.includes("client")) checkClientUrls(config, tls, log);
+  if (tls === undefined && config.listenMetricsUrls.some(hasTls)) {
+    throw new Error("client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url");
+  }
+  const byKind = {
+    client: [
+      ...bindingsOf(config.listenClientUrls, client),
+      ...bindingsOf(config.listenClientHttpUrls, httpOnly),
+    ],
+    metrics: bindingsOf(config.listenMetricsUrls, metricsOnly),
+  };
+  const bindings = kinds.flatMap((kind) => byKind[kind]);
   const all = listenUrlsOf(config);
   const open: ClientPort[] = [];
   try {
@@ -115,7 +124,7 @@ export async function openListeners(
  * Throws for URLs that cannot be served as they are configured. Logs a warning for URLs that do not use the
  * certificate.
  */
-function checkUrls(config: MemberConfig, tls: Credentials | undefined, log: Logger): void {
+function checkClientUrls(config: MemberConfig, tls: Credentials | undefined, log: Logger): void {
   for (const url of [...config.listenClientUrls, ...config.listenClientHttpUrls]) {
     if (!hasTls(url) && tls !== undefined) {
       log.warn("scheme is http or unix while key and cert files are present; ignoring key and cert files", {
@@ -142,9 +151,6 @@ function checkUrls(config: MemberConfig, tls: Credentials | undefined, log: Logg
     throw new Error(
       `cannot bind both --listen-client-urls and --listen-client-http-urls on the same url ${url.text}`,
     );
-  }
-  if (tls === undefined && config.listenMetricsUrls.some(hasTls)) {
-    throw new Error("client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url");
   }
 }
 

@@ -26,7 +26,7 @@ import { realClock } from "../../observe/real-clock.ts";
 import { type MemberMetrics, metricsContentType } from "../../observe/registry.ts";
 import type { Tracer } from "../../observe/tracing/tracer.ts";
 import { services as methods } from "../../wire/services.ts";
-import { openListeners } from "./client-listeners.ts";
+import { type Listeners, openListeners } from "./client-listeners.ts";
 import type { ConnectionLimit } from "./connection-limit.ts";
 import { debugVars } from "./debug-vars.ts";
 import { reportRequestFailures } from "./request-failures.ts";
@@ -35,6 +35,8 @@ import { reportRequestFailures } from "./request-failures.ts";
 const drainGraceMs = 2000;
 
 export interface ClientServers {
+  /** Opens the client listeners. Until then, the checks that need a quorum fail. */
+  listen(): Promise<void>;
   stop(): Promise<void>;
 }
 
@@ -51,6 +53,7 @@ export interface ClientServersOptions {
   readonly audit?: AuditLog | undefined;
 }
 
+/** Opens only the metrics listeners. */
 export async function openClientServers(options: ClientServersOptions): Promise<ClientServers> {
   const { config, log, api, services, metrics, tls, connections, audit } = options;
   const { replica } = api;
@@ -62,13 +65,14 @@ export async function openClientServers(options: ClientServersOptions): Promise<
   });
   const health = new HealthService(log);
   const profiler = config.enablePprof ? await startProfiler(log) : undefined;
+  let clientListeners: Listeners | undefined;
   const http = (kind: "client" | "metrics", gateway?: Gateway): MemberHttpServer =>
     new MemberHttpServer({
       kind,
       onUnexpected,
       profiles: profiler,
       gateway,
-      member: httpStatus(api, services.kv),
+      member: httpStatus(api, services.kv, () => clientListeners !== undefined),
       log,
       metrics: metrics.health,
       scrape: () => metrics.scrape(),
@@ -115,12 +119,16 @@ export async function openClientServers(options: ClientServersOptions): Promise<
     metrics: new GrpcServer({ ...common, routes: [], http: (request) => metricsHttp.inject(request) }),
   };
   const servers = { grpc, http: clientHttp, metrics: metricsHttp, overHttp2, tls, connections };
-  const listeners = await openListeners(config, servers, log);
-  health.setServing(true);
+  const metricsListeners = await openListeners(config, servers, log, ["metrics"]);
   return {
+    async listen() {
+      clientListeners = await openListeners(config, servers, log, ["client"]);
+      health.setServing(true);
+    },
     async stop() {
       health.setServing(false);
-      listeners.close();
+      clientListeners?.close();
+      metricsListeners.close();
       monitor.stop();
       services.lock.stop();
       services.election.stop();
@@ -163,14 +171,18 @@ function notGrpc(): HttpResponse {
   return { status: 415, fields: [], body: Readable.from([]) };
 }
 
-function httpStatus(api: MemberApi, kv: MemberServices["kv"]): HttpStatus {
+function httpStatus(api: MemberApi, kv: MemberServices["kv"], hasStarted: () => boolean): HttpStatus {
   const { replica } = api;
   return {
     alarms: () =>
       replica.applier.alarms.raised().map((alarm) => ({ name: alarmName(alarm), text: alarmText(alarm) })),
     hasLeader: () => replica.leader !== noNode,
     isLearner: () => replica.isLearner,
-    probeRead: (options) => kv.probe(options),
+    async probeRead(options) {
+      if (!options.isSerializable && !hasStarted())
+        throw new Error("the member has not caught up with its cluster yet");
+      await kv.probe(options);
+    },
     serverVersion: () => replica.compatibleVersion,
     clusterVersion: () => replica.members.clusterVersion,
     storageVersion: () => replica.applier.storageVersion,

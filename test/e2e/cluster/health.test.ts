@@ -8,6 +8,7 @@ import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { TestClient } from "../../conformance/client.ts";
 import { tool } from "../../tools/etcdctl.ts";
 import type { MemberKind } from "../../tools/member.ts";
+import { freePort } from "../../tools/ports.ts";
 import { TestCluster, type TestMember } from "../support/clusters.ts";
 import { put, succeed } from "../support/kv.ts";
 import { type DiskFault, injectDiskFault } from "../support/traced-disk.ts";
@@ -78,6 +79,7 @@ const rows: readonly Row[] = [
       await Promise.all(members.map(fillWriteBuffers));
     },
     serving: [],
+    live: [],
   },
   {
     what: "the disk of a follower is slow",
@@ -147,6 +149,7 @@ const probes: Readonly<Record<string, (member: TestMember) => Promise<boolean>>>
   },
   "/health": (member) => isOk(member, "/health"),
   "/readyz": (member) => isOk(member, "/readyz"),
+  "/livez": (member) => isOk(member, "/livez"),
   "gRPC health": isServing,
 };
 
@@ -250,3 +253,27 @@ test("a hung store is logged, and so is its recovery", { timeout }, async (t) =>
   await faults.disposeAsync();
   await eventually(async () => (await member.log()).includes("the stalled backend commit has finished"));
 });
+
+for (const kind of ["etcd", "etcdlike"] as const)
+  test(`${kind} is live but not ready on its metrics port while it starts without a quorum`, {
+    timeout,
+  }, async (t) => {
+    const members = await startMembers(t, kind);
+    const [first, second] = members as [TestMember, TestMember];
+    await Promise.all(members.map((member) => member.kill()));
+    const url = `http://127.0.0.1:${await freePort()}`;
+    const statusOf = (path: string) =>
+      fetch(`${url}${path}`).then(
+        ({ status }) => status,
+        () => 0,
+      );
+    const started = first.start("existing", { flags: ["--listen-metrics-urls", url] });
+    try {
+      await eventually("the member is live", async () => (await statusOf("/livez")) === 200);
+      const paths = ["/health?serializable=true", "/metrics", "/health", "/readyz"];
+      assert.deepEqual(await Promise.all(paths.map(statusOf)), [200, 200, 503, 503]);
+    } finally {
+      await Promise.all([started, second.start("existing")]);
+    }
+    await eventually("the member is ready", async () => (await statusOf("/readyz")) === 200);
+  });
