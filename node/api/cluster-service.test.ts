@@ -24,6 +24,7 @@ for (const outcome of [{ ok: true }, { ok: false, reason: "leaderChanged" }] sat
       ...{ api, isStrict: true, isStrictWithLearners: true, nowSeconds: () => 0 },
       leader: new LeaderClient({ replica: api.replica, clock }),
       calls: calls as LeaderCalls,
+      removeSelf: (remove) => remove(),
     });
     const promoted = service.memberPromote({ ID: nodeId(4n) }, new FakeCall());
     assert.equal(await Promise.race([promoted, turn("waiting")]), "waiting");

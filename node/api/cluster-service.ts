@@ -65,6 +65,8 @@ export interface ClusterServiceOptions {
   readonly manager?: string;
   /** Returns the wall-clock time in seconds. It is part of a new member's ID, so a re-added member gets a new ID. */
   readonly nowSeconds: () => number;
+  /** Runs the removal of this member, and resolves only when the remaining members would not forget it in a crash. */
+  readonly removeSelf: <Result>(remove: () => Promise<Result>) => Promise<Result>;
 }
 
 export class ClusterService {
@@ -111,7 +113,8 @@ export class ClusterService {
     const rejection = this.#reconfiguration.checkRemove(id);
     const field = rejection === "unhealthy" ? "requested-member-remove" : "requested-member-remove-id";
     this.#rejectIfUnsafe("remove", rejection, { [field]: hexId(id) });
-    const members = await this.#change({ kind: "remove", id });
+    const remove = () => this.#change({ kind: "remove", id });
+    const members = await (id === this.#api.replica.nodeId ? this.#options.removeSelf(remove) : remove());
     return { header: this.#header(), members };
   }
 

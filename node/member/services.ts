@@ -33,6 +33,7 @@ import { nodeDisk } from "../storage/disk.ts";
 import { originReader } from "../storage/origin.ts";
 import { readCommitted } from "../storage/wal/committed.ts";
 import { responseBudgets, usageScanLimits } from "./memory/memory-budget.ts";
+import type { Removal } from "./peers/removal.ts";
 
 export interface ServicesOptions {
   readonly api: MemberApi;
@@ -42,6 +43,7 @@ export interface ServicesOptions {
   readonly snapshotFiles: SnapshotFiles;
   readonly passwords: Passwords;
   readonly walPath: string;
+  readonly removal: Pick<Removal, "removeSelf">;
   readonly audit?: AuditLog | undefined;
 }
 
@@ -54,6 +56,7 @@ export function createServices({
   snapshotFiles,
   passwords,
   walPath,
+  removal,
   audit,
 }: ServicesOptions): MemberServices {
   const leader = new LeaderClient({ replica: api.replica, clock: realClock });
@@ -90,6 +93,7 @@ export function createServices({
       blockedPeerUrls: config.blockedPeerUrls,
       manager: config.membershipManager,
       nowSeconds: () => Date.now() / 1000,
+      removeSelf: (remove) => removal.removeSelf(remove, api.replica.requestTimeoutMs),
     }),
   };
 }

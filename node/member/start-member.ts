@@ -42,7 +42,8 @@ import { localAddressOf } from "./peers/local-address.ts";
 import { peerHandlers } from "./peers/peer-requests.ts";
 import { PeerSnapshots } from "./peers/peer-snapshots.ts";
 import { connectToPeers, openPeerTls } from "./peers/peer-tls.ts";
-import { exitAsRemoved, Peers } from "./peers/peers.ts";
+import { Peers } from "./peers/peers.ts";
+import { Removal } from "./peers/removal.ts";
 import { VersionMonitor } from "./peers/version-monitor.ts";
 import { quotaFamilies } from "./quota-metrics.ts";
 import { replicaSettings } from "./replica-settings.ts";
@@ -184,8 +185,10 @@ function createReplica(startup: Startup, storage: Storage) {
   });
   const load = new ThreadLoad(realClock, threadBusyMs, metrics.observeLag);
   stops.defer(() => load.stop());
+  const removal = new Removal({ contents, clock: realClock, log, onFatal });
   const peers = new Peers({
     ...startup,
+    removal,
     wasBusy: load.wasBusy,
     contents,
     metrics: metrics.attachPeers(contents.nodeId),
@@ -211,7 +214,7 @@ function createReplica(startup: Startup, storage: Storage) {
     wasBusy: load.wasBusy,
     afterInput: load.afterInput,
     leaderPriority: () => files.priority?.value ?? config.leaderPriority,
-    onRemoved: () => exitAsRemoved(startup, contents),
+    onRemoved: () => removal.exit(),
     onLeaseExpired: audit && ((id, outcome) => audit.leaseExpired(id, outcome)),
     random: new SeededRandom(randomBytes(4).readUInt32LE()),
     logger: log,
@@ -261,6 +264,7 @@ async function joinPeers(startup: Startup, storage: Storage, core: Core) {
     api,
     audit,
     calls: peers.calls,
+    removal: core.removal,
     config,
     log,
     snapshotFiles: storage.snapshotFiles,

@@ -146,6 +146,7 @@ export class ApplyLoop {
         return;
       }
       if (this.#longEntry !== undefined) this.#resume(this.#longEntry);
+      else if (entry.type === "EntryConfChange" && this.#awaitsSync(entry)) return;
       else if (failpoints !== undefined && this.#injectPause(entry, failpoints)) return;
       else {
         applier.budget.spend(1);
@@ -180,6 +181,18 @@ export class ApplyLoop {
     return undefined;
   }
 
+  /**
+   * Returns true if applying resumes once the WAL has the entry's commit index. A member that forgot a removal in a crash
+   * would wait for the vote of the removed member for ever, so neither a client nor a peer may see the change before.
+   */
+  #awaitsSync({ index }: Entry): boolean {
+    const { raft } = this.#parts;
+    if (raft.hasSynced(index)) return false;
+    this.#isDeferred = true;
+    raft.whenSynced(index, this.#applyMore);
+    return true;
+  }
+
   /** Calls the `pauseBefore` failpoint once per entry. Returns true if applying is paused and resumes later. */
   #injectPause({ index, type }: Entry, { pauseBefore }: FailpointHooks): boolean {
     if (index === this.#pausedIndex) return false;
@@ -191,7 +204,7 @@ export class ApplyLoop {
   }
 
   #apply(entry: Entry): void {
-    const { applied, raft, renewals, confChanges, proposer, flusher } = this.#parts;
+    const { applied, renewals, confChanges, proposer, flusher } = this.#parts;
     const { index, term } = entry;
     assert(index === applied.index + 1, "entries are applied in order, each once", {
       index,
@@ -210,8 +223,7 @@ export class ApplyLoop {
       case "EntryConfChange": {
         const change = raftCodecs.ConfChange.decode(entry.data);
         const { outcome, confState } = confChanges.apply(change);
-        // A member that forgot a removal in a crash would wait for the vote of the removed member for ever.
-        raft.whenSynced(index, () => proposer.onChangeDurable(change.id, index, outcome));
+        proposer.onChangeApplied(change.id, outcome);
         applied.confState = confState;
         break;
       }

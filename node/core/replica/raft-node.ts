@@ -145,10 +145,15 @@ export class RaftNode {
     if (remote.length > 0) this.#options.network.send(remote);
   }
 
-  /** Calls `done` once the WAL has synced all entries up to `index`, and a HardState that commits them. */
+  /** Says whether the WAL has synced all entries up to `index`, and a HardState that commits them. */
+  hasSynced(index: number): boolean {
+    return this.#syncedCommit >= index;
+  }
+
+  /** Calls `done` once `hasSynced(index)` is true. */
   whenSynced(index: number, done: () => void): void {
     assert(index <= this.committedIndex, "only committed entries are applied", { index });
-    if (this.#syncedCommit >= index) {
+    if (this.hasSynced(index)) {
       done();
       return;
     }

@@ -7,8 +7,6 @@ import type { MemberConfig } from "../../config/member-config.ts";
 import type { EndpointUrl } from "../../config/values.ts";
 import type { LogContents } from "../../core/replica/log-store.ts";
 import type { Replica } from "../../core/replica/replica.ts";
-import { FatalError } from "../../lib/fatal.ts";
-import { hexId } from "../../lib/ids.ts";
 import type { Logger } from "../../lib/log.ts";
 import { hostPort } from "../../lib/net/ip-address.ts";
 import type { Connect } from "../../network/peer/dialer.ts";
@@ -24,6 +22,7 @@ import type { ConnectionLimit } from "../clients/connection-limit.ts";
 import { bindAddress, hasTls, isUnix, listenError, listenUrlsOf } from "../listen-address.ts";
 import type { PeerSnapshots } from "./peer-snapshots.ts";
 import type { PeerTls } from "./peer-tls.ts";
+import type { Removal } from "./removal.ts";
 
 /** The allowance for Raft's overhead: a peer message may be this much larger than --max-request-bytes. */
 const raftOverheadBytes = 1024 * 1024;
@@ -41,7 +40,7 @@ export interface PeersOptions {
   readonly tls: PeerTls;
   readonly connections: ConnectionLimit;
   readonly wasBusy: () => boolean;
-  readonly onFatal: (error: FatalError) => void;
+  readonly removal: Pick<Removal, "onReported">;
   readonly onUnexpected: (error: unknown) => void;
 }
 
@@ -85,7 +84,8 @@ export class Peers {
         reportUnreachable: (id) => this.#replica?.peers.reportUnreachable(id),
         reportGone: (id) => this.#replica?.peers.reportGone(id),
         reportSnapshot: (id, ok, index) => this.#replica?.peers.reportSnapshot(id, ok, index),
-        onRemoved: () => exitAsRemoved(options, contents),
+        onRemoved: (id) =>
+          options.removal.onReported({ isVoter: this.#replica?.members.get(id)?.isLearner === false }),
       },
       snapshots,
       clock: realClock,
@@ -159,15 +159,4 @@ export class Peers {
     this.transport.stop();
     await this.#server?.stop();
   }
-}
-
-/** Logs etcd's warnings about a removed member, and exits. */
-export function exitAsRemoved(
-  { log, onFatal }: Pick<PeersOptions, "log" | "onFatal">,
-  { nodeId, clusterId }: Pick<LogContents, "nodeId" | "clusterId">,
-): void {
-  const error = "the member has been permanently removed from the cluster";
-  log.warn("server error", { error });
-  log.warn("data-dir used by this member must be removed");
-  onFatal(new FatalError("REMOVED", `${error}: member ${hexId(nodeId)} of cluster ${hexId(clusterId)}`));
 }

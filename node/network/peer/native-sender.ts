@@ -2,7 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 import { textOf } from "../../lib/bytes.ts";
-import { hexId } from "../../lib/ids.ts";
+import { hexId, type NodeId } from "../../lib/ids.ts";
 import { updateCrc32 } from "../../lib/native-crc.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import { type Call, call, type PeerResponse } from "./call.ts";
@@ -50,13 +50,13 @@ export class NativeSender {
   async send(snapshot: OutgoingSnapshot): Promise<void> {
     const { message, sizeBytes, bytes } = snapshot;
     const { limits, metrics } = this.#settings;
-    const to = hexId(message.to);
+    const { to } = message;
     await this.#deliver(to, raftCodecs.Message.encode(message), { [sizeHeader]: sizeBytes });
     for await (const chunk of bytes) {
       for (let at = 0; at < chunk.length; at += this.#pieceBytes) {
         const piece = chunk.subarray(at, at + this.#pieceBytes);
         await this.#deliver(to, piece);
-        metrics.sentBytes(to, piece.length);
+        metrics.sentBytes(hexId(to), piece.length);
       }
     }
     const last = raftCodecs.Message.encode(snapshot.message);
@@ -70,7 +70,7 @@ export class NativeSender {
 
   /** Posts the next piece, and retries until the peer has it. */
   async #deliver(
-    to: string,
+    to: NodeId,
     body: Uint8Array,
     more: PeerRequest["headers"] = {},
     idleTimeoutMs?: number,
@@ -88,14 +88,14 @@ export class NativeSender {
       const response = await this.#request({ method: "POST", headers, idleTimeoutMs }, body).catch(
         (error: Error) => error,
       );
-      const failure = response instanceof Error ? response : errorOfPost(response, () => raft.onRemoved());
+      const failure = response instanceof Error ? response : errorOfPost(response, () => raft.onRemoved(to));
       if (failure === undefined) return;
       const isFirst = deadlineMs === undefined;
       deadlineMs ??= clock.nowMs() + limits.snapshotResumeMs;
       if (this.#isAborted || !isRetryable(response) || clock.nowMs() >= deadlineMs) throw failure;
       if (isFirst)
         logger.warn("resuming an interrupted database snapshot", {
-          "remote-peer-id": to,
+          "remote-peer-id": hexId(to),
           piece,
           error: errorText(failure),
         });

@@ -65,7 +65,7 @@ export class Pipeline {
     );
     this.#inFlight.add(pending);
     pending.response
-      .then((response) => errorOfPost(response, () => settings.raft.onRemoved()))
+      .then((response) => errorOfPost(response, () => settings.raft.onRemoved(this.#options.peerId)))
       .catch((error: Error) => error)
       .then((failure) => {
         this.#inFlight.delete(pending);

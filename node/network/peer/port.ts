@@ -38,7 +38,7 @@ export interface RaftPort {
    */
   reportSnapshot(id: NodeId, ok: boolean, index?: number): void;
   /** Called when a peer reports that this member was removed from the cluster. May be called repeatedly. */
-  onRemoved(): void;
+  onRemoved(reporter: NodeId): void;
 }
 
 /** The format of a snapshot transfer: etcd's bbolt file, or raw LMDB pages, which only etcdlike members exchange. */

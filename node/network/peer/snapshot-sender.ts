@@ -42,7 +42,7 @@ export function sendSnapshot(
     // A peer that responds before it has received everything is rejecting the snapshot. The remaining writes then fail.
     await Promise.race([written, response]);
     idleTimeoutMs = limits.snapshotResponseMs;
-    const failure = errorOfPost(await response, () => raft.onRemoved());
+    const failure = errorOfPost(await response, () => raft.onRemoved(peerId));
     if (failure !== undefined) throw failure;
   };
   const run = async (): Promise<number> => {

@@ -150,7 +150,7 @@ export class StreamReader {
     const { settings, peerId } = this.#options;
     // As in etcd, this counts only with a version header, because any web server at the URL may respond with 410.
     if (response.statusCode === 410 && servesStreams(response.headers)) {
-      settings.raft.onRemoved();
+      settings.raft.onRemoved(peerId);
       return new Error("the member has been permanently removed from the cluster");
     }
     if (response.statusCode === 404) {

@@ -74,11 +74,10 @@ for (const role of roles) {
       assert.equal(isKnown(restartAlone(cluster, asked.nodeId)), true);
     });
 
-  test(`when a ${role} of two removes itself, the other member syncs the removal without a further entry`, () => {
+  test(`when a ${role} of two removes itself, the other member has synced the removal when it applies it`, () => {
     const { cluster, asked, other } = pairOf(role);
     asked.writes.proposeChange({ kind: "remove", id: asked.nodeId }, () => {});
     cluster.runUntil(() => other.members.count === 1, "the other member has applied the removal");
-    cluster.runFor(10);
     restartAlone(cluster, other.nodeId);
     cluster.write(other.nodeId, "k", "alone");
   });
