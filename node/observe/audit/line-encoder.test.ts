@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import type { AuditEntry } from "../../api/audit/entry.ts";
 import { leaseId } from "../../lib/ids.ts";
 import { SeededRandom } from "../../lib/random.ts";
@@ -120,3 +122,30 @@ test("a line stays within its limit when every field has the longest escapes", (
     }
   }
 });
+
+for (const [kind, length] of [
+  ["a long name", 1_000_000],
+  ["a short name that is a slice of a long text", 20],
+] as const) {
+  test(`an open connection does not retain ${kind}`, () => {
+    setFlagsFromString("--expose-gc");
+    const collectGarbage: () => void = runInNewContext("gc");
+    const retainedBytes = (): number => {
+      collectGarbage();
+      const { heapUsed, external } = process.memoryUsage();
+      return heapUsed + external;
+    };
+    const encoder = new LineEncoder("m1", 0);
+    const clients = Array.from({ length: 100 }, () => ({ remote: "10.0.0.7:1", commonName: undefined }));
+    const bytesBefore = retainedBytes();
+    for (const client of clients) {
+      const user = Buffer.alloc(1_000_000, "u").toString().slice(0, length);
+      encoder.append(entryOf({ kind: "login", user, client }), wallMs);
+      encoder.take();
+    }
+    const addedBytes = retainedBytes() - bytesBefore;
+    assert.ok(addedBytes < 10_000_000, `${clients.length} connections retain ${addedBytes} bytes`);
+    // This keeps the encoder alive during the measurement.
+    assert.equal(encoder.length, 0);
+  });
+}

@@ -42,7 +42,7 @@ export class LineEncoder {
   #second = Number.NaN;
   #secondFragment: Uint8Array = new Uint8Array();
   #lastHead: Head | undefined;
-  /** The heads of each connection, by method. */
+  /** The heads of each connection, by method. They live as long as the connection, so each has a bounded size. */
   readonly #heads = new WeakMap<RemoteClient, Map<string, Head>>();
 
   /** The caller must take the lines once they have reached `batchBytes`. */
@@ -96,10 +96,8 @@ export class LineEncoder {
     const known = heads?.get(method);
     if (known !== undefined && isHeadOf(known, entry)) return known;
     const request = `Z","audit":"${kind}","method":"${method}","member":${nameJson(this.#member)}`;
-    const bytes = Buffer.from(
-      `${request},"user":${nameJson(user)},"remote":${nameJson(client?.remote ?? "")}`,
-    );
-    const head = { kind, method, user, client, bytes };
+    const bytes = utf8(`${request},"user":${nameJson(user)},"remote":${nameJson(client?.remote ?? "")}`);
+    const head = { kind, method, user: boundedCopyOf(user), client, bytes };
     if (client !== undefined) this.#heads.set(client, (heads ?? new Map()).set(method, head));
     return head;
   }
@@ -201,6 +199,14 @@ export class LineEncoder {
 
 function isHeadOf(head: Head, { kind, method, user, client }: AuditEntry): boolean {
   return head.client === client && head.method === method && head.user === user && head.kind === kind;
+}
+
+/**
+ * Returns the part of a name that decides its text in a line. The result is a copy, because V8 keeps a whole string, such
+ * as a request's body, in memory for as long as a slice of it is used.
+ */
+function boundedCopyOf(name: string): string {
+  return Buffer.from(name.slice(0, nameBytesMax + 1), "utf16le").toString("utf16le");
 }
 
 function rankOf({ op }: KeyOperation): number {
