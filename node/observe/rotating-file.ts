@@ -18,6 +18,7 @@ import {
 import { basename, dirname, extname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
+import { describeSystemError } from "../lib/text/system-errors.ts";
 import { poolQueue } from "../lib/thread-pool.ts";
 import type { LogOutput } from "./log-output.ts";
 
@@ -33,6 +34,8 @@ export interface Rotation {
 
 const dayMs = 24 * 3_600_000;
 const modeDefault = 0o600;
+/** A new directory may be the data directory, which only its owner may read. */
+const directoryMode = 0o700;
 const gzipSuffix = ".gz";
 
 export class RotatingFile implements LogOutput {
@@ -50,15 +53,21 @@ export class RotatingFile implements LogOutput {
     this.#path = path;
     this.#rotation = rotation;
     this.#now = now;
-    mkdirSync(dirname(path), { recursive: true });
-    this.#descriptor = openSync(path, "a", modeDefault);
+    this.#descriptor = openForAppending(path);
     this.#bytes = fstatSync(this.#descriptor).size;
     this.#startCleanup();
   }
 
   write(line: string): void {
     const bytes = Buffer.from(line);
-    if (this.#bytes > 0 && this.#bytes + bytes.length > this.#rotation.fileBytesMax) this.#rotate();
+    if (this.#bytes > 0 && this.#bytes + bytes.length > this.#rotation.fileBytesMax) {
+      try {
+        this.#rotate();
+      } catch {
+        // Keep writing to the open file, and retry after another `fileBytesMax` bytes.
+        this.#bytes = 0;
+      }
+    }
     try {
       this.#bytes += writeSync(this.#descriptor, bytes);
     } catch {
@@ -68,14 +77,12 @@ export class RotatingFile implements LogOutput {
 
   /**
    * Returns the descriptor to which the caller appends `byteCount` bytes itself. The file is first rotated if they would
-   * not fit, or created again if another program has moved or deleted it. Throws the system's error.
+   * not fit, or created again if another program has moved or deleted it. Throws if either fails, so the file never
+   * grows beyond its limit.
    */
   descriptorFor(byteCount: number): number {
     const named = statSync(this.#path, { throwIfNoEntry: false });
-    if (named?.ino !== fstatSync(this.#descriptor).ino) {
-      mkdirSync(dirname(this.#path), { recursive: true });
-      this.#reopen(modeDefault);
-    }
+    if (named?.ino !== fstatSync(this.#descriptor).ino) this.#reopen(modeDefault);
     const size = named?.size ?? 0;
     if (size > 0 && size + byteCount > this.#rotation.fileBytesMax) this.#rotate();
     return this.#descriptor;
@@ -96,16 +103,17 @@ export class RotatingFile implements LogOutput {
       const { mode } = fstatSync(this.#descriptor);
       renameSync(this.#path, rotatedPath);
       this.#reopen(mode & 0o777);
-    } catch {
-      // The rotation failed. Keep writing to the open file, and retry after another `fileBytesMax` bytes.
+      this.#bytes = 0;
+    } catch (cause) {
+      throw new Error(`cannot rotate the full file: ${describeSystemError(cause)}`, { cause });
+    } finally {
+      this.#startCleanup();
     }
-    this.#bytes = 0;
-    this.#startCleanup();
   }
 
   #reopen(mode: number): void {
     const previous = this.#descriptor;
-    this.#descriptor = openSync(this.#path, "a", mode);
+    this.#descriptor = openForAppending(this.#path, mode);
     closeSync(previous);
   }
 
@@ -145,6 +153,12 @@ export class RotatingFile implements LogOutput {
       })
       .sort((a, b) => (a.time < b.time ? 1 : -1));
   }
+}
+
+/** Creates the file and its directories if they are missing, and returns a descriptor. Throws the system's error. */
+export function openForAppending(path: string, mode = modeDefault): number {
+  mkdirSync(dirname(path), { recursive: true, mode: directoryMode });
+  return openSync(path, "a", mode);
 }
 
 function partsOf(path: string): { readonly prefix: string; readonly extension: string } {

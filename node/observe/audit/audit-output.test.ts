@@ -76,14 +76,14 @@ function revisionsIn(text: string): number[] {
 const upTo = (count: number) => Array.from({ length: count }, (_, i) => i + 1);
 
 /** A named pipe that is read only when the test says so. */
-function pipeOf(t: TestContext) {
-  const path = join(scratchDir(t), "pipe");
+function pipeOf(t: TestContext, path = join(scratchDir(t), "pipe")) {
   execFileSync("mkfifo", [path]);
   const reader = fs.openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
   const writer = fs.openSync(path, constants.O_WRONLY | constants.O_NONBLOCK);
   const buffer = Buffer.alloc(1 << 16);
   let text = "";
   return {
+    path,
     opens: {
       thread: fileAt(path),
       "main thread": (options) => streamDestination(writer, options),
@@ -108,6 +108,7 @@ test("a file gets every line by the time that the output is closed, and only its
   output.close();
   assert.deepEqual(revisionsIn(fs.readFileSync(path, "utf8")), upTo(3000));
   assert.deepEqual([fs.statSync(path).mode & 0o777, dropped()], [0o600, 0]);
+  assert.equal(fs.statSync(join(path, "..")).mode & 0o777, 0o700);
 });
 
 test("the first line after a pause is written at once, and the following ones wait for the interval", (t) => {
@@ -161,6 +162,7 @@ test("a file that is deleted is created again", async (t) => {
   write(1);
   await drained();
   assert.deepEqual(revisionsIn(fs.readFileSync(path, "utf8")), [2]);
+  assert.equal(fs.statSync(join(path, "..")).mode & 0o777, 0o700);
 });
 
 test("an incomplete line from before a crash does not damage the next line", async (t) => {
@@ -170,6 +172,58 @@ test("an incomplete line from before a crash does not damage the next line", asy
   write(1);
   await drained();
   assert.deepEqual(revisionsIn(fs.readFileSync(path, "utf8").replace('{"ts":"20\n', "")), [1]);
+});
+
+test("a file that cannot be renamed stops at its size limit, and takes lines again once it is truncated", async (t) => {
+  // The name of a rotated file would exceed the limit of 255 bytes.
+  const path = join(scratchDir(t), "a".repeat(250));
+  const { write, drained, dropped, warnings } = outputOf(t, fileAt(path, { fileBytesMax: 30_000 }));
+  for (let i = 0; i < 3; i++) {
+    write(100);
+    await drained();
+  }
+  assert.deepEqual(revisionsIn(fs.readFileSync(path, "utf8")), upTo(100));
+  assert.deepEqual([dropped(), warnings[0]?.["reason"]], [200, "cannot rotate the full file: name too long"]);
+  fs.truncateSync(path);
+  write(1);
+  await drained();
+  assert.deepEqual(revisionsIn(fs.readFileSync(path, "utf8")), [301]);
+});
+
+test("a file that is too large and cannot be renamed can still be opened", async (t) => {
+  const path = join(scratchDir(t), "a".repeat(250));
+  fs.writeFileSync(path, "\n".repeat(200));
+  const { destination } = outputOf(t, fileAt(path, { fileBytesMax: 100 })).output;
+  assert.ok(destination instanceof FileDestination);
+  assert.equal(await destination.opened(60_000), undefined);
+});
+
+test("a rotation renames the target of a symbolic link, even if the target did not exist at first", async (t) => {
+  const [dir, targetDir] = [scratchDir(t), scratchDir(t)];
+  const link = join(dir, "audit.log");
+  fs.symlinkSync(join(targetDir, "audit.log"), link);
+  const { write, drained } = outputOf(t, fileAt(link, { fileBytesMax: 30_000 }));
+  for (let i = 0; i < 2; i++) {
+    write(100);
+    await drained();
+  }
+  assert.ok(fs.lstatSync(link).isSymbolicLink());
+  assert.deepEqual([fs.readdirSync(dir).length, fs.readdirSync(targetDir).length], [1, 2]);
+});
+
+test("a named pipe is opened again after its reader has recreated it, and no file takes its place", async (t) => {
+  const first = pipeOf(t);
+  const { write, drained, dropped } = outputOf(t, first.opens.thread);
+  write(1);
+  await drained();
+  first.closeReader();
+  fs.rmSync(first.path);
+  write(1);
+  await drained();
+  const second = pipeOf(t, first.path);
+  write(1);
+  await drained();
+  assert.deepEqual([revisionsIn(second.read()), dropped()], [[3], 1]);
 });
 
 test("lines that a full disk rejects are counted, and reported once per interval", async (t) => {

@@ -3,7 +3,7 @@
 
 import {
   closeSync,
-  constants,
+  existsSync,
   fstatSync,
   ftruncateSync,
   openSync,
@@ -13,7 +13,8 @@ import {
   writeSync,
 } from "node:fs";
 import { describeSystemError } from "../../lib/text/system-errors.ts";
-import { RotatingFile, type Rotation } from "../rotating-file.ts";
+import { openForAppending, RotatingFile, type Rotation } from "../rotating-file.ts";
+import { SpecialFile } from "./special-file.ts";
 
 export type FileTarget =
   { readonly path: string; readonly rotation: Rotation } | { readonly descriptor: number };
@@ -36,7 +37,7 @@ const pause = new Int32Array(new SharedArrayBuffer(4));
 
 export class LineFile {
   readonly #target: FileTarget;
-  #opened: RotatingFile | number | undefined;
+  #opened: RotatingFile | SpecialFile | number | undefined;
   /** True if the output ends with an incomplete line, which the next line must not continue. */
   #isMidLine = false;
   /** The progress of the current write. */
@@ -49,7 +50,8 @@ export class LineFile {
   /** Returns undefined if the file is open. */
   open(): FileFailure | undefined {
     try {
-      this.#descriptorFor(0);
+      this.#opened ??= this.#open();
+      if (this.#opened instanceof SpecialFile) this.#opened.descriptor();
       return undefined;
     } catch (error) {
       return failureOf(error);
@@ -76,16 +78,17 @@ export class LineFile {
 
   #descriptorFor(byteCount: number): number {
     this.#opened ??= this.#open();
-    return typeof this.#opened === "number" ? this.#opened : this.#opened.descriptorFor(byteCount);
+    if (this.#opened instanceof RotatingFile) return this.#opened.descriptorFor(byteCount);
+    return this.#opened instanceof SpecialFile ? this.#opened.descriptor() : this.#opened;
   }
 
-  #open(): RotatingFile | number {
+  #open(): RotatingFile | SpecialFile | number {
     if ("descriptor" in this.#target) return this.#target.descriptor;
     const { path, rotation } = this.#target;
-    const stat = statSync(path, { throwIfNoEntry: false });
-    if (stat === undefined) return new RotatingFile(path, rotation);
-    // Without O_NONBLOCK, opening a named pipe would wait for a reader.
-    if (!stat.isFile()) return openSync(path, constants.O_WRONLY | constants.O_NONBLOCK);
+    // If the path is a symbolic link without a target, this creates the target, so that the link can be resolved.
+    if (!existsSync(path)) closeSync(openForAppending(path));
+    const stat = statSync(path);
+    if (!stat.isFile()) return new SpecialFile(path);
     this.#isMidLine = stat.size > 0 && byteAt(path, stat.size - 1) !== lineFeed;
     // A rotation must rename the file, and not a symbolic link to it.
     return new RotatingFile(realpathSync(path), rotation);
