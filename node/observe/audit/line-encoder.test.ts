@@ -25,7 +25,7 @@ test("a line has the documented fields", () => {
   assert.equal(
     lineOf(entryOf({ method: "KV.Txn", subject: { keys, details: { succeeded: true, role: undefined } } })),
     '{"ts":"2027-01-05T09:12:44.031Z","audit":"write","method":"KV.Txn","member":"m1","user":"alice",' +
-      '"remote":"10.0.0.7:51234","succeeded":true,"keys":[{"op":"put","key":"/a","lease":"ff"},' +
+      '"remote":"10.0.0.7:51234","succeeded":true,"keys":[{"op":"put","key":"/a","lease":"00000000000000ff"},' +
       '{"op":"delete","key":"/b/","rangeEnd":"/b0","deleted":3}],"outcome":"ok","revision":5}\n',
   );
 });

@@ -147,7 +147,7 @@ export class LineEncoder {
     if (this.#plainKey(key)) this.#byte(quote);
     else this.#text(keyJson(key).slice(1));
     if (rangeEnd.length > 0) this.#text(`,"rangeEnd":${keyJson(rangeEnd)}`);
-    if (lease !== undefined) this.#text(`,"lease":"${hexId(lease)}"`);
+    if (lease !== undefined) this.#text(`,"lease":"${hexId(lease).padStart(16, "0")}"`);
     if (deleted !== undefined) this.#text(`,"deleted":${deleted}`);
     this.#byte(closingBrace);
   }
