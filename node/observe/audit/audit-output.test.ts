@@ -53,6 +53,7 @@ function outputOf(t: TestContext, open: Open, closeTimeoutMs = 60_000) {
   };
   return {
     output,
+    clock,
     warnings,
     fire,
     /** Writes lines whose revisions count from 1, and hands them to the destination. */
@@ -99,6 +100,17 @@ function pipeOf(t: TestContext, path = join(scratchDir(t), "pipe")) {
       return text;
     },
   };
+}
+
+/** A destination in memory, which takes every batch unless its queue is said to be full. */
+function memoryDestination() {
+  const state = { text: "", isFull: false };
+  const write = (lines: Uint8Array): boolean => {
+    if (!state.isFull) state.text += Buffer.from(lines).toString();
+    return !state.isFull;
+  };
+  const open: Open = () => ({ batchBytes: 4096, queuedBytes: 0, write, poll() {}, close() {} });
+  return { state, open };
 }
 
 test("a file gets every line by the time that the output is closed, and only its owner may read it", (t) => {
@@ -285,3 +297,38 @@ for (const writer of ["thread", "main thread"] as const) {
     );
   });
 }
+
+for (const outcome of ["rejected", "failed"] as const) {
+  test(`lines with the outcome ${outcome} are limited to a burst and a rate, and the rest is counted`, (t) => {
+    const { state, open } = memoryDestination();
+    const { output, clock, fire, dropped, warnings } = outputOf(t, open);
+    /** Returns the size of the written lines. */
+    const flood = (): number => {
+      const [droppedBefore = 0, count] = [dropped(), 30_000];
+      state.text = "";
+      for (let i = 0; i < count; i++) output.write(entryOf({ outcome }));
+      fire(100);
+      assert.equal(revisionsIn(state.text).length + (dropped() ?? 0) - droppedBefore, count);
+      return state.text.length;
+    };
+    assert.equal(Math.round(flood() / 1024), 4096);
+    assert.equal(warnings[0]?.["reason"], "rejected and failed requests have exceeded their rate limit");
+    assert.equal(flood(), 0);
+    clock.nowMs = () => 10_000;
+    assert.equal(Math.round(flood() / 1024), 80);
+  });
+}
+
+test("lines with the outcome ok or unknown are written during a flood of rejections", (t) => {
+  const { state, open } = memoryDestination();
+  const { output, fire } = outputOf(t, open);
+  for (const revision of upTo(30_000)) {
+    output.write(entryOf({ outcome: "rejected", revision: 0 }));
+    output.write(entryOf({ outcome: revision % 2 === 0 ? "ok" : "unknown", revision }));
+  }
+  fire(100);
+  assert.deepEqual(
+    revisionsIn(state.text).filter((revision) => revision > 0),
+    upTo(30_000),
+  );
+});

@@ -8,6 +8,7 @@ import type { Logger } from "../../lib/log.ts";
 import { type Family, valueFamily } from "../instruments.ts";
 import type { Destination, DestinationOptions } from "./destination.ts";
 import { LineEncoder } from "./line-encoder.ts";
+import { isLimited, RejectionLimit } from "./rejection-limit.ts";
 
 export const droppedLinesMessage = "dropped audit log lines";
 
@@ -34,6 +35,7 @@ export class AuditOutput implements AuditSink {
   readonly destination: Destination;
   readonly #options: AuditOutputOptions;
   readonly #encoder: LineEncoder;
+  readonly #rejectionLimit: RejectionLimit;
   #flushTimer: Timer | undefined;
   #reportTimer: Timer | undefined;
   #droppedCount = 0;
@@ -48,6 +50,7 @@ export class AuditOutput implements AuditSink {
       onLost: (bytes, reason) => this.#drop(countLines(bytes), reason),
     });
     this.#encoder = new LineEncoder(options.memberName, this.destination.batchBytes);
+    this.#rejectionLimit = new RejectionLimit(options.clock);
   }
 
   get families(): Family[] {
@@ -55,7 +58,7 @@ export class AuditOutput implements AuditSink {
       valueFamily(
         "counter",
         "etcdlike_audit_log_dropped_lines_total",
-        "Audit log lines that were lost because their destination was too slow or failed.",
+        "Audit log lines that were lost because their destination was too slow or failed, or because rejections exceeded their rate limit.",
         () => this.#droppedCount,
       ),
       valueFamily(
@@ -72,7 +75,14 @@ export class AuditOutput implements AuditSink {
       this.#drop(1, "the member has stopped");
       return;
     }
+    const isRejection = isLimited(entry.outcome);
+    if (isRejection && !this.#rejectionLimit.admit()) {
+      this.#drop(1, "rejected and failed requests have exceeded their rate limit");
+      return;
+    }
+    const lengthBefore = this.#encoder.length;
     this.#encoder.append(entry, this.#options.wallMs());
+    if (isRejection) this.#rejectionLimit.charge(this.#encoder.length - lengthBefore);
     if (this.#flushTimer === undefined) this.#flushPeriodically();
     else if (this.#encoder.length >= this.destination.batchBytes) this.#flush();
   }

@@ -105,20 +105,21 @@ test("a line with too many keys lists its deletes first, and counts the rest", (
 
 test("a line stays within its limit when every field has the longest escapes", () => {
   const [text, bytes] = ["\x01".repeat(5000), Buffer.alloc(5000, 1)];
-  const longest = {
-    user: text,
-    outcome: "rejected",
-    error: { code: "FailedPrecondition", message: text },
-  } as const;
+  const longest = { user: text, error: { code: "FailedPrecondition", message: text } };
   const details = { role: text, permission: text, key: bytes, rangeEnd: bytes };
   for (const length of [1, 7, 100, 5000]) {
     const keys = Array(2000).fill(
       operationOf("delete", bytes.subarray(0, length), { rangeEnd: bytes.subarray(0, length) }),
     );
     for (const subject of [{ details }, { keys }, { details, keys }]) {
-      const line = lineOf(entryOf({ ...longest, subject, revision: Number.MAX_SAFE_INTEGER }), text);
-      assert.ok(Buffer.byteLength(line) <= lineBytesMax, `${Buffer.byteLength(line)} bytes`);
-      assert.equal(JSON.parse(line).outcome, "rejected");
+      for (const outcome of ["rejected", "unknown"] as const) {
+        const line = lineOf(
+          entryOf({ ...longest, outcome, subject, revision: Number.MAX_SAFE_INTEGER }),
+          text,
+        );
+        assert.ok(Buffer.byteLength(line) <= lineBytesMax, `${Buffer.byteLength(line)} bytes`);
+        assert.equal(JSON.parse(line).outcome, outcome);
+      }
     }
   }
 });
@@ -149,3 +150,26 @@ for (const [kind, length] of [
     assert.equal(encoder.length, 0);
   });
 }
+
+for (const outcome of ["rejected", "failed"] as const) {
+  test(`a line with the outcome ${outcome} lists only the keys that fit in 2 KiB`, () => {
+    const error = { code: "PermissionDenied", message: "e".repeat(256) };
+    for (const [key, isListed] of [
+      ["/a", true],
+      ["k".repeat(1024), true],
+      [Buffer.alloc(1024, 1), false],
+    ] as const) {
+      const keys = Array(128).fill(operationOf("get", key));
+      const text = lineOf(entryOf({ outcome, error, subject: { keys } }));
+      const line = JSON.parse(text);
+      assert.ok(text.length <= 2048, `${text.length} bytes`);
+      assert.deepEqual([line.keys.length > 0, line.keys.length + line.omittedKeys], [isListed, 128]);
+    }
+  });
+}
+
+test("the key of a rejected permission is cut like a name", () => {
+  const subject = { details: { key: Buffer.alloc(1024, "k") } };
+  assert.equal(JSON.parse(lineOf(entryOf({ outcome: "rejected", subject }))).key, `${"k".repeat(256)}\\...`);
+  assert.equal(JSON.parse(lineOf(entryOf({ subject }))).key, "k".repeat(1024));
+});

@@ -7,6 +7,7 @@ import { hexId } from "../../lib/ids.ts";
 import type { RemoteClient } from "../../lib/net/remote-client.ts";
 import { bytesOfString } from "../../lib/text/go-string.ts";
 import { cutKeyText } from "../../lib/text/key-text.ts";
+import { isLimited } from "./rejection-limit.ts";
 
 /** It holds 128 operations, the default of `--max-txn-ops`, with keys of the length that Kubernetes uses. */
 export const lineBytesMax = 32 * 1024;
@@ -17,6 +18,20 @@ const nameBytesMax = 256;
 const tailBytesMax = 2 * 1024;
 /** An operation is encoded before it is known to fit, so the buffer has space for one more. */
 const operationBytesMax = 15 * keyBytesMax;
+
+interface LineLimits {
+  /** The length of the line up to the end of its last operation. */
+  readonly keysEndBytesMax: number;
+  /** The length at which a key outside the operations is cut, such as that of a permission. */
+  readonly detailKeyBytesMax: number;
+}
+
+const fullLimits: LineLimits = {
+  keysEndBytesMax: lineBytesMax - tailBytesMax,
+  detailKeyBytesMax: keyBytesMax,
+};
+/** With its error, the line of a rejected or failed request has up to 2 KiB, unless its names are full of escapes. */
+const rejectionLimits: LineLimits = { keysEndBytesMax: 1600, detailKeyBytesMax: nameBytesMax };
 
 const ops = ["put", "delete", "get", "compare", "watch", "list"] as const;
 const operationStarts = fragments(ops, (op) => `{"op":"${op}","key":"`);
@@ -64,16 +79,17 @@ export class LineEncoder {
 
   append(entry: AuditEntry, wallMs: number): void {
     const { subject, error } = entry;
+    const limits = isLimited(entry.outcome) ? rejectionLimits : fullLimits;
     this.#at = this.#length;
     this.#time(wallMs);
     if (this.#lastHead === undefined || !isHeadOf(this.#lastHead, entry))
       this.#lastHead = this.#headOf(entry);
     this.#bytes(this.#lastHead.bytes);
-    if (subject.details !== undefined) this.#details(subject.details);
-    if (subject.keys !== undefined) this.#keys(subject.keys, subject.omittedKeys ?? 0);
+    if (subject.details !== undefined) this.#details(subject.details, limits);
+    if (subject.keys !== undefined) this.#keys(subject.keys, subject.omittedKeys ?? 0, limits);
     this.#bytes(outcomes[entry.outcome]);
     this.#integer(entry.revision);
-    if (error !== undefined) this.#details({ code: error.code, error: error.message });
+    if (error !== undefined) this.#details({ code: error.code, error: error.message }, limits);
     this.#byte(closingBrace);
     this.#byte(lineFeed);
     this.#length = this.#at;
@@ -102,23 +118,26 @@ export class LineEncoder {
     return head;
   }
 
-  #details(details: NonNullable<Subject["details"]>): void {
+  #details(details: NonNullable<Subject["details"]>, limits: LineLimits): void {
     for (const name in details) {
       const value = details[name];
       if (value === undefined) continue;
-      if (value instanceof Uint8Array) this.#text(`,"${name}":${keyJson(value)}`);
+      if (value instanceof Uint8Array) this.#text(`,"${name}":${keyJson(value, limits.detailKeyBytesMax)}`);
       else this.#text(`,"${name}":${typeof value === "string" ? nameJson(value) : value}`);
     }
   }
 
   /** If the operations do not all fit, the deletes come first, so that other operations cannot hide them. */
-  #keys(operations: readonly KeyOperation[], unknownCount: number): void {
+  #keys(operations: readonly KeyOperation[], unknownCount: number, limits: LineLimits): void {
     this.#bytes(keysStart);
     const start = this.#at;
-    let count = this.#operations(operations);
+    let count = this.#operations(operations, limits);
     if (count < operations.length) {
       this.#at = start;
-      count = this.#operations(operations.toSorted((a, b) => rankOf(a) - rankOf(b)));
+      count = this.#operations(
+        operations.toSorted((a, b) => rankOf(a) - rankOf(b)),
+        limits,
+      );
     }
     this.#byte(closingBracket);
     const omittedCount = unknownCount + operations.length - count;
@@ -126,8 +145,8 @@ export class LineEncoder {
   }
 
   /** Writes as many operations as fit in the line, and returns their number. */
-  #operations(operations: readonly KeyOperation[]): number {
-    const end = this.#length + lineBytesMax - tailBytesMax;
+  #operations(operations: readonly KeyOperation[], limits: LineLimits): number {
+    const end = this.#length + limits.keysEndBytesMax;
     let count = 0;
     for (const operation of operations) {
       const start = this.#at;
@@ -213,8 +232,8 @@ function rankOf({ op }: KeyOperation): number {
   return op === "delete" ? 0 : op === "put" ? 1 : 2;
 }
 
-function keyJson(key: Uint8Array): string {
-  return JSON.stringify(cutKeyText(key, keyBytesMax));
+function keyJson(key: Uint8Array, bytesMax = keyBytesMax): string {
+  return JSON.stringify(cutKeyText(key, bytesMax));
 }
 
 /** Matches a name of printable ASCII without quotes and backslashes. */
