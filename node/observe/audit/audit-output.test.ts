@@ -66,12 +66,24 @@ function outputOf(t: TestContext, open: Open, closeTimeoutMs = 60_000) {
   };
 }
 
-function revisionsIn(text: string): number[] {
+function linesIn(text: string): Record<string, unknown>[] {
   assert.ok(text === "" || text.endsWith("\n"));
   return text
     .split("\n")
     .slice(0, -1)
-    .map((line) => JSON.parse(line).revision);
+    .map((line) => JSON.parse(line));
+}
+
+/** Returns the revisions of the requests' lines. */
+function revisionsIn(text: string): number[] {
+  return linesIn(text).flatMap(({ audit, revision }) => (audit === "gap" ? [] : [Number(revision)]));
+}
+
+/** Returns the revision of each request's line, and the counts of each gap line. */
+function outlineOf(text: string): unknown[] {
+  return linesIn(text).map(({ audit, revision, droppedLines, rateLimitedLines }) =>
+    audit === "gap" ? { droppedLines, rateLimitedLines } : revision,
+  );
 }
 
 const upTo = (count: number) => Array.from({ length: count }, (_, i) => i + 1);
@@ -199,7 +211,10 @@ test("a file that cannot be renamed stops at its size limit, and takes lines aga
   fs.truncateSync(path);
   write(1);
   await drained();
-  assert.deepEqual(revisionsIn(fs.readFileSync(path, "utf8")), [301]);
+  assert.deepEqual(outlineOf(fs.readFileSync(path, "utf8")), [
+    { droppedLines: 200, rateLimitedLines: 0 },
+    301,
+  ]);
 });
 
 test("a file that is too large and cannot be renamed can still be opened", async (t) => {
@@ -272,6 +287,12 @@ for (const writer of ["thread", "main thread"] as const) {
     const revisions = revisionsIn(pipe.read());
     assert.equal(revisions.length + (dropped() ?? 0), 60_000);
     assert.ok(revisions.length > 20_000);
+    output.close();
+    const gapCounts = linesIn(pipe.read()).map(({ droppedLines = 0 }) => Number(droppedLines));
+    assert.equal(
+      gapCounts.reduce((sum, count) => sum + count),
+      dropped(),
+    );
     assert.ok(revisions.every((revision, i) => revision > (revisions[i - 1] ?? 0)));
   });
 
@@ -330,5 +351,55 @@ test("lines with the outcome ok or unknown are written during a flood of rejecti
   assert.deepEqual(
     revisionsIn(state.text).filter((revision) => revision > 0),
     upTo(30_000),
+  );
+});
+
+test("one gap line precedes the first lines that a destination takes again", (t) => {
+  const { state, open } = memoryDestination();
+  const { write, fire, dropped } = outputOf(t, open);
+  write(1);
+  state.isFull = true;
+  write(2);
+  fire(10_000);
+  write(3);
+  state.isFull = false;
+  write(1);
+  fire(10_000);
+  write(1);
+  assert.deepEqual(
+    [outlineOf(state.text), dropped()],
+    [[1, { droppedLines: 5, rateLimitedLines: 0 }, 7, 8], 5],
+  );
+  assert.match(
+    state.text,
+    /^\{"ts":"[^"]+Z","audit":"gap","member":"m1","droppedLines":5,"rateLimitedLines":0\}$/m,
+  );
+});
+
+for (const occasion of ["after an interval", "when the output is closed"] as const) {
+  test(`without further requests, a gap line is written ${occasion}`, (t) => {
+    const { state, open } = memoryDestination();
+    const { output, write, fire } = outputOf(t, open);
+    state.isFull = true;
+    write(2);
+    fire(10_000);
+    state.isFull = false;
+    if (occasion === "after an interval") fire(10_000);
+    else output.close();
+    assert.deepEqual(outlineOf(state.text), [{ droppedLines: 2, rateLimitedLines: 0 }]);
+  });
+}
+
+test("a flood of rejections adds one gap line per interval, and not one per batch", (t) => {
+  const { state, open } = memoryDestination();
+  const { output, write, fire, dropped } = outputOf(t, open);
+  for (let i = 0; i < 30; i++) {
+    for (let j = 0; j < 1000; j++) output.write(entryOf({ outcome: "rejected" }));
+    write(1);
+  }
+  fire(10_000);
+  assert.deepEqual(
+    outlineOf(state.text).filter((line) => typeof line === "object"),
+    [{ droppedLines: dropped(), rateLimitedLines: dropped() }],
   );
 });

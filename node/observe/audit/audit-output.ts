@@ -7,6 +7,7 @@ import type { Clock, Timer } from "../../lib/clock.ts";
 import type { Logger } from "../../lib/log.ts";
 import { type Family, valueFamily } from "../instruments.ts";
 import type { Destination, DestinationOptions } from "./destination.ts";
+import { type Gap, gapLineOf, gapOfLine, noGap, sumOfGaps } from "./gap-line.ts";
 import { LineEncoder } from "./line-encoder.ts";
 import { isLimited, RejectionLimit } from "./rejection-limit.ts";
 
@@ -17,9 +18,13 @@ const flushIntervalMs = 100;
 /** About 40,000 lines. */
 const queueBytesMaxDefault = 8 * 1024 * 1024;
 const reportIntervalMs = 10_000;
+/** The time after which a gap line is written, or tried again, if no batch has included it. */
+const gapIntervalMs = 10_000;
 const closeTimeoutMsDefault = 2000;
 const closePollMs = 2;
 const lineFeed = 0x0a;
+const oneLostLine: Gap = { droppedLines: 1, rateLimitedLines: 0 };
+const rateLimitReason = "rejected and failed requests have exceeded their rate limit";
 
 export interface AuditOutputOptions {
   readonly memberName: string;
@@ -38,6 +43,9 @@ export class AuditOutput implements AuditSink {
   readonly #rejectionLimit: RejectionLimit;
   #flushTimer: Timer | undefined;
   #reportTimer: Timer | undefined;
+  #gapTimer: Timer | undefined;
+  /** The dropped lines that no queued or written gap line counts. */
+  #gap = noGap;
   #droppedCount = 0;
   #reportedCount = 0;
   #lastDropReason = "";
@@ -47,7 +55,7 @@ export class AuditOutput implements AuditSink {
     this.#options = options;
     this.destination = options.open({
       queueBytesMax: options.queueBytesMax ?? queueBytesMaxDefault,
-      onLost: (bytes, reason) => this.#drop(countLines(bytes), reason),
+      onLost: (bytes, reason) => this.#onLost(bytes, reason),
     });
     this.#encoder = new LineEncoder(options.memberName, this.destination.batchBytes);
     this.#rejectionLimit = new RejectionLimit(options.clock);
@@ -72,12 +80,12 @@ export class AuditOutput implements AuditSink {
 
   write(entry: AuditEntry): void {
     if (this.#isClosed) {
-      this.#drop(1, "the member has stopped");
+      this.#drop(oneLostLine, "the member has stopped");
       return;
     }
     const isRejection = isLimited(entry.outcome);
     if (isRejection && !this.#rejectionLimit.admit()) {
-      this.#drop(1, "rejected and failed requests have exceeded their rate limit");
+      this.#drop({ droppedLines: 1, rateLimitedLines: 1 }, rateLimitReason);
       return;
     }
     const lengthBefore = this.#encoder.length;
@@ -88,7 +96,7 @@ export class AuditOutput implements AuditSink {
   }
 
   fail(error: unknown): void {
-    this.#drop(1, `internal error: ${String(error)}`);
+    this.#drop(oneLostLine, `internal error: ${String(error)}`);
   }
 
   /** Writes the remaining lines. It blocks for a bounded time, so call it only when the member has stopped or exits. */
@@ -96,7 +104,8 @@ export class AuditOutput implements AuditSink {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#flushTimer?.cancel();
-    this.#flush();
+    this.#gapTimer?.cancel();
+    this.#flushWithGap();
     const deadlineMs = performance.now() + (this.#options.closeTimeoutMs ?? closeTimeoutMsDefault);
     const pause = new Int32Array(new SharedArrayBuffer(4));
     while (this.destination.queuedBytes > 0 && performance.now() < deadlineMs) {
@@ -117,15 +126,50 @@ export class AuditOutput implements AuditSink {
   };
 
   #flush(): void {
-    const lines = this.#encoder.take();
-    if (lines.length > 0 && !this.destination.write(lines))
-      this.#drop(countLines(lines), "the destination is too slow, and the queue is full");
+    if (this.#encoder.length === 0) return;
+    // Lines that the rate limit has left out wait for the timer, so that a flood does not add a gap line to each batch.
+    if (this.#gap.droppedLines > this.#gap.rateLimitedLines) this.#flushWithGap();
+    else this.#writeBatch(this.#encoder.take());
   }
 
-  #drop(lineCount: number, reason: string): void {
-    this.#droppedCount += lineCount;
+  /** Flushes with a gap line at the start of the batch, if lines were dropped. */
+  #flushWithGap(): void {
+    const { memberName, wallMs } = this.#options;
+    const gap = this.#gap;
+    this.#gap = noGap;
+    const lines = this.#encoder.take();
+    this.#writeBatch(
+      gap.droppedLines === 0 ? lines : Buffer.concat([gapLineOf(gap, memberName, wallMs()), lines]),
+    );
+  }
+
+  #writeBatch(lines: Uint8Array): void {
+    if (lines.length > 0 && !this.destination.write(lines))
+      this.#onLost(lines, "the destination is too slow, and the queue is full");
+  }
+
+  /** A lost gap line does not count as a dropped line. The next gap line includes its counts. */
+  #onLost(bytes: Uint8Array, reason: string): void {
+    const lostGap = gapOfLine(bytes.subarray(0, bytes.indexOf(lineFeed) + 1));
+    if (lostGap !== undefined) this.#extendGap(lostGap);
+    const droppedLines = countLines(bytes) - (lostGap === undefined ? 0 : 1);
+    if (droppedLines > 0) this.#drop({ droppedLines, rateLimitedLines: 0 }, reason);
+  }
+
+  #drop(gap: Gap, reason: string): void {
+    this.#droppedCount += gap.droppedLines;
     this.#lastDropReason = reason;
+    this.#extendGap(gap);
     if (this.#reportTimer === undefined && !this.#isClosed) this.#report();
+  }
+
+  #extendGap(gap: Gap): void {
+    this.#gap = sumOfGaps(this.#gap, gap);
+    if (this.#gapTimer !== undefined || this.#isClosed) return;
+    this.#gapTimer = this.#options.clock.after(gapIntervalMs, () => {
+      this.#gapTimer = undefined;
+      this.#flushWithGap();
+    });
   }
 
   /** Logs the lines that were dropped since the last report, and then waits before it logs again. */

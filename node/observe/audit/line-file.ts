@@ -26,6 +26,7 @@ export interface FileFailure {
 }
 
 export interface WriteResult {
+  /** The length of the lines that were written completely. */
   readonly writtenBytes: number;
   /** Undefined if all bytes were written. */
   readonly failure: FileFailure | undefined;
@@ -72,7 +73,7 @@ export class LineFile {
       const partialBytes = written.length - (written.lastIndexOf(lineFeed) + 1);
       if (descriptor !== undefined && partialBytes > 0)
         this.#isMidLine = !this.#truncate(descriptor, partialBytes);
-      return { writtenBytes: written.length, failure: failureOf(error) };
+      return { writtenBytes: written.length - partialBytes, failure: failureOf(error) };
     }
   }
 

@@ -121,7 +121,8 @@ test("a file that cannot grow keeps only whole lines, and the others are counted
   await put(member, 20);
   await eventually("dropped lines", async () => (await metricOf(member, droppedMetric)) === 16);
   const added = readFileSync(path).toString("utf8", filler.length);
-  assert.deepEqual([logLines(added).length, added.at(-1)], [4, "\n"]);
+  const requests = logLines(added).filter(({ audit }) => audit !== "gap");
+  assert.deepEqual([requests.length, added.at(-1)], [4, "\n"]);
 });
 
 test("audit lines and log lines stay whole on one pipe with a slow reader", async (t) => {
