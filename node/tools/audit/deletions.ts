@@ -24,6 +24,7 @@ export interface AuditLine {
   readonly outcome: string;
   readonly revision: number;
   readonly lease?: string;
+  readonly succeeded?: boolean;
   readonly keys?: readonly Operation[];
   readonly omittedKeys?: number;
 }
@@ -44,10 +45,6 @@ export class DeletionFinder {
   readonly spans = new Map<string, { first: string; last: string }>();
   readonly #key: Uint8Array;
   readonly #deletions: Deletion[] = [];
-  /** Revocations that do not list all their keys. */
-  readonly #unlistedRevocations: AuditLine[] = [];
-  /** The leases that puts have attached the key to; undefined stands for a put without a lease. */
-  readonly #leases = new Set<string | undefined>();
 
   constructor(key: Uint8Array) {
     this.#key = key;
@@ -75,13 +72,7 @@ export class DeletionFinder {
 
   /** Returns the deletions, oldest first. */
   deletions(): readonly Deletion[] {
-    const revocations = this.#unlistedRevocations
-      .filter(({ lease }) => this.#leases.size === 0 || this.#leases.has(lease))
-      .map((line) => ({
-        line,
-        effect: `maybe: ${revocationText(line)}, and the line does not list all its keys`,
-      }));
-    return [...this.#deletions, ...revocations].sort(
+    return this.#deletions.toSorted(
       ({ line: a }, { line: b }) => Date.parse(a.ts) - Date.parse(b.ts) || a.revision - b.revision,
     );
   }
@@ -89,11 +80,12 @@ export class DeletionFinder {
   #examine(line: AuditLine): void {
     const { keys = [], omittedKeys = 0, outcome } = line;
     const touching = keys.filter((operation) => includes(operation, this.#key));
-    for (const { op, lease } of touching) if (op === "put") this.#leases.add(lease);
     const deletion = touching.find(({ op, deleted }) => op === "delete" && deleted !== 0);
     if (deletion !== undefined) this.#deletions.push({ line, effect: effectOf(line, deletion) });
     else if (isRevocation(line)) {
-      if (omittedKeys > 0 || outcome === "unknown") this.#unlistedRevocations.push(line);
+      // A revocation lists its keys in the order of their revisions, so any key may be among the omitted ones.
+      const effect = `maybe: ${revocationText(line)}, and the line does not list all its keys`;
+      if (omittedKeys > 0 || outcome === "unknown") this.#deletions.push({ line, effect });
     } else if (omittedKeys > 0 && keys.at(-1)?.op === "delete") {
       // A line that was cut lists its deletes first, so it can lack one only if it ends with one.
       this.#deletions.push({ line, effect: "maybe: the line does not list all its deletes" });
@@ -127,6 +119,8 @@ function includes(operation: Operation, key: Uint8Array): boolean {
 function effectOf(line: AuditLine, operation: Operation): string {
   const action = isRevocation(line) ? revocationText(line) : deleteText(operation);
   if (line.outcome === "unknown") return `maybe: ${action}, but the outcome is unknown`;
+  if (line.method === "KV.Txn" && line.succeeded === undefined)
+    return `maybe: ${action}, but the line does not say which branch ran`;
   const isCut = [operation.key, operation.rangeEnd ?? ""].some((text) => keyOfCutText(text).isCut);
   return isCut ? `maybe: ${action}, but the line has only the start of a long key` : action;
 }

@@ -12,6 +12,7 @@ function lineOf(fields: object, second = 0): string {
     member: "m1",
     user: "alice",
     remote: "10.0.0.7:1",
+    succeeded: true,
     outcome: "ok",
     revision: 5,
   };
@@ -66,7 +67,19 @@ const cases: readonly (readonly [name: string, lines: readonly object[], effect:
   ["an expiry", [deletes({ key: "/a/b" }, expired)], "lease 7 expired"],
   ["an expiry of other keys", [putWith("7"), deletes({ key: "/x" }, expired)], undefined],
   ["a large lease that the key was put with", [putWith("7"), { ...expired, omittedKeys: 3 }], unlisted],
-  ["a large lease that the key was not put with", [putWith(), { ...expired, omittedKeys: 3 }], undefined],
+  // The put that attached the key may be missing from the input, and a put with ignore_lease names no lease.
+  ["a large lease after a put without a lease", [putWith(), { ...expired, omittedKeys: 3 }], unlisted],
+  ["a large lease after a put with another lease", [putWith("8"), { ...expired, omittedKeys: 3 }], unlisted],
+  [
+    "a large lease whose listed keys are all above the key",
+    [deletes({ key: "/x" }, { ...expired, omittedKeys: 3 })],
+    unlisted,
+  ],
+  [
+    "a transaction whose branch is unknown",
+    [deletes({ key: "/a/b" }, { succeeded: undefined })],
+    "maybe: deleted the key if it existed, but the line does not say which branch ran",
+  ],
   ["a large lease, without any put of the key", [{ ...expired, omittedKeys: 3 }], unlisted],
   ["an expiry with an unknown outcome", [putWith("7"), { ...expired, outcome: "unknown" }], unlisted],
 ];
