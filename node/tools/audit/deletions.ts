@@ -1,33 +1,9 @@
-// Finds the lines of an audit log that have deleted a key, or may have. The input may mix the lines of several members
-// with other output, in any order.
+// Decides whether a line of an audit log has deleted a key, or may have.
 
 import { endOf } from "../../core/mvcc/range/range.ts";
 import { compareBytes, equalBytes, prefixEnd } from "../../lib/bytes.ts";
 import { keyOfCutText } from "../../lib/text/key-text.ts";
-import { droppedLinesMessage } from "../../observe/audit/audit-output.ts";
-
-interface Operation {
-  readonly op: string;
-  readonly key: string;
-  readonly rangeEnd?: string;
-  readonly lease?: string;
-  readonly deleted?: number;
-}
-
-/** The fields of a line that are used here; docs/operations/audit-log.md describes them. */
-export interface AuditLine {
-  readonly ts: string;
-  readonly method: string;
-  readonly member: string;
-  readonly user: string;
-  readonly remote: string;
-  readonly outcome: string;
-  readonly revision: number;
-  readonly lease?: string;
-  readonly succeeded?: boolean;
-  readonly keys?: readonly Operation[];
-  readonly omittedKeys?: number;
-}
+import type { AuditLine, Operation } from "./line-parser.ts";
 
 export interface Deletion {
   readonly line: AuditLine;
@@ -35,76 +11,25 @@ export interface Deletion {
   readonly effect: string;
 }
 
-export class DeletionFinder {
-  lineCount = 0;
-  /** The number of lines that begin like audit lines, but are incomplete or malformed. */
-  damagedCount = 0;
-  /** True if the input includes a member's warning that it has dropped lines. */
-  hasDroppedLines = false;
-  /** The times of each member's first and last line. */
-  readonly spans = new Map<string, { first: string; last: string }>();
-  readonly #key: Uint8Array;
-  readonly #deletions: Deletion[] = [];
-
-  constructor(key: Uint8Array) {
-    this.#key = key;
-  }
-
-  add(text: string): void {
-    // journalctl and `kubectl logs --prefix` put text of their own before a line.
-    const start = text.search(/\{"ts":"[^"]*","audit":/);
-    if (start < 0) {
-      this.hasDroppedLines ||= text.includes(droppedLinesMessage);
-      return;
-    }
-    const line = parseLine(text.slice(start));
-    if (line === undefined) {
-      this.damagedCount++;
-      return;
-    }
-    this.lineCount++;
-    const span = this.spans.get(line.member) ?? { first: line.ts, last: line.ts };
-    if (line.ts < span.first) span.first = line.ts;
-    if (line.ts > span.last) span.last = line.ts;
-    this.spans.set(line.member, span);
-    if (line.outcome === "ok" || line.outcome === "unknown") this.#examine(line);
-  }
-
-  /** Returns the deletions, oldest first. */
-  deletions(): readonly Deletion[] {
-    return this.#deletions.toSorted(
-      ({ line: a }, { line: b }) => Date.parse(a.ts) - Date.parse(b.ts) || a.revision - b.revision,
-    );
-  }
-
-  #examine(line: AuditLine): void {
-    const { keys = [], omittedKeys = 0, outcome } = line;
-    const touching = keys.filter((operation) => includes(operation, this.#key));
-    const deletion = touching.find(({ op, deleted }) => op === "delete" && deleted !== 0);
-    if (deletion !== undefined) this.#deletions.push({ line, effect: effectOf(line, deletion) });
-    else if (isRevocation(line)) {
-      // A revocation lists its keys in the order of their revisions, so any key may be among the omitted ones.
-      const effect = `maybe: ${revocationText(line)}, and the line does not list all its keys`;
-      if (omittedKeys > 0 || outcome === "unknown") this.#deletions.push({ line, effect });
-    } else if (omittedKeys > 0 && keys.at(-1)?.op === "delete") {
-      // A line that was cut lists its deletes first, so it can lack one only if it ends with one.
-      this.#deletions.push({ line, effect: "maybe: the line does not list all its deletes" });
-    }
-  }
+/** Returns undefined if the line shows that its request has not deleted the key. */
+export function deletionOf(line: AuditLine, key: Uint8Array): Deletion | undefined {
+  if (line.outcome !== "ok" && line.outcome !== "unknown") return undefined;
+  const listed = line.keys?.find((one) => one.op === "delete" && one.deleted !== 0 && includes(one, key));
+  const effect = listed === undefined ? unlistedEffectOf(line) : effectOf(line, listed);
+  return effect === undefined ? undefined : { line, effect };
 }
 
-function parseLine(text: string): AuditLine | undefined {
-  try {
-    const line: AuditLine = JSON.parse(text);
-    const texts = [
-      line.member,
-      line.method,
-      ...(line.keys ?? []).flatMap(({ key, rangeEnd = "" }) => [key, rangeEnd]),
-    ];
-    return texts.every((one) => typeof one === "string") ? line : undefined;
-  } catch {
-    return undefined;
+/** Returns the effect that a line may have had on a key that it does not list. */
+function unlistedEffectOf(line: AuditLine): string | undefined {
+  const { keys = [], omittedKeys = 0, outcome } = line;
+  if (isRevocation(line)) {
+    // A revocation lists its keys in the order of their revisions, so any key may be among the omitted ones.
+    const isComplete = omittedKeys === 0 && outcome === "ok";
+    return isComplete ? undefined : `maybe: ${revocationText(line)}, and the line does not list all its keys`;
   }
+  // A line that was cut lists its deletes first, so it can lack one only if it ends with one.
+  const mayLackDeletes = omittedKeys > 0 && keys.at(-1)?.op === "delete";
+  return mayLackDeletes ? "maybe: the line does not list all its deletes" : undefined;
 }
 
 /** Returns true if the operation's key or range includes `key`. A key that was cut stands for all that begin with it. */

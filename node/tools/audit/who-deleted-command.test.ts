@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { gzipSync } from "node:zlib";
 import { scratchDir } from "../../lib/testing/scratch.ts";
 import { runInProcess } from "../testing/run.ts";
 
@@ -134,3 +135,168 @@ test("fails if the input is no audit log, or cannot be read", async (t) => {
   assert.equal(missing.exitCode, 1);
   assert.match(missing.stderr, /^Error: cannot read .*none: no such file or directory/);
 });
+
+const deletionLine = lineOf(deletes({ key: "/a", deleted: 1 }));
+const sorted = Object.fromEntries(Object.entries(JSON.parse(deletionLine)).sort());
+const exported: readonly (readonly [name: string, content: string | Uint8Array])[] = [
+  ["a gzip file", gzipSync(`${deletionLine}\n`)],
+  ["Docker's json-file format", JSON.stringify({ log: `${deletionLine}\n`, stream: "stdout" })],
+  ["a line in a message", JSON.stringify({ level: "info", message: `stdout F ${deletionLine}` })],
+  ["the journal's JSON format", JSON.stringify({ MESSAGE: deletionLine })],
+  ["JSON with sorted fields", JSON.stringify(sorted)],
+  ["JSON with spaces", JSON.stringify(sorted, undefined, 1).replaceAll("\n", "")],
+  ["JSON with an agent's fields first", JSON.stringify({ date: 1, ...sorted })],
+  ["a line after labels in braces", `2027-01-05 {pod="m1"} ${deletionLine}`],
+];
+
+for (const [name, content] of exported) {
+  test(`reads ${name}`, async (t) => {
+    const path = join(scratchDir(t), "export");
+    writeFileSync(path, content);
+    const { stdout, stderr } = await runInProcess(["audit", "who-deleted", "/a", path, "-w", "json"]);
+    assert.match(stdout, /"effect":"deleted the key"/);
+    assert.doesNotMatch(stderr, /Warning/);
+  });
+}
+
+test("fails if a gzip file is incomplete", async (t) => {
+  const path = join(scratchDir(t), "audit.log.gz");
+  writeFileSync(path, gzipSync(`${deletionLine}\n`).subarray(0, -12));
+  const { exitCode, stderr } = await runInProcess(["audit", "who-deleted", "/a", path]);
+  assert.deepEqual([exitCode, stderr], [1, `Error: cannot read ${path}: unexpected end of file\n`]);
+});
+
+test("names each input that has no audit line", async (t) => {
+  const dir = scratchDir(t);
+  const [empty, other] = [join(dir, "empty"), join(dir, "other")];
+  writeFileSync(empty, "");
+  writeFileSync(other, '{"level":"info","msg":"ready"}\n');
+  const { stderr } = await run(t, "/a", [deletionLine], empty, other);
+  assert.deepEqual(stderr.match(/^Warning.*/gm), [
+    `Warning: ${empty} has no audit log lines.`,
+    `Warning: ${other} has no audit log lines.`,
+  ]);
+});
+
+const dropped = "dropped audit log lines";
+const droppedWarning = "Warning: a member has dropped audit log lines, so a deletion may be missing.";
+const gapOf = (droppedLines: number, rateLimitedLines: number): string =>
+  JSON.stringify({
+    ts: "2027-01-05T09:00:07.000Z",
+    audit: "gap",
+    member: "m1",
+    droppedLines,
+    rateLimitedLines,
+  });
+const warnings: readonly (readonly [name: string, lines: readonly string[], warning: string | undefined])[] =
+  [
+    [
+      "a member's warning in the console format",
+      [`2027\twarn\ta.ts:1\t${dropped}\t{"lines": 3}`],
+      droppedWarning,
+    ],
+    [
+      "a member's warning in Docker's format",
+      [JSON.stringify({ log: JSON.stringify({ msg: dropped }) })],
+      droppedWarning,
+    ],
+    [
+      "a login that is named like the warning",
+      [JSON.stringify({ msg: "invalid password", user: dropped })],
+      undefined,
+    ],
+    [
+      "such a login in the console format",
+      [`2027\twarn\ta.ts:1\tinvalid password\t{"user": "${dropped}"}`],
+      undefined,
+    ],
+    [
+      "a login that is named like a gap line",
+      [JSON.stringify({ msg: "invalid password", user: gapOf(1, 0) })],
+      undefined,
+    ],
+    [
+      "a line that Docker has split",
+      [
+        JSON.stringify({ log: deletionLine.slice(0, 80) }),
+        JSON.stringify({ log: `${deletionLine.slice(80)}\n` }),
+      ],
+      "Warning: skipped incomplete audit log lines: 1.",
+    ],
+    [
+      "a line with malformed keys",
+      [lineOf({ keys: [null] })],
+      "Warning: skipped incomplete audit log lines: 1.",
+    ],
+    [
+      "gap lines",
+      [gapOf(3, 0), gapOf(4, 0)],
+      "Warning: m1 has dropped audit log lines, so a deletion may be missing: 7, the last before 2027-01-05T09:00:07.000Z.",
+    ],
+    [
+      "a gap line of rejections",
+      [gapOf(3, 3)],
+      "Warning: m1 has dropped lines of rejected or failed requests, which deleted nothing: 3.",
+    ],
+  ];
+
+for (const [name, lines, warning] of warnings) {
+  test(`${warning === undefined ? "does not warn" : "warns"} about ${name}`, async (t) => {
+    const { stderr } = await run(t, "/a", [deletionLine, ...lines]);
+    assert.deepEqual(stderr.match(/^Warning.*/gm) ?? [], warning === undefined ? [] : [warning]);
+  });
+}
+
+type Row = readonly [member: string, second: number, revision: number, outcome?: string];
+
+/** The rows of each case are in the expected order. */
+const orders: readonly (readonly [name: string, rows: readonly Row[]])[] = [
+  [
+    "by revision if a member has logged late",
+    [
+      ["m2", 5, 3],
+      ["m1", 4, 5],
+      ["m1", 500, 6],
+    ],
+  ],
+  [
+    "by time if a member's revision goes back",
+    [
+      ["m1", 1, 9],
+      ["m1", 2, 4],
+      ["m2", 3, 5],
+    ],
+  ],
+  [
+    "by time if a restore may lie between two lines",
+    [
+      ["m1", 1, 9],
+      ["m2", 600, 4],
+    ],
+  ],
+  [
+    "by time if an outcome is unknown",
+    [
+      ["m1", 1, 9],
+      ["m2", 2, 4, "unknown"],
+      ["m1", 3, 10],
+    ],
+  ],
+];
+
+for (const [name, rows] of orders) {
+  test(`sorts ${name}`, async (t) => {
+    const lines = rows.map(([member, second, revision, outcome = "ok"]) => {
+      const ts = new Date(Date.UTC(2027, 0, 5, 9, 0, second)).toISOString();
+      return lineOf(deletes({ key: "/a" }, { ts, member, revision, outcome }));
+    });
+    const { stdout } = await run(t, "/a", lines.toReversed(), "-w", "json");
+    assert.deepEqual(
+      stdout
+        .trimEnd()
+        .split("\n")
+        .map((line) => JSON.parse(line).revision),
+      rows.map(([, , revision]) => revision),
+    );
+  });
+}
