@@ -1,6 +1,7 @@
 // The context of an RPC as a service handler sees it, independent of the transport and the protobuf runtime.
 
 import type { RemoteClient } from "../lib/net/remote-client.ts";
+import type { AuditNotes } from "./audit/notes.ts";
 import type { ApiError } from "./errors.ts";
 
 /** One RPC in progress. */
@@ -15,6 +16,8 @@ export interface Call {
   readonly address?: string | undefined;
   /** The client for the audit log. Its common name is also set through the JSON gateway, where it grants no permissions. */
   readonly client?: RemoteClient | undefined;
+  /** Set before the handler runs if the audit log is on, except for a bidirectional stream. */
+  auditNotes?: AuditNotes | undefined;
   /** The connection that the call shares with others, if the transport multiplexes calls. */
   readonly connection?: ClientConnection | undefined;
   /** Tracks the delivery of a unary response to the client. */

@@ -4,14 +4,18 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { AuditLog, type AuditSettings } from "../api/audit/audit-log.ts";
 import type { AuditEntry } from "../api/audit/entry.ts";
+import { AuthService } from "../api/auth/auth-service.ts";
+import type { Tokens } from "../api/auth/tokens.ts";
 import { withUnknownCode } from "../api/concurrency/caller-client.ts";
 import { ApiError, apiError, responseDropped } from "../api/errors.ts";
 import { FakeCall, memberApiOf, responseOf } from "../api/testing/member.ts";
 import { rejected } from "../core/apply/outcome.ts";
+import { anonymous, root } from "../core/auth/requester.ts";
 import { must } from "../lib/assert.ts";
 import { textOf, utf8 } from "../lib/bytes.ts";
 import { leaseId } from "../lib/ids.ts";
 import { eventually } from "../lib/testing/eventually.ts";
+import { withAccessChecks } from "../network/grpc/access-gate.ts";
 import { audited } from "../network/grpc/audited-routes.ts";
 import { direct, type Route, serverStream, unary } from "../network/grpc/routes.ts";
 import { realClock } from "../observe/real-clock.ts";
@@ -36,7 +40,7 @@ async function start(t: TestContext, settings: Partial<AuditSettings> = {}) {
   audit.attach(api);
   const { kv, lease } = callerParts(api);
   const send = async (route: Route, request: unknown, call = new FakeCall()): Promise<unknown> => {
-    const [wrapped] = audited([route], audit);
+    const [wrapped] = audited(withAccessChecks([route], api), audit);
     if (wrapped?.kind === "direct") return responseOf((reply) => wrapped.handler(request, call, reply));
     if (wrapped?.kind === "unary") return wrapped.handler(request, call);
     assert.ok(wrapped?.kind === "serverStream");
@@ -44,7 +48,9 @@ async function start(t: TestContext, settings: Partial<AuditSettings> = {}) {
     for await (const response of wrapped.handler(request, call)) responses.push(response);
     return responses;
   };
+  const auth = new AuthService(api, undefined as never);
   const routes = {
+    authDisable: unary(services.auth.authDisable, (authDisable, call) => auth.change({ authDisable }, call)),
     put: direct(services.kv.put, (request, call, reply) => kv.put(request, call, reply)),
     range: direct(services.kv.range, (request, call, reply) => kv.range(request, call, reply)),
     txn: direct(services.kv.txn, (request, call, reply) => kv.txn(request, call, reply)),
@@ -57,7 +63,32 @@ async function start(t: TestContext, settings: Partial<AuditSettings> = {}) {
     entries.map(({ method, outcome, subject }) =>
       [method, outcome, ...(subject.keys ?? []).map(({ key }) => textOf(key))].join(" "),
     );
-  return { audit, entries, bugs, routes, send, put, lines };
+  /** Enables authentication. The returned set holds the tokens of root, which are all newer than the applied state. */
+  const enableAuth = async (): Promise<Set<string>> => {
+    const valid = new Set<string>();
+    const tokens: Tokens = {
+      ...api.options.tokens,
+      read: (token, authRevision) => (valid.has(token) ? { username: root, authRevision } : undefined),
+      indexOf: () => Number.MAX_SAFE_INTEGER,
+    };
+    Object.assign(api.options, { tokens });
+    for (const request of [
+      { authUserAdd: codecs.AuthUserAddRequest.create({ name: root }) },
+      { authUserGrantRole: { user: root, role: root } },
+      { authEnable: {} },
+    ]) {
+      await api.propose(request, "authChange", anonymous);
+    }
+    return valid;
+  };
+  return { audit, entries, bugs, routes, send, put, lines, enableAuth };
+}
+
+/** Returns a call by a client with alice's certificate. */
+function callOfAlice(token?: string): FakeCall {
+  const call = Object.assign(new FakeCall(), { client: { remote: "10.0.0.7:1", commonName: "alice" } });
+  if (token !== undefined) call.metadata.set("token", token);
+  return call;
 }
 
 const rangeOf = (key: string, revision = 0) => codecs.RangeRequest.create({ key: utf8(key), revision });
@@ -204,4 +235,33 @@ test("a bug in the audit log loses a line, and does not fail the request", async
     response,
   );
   assert.deepEqual([bugs.length, entries.length], [1, 0]);
+});
+
+test("a request is recorded with the user of a token that is only valid while it runs", async (t) => {
+  const { send, routes, entries, enableAuth } = await start(t);
+  const tokens = await enableAuth();
+  const response = send(routes.authDisable, {}, callOfAlice("new"));
+  // The member applies the login while the request waits for it.
+  tokens.add("new");
+  await response;
+  assert.deepEqual(
+    entries.map(({ user, outcome }) => [user, outcome]),
+    [["root", "ok"]],
+  );
+});
+
+test("the certificate names a client unless the member has checked a token", async (t) => {
+  const { audit, put, entries, enableAuth } = await start(t);
+  const rejectEarly = (call: FakeCall) =>
+    audit.rejected(call, services.kv.put.path, undefined, apiError("requestTooLarge"));
+  await put("/a", 0n, callOfAlice("ignored"));
+  (await enableAuth()).add("valid");
+  for (const token of [undefined, "valid", "invalid"]) {
+    await assert.rejects(put("/a", 99n, callOfAlice(token)));
+    rejectEarly(callOfAlice(token));
+  }
+  assert.deepEqual(
+    entries.map(({ user }) => user),
+    ["alice", "alice", "alice", "root", "root", "", ""],
+  );
 });

@@ -3,6 +3,7 @@
 // tested with a real replica in member/audit-log.test.ts, and with members in test/e2e/observe/audit-log.test.ts.
 
 import type { Outcome } from "../../core/apply/outcome.ts";
+import { anonymous } from "../../core/auth/requester.ts";
 import { must } from "../../lib/assert.ts";
 import type { LeaseId } from "../../lib/ids.ts";
 import type { AuthenticateRequest, ResponseHeader, WatchCreateRequest } from "../../wire/rpc.ts";
@@ -13,6 +14,7 @@ import type { MemberApi } from "../member-api.ts";
 import type { AuditEntry, AuditKind, AuditOutcome, AuditSink, KeyOperation, Subject } from "./entry.ts";
 import { operationsOfTxn, prefixMatcher } from "./key-operations.ts";
 import { type AuditedMethod, auditedMethods, noSubject, revocationSubject, watchSubject } from "./methods.ts";
+import type { AuditNotes } from "./notes.ts";
 
 export interface AuditSettings {
   readonly logsReads: boolean;
@@ -23,13 +25,11 @@ export interface AuditSettings {
 export type AuditedCall = Pick<Call, "metadata" | "client">;
 
 /** A request that has been passed to its handler. */
-export interface StartedRequest {
+export interface StartedRequest extends Readonly<AuditNotes> {
   readonly method: AuditedMethod;
   readonly call: AuditedCall;
   /** Undefined if the request could not be decoded, and for a bidirectional stream. */
   readonly request: unknown;
-  /** The result of `userOf` before the handler ran, because a request may invalidate its own token. */
-  readonly user: string;
 }
 
 const watchMethod = must(auditedMethods.get(services.watch.watch.path), "Watch is an audited method");
@@ -51,12 +51,6 @@ export class AuditLog {
     this.#attachedApi = api;
   }
 
-  /** Returns the user of the call's token. It is empty if there is no valid token, or authentication is disabled. */
-  userOf({ metadata }: AuditedCall): string {
-    const { callers } = this.#api;
-    return callers.isAuthEnabled ? callers.nameOf({ metadata }) : "";
-  }
-
   /** Records a handler's response, even if the client no longer waits for it. This is the hot path of puts. */
   succeeded(started: StartedRequest, response: unknown): void {
     this.#record(started, "ok", response, undefined);
@@ -71,7 +65,7 @@ export class AuditLog {
   /** Records a request that was rejected before its handler ran. `request` is undefined if it was not decoded. */
   rejected(call: AuditedCall, path: string, request: unknown, error: ErrorEntry): void {
     const method = auditedMethods.get(path);
-    if (method !== undefined) this.#record({ method, call, request, user: "" }, "rejected", undefined, error);
+    if (method !== undefined) this.#record({ method, call, request }, "rejected", undefined, error);
   }
 
   /** Records the error of a bidirectional stream, if it is a rejection. Streams also end when a member stops. */
@@ -82,12 +76,7 @@ export class AuditLog {
   /** Records the creation of a watch. `error` is undefined if it was created. */
   watchRequested(call: AuditedCall, request: WatchCreateRequest, error: ErrorEntry | undefined): void {
     const method = { ...watchMethod, subjectOf: () => watchSubject(request) };
-    this.#record(
-      { method, call, request, user: "" },
-      error === undefined ? "ok" : "rejected",
-      undefined,
-      error,
-    );
+    this.#record({ method, call, request }, error === undefined ? "ok" : "rejected", undefined, error);
   }
 
   /** Records the revocation of an expired lease, which this member has proposed as the leader. */
@@ -139,10 +128,12 @@ export class AuditLog {
     }
   }
 
-  #nameOf({ method, call, request, user }: StartedRequest): string {
+  #nameOf({ method, call, request, identity }: StartedRequest): string {
     if (method.kind === "login" && request !== undefined) return (request as AuthenticateRequest).name;
-    // A token from another member becomes valid here only while the request waits, so it is looked up again.
-    return user || this.userOf(call) || (call.client?.commonName ?? "");
+    // The token is only looked up if no handler has done so, for example because the request was malformed.
+    const who = identity ?? this.#api.callers.identify({ metadata: call.metadata });
+    if (who === "invalidToken") return "";
+    return who === anonymous ? (call.client?.commonName ?? "") : who.username;
   }
 
   /** Applies the prefixes to reads and writes. */

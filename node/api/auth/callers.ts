@@ -13,12 +13,13 @@ import { anonymous, type Requester } from "../../core/auth/requester.ts";
 import type { Replica } from "../../core/replica/replica.ts";
 import type { LeaseId } from "../../lib/ids.ts";
 import type { InternalRaftRequest } from "../../wire/rpc.ts";
+import { type Identity, noteIdentity } from "../audit/notes.ts";
 import type { Call } from "../call.ts";
 import { apiError, throwIf } from "../errors.ts";
 import type { RejectionLog } from "./rejection-log.ts";
 import type { Tokens } from "./tokens.ts";
 
-export type Caller = Pick<Call, "metadata" | "commonName" | "address">;
+export type Caller = Pick<Call, "metadata" | "commonName" | "address" | "auditNotes">;
 
 export interface CallersOptions {
   readonly replica: Pick<Replica, "applier" | "appliedIndex">;
@@ -45,22 +46,25 @@ export class Callers {
    * authentication is disabled. Throws ApiError for an invalid token.
    */
   userOf(caller: Caller): Requester {
-    const who = this.#identify(caller);
-    if (who !== undefined) return who;
+    const identity = this.identify(caller);
+    if (caller.auditNotes !== undefined) noteIdentity(caller.auditNotes, identity);
+    if (identity !== "invalidToken") return identity;
     this.#rejections.token(tokenOf(caller) ?? "", caller);
     throw apiError("invalidAuthToken");
   }
 
   /** Returns the name of the caller's user. It is empty if there is none, also for an invalid token. */
   nameOf(caller: Caller): string {
-    return this.#identify(caller)?.username ?? "";
+    const identity = this.identify(caller);
+    return identity === "invalidToken" ? "" : identity.username;
   }
 
-  #identify(caller: Caller): Requester | undefined {
+  /** Like `userOf`, but it neither throws nor logs. A handler must use `userOf`, which tells the audit log its user. */
+  identify(caller: Caller): Identity {
     const { isEnabled, revision } = this.#auth;
     if (!isEnabled) return anonymous;
     const token = tokenOf(caller);
-    if (token !== undefined) return this.#options.tokens.read(token, revision);
+    if (token !== undefined) return this.#options.tokens.read(token, revision) ?? "invalidToken";
     const { commonName } = caller;
     if (commonName === undefined || !this.#options.usesCertificates) return anonymous;
     return { username: commonName, authRevision: revision };
@@ -114,8 +118,8 @@ export class Callers {
    * writes: this member may simply lag behind the member that issued the token.
    */
   requirePermission(request: Partial<InternalRaftRequest>, caller: Caller): Requester {
-    if (!this.#auth.isEnabled) return anonymous;
     const who = this.userOf(caller);
+    if (!this.#auth.isEnabled) return who;
     const rejection = this.#options.replica.applier.access.authorize(request, who);
     if (rejection === undefined) return who;
     if (isWrite(request)) this.#rejections.write({ request, who, rejection }, caller);

@@ -3,6 +3,7 @@
 
 import type { AuditLog, StartedRequest } from "../../api/audit/audit-log.ts";
 import { type AuditedMethod, auditedMethods } from "../../api/audit/methods.ts";
+import type { AuditNotes, Identity } from "../../api/audit/notes.ts";
 import type { Call, Reply } from "../../api/call.ts";
 import { apiError } from "../../api/errors.ts";
 import { must, never } from "../../lib/assert.ts";
@@ -77,12 +78,12 @@ async function* recordFirst(recording: Recording, responses: AsyncIterable<unkno
   }
 }
 
-/** Records the first result of a request, and passes every result on to `reply`. */
-class Recording implements StartedRequest, Reply<unknown> {
+/** Records the first result of a request, and passes every result on to `reply`. It also holds the handler's notes. */
+class Recording implements StartedRequest, AuditNotes, Reply<unknown> {
   readonly method: AuditedMethod;
   readonly request: unknown;
   readonly call: Pick<Call, "metadata" | "client">;
-  readonly user: string;
+  identity: Identity | undefined;
   readonly #audit: AuditLog;
   readonly #reply: Reply<unknown> | undefined;
   #isRecorded = false;
@@ -91,9 +92,9 @@ class Recording implements StartedRequest, Reply<unknown> {
     this.method = method;
     this.request = request;
     this.call = call;
-    this.user = audit.userOf(call);
     this.#audit = audit;
     this.#reply = reply;
+    call.auditNotes = this;
   }
 
   succeed(response: unknown, release?: () => void): void {

@@ -1,6 +1,7 @@
 // Runs in-process RPCs, such as those of the JSON gateway. They go through the same checks and metrics as RPCs that
 // arrive over a connection.
 
+import type { AuditNotes } from "../../api/audit/notes.ts";
 import { type Call, type Delivery, MessagePiece } from "../../api/call.ts";
 import { ApiError, apiError, type ErrorCode } from "../../api/errors.ts";
 import type { LocalCall, LocalCalls, LocalResponse, LocalStream } from "../../api/local-calls.ts";
@@ -89,6 +90,7 @@ function piecesOf(route: DirectRoute, response: unknown): Pieces {
 class RpcState implements Call, Expirable {
   readonly target: Target;
   readonly deadlineMs: number;
+  auditNotes: AuditNotes | undefined;
   isCancelled = false;
   isEnded = false;
   hasCalledHandler = false;

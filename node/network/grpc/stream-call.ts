@@ -1,6 +1,7 @@
 // Runs a streaming call. The handler pulls requests, and the transport pulls responses while the client's window allows
 // it, which gives backpressure in both directions.
 
+import type { AuditNotes } from "../../api/audit/notes.ts";
 import { type Call, MessagePiece } from "../../api/call.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
 import { remoteAddressOf } from "../../lib/net/ip-address.ts";
@@ -44,6 +45,7 @@ export class StreamCall implements Call, StreamOwner, Expirable {
   readonly #stream: Stream;
   readonly #startMs = performance.now();
   readonly deadlineMs: number;
+  auditNotes: AuditNotes | undefined;
   readonly #incoming: MessageQueue;
   /** A message that goes straight to the waiting handler, without passing through `#incoming`. */
   #directMessage: Message | undefined;

@@ -1,6 +1,7 @@
 // Runs a unary call, which is the path of almost every request. If the handler responds synchronously and the response
 // fits in the flow-control windows, no Stream object is allocated. Only calls that have to wait get one.
 
+import type { AuditNotes } from "../../api/audit/notes.ts";
 import type { Call, Delivery, Reply } from "../../api/call.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
@@ -38,6 +39,7 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
   readonly #target: Target;
   readonly #startMs: number;
   readonly deadlineMs: number;
+  auditNotes: AuditNotes | undefined;
   #stream: Stream | undefined;
   /** Buffers a request that arrives in several DATA frames. */
   #incoming: MessageQueue | undefined;
