@@ -7,6 +7,8 @@ import type { AuditEntry } from "../api/audit/entry.ts";
 import { AuthService } from "../api/auth/auth-service.ts";
 import type { Tokens } from "../api/auth/tokens.ts";
 import { withUnknownCode } from "../api/concurrency/caller-client.ts";
+import { ElectionService } from "../api/concurrency/election-service.ts";
+import { LockService } from "../api/concurrency/lock-service.ts";
 import { ApiError, apiError, responseDropped } from "../api/errors.ts";
 import { FakeCall, memberApiOf, responseOf } from "../api/testing/member.ts";
 import { rejected } from "../core/apply/outcome.ts";
@@ -38,7 +40,10 @@ async function start(t: TestContext, settings: Partial<AuditSettings> = {}) {
   const api = memberApiOf(replica, realClock);
   Object.assign(api.options, { txnOpsMax: 128, requestBytesMax: 1 << 20 });
   audit.attach(api);
-  const { kv, lease } = callerParts(api);
+  const parts = callerParts(api);
+  const { kv, lease } = parts;
+  const locks = new LockService(parts);
+  const elections = new ElectionService(parts);
   const send = async (route: Route, request: unknown, call = new FakeCall()): Promise<unknown> => {
     const [wrapped] = audited(withAccessChecks([route], api), audit);
     if (wrapped?.kind === "direct") return responseOf((reply) => wrapped.handler(request, call, reply));
@@ -56,6 +61,11 @@ async function start(t: TestContext, settings: Partial<AuditSettings> = {}) {
     txn: direct(services.kv.txn, (request, call, reply) => kv.txn(request, call, reply)),
     grant: unary(services.lease.leaseGrant, (request, call) => lease.leaseGrant(request, call)),
     revoke: unary(services.lease.leaseRevoke, (request, call) => lease.leaseRevoke(request, call)),
+    lock: unary(services.lock.lock, (request, call) => locks.lock(request, call)),
+    unlock: unary(services.lock.unlock, (request, call) => locks.unlock(request, call)),
+    campaign: unary(services.election.campaign, (request, call) => elections.campaign(request, call)),
+    proclaim: unary(services.election.proclaim, (request, call) => elections.proclaim(request, call)),
+    resign: unary(services.election.resign, (request, call) => elections.resign(request, call)),
   };
   const put = (key: string, id = 0n, call?: FakeCall) =>
     send(routes.put, codecs.PutRequest.create({ key: utf8(key), lease: leaseId(id) }), call);
@@ -90,6 +100,9 @@ function callOfAlice(token?: string): FakeCall {
   if (token !== undefined) call.metadata.set("token", token);
   return call;
 }
+
+const leaderOf = (key: string, rev: number, id = 0n) =>
+  codecs.LeaderKey.create({ key: utf8(key), rev, lease: leaseId(id) });
 
 const rangeOf = (key: string, revision = 0) => codecs.RangeRequest.create({ key: utf8(key), revision });
 
@@ -264,4 +277,24 @@ test("the certificate names a client unless the member has checked a token", asy
     entries.map(({ user }) => user),
     ["alice", "alice", "alice", "root", "root", "", ""],
   );
+});
+
+test("Resign and Unlock record whether they have deleted the key", async (t) => {
+  const { send, routes, put, entries } = await start(t);
+  await put("/leader");
+  await put("/lock");
+  // The compare of the last request holds, because the key does not exist.
+  for (const rev of [99, 2, 0]) await send(routes.resign, { leader: leaderOf("/leader", rev) });
+  for (let i = 0; i < 2; i++) await send(routes.unlock, { key: utf8("/lock") });
+  assert.deepEqual(
+    entries.slice(2).map(({ subject }) => subject.keys?.[0]?.deleted),
+    [0, 1, 0, 1, 0],
+  );
+});
+
+test("a Proclaim by a client that does not lead is recorded as rejected", async (t) => {
+  const { send, routes, put, lines } = await start(t);
+  await put("/leader");
+  await assert.rejects(send(routes.proclaim, { leader: leaderOf("/leader", 99), value: utf8("v") }));
+  assert.deepEqual(lines().slice(1), ["Election.Proclaim rejected /leader"]);
 });

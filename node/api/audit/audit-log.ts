@@ -102,7 +102,7 @@ export class AuditLog {
       const { method, call, request } = started;
       const kind = kindOf(started);
       if (kind === "read" && !this.#logsReads && outcome !== "rejected") return;
-      const subject = request === undefined ? noSubject : method.subjectOf(request, response);
+      const subject = request === undefined ? noSubject : method.subjectOf(request, response, started);
       if (!this.#isSelected(started, kind, subject, outcome)) return;
       const header = (response as { readonly header?: ResponseHeader } | undefined)?.header;
       this.#sink.write({

@@ -29,8 +29,8 @@ export function rangeOf(op: KeyOperation["op"], { key, rangeEnd }: Range, delete
   return { op, key, rangeEnd, lease: undefined, deleted };
 }
 
-export function deleteOf(key: Uint8Array): KeyOperation {
-  return rangeOf("delete", { key, rangeEnd: emptyBytes });
+export function deleteOf(key: Uint8Array, deleted?: number): KeyOperation {
+  return rangeOf("delete", { key, rangeEnd: emptyBytes }, deleted);
 }
 
 export function prefixOf(op: KeyOperation["op"], prefix: Uint8Array): KeyOperation {

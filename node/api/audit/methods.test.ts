@@ -61,7 +61,7 @@ test("no method records a value, password or token of its request or response", 
       const response = method.response.decode(
         toBinary(method.responseType, filled(method.responseType, choice).message),
       );
-      for (const subject of [subjectOf(request, response), subjectOf(request, undefined)]) {
+      for (const subject of [subjectOf(request, response, {}), subjectOf(request, undefined, {})]) {
         const text = textOfSubject(subject);
         assert.doesNotMatch(text, /SECRET/, method.path);
         if (text.includes("public")) publicCount++;
@@ -74,6 +74,6 @@ test("no method records a value, password or token of its request or response", 
 test("a peer URL is recorded without its user and password", () => {
   const { subjectOf } = must(auditedMethods.get(services.cluster.memberAdd.path), "the method has a row");
   const peerURLs = ["https://user:pass@word@a:2380", "user:password@b:2380", "http://c:2380"];
-  const { details } = subjectOf({ peerURLs, isLearner: true }, undefined);
+  const { details } = subjectOf({ peerURLs, isLearner: true }, undefined, {});
   assert.equal(details?.["peerUrls"], "https://a:2380,b:2380,http://c:2380");
 });

@@ -20,6 +20,7 @@ import { KeyQueue } from "../concurrency/key-queue.ts";
 import type { RevokeResponse } from "../lease-service.ts";
 import type { AuditKind, KeyOperation, Subject } from "./entry.ts";
 import { decoded, deleteOf, operationsOfTxn, prefixOf, putOf, rangeOf } from "./key-operations.ts";
+import type { AuditNotes } from "./notes.ts";
 
 export interface AuditedMethod {
   readonly path: string;
@@ -29,7 +30,7 @@ export interface AuditedMethod {
   readonly kind: AuditKind;
   readonly isRead: ((request: unknown) => boolean) | undefined;
   /** `response` is undefined if the request has failed. */
-  readonly subjectOf: (request: unknown, response: unknown) => Subject;
+  readonly subjectOf: (request: unknown, response: unknown, notes: AuditNotes) => Subject;
 }
 
 export const noSubject: Subject = {};
@@ -37,7 +38,8 @@ export const noSubject: Subject = {};
 function row<Request, Response>(
   { path, service, name }: Method<Codec<Request, never>, Codec<unknown, Response>>,
   kind: AuditKind,
-  subjectOf: (request: Request, response: Response | undefined) => Subject = () => noSubject,
+  subjectOf: (request: Request, response: Response | undefined, notes: AuditNotes) => Subject = () =>
+    noSubject,
   isRead?: (request: Request) => boolean,
 ): AuditedMethod {
   const shortService = service.slice(service.lastIndexOf(".") + 1);
@@ -71,12 +73,14 @@ const keyRows = [
 
 const concurrencyRows = [
   row(lock.lock, "write", (request, response) => ({ keys: [queuedKey(request, response?.key)] })),
-  row(lock.unlock, "write", ({ key }) => ({ keys: [deleteOf(key)] })),
+  row(lock.unlock, "write", ({ key }, _response, { deleted }) => ({ keys: [deleteOf(key, deleted)] })),
   row(election.campaign, "write", (request, response) => ({
     keys: [queuedKey(request, decoded(response?.leader)?.key)],
   })),
   row(election.proclaim, "write", ({ leader }) => leaderSubject(leader, putOf)),
-  row(election.resign, "write", ({ leader }) => leaderSubject(leader, ({ key }) => deleteOf(key))),
+  row(election.resign, "write", ({ leader }, _response, { deleted }) =>
+    leaderSubject(leader, ({ key }) => deleteOf(key, deleted)),
+  ),
   row(election.leader, "read", ({ name }) => ({ keys: [rangeOf("get", new KeyQueue(name).range)] })),
   row(election.observe, "read", ({ name }) => ({ keys: [rangeOf("watch", new KeyQueue(name).range)] })),
 ];
@@ -183,7 +187,11 @@ export function watchSubject({ key, rangeEnd }: WatchCreateRequest): Subject {
 export function revocationSubject(id: LeaseId, revoked: RevokedKeys | undefined): Subject {
   const details = { lease: hexId(id) };
   if (revoked === undefined) return { details };
-  return { details, keys: revoked.keys.map(deleteOf), omittedKeys: revoked.count - revoked.keys.length };
+  return {
+    details,
+    keys: revoked.keys.map((key) => deleteOf(key)),
+    omittedKeys: revoked.count - revoked.keys.length,
+  };
 }
 
 /** Returns the key with which a client waits for a lock or an election, or their prefix if the key is not known. */

@@ -9,6 +9,8 @@ export type Identity = Requester | "invalidToken";
 export interface AuditNotes {
   /** The identity under which the request ran. It is undefined if the handler has not checked one. */
   identity?: Identity | undefined;
+  /** The number of keys that Unlock or Resign has deleted. */
+  deleted?: number | undefined;
 }
 
 /** Keeps the first user that a handler has identified, even if that user's token is invalid at a later check. */

@@ -20,7 +20,16 @@ import { EventType } from "../../wire/rpc.ts";
 import type { Call } from "../call.ts";
 import { ApiError, apiError } from "../errors.ts";
 import { CallerClient, type CallerClientOptions, withUnknownCode } from "./caller-client.ts";
-import { deleteTxn, firstKvOf, ifCreatedAt, KeyQueue, putOp, rangeOp, revisionOf } from "./key-queue.ts";
+import {
+  deletedCountOf,
+  deleteTxn,
+  firstKvOf,
+  ifCreatedAt,
+  KeyQueue,
+  putOp,
+  rangeOp,
+  revisionOf,
+} from "./key-queue.ts";
 import { QueueWaiters } from "./queue-waiters.ts";
 
 interface Candidate {
@@ -102,7 +111,9 @@ export class ElectionService {
 
   async #resign({ leader }: ResignRequest, call: Call): Promise<ResignResponse> {
     if (leader === undefined) throw apiError("leaderKeyMissing");
-    const { header } = await new CallerClient(this.#options, call).txn(deleteTxn(leader.key, leader.rev));
+    const client = new CallerClient(this.#options, call);
+    const { header, responses } = await client.txn(deleteTxn(leader.key, leader.rev));
+    if (call.auditNotes !== undefined) call.auditNotes.deleted = deletedCountOf(responses[0]);
     return { header };
   }
 

@@ -91,6 +91,11 @@ export function firstKvOf(op: ResponseOp | undefined): KeyValue | undefined {
   return op?.response?.case === "responseRange" ? op.response.value.kvs[0] : undefined;
 }
 
+/** Returns the number of keys that an operation of a transaction has deleted, which is 0 if it did not run. */
+export function deletedCountOf(op: ResponseOp | undefined): number {
+  return op?.response?.case === "responseDeleteRange" ? op.response.value.deleted : 0;
+}
+
 /** Returns the revision in a response's header, which is always present. */
 export function revisionOf({ header }: { readonly header: ResponseHeader | undefined }): number {
   return header?.revision ?? 0;

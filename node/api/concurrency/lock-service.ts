@@ -53,7 +53,8 @@ export class LockService {
   }
 
   async #unlock(key: Uint8Array, call: Call): Promise<UnlockResponse> {
-    const { header } = await new CallerClient(this.#options, call).deleteRange({ key });
+    const { header, deleted } = await new CallerClient(this.#options, call).deleteRange({ key });
+    if (call.auditNotes !== undefined) call.auditNotes.deleted = deleted;
     return { header };
   }
 }

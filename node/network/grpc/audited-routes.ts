@@ -84,6 +84,7 @@ class Recording implements StartedRequest, AuditNotes, Reply<unknown> {
   readonly request: unknown;
   readonly call: Pick<Call, "metadata" | "client">;
   identity: Identity | undefined;
+  deleted: number | undefined;
   readonly #audit: AuditLog;
   readonly #reply: Reply<unknown> | undefined;
   #isRecorded = false;
