@@ -298,3 +298,23 @@ test("a Proclaim by a client that does not lead is recorded as rejected", async 
   await assert.rejects(send(routes.proclaim, { leader: leaderOf("/leader", 99), value: utf8("v") }));
   assert.deepEqual(lines().slice(1), ["Election.Proclaim rejected /leader"]);
 });
+
+test("a lease that Lock, Campaign or Proclaim has granted is named in the put", async (t) => {
+  const { send, routes, entries } = await start(t);
+  const request = { lease: 0n, value: utf8("v") };
+  await send(routes.lock, { ...request, name: utf8("/l") });
+  await send(routes.campaign, { ...request, name: utf8("/e") });
+  await send(routes.proclaim, { ...request, leader: leaderOf("/e/66", 3) });
+  const cancelled = new FakeCall();
+  cancelled.cancel();
+  await assert.rejects(send(routes.lock, { ...request, name: utf8("/l") }, cancelled));
+  assert.deepEqual(
+    entries.flatMap(({ subject }) => subject.keys ?? []).map(({ key, lease }) => [textOf(key), lease]),
+    [
+      ["/l/65", 0x65n],
+      ["/e/66", 0x66n],
+      ["/e/66", 0x67n],
+      ["/l/68", 0x68n],
+    ],
+  );
+});

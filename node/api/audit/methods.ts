@@ -4,7 +4,6 @@
 import type { RevokedKeys } from "../../core/apply/outcome.ts";
 import { isReadOnly } from "../../core/apply/txn.ts";
 import { watchKey } from "../../core/watch/watch-index.ts";
-import { emptyBytes } from "../../lib/bytes.ts";
 import { hexId, type LeaseId, noLease } from "../../lib/ids.ts";
 import type { Codec } from "../../wire/codec.ts";
 import {
@@ -72,12 +71,12 @@ const keyRows = [
 ];
 
 const concurrencyRows = [
-  row(lock.lock, "write", (request, response) => ({ keys: [queuedKey(request, response?.key)] })),
+  row(lock.lock, "write", (request, _response, notes) => ({ keys: [queuedKey(request, notes)] })),
   row(lock.unlock, "write", ({ key }, _response, { deleted }) => ({ keys: [deleteOf(key, deleted)] })),
-  row(election.campaign, "write", (request, response) => ({
-    keys: [queuedKey(request, decoded(response?.leader)?.key)],
-  })),
-  row(election.proclaim, "write", ({ leader }) => leaderSubject(leader, putOf)),
+  row(election.campaign, "write", (request, _response, notes) => ({ keys: [queuedKey(request, notes)] })),
+  row(election.proclaim, "write", ({ leader }, _response, { grantedLease }) =>
+    leaderSubject(leader, ({ key, lease }) => putOf({ key, lease: grantedLease ?? lease })),
+  ),
   row(election.resign, "write", ({ leader }, _response, { deleted }) =>
     leaderSubject(leader, ({ key }) => deleteOf(key, deleted)),
   ),
@@ -196,12 +195,12 @@ export function revocationSubject(id: LeaseId, revoked: RevokedKeys | undefined)
 
 /** Returns the key with which a client waits for a lock or an election, or their prefix if the key is not known. */
 function queuedKey(
-  { name, lease }: { readonly name: Uint8Array; readonly lease: LeaseId },
-  created: Uint8Array | undefined,
+  request: { readonly name: Uint8Array; readonly lease: LeaseId },
+  { grantedLease }: AuditNotes,
 ): KeyOperation {
-  const queue = new KeyQueue(name);
-  const key = created ?? (lease === noLease ? emptyBytes : queue.keyOf(lease));
-  return key.length > 0 ? putOf({ key, lease }) : rangeOf("put", queue.range);
+  const queue = new KeyQueue(request.name);
+  const lease = grantedLease ?? request.lease;
+  return lease === noLease ? rangeOf("put", queue.range) : putOf({ key: queue.keyOf(lease), lease });
 }
 
 function leaderSubject(

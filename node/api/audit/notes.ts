@@ -1,6 +1,7 @@
 // The facts about a request that only its handler knows, because they are in neither the request nor the response.
 
 import type { Requester } from "../../core/auth/requester.ts";
+import type { LeaseId } from "../../lib/ids.ts";
 
 /** The result of checking a client's token or certificate. */
 export type Identity = Requester | "invalidToken";
@@ -11,6 +12,8 @@ export interface AuditNotes {
   identity?: Identity | undefined;
   /** The number of keys that Unlock or Resign has deleted. */
   deleted?: number | undefined;
+  /** The lease that Lock, Campaign or Proclaim has granted because the request had none. */
+  grantedLease?: LeaseId | undefined;
 }
 
 /** Keeps the first user that a handler has identified, even if that user's token is invalid at a later check. */

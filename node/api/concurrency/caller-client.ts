@@ -80,6 +80,7 @@ export class CallerClient {
     const { api, lease } = this.#options;
     api.callers.requireUser(this.#call);
     const { ID } = await lease.leaseGrant({ ID: leaseId(0), TTL: leaseTtlSeconds }, this.#call);
+    if (this.#call.auditNotes !== undefined) this.#call.auditNotes.grantedLease = ID;
     return ID;
   }
 

@@ -7,6 +7,7 @@ import type { AuditNotes, Identity } from "../../api/audit/notes.ts";
 import type { Call, Reply } from "../../api/call.ts";
 import { apiError } from "../../api/errors.ts";
 import { must, never } from "../../lib/assert.ts";
+import type { LeaseId } from "../../lib/ids.ts";
 import type { Route } from "./routes.ts";
 
 export function audited(routes: readonly Route[], audit: AuditLog): readonly Route[] {
@@ -85,6 +86,7 @@ class Recording implements StartedRequest, AuditNotes, Reply<unknown> {
   readonly call: Pick<Call, "metadata" | "client">;
   identity: Identity | undefined;
   deleted: number | undefined;
+  grantedLease: LeaseId | undefined;
   readonly #audit: AuditLog;
   readonly #reply: Reply<unknown> | undefined;
   #isRecorded = false;
