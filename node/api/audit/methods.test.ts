@@ -77,3 +77,11 @@ test("a peer URL is recorded without its user and password", () => {
   const { details } = subjectOf({ peerURLs, isLearner: true }, undefined, {});
   assert.equal(details?.["peerUrls"], "https://a:2380,b:2380,http://c:2380");
 });
+
+test("a lease ID has 16 hexadecimal digits, as etcdctl prints it", () => {
+  const { leaseGrant, leaseRevoke, leaseTimeToLive } = services.lease;
+  for (const { path } of [leaseGrant, leaseRevoke, leaseTimeToLive]) {
+    const { subjectOf } = must(auditedMethods.get(path), "the method has a row");
+    assert.equal(subjectOf({ ID: 255n }, undefined, {}).details?.["lease"], "00000000000000ff", path);
+  }
+});

@@ -86,12 +86,12 @@ const concurrencyRows = [
 
 const leaseRows = [
   row(lease.leaseGrant, "lease", ({ ID, TTL }, response) => ({
-    details: { lease: hexId(response?.ID ?? ID), ttl: response?.TTL ?? TTL },
+    details: { lease: leaseText(response?.ID ?? ID), ttl: response?.TTL ?? TTL },
   })),
   row(lease.leaseRevoke, "lease", ({ ID }, response) =>
     revocationSubject(ID, (response as RevokeResponse | undefined)?.revoked),
   ),
-  row(lease.leaseTimeToLive, "read", ({ ID }) => ({ details: { lease: hexId(ID) } })),
+  row(lease.leaseTimeToLive, "read", ({ ID }) => ({ details: { lease: leaseText(ID) } })),
   row(lease.leaseLeases, "read"),
   row(lease.leaseKeepAlive, "read"),
 ];
@@ -184,7 +184,7 @@ export function watchSubject({ key, rangeEnd }: WatchCreateRequest): Subject {
 
 /** `revoked` is undefined if the revocation is not known to have been applied. */
 export function revocationSubject(id: LeaseId, revoked: RevokedKeys | undefined): Subject {
-  const details = { lease: hexId(id) };
+  const details = { lease: leaseText(id) };
   if (revoked === undefined) return { details };
   return {
     details,
@@ -208,6 +208,11 @@ function leaderSubject(
   operationOf: (leader: LeaderKey) => KeyOperation,
 ): Subject {
   return leader === undefined ? noSubject : { keys: [operationOf(leader)] };
+}
+
+/** Formats a lease ID as etcdctl does, so that a search for its output finds the line. */
+function leaseText(id: bigint): string {
+  return hexId(id).padStart(16, "0");
 }
 
 function userSubject({ name }: { readonly name: string }): Subject {
