@@ -66,6 +66,7 @@ async function start(t: TestContext, settings: Partial<AuditSettings> = {}) {
     campaign: unary(services.election.campaign, (request, call) => elections.campaign(request, call)),
     proclaim: unary(services.election.proclaim, (request, call) => elections.proclaim(request, call)),
     resign: unary(services.election.resign, (request, call) => elections.resign(request, call)),
+    observe: serverStream(services.election.observe, (request, call) => elections.observe(request, call)),
   };
   const put = (key: string, id = 0n, call?: FakeCall) =>
     send(routes.put, codecs.PutRequest.create({ key: utf8(key), lease: leaseId(id) }), call);
@@ -318,3 +319,38 @@ test("a lease that Lock, Campaign or Proclaim has granted is named in the put", 
     ],
   );
 });
+
+test("a denied Observe is recorded as rejected, although its stream ends without an error", async (t) => {
+  const { send, routes, entries, enableAuth } = await start(t);
+  await enableAuth();
+  for (const token of [undefined, "invalid"])
+    assert.deepEqual(await send(routes.observe, { name: utf8("/e") }, callOfAlice(token)), []);
+  assert.deepEqual(
+    entries.map(({ outcome, error }) => [outcome, error?.message]),
+    [
+      ["rejected", "etcdserver: user name is empty"],
+      ["rejected", "etcdserver: invalid auth token"],
+    ],
+  );
+});
+
+for (const method of ["lock", "campaign"] as const) {
+  test(`a ${method} request that fails is only recorded as rejected if it has not put its key`, async (t) => {
+    const { send, routes, entries } = await start(t);
+    const enqueue = (lease: bigint) => send(routes[method], { name: utf8("/q"), lease, value: utf8("v") });
+    for (const ID of [1n, 2n]) await send(routes.grant, { ID, TTL: 600 });
+    await assert.rejects(enqueue(3n), /lease not found/);
+    await enqueue(1n);
+    const waiter = assert.rejects(enqueue(2n), /session is expired|not leader/);
+    await eventually("the waiter's key", async () => {
+      const { count } = (await send(routes.range, rangeOf("/q/2"))) as { readonly count: number };
+      return count === 1;
+    });
+    for (const ID of [2n, 1n]) await send(routes.revoke, { ID });
+    await waiter;
+    assert.deepEqual(
+      entries.filter(({ kind }) => kind === "write").map(({ outcome }) => outcome),
+      ["rejected", "ok", "unknown"],
+    );
+  });
+}

@@ -59,7 +59,7 @@ export class AuditLog {
   /** Records a handler's error. An error that is not an ApiError is a bug, and the client sees it as an internal error. */
   failed(started: StartedRequest, thrown: unknown): void {
     const error = thrown instanceof ApiError ? thrown : apiErrors.internal;
-    this.#record(started, outcomeOf(kindOf(started), error), undefined, error);
+    this.#record(started, outcomeOf(started, error), undefined, error);
   }
 
   /** Records a request that was rejected before its handler ran. `request` is undefined if it was not decoded. */
@@ -163,9 +163,11 @@ function kindOf({ method, request }: StartedRequest): AuditKind {
 
 const appliedWithoutResponse = responseDropped().message;
 
-function outcomeOf(kind: AuditKind, error: ErrorEntry): AuditOutcome {
+function outcomeOf(started: StartedRequest, error: ErrorEntry): AuditOutcome {
   if (error.message === appliedWithoutResponse) return "ok";
+  if (started.hasWritten === true) return "unknown";
   if (!isInterruption(error)) return "rejected";
+  const kind = kindOf(started);
   return kind === "read" || kind === "login" ? "failed" : "unknown";
 }
 

@@ -10,7 +10,10 @@ export type AuditOutcome =
   | "ok"
   /** The member or the cluster declined the request. */
   | "rejected"
-  /** A change was interrupted, for example by a timeout. It may have been applied, or may still be. */
+  /**
+   * A change was interrupted, for example by a timeout. It may have been applied, or may still be. A lock or an election
+   * that fails after it has put its key also has this outcome.
+   */
   | "unknown"
   /** A read or a login was interrupted. */
   | "failed";

@@ -2,6 +2,7 @@
 
 import type { Requester } from "../../core/auth/requester.ts";
 import type { LeaseId } from "../../lib/ids.ts";
+import type { ApiError } from "../errors.ts";
 
 /** The result of checking a client's token or certificate. */
 export type Identity = Requester | "invalidToken";
@@ -14,6 +15,10 @@ export interface AuditNotes {
   deleted?: number | undefined;
   /** The lease that Lock, Campaign or Proclaim has granted because the request had none. */
   grantedLease?: LeaseId | undefined;
+  /** True once a write of a lock or an election has been applied. The request can still fail afterwards. */
+  hasWritten?: boolean | undefined;
+  /** The error that has ended a stream, if the client is not told about it. */
+  hiddenError?: ApiError | undefined;
 }
 
 /** Keeps the first user that a handler has identified, even if that user's token is invalid at a later check. */

@@ -107,12 +107,15 @@ export class CallerClient {
     return response.decode(bytes);
   }
 
+  /** Runs a transaction that writes if, and only if, its compares hold. */
   async txn(fields: Partial<TxnRequest>): Promise<TxnResponse> {
     const { request, response } = services.kv.txn;
     const bytes = await encodeReply(response, (reply) =>
       this.#options.kv.txn(request.create(fields), this.#call, reply),
     );
-    return response.decode(bytes);
+    const result = response.decode(bytes);
+    if (result.succeeded && this.#call.auditNotes !== undefined) this.#call.auditNotes.hasWritten = true;
+    return result;
   }
 
   /**

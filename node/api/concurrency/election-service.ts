@@ -68,6 +68,7 @@ export class ElectionService {
       yield* this.#observe(new KeyQueue(name), new CallerClient(this.#options, call));
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
+      if (call.auditNotes !== undefined) call.auditNotes.hiddenError = error;
     }
   }
 

@@ -5,7 +5,7 @@ import type { AuditLog, StartedRequest } from "../../api/audit/audit-log.ts";
 import { type AuditedMethod, auditedMethods } from "../../api/audit/methods.ts";
 import type { AuditNotes, Identity } from "../../api/audit/notes.ts";
 import type { Call, Reply } from "../../api/call.ts";
-import { apiError } from "../../api/errors.ts";
+import { type ApiError, apiError } from "../../api/errors.ts";
 import { must, never } from "../../lib/assert.ts";
 import type { LeaseId } from "../../lib/ids.ts";
 import type { Route } from "./routes.ts";
@@ -72,7 +72,7 @@ async function* recordFirst(recording: Recording, responses: AsyncIterable<unkno
       recording.succeed(response);
       yield response;
     }
-    recording.fail(apiError("canceled"));
+    recording.fail(recording.hiddenError ?? apiError("canceled"));
   } catch (error) {
     recording.fail(error);
     throw error;
@@ -87,6 +87,8 @@ class Recording implements StartedRequest, AuditNotes, Reply<unknown> {
   identity: Identity | undefined;
   deleted: number | undefined;
   grantedLease: LeaseId | undefined;
+  hasWritten = false;
+  hiddenError: ApiError | undefined;
   readonly #audit: AuditLog;
   readonly #reply: Reply<unknown> | undefined;
   #isRecorded = false;
