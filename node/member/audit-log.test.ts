@@ -8,6 +8,7 @@ import { AuthService } from "../api/auth/auth-service.ts";
 import type { Tokens } from "../api/auth/tokens.ts";
 import { withUnknownCode } from "../api/concurrency/caller-client.ts";
 import { ElectionService } from "../api/concurrency/election-service.ts";
+import { deleteTxn, putOp } from "../api/concurrency/key-queue.ts";
 import { LockService } from "../api/concurrency/lock-service.ts";
 import { ApiError, apiError, responseDropped } from "../api/errors.ts";
 import { FakeCall, memberApiOf, responseOf } from "../api/testing/member.ts";
@@ -15,7 +16,7 @@ import { rejected } from "../core/apply/outcome.ts";
 import { anonymous, root } from "../core/auth/requester.ts";
 import { must } from "../lib/assert.ts";
 import { textOf, utf8 } from "../lib/bytes.ts";
-import { leaseId } from "../lib/ids.ts";
+import { leaseId, noLease } from "../lib/ids.ts";
 import { eventually } from "../lib/testing/eventually.ts";
 import { withAccessChecks } from "../network/grpc/access-gate.ts";
 import { audited } from "../network/grpc/audited-routes.ts";
@@ -354,3 +355,23 @@ for (const method of ["lock", "campaign"] as const) {
     );
   });
 }
+
+test("a transaction whose response was dropped is ok, and lists both branches without `succeeded`", async (t) => {
+  const { send, entries } = await start(t);
+  const dropped = direct(services.kv.txn, (_, __, reply) => reply.fail(responseDropped()));
+  const failure = [putOp(utf8("/b"), utf8("v"), noLease)];
+  await assert.rejects(send(dropped, { ...deleteTxn(utf8("/a"), 1), failure }));
+  const { outcome, error, subject } = must(entries[0], "there is an entry");
+  assert.deepEqual(
+    [outcome, error?.code, subject.details?.["succeeded"]],
+    ["ok", responseDropped().code, undefined],
+  );
+  assert.deepEqual(
+    subject.keys?.map(({ op, key, deleted }) => [op, textOf(key), deleted]),
+    [
+      ["compare", "/a", undefined],
+      ["delete", "/a", undefined],
+      ["put", "/b", undefined],
+    ],
+  );
+});
