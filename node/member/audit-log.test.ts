@@ -375,3 +375,26 @@ test("a transaction whose response was dropped is ok, and lists both branches wi
     ],
   );
 });
+
+test("a rejected transaction lists 512 operations, and is recorded regardless of prefixes if it has more", async (t) => {
+  const { send, routes, entries } = await start(t, { prefixes: [utf8("/in/")] });
+  const txnOf = (compareCount: number, putCount: number) => {
+    const compare = Array(compareCount).fill(codecs.Compare.create({ key: utf8("/out") }));
+    const failure = Array(putCount).fill(putOp(utf8("/out"), utf8("v"), noLease));
+    const nested = codecs.TxnRequest.create({ compare, failure });
+    return codecs.TxnRequest.create({ success: [{ request: { case: "requestTxn", value: nested } }] });
+  };
+  for (const request of [txnOf(512, 0), txnOf(10_000, 0), txnOf(500, 100)])
+    await assert.rejects(send(routes.txn, request), /too many operations/);
+  // A transaction that may have been applied keeps all its operations, so that the line can list its deletes first.
+  const timeout = direct(services.kv.txn, (_, __, reply) => reply.fail(apiError("timeout")));
+  await assert.rejects(send(timeout, { ...txnOf(600, 0), failure: deleteTxn(utf8("/in/a"), 1).success }));
+  assert.deepEqual(
+    entries.map(({ outcome, subject }) => [outcome, subject.keys?.length, subject.omittedKeys]),
+    [
+      ["rejected", 512, 9488],
+      ["rejected", 512, 88],
+      ["unknown", 601, undefined],
+    ],
+  );
+});

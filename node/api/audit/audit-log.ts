@@ -6,13 +6,13 @@ import type { Outcome } from "../../core/apply/outcome.ts";
 import { anonymous } from "../../core/auth/requester.ts";
 import { must } from "../../lib/assert.ts";
 import type { LeaseId } from "../../lib/ids.ts";
-import type { AuthenticateRequest, ResponseHeader, WatchCreateRequest } from "../../wire/rpc.ts";
+import type { AuthenticateRequest, ResponseHeader, TxnRequest, WatchCreateRequest } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
 import type { Call } from "../call.ts";
 import { ApiError, apiErrors, type ErrorEntry, responseDropped } from "../errors.ts";
 import type { MemberApi } from "../member-api.ts";
 import type { AuditEntry, AuditKind, AuditOutcome, AuditSink, KeyOperation, Subject } from "./entry.ts";
-import { operationsOfTxn, prefixMatcher } from "./key-operations.ts";
+import { operationsOfTxn, prefixMatcher, rejectedTxnSubject } from "./key-operations.ts";
 import { type AuditedMethod, auditedMethods, noSubject, revocationSubject, watchSubject } from "./methods.ts";
 import type { AuditNotes } from "./notes.ts";
 
@@ -99,10 +99,10 @@ export class AuditLog {
 
   #record(started: StartedRequest, outcome: AuditOutcome, response: unknown, error?: ErrorEntry): void {
     try {
-      const { method, call, request } = started;
+      const { method, call } = started;
       const kind = kindOf(started);
       if (kind === "read" && !this.#logsReads && outcome !== "rejected") return;
-      const subject = request === undefined ? noSubject : method.subjectOf(request, response, started);
+      const subject = subjectOf(started, outcome, response);
       if (!this.#isSelected(started, kind, subject, outcome)) return;
       const header = (response as { readonly header?: ResponseHeader } | undefined)?.header;
       this.#sink.write({
@@ -137,15 +137,14 @@ export class AuditLog {
   }
 
   /** Applies the prefixes to reads and writes. */
-  #isSelected(started: StartedRequest, kind: AuditKind, { keys }: Subject, outcome: AuditOutcome): boolean {
+  #isSelected(started: StartedRequest, kind: AuditKind, subject: Subject, outcome: AuditOutcome): boolean {
     const matches = this.#matches;
     if (matches === undefined || (kind !== "read" && kind !== "write")) return true;
-    if (keys === undefined) return outcome === "rejected";
-    if (keys.some(matches)) return true;
+    const { keys, omittedKeys = 0 } = subject;
+    if (keys?.some(matches) === true) return true;
+    if (outcome === "rejected") return keys === undefined || omittedKeys > 0;
     // A transaction also counts if only a compare, or the branch that did not run, is within the prefixes.
-    return (
-      started.method.path === services.kv.txn.path && operationsOfTxn(started.request as never).some(matches)
-    );
+    return isTxn(started) && operationsOfTxn(started.request as TxnRequest).some(matches);
   }
 
   #withinPrefixes(subject: Subject): Subject {
@@ -155,6 +154,17 @@ export class AuditLog {
   get #api(): MemberApi {
     return must(this.#attachedApi, "the audit log is attached before it is used");
   }
+}
+
+function subjectOf(started: StartedRequest, outcome: AuditOutcome, response: unknown): Subject {
+  const { method, request } = started;
+  if (request === undefined) return noSubject;
+  if (outcome === "rejected" && isTxn(started)) return rejectedTxnSubject(request as TxnRequest);
+  return method.subjectOf(request, response, started);
+}
+
+function isTxn({ method }: StartedRequest): boolean {
+  return method.path === services.kv.txn.path;
 }
 
 function kindOf({ method, request }: StartedRequest): AuditKind {

@@ -6,7 +6,7 @@ import { never } from "../../lib/assert.ts";
 import { compareBytes, emptyBytes, prefixEnd } from "../../lib/bytes.ts";
 import { type LeaseId, noLease } from "../../lib/ids.ts";
 import type { OutgoingTxnResponse, TxnRequest } from "../../wire/rpc.ts";
-import type { KeyOperation } from "./entry.ts";
+import type { KeyOperation, Subject } from "./entry.ts";
 
 interface Range {
   readonly key: Uint8Array;
@@ -14,6 +14,25 @@ interface Range {
 }
 
 const allKeysEnd = Uint8Array.of(0);
+
+/** It covers the compares and both branches of a transaction at the default of `--max-txn-ops`, which is 128. */
+const rejectedOperationsMax = 512;
+
+/** Keeps operations up to a limit, and counts the rest. */
+class OperationList {
+  readonly keys: KeyOperation[] = [];
+  omittedKeys = 0;
+  readonly #lengthMax: number;
+
+  constructor(lengthMax: number) {
+    this.#lengthMax = lengthMax;
+  }
+
+  push(operation: KeyOperation): void {
+    if (this.keys.length < this.#lengthMax) this.keys.push(operation);
+    else this.omittedKeys++;
+  }
+}
 
 export function putOf({ key, lease }: { readonly key: Uint8Array; readonly lease: LeaseId }): KeyOperation {
   return {
@@ -42,25 +61,35 @@ export function prefixOf(op: KeyOperation["op"], prefix: Uint8Array): KeyOperati
  * branches, because any of them may have caused the rejection, or may have run.
  */
 export function operationsOfTxn(request: TxnRequest, response?: OutgoingTxnResponse): KeyOperation[] {
-  const operations: KeyOperation[] = [];
+  const operations = new OperationList(Number.POSITIVE_INFINITY);
   // A client can learn a value through compares alone, so they are part of a read.
   if (response !== undefined && isReadOnly(request)) appendCompares(operations, request);
   appendTxn(operations, request, response);
-  return operations;
+  return operations.keys;
 }
 
-function appendTxn(to: KeyOperation[], request: TxnRequest, response: OutgoingTxnResponse | undefined): void {
+/**
+ * Lists the first operations of a rejected transaction. Any client can send one with hundreds of thousands, and
+ * matching and encoding them all would delay other requests.
+ */
+export function rejectedTxnSubject(request: TxnRequest): Subject {
+  const operations = new OperationList(rejectedOperationsMax);
+  appendTxn(operations, request, undefined);
+  return { keys: operations.keys, omittedKeys: operations.omittedKeys };
+}
+
+function appendTxn(to: OperationList, request: TxnRequest, response: OutgoingTxnResponse | undefined): void {
   if (response === undefined) appendCompares(to, request);
   if (response?.succeeded !== false) appendBranch(to, request.success, response);
   if (response?.succeeded !== true) appendBranch(to, request.failure, response);
 }
 
-function appendCompares(to: KeyOperation[], { compare }: TxnRequest): void {
+function appendCompares(to: OperationList, { compare }: TxnRequest): void {
   for (const one of compare) to.push(rangeOf("compare", one));
 }
 
 function appendBranch(
-  to: KeyOperation[],
+  to: OperationList,
   branch: TxnRequest["success"],
   response: OutgoingTxnResponse | undefined,
 ): void {

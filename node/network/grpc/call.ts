@@ -86,15 +86,6 @@ export function decodeRequest(route: Route, bytes: Uint8Array): unknown {
   }
 }
 
-/** Decodes a request that has already been rejected. Returns undefined if it is missing or malformed. */
-export function decodedIfValid(route: Route, bytes: Uint8Array | undefined): unknown {
-  try {
-    return bytes === undefined ? undefined : route.decode(bytes);
-  } catch {
-    return undefined;
-  }
-}
-
 /** Returns an encoded response as a length-prefixed gRPC message, compressed if the client compresses its requests. */
 export function withPrefix(head: GrpcHead, response: Uint8Array): Uint8Array {
   if (head.encoding !== "gzip") return framed(response);

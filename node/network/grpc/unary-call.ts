@@ -13,7 +13,6 @@ import {
   type CallHost,
   CancelListeners,
   deadlineExceeded,
-  decodedIfValid,
   decodeRequest,
   decompressRequest,
   framedPieces,
@@ -47,8 +46,8 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
   /** The decoded request, for the traffic statistics and the slow request log. */
   #request: unknown;
   #requestBytes = 0;
-  /** The encoded request until its handler runs. If it is rejected before that, the audit log gets its keys from it. */
-  #encodedRequest: Uint8Array | undefined;
+  /** The encoded request while it is queued. If it is rejected meanwhile, the audit log gets its keys from it. */
+  #queuedRequest: Uint8Array | undefined;
   #isCancelled = false;
   #delivery: Delivery | undefined;
   /** True when the call is finished: the handler responded, or the client or the transport aborted the call. */
@@ -76,18 +75,18 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
 
   /** Handles a request that has arrived completely. Its bytes must not be changed later. */
   run(message: Message): void {
+    let request: unknown;
     try {
       if (!isKnownEncoding(this.#head.encoding)) throw unknownEncoding(this.#head.encoding);
       if (this.deadlineMs <= this.#startMs) throw deadlineExceeded();
       const bytes = decompressRequest(this.#host, this.#head, this.#target, message);
       this.#requestBytes = bytes.length;
-      this.#encodedRequest = bytes;
-      const request = decodeRequest(this.#target.route, bytes);
+      request = decodeRequest(this.#target.route, bytes);
       this.#host.admit(this.#head, "unary");
       if (this.#connection.isOverloaded) this.#enqueue(bytes);
       else this.#handle(request);
     } catch (error) {
-      this.fail(error);
+      this.#fail(error, request);
     }
     if (!this.#isEnded && this.#stream === undefined) this.#open(false, undefined);
   }
@@ -161,6 +160,7 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
 
   /** Starts the handler when the admission queue allows it. Only the encoded request is queued, to save memory. */
   #enqueue(bytes: Uint8Array): void {
+    this.#queuedRequest = bytes;
     const attempt = (started: Reply<void>): void => {
       this.#handle(decodeRequest(this.#target.route, bytes));
       // The queue does not wait for the response, which may take indefinitely, as with a Lock request.
@@ -186,9 +186,14 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
   }
 
   fail(error: unknown): void {
+    this.#fail(error, undefined);
+  }
+
+  /** `decoded` is the request, if the caller has it. Decoding a large request again for the audit log is expensive. */
+  #fail(error: unknown, decoded: unknown): void {
     if (this.#isEnded) return;
     const known = this.#host.asApiError(error);
-    if (this.#request === undefined) this.#auditRejection(known);
+    if (this.#request === undefined) this.#auditRejection(known, decoded);
     const tookMs = performance.now() - this.#startMs;
     this.#end(known.code, tookMs);
     if (tookMs > this.#host.slowCallMs) this.#reportSlow(tookMs, undefined, 0);
@@ -197,9 +202,13 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
     else this.#connection.endWithFields(this.#stream, fields);
   }
 
-  #auditRejection(error: ApiError): void {
+  #auditRejection(error: ApiError, decoded: unknown): void {
+    const { audit } = this.#host;
+    if (audit === undefined) return;
     const { route } = this.#target;
-    this.#host.audit?.rejected(this, route.path, decodedIfValid(route, this.#encodedRequest), error);
+    // A request is only queued after it has been decoded once, so this cannot throw.
+    const request = decoded ?? (this.#queuedRequest && route.decode(this.#queuedRequest));
+    audit.rejected(this, route.path, request, error);
   }
 
   onDeadline(): void {
@@ -254,7 +263,7 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
 
   #handle(request: unknown): void {
     this.#request = request;
-    this.#encodedRequest = undefined;
+    this.#queuedRequest = undefined;
     const { route } = this.#target;
     if (route.kind === "direct") route.handler(request, this, this);
     else if (route.kind === "unary") {
