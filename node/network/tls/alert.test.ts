@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { test } from "node:test";
-import { silentLogger } from "../../lib/log.ts";
+import { type Logger, silentLogger } from "../../lib/log.ts";
 import { eventually } from "../../lib/testing/eventually.ts";
 import { connectWith } from "./connect.ts";
 import { Credentials } from "./credentials.ts";
@@ -69,4 +69,16 @@ test("a server whose certificate is rejected gets a bad certificate alert", asyn
   await eventually(() =>
     harness.warnings.some((text) => text.includes("remote error: tls: bad certificate")),
   );
+});
+
+test("a rejected connection is logged with the client's address and port, as in etcd", async (t) => {
+  const addresses: unknown[] = [];
+  const log: Logger = { ...silentLogger, warn: (_, fields) => addresses.push(fields?.["remote-addr"]) };
+  const socket = connect({ port: await serve(t, await createHarness(t), {}, { log }), host: "127.0.0.1" });
+  await once(socket, "connect");
+  const expected = `127.0.0.1:${socket.localPort}`;
+  socket.on("error", () => {});
+  socket.resume().write("GET / HTTP/1.1\r\n\r\n");
+  await eventually(() => addresses.length > 0);
+  assert.deepEqual(addresses, [expected]);
 });

@@ -4,7 +4,7 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import type { Logger } from "../../lib/log.ts";
-import { remoteAddressOf } from "../../lib/net/ip-address.ts";
+import { remoteClientOf } from "../../lib/net/remote-client.ts";
 import { logText } from "../../lib/text/log-text.ts";
 import { AlertRecords, explainTlsError } from "./alert.ts";
 import type { Credentials } from "./credentials.ts";
@@ -70,13 +70,13 @@ function accept(raw: Socket, options: AcceptOptions): void {
   });
   const alerts = credentials.needsClientCert ? new AlertRecords(socket, "SERVER") : undefined;
   // A closed socket no longer has its address.
-  const remoteAddress = remoteAddressOf(raw);
+  const { remote } = remoteClientOf(raw);
   let isDecided = false;
   const logRejection = (error: string): void => {
     // TCP probes of load balancers and kubelets connect and close. As in etcd, these are not logged as warnings.
     const level = error === "EOF" ? "debug" : "warn";
     log[level](`rejected connection on ${endpoint} endpoint`, {
-      "remote-addr": remoteAddress,
+      "remote-addr": remote,
       "server-name": logText(socket.servername || ""),
       error: logText(error, errorCharactersMax),
     });

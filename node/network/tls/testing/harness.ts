@@ -50,7 +50,7 @@ export async function serve(
   harness: TlsHarness,
   changes: Partial<TlsSettings> = {},
   options: Pick<TlsServerOptions, "handshakesMax" | "handshakeTimeoutMs" | "hostNames"> &
-    Partial<Pick<TlsServerOptions, "onConnection">> = {},
+    Partial<Pick<TlsServerOptions, "onConnection" | "log">> = {},
 ): Promise<number> {
   const log: Logger = {
     ...silentLogger,
