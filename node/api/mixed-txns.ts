@@ -41,7 +41,7 @@ export async function precheck(api: MemberApi, txn: TxnRequest, who: Requester, 
   await api.run({ step: () => applier.access.prepare({ txn }, who) }, call);
   const rejection = applier.precheckTxn(txn, who);
   if (rejection === undefined) return;
-  api.rejections.write({ request: { txn }, who, rejection }, call);
+  api.rejections.unproposed({ request: { txn }, who, rejection }, call);
   throw apiError(rejection);
 }
 

@@ -23,6 +23,8 @@ export const limitedMessages: ReadonlyMap<string, Rule> = new Map<string, Rule>(
   ["invalid password", rejections],
   ["invalid auth token", rejections],
   ["failed to parse a JWT token", rejections],
+  ["failed to obtain user claims from jwt token", rejections],
+  ["failed to obtain revision claims from jwt token", rejections],
   ["request auth revision is less than current node auth revision", rejections],
   ["cannot find a user for permission check", rejections],
   ["failed to apply request", { ...rejections, isByError: true }],

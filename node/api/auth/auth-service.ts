@@ -33,7 +33,7 @@ import {
   type ResponseHeader,
 } from "../../wire/rpc.ts";
 import type { Call } from "../call.ts";
-import { apiError, apiErrors } from "../errors.ts";
+import { type ApiError, apiError, apiErrors } from "../errors.ts";
 import type { MemberApi } from "../member-api.ts";
 import type { Passwords } from "./tokens.ts";
 
@@ -115,7 +115,7 @@ export class AuthService {
 
   async userGet(request: AuthUserGetRequest, call: Call): Promise<AuthUserGetResponse> {
     const user = (await this.#read({ authUserGet: request }, call)).records.user(request.name);
-    if (user === undefined) throw apiError("userNotFound");
+    if (user === undefined) throw this.#notFound({ authUserGet: request }, "userNotFound", call);
     return { header: this.#header(), roles: user.roles };
   }
 
@@ -143,7 +143,7 @@ export class AuthService {
 
   async roleGet(request: AuthRoleGetRequest, call: Call): Promise<AuthRoleGetResponse> {
     const role = (await this.#read({ authRoleGet: request }, call)).records.role(request.role);
-    if (role === undefined) throw apiError("roleNotFound");
+    if (role === undefined) throw this.#notFound({ authRoleGet: request }, "roleNotFound", call);
     return { header: this.#header(), perm: request.role === root ? [rootPermission] : role.keyPermission };
   }
 
@@ -197,6 +197,12 @@ export class AuthService {
     end?.(true);
     this.#api.callers.require(request, call);
     return this.#api.replica.applier.auth;
+  }
+
+  /** Logs the lookup of a missing user or role, as etcd does, and returns the client's error. */
+  #notFound(request: Request, rejection: "userNotFound" | "roleNotFound", call: Call): ApiError {
+    this.#api.rejections.unproposed({ request, who: this.#api.callers.userOf(call), rejection }, call);
+    return apiError(rejection);
   }
 
   /** Checks the password, and returns the auth revision at which it was correct. */

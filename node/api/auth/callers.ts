@@ -122,8 +122,10 @@ export class Callers {
     if (!this.#auth.isEnabled) return who;
     const rejection = this.#options.replica.applier.access.authorize(request, who);
     if (rejection === undefined) return who;
-    if (isWrite(request)) this.#rejections.write({ request, who, rejection }, caller);
-    else this.#rejections.read({ request, who, rejection }, caller);
+    const denial = { request, who, rejection };
+    if (isWrite(request)) this.#rejections.unproposed(denial, caller);
+    else if (isLookup(request)) this.#rejections.lookup(denial, caller);
+    else this.#rejections.read(denial, caller);
     throw apiError(rejection);
   }
 
@@ -170,6 +172,10 @@ function isWrite(request: Partial<InternalRaftRequest>): boolean {
     (request.put ?? request.deleteRange) !== undefined ||
     authChanges.some((name) => request[name] !== undefined)
   );
+}
+
+function isLookup({ authUserGet, authRoleGet }: Partial<InternalRaftRequest>): boolean {
+  return authUserGet !== undefined || authRoleGet !== undefined;
 }
 
 /** Returns the token of a call. gRPC clients send it as `token`, clients of the JSON gateway as `authorization`. */

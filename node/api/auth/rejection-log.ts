@@ -10,7 +10,7 @@ import type { Logger, LogLine } from "../../lib/log.ts";
 import { logText } from "../../lib/text/log-text.ts";
 import { codecs } from "../../wire/codecs.ts";
 import type { Call } from "../call.ts";
-import type { Tokens } from "./tokens.ts";
+import type { RequiredClaim, Tokens } from "./tokens.ts";
 
 export interface RejectionLogOptions {
   readonly replica: Pick<Replica, "applier">;
@@ -20,7 +20,14 @@ export interface RejectionLogOptions {
 
 type Client = Pick<Call, "address">;
 
+type RejectedRequest = Denial & { readonly rejection: Rejection };
+
 export type LoginFailure = "unknownUser" | "wrongPassword" | "noPasswordUser";
+
+const missingClaimMessages: Readonly<Record<RequiredClaim, string>> = {
+  username: "failed to obtain user claims from jwt token",
+  revision: "failed to obtain revision claims from jwt token",
+};
 
 export class RejectionLog {
   readonly #options: RejectionLogOptions;
@@ -40,7 +47,9 @@ export class RejectionLog {
   /** The token is never logged, because it may be valid on another member or in another cluster. */
   token(token: string, { address: remote }: Client): void {
     const { log, tokens } = this.#options;
-    if (tokens.jwtErrorOf !== undefined) {
+    const missingClaim = tokens.missingClaimOf?.(token);
+    if (missingClaim !== undefined) log.warn(missingClaimMessages[missingClaim], { remote });
+    else if (tokens.jwtErrorOf !== undefined) {
       log.warn("failed to parse a JWT token", { error: () => tokens.jwtErrorOf?.(token), remote });
     }
     log.warn("invalid auth token", { "token-fingerprint": () => fingerprintOf(token), remote });
@@ -52,12 +61,23 @@ export class RejectionLog {
     if (line !== undefined) this.#log([line], denial, client);
   }
 
-  /** Logs a write that etcd would have proposed, with the lines that etcd logs when it applies the entry. */
-  write(denial: Denial & { readonly rejection: Rejection }, client: Client): void {
+  /** Logs a request that etcd would have proposed, with the lines that etcd logs when it applies the entry. */
+  unproposed(denial: RejectedRequest, client: Client): void {
+    this.#log(this.#failureLines(denial), denial, client);
+  }
+
+  /** Logs a denied UserGet or RoleGet. etcd proposes them, and logs the size of their empty response. */
+  lookup(denial: RejectedRequest, client: Client): void {
+    const lines = this.#failureLines(denial).map((line) =>
+      "response" in line.fields ? { ...line, fields: { ...line.fields, response: "size:0" } } : line,
+    );
+    this.#log(lines, denial, client);
+  }
+
+  #failureLines(denial: RejectedRequest): readonly LogLine[] {
     const { create, encode } = codecs.InternalRaftRequest;
     const encoded = () => encode(create({ ...denial.request, header: { ID: 0n, ...denial.who } }));
-    const lines = failureLines({ ...denial, encoded, tookMs: 0 }, this.#options.replica.applier.auth);
-    this.#log(lines, denial, client);
+    return failureLines({ ...denial, encoded, tookMs: 0 }, this.#options.replica.applier.auth);
   }
 
   #log(lines: readonly LogLine[], { who }: Denial, { address: remote }: Client): void {

@@ -11,6 +11,9 @@ export interface Login {
   readonly token: string;
 }
 
+/** The claims that every JWT must have. */
+export type RequiredClaim = "username" | "revision";
+
 export interface Tokens {
   /**
    * Returns the random prefix of a simple token, which is proposed with the Authenticate entry. It is empty for JWTs,
@@ -26,6 +29,8 @@ export interface Tokens {
   read(token: string, authRevision: number): Requester | undefined;
   /** Returns why `read` rejects a token, without any part of the token. Only the provider of JWTs has this method. */
   jwtErrorOf?(token: string): string;
+  /** Returns the claim that a JWT lacks, if that is the only reason why `read` has just rejected it. */
+  missingClaimOf?(token: string): RequiredClaim | undefined;
   /** Returns the index of the log entry that created the token, or zero if none did. */
   indexOf(token: string): number;
 }

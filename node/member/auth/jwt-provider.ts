@@ -2,7 +2,7 @@
 // and its expiry. Members do not store tokens, so tokens survive restarts, and third parties may issue them with the
 // same key.
 
-import type { Login, Tokens } from "../../api/auth/tokens.ts";
+import type { Login, RequiredClaim, Tokens } from "../../api/auth/tokens.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
 import type { Requester } from "../../core/auth/requester.ts";
 import type { Signing } from "./signing.ts";
@@ -15,7 +15,8 @@ export interface JwtProviderOptions {
 }
 
 interface VerifiedToken {
-  readonly who: Requester;
+  /** The user, or the first claim that the token lacks. */
+  readonly who: Requester | RequiredClaim;
   readonly notBeforeMs: number;
   readonly expiresMs: number;
 }
@@ -58,8 +59,14 @@ export class JwtProvider implements Tokens {
       if (this.#cache.size >= cacheSizeMax) this.#cache.clear();
       this.#cache.set(token, verified);
     }
-    const now = this.#options.nowMs();
-    return verified.notBeforeMs <= now && now < verified.expiresMs ? verified.who : undefined;
+    return this.#isCurrent(verified) && typeof verified.who !== "string" ? verified.who : undefined;
+  }
+
+  /** It only consults the cache, so that a flood of forged tokens is not verified twice. */
+  missingClaimOf(token: string): RequiredClaim | undefined {
+    const verified = this.#cache.get(token);
+    if (verified === undefined || !this.#isCurrent(verified)) return undefined;
+    return typeof verified.who === "string" ? verified.who : undefined;
   }
 
   jwtErrorOf(token: string): string {
@@ -73,7 +80,12 @@ export class JwtProvider implements Tokens {
     return 0;
   }
 
-  /** Returns the error, in the words of etcd's JWT library, if the token is invalid at any time. */
+  #isCurrent({ notBeforeMs, expiresMs }: VerifiedToken): boolean {
+    const now = this.#options.nowMs();
+    return notBeforeMs <= now && now < expiresMs;
+  }
+
+  /** Returns the error, in the words of etcd's JWT library, if that library rejects the token at any time. */
   #verify(token: string): VerifiedToken | string {
     const { signing } = this.#options;
     const [head, body, signature, ...more] = token.split(".");
@@ -85,11 +97,15 @@ export class JwtProvider implements Tokens {
       return "token signature is invalid";
     const claims = decodePart(body) ?? {};
     const { username, revision, exp = Number.POSITIVE_INFINITY, nbf = 0 } = claims;
-    if (typeof username !== "string" || typeof revision !== "number") return invalidClaims;
-    if (typeof exp !== "number" || typeof nbf !== "number" || !(revision >= 0)) return invalidClaims;
-    const who = { username, authRevision: Math.min(Math.floor(revision), Number.MAX_SAFE_INTEGER) };
-    return { who, notBeforeMs: nbf * 1000, expiresMs: exp * 1000 };
+    if (typeof exp !== "number" || typeof nbf !== "number") return invalidClaims;
+    return { who: requesterOf({ username, revision }), notBeforeMs: nbf * 1000, expiresMs: exp * 1000 };
   }
+}
+
+function requesterOf({ username, revision }: Record<RequiredClaim, unknown>): Requester | RequiredClaim {
+  if (typeof username !== "string") return "username";
+  if (typeof revision !== "number" || revision < 0) return "revision";
+  return { username, authRevision: Math.min(Math.floor(revision), Number.MAX_SAFE_INTEGER) };
 }
 
 /** The token provider for an empty `--auth-token=`. With it, password authentication always fails. */

@@ -47,11 +47,18 @@ export async function runAuthWorkload(client: TestClient): Promise<readonly stri
   await fails("Put", { key: "other", value: secret });
   await fails("DeleteRange", { key: "other" }, alice);
   await fails("Txn", { success: [{ request_put: { key: "other", value: secret } }] }, alice);
+  await succeeds("UserGet", { name: "alice" }, alice);
+  await fails("UserGet", { name: "root" }, alice);
+  await fails("UserGet", { name: "root" });
+  await fails("RoleGet", { role: "root" }, alice);
+  for (const method of ["UserList", "RoleList", "AuthStatus"]) await fails(method, {}, alice);
 
   // A JWT is only valid until the next change, so each change has its own login.
   const asRoot = (check: typeof succeeds | typeof fails) => async (method: string, request: InputMessage) =>
     check(method, request, await login("root"));
   await asRoot(succeeds)("AuthEnable", {});
+  await asRoot(fails)("UserGet", { name: "stranger" });
+  await asRoot(fails)("RoleGet", { role: "missing" });
   await asRoot(fails)("UserDelete", { name: "root" });
   await asRoot(fails)("RoleDelete", { role: "root" });
   await asRoot(fails)("UserRevokeRole", { name: "root", role: "root" });

@@ -70,8 +70,13 @@ function comparable(line: Line): Line {
   return Object.fromEntries(
     Object.entries(line)
       .filter(([name]) => !ignored.includes(name))
-      .map(([name, value]) => [name, name === "request" ? String(value).replace(/ID:\d+/, "ID:*") : value]),
+      .map(([name, value]) => [name, name === "request" ? comparableRequest(String(value)) : value]),
   );
+}
+
+/** etcdlike does not propose UserGet and RoleGet, so they have no request ID. */
+function comparableRequest(text: string): string {
+  return text.replace(/ID:\d+ /, / auth_(user|role)_get:/.test(text) ? "" : "ID:* ");
 }
 
 test("logs the same lines about authentication as etcd, with simple tokens and with JWTs", {
@@ -114,6 +119,27 @@ test("logs a read by an unknown user or with an outdated JWT as etcd does", { ti
       await lineOf(member, "cannot find a user for permission check"),
       await lineOf(member, "request auth revision is less than current node auth revision"),
     ].map(comparable);
+  };
+  assert.deepEqual(await linesBy("etcdlike"), await linesBy("etcd"));
+});
+
+test("logs a JWT that lacks a claim as etcd does", { timeout }, async (t) => {
+  const key = join(scratchDir(t), "key");
+  await writeFile(key, secret);
+  const signing = openSigning("HS256", { publicKey: Buffer.alloc(0), privateKey: Buffer.from(secret) });
+  const part = (value: object): string => Buffer.from(JSON.stringify(value)).toString("base64url");
+  const linesBy = async (kind: MemberKind) => {
+    const jwtFlags = [...flags, `--auth-token=jwt,sign-method=HS256,priv-key=${key}`];
+    const member = (await TestCluster.start(t, { kinds: [kind], flags: jwtFlags })).member(0);
+    await enableAuth(member.client);
+    for (const claims of [{}, { username: "alice" }, { username: "alice", revision: "4" }, { exp: 1 }]) {
+      const text = `${part({ alg: "HS256" })}.${part(claims)}`;
+      const token = `${text}.${signing.sign(text).toString("base64url")}`;
+      await member.client.call("Range", { key: "a" }, { token });
+    }
+    await lineOf(member, "failed to parse a JWT token");
+    const lines = logLines(await member.log());
+    return lines.filter(({ msg }) => /jwt token/i.test(String(msg))).map(comparable);
   };
   assert.deepEqual(await linesBy("etcdlike"), await linesBy("etcd"));
 });
