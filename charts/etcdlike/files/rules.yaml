@@ -115,7 +115,7 @@ groups:
           severity: warning
         annotations:
           summary: "Member {{ $labels.namespace }}/{{ $labels.pod }} has dropped audit log lines"
-          description: "The destination of its audit log is too slow or has failed."
+          description: "The destination of its audit log is too slow or has failed, or rejections exceed their limit."
       - alert: EtcdlikeOperationStuck
         expr: "max by (namespace, cluster, reason) (etcdlike_cluster_condition{condition=\"Progressing\", reason!~\"Idle|MigrationPaused\"}) == 0"
         for: 10m
