@@ -358,6 +358,23 @@ test("a new leader uses the checkpointed remaining TTL of a lease, until a check
   assert.equal(lessor.status(one, 500_000)?.remainingSeconds, 1_000);
 });
 
+test("a renewal also cancels a checkpoint that is proposed, but not applied yet", () => {
+  const { lessor } = setup({ checkpointIntervalMs: 300_000 });
+  lessor.grant(one, 1_000, 0);
+  const hasCheckpoint = (nowMs: number): boolean => {
+    const outcome = lessor.renew(one, nowMs);
+    return outcome.ok ? outcome.hasCheckpoint : assert.fail(outcome.reason);
+  };
+  const first = lessor.checkpointsDue(300_000);
+  assert.equal(hasCheckpoint(300_001), true);
+  const second = lessor.checkpointsDue(600_001);
+  const reset = { id: one, remainingTtlSeconds: 0 };
+  for (const checkpoint of [...first, reset]) lessor.applyCheckpoint(checkpoint, true);
+  assert.equal(hasCheckpoint(600_002), true);
+  for (const checkpoint of [...second, reset]) lessor.applyCheckpoint(checkpoint, true);
+  assert.equal(hasCheckpoint(600_003), false);
+});
+
 test("a checkpoint of a lease that is gone does nothing", () => {
   const { backend, lessor } = setup();
   assert.equal(lessor.applyCheckpoint({ id: one, remainingTtlSeconds: 7 }, true), false);

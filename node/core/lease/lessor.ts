@@ -43,6 +43,8 @@ interface Lease {
   readonly ttlSeconds: number;
   /** The remaining TTL at the last checkpoint, or zero if the full TTL applies. */
   remainingTtlSeconds: number;
+  /** The checkpoints that this primary has returned as due, and not applied since. One that was lost stays counted. */
+  proposedCheckpoints: number;
   /** When the lease expires, on the lease clock. Infinite unless this lessor is the primary. */
   expiryMs: number;
   /**
@@ -63,8 +65,8 @@ export type RenewOutcome =
       readonly ok: true;
       readonly ttlSeconds: number;
       /**
-       * True if a checkpoint would shorten the lease after a change of leader. The caller then applies a checkpoint of
-       * zero before it responds.
+       * True if a checkpoint, applied or only proposed, would shorten the lease after a change of leader. The caller then
+       * applies a checkpoint of zero before it responds.
        */
       readonly hasCheckpoint: boolean;
     }
@@ -196,7 +198,8 @@ export class Lessor {
     // may be scheduled later than the new expiry.
     if (lease.expiry.dueMs > lease.expiryMs) this.#expiries.schedule(lease.expiry, lease.expiryMs);
     this.#scheduleCheckpoint(lease, nowMs);
-    return { ok: true, ttlSeconds: lease.ttlSeconds, hasCheckpoint: lease.remainingTtlSeconds > 0 };
+    const hasCheckpoint = lease.remainingTtlSeconds > 0 || lease.proposedCheckpoints > 0;
+    return { ok: true, ttlSeconds: lease.ttlSeconds, hasCheckpoint };
   }
 
   status(id: LeaseId, memberNowMs: number): LeaseStatus | undefined {
@@ -241,7 +244,10 @@ export class Lessor {
     this.#isPrimary = false;
     this.#expiries.clear();
     this.#checkpoints.clear();
-    for (const lease of this.#leases.values()) lease.expiryMs = Number.POSITIVE_INFINITY;
+    for (const lease of this.#leases.values()) {
+      lease.expiryMs = Number.POSITIVE_INFINITY;
+      lease.proposedCheckpoints = 0;
+    }
   }
 
   /**
@@ -283,6 +289,7 @@ export class Lessor {
       const remainingTtlSeconds = Math.ceil((lease.expiryMs - nowMs) / 1000);
       // Leases that have their whole TTL left and those that have expired need no checkpoint.
       if (remainingTtlSeconds <= 0 || remainingTtlSeconds >= lease.ttlSeconds) continue;
+      lease.proposedCheckpoints++;
       due.push({ id: lease.id, remainingTtlSeconds });
     }
   }
@@ -294,6 +301,7 @@ export class Lessor {
   applyCheckpoint({ id, remainingTtlSeconds }: LeaseCheckpoint, isPersisted: boolean): boolean {
     const lease = this.#leases.get(id);
     if (lease === undefined) return false;
+    if (remainingTtlSeconds > 0 && lease.proposedCheckpoints > 0) lease.proposedCheckpoints--;
     lease.remainingTtlSeconds = remainingTtlSeconds;
     if (isPersisted) this.#persist(lease);
     return true;
@@ -346,6 +354,7 @@ function newLease(id: LeaseId, ttlSeconds: number, remainingTtlSeconds: number):
     id,
     ttlSeconds,
     remainingTtlSeconds,
+    proposedCheckpoints: 0,
     expiryMs: Number.POSITIVE_INFINITY,
     expiry: newDeadline(lease as Lease),
     checkpoint: newDeadline(lease as Lease),
