@@ -345,8 +345,11 @@ export class Clients {
 
   #keepAlive(replica: Replica, id: LeaseId, done: Done): void {
     const cluster = this.#cluster;
+    const requestedMs = cluster.scheduler.nowMs;
     const renew = (): void => {
-      const renewedMs = cluster.scheduler.nowMs;
+      // A leader can be paused and replaced after its quorum has confirmed it. For the client that is a late response, so
+      // the TTL counts from the request.
+      const renewedMs = replica.term < cluster.history.newestTerm ? requestedMs : cluster.scheduler.nowMs;
       const outcome = replica.lessor.renew(id, cluster.memberOf(replica).nowMs());
       const lease = cluster.oracle.modelOf(replica).leases.get(id);
       if (outcome.ok || outcome.reason !== "not primary") {
