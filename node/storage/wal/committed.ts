@@ -10,6 +10,7 @@ import type { Entry } from "../../wire/raft.ts";
 import { raftCodecs, type WalSnapshot } from "../../wire/raft-codec.ts";
 import type { Disk, DiskFile } from "../disk.ts";
 import { checkedCrc, Frame, frameBytes, readFrame, recordTypes } from "./frame.ts";
+import { entryOfRecord } from "./records.ts";
 import { countSegmentsBelow, listSegments, segmentName } from "./segments.ts";
 
 const blockBytes = 256 * 1024;
@@ -79,7 +80,7 @@ function* blocksOf(disk: Disk, segments: readonly OpenSegment[]): Generator<read
         if (next === undefined) break;
         crc = next;
         const data = block.subarray(frame.dataStart, frame.dataEnd);
-        if (frame.type === recordTypes.entry) records.push(raftCodecs.Entry.decode(data));
+        if (frame.type === recordTypes.entry) records.push(entryOfRecord(data));
         if (frame.type === recordTypes.snapshot) records.push(raftCodecs.WalSnapshot.decode(data));
       }
       yield records;

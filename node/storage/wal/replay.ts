@@ -11,6 +11,7 @@ import type { Entry, HardState } from "../../wire/raft.ts";
 import { raftCodecs, type WalSnapshot } from "../../wire/raft-codec.ts";
 import { Reader } from "../../wire/reader.ts";
 import { type Frame, recordTypes } from "./frame.ts";
+import { entryOfRecord, hardStateOfRecord } from "./records.ts";
 
 export const emptyHardState: HardState = { term: 0, vote: noNode, commit: 0 };
 
@@ -75,7 +76,7 @@ export class WalReplay {
       case recordTypes.metadata:
         return this.#addMetadata(data);
       case recordTypes.state:
-        this.hardState = raftCodecs.HardState.decode(data);
+        this.hardState = hardStateOfRecord(data);
         if (this.#pendingSnapshot !== undefined && this.hardState.commit >= this.#pendingSnapshot.index)
           this.#applyPendingSnapshot();
         return undefined;
@@ -172,7 +173,7 @@ export class WalReplay {
       else if (tag === 34) reader.view();
       else if (tag !== 8 || reader.int32() !== 0) {
         // This is rare: the entry is a configuration change, or has a field that only the full decoder can check.
-        return raftCodecs.Entry.decode(bytes.subarray(start, end));
+        return entryOfRecord(bytes.subarray(start, end));
       }
     }
     return { term, index };

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import type { SimDisk } from "../../../test/sim/disk.ts";
 import { must } from "../../lib/assert.ts";
 import { FatalError } from "../../lib/fatal.ts";
+import { nodeId } from "../../lib/ids.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { isFull } from "../../lib/testing/mode.ts";
 import type { Entry } from "../../wire/raft.ts";
@@ -181,6 +182,33 @@ test("every single flipped bit of a committed record is rejected", () => {
       );
     }
     log.disk.plant(path, bytes);
+  }
+});
+
+test("a flipped bit of a record's type, which the checksum does not cover, is rejected in every term", () => {
+  for (const term of [1, 2, 3]) {
+    const { disk, options, wal } = newLog();
+    const change: Entry = { ...entry(1, 20, term), type: "EntryConfChange" };
+    for (const each of [change, entry(2, 20, term), entry(3, 0, term), entry(4, 20, term)]) {
+      // An entry that is written twice leaves no gap if one copy is mistaken for something else.
+      wal.appendEntry(each);
+      wal.appendEntry(each);
+      wal.appendHardState({ term, vote: nodeId(3), commit: each.index });
+      wal.write();
+    }
+    const path = lastSegment(wal);
+    const end = lastNonZero(must(disk.files().get(path), "the segment is there"), 0);
+    for (const index of [5, 6]) appendSynced(wal, [entry(index, 20, term)]);
+    const bytes = must(disk.files().get(path), "the segment is there");
+    for (let offset = 0; offset < end; offset = must(frameEnd(bytes, offset), "the frame is whole")) {
+      // The type follows the frame's length and the tag of the record's first field.
+      const at = offset + 9;
+      for (const bit of [1, 2, 4]) {
+        disk.plant(path, bytes.with(at, (bytes[at] as number) ^ bit));
+        const what = `term ${term}, offset ${offset}, type ${bytes[at]}, bit ${bit}`;
+        assert.throws(() => openLog(options), { name: "FatalError", reason: "WAL_DAMAGED" }, what);
+      }
+    }
   }
 });
 
