@@ -18,7 +18,12 @@ export type MembershipChange =
 
 /** Why a change is rejected. Each value is the name of the error that the client gets. */
 export type ChangeRejection =
-  "memberExists" | "memberNotFound" | "memberNotLearner" | "peerUrlExists" | "tooManyLearners";
+  | "memberExists"
+  | "memberNotFound"
+  | "memberNotLearner"
+  | "notEnoughStartedMembers"
+  | "peerUrlExists"
+  | "tooManyLearners";
 
 export function idOf(change: MembershipChange): NodeId {
   return change.kind === "add" ? change.member.id : change.id;
@@ -52,13 +57,19 @@ export function validateChange(
       if (known === undefined) return "memberNotFound";
       return known.isLearner ? undefined : "memberNotLearner";
     case "remove":
-      return known === undefined ? "memberNotFound" : undefined;
+      if (known === undefined) return "memberNotFound";
+      // etcd lacks this rule, and exits. Two concurrent removals each pass the check before their proposal.
+      return hasOtherVoter(members, id) ? undefined : "notEnoughStartedMembers";
     case "update":
       if (known === undefined) return "memberNotFound";
       return isPeerUrlTaken(members, id, change.peerUrls) ? "peerUrlExists" : undefined;
     default:
       return never(change);
   }
+}
+
+function hasOtherVoter(members: Members, id: NodeId): boolean {
+  return members.list().some((member) => member.id !== id && !member.isLearner);
 }
 
 /** Says whether another member has one of these URLs. */

@@ -82,3 +82,16 @@ for (const role of roles) {
     cluster.write(other.nodeId, "k", "alone");
   });
 }
+
+test("the removal of the last voter is rejected when it is applied, and the member keeps serving", () => {
+  const { cluster, asked, other } = pairOf("leader");
+  cluster.change(asked, { kind: "remove", id: other.nodeId });
+  cluster.change(asked, { kind: "add", member: memberOf(learner, true) });
+  let rejection: string | undefined;
+  asked.writes.proposeChange({ kind: "remove", id: asked.nodeId }, (outcome) => {
+    rejection = outcome.ok ? "none" : outcome.rejection;
+  });
+  cluster.runUntil(() => rejection !== undefined, "the response");
+  assert.equal(rejection, "notEnoughStartedMembers");
+  cluster.write(asked.nodeId, "k", "still here");
+});
