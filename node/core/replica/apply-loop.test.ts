@@ -48,27 +48,41 @@ function pausableLeader() {
   const loop = new ReplicaLoop(localOptions({ clock }));
   loop.start(() => {});
   clock.runDeferred();
-  const put = { isApplied: false };
-  loop.applyLoop.pause(20);
-  loop.proposer.propose({ put: codecs.PutRequest.create({ key: utf8("k") }) }, ({ ok }) => {
-    put.isApplied = ok;
-  });
-  clock.runDeferred();
-  assert.equal(put.isApplied, false);
-  return { clock, applyLoop: loop.applyLoop, timeouts, put };
+  const put = () => {
+    const state = { isApplied: false };
+    loop.proposer.propose({ put: codecs.PutRequest.create({ key: utf8("k") }) }, ({ ok }) => {
+      state.isApplied = ok;
+    });
+    clock.runDeferred();
+    return state;
+  };
+  const elapse = (): void => {
+    const due = [...timeouts];
+    timeouts.clear();
+    for (const timeout of due) timeout();
+  };
+  return { clock, applyLoop: loop.applyLoop, timeouts, put, elapse };
 }
 
-test("a pause is not prolonged, and a slice runs as soon as it is over", () => {
-  const { applyLoop, timeouts, put } = pausableLeader();
+test("a pause is not prolonged, and is followed by another one only if that was asked for during it", () => {
+  const { applyLoop, put, elapse } = pausableLeader();
   applyLoop.pause(20);
-  assert.equal(timeouts.size, 1);
-  for (const timeout of [...timeouts]) timeout();
-  assert.equal(put.isApplied, true);
+  const first = put();
+  applyLoop.pause(20);
+  assert.equal(first.isApplied, false);
+  elapse();
+  const second = put();
+  assert.deepEqual([first.isApplied, second.isApplied], [true, false]);
+  elapse();
+  assert.deepEqual([second.isApplied, put().isApplied], [true, true]);
 });
 
 test("a pause can be ended early", () => {
   const { clock, applyLoop, timeouts, put } = pausableLeader();
+  applyLoop.pause(20);
+  const held = put();
+  assert.equal(held.isApplied, false);
   applyLoop.endPause();
   clock.runDeferred();
-  assert.deepEqual([put.isApplied, timeouts.size], [true, 0]);
+  assert.deepEqual([held.isApplied, timeouts.size], [true, 0]);
 });

@@ -45,6 +45,14 @@ interface LongEntry {
   tookMs: number;
 }
 
+interface Pause {
+  readonly timer: Timer;
+  /** The entries up to this index were committed before the pause, and are still applied. */
+  readonly releasedIndex: number;
+  /** The duration of the pause that follows, if one was asked for. */
+  nextMs: number | undefined;
+}
+
 export class ApplyLoop {
   readonly #options: ReplicaOptions;
   readonly #parts: Parts;
@@ -57,8 +65,7 @@ export class ApplyLoop {
   #isRunning = false;
   #isDeferred = false;
   #isSuspended = false;
-  /** The timer that ends the current `pause`. */
-  #pause: Timer | undefined;
+  #pause: Pause | undefined;
   /** The index of the last entry for which the `pauseBefore` failpoint was called. */
   #pausedIndex = 0;
   /** The last entry of the WAL at the start. An earlier process may have applied and logged the entries up to it. */
@@ -84,23 +91,30 @@ export class ApplyLoop {
   }
 
   /**
-   * Applies nothing for at most `durationMs`. A call during a pause does not prolong it. A slice runs as soon as the time
-   * is over, so repeated pauses slow the writes down, but do not stop them.
+   * Holds back the entries that are committed from now on, for at most `durationMs`. A call during a pause does not prolong
+   * it, but asks for another one right after it. So repeated calls release the entries in batches.
    */
   pause(durationMs: number): void {
-    this.#pause ??= this.#options.clock.after(durationMs, this.#applyAfterPause);
+    if (this.#pause !== undefined) {
+      this.#pause.nextMs = durationMs;
+      return;
+    }
+    const timer = this.#options.clock.after(durationMs, this.#applyAfterPause);
+    this.#pause = { timer, releasedIndex: this.#parts.raft.committedIndex, nextMs: undefined };
   }
 
   /** Ends a pause early. */
   endPause(): void {
     if (this.#pause === undefined) return;
-    this.#pause.cancel();
+    this.#pause.timer.cancel();
     this.#pause = undefined;
     this.#deferSlice();
   }
 
   readonly #applyAfterPause = (): void => {
+    const nextMs = this.#pause?.nextMs;
     this.#pause = undefined;
+    if (nextMs !== undefined) this.pause(nextMs);
     this.#parts.loop.apply();
   };
 
@@ -124,7 +138,6 @@ export class ApplyLoop {
   /** Applies one slice of entries, and has `Loop.apply` called for the rest. Returns false if no slice may run now. */
   runSlice(): boolean {
     if (this.#isRunning || this.#isDeferred || this.#isSuspended || !this.#parts.loop.isRunning) return false;
-    if (this.#pause !== undefined) return false;
     this.#isRunning = true;
     this.#applyQueued();
     this.#isRunning = false;
@@ -141,6 +154,7 @@ export class ApplyLoop {
       const entry = this.#longEntry?.entry ?? this.#nextEntry();
       // When the write buffer is full, the end of the flush resumes applying.
       if (entry === undefined || flusher.isFull) return;
+      if (this.#pause !== undefined && entry.index > this.#pause.releasedIndex) return;
       if (applier.budget.isSpent || clock.nowMs() > endMs) {
         this.#deferSlice();
         return;
