@@ -26,6 +26,7 @@ import {
   MemoryGeneration,
   type MemoryImage,
 } from "../../../node/storage/testing/memory-engine.ts";
+import { Frame, readFrame, recordTypes } from "../../../node/storage/wal/frame.ts";
 import { createLog, logExists, openLog } from "../../../node/storage/wal/open-log.ts";
 import { WalWriter } from "../../../node/storage/wal/wal-writer.ts";
 import type { Entry, HardState, Message } from "../../../node/wire/raft.ts";
@@ -298,7 +299,10 @@ export class SimMember {
     return true;
   }
 
-  /** Flips one bit in the WAL of a stopped member, well before its end. Returns false if there is no WAL yet. */
+  /**
+   * Flips one bit in the WAL of a stopped member, before a segment's last write. No reader can tell damage to the WAL's
+   * last write from a power cut during it. Returns false if there is no WAL yet.
+   */
   flipLogBit(): boolean {
     const { random } = this.#ports;
     const logs = [...this.disk.files()].filter(([path]) => path.endsWith(".wal"));
@@ -307,7 +311,7 @@ export class SimMember {
     const [path, bytes] = log;
     const written = bytes.findLastIndex((byte) => byte !== 0);
     if (written < 2) return false;
-    const at = random.below(Math.floor(written / 2));
+    const at = random.below(Math.min(Math.floor(written / 2), lastWriteOffset(bytes) ?? written));
     bytes[at] = (bytes[at] as number) ^ (1 << random.below(8));
     this.disk.plant(path, bytes);
     this.flipped = "log";
@@ -453,4 +457,13 @@ class ObservedLog extends LogWrapper {
   #assertOpen(): void {
     assert(!this.#isClosed, "the WAL was used after it was closed");
   }
+}
+
+/** Returns the offset of the sync mark that begins a segment's last write, or undefined if it has none. */
+function lastWriteOffset(segment: Uint8Array): number | undefined {
+  const frame = new Frame();
+  let offset: number | undefined;
+  for (let at = 0; readFrame(segment, at, frame) === "frame"; at = frame.end)
+    if (frame.type === recordTypes.crc && frame.dataEnd > frame.dataStart) offset = at;
+  return offset;
 }
