@@ -35,6 +35,7 @@ export const stages: readonly Stage[] = [
         "examples",
         "histories",
         "live-settings",
+        "audit-log",
         "release",
         "short",
         "platforms",
@@ -57,7 +58,7 @@ export const stages: readonly Stage[] = [
 const nightlyFiles = [
   ...["migration", "archiver", "restores", "archive", "disaster", "manual-application", "operator-kills"],
   ...["day-two", "kube-apiserver", "cluster-chart", "release", "short", "timing", "dual-stack"],
-  ...["kamaji", "matrix-scoped", "matrix-ipv4", "matrix-ipv6", "platforms"],
+  ...["kamaji", "matrix-scoped", "matrix-ipv4", "matrix-ipv6", "platforms", "audit-log"],
 ];
 
 /** Whether the name filters from the command line select this file. */
