@@ -243,7 +243,8 @@ export const scenarios: readonly Scenario[] = [
       const { leader, one, two } = await harness.roles();
       await one.kill();
       await harness.awaitProgress(600);
-      await one.start();
+      // The member is ready for clients only when it has the snapshot.
+      await one.start("new", { readyText: "serving peer traffic" });
       await awaitLogLine(leader, snapshotFailure);
       await delay(faultMs);
       const logs = await Promise.all([leader.log(), two.log()]);
@@ -251,6 +252,7 @@ export const scenarios: readonly Scenario[] = [
       if (attempts > attemptsMax) throw new Error(`${attempts} failed snapshots in ${faultMs} ms`);
       harness.resizeDisks(256);
       await awaitLogLine(one, "applied snapshot");
+      await awaitLogLine(one, "ready to serve client requests");
       return `given a snapshot once there was free space, after ${attempts} attempts`;
     },
   },
