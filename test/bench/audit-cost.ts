@@ -1,7 +1,7 @@
-// What the audit log adds to the CPU time of a put, in all threads of one member. A cluster has the same cost per put,
-// because only the member that receives a request logs it.
+// What the audit log adds to the CPU time of a put, in all threads of all members. Only the member that receives a
+// request logs it.
 //
-//   npm run bench -- audit-cost [--rounds 20] [--in-flight 64] [--outputs file,stdout,off]
+//   npm run bench -- audit-cost [--rounds 20] [--members 1] [--in-flight 64] [--outputs file,stdout,off]
 //
 // Each output is compared with a member without an audit log; `off` shows the noise. The two members take turns
 // (turns.ts), and are replaced after every second round, because two processes differ a little for as long as they live.
@@ -23,6 +23,7 @@ import { largeQuotaFlags } from "./workloads.ts";
 const { values: args } = parseArgs({
   options: {
     rounds: { type: "string", default: "20" },
+    members: { type: "string", default: "1" },
     "in-flight": { type: "string", default: "64" },
     outputs: { type: "string", default: "file,stdout,off" },
   },
@@ -42,14 +43,18 @@ function variablesOf(output: string, dir: string): Record<string, string> {
   throw new Error(`--outputs has "${output}", expected file, stdout or off`);
 }
 
-/** Returns the CPU time per put of one member for each set of variables, in each round. */
+/** Returns the CPU time per put of a cluster for each set of variables, in each round. */
 async function measure(variables: readonly Record<string, string>[]): Promise<number[][]> {
   const clusters: Cluster[] = [];
   const clients: CallClient[] = [];
   try {
     const players: Player[] = [];
     for (const env of variables) {
-      const cluster = await startCluster(contenderOf("built"), { size: 1, flags: largeQuotaFlags, env });
+      const cluster = await startCluster(contenderOf("built"), {
+        size: Number(args.members),
+        flags: largeQuotaFlags,
+        env,
+      });
       clusters.push(cluster);
       const client = await CallClient.open((await leaderOf(cluster)).endpoint, "/etcdserverpb.KV/Put");
       clients.push(client);
