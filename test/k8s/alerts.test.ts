@@ -60,6 +60,7 @@ const healthy: Series = {
       [syncs(pod, "+Inf"), grows(100)],
       [`etcdlike_settings_files_valid${ofPod(pod)}`, always(1)],
       [`etcdlike_audit_log_dropped_lines_total${ofPod(pod)}`, always(7)],
+      [`etcdlike_write_stall_seconds${ofPod(pod, ',stage="wal"')}`, always(0)],
       [handled(pod, "OK"), grows(100)],
       [handled(pod, "Unavailable"), grows(1)],
       // A request that the client got wrong is no failure of the member.
