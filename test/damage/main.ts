@@ -2,9 +2,11 @@
 //
 //   node test/damage/main.ts [PART...] [--seed N] [--every N] [--kind TEXT] [--only N]
 //                            [--process-every N] [--format 1|2] [--release 3.5|3.6|3.7] [--wal TEXT] [--surgery]
+//                            [--corpus DIR] [--backend etcd|etcdlike] [--jobs N] [--keep DIR]
 //
-// The parts are `blocks` (sweep.ts), `copies`, `followers` and `etcd`; the default is all. --every N runs every Nth damage,
-// --kind those whose kind contains TEXT, and --only one of them.
+// The parts are `blocks` (sweep.ts), `copies`, `followers`, `etcd` and `kubernetes`; the default is all. --every N runs every
+// Nth damage, --kind those whose kind contains TEXT, and --only one of them. The flags of the last line are for `kubernetes`
+// (kubernetes/sweep.ts). Its corpus differs in each run, so a trial can be repeated only with the same --corpus.
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,10 +14,10 @@ import { parseArgs } from "node:util";
 import { exitProcess } from "../../node/lib/exit-process.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
 import { sweepCopies } from "./copies.ts";
-import type { Damage } from "./damages.ts";
 import { type Release, releases, walKinds } from "./etcd-fixture.ts";
 import { sweepEtcd } from "./etcd-sweep.ts";
 import { sweepFollowers } from "./followers.ts";
+import { sweepKubernetes } from "./kubernetes/sweep.ts";
 import { sweep } from "./sweep.ts";
 
 const { values, positionals } = parseArgs({
@@ -30,12 +32,16 @@ const { values, positionals } = parseArgs({
     surgery: { type: "boolean", default: false },
     kind: { type: "string", default: "" },
     only: { type: "string" },
+    corpus: { type: "string" },
+    backend: { type: "string" },
+    jobs: { type: "string", default: "2" },
+    keep: { type: "string" },
   },
 });
 
 const [seed, every] = [Number(values.seed), Number(values.every)];
 const has = (part: string) => positionals.length === 0 || positionals.includes(part);
-const isChosen = (i: number, { kind }: Damage, step = every) =>
+const isChosen = (i: number, { kind }: { readonly kind: string }, step = every) =>
   values.only === undefined ? i % step === 0 && kind.includes(values.kind) : i === Number(values.only);
 /** For each outcome, the part of the keys that came back each time, if the sweep measures it. */
 const outcomes = new Map<string, (number | undefined)[]>();
@@ -44,9 +50,8 @@ const onOutcome = (outcome: string, share?: number) =>
 let failedCount = 0;
 function onFailure(text: string, error: unknown): void {
   failedCount++;
-  console.log(
-    `FAIL ${text}: ${values.only === undefined ? String(error).slice(0, 1000) : (error as Error).stack}`,
-  );
+  const whole = error instanceof Error ? error.stack : error;
+  console.log(`FAIL ${text}: ${values.only === undefined ? String(error).slice(0, 1000) : whole}`);
 }
 async function collect(text: string, part: Promise<string[]>): Promise<void> {
   for (const outcome of (await part.catch((error: unknown) => void onFailure(text, error))) ?? [])
@@ -81,6 +86,21 @@ try {
       const options = { scratch, release, walKind, seed, withSurgery, onOutcome, onFailure };
       await sweepEtcd({ ...options, isChosen: (i, damage) => isChosen(i, damage, step) });
     }
+  }
+  for (const backend of has("kubernetes") ? (["etcd", "etcdlike"] as const) : []) {
+    if ((values.backend ?? backend) !== backend) continue;
+    const figures = await sweepKubernetes({
+      backend,
+      scratch,
+      corpusDir: values.corpus,
+      keepDir: values.keep,
+      seed,
+      jobCount: Number(values.jobs),
+      isChosen: (i, kind) => isChosen(i, { kind }),
+      onOutcome,
+      onFailure,
+    });
+    console.log(figures);
   }
 } finally {
   rmSync(scratch, { recursive: true, force: true });
