@@ -89,6 +89,8 @@ try {
   }
   for (const backend of has("kubernetes") ? (["etcd", "etcdlike"] as const) : []) {
     if ((values.backend ?? backend) !== backend) continue;
+    // etcdlike's store gets a sample, unless --backend names it.
+    const step = backend === "etcd" || values.backend === backend ? every : 3 * every;
     const figures = await sweepKubernetes({
       backend,
       scratch,
@@ -96,7 +98,7 @@ try {
       keepDir: values.keep,
       seed,
       jobCount: Number(values.jobs),
-      isChosen: (i, kind) => isChosen(i, { kind }),
+      isChosen: (i, kind) => isChosen(i, { kind }, step),
       onOutcome,
       onFailure,
     });

@@ -4,6 +4,7 @@ import type { Backend } from "./backends.ts";
 import { staleCommitsMax } from "./commit-recorder.ts";
 import { type Moment, momentDirsIn, type Occasion, readMoment } from "./corpus.ts";
 import { blockBytes } from "./files.ts";
+import { hasIntactRecord } from "./records.ts";
 
 const momentCountMin = 50;
 const resourceTypes = ["secrets", "configmaps", "deployments", "leases"];
@@ -19,6 +20,7 @@ export function checkCorpus(backend: Backend, dir: string): string {
   const facts = momentDirsIn(dir).map((momentDir) => {
     const moment = readMoment(backend, momentDir);
     checkMoment(backend, moment, momentDir);
+    if (moment.truth.occasion === "idle") checkRecords(backend, moment, momentDir);
     return factsOf(moment);
   });
   assert.ok(facts.length >= momentCountMin, `the corpus has only ${facts.length} moments`);
@@ -51,6 +53,15 @@ function checkMoment(backend: Backend, { files, layout, walFirstIndex, truth }: 
       [...truth.keys.keys()].some((key) => key.startsWith(`/registry/${type}/`)),
       `${dir} has no ${type}`,
     );
+}
+
+/** Rule (d) of the judge would check nothing if it could not find the records of an undamaged store. */
+function checkRecords(backend: Backend, { store, truth }: Moment, dir: string): void {
+  const sample = [...truth.keys].filter((_, i) => i % 20 === 0);
+  const foundCount = sample.filter(([key, state]) => hasIntactRecord(store.bytes, key, state)).length;
+  // kube-apiserver may just have written a key of its own. LMDB keeps a large value apart from its revision key.
+  const shareMin = backend.kind === "etcd" ? 0.95 : 0.75;
+  assert.ok(foundCount >= shareMin * sample.length, `${dir} shows ${foundCount} of ${sample.length} records`);
 }
 
 function factsOf({ layout, truth, earlier }: Moment) {

@@ -40,7 +40,7 @@ export interface UnreportedKey {
   readonly fault: Fault;
 }
 
-type Fault = "missing" | "not in the truth" | "damaged value" | "other version";
+type Fault = "missing" | "not in the truth" | "other mod revision" | "damaged value" | "wrong metadata";
 
 export function judge(evidence: Evidence): Verdict {
   const { truth, result, report } = evidence;
@@ -72,8 +72,9 @@ function brokenRule(key: string, evidence: Evidence): UnreportedKey["rule"] | un
   const covering = report.ranges.filter(({ first, last }) => first <= change && change <= last);
   if (result.keys.has(key)) {
     const isCovered = !hasWal && covering.some(({ last }) => last === Infinity);
-    // A lost change explains an earlier version of a key, but not a damaged one.
-    if (!isCovered || faultOf(key, evidence) === "damaged value") return "b";
+    // A lost change explains an earlier version of a key, but not a fault in its current version.
+    const isCurrent = result.keys.get(key)?.modRevision === change;
+    if (!isCovered || isCurrent) return "b";
   } else if (covering.length === 0) return "c";
   return isIntact(key, evidence) ? "d" : undefined;
 }
@@ -87,5 +88,6 @@ function faultOf(key: string, { truth, result }: Evidence): Fault {
   const [expected, actual] = [truth.keys.get(key), result.keys.get(key)];
   if (actual === undefined) return "missing";
   if (expected === undefined) return "not in the truth";
-  return actual.modRevision === expected.modRevision ? "damaged value" : "other version";
+  if (actual.modRevision !== expected.modRevision) return "other mod revision";
+  return actual.value === expected.value ? "wrong metadata" : "damaged value";
 }

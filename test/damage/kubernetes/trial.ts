@@ -24,7 +24,11 @@ export interface Trial {
 }
 
 export type Source = "with the WAL" | "without a WAL" | "as a bare file";
-export type EtcdStart = "starts" | "panics with `multiple references`" | "fails otherwise";
+export type EtcdStart =
+  | "starts"
+  | "panics with `multiple references`"
+  | "panics with another error of `freepages`"
+  | "fails otherwise";
 
 export interface Outcome extends Omit<Salvage, "attempts"> {
   readonly description: string;
@@ -137,9 +141,9 @@ async function tryEtcd(dir: string, moment: Moment, damaged: Damage): Promise<Et
       async () => "starts",
     );
   } catch (error) {
-    return String(error).includes("multiple references")
-      ? "panics with `multiple references`"
-      : "fails otherwise";
+    const log = String(error);
+    if (log.includes("multiple references")) return "panics with `multiple references`";
+    return log.includes("panic: freepages") ? "panics with another error of `freepages`" : "fails otherwise";
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }
