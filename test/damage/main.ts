@@ -4,9 +4,10 @@
 //                            [--process-every N] [--format 1|2] [--release 3.5|3.6|3.7] [--wal TEXT] [--surgery]
 //                            [--corpus DIR] [--backend etcd|etcdlike] [--jobs N] [--keep DIR]
 //
-// The parts are `blocks` (sweep.ts), `copies`, `followers`, `etcd` and `kubernetes`; the default is all. --every N runs every
-// Nth damage, --kind those whose kind contains TEXT, and --only one of them. The flags of the last line are for `kubernetes`
-// (kubernetes/sweep.ts). Its corpus differs in each run, so a trial can be repeated only with the same --corpus.
+// The parts are `blocks` (sweep.ts), `copies`, `followers`, `etcd` and `kubernetes`; the default is all, but the short form
+// leaves out `kubernetes`. --every N runs every Nth damage, --kind those whose kind contains TEXT, and --only one of them.
+// The flags of the last line are for `kubernetes` (kubernetes/sweep.ts). Its corpus differs in each run, so a trial can be
+// repeated only with the same --corpus.
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -34,7 +35,7 @@ const { values, positionals } = parseArgs({
     only: { type: "string" },
     corpus: { type: "string" },
     backend: { type: "string" },
-    jobs: { type: "string", default: "2" },
+    jobs: { type: "string", default: "1" },
     keep: { type: "string" },
   },
 });
@@ -87,7 +88,9 @@ try {
       await sweepEtcd({ ...options, isChosen: (i, damage) => isChosen(i, damage, step) });
     }
   }
-  for (const backend of has("kubernetes") ? (["etcd", "etcdlike"] as const) : []) {
+  // Its corpus takes five minutes to create, so the short form runs this part only if it is named.
+  const hasKubernetes = isFull ? has("kubernetes") : positionals.includes("kubernetes");
+  for (const backend of hasKubernetes ? (["etcd", "etcdlike"] as const) : []) {
     if ((values.backend ?? backend) !== backend) continue;
     // etcdlike's store gets a sample, unless --backend names it.
     const step = backend === "etcd" || values.backend === backend ? every : 3 * every;

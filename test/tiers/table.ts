@@ -267,10 +267,10 @@ const light: readonly Omit<Suite, "tier">[] = [
   {
     name: "damage",
     checks:
-      "A member with damaged files responds correctly or exits, and `inspect` and a salvage agree. Torn copies, lagging followers and etcd's directories are salvaged too. The short form takes every 17th damage.",
+      "A member with damaged files responds correctly or exits, and `inspect` and a salvage agree. Torn copies, lagging followers and etcd's directories are salvaged too. The short form takes every 17th damage. The full form adds directories that kube-apiserver has filled.",
     command: "node test/damage/main.ts",
     minutes: 5,
-    covers: [...member, "test/damage/"],
+    covers: [...member, "crds/", "test/damage/"],
     needs: ["Go"],
   },
   {

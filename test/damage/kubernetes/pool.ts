@@ -1,5 +1,6 @@
 // Runs trials in child processes, so that a salvage that hangs or ends its process fails only its own trial.
 import { type ChildProcess, fork } from "node:child_process";
+import { once } from "node:events";
 import { join } from "node:path";
 import { range } from "./files.ts";
 import type { Outcome, Trial } from "./trial.ts";
@@ -30,7 +31,9 @@ async function drain(queue: Trial[], { onOutcome, onDeath }: PoolOptions): Promi
       onDeath(trial, error);
     }
   }
-  worker?.disconnect();
+  if (worker === undefined) return;
+  worker.disconnect();
+  await once(worker, "exit");
 }
 
 function runIn(worker: ChildProcess, trial: Trial): Promise<Outcome> {
