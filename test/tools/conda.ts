@@ -9,6 +9,9 @@ import { exclusively, toolCache } from "./lock.ts";
 const packages = {
   docker: "docker-cli=29.5.2",
   "docker-buildx": "docker-buildx=0.34.1",
+  // This is the newest 3.4 there. It predates the fixes for several messages of an etcd that does not start.
+  etcd: "etcd=3.4.16",
+  etcdctl: "etcd=3.4.16",
   syft: "syft=1.44.0",
 } as const;
 

@@ -6,6 +6,7 @@ import { createHash } from "node:crypto";
 import { access, mkdtemp, readdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { must } from "../../node/lib/assert.ts";
+import { condaTool } from "./conda.ts";
 import { exclusively, toolCache } from "./lock.ts";
 
 interface Family {
@@ -248,6 +249,9 @@ const building = new Map<string, Promise<string>>();
 
 /** Returns the path of a tool, and builds its family first if necessary. */
 export async function toolPath(tool: string): Promise<string> {
+  // etcd 3.4 comes from conda-forge, because its tags are not valid versions of its Go module.
+  if (tool === "etcd-3.4") return condaTool("etcd");
+  if (tool === "etcdctl-3.4") return condaTool("etcdctl");
   const entry = Object.entries(families).find(([, family]) => family.tools.includes(tool));
   const [name] = must(entry, "a tool belongs to a family", { tool });
   return join(await buildFamily(name), tool);
