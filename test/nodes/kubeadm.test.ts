@@ -1,6 +1,6 @@
 // Follows docs/guides/kube-apiserver.md: switches kubeadm's static Pods for etcd 3.7 to our image node by node, and
 // then back, while the newest kube-apiserver keeps writing to them. Then rescues them as in
-// docs/operations/etcd-does-not-start.md. The harness's control plane is not involved.
+// docs/operations/rescuing-etcd.md. The harness's control plane is not involved.
 
 import assert from "node:assert/strict";
 import { copyFile, cp, mkdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";

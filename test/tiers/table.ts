@@ -181,7 +181,7 @@ const light: readonly Omit<Suite, "tier">[] = [
     checks: "The operator, the charts, the plugin and the manual's procedures on a real kube-apiserver.",
     command: "node test/k8s/main.ts --except custom-resources.test",
     minutes: 18,
-    covers: [...operator, ...procedures, "test/k8s/"],
+    covers: [...operator, ...procedures, "test/k8s/", "docs/operations/rescuing-etcd.md"],
     needs: ["Go"],
   },
   {
@@ -315,7 +315,7 @@ const release: readonly Omit<Suite, "tier">[] = [
       "docs/operations/etcd-does-not-start.md",
       "docs/operations/audit-log.md",
     ],
-    needs: ["Go", "root", "Chromium"],
+    needs: ["Go", "root", "Chromium", "micromamba"],
   },
   // This suite does not share the CPU, because it needs a minimum request rate, and its failpoints have a fixed timeout
   // of 1 s.

@@ -1,13 +1,13 @@
 // Follows docs/operations/etcd-does-not-start.md: each heading is what a real etcd prints for a damage, and after the
-// steps for a host, that etcd serves all its keys again.
+// steps for a host, that etcd serves all its keys again. The other salvage-etcd-*.test.ts have the remaining headings.
 
 import assert from "node:assert/strict";
-import { globSync, readFileSync, rmSync } from "node:fs";
+import { globSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { textOf } from "../../../node/lib/bytes.ts";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
-import { fnv1a64, pageFlags } from "../../../node/storage/bbolt/format.ts";
+import { fnv1a64 } from "../../../node/storage/bbolt/format.ts";
 import { TestClient } from "../../conformance/client.ts";
 import {
   createEtcdFixture,
@@ -20,15 +20,12 @@ import {
   startEtcd,
 } from "../../damage/etcd-fixture.ts";
 import { recover, writeFiles, wrongKeys } from "../../damage/verdict.ts";
-import { etcdctl, tool } from "../../tools/etcdctl.ts";
+import { etcdctl } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
-import { toolPath } from "../../tools/toolchain.ts";
-import { checkout, etcdlike, freeListenFlags, Running } from "../support/command.ts";
 import { put } from "../support/kv.ts";
+import { assertFails, assertPrinted, dbDamages, messages, page, rescue } from "./failed-etcd.ts";
 
-const page = readFileSync(join(checkout, "docs/operations/etcd-does-not-start.md"), "utf8");
 const pageBytes = 4096;
-const missingSnapshots = "failed to open WAL";
 
 /** Each changes the copies of `db` and of the WAL in place, or returns another `db`. */
 type Edit = (files: { db: Buffer; wal: Buffer }, fixture: EtcdFixture) => unknown;
@@ -37,12 +34,9 @@ const edits: Readonly<Record<string, Edit>> = {
   "panic: assertion failed: Page expected to be: N, but self identifies as 0"({ db }) {
     for (const meta of [0, 1]) db.fill(0, rootOf(db, meta) * pageBytes, (rootOf(db, meta) + 1) * pageBytes);
   },
-  "panic: freepages: failed to get all reachable pages"({ db }) {
-    // Each branch names its first child twice.
-    for (let at = 0; at < db.length; at += pageBytes)
-      if (db.readUInt32LE(at) * pageBytes === at && db[at + 8] === pageFlags.branch)
-        db.copy(db, at + 40, at + 24, at + 32);
-  },
+  ...Object.fromEntries(
+    Object.entries(dbDamages).map(([text, edit]): [string, Edit] => [text, ({ db }) => edit(db)]),
+  ),
   "panic: invalid freelist page"({ db }) {
     for (const meta of [0, 1]) {
       const at = meta * pageBytes + 16;
@@ -61,44 +55,9 @@ const edits: Readonly<Record<string, Edit>> = {
   "panic: cannot use none as id": ({ wal }) => void wal.fill(0, 0, pageBytes),
 };
 
-async function assertFails(release: Release, dataDir: string, message: string): Promise<void> {
-  const command = [await toolPath(releases[release]), `--data-dir=${dataDir}`] as const;
-  const etcd = new Running([...command, ...(await freeListenFlags())]);
-  void etcd.printed("ready to serve client requests").then(
-    () => etcd.child.kill("SIGKILL"),
-    () => {},
-  );
-  const { code, stderr } = await etcd.finished;
-  const output = stderr.replace(/(expected to be: )\d+/, "$1N");
-  assert.ok(code && output.includes(message), `no "${message}" in:\n${stderr.slice(-3000)}`);
-}
-
-/** Returns the new data directory. */
-async function rescue(release: Release, dataDir: string, flags: readonly string[] = []): Promise<string> {
-  const [file, restored] = [`${dataDir}.db`, `${dataDir}-restored`];
-  const { code, stdout, stderr } = await etcdlike(
-    "snapshot",
-    "salvage",
-    dataDir,
-    `--snapshot-file=${file}`,
-    ...flags,
-  );
-  assert.equal(code, 0, stdout + stderr);
-  const etcdutl = release === "3.7" ? "etcdutl-3.7" : "etcdutl";
-  await tool(
-    etcdutl,
-    "snapshot",
-    "restore",
-    file,
-    `--data-dir=${restored}`,
-    "--initial-cluster-token=rescued",
-  );
-  return restored;
-}
-
 test("the page has a heading for each message, and for no other", () => {
   const headings = [...page.matchAll(/^### `(.*)`$/gm)].map(([, text]) => text);
-  assert.deepEqual(headings.sort(), [...Object.keys(edits), missingSnapshots].sort());
+  assert.deepEqual(headings.sort(), [...Object.keys(edits), ...Object.values(messages)].sort());
 });
 
 for (const release of Object.keys(releases) as Release[]) {
@@ -117,9 +76,8 @@ for (const release of Object.keys(releases) as Release[]) {
         const files = new Map(fixture.files).set(dbFile, edited).set(walFile, wal);
         const isOther = release === "3.7" && heading.includes("none as id");
         const message = isOther ? "invalid memory address or nil pointer dereference" : heading;
-        assert.ok(page.includes(`\`${message}\``));
         writeFiles(dataDir, files);
-        await assertFails(release, dataDir, message);
+        await assertFails({ release, dataDir }, message);
         // At its start, etcd has erased the WAL after the zeroed block, so all that is left is in `db`.
         const flags = heading.includes("none as id") ? ["--accept-loss"] : [];
         const etcd = await startEtcd(release, await rescue(release, dataDir, flags));
@@ -139,7 +97,8 @@ for (const release of Object.keys(releases) as Release[]) {
     await etcd.stop();
     for (const path of globSync(`${dataDir}/member/{snap/*.snap,wal/0000000000000000-*}`)) rmSync(path);
     // etcd 3.7 no longer needs these files.
-    if (release !== "3.7") await assertFails(release, dataDir, missingSnapshots);
+    if (release !== "3.7")
+      assertPrinted(await assertFails({ release, dataDir }, "failed to open WAL"), messages.missingWalFile);
     const rescued = await startMember(t, { ...options, dataDir: await rescue(release, dataDir) });
     assert.equal(await etcdctl(rescued, "get", "last"), "last\nwrite\n");
   });
