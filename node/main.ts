@@ -2,6 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
+import { isatty } from "node:tty";
 import { type Decision, decide, defaultLog } from "./config/command-line.ts";
 import type { LogConfig } from "./config/log-config.ts";
 import type { MemberConfig } from "./config/member-config.ts";
@@ -48,7 +49,8 @@ export async function main(argv: readonly string[], environment: Environment): P
   // A command's name is not a valid argument of a member, so a member that starts never loads the tools.
   if (decision.kind !== "run") {
     const { runTool } = await import("./tools/commands.ts");
-    const result = await runTool(argv, { log: createLogger(defaultLog), environment, write: writeAll });
+    const terminal = { log: createLogger(defaultLog), environment, isTerminal: isatty(1), write: writeAll };
+    const result = await runTool(argv, terminal);
     if (result !== undefined) {
       writeAll(1, result.stdout);
       printToAndExit(2, result.stderr, result.exitCode);

@@ -68,11 +68,24 @@ export function checkV2Entries({ reading, snapshot }: LoadedWal, walDirectory: s
 
 /** Returns the top-level keys, users and roles. The tree has membership below /0, keys below /1, and auth below /2. */
 function v2DataPaths(data: Uint8Array): readonly string[] {
-  const childrenOf = (node: V2Node | undefined): readonly V2Node[] => Object.values(node?.Children ?? {});
+  return topNodesOf(data).map(({ Path = "" }) => clientPath(Path));
+}
+
+/** Returns the path of each key, empty directory, user and role in the data of a Raft snapshot, with its /1 or /2. */
+export function v2LeafPaths(data: Uint8Array): readonly string[] {
+  const leavesOf = (node: V2Node): readonly string[] =>
+    childrenOf(node).length === 0 ? [node.Path ?? ""] : childrenOf(node).flatMap(leavesOf);
+  return topNodesOf(data).flatMap(leavesOf);
+}
+
+function topNodesOf(data: Uint8Array): readonly V2Node[] {
   return childrenOf(rootOf(data))
     .filter(({ Path }) => Path !== "/0")
-    .flatMap((top) => (top.Path === "/2" ? childrenOf(top).flatMap(childrenOf) : childrenOf(top)))
-    .map(({ Path = "" }) => clientPath(Path));
+    .flatMap((top) => (top.Path === "/2" ? childrenOf(top).flatMap(childrenOf) : childrenOf(top)));
+}
+
+function childrenOf(node: V2Node | undefined): readonly V2Node[] {
+  return Object.values(node?.Children ?? {});
 }
 
 /** Returns the root of the v2 store's JSON tree, or undefined for other data, such as an empty snapshot. */
@@ -85,7 +98,8 @@ function rootOf(data: Uint8Array): V2Node | undefined {
   }
 }
 
-function clientPath(path: string): string {
+/** Returns the path as a client of the v2 API sees it. */
+export function clientPath(path: string): string {
   return path.replace(/^\/[12](?=\/)/, "");
 }
 

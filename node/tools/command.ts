@@ -8,6 +8,8 @@ import type { Logger } from "../lib/log.ts";
 export interface Terminal {
   readonly log: Logger;
   readonly environment: Environment;
+  /** True if standard output is a terminal, so that a person reads it. */
+  readonly isTerminal?: boolean;
   /** Writes immediately to standard output (1) or standard error (2). Returns false if the reader has gone. */
   readonly write: (descriptor: 1 | 2, data: string | Uint8Array) => boolean;
 }

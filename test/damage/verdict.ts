@@ -64,7 +64,7 @@ export function writeFiles(dataDir: string, files: Files): void {
 export async function recover(dataDir: string, files: Files) {
   writeFiles(dataDir, files);
   const salvaged = await salvageInMemory(dataDir);
-  const unverified = (salvaged.unverified ?? []).map(({ key }) => ({ kind: "unverified", key }));
+  const unverified = salvaged.unverified.map((key) => ({ kind: "unverified", key }));
   const listed = [...salvaged.losses, ...unverified].map((one) => ({
     ...one,
     key: one.key && textOf(one.key),

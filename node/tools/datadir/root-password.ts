@@ -10,14 +10,19 @@ const passwordBytesMax = 72;
 /** The default of --bcrypt-cost. */
 const cost = 10;
 
-/** Returns the bcrypt hash as etcd stores it. Rejects with an Error for an empty or overlong password. */
+/** Like `hashPassword`, but rejects with an Error for an empty or overlong password. */
 export async function hashRootPassword(password: string): Promise<Uint8Array> {
   const bytes = utf8(password);
   if (bytes.length === 0 || bytes.length > passwordBytesMax) {
     throw new Error(`the new root password has ${bytes.length} bytes, expected 1 to ${passwordBytesMax}`);
   }
+  return hashPassword(bytes);
+}
+
+/** Returns the bcrypt hash as etcd stores it. */
+export async function hashPassword(password: Uint8Array): Promise<Uint8Array> {
   const { hash } = await import("@node-rs/bcrypt");
-  return utf8((await hash(bytes, cost)).replace(/^\$2[by]\$/, "$2a$"));
+  return utf8((await hash(password, cost)).replace(/^\$2[by]\$/, "$2a$"));
 }
 
 /** Returns false, and changes nothing, if the store has no root user. */

@@ -1,13 +1,12 @@
 // The records that a scan has found in one state of a damaged store. LMDB and bbolt both leave old copies of pages in
-// the file, so an intact record need not be current. Each record therefore gets a rank. The records' positions are kept
-// in a temporary SQLite file, because they may not fit into memory.
+// the file, so an intact record need not be current. Each record therefore gets a rank. The table holds the records'
+// positions, and reads their values from the file.
 
-import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { mainOf } from "../../core/mvcc/revision.ts";
 import { counterOf } from "../../core/replica/durable-state.ts";
 import type { Bucket } from "../../lib/backend.ts";
 import { utf8 } from "../../lib/bytes.ts";
-import { sqlite } from "../../storage/sqlite.ts";
+import { ScratchTables } from "./scratch-tables.ts";
 
 export const ranks = {
   /** The record is on a page of this state. */
@@ -30,43 +29,25 @@ export interface Place {
   /** For bbolt, the length of the value, and that of its beginning in which the loss of a block would show. */
   readonly bytes?: number;
   readonly checkedBytes?: number;
+  /** For bbolt, the reason to believe that the rest of the value is damaged. */
+  readonly damage?: string | null;
 }
 
 export type Row = Required<Place> & { readonly key: Uint8Array; readonly copy: Uint8Array | null };
 
-/** The revisions, both inclusive, of which records may be missing. */
-export interface Gap {
-  readonly first: number;
-  readonly last: number;
-}
-
 export class RecordTable {
-  /** The temporary database, to which the caller may add tables, and which it closes. */
-  readonly database: DatabaseSync;
   /** The buckets whose current records are all of their records. */
   readonly complete = new Set<Bucket>();
-  /** True if the key index can say which records are missing. In a torn copy, its pages may be of different ages. */
-  hasKeyIndex = false;
-  /** In ascending order. Only bbolt's are known. */
-  gaps: readonly Gap[] | undefined;
-  /** Yields the content of each run of LMDB's overflow pages, which begins with a large value. */
-  largeValues = (): Iterable<Uint8Array> => [];
+  readonly #tables: ScratchTables;
   readonly #read: (bucket: Bucket, row: Row) => Uint8Array;
-  readonly #add: StatementSync;
-  readonly #find: StatementSync;
 
-  constructor(path: string, read: (bucket: Bucket, row: Row) => Uint8Array) {
+  constructor(scratchDir: string, read: (bucket: Bucket, row: Row) => Uint8Array) {
     this.#read = read;
-    const database = new (sqlite().DatabaseSync)(path);
-    this.database = database;
-    database.exec(`PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF; PRAGMA cache_size = -8192; BEGIN;
-      CREATE TABLE records (bucket, key, rank, txn, position, bytes, checkedBytes, copy, PRIMARY KEY (bucket, key))
-      WITHOUT ROWID`);
-    this.#add = database.prepare(`INSERT INTO records VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE
-      SET (rank, txn, position, bytes, checkedBytes, copy) =
-        (excluded.rank, excluded.txn, excluded.position, excluded.bytes, excluded.checkedBytes, excluded.copy)
-      WHERE (excluded.rank, -excluded.txn) <= (rank, -txn)`);
-    this.#find = database.prepare("SELECT * FROM records WHERE bucket = ? AND key = ?");
+    this.#tables = new ScratchTables(
+      scratchDir,
+      `CREATE TABLE records (bucket, key, rank, txn, position, bytes, checkedBytes, damage, copy,
+        PRIMARY KEY (bucket, key)) WITHOUT ROWID`,
+    );
   }
 
   /** The index of the last applied entry; undefined if it is lost, or if the store was still being built. */
@@ -75,10 +56,21 @@ export class RecordTable {
     return index && counterOf(index);
   }
 
-  /** Infinity if it is unknown. */
+  /** Records up to this revision may have been removed. Infinity if it is unknown. */
   get compactRevision(): number {
     const revision = this.get("meta", utf8("scheduledCompactRev"));
-    return revision ? mainOf(revision) : this.isComplete("meta") ? 0 : Infinity;
+    if (revision !== undefined) return mainOf(revision);
+    return this.isComplete("meta") ? 0 : Infinity;
+  }
+
+  get isAuthEnabled(): boolean {
+    return this.get("auth", utf8("authEnabled"))?.[0] === 1;
+  }
+
+  /** True if authentication or an alarm may have rejected a valid write. */
+  get mayRejectWrites(): boolean {
+    const isKnown = this.isComplete("auth") && this.isComplete("alarm");
+    return !isKnown || this.isAuthEnabled || this.count("alarm", ranks.current) > 0;
   }
 
   /** Returns the highest revision that has a record of at most this rank, or 0. */
@@ -93,12 +85,36 @@ export class RecordTable {
 
   /** Keeps the better of two records with the same key. `copy` is the value of a record that is not in the file. */
   add(bucket: Bucket, key: Uint8Array, place: Place, copy?: Uint8Array): void {
-    const { rank, txn = 0, position, bytes = 0, checkedBytes = 0 } = place;
-    this.#add.run(bucket, key, rank, txn, position, bytes, checkedBytes, copy ?? null);
+    const { rank, txn = 0, position, bytes = 0, checkedBytes = 0, damage = null } = place;
+    const values = [bucket, key, rank, txn, position, bytes, checkedBytes, damage, copy ?? null];
+    this.#tables.run(
+      `INSERT INTO records VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE
+        SET (rank, txn, position, bytes, checkedBytes, damage, copy) = (excluded.rank, excluded.txn,
+          excluded.position, excluded.bytes, excluded.checkedBytes, excluded.damage, excluded.copy)
+        WHERE (excluded.rank, -excluded.txn) <= (rank, -txn)`,
+      ...values,
+    );
+  }
+
+  /** Makes the bucket's records from pages without a header current. */
+  trustHeaderless(bucket: Bucket): void {
+    const sql = "UPDATE records SET rank = ? WHERE bucket = ? AND rank = ?";
+    this.#tables.run(sql, ranks.current, bucket, ranks.headerless);
+  }
+
+  /** Gives the rank `unknown` to the bucket's records in this range of the file. */
+  distrust(bucket: Bucket, { start, end }: { readonly start: number; readonly end: number }): void {
+    const sql = "UPDATE records SET rank = ? WHERE bucket = ? AND position >= ? AND position < ?";
+    this.#tables.run(sql, ranks.unknown, bucket, start, end);
+  }
+
+  count(bucket: Bucket, rankMax: number): number {
+    const sql = "SELECT count(*) AS count FROM records WHERE bucket = ? AND rank <= ?";
+    return this.#tables.get<{ count: number }>(sql, bucket, rankMax)?.count ?? 0;
   }
 
   find(bucket: Bucket, key: Uint8Array): Row | undefined {
-    return this.#find.get(bucket, key) as Row | undefined;
+    return this.#tables.get("SELECT * FROM records WHERE bucket = ? AND key = ?", bucket, key);
   }
 
   get(bucket: Bucket, key: Uint8Array, rankMax: number = ranks.current): Uint8Array | undefined {
@@ -108,16 +124,25 @@ export class RecordTable {
 
   /** Yields the rows up to the given rank, in key order. */
   rows(bucket: Bucket, rankMax: number = ranks.current, order: "ASC" | "DESC" = "ASC"): Iterable<Row> {
-    const query = `SELECT * FROM records WHERE bucket = ? AND rank <= ? ORDER BY key ${order}`;
-    return this.database.prepare(query).iterate(bucket, rankMax) as Iterable<Row>;
+    const sql = `SELECT * FROM records WHERE bucket = ? AND rank <= ? ORDER BY key ${order}`;
+    return this.#tables.rows(sql, bucket, rankMax);
+  }
+
+  /** Yields the rows of the bucket `key` in whose value the loss of a block need not show. */
+  uncheckedRows(): Iterable<Row> {
+    return this.#tables.rows("SELECT * FROM records WHERE bucket = 'key' AND checkedBytes < bytes");
   }
 
   /** Like `rows`, but reads the values. */
-  *records(bucket: Bucket, rankMax: number = ranks.current) {
+  *records(bucket: Bucket, rankMax: number = ranks.current): Generator<Row & { readonly value: Uint8Array }> {
     for (const row of this.rows(bucket, rankMax)) yield { ...row, value: this.valueOf(bucket, row) };
   }
 
   valueOf(bucket: Bucket, row: Row): Uint8Array {
     return row.copy ?? this.#read(bucket, row);
+  }
+
+  close(): void {
+    this.#tables.close();
   }
 }

@@ -1,34 +1,34 @@
 // The command `snapshot salvage`. It writes the recovered store as a snapshot, and keeps that file or restores it.
 
-import { appendFileSync, createReadStream, existsSync, mkdtempSync, realpathSync, rmSync } from "node:fs";
+import { createReadStream, existsSync, mkdtempSync, realpathSync, rmSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
-import { AuthRecords } from "../../core/auth/auth-records.ts";
-import { root } from "../../core/auth/requester.ts";
-import { writeBump } from "../../core/mvcc/record-import.ts";
+import { type Logger, silentLogger } from "../../lib/log.ts";
+import { plainLine } from "../../lib/text/plain-text.ts";
 import { dataDirPaths } from "../../storage/data-dir.ts";
-import { nodeDisk, withoutSyncs } from "../../storage/disk.ts";
-import { type Command, type Context, uintOf } from "../command.ts";
-import { writeBuckets, writeNewFile } from "../datadir/export-data-dir.ts";
-import { hashRootPassword, setRootPassword } from "../datadir/root-password.ts";
+import { nodeDisk } from "../../storage/disk.ts";
+import type { Command, CommandResult, Context } from "../command.ts";
 import { nearestDirectory } from "../datadir/snapshot-restore.ts";
 import { digestOf } from "../snapshot/digest.ts";
 import { bootstrapMember } from "../snapshot/first-member.ts";
-import { firstMemberFlags, firstMemberOf, rootPasswordOf } from "../snapshot/flags.ts";
+import { firstMemberFlags, firstMemberOf } from "../snapshot/flags.ts";
 import { inheritanceOfDataDir } from "../snapshot/provenance.ts";
-import { type Result, resultFlag, withJsonResult } from "../snapshot/result.ts";
+import { type Result, ResultError, resultFlag, withJsonResult } from "../snapshot/result.ts";
 import { legacyFlags } from "../snapshot/stored-commands.ts";
-import type { Loss } from "./rebuild.ts";
-import { Report } from "./report.ts";
-import { withSalvagedStore } from "./salvage.ts";
+import { defaultListPaths, type FindingList, ListFile, listOnStandardError } from "./report/list.ts";
+import { Report } from "./report/report.ts";
+import { type Summary, summaryText } from "./report/summary.ts";
+import { AmbiguityError } from "./salvage.ts";
+import { sourcePathOf } from "./source.ts";
+import { ConsentError, lossBump, type SalvageContext, writeSnapshot } from "./write-snapshot.ts";
 
-/** The increase of the revision if writes may be lost. It is above the number of writes that a WAL can have lost. */
-const lossBump = 1_000_000_000;
+type Target = Summary["target"];
 
 export const salvageCommand: Command = {
-  synopsis: "DIR --data-dir DIR --name NAME --initial-advertise-peer-urls URL [flags]",
+  synopsis: "SOURCE --data-dir DIR --name NAME --initial-advertise-peer-urls URL [flags]",
   summary: "Recovers the data of a stopped member of etcdlike or etcd, whose files may be damaged.",
-  details: `Creates the data directory of a single-member cluster, or a snapshot file. Does not modify DIR, and logs everything
-that is lost. The result is one line of JSON.`,
+  details: `SOURCE is a data directory, or a copy of etcd's db or a snapshot file, and is not modified. The command creates the
+data directory of a single-member cluster, or a snapshot file. On a terminal it prints a short report, and writes the list
+of losses to a file. Otherwise the result is one line of JSON, and the list goes to standard error.`,
   wordCount: [1, 1],
   flags: {
     ...firstMemberFlags,
@@ -44,30 +44,108 @@ that is lost. The result is one line of JSON.`,
       value: "FILE",
       help: "write a snapshot for etcd or etcdlike; replaces --data-dir and the member's flags",
     },
-    "wal-dir": { value: "DIR", help: "WAL directory of the stopped member (default: member/wal in DIR)" },
+    "wal-dir": { value: "DIR", help: "WAL directory of the stopped member (default: member/wal in SOURCE)" },
     "accept-loss": {
       help: `continue although data is lost, and increase the revision by at least ${lossBump}`,
+    },
+    base: {
+      value: "BASE",
+      help: "if the files allow several results, take the one that the error lists as BASE",
+    },
+    "write-out": {
+      value: "text|json",
+      short: "w",
+      help: "output format (default: text on a terminal, and otherwise json)",
+    },
+    "report-file": {
+      value: "FILE",
+      help: "write the list of losses to this new file (default with text: a file beside the result)",
     },
     ...resultFlag,
   },
   ignores: legacyFlags,
-  run: withJsonResult(runSalvage),
+  run,
 };
 
-async function runSalvage(context: Context): Promise<Result> {
+async function run(context: Context): Promise<CommandResult> {
   const { given, words } = context;
-  const flag = given.oneOf("data-dir", "snapshot-file") ?? "data-dir";
-  const [target, from] = [given.required(flag), words[0] ?? ""];
-  for (const source of [from, given.value("wal-dir") ?? from]) rejectOverlap({ source, target, flag });
-  const report = new Report(context);
-  const result = await (flag === "data-dir"
-    ? createDataDir(context, report)
-    : createFile(context, report, target));
+  const flag = given.oneOf("data-dir", "snapshot-file") === "snapshot-file" ? "snapshot-file" : "data-dir";
+  const target: Target = { flag, path: given.required(flag) };
+  // Released versions ignored this flag, so any other value means the default.
+  const format = given.text("write-out");
+  const isText = format === "text" || (format !== "json" && context.isTerminal === true);
+  const report = new Report(listOf(context, isText ? defaultListPaths(target.path) : []));
+  const notes: string[] = [];
+  const salvage = {
+    ...context,
+    from: sourcePathOf(words[0] ?? ""),
+    report,
+    log: isText ? loggerInto(notes) : context.log,
+  };
+  let failure: unknown;
+  const printed = await withJsonResult(() =>
+    create(salvage, target).catch((error: unknown) => {
+      failure = error;
+      throw error instanceof AmbiguityError
+        ? new ResultError(error.message, { candidates: error.candidates })
+        : error;
+    }),
+  )(context).finally(() => report.list.close());
+  return isText ? asText(printed, { report, notes, target, failure }) : printed;
+}
+
+function listOf(context: Context, defaultPaths: readonly string[]): FindingList {
+  const path = context.given.value("report-file");
+  const paths = path === undefined ? defaultPaths : [path];
+  return paths.length === 0 ? listOnStandardError(context) : new ListFile(paths);
+}
+
+/** Returns a logger that collects the warnings, and drops the rest. */
+function loggerInto(notes: string[]): Logger {
+  const add = (message: string) => void notes.push(message);
+  return { ...silentLogger, warn: add, error: add };
+}
+
+interface Ending {
+  readonly report: Report;
+  readonly notes: readonly string[];
+  readonly target: Target;
+  readonly failure: unknown;
+}
+
+function asText(
+  { exitCode, stdout }: CommandResult,
+  { report, notes, target, failure }: Ending,
+): CommandResult {
+  const { findings, list } = report;
+  const { error }: { error?: string } = JSON.parse(stdout);
+  const needsConsent = failure instanceof ConsentError;
+  const stderr = error === undefined || needsConsent ? "" : `Error: ${plainLine(error)}\n`;
+  if (findings === undefined)
+    return { exitCode, stdout: notes.map((note) => `${plainLine(note)}\n`).join(""), stderr };
+  const failed = needsConsent ? "needs consent" : "failed";
+  const end = error === undefined ? "created" : failed;
+  const warnings = [...report.warnings, ...notes];
+  return { exitCode, stdout: summaryText({ findings, warnings, listPath: list.path, target, end }), stderr };
+}
+
+async function create(context: SalvageContext, target: Target): Promise<Result> {
+  const { given, from, report } = context;
+  const reportFile = given.value("report-file");
+  if (reportFile !== undefined && existsSync(reportFile))
+    throw new Error(`nothing was salvaged, because --report-file ${reportFile} exists`);
+  for (const source of [from, given.value("wal-dir") ?? from]) {
+    rejectOverlap(source, target);
+    if (reportFile !== undefined) rejectOverlap(source, { flag: "report-file", path: reportFile });
+  }
+  const result = await (target.flag === "data-dir"
+    ? createDataDir(context)
+    : createFile(context, target.path));
   return { ...result, ...report.fields };
 }
 
-async function createDataDir(context: Context, report: Report): Promise<Result> {
-  const { given, log } = context;
+async function createDataDir(context: SalvageContext): Promise<Result> {
+  const { given, log, from } = context;
   const member = { ...firstMemberOf(context), clusterState: given.text("initial-cluster-state") ?? "new" };
   const initialCluster = given.value("initial-cluster")?.split(",") ?? [];
   if (initialCluster.some((one) => !one.startsWith(`${member.name}=`)))
@@ -75,15 +153,12 @@ async function createDataDir(context: Context, report: Report): Promise<Result> 
       "ignoring the other members in --initial-cluster: salvage on one member only, and add the others to it",
     );
   const result = await bootstrapMember(member, async (scratchDir) => {
-    const { path, bumpRevision, memberId } = await writeSnapshot(context, report, {
-      scratchDir,
-      isRestored: true,
-    });
+    const { path, bumpRevision, memberId } = await writeSnapshot(context, { scratchDir, isRestored: true });
     return {
       path,
       digest: await digestOf(createReadStream(path)),
       hashCheck: "skipped",
-      overrides: { bumpRevision, ...(await inheritanceOfDataDir(context.words[0] ?? "", memberId, log)) },
+      overrides: { bumpRevision, ...(await inheritanceOfDataDir(from, memberId, log)) },
     };
   });
   if (result.restored) return result;
@@ -99,11 +174,11 @@ async function createDataDir(context: Context, report: Report): Promise<Result> 
   return result;
 }
 
-async function createFile(context: Context, report: Report, target: string): Promise<Result> {
+async function createFile(context: SalvageContext, target: string): Promise<Result> {
   if (existsSync(target)) throw new Error(`nothing was salvaged, because --snapshot-file ${target} exists`);
   const scratchDir = mkdtempSync(`${target}.salvaging-`);
   try {
-    const { path } = await writeSnapshot(context, report, { scratchDir, isRestored: false });
+    const { path } = await writeSnapshot(context, { scratchDir, isRestored: false });
     const file = nodeDisk.open(path, "readOnly");
     nodeDisk.fdatasync(file);
     nodeDisk.close(file);
@@ -115,67 +190,14 @@ async function createFile(context: Context, report: Report, target: string): Pro
   }
 }
 
-/** With `isRestored`, the bump and the root password are left to the restore, which records the revision before its bump. */
-async function writeSnapshot(
-  context: Context,
-  report: Report,
-  { scratchDir, isRestored }: { readonly scratchDir: string; readonly isRestored: boolean },
-) {
-  const { given, log, words } = context;
-  const [path, password, wantedBump] = [
-    join(scratchDir, "snapshot.db"),
-    rootPasswordOf(context),
-    uintOf(given, "bump-revision"),
-  ];
-  const options = {
-    from: words[0] ?? "",
-    walDir: given.value("wal-dir"),
-    scratchDir,
-    onLoss: (loss: Loss) => report.addLoss(loss),
-    onSkip: (basis: string, reason: string) =>
-      log.info("a base does not give the exact state", { basis, reason }),
-  };
-  const outcome = await withSalvagedStore(options, async (salvaged) => {
-    const [{ backend, store }, { lost }] = [salvaged.replay, report];
-    log.info("read the member's data", {
-      basis: salvaged.basis,
-      ...salvaged.position,
-      "compact-revision": store.compactRevision,
-    });
-    const mayLackWrites = lost.count > 0 || (salvaged.mayHavePeers && !given.has("bump-revision"));
-    const bump = Math.max(wantedBump, mayLackWrites ? lossBump : 0);
-    report.addDoubts(salvaged, bump);
-    if (lost.count > 0 && !given.isSet("accept-loss")) {
-      throw new Error(
-        `data is lost (${lost.first.join("; ")}). The log lists all ${lost.count} losses. Nothing was created: ` +
-          "use another member or a backup, or accept the loss with --accept-loss (on Kubernetes, survivor.acceptLoss)",
-      );
-    }
-    const auth = new AuthRecords(backend);
-    const hasRoot =
-      !auth.isEnabled || auth.user(root)?.password.length || auth.user(root)?.options?.noPassword;
-    if (lost.count > 0 && !hasRoot && password === undefined)
-      throw new Error("the user root is lost: set a new password with --root-password-file");
-    if (!isRestored && password !== undefined && !setRootPassword(backend, await hashRootPassword(password)))
-      log.warn("the snapshot has no user root, so no password was set");
-    if (!isRestored && bump > 0) writeBump(backend, store.currentRevision, bump);
-    writeNewFile(withoutSyncs(nodeDisk), path, (file) => writeBuckets(backend, file));
-    return { bumpRevision: bump, memberId: salvaged.memberId };
-  });
-  appendFileSync(path, (await digestOf(createReadStream(path))).sha256, "hex");
-  return { path, ...outcome };
-}
-
-function rejectOverlap({
-  source,
-  target,
-  flag,
-}: Readonly<Record<"source" | "target" | "flag", string>>): void {
+function rejectOverlap(
+  source: string,
+  { flag, path }: { readonly flag: string; readonly path: string },
+): void {
   if (!existsSync(source)) return;
-  const parent = nearestDirectory(resolve(target));
-  const [one, other] = [realpathSync(source), join(realpathSync(parent), relative(parent, resolve(target)))];
-  if (`${one}/`.startsWith(`${other}/`) || `${other}/`.startsWith(`${one}/`))
-    throw new Error(
-      `--${flag} ${target} overlaps with ${source}, which must not change: choose another path`,
-    );
+  const parent = nearestDirectory(resolve(path));
+  const read = `${realpathSync(source)}/`;
+  const written = `${join(realpathSync(parent), relative(parent, resolve(path)))}/`;
+  if (read.startsWith(written) || written.startsWith(read))
+    throw new Error(`--${flag} ${path} overlaps with ${source}, which must not change: choose another path`);
 }

@@ -23,7 +23,7 @@ interface Finding {
   readonly lastRevision?: number;
 }
 
-const kindsWithKey = ["key", "outdated", "unverified"];
+const kindsWithKey = ["key", "outdated", "value", "unverified"];
 
 /** `lostCount` is `lost.count` of the standard output, and `stderr` has one line of JSON for each finding. */
 export function parseReport(lostCount: number, stderr: string): Report {

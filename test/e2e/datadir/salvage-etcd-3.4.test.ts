@@ -106,6 +106,21 @@ test("etcd 3.4 cannot read its own WAL entry of over 10 MiB, but etcd 3.5 and a 
   assert.deepEqual(await keysIn(await startEtcd(t, dataDir, "etcd-3.5")), keys);
 });
 
+test("etcd 3.4 with authentication starts with its users and keys, although its WAL has passwords in clear text", async (t) => {
+  const dataDir = join(scratchDir(t), "data");
+  const root = "--user=root:secret";
+  const etcd = await startEtcd(t, dataDir);
+  await etcdctlLines(etcd, ["user add root:secret", "role add root", "user grant-role root root"]);
+  await etcdctlLines(etcd, ["auth enable", `${root} put last write`]);
+  const keys = await keysIn(etcd, root);
+  await etcd.stop();
+  rmSync(join(dataDir, dbFile));
+
+  const rescued = await startEtcd(t, await rescue(release, dataDir));
+  assert.deepEqual(await keysIn(rescued, root), keys);
+  await assert.rejects(etcdctl(rescued, "get", "last"), /user name is empty/);
+});
+
 test("etcd 3.4 with authentication starts with its users and keys, if db has all changes of passwords", async (t) => {
   const dataDir = join(scratchDir(t), "data");
   const root = "--user=root:secret";

@@ -116,7 +116,7 @@ test("a zeroed block inside a large value is taken from an older copy of its pag
     damaged.fill(0, block, block + pageBytes);
   }
   const lost = await salvage(damaged);
-  const warned = lost.unverified?.filter(({ hasZeros }) => hasZeros).map(({ key }) => textOf(key));
+  const warned = lost.losses.flatMap(({ kind, key }) => (kind === "value" && key ? [textOf(key)] : []));
   assert.deepEqual([wrongKeys(keys, lost.keys), warned], [["/app/k0286"], ["/app/k0286"]]);
 
   let withCopies = damaged;

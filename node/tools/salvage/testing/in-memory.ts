@@ -10,35 +10,33 @@ import { smallBucketsByName } from "../../../lib/backend.ts";
 import { isNamedBucket, setByName } from "../../../lib/named-records.ts";
 import { MemoryEngine } from "../../../storage/testing/memory-engine.ts";
 import { Replay } from "../../archive/replay.ts";
-import type { Loss } from "../rebuild.ts";
 import { type SalvageOptions, withSalvagedStore } from "../salvage.ts";
 
-const withStore: NonNullable<SalvageOptions["withStore"]> = (source, complete) => async (_options, use) => {
-  const engine = new MemoryEngine();
-  const backend = new Overlay(engine);
-  for (const bucket of smallBucketsByName) {
-    for (const { key, value } of source.records(bucket)) {
-      if (isNamedBucket(bucket)) setByName(backend, bucket, key, value);
-      else backend.put(bucket, key, value);
+export const withStore: NonNullable<SalvageOptions["withStore"]> =
+  (source, complete) => async (_options, use) => {
+    const engine = new MemoryEngine();
+    const backend = new Overlay(engine);
+    for (const bucket of smallBucketsByName) {
+      for (const { key, value } of source.records(bucket)) {
+        if (isNamedBucket(bucket)) setByName(backend, bucket, key, value);
+        else backend.put(bucket, key, value);
+      }
     }
-  }
-  const records = new RecordImport(backend, new Lessor(backend));
-  for (const { key, value } of source.records("key")) records.add(key, value);
-  complete(backend);
-  await new Promise<void>((done) => backend.flush(done));
-  return use(new Replay(engine, 0));
-};
+    const records = new RecordImport(backend, new Lessor(backend));
+    for (const { key, value } of source.records("key")) records.add(key, value);
+    complete(backend);
+    await new Promise<void>((done) => backend.flush(done));
+    return use(new Replay(engine, 0));
+  };
 
 /** Returns the losses and the recovered store, before the revision is bumped. */
-export async function salvageInMemory(from: string, walDir?: string) {
-  const losses: Loss[] = [];
+export async function salvageInMemory(from: string, walDir?: string, base?: string) {
   const scratchDir = mkdtempSync(join(tmpdir(), "etcdlike-test-"));
   try {
-    const options = { from, walDir, scratchDir, withStore, onLoss: (loss: Loss) => void losses.push(loss) };
-    return await withSalvagedStore(options, (salvaged) => ({
+    return await withSalvagedStore({ from, walDir, base, scratchDir, withStore }, (salvaged) => ({
       ...salvaged,
-      unverified: salvaged.unverified && [...salvaged.unverified],
-      losses,
+      unverified: [...salvaged.unverifiedKeys()],
+      losses: [...salvaged.losses],
     }));
   } finally {
     rmSync(scratchDir, { recursive: true });

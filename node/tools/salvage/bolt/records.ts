@@ -1,21 +1,21 @@
 // Says which records of etcd's store are well-formed. bbolt has no checksums, so the form of a record is all that can
 // show damage. Most bytes of a key or a value have no form.
 
-import { decodeLease, leaseKey } from "../../core/lease/record.ts";
-import { versionOf } from "../../core/membership/cluster-version.ts";
-import { decodeDowngrade } from "../../core/membership/downgrade-record.ts";
-import { decodeMember } from "../../core/membership/member.ts";
-import { checkRecordKey } from "../../core/mvcc/record-import.ts";
-import { isTombstoneKey, mainOf, recordKeyBytes } from "../../core/mvcc/revision.ts";
-import { counterOf, decodeConfState } from "../../core/replica/durable-state.ts";
-import type { Bucket } from "../../lib/backend.ts";
-import { equalBytes, textOf } from "../../lib/bytes.ts";
-import { hexId } from "../../lib/ids.ts";
-import type { BoltRecord } from "../../storage/bbolt/reader.ts";
-import { codecs } from "../../wire/codecs.ts";
-import { decodeKeyValue, keyValueSize } from "../../wire/hot-kv.ts";
-import { Reader } from "../../wire/reader.ts";
-import { unlessDamaged } from "./store-file.ts";
+import { decodeLease, leaseKey } from "../../../core/lease/record.ts";
+import { versionOf } from "../../../core/membership/cluster-version.ts";
+import { decodeDowngrade } from "../../../core/membership/downgrade-record.ts";
+import { decodeMember } from "../../../core/membership/member.ts";
+import { checkRecordKey } from "../../../core/mvcc/record-import.ts";
+import { isTombstoneKey, mainOf, recordKeyBytes } from "../../../core/mvcc/revision.ts";
+import { counterOf, decodeConfState } from "../../../core/replica/durable-state.ts";
+import type { Bucket } from "../../../lib/backend.ts";
+import { equalBytes, textOf } from "../../../lib/bytes.ts";
+import { hexId } from "../../../lib/ids.ts";
+import type { BoltRecord } from "../../../storage/bbolt/reader.ts";
+import { codecs } from "../../../wire/codecs.ts";
+import { decodeKeyValue, keyValueSize } from "../../../wire/hot-kv.ts";
+import { Reader } from "../../../wire/reader.ts";
+import { unlessDamaged } from "../damage.ts";
 
 /** The unit in which disks lose data. */
 export const blockBytes = 4096;
@@ -64,6 +64,12 @@ export function isWellFormed(bucket: Bucket, { key, value }: BoltRecord): boolea
   }
 }
 
+/** Says whether this is a key of the bucket `key`, which is a revision. */
+export function isRecordId(id: Uint8Array): boolean {
+  const hasLength = id.length === recordKeyBytes || isTombstoneKey(id);
+  return hasLength && revisionMark.equals(id.subarray(markOffset, markOffset + revisionMark.length));
+}
+
 function isKeyValue(value: Uint8Array, id: Uint8Array): boolean {
   checkRecordKey(id);
   // A restore with --bump-revision writes an empty record.
@@ -74,24 +80,37 @@ function isKeyValue(value: Uint8Array, id: Uint8Array): boolean {
   return kv.modRevision === mainOf(id) && kv.version > 0 && kv.createRevision <= kv.modRevision;
 }
 
-/** Yields the records of the bucket `key` in a leaf whose header or table of elements is damaged. */
+/** Yields the records of the bucket `key` in what is left of a leaf whose header or table of elements is lost. */
 export function* carveRecords(bytes: Buffer): Generator<BoltRecord & { readonly hasNext: boolean }> {
-  for (let mark = bytes.indexOf(revisionMark, markOffset); mark >= 0; ) {
-    const start = mark - markOffset;
-    const valueStart = start + recordKeyBytes + Number(isTombstoneKey(bytes.subarray(start, mark + 10)));
-    const end = unlessDamaged(() => {
-      const reader = new Reader(bytes);
-      reader.position = valueStart;
-      for (const tag of keyValueTags) if (bytes[reader.position] === tag) reader.skip(reader.tag());
-      return reader.position;
-    });
-    const record = { key: bytes.subarray(start, valueStart), value: bytes.subarray(valueStart, end) };
-    const isFound = end !== undefined && end > valueStart && isWellFormed("key", record);
-    mark = bytes.indexOf(revisionMark, (isFound ? end : start + 1) + markOffset);
-    const hasNext = mark - markOffset === end;
-    if (isFound && (hasNext || isZero(bytes.subarray(end, blockEndOf(end - 1)))))
-      yield { ...record, hasNext };
+  const startOfNext = (from: number) => bytes.indexOf(revisionMark, from + markOffset) - markOffset;
+  let start = startOfNext(0);
+  while (start >= 0) {
+    const record = recordAt(bytes, start);
+    if (record === undefined) {
+      start = startOfNext(start + 1);
+      continue;
+    }
+    const end = start + record.key.length + record.value.length;
+    start = startOfNext(end);
+    // A leaf has either the next record or zeros after a record.
+    const hasNext = start === end;
+    if (hasNext || isZero(bytes.subarray(end, blockEndOf(end - 1)))) yield { ...record, hasNext };
   }
+}
+
+/** Returns the record that begins at this offset, if it is well-formed. Its length follows from its fields. */
+function recordAt(bytes: Buffer, start: number): BoltRecord | undefined {
+  const isTombstone = isTombstoneKey(bytes.subarray(start, start + recordKeyBytes + 1));
+  const valueStart = start + recordKeyBytes + Number(isTombstone);
+  const end = unlessDamaged(() => {
+    const reader = new Reader(bytes);
+    reader.position = valueStart;
+    for (const tag of keyValueTags) if (bytes[reader.position] === tag) reader.skip(reader.tag());
+    return reader.position;
+  });
+  if (end === undefined || end <= valueStart) return undefined;
+  const record = { key: bytes.subarray(start, valueStart), value: bytes.subarray(valueStart, end) };
+  return isWellFormed("key", record) ? record : undefined;
 }
 
 /**
@@ -99,21 +118,16 @@ export function* carveRecords(bytes: Buffer): Generator<BoltRecord & { readonly 
  * show. `start` is the offset of the record's key in its page.
  */
 export function checkedBytesOf({ key, value }: BoltRecord, start: number, hasNext: boolean): number {
-  const [valueStart, checkedEnd] = [start + key.length, blockEndOf(start + markOffset)];
+  const valueStart = start + key.length;
+  const checkedEnd = blockEndOf(start + markOffset);
   const isFollowed = hasNext && valueStart + value.length + markOffset < checkedEnd + blockBytes;
   return isFollowed ? value.length : Math.max(0, Math.min(value.length, checkedEnd - valueStart));
 }
 
-/** Says whether `copy` differs from `whole`, and only by disk blocks of zeros. Its first block ends at `checkedBytes`. */
-export function lacksBlocksOf(whole: Uint8Array, copy: Uint8Array, checkedBytes: number): boolean {
-  const mended = Buffer.from(copy);
-  for (let at = checkedBytes; at < copy.length; at += blockBytes)
-    if (isZero(copy.subarray(at, at + blockBytes))) mended.set(whole.subarray(at, at + blockBytes), at);
-  return mended.equals(whole) && !mended.equals(copy);
-}
-
 export function isZero(bytes: Uint8Array): boolean {
-  return bytes.every((byte) => byte === 0);
+  return (
+    bytes.length === 0 || (bytes[0] === 0 && Buffer.compare(bytes.subarray(1), bytes.subarray(0, -1)) === 0)
+  );
 }
 
 function blockEndOf(offset: number): number {

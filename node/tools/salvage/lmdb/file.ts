@@ -1,18 +1,16 @@
 // Finds the states and the intact records in a damaged LMDB file. Nothing in the file is trusted but a record's checksum,
 // which also proves the record's bucket. page.ts describes the format.
 
-import { type Bucket, buckets } from "../../lib/backend.ts";
-import { textOf } from "../../lib/bytes.ts";
-import { FatalError } from "../../lib/fatal.ts";
-import { BoltError } from "../../storage/bbolt/format.ts";
-import { type DiskFile, nodeDisk } from "../../storage/disk.ts";
-import { checkRecord, seedOf, trailerBytes } from "../../storage/lmdb/envelope.ts";
-import { type Meta, readMeta } from "../../storage/lmdb/pages/data-file.ts";
-import { pageRoles, readFreeList } from "../../storage/lmdb/pages/free-list.ts";
-import { headerBytes, nodeHeadBytes, Page, PageError } from "../../storage/lmdb/pages/page.ts";
-import { pageBytes } from "../../storage/lmdb/pages/page-size.ts";
-import { databaseBytes, TreeFile } from "../../storage/lmdb/pages/tree.ts";
-import { WireError } from "../../wire/error.ts";
+import { type Bucket, buckets } from "../../../lib/backend.ts";
+import { textOf } from "../../../lib/bytes.ts";
+import { type DiskFile, nodeDisk } from "../../../storage/disk.ts";
+import { checkRecord, seedOf, trailerBytes } from "../../../storage/lmdb/envelope.ts";
+import { type Meta, readMeta } from "../../../storage/lmdb/pages/data-file.ts";
+import { pageRoles, readFreeList } from "../../../storage/lmdb/pages/free-list.ts";
+import { headerBytes, nodeHeadBytes, Page } from "../../../storage/lmdb/pages/page.ts";
+import { pageBytes } from "../../../storage/lmdb/pages/page-size.ts";
+import { databaseBytes, TreeFile } from "../../../storage/lmdb/pages/tree.ts";
+import { unlessDamaged } from "../damage.ts";
 
 /** The store as of one transaction. `meta` is absent if its meta page is damaged. */
 export interface StoreState {
@@ -27,6 +25,15 @@ export interface LeafRecord {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
 }
+
+/** A bucket's entry in LMDB's main database. */
+export interface Database {
+  readonly root: number;
+  readonly count: number;
+}
+
+/** The two pages before this one are the meta pages. */
+export const firstDataPage = 2;
 
 /** A file can end before its last page, but not by this many pages. */
 const missingPagesMax = 1 << 24;
@@ -53,27 +60,24 @@ export class StoreFile {
     nodeDisk.close(this.#file);
   }
 
-  /** Returns at least one state, the newest first. In a copy of a running member, the meta pages do not name the newest. */
+  /** Returns the states, the newest first. In a copy of a running member, the meta pages do not name the newest. */
   states(): StoreState[] {
     const location = { path: this.#path, fileBytes: this.#fileBytes };
-    const states: StoreState[] = [0, 1]
+    const named: StoreState[] = [0, 1]
       .flatMap((page) => unlessDamaged(() => readMeta(nodeDisk, this.#file, { ...location, page })) ?? [])
       .map((meta) => ({ ...meta, meta }));
-    const named = [...states];
-    for (let number = 2; number < this.pageCount; number++) {
+    const found: StoreState[] = [];
+    for (let number = firstDataPage; number < this.pageCount; number++) {
       const { page } = this.read(number);
-      this.lastTransactionId = Math.max(this.lastTransactionId, page?.transactionId ?? 0);
-      if (
-        page === undefined ||
-        named.some(
-          ({ mainRoot, transactionId }) => mainRoot === number && transactionId >= page.transactionId,
-        )
-      )
-        continue;
-      if (databasesIn(page).size > 0) states.push({ transactionId: page.transactionId, mainRoot: number });
+      if (page === undefined) continue;
+      const { transactionId } = page;
+      this.lastTransactionId = Math.max(this.lastTransactionId, transactionId);
+      const isNamed = named.some(
+        (state) => state.mainRoot === number && state.transactionId >= transactionId,
+      );
+      if (!isNamed && databasesIn(page).size > 0) found.push({ transactionId, mainRoot: number });
     }
-    states.sort((a, b) => b.transactionId - a.transactionId);
-    return states.length > 0 ? states : [{ transactionId: Number.POSITIVE_INFINITY, mainRoot: undefined }];
+    return [...named, ...found].sort((a, b) => b.transactionId - a.transactionId);
   }
 
   /** Returns 1 for each page that the state's trees use; undefined if its free list cannot be read. */
@@ -92,7 +96,7 @@ export class StoreFile {
 
   /** Yields the content of each run of overflow pages, which begins with a large value. */
   *largeValues(): Generator<Uint8Array> {
-    for (let number = 2; number < this.pageCount; number++) {
+    for (let number = firstDataPage; number < this.pageCount; number++) {
       const { page } = this.read(number);
       if (page?.kind !== "big" || page.overflowCount * pageBytes > valueBytesMax) continue;
       const bytes = new Uint8Array(page.overflowCount * pageBytes);
@@ -118,7 +122,8 @@ export class StoreFile {
   /** Returns the record whose node begins at this offset of a leaf, if it is intact and in one of these buckets. */
   recordAt(bytes: Buffer, node: number, candidates: readonly Bucket[]) {
     if (node + nodeHeadBytes > pageBytes) return undefined;
-    const [size, flags] = [bytes.readUInt32LE(node), bytes.readUInt16LE(node + 4)];
+    const size = bytes.readUInt32LE(node);
+    const flags = bytes.readUInt16LE(node + 4);
     const keyEnd = node + nodeHeadBytes + bytes.readUInt16LE(node + 6);
     // The node of a large value holds its first overflow page, a transaction ID and the page count.
     const end = keyEnd + (flags === 1 ? 24 : size);
@@ -139,14 +144,15 @@ export class StoreFile {
 }
 
 /** Returns the root page and the record count of each bucket that a page of LMDB's main database lists. */
-export function databasesIn(page: Page | undefined): Map<string, { root: number; count: number }> {
-  const databases = new Map<string, { root: number; count: number }>();
+export function databasesIn(page: Page | undefined): Map<string, Database> {
+  const databases = new Map<string, Database>();
   for (let i = 0; page?.kind === "leaf" && i < page.count; i++) {
     const node = unlessDamaged(() => page.node(i));
     if (node === undefined || !page.isNamedDatabase(node) || page.keyEnd(node) + databaseBytes > pageBytes)
       continue;
     const record = Buffer.from(page.view(page.keyEnd(node), page.keyEnd(node) + databaseBytes));
-    const [count, root] = [Number(record.readBigUInt64LE(32)), Number(record.readBigInt64LE(40))];
+    const count = Number(record.readBigUInt64LE(32));
+    const root = Number(record.readBigInt64LE(40));
     databases.set(textOf(page.key(node).subarray(0, -1)), { root, count });
   }
   return databases;
@@ -154,19 +160,9 @@ export function databasesIn(page: Page | undefined): Map<string, { root: number;
 
 /** Returns the offset of a leaf's lowest node, if the header and the table of offsets agree on it. */
 export function firstNodeOf(bytes: Buffer): number | undefined {
-  const [tableBytes, lowest] = [bytes.readUInt16LE(20), bytes.readUInt16LE(22)];
+  const tableBytes = bytes.readUInt16LE(20);
+  const lowest = bytes.readUInt16LE(22);
   if (tableBytes > lowest || headerBytes + lowest >= pageBytes) return undefined;
   const offsets = new Uint16Array(bytes.buffer, bytes.byteOffset + headerBytes, tableBytes >>> 1);
   return Math.min(...offsets) === lowest ? headerBytes + lowest : undefined;
-}
-
-/** Returns undefined if `read` finds damage. */
-export function unlessDamaged<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if (error instanceof FatalError && error.reason.endsWith("_DAMAGED")) return undefined;
-    if ([PageError, WireError, BoltError].some((type) => error instanceof type)) return undefined;
-    throw error;
-  }
 }
