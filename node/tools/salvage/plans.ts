@@ -1,6 +1,7 @@
 // Lists the bases that a salvage can try, in the order in which they are trusted, and builds them.
 
 import { Base, type Cut, isProvenByChecksums } from "./base.ts";
+import { ranks } from "./record-table.ts";
 import { findRewind } from "./rewind.ts";
 import type { Scans } from "./scans.ts";
 import type { Source } from "./source.ts";
@@ -46,6 +47,8 @@ export function baseOf(
 ): Base | undefined {
   const scan = scans.of(state);
   const { table } = scan;
+  if (table.index === undefined && table.lastRevision(ranks.later) === 0 && !table.isComplete("meta"))
+    return undefined;
   // An older state without an index may be that of an unfinished restore, which has the keys but no users.
   if (table.index === undefined && state !== scans.newest?.state && table.isComplete("meta"))
     return undefined;

@@ -15,8 +15,7 @@ export interface Tally {
 }
 
 /** What is known about a recovered store. */
-export interface Findings
-  extends Pick<Salvaged, "basis" | "reason" | "position" | "hasChecksums" | "mayHavePeers"> {
+export interface Findings extends Pick<Salvaged, "basis" | "position" | "hasChecksums" | "mayHavePeers"> {
   readonly counts: KeyCounts;
   readonly lossesByKind: ReadonlyMap<Loss["kind"], Tally>;
   /** True if changes up to an unknown revision may be lost. */
@@ -66,9 +65,9 @@ export class Report {
     }
     const unverifiedCount = this.#listUnverified(salvaged);
     this.#addDoubts(salvaged, bump);
-    const { basis, reason, position, hasChecksums, mayHavePeers } = salvaged;
+    const { basis, position, hasChecksums, mayHavePeers } = salvaged;
     const counts = countKeys(salvaged);
-    const origin = { basis, reason, position, hasChecksums, mayHavePeers };
+    const origin = { basis, position, hasChecksums, mayHavePeers };
     this.findings = { ...origin, counts, lossesByKind, mayLackLaterChanges, unverifiedCount, bump };
   }
 

@@ -18,12 +18,12 @@ export interface Summary {
 const resourceRowsMax = 12;
 
 export function summaryText({ findings, warnings, listPath, target, end }: Summary): string {
-  const { counts, position, basis, reason } = findings;
+  const { counts, position, basis } = findings;
   const verb = end === "created" ? "Recovered" : "Found";
   const blocks = [
     [
       `${verb} ${amount(counts.total.recovered, "key")} at revision ${position.revision}.`,
-      `Source: ${basis}${reason === undefined ? "" : `, which ${reason}`}.`,
+      `Source: ${basis}.`,
     ],
     resourceTable(counts),
     section("Certain", certainties(findings)),
@@ -64,10 +64,12 @@ function certainties(findings: Findings): string[] {
   else if (mayLackLaterChanges)
     lines.push(`The files show no loss for ${unlisted}, as of revision ${position.revision}.`);
   else lines.push(`The files show no loss for ${unlisted}.`);
-  if (hasChecksums) return lines;
-  const blocks =
-    unverifiedCount === 0 ? "" : `, nor need a lost block in ${amount(unverifiedCount, "large value")}`;
-  return [...lines, `etcd's store has no checksums, so a flipped bit would not show${blocks}.`];
+  if (!hasChecksums) lines.push("etcd's store has no checksums, so a flipped bit in it would not show.");
+  if (unverifiedCount > 0)
+    lines.push(
+      `Nothing suggests damage in ${amount(unverifiedCount, "large value")} that cannot be verified.`,
+    );
+  return lines;
 }
 
 function lossLines({ counts, lossesByKind }: Findings): string[] {
@@ -75,6 +77,7 @@ function lossLines({ counts, lossesByKind }: Findings): string[] {
   const examplesOf = (kind: Loss["kind"]) => examples(lossesByKind.get(kind));
   const v2Count = lossesByKind.get("v2")?.count ?? 0;
   return [
+    ...(lossesByKind.has("revisions") ? ["Possibly missing: keys and changes whose names are unknown."] : []),
     ...(missing > 0 ? [`Missing: ${amount(missing, "key")} whose names are known.`] : []),
     ...(uncertain > 0
       ? [`Recovered, but possibly outdated, deleted or damaged: ${amount(uncertain, "key")}.`]
