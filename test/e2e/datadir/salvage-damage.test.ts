@@ -256,6 +256,43 @@ test("rejects a store and a WAL of different histories, and several possible sto
   }
 });
 
+test("a leaf in the place of the root does not pass as the whole tree, and no key is dropped", async (t) => {
+  const member = await restoredMember(t, many("k", 300), [put("last", "1")]);
+  const original = readFileSync(member.store);
+  const pageBytes = 8192;
+  const pageAt = (offset: number) => original.subarray(offset, offset + pageBytes);
+  const offsets = Array.from({ length: original.length / pageBytes - 2 }, (_, i) => (i + 2) * pageBytes);
+  const leaves = offsets.filter((offset) => pageAt(offset).includes("value-k"));
+  // The keys of a branch in the bucket `key` are revisions.
+  const roots = offsets.filter(
+    (offset) => pageAt(offset)[18] === 1 && pageAt(offset).includes("_\0\0\0\0\0\0\0\0"),
+  );
+  assert.ok(leaves.length > 5 && roots.length > 0);
+  for (const leaf of [leaves[0], leaves.at(-1)] as number[]) {
+    const bytes = Buffer.from(original);
+    // The page keeps its own number and transaction.
+    for (const root of roots) pageAt(leaf).copy(bytes, root + 16, 16);
+    writeFileSync(member.store, bytes);
+    const { keys, named } = await salvage(member);
+    assert.deepEqual([keys, named], [member.contents.keys, []]);
+  }
+});
+
+test("names a key that only a free page has, if the key index is lost too", async (t) => {
+  const steps = [...many("k", 5), put("lost", "current"), "flush", put("b", "1"), compact(8)] as const;
+  const member = await restoredMember(t, steps);
+  const bytes = readFileSync(member.store);
+  const pages = [...bytes.toString("latin1").matchAll(/current/g)].map(({ index }) => index - (index % 8192));
+  const transactionOf = (page: number) => bytes.readUInt32LE(page + 8);
+  const [oldest, ...newer] = pages.sort((a, b) => transactionOf(a) - transactionOf(b));
+  assert.ok(oldest !== undefined && newer.length > 0);
+  for (const page of newer) bytes.write("X", bytes.indexOf("current", page));
+  writeFileSync(member.store, bytes);
+  damage(member.store, "flip", "lost\0\x01");
+  const { keys, named } = await salvage(member);
+  assert.ok(keys.has("lost") || named.includes("key lost"), named.join());
+});
+
 test("after damage to any block of the store, every key is right or reported as lost", async (t) => {
   const large = (key: string) => put(key, `value-${key}-${"y".repeat(9_000)}`);
   const restored: Step[] = [

@@ -29,6 +29,8 @@ export interface Subtree {
   readonly firstId: Uint8Array;
   /** Undefined if its last leaf is lost. */
   readonly lastId: Uint8Array | undefined;
+  /** True if other pages look like the rest of a tree of which this is the last part. */
+  readonly hasRival: boolean;
 }
 
 /** bbolt merges a branch that is less than a quarter full, so each branch but the root has at least this many children. */
@@ -62,10 +64,10 @@ export class Evidence {
       compareBytes(firstNeeded, this.#startOfOtherRoots) < 0 ? firstNeeded : this.#startOfOtherRoots;
   }
 
-  canBeRoot({ isNamed, height, firstId, lastId }: Subtree): boolean {
+  canBeRoot({ isNamed, height, firstId, lastId, hasRival }: Subtree): boolean {
     if (mainOf(firstId) === firstRevision) return true;
     if (compareBytes(firstId, this.#startOfOtherRoots) > 0) return false;
-    if (isNamed && lastId !== undefined && this.#isOfThisCommit(lastId)) return true;
+    if (isNamed && !hasRival && lastId !== undefined && this.#isOfThisCommit(lastId)) return true;
     if (mainOf(firstId) > mainOf(this.latestRootStart)) return false;
     if (isNamed && this.isCommitted) return true;
     // If this page had a left sibling, all leaves below that would have to be unreadable.

@@ -167,7 +167,19 @@ export class KeyTree {
   #canBeRoot(page: TreePage): boolean {
     const { height, lastId } = this.#reachOf(page);
     const isNamed = page.number === this.#rootPage;
-    return this.#evidence.canBeRoot({ isNamed, height, firstId: page.firstId, lastId });
+    const hasRival = isNamed && this.#hasRival(page);
+    return this.#evidence.canBeRoot({ isNamed, height, firstId: page.firstId, lastId, hasRival });
+  }
+
+  /** Looks for an intact branch that begins earlier, and for a leaf of which this page is a misplaced copy. */
+  #hasRival({ number, isLeaf, firstId, lastId }: TreePage): boolean {
+    for (const other of this.#catalog.pagesStartingIn(noId, firstId)) {
+      if (other.number === number) continue;
+      const isEarlier = compareBytes(other.firstId, firstId) < 0;
+      if (isEarlier && !other.isLeaf && this.#reachOf(other).isWhole) return true;
+      if (!isEarlier && isLeaf && equalBytes(other.lastId, lastId)) return true;
+    }
+    return false;
   }
 
   /** Takes a page at the tree's right edge, and says whether it stops short of the compaction although its end is intact. */
