@@ -18,7 +18,7 @@ import { spanOf, type Task } from "./source.ts";
 import { childSizes, usageTree } from "./usage-tree.ts";
 import { isSecret, renderValue } from "./values.ts";
 
-export interface Context<Result> extends Task, Pick<About, "allowsWrites" | "hasLogin" | "isDemo"> {
+export interface Context<Result> extends Task, Pick<About, "allowsWrites" | "hasLogin"> {
   readonly report: (progress: string, partial?: Result) => void;
 }
 
@@ -39,16 +39,17 @@ const separator = { type: "string", pattern: "^(?![A-Za-z0-9\\\\])[ -~]$", defau
 const undoFields = { prefix: text, isKey: { ...flag, default: false }, revision: pastRevision };
 
 type Handlers = { readonly [Name in CallName]: Handler<RequestOf<Name>, ResultOf<Name>> };
-export type DemoHandlers = Pick<Handlers, "demo" | "control">;
+/** The demo adds two requests, and replaces `about`. */
+export type DemoHandlers = Pick<Handlers, "about" | "demo" | "control">;
 
-export const handlers: Omit<Handlers, keyof DemoHandlers> = {
+export const handlers: Omit<Handlers, "demo" | "control"> = {
   about: {
     fields: {},
-    run: async (_, { source, stop, allowsWrites, hasLogin, isDemo }) => ({
+    run: async (_, { source, stop, allowsWrites, hasLogin }) => ({
       ...(await source.about(stop)),
       allowsWrites,
       hasLogin,
-      isDemo,
+      isDemo: false,
     }),
   },
   overview: { fields: {}, run: (_, { source }) => source.overview() },

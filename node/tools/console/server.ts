@@ -189,7 +189,6 @@ function addRoute(
           report,
           allowsWrites,
           hasLogin,
-          isDemo: options.demo !== undefined,
         }),
       });
     } catch (error) {

@@ -53,6 +53,18 @@ Press Ctrl-C to stop the members and delete their data.
 function handlersOf(recorder: Recorder): DemoHandlers {
   const { members } = recorder;
   return {
+    // The page needs this response before it shows the controls, so it must not depend on a running member.
+    about: {
+      fields: {},
+      run: async (_, { allowsWrites, hasLogin }) => ({
+        kind: "etcdlike",
+        place: members.map(({ endpoint }) => endpoint).join(", "),
+        user: "",
+        allowsWrites,
+        hasLogin,
+        isDemo: true,
+      }),
+    },
     demo: { fields: {}, run: async () => recorder.state() },
     control: {
       fields: {

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import { etcdlike, startCommand } from "../support/command.ts";
-import { api, button, card, openPage, screenshot, shows, startConsole } from "./support.ts";
+import { api, button, card, goTo, openPage, screenshot, shows, startConsole } from "./support.ts";
 
 test("the demo shows elections and gaps in writes, only it has the controls, and Ctrl-C leaves nothing", async (t) => {
   const tempDir = scratchDir(t);
@@ -69,6 +69,36 @@ test("the demo shows elections and gaps in writes, only it has the controls, and
   running.child.kill("SIGINT");
   assert.equal((await running.finished).code, 0, running.stderr);
   assert.deepEqual([pids.filter((pid) => existsSync(`/proc/${pid}`)), readdirSync(tempDir)], [[], []]);
+});
+
+test("the demo can be reloaded and restarted while all its members are down", async (t) => {
+  const running = startCommand(["demo", "--listen=127.0.0.1:0"], {
+    env: { TMPDIR: scratchDir(t) },
+    timeoutMs: 600_000,
+  });
+  t.after(() => running.child.kill());
+  await running.printed("token=");
+  const page = await openPage(t, running.stdout.trim());
+  const names = ["m1", "m2", "m3"];
+  for (const [fault, state, remedy] of [
+    ["Kill", /stopped/, "Restart"],
+    ["Pause", /paused/, "Resume"],
+  ] as const) {
+    for (const name of names) {
+      await button(card(page, name), fault).click();
+      await shows(card(page, name).locator(".badge"), state);
+    }
+    await goTo(page, "#/overview");
+    await page.reload();
+    await shows(page.getByRole("alert"), /No member responds/);
+    await goTo(page, "#/demo");
+    await page.reload();
+    await shows(page.getByRole("alert"), /No write has succeeded/);
+    for (const name of names) await button(card(page, name), remedy).click();
+    await shows(page.getByRole("note"), /^Kill the leader/);
+  }
+  running.child.kill("SIGINT");
+  assert.equal((await running.finished).code, 0, running.stderr);
 });
 
 test("the demo rejects an address that others could reach", async () => {
