@@ -15,6 +15,8 @@ export interface MemberAccess extends ChannelSettings {
   readonly login: Login | undefined;
   /** The timeout for authentication, and for requests without an explicit timeout (default 10 s). */
   readonly timeoutMs?: number | undefined;
+  /** Gets a token from another member. A learner rejects logins, but accepts the tokens of its cluster. */
+  readonly authenticateAtVoter?: Authenticate;
 }
 
 export interface ClusterAccess {
@@ -46,6 +48,7 @@ export class MemberClient {
   readonly #channel: Channel;
   readonly #session: Session;
   readonly #timeoutMs: number;
+  readonly #authenticateAtVoter: Authenticate | undefined;
 
   /** Throws if `endpoint` is not of the form http(s)://HOST:PORT, or if a certificate cannot be read. */
   constructor(endpoint: string, access: MemberAccess) {
@@ -53,6 +56,7 @@ export class MemberClient {
     this.#channel = new Channel(endpoint, access);
     this.#session = new Session(access.login === undefined ? [] : [access.login]);
     this.#timeoutMs = access.timeoutMs ?? 10_000;
+    this.#authenticateAtVoter = access.authenticateAtVoter;
   }
 
   async status(): Promise<MemberStatus> {
@@ -123,9 +127,22 @@ export class MemberClient {
   }
 
   #authenticate(stop?: AbortSignal): Authenticate {
-    return (login) =>
-      this.#channel.unary(services.auth.authenticate, login, { timeoutMs: this.#timeoutMs, stop });
+    return async (login) => {
+      try {
+        return await this.#channel.unary(services.auth.authenticate, login, {
+          timeoutMs: this.#timeoutMs,
+          stop,
+        });
+      } catch (error) {
+        if (this.#authenticateAtVoter === undefined || !isRejectedByLearner(error)) throw error;
+        return this.#authenticateAtVoter(login);
+      }
+    };
   }
+}
+
+export function isRejectedByLearner(error: unknown): boolean {
+  return error instanceof RequestError && error.details === "etcdserver: rpc not supported for learner";
 }
 
 /** Calls `use` with a new client, and closes the client afterwards. */

@@ -1,6 +1,13 @@
 // One user's connections to the members of a cluster. Requests go to one member, and reads fail over to the next.
 
-import { MemberClient, type MethodOf, RequestError } from "../../../common/etcd-client/member-client.ts";
+import {
+  isRejectedByLearner,
+  type Login,
+  MemberClient,
+  type MethodOf,
+  RequestError,
+} from "../../../common/etcd-client/member-client.ts";
+import { services } from "../../../wire/services.ts";
 import type { Connection } from "../../connection.ts";
 
 export class Cluster {
@@ -11,7 +18,8 @@ export class Cluster {
   /** Throws an Error for a malformed endpoint or an unusable certificate. */
   constructor(options: Connection) {
     this.options = options;
-    this.clients = options.endpoints.map((endpoint) => new MemberClient(endpoint, options.access));
+    const access = { ...options.access, authenticateAtVoter: (login: Login) => this.#authenticate(login) };
+    this.clients = options.endpoints.map((endpoint) => new MemberClient(endpoint, access));
     this.#current = this.clients[0] as MemberClient;
   }
 
@@ -65,6 +73,23 @@ export class Cluster {
   close(): void {
     for (const client of this.clients) client.close();
   }
+
+  /** Logs in at any voter. It uses connections without credentials, because the others would first log in themselves. */
+  async #authenticate(login: Login): Promise<{ readonly token: string }> {
+    const { access, dialTimeoutMs } = this.options;
+    const anonymous = new Cluster({ ...this.options, access: { ...access, login: undefined } });
+    const logins = anonymous.clients.map((client) =>
+      client.call(services.auth.authenticate, login, dialTimeoutMs),
+    );
+    try {
+      return await Promise.any(logins);
+    } catch (error) {
+      const { errors } = error as AggregateError;
+      throw errors.find((one) => !isRejectedByLearner(one)) ?? errors[0];
+    } finally {
+      anonymous.close();
+    }
+  }
 }
 
 export function hasStatus(error: unknown, status: string): error is RequestError {
@@ -73,5 +98,5 @@ export function hasStatus(error: unknown, status: string): error is RequestError
 
 function shouldFailOver(error: unknown): boolean {
   if (!(error instanceof RequestError)) return false;
-  return ["UNAVAILABLE", "DEADLINE_EXCEEDED"].includes(error.status) || error.details.includes("learner");
+  return ["UNAVAILABLE", "DEADLINE_EXCEEDED"].includes(error.status) || isRejectedByLearner(error);
 }
