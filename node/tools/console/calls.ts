@@ -11,6 +11,8 @@ export type Line<Result> =
 export interface Calls {
   about: Call<Empty, About>;
   overview: Call<Empty, Overview>;
+  /** This makes each member read its whole store. A difference stays in the overview until the hashes are equal. */
+  compareHashes: Call<Empty, HashComparison>;
   /** The keys and prefixes directly below a prefix. Revision 0 means the current revision. */
   names: Call<Parent & { start: string; revision: number }, Page<Child>>;
   /** The key counts and sizes of a prefix's first `limit` children. The list is empty if the server is etcd. */
@@ -248,6 +250,8 @@ export interface MemberRow {
         /** The member's backend quota; 0 if it is unknown. */
         readonly quotaBytes: number;
         readonly isNearQuota: boolean;
+        /** The errors that the member reports, apart from alarms and a missing leader. */
+        readonly errors: readonly string[];
       }
     | undefined;
   /** Why the member did not respond; empty otherwise. */
@@ -264,12 +268,43 @@ export interface Problem {
   readonly runbook: string;
 }
 
+/** One check of one member. It is "skipped" if it was not possible, as without a permission. */
+export interface Check {
+  readonly member: string;
+  /** A learner has "catchUp" instead of "commit". "revision" is listed only if it has not passed. */
+  readonly kind: "read" | "commit" | "catchUp" | "revision";
+  readonly result: "passed" | "failed" | "skipped";
+  /** Why the check has not passed; empty otherwise. */
+  readonly reason: string;
+}
+
+/** At the same Raft index, a member's revision is at least `revisionCount` lower than that of the members `ahead`. */
+export interface RevisionGap {
+  readonly member: string;
+  readonly ahead: readonly string[];
+  readonly revisionCount: number;
+}
+
+export interface MemberHash {
+  readonly member: string;
+  readonly hash: number;
+  readonly revision: number;
+  readonly compactRevision: number;
+}
+
+export interface HashComparison {
+  /** With "incomplete", no difference was found, but some or all of the members could not be compared. */
+  readonly outcome: "equal" | "different" | "incomplete" | "failed";
+  readonly text: string;
+  readonly hashes: readonly MemberHash[];
+}
+
 /** One data point of the charts. An unknown value is null. */
 export interface Sample {
   readonly timeMs: number;
   readonly readsPerSecond: number | null;
   readonly writesPerSecond: number | null;
-  /** The duration of one linearizable read by the console. */
+  /** The duration of the console's linearizable read on the slowest member. */
   readonly readMs: number | null;
   /** The p99 WAL fsync latency of the slowest member. */
   readonly walSyncMs: number | null;
@@ -279,10 +314,13 @@ export interface Overview {
   readonly revision: number;
   readonly members: readonly MemberRow[];
   readonly alarms: readonly { readonly member: string; readonly alarm: string }[];
+  readonly checks: readonly Check[];
   readonly problems: readonly Problem[];
   readonly samples: readonly Sample[];
   /** Describes each check that was skipped, and why. The web UI reports a healthy cluster only if this is empty. */
   readonly notes: readonly string[];
+  /** Remarks that do not affect the verdict, such as why the figures from the metrics are missing. */
+  readonly hints: readonly string[];
 }
 
 export interface Lease {

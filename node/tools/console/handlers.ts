@@ -53,6 +53,7 @@ export const handlers: Omit<Handlers, "demo" | "control"> = {
     }),
   },
   overview: { fields: {}, run: (_, { source }) => source.overview() },
+  compareHashes: { fields: {}, run: (_, { source, stop }) => source.compareHashes(stop) },
   names: {
     fields: { prefix: text, separator, start: text, revision },
     run: ({ start, revision, ...parent }, task) =>

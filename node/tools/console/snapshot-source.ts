@@ -69,7 +69,12 @@ export class SnapshotSource implements Source {
     const notes = [
       `The snapshot has the revisions ${Math.max(1, store.compactRevision)} to ${store.currentRevision}.`,
     ];
-    return { revision: store.currentRevision, members, alarms, problems: [], samples: [], notes };
+    const revision = store.currentRevision;
+    return { revision, members, alarms, checks: [], problems: [], samples: [], notes, hints: [] };
+  }
+
+  async compareHashes(): Promise<never> {
+    throw new Error("A snapshot has no members whose hashes could be compared.");
   }
 
   async range(request: RangeRequest, stop: AbortSignal) {

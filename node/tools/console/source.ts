@@ -12,7 +12,7 @@ import type {
   SearchRequest,
   SearchResponse,
 } from "../../wire/rpc.ts";
-import type { About, Accounts, Lease, Overview } from "./calls.ts";
+import type { About, Accounts, HashComparison, Lease, Overview } from "./calls.ts";
 import type { Cluster } from "./cluster/cluster.ts";
 
 /** Every method rejects with an Error whose message is meant for the user. `stop` cancels the work. */
@@ -21,6 +21,7 @@ export interface Source {
   readonly cluster: Cluster | undefined;
   about(stop: AbortSignal): Promise<Pick<About, "kind" | "place" | "user">>;
   overview(): Promise<Overview>;
+  compareHashes(stop: AbortSignal): Promise<HashComparison>;
   /** Rejects with a CompactedError for a compacted revision. The result's `revision` is the current revision. */
   range(request: RangeRequest, stop: AbortSignal): Promise<KeyPage & { readonly revision: number }>;
   /** Returns the parts of a span that the user may read, in key order. */

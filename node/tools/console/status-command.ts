@@ -5,43 +5,53 @@ import { humanBytes } from "../../lib/text/human-bytes.ts";
 import { plainLine } from "../../lib/text/plain-text.ts";
 import { type Command, formatFlag } from "../command.ts";
 import { type Connection, connectionOf, localConnectionFlags, withVariable } from "../connection.ts";
-import type { Overview } from "./calls.ts";
-import { ClusterSource } from "./cluster/cluster-source.ts";
+import type { MemberRow, Overview } from "./calls.ts";
+import { Cluster } from "./cluster/cluster.ts";
+import { Identity } from "./cluster/identity.ts";
+import { Monitor } from "./cluster/monitor.ts";
+import { withHashes } from "./problems.ts";
 
 const exitCodes = { healthy: 0, unhealthy: 1, unknown: 3 } as const;
 
 export const status: Command = {
   synopsis: "[flags]",
   summary: "Shows the members, the leader and the problems of a cluster of etcdlike or etcd.",
-  details: `The exit code is 0 if the cluster is healthy, 1 if it has a problem, and 3 if no problem was found but something could
+  details: `The cluster is healthy if every member serves a read and a test entry is committed through every voter. No key is written.
+The exit code is 0 if the cluster is healthy, 1 if it has a problem, and 3 if no problem was found but something could
 not be checked. Members that are not in --endpoints are contacted at their advertised client URLs.`,
   wordCount: [0, 0],
   flags: {
     "write-out": withVariable("write-out", { help: "", ...formatFlag["write-out"] }),
+    "compare-hashes": { help: "also compare the KV hashes, for which each member reads its whole store" },
     ...localConnectionFlags,
     cluster: withVariable("cluster", { default: "true", help: "with =false, contact only --endpoints" }),
   },
   async run({ given }) {
     const isJson = given.choice("write-out", ["table", "simple", "json"]) === "json";
     const connection = connectionOf(given);
-    let overview = await overviewOf(connection);
-    const more = given.isSet("cluster") ? otherEndpoints(overview, connection) : [];
-    if (more.length > 0)
-      overview = await overviewOf({ ...connection, endpoints: [...connection.endpoints, ...more] });
+    const more = given.isSet("cluster")
+      ? otherEndpoints(await withMonitor(connection, (monitor) => monitor.members()), connection)
+      : [];
+    const endpoints = [...connection.endpoints, ...more];
+    const { overview, hashes } = await withMonitor({ ...connection, endpoints }, async (monitor) => {
+      const overview = await monitor.overview();
+      const hashes = given.isSet("compare-hashes") ? await monitor.compareHashes() : undefined;
+      return { overview: hashes === undefined ? overview : withHashes(overview, hashes), hashes };
+    });
     const { samples: _, ...facts } = overview;
     const health = facts.problems.length > 0 ? "unhealthy" : facts.notes.length > 0 ? "unknown" : "healthy";
-    const stdout = isJson ? `${JSON.stringify({ health, ...facts })}\n` : textOf(overview);
+    const stdout = isJson ? `${JSON.stringify({ health, ...facts, hashes })}\n` : textOf(overview);
     return { exitCode: exitCodes[health], stdout, stderr: "" };
   },
 };
 
-function overviewOf(connection: Connection): Promise<Overview> {
-  const source = new ClusterSource(connection);
-  return source.overview().finally(() => source.close());
+function withMonitor<T>(connection: Connection, use: (monitor: Monitor) => Promise<T>): Promise<T> {
+  const cluster = new Cluster(connection);
+  return use(new Monitor(cluster, new Identity(cluster))).finally(() => cluster.close());
 }
 
 /** Returns the URLs of the members that were not contacted. A password that was sent over TLS is not sent without it. */
-function otherEndpoints({ members }: Overview, { endpoints }: Connection): readonly string[] {
+function otherEndpoints(members: readonly MemberRow[], { endpoints }: Connection): readonly string[] {
   const pattern = endpoints.some((one) => one.startsWith("https:"))
     ? /^https:\/\/.+:\d+$/
     : /^https?:\/\/.+:\d+$/;
@@ -51,7 +61,7 @@ function otherEndpoints({ members }: Overview, { endpoints }: Connection): reado
   );
 }
 
-function textOf({ members, alarms, problems, notes, revision }: Overview): string {
+function textOf({ members, alarms, problems, notes, hints, revision }: Overview): string {
   const hasLeader = members.some(({ role, status }) => role === "leader" && status);
   const rows = members.map(({ name, id, url, role, status, error }) => [
     name,
@@ -83,6 +93,7 @@ function textOf({ members, alarms, problems, notes, revision }: Overview): strin
     ...problems.map(({ severity, text }) => `${severity === "critical" ? "Critical" : "Warning"}: ${text}`),
     ...notes.map((note) => `Note: ${note}`),
   ];
-  const healthy = `Healthy: all members respond and have the same leader. The revision is ${revision}.`;
-  return `${tableText([headings, ...rows])}\n${findings.map(plainLine).join("\n") || healthy}\n`;
+  const healthy = `Healthy: every member serves reads, and the cluster commits. The revision is ${revision}.`;
+  const lines = [...hints.map((hint) => `Hint: ${hint}`), ...(findings.length === 0 ? [healthy] : findings)];
+  return `${tableText([headings, ...rows])}\n${lines.map(plainLine).join("\n")}\n`;
 }

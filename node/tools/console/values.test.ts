@@ -112,9 +112,16 @@ test("the problem list says that a CORRUPT alarm still allows reads, and does no
     sizeInUseBytes: 0,
     quotaBytes: 0,
     isNearQuota: false,
+    errors: [],
   };
   const members = [{ ...unchecked, id: "a", name: "a", status }, unchecked];
-  const problems = problemsOf({ members, alarms: [{ member: "a", alarm: "CORRUPT" }], walSyncMs: new Map() });
+  const problems = problemsOf({
+    members,
+    alarms: [{ member: "a", alarm: "CORRUPT" }],
+    checks: [],
+    revisionGaps: [],
+    walSyncMs: new Map(),
+  });
   assert.deepEqual(
     problems.map(({ text }) => text),
     [

@@ -1,14 +1,19 @@
 // A table of faults against probes, on a cluster of etcd and on one of etcdlike. Where a probe calls the member of etcd
-// unhealthy and no put succeeds through ours, it must call ours unhealthy too.
+// unhealthy and no put succeeds through ours, it must call ours unhealthy too. On both clusters, clients that write
+// throughout are the judge of `etcdlike status` and of the console's Overview.
 
 import assert from "node:assert/strict";
 import { describe, type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Client, credentials } from "@grpc/grpc-js";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
+import type { Overview } from "../../../node/tools/console/calls.ts";
+import { runInProcess } from "../../../node/tools/testing/run.ts";
 import { TestClient } from "../../conformance/client.ts";
 import { tool } from "../../tools/etcdctl.ts";
 import type { MemberKind } from "../../tools/member.ts";
 import { freePort } from "../../tools/ports.ts";
+import { api, type Console, startConsole } from "../console/support.ts";
 import { TestCluster, type TestMember } from "../support/clusters.ts";
 import { put, succeed } from "../support/kv.ts";
 import { type DiskFault, injectDiskFault } from "../support/traced-disk.ts";
@@ -17,6 +22,7 @@ const timeout = 300_000;
 /** Longer than the request timeout of 7 s, after which a member fails a request by itself. */
 const probeTimeoutMs = 10_000;
 const hangMs = 600_000;
+const writePauseMs = 200;
 /** The encoded HealthCheckResponse with the status SERVING. */
 const servingResponse = Buffer.of(8, 1);
 
@@ -178,16 +184,105 @@ async function startMembers(t: TestContext, kind: MemberKind, size = 3): Promise
   return [leader, ...cluster.members.filter((member) => member !== leader)];
 }
 
-/** Injects the fault, and lets puts run into it. */
-async function observe(t: TestContext, faults: AsyncDisposableStack, kind: MemberKind, { fault, size }: Row) {
+/** A client that puts a key through one member, again and again, until it is disposed of. */
+class Writer {
+  /** Whether each finished put has succeeded. */
+  readonly results: boolean[] = [];
+  #isStopped = false;
+
+  constructor(member: TestMember) {
+    void this.#run(member);
+  }
+
+  [Symbol.dispose](): void {
+    this.#isStopped = true;
+  }
+
+  async #run(member: TestMember): Promise<void> {
+    while (!this.#isStopped) {
+      this.results.push(await serves(member));
+      await sleep(writePauseMs);
+    }
+  }
+}
+
+/** Runs `work`. Returns its result, and for each writer the results of the puts that have overlapped with it. */
+async function whileWriting<T>(writers: readonly Writer[], work: () => Promise<T>) {
+  const starts = writers.map(({ results }) => results.length);
+  const result = await work();
+  const ends = writers.map(({ results }) => results.length + 1);
+  await eventually("the last puts have finished", () =>
+    writers.every(({ results }, i) => results.length >= (ends[i] ?? 0)),
+  );
+  return { result, puts: writers.map(({ results }, i) => results.slice(starts[i], ends[i])) };
+}
+
+function endpointsFlag(members: readonly TestMember[]): string {
+  return `--endpoints=${members.map(({ endpoint }) => endpoint).join()}`;
+}
+
+/** `status` gets one endpoint, and must find the other members. */
+function runStatus(members: readonly TestMember[], position = 0) {
+  return runInProcess(["status", endpointsFlag(members.slice(position, position + 1))]);
+}
+
+/** Returns an overview that the console has not cached from an earlier request. */
+function freshOverview(served: Console): Promise<Overview> {
+  const nowMs = Date.now();
+  return eventually("the console has polled the members", async () => {
+    const overview = await api(served, "overview", {});
+    return (overview.samples.at(-1)?.timeMs ?? 0) > nowMs && overview;
+  });
+}
+
+/** Injects the fault into a cluster that the console has found healthy, and lets puts run into it. */
+async function observe(t: TestContext, faults: AsyncDisposableStack, kind: MemberKind, row: Row) {
+  const { fault, size, live = all } = row;
   const members = await startMembers(t, kind, size);
+  const served = await startConsole(t, [endpointsFlag(members)]);
+  const writers = members.map((member) => faults.use(new Writer(member)));
+  await eventually(`the Overview of ${kind} is green`, async () => {
+    const { problems, notes } = await api(served, "overview", {});
+    return problems.length + notes.length === 0;
+  });
   await fault(faults, members);
   await Promise.all(members.map(serves));
   await Promise.all(members.map(serves));
-  return { members, failing: await Promise.all(members.map(failingProbes)) };
+  const { result, puts } = await whileWriting(writers, () =>
+    Promise.all([
+      Promise.all(members.map(failingProbes)),
+      runStatus(members, live.at(-1)),
+      freshOverview(served),
+    ]),
+  );
+  const [failing, status, overview] = result;
+  return { kind, members, served, failing, status, overview, puts };
 }
 
-describe("no probe is greener than on etcd", { concurrency: 3 }, () => {
+/** Both must report a problem if no put succeeds through some member, and neither may raise a false alarm. */
+async function expectVerdictsToMatchPuts(
+  t: TestContext,
+  { kind, members, served, status, overview, puts }: Awaited<ReturnType<typeof observe>>,
+  row: Row,
+): Promise<void> {
+  const summary = `${kind} has the puts ${JSON.stringify(puts.map((results) => [...new Set(results)]))}`;
+  t.diagnostic(`${summary}, and status says:\n${status.stdout}`);
+  if (puts.some((results) => !results.includes(true))) {
+    assert.equal(status.exitCode, 1, `${summary}, but status says:\n${status.stdout}`);
+    assert.notDeepEqual(overview.problems, [], `${summary}, but the Overview has no problem`);
+  } else if (row.faulty === undefined && row.serving.length === members.length) {
+    await eventually(`status finds ${kind} healthy`, async () => (await runStatus(members)).exitCode === 0);
+    // Unlike `status`, the Overview can warn of a slow disk.
+    await eventually(`the Overview finds that ${kind} serves`, async () => {
+      const { problems, notes } = await api(served, "overview", {});
+      return notes.length === 0 && problems.every(({ runbook }) => runbook === "EtcdlikeSlowDisk");
+    });
+  }
+}
+
+describe("no probe is greener than on etcd, and status and the Overview agree with the writers", {
+  concurrency: 3,
+}, () => {
   for (const row of rows)
     test(`when ${row.what}`, { timeout }, async (t) => {
       await using faults = new AsyncDisposableStack();
@@ -198,6 +293,7 @@ describe("no probe is greener than on etcd", { concurrency: 3 }, () => {
       t.diagnostic(
         `failing on etcd: ${JSON.stringify(etcd.failing)}; on ours: ${JSON.stringify(ours.failing)}`,
       );
+      for (const observed of [etcd, ours]) await expectVerdictsToMatchPuts(t, observed, row);
       for (const [i, member] of ours.members.entries()) {
         if (row.serving.includes(i)) {
           await eventually(`a put succeeds through member ${i}`, () => serves(member));
@@ -243,6 +339,24 @@ test("etcdctl finds the hung disks of an idle cluster, and the members log the s
       async () => (await failingProbes(member)).length === 0,
     );
 });
+
+for (const kind of ["etcd", "etcdlike"] as const)
+  for (const positions of [[1], [1, 2]])
+    test(`status finds the hung disks of ${positions.length} of 3 idle members of ${kind}, and their recovery`, {
+      timeout,
+    }, async (t) => {
+      const members = await startMembers(t, kind);
+      await using faults = new AsyncDisposableStack();
+      await disks(positions, hung)(faults, members);
+      const { exitCode, stdout } = await runStatus(members);
+      assert.match(
+        stdout,
+        new RegExp(`^Critical: A test entry was not committed through .*${members[1]?.name}`, "m"),
+      );
+      assert.equal(exitCode, 1);
+      await faults.disposeAsync();
+      await eventually("the cluster is healthy", async () => (await runStatus(members)).exitCode === 0);
+    });
 
 test("a hung store is logged, and so is its recovery", { timeout }, async (t) => {
   const [member] = (await startMembers(t, "etcdlike", 1)) as [TestMember];

@@ -60,6 +60,10 @@ export class ClusterSource implements Source {
     return this.#monitor.overview();
   }
 
+  compareHashes(stop: AbortSignal) {
+    return this.#monitor.compareHashes(stop);
+  }
+
   async range(request: RangeRequest, stop: AbortSignal) {
     const timeoutMs = request.rangeEnd.length === 0 ? this.cluster.options.commandTimeoutMs : scanTimeoutMs;
     try {

@@ -19,6 +19,8 @@ export interface MemberMetrics {
   readonly quotaBytes: number;
   /** With `--compact-near-quota`, a file near the quota is normal. */
   readonly compactsNearQuota: boolean;
+  /** Only etcdlike reports this. Unlike etcd, it goes on applying entries while its own WAL hangs. */
+  readonly isWalStalled: boolean;
   /** Whether the member is connected to each peer, by the peer's ID. A peer that was never connected has no entry. */
   readonly peers: ReadonlyMap<string, boolean>;
 }
@@ -39,7 +41,11 @@ export async function fetchMetrics(
       `${endpoint}/metrics`,
       { ...secure, agent: false, signal: AbortSignal.timeout(timeoutMs) },
       resolve,
-    ).on("error", reject);
+    ).on("error", (cause: NodeJS.ErrnoException) => {
+      // A port that serves only gRPC responds with an HTTP/2 frame.
+      const isParseError = cause.code?.startsWith("HPE_") === true;
+      reject(isParseError ? new Error("the port does not serve HTTP/1", { cause }) : cause);
+    });
   });
   let text = "";
   for await (const chunk of response.setEncoding("utf8")) {
@@ -63,6 +69,7 @@ export async function fetchMetrics(
     ),
     quotaBytes: samples(/^etcd_server_quota_backend_bytes() (\S+)/gm)[0]?.[1] ?? 0,
     compactsNearQuota: text.includes("\netcdlike_near_quota_steps_total{"),
+    isWalStalled: (samples(/^etcdlike_write_stall_seconds\{stage="(wal)"\} (\S+)/gm)[0]?.[1] ?? 0) > 0,
     peers: new Map(
       samples(/^etcd_network_active_peers\{[^}]*Remote="(\w+)"[^}]*\} (\S+)/gm).map(([id, count]) => [
         id,

@@ -1,24 +1,34 @@
-// Polls the members' status and metrics while a browser requests them, and keeps a few minutes of samples for charts.
+// Checks the members and reads their metrics whenever an overview is requested, and keeps a few minutes of samples for
+// charts. problems.ts turns the results into a verdict.
 
 import { alerts } from "../../../common/alerts.ts";
 import { rangeOf } from "../../../common/etcd-client/key-pages.ts";
-import { type MemberClient, RequestError } from "../../../common/etcd-client/member-client.ts";
+import {
+  isRejectedByLearner,
+  type MemberClient,
+  RequestError,
+} from "../../../common/etcd-client/member-client.ts";
 import { emptyBytes } from "../../../lib/bytes.ts";
 import { hexId } from "../../../lib/ids.ts";
-import { codecs } from "../../../wire/codecs.ts";
 import type { MemberListResponse, StatusResponse } from "../../../wire/rpc.ts";
 import { services } from "../../../wire/services.ts";
 import { describeSeparateClusters, type EndpointView } from "../../connection.ts";
 import { nameText } from "../accounts.ts";
-import type { MemberRow, Overview, Sample } from "../calls.ts";
-import { problemsOf } from "../problems.ts";
+import type { HashComparison, MemberRow, Overview, Sample } from "../calls.ts";
+import { notesOf, problemsOf, withHashes } from "../problems.ts";
 import type { Cluster } from "./cluster.ts";
+import { compareHashes } from "./hashes.ts";
 import type { Identity } from "./identity.ts";
+import { isDenied, MemberChecks, type Target } from "./member-checks.ts";
 import { fetchMetrics, type MemberMetrics, type Rates, ratesBetween } from "./member-metrics.ts";
+import { compareRevisions } from "./revisions.ts";
 
 /** How long the cluster overview is cached, so that requests in quick succession share one result. */
 const cacheTtlMs = 1_500;
 const chartWindowMs = 5 * 60_000;
+/** An alarm among the errors of a Status response. Protobuf's text format omits a member ID of 0. */
+const alarmPattern = /(?:memberID:\s*(\d+)\s+)?alarm:\s*(\w+)/;
+const noLeaderText = "etcdserver: no leader";
 
 interface Probe {
   readonly client: MemberClient;
@@ -29,12 +39,26 @@ interface Probe {
   /** The member's peer connections; undefined if its metrics were not read, or do not name its peers. */
   readonly peers?: MemberMetrics["peers"] | undefined;
   readonly startSeconds?: number | undefined;
+  readonly isWalStalled?: boolean;
+  /** Why a member that has responded has not shown its status. */
   readonly note?: string;
+  /** Why the metrics could not be read. */
+  readonly metricsError?: string;
+}
+
+/** What the members say about themselves. */
+interface Survey {
+  readonly probes: readonly Probe[];
+  readonly members: readonly MemberRow[];
+  /** The members that have reported their status, each once, sorted by name. */
+  readonly targets: readonly Target[];
+  readonly separateClusters: string | undefined;
 }
 
 export class Monitor {
   readonly #cluster: Cluster;
   readonly #identity: Identity;
+  readonly #checks: MemberChecks;
   // The last member list and IDs are cached, so that an unresponsive member is still shown by name.
   #members: MemberListResponse["members"] = [];
   readonly #idsByEndpoint = new Map<string, bigint>();
@@ -42,78 +66,129 @@ export class Monitor {
   #samples: Sample[] = [];
   #latest: Promise<Overview> | undefined;
   #expiresMs = 0;
+  /** The last comparison that has found different hashes, until another finds them equal. */
+  #hashDifference: HashComparison | undefined;
 
   constructor(cluster: Cluster, identity: Identity) {
     this.#cluster = cluster;
     this.#identity = identity;
+    this.#checks = new MemberChecks(cluster.options.commandTimeoutMs);
   }
 
-  overview(): Promise<Overview> {
+  async overview(): Promise<Overview> {
     if (this.#latest === undefined || performance.now() > this.#expiresMs) {
       this.#expiresMs = Number.POSITIVE_INFINITY;
       this.#latest = this.#observe().finally(() => {
         this.#expiresMs = performance.now() + cacheTtlMs;
       });
     }
-    return this.#latest;
+    const overview = await this.#latest;
+    return this.#hashDifference === undefined ? overview : withHashes(overview, this.#hashDifference);
+  }
+
+  /** Returns the members without checking them. */
+  async members(): Promise<readonly MemberRow[]> {
+    return (await this.#survey({ withMetrics: false })).members;
+  }
+
+  async compareHashes(stop?: AbortSignal): Promise<HashComparison> {
+    const survey = await this.#survey({ withMetrics: false });
+    const comparison = await compareHashes(survey, {
+      timeoutMs: this.#cluster.options.commandTimeoutMs,
+      stop,
+    });
+    if (comparison.outcome === "different") this.#hashDifference = comparison;
+    if (comparison.outcome === "equal") this.#hashDifference = undefined;
+    return comparison;
   }
 
   async #observe(): Promise<Overview> {
     const { isUnlimited } = await this.#identity.permissions();
-    const probes = await Promise.all(this.#cluster.clients.map((client) => this.#probe(client, isUnlimited)));
-    const healthy = probes
-      .filter(({ status }) => status?.leader && !status.isLearner)
-      .map(({ client }) => client);
-    this.#cluster.prefer(healthy);
-    const [read, views] = await Promise.all([
-      healthy.length > 0 ? this.#measureRead() : undefined,
-      this.#listMembers(probes),
-    ]);
-    const members = this.#rows(probes);
+    const { probes, members, targets, separateClusters } = await this.#survey({ withMetrics: isUnlimited });
+    // A member without a leader is a problem already, and its checks would only time out.
+    const withLeader = targets.filter(({ status }) => status.leader !== 0n);
+    const served = await this.#checks.run(withLeader, await this.#readableKey());
+    const revisions = await compareRevisions(
+      separateClusters === undefined ? targets : [],
+      this.#cluster.options.commandTimeoutMs,
+    );
+    const checks = [...served.checks, ...revisions.checks];
     const nameOf = (id: bigint | undefined) =>
       members.find((row) => row.id === hexId(id ?? 0n))?.name ?? hexId(id ?? 0n);
     const alarms = alarmsOf(probes).map(({ memberId, alarm }) => ({ member: nameOf(memberId), alarm }));
     const walSyncMs = new Map(
       probes.map(({ status, rates }) => [nameOf(status?.header?.memberId), rates?.walSyncMs ?? 0]),
     );
-    this.#addSample(probes, typeof read === "number" ? read : null);
+    this.#addSample(probes, served.readMs);
     const notes = [
       ...members.flatMap(uncheckedNotesOf),
       ...(members.length > probes.length
         ? ["To check all members, add them to --endpoints or pass --cluster."]
         : []),
       ...probes.flatMap(({ note }) => note ?? []),
-      ...(typeof read === "string" ? [read] : []),
-      ...(isUnlimited
-        ? []
-        : ["Peer connections, throughput and WAL latency are shown to the root role only."]),
+      ...notesOf(checks),
     ];
-    const revision = Math.max(0, ...probes.map(({ status }) => status?.header?.revision ?? 0));
     return {
-      revision,
+      revision: Math.max(0, ...probes.map(({ status }) => status?.header?.revision ?? 0)),
       members,
       alarms,
-      problems: problemsOf({ members, alarms, walSyncMs, separateClusters: describeSeparateClusters(views) }),
+      checks,
+      problems: problemsOf({
+        members,
+        alarms,
+        checks,
+        revisionGaps: revisions.gaps,
+        walSyncMs,
+        separateClusters,
+      }),
       samples: this.#samples,
       notes,
+      hints: metricsHintsOf(probes, isUnlimited),
     };
+  }
+
+  async #survey({ withMetrics }: { readonly withMetrics: boolean }): Promise<Survey> {
+    const probes = await Promise.all(this.#cluster.clients.map((client) => this.#probe(client, withMetrics)));
+    this.#cluster.prefer(
+      probes.filter(({ status }) => status?.leader && !status.isLearner).map(({ client }) => client),
+    );
+    const views = await this.#listMembers(probes);
+    const members = this.#rows(probes);
+    return {
+      probes,
+      members,
+      targets: targetsOf(probes, members),
+      separateClusters: describeSeparateClusters(views),
+    };
+  }
+
+  async #readableKey(): Promise<Uint8Array | undefined> {
+    const [span] = await this.#identity.readable({ start: emptyBytes, end: undefined });
+    return span && rangeOf(span).key;
   }
 
   async #probe(client: MemberClient, withMetrics: boolean): Promise<Probe> {
     const { endpoint } = client;
     const { dialTimeoutMs, access } = this.#cluster.options;
+    const stop = AbortSignal.timeout(dialTimeoutMs + 100);
     let status: StatusResponse;
     try {
-      status = await client.call(
-        services.maintenance.status,
-        {},
-        dialTimeoutMs,
-        AbortSignal.timeout(dialTimeoutMs + 100),
-      );
+      status = await client.call(services.maintenance.status, {}, dialTimeoutMs, stop);
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
       if (error.status === "PERMISSION_DENIED")
         return { client, note: `${endpoint} shows its status to the root role only.` };
+      if (isDenied(error)) return { client, note: `${endpoint} requires authentication. Pass --user.` };
+      if (isRejectedByLearner(error))
+        return {
+          client,
+          note: `${endpoint} is a learner, which accepts no login. Add a voter to --endpoints.`,
+        };
+      if (stop.aborted && error.method === services.auth.authenticate.path)
+        return {
+          client,
+          error: `no response within ${dialTimeoutMs / 1000} s to a login, which needs a commit`,
+        };
       return { client, error: nameText(error.details) };
     }
     this.#idsByEndpoint.set(endpoint, status.header?.memberId ?? 0n);
@@ -128,6 +203,7 @@ export class Monitor {
       return {
         client,
         status: { ...status, dbSizeQuota },
+        isWalStalled: after.isWalStalled,
         rates: before && ratesBetween(before, after),
         // Behind a load balancer or proxy, the metrics may come from another process.
         startSeconds:
@@ -138,11 +214,7 @@ export class Monitor {
             : after.peers,
       };
     } catch (error) {
-      return {
-        client,
-        status,
-        note: `The load, disk and peers of ${endpoint} were not checked, because its metrics cannot be read: ${(error as Error).message}`,
-      };
+      return { client, status, metricsError: nameText((error as Error).message) };
     }
   }
 
@@ -161,18 +233,6 @@ export class Monitor {
     const current = views.find(({ endpoint }) => endpoint === this.#cluster.current.endpoint) ?? views[0];
     this.#members = current?.list.members ?? this.#members;
     return views;
-  }
-
-  /** Returns the duration of a linearizable read in milliseconds, or a message if the read could not be done. */
-  async #measureRead(): Promise<number | string> {
-    const [span] = await this.#identity.readable({ start: emptyBytes, end: undefined });
-    if (span === undefined) return "Reads were not checked, because the user may read no key.";
-    const request = codecs.RangeRequest.create({ key: rangeOf(span).key, countOnly: true });
-    const began = performance.now();
-    return this.#cluster.current.call(services.kv.range, request, this.#cluster.options.dialTimeoutMs).then(
-      () => performance.now() - began,
-      ({ message }: Error) => `The quorum was not confirmed by a linearizable read: ${nameText(message)}`,
-    );
   }
 
   #rows(probes: readonly Probe[]): MemberRow[] {
@@ -199,6 +259,7 @@ export class Monitor {
         sizeInUseBytes: probe.status.dbSizeInUse,
         quotaBytes: probe.status.dbSizeQuota,
         isNearQuota: isNearQuota(probe.status, this.#metrics.get(probe.client.endpoint)),
+        errors: errorsOf(probe),
       },
     });
     const unmatched = new Set(probes);
@@ -262,6 +323,37 @@ export class Monitor {
   }
 }
 
+function targetsOf(probes: readonly Probe[], members: readonly MemberRow[]): Target[] {
+  // Several endpoints can lead to the same member.
+  const targets = new Map<string, Target>();
+  for (const { client, status } of probes) {
+    if (status === undefined) continue;
+    const id = hexId(status.header?.memberId ?? 0n);
+    const name = members.find((row) => row.id === id)?.name ?? client.endpoint;
+    if (!targets.has(id)) targets.set(id, { name, client, status });
+  }
+  return [...targets.values()].sort((a, b) => a.name.localeCompare(b.name));
+}
+
+function errorsOf({ status, isWalStalled }: Probe): string[] {
+  const errors = (status?.errors ?? []).filter((text) => text !== noLeaderText && !alarmPattern.test(text));
+  // A voter in this state also fails its commit check, but a learner has no such check.
+  if (isWalStalled) errors.push("a write to the WAL has not finished");
+  return errors.map(nameText);
+}
+
+/** Missing metrics do not affect the verdict, because the checks show that the members reach their leader. */
+function metricsHintsOf(probes: readonly Probe[], isUnlimited: boolean): string[] {
+  const figures = "Peer connections, throughput and WAL latency";
+  if (!isUnlimited) return [`${figures} are shown to the root role only.`];
+  const without = probes.filter(({ metricsError }) => metricsError !== undefined);
+  if (without.length === 0) return [];
+  const endpoints = without.map(({ client }) => client.endpoint).join(", ");
+  return [
+    `${figures} are not shown for ${endpoints}, because /metrics cannot be read there (${without[0]?.metricsError}). That is normal with --listen-client-http-urls.`,
+  ];
+}
+
 /** The file of a member that compacts near its quota stays large, so only its space in use counts. */
 function isNearQuota(status: StatusResponse, metrics: MemberMetrics | undefined): boolean {
   const bytes = metrics?.compactsNearQuota ? status.dbSizeInUse : status.dbSize;
@@ -282,8 +374,7 @@ function uncheckedNotesOf({ id, name, status, error, reachedBy }: MemberRow): st
 function alarmsOf(probes: readonly Probe[]): { readonly memberId: bigint; readonly alarm: string }[] {
   const texts = new Set(probes.flatMap(({ status }) => status?.errors ?? []));
   return [...texts].flatMap((text) => {
-    // Protobuf's text format omits a member ID of 0.
-    const [, id = "0", alarm] = /(?:memberID:\s*(\d+)\s+)?alarm:\s*(\w+)/.exec(text) ?? [];
+    const [, id = "0", alarm] = alarmPattern.exec(text) ?? [];
     return alarm === undefined ? [] : [{ memberId: BigInt(id), alarm }];
   });
 }

@@ -1,11 +1,12 @@
 // The Overview page: problems, members, and charts of throughput and latency.
 
 import { useState } from "preact/hooks";
-import type { MemberRow, Overview } from "../../calls.ts";
+import type { HashComparison, MemberRow, Overview } from "../../calls.ts";
+import { call } from "../api.ts";
 import { bytesText, numberText, timeText } from "../format.ts";
-import { useAbout, usePoll } from "../hooks.ts";
+import { useAbout, useAction, usePoll } from "../hooks.ts";
 import { Chart } from "../parts/chart.tsx";
-import { Badge, Bar, Card, keyCell, Loader, Notice, Table } from "../parts/layout.tsx";
+import { Badge, Bar, Card, keyCell, Loader, Notice, Progress, Table } from "../parts/layout.tsx";
 import { Runbook } from "../parts/runbook.tsx";
 
 const throughput = [
@@ -16,6 +17,12 @@ const latency = [
   ["readMs", "Linearizable read"],
   ["walSyncMs", "WAL sync p99"],
 ] as const;
+const hashTones = {
+  equal: "good",
+  different: "critical",
+  incomplete: "neutral",
+  failed: "critical",
+} as const;
 
 export function OverviewPage() {
   const overview = usePoll("overview");
@@ -37,7 +44,7 @@ export function OverviewPage() {
           ))}
           {isLive && data.problems.length + data.notes.length === 0 && overview.error === undefined && (
             <Notice tone="good">
-              <span>All members respond and have a leader, and no problem was found.</span>
+              <span>Every member serves reads, the cluster commits, and no problem was found.</span>
               <small>{timeText(data.samples.at(-1)?.timeMs)}</small>
             </Notice>
           )}
@@ -51,6 +58,9 @@ export function OverviewPage() {
               </div>
             </Notice>
           )}
+          {data.hints.map((hint) => (
+            <Notice key={hint}>{hint}</Notice>
+          ))}
           <SummaryCards overview={data} isLive={isLive} />
           <Card title="Members">
             {isLive ? (
@@ -86,10 +96,37 @@ export function OverviewPage() {
               </Card>
             </div>
           )}
+          {isLive && <HashCard onCompared={overview.reload} />}
           {runbook !== undefined && <Runbook name={runbook} onClose={() => setRunbook(undefined)} />}
         </>
       )}
     </Loader>
+  );
+}
+
+function HashCard({ onCompared }: { readonly onCompared: () => void }) {
+  const { run, isBusy, error } = useAction();
+  const [comparison, setComparison] = useState<HashComparison | undefined>(undefined);
+  const compare = async () => {
+    setComparison(undefined);
+    setComparison(await call("compareHashes", {}));
+    onCompared();
+  };
+  const button = (
+    <button type="button" disabled={isBusy} onClick={() => run(compare)}>
+      Compare hashes
+    </button>
+  );
+  return (
+    <Card title="KV hashes" aside={button}>
+      <p>
+        A comparison finds members that have different data at the same revision. Each member reads its whole
+        store, one after the other. An etcd member applies no writes while it does so.
+      </p>
+      {isBusy && <Progress text="Comparing" />}
+      {error !== undefined && <Notice tone="critical">{error}</Notice>}
+      {comparison !== undefined && <Notice tone={hashTones[comparison.outcome]}>{comparison.text}</Notice>}
+    </Card>
   );
 }
 
