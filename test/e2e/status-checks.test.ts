@@ -95,6 +95,21 @@ for (const kind of ["etcdlike", "etcd"] as const) {
   });
 }
 
+test("with authentication, a hung disk is a problem although it already prevents the login", async (t) => {
+  const member = await startMember(t, { kind: "etcdlike" });
+  await etcdctlLines(member, accounts);
+  await using faults = new AsyncDisposableStack();
+  await injectDiskFault(faults, member, { part: "wal", delayMs: 600_000 });
+  const { exitCode, stdout } = await status(
+    member,
+    "--user=root:r",
+    "--dial-timeout=1s",
+    "--command-timeout=1s",
+  );
+  assert.match(stdout, /\n\nCritical: No member responds: .* to a login, which needs a commit\n$/);
+  assert.equal(exitCode, 1);
+});
+
 test("etcdlike 0.5.0 lists alarms without a Raft entry, which does not count as a commit", async (t) => {
   const member = await startMember(t, { kind: "etcdlike", program: await releasedProgram("5515977b") });
   const { stdout } = await eventually("the member is idle", async () => {

@@ -90,7 +90,7 @@ export class Identity {
 
   async #fetchPermissions(): Promise<Permissions> {
     const user = this.#name;
-    if (user === undefined || !(await this.#isAuthEnabled()))
+    if (user === undefined || !(await this.#mayRequireAuth()))
       return { user: "", isUnlimited: true, ranges: undefined };
     const { roles } = await this.#cluster.read(services.auth.userGet, { name: user });
     if (roles.includes("root")) return { user, isUnlimited: true, ranges: undefined };
@@ -106,6 +106,16 @@ export class Identity {
       roles.push({ name: bytesOfString(name), keyPermission: perm });
     }
     return roles;
+  }
+
+  async #mayRequireAuth(): Promise<boolean> {
+    try {
+      return await this.#isAuthEnabled();
+    } catch (error) {
+      // etcd 3.4 has no AuthStatus.
+      if (hasStatus(error, "UNIMPLEMENTED")) return true;
+      throw error;
+    }
   }
 
   async #isAuthEnabled(): Promise<boolean> {

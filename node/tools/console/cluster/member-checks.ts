@@ -109,7 +109,9 @@ export class MemberChecks {
     const listAlarms = codecs.AlarmRequest.create();
     const { header } = await client.call(services.maintenance.alarm, listAlarms, this.#timeoutMs);
     const after = await client.call(services.maintenance.status, {}, this.#timeoutMs);
-    if (!isFrom(voter, header) || !isFrom(voter, after.header)) return { ...otherMember, commitIndex: 0 };
+    // etcd 3.4 does not name the member in its Alarm response.
+    const isOwnResponse = !header?.memberId || isFrom(voter, header);
+    if (!isOwnResponse || !isFrom(voter, after.header)) return { ...otherMember, commitIndex: 0 };
     if (after.raftIndex > before.raftIndex) return { ...passed, commitIndex: after.raftIndex };
     const reason = "the server lists alarms without a Raft entry, as etcdlike did before 0.6.0";
     return { ...skipped(reason), commitIndex: 0 };

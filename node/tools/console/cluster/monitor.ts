@@ -103,7 +103,7 @@ export class Monitor {
   }
 
   async #observe(): Promise<Overview> {
-    const { isUnlimited } = await this.#identity.permissions();
+    const { isUnlimited, ranges } = await this.#identity.permissions();
     const { probes, members, targets, separateClusters } = await this.#survey({ withMetrics: isUnlimited });
     // A member without a leader is a problem already, and its checks would only time out.
     const withLeader = targets.filter(({ status }) => status.leader !== 0n);
@@ -143,7 +143,7 @@ export class Monitor {
       }),
       samples: this.#samples,
       notes,
-      hints: metricsHintsOf(probes, isUnlimited),
+      hints: metricsHintsOf(probes, { isRestricted: ranges !== undefined }),
     };
   }
 
@@ -343,9 +343,12 @@ function errorsOf({ status, isWalStalled }: Probe): string[] {
 }
 
 /** Missing metrics do not affect the verdict, because the checks show that the members reach their leader. */
-function metricsHintsOf(probes: readonly Probe[], isUnlimited: boolean): string[] {
+function metricsHintsOf(
+  probes: readonly Probe[],
+  { isRestricted }: { readonly isRestricted: boolean },
+): string[] {
   const figures = "Peer connections, throughput and WAL latency";
-  if (!isUnlimited) return [`${figures} are shown to the root role only.`];
+  if (isRestricted) return [`${figures} are shown to the root role only.`];
   const without = probes.filter(({ metricsError }) => metricsError !== undefined);
   if (without.length === 0) return [];
   const endpoints = without.map(({ client }) => client.endpoint).join(", ");
