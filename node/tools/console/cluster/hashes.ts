@@ -40,7 +40,7 @@ export async function compareHashes(
     } else if (hasDiffered) {
       return differenceOf(hashes);
     } else {
-      // etcd's hash can include records that a running compaction has yet to delete, so a difference must repeat.
+      // If no key exists, etcd hashes records that a running compaction has yet to delete. So a difference must repeat.
       hasDiffered = true;
     }
   }

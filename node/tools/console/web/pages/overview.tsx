@@ -119,10 +119,10 @@ function HashCard({ onCompared }: { readonly onCompared: () => void }) {
   );
   return (
     <Card title="KV hashes" aside={button}>
-      <p>
+      <Notice>
         A comparison finds members that have different data at the same revision. Each member reads its whole
         store, one after the other. An etcd member applies no writes while it does so.
-      </p>
+      </Notice>
       {isBusy && <Progress text="Comparing" />}
       {error !== undefined && <Notice tone="critical">{error}</Notice>}
       {comparison !== undefined && <Notice tone={hashTones[comparison.outcome]}>{comparison.text}</Notice>}
