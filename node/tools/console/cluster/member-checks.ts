@@ -30,7 +30,7 @@ interface CommitOutcome extends Outcome {
 
 const passed: Outcome = { result: "passed", reason: "" };
 const skipped = (reason: string): Outcome => ({ result: "skipped", reason });
-const otherMember = skipped("the endpoint sends requests to several members");
+export const otherMember = skipped("the endpoint sends requests to several members");
 
 export class MemberChecks {
   readonly #timeoutMs: number;

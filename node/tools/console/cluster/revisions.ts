@@ -13,7 +13,7 @@
 
 import { services } from "../../../wire/services.ts";
 import type { Check, RevisionGap } from "../calls.ts";
-import { isFrom, outcomeOfError, type Target } from "./member-checks.ts";
+import { isFrom, otherMember, outcomeOfError, type Target } from "./member-checks.ts";
 
 /** The limits for a busy cluster. An idle one needs two rounds. */
 const roundsMax = 50;
@@ -45,6 +45,7 @@ export async function compareRevisions(
       const { header, raftIndex: commitIndex, raftAppliedIndex: appliedIndex } = status;
       if (isFrom(target, header))
         samples.push({ revision: header?.revision ?? 0, commitIndex, appliedIndex });
+      else checks.push({ member, kind: "revision", ...otherMember });
     } catch (error) {
       checks.push({ member, kind: "revision", ...outcomeOfError(error) });
     }
