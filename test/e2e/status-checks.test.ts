@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { runInProcess } from "../../node/tools/testing/run.ts";
+import type { Message } from "../conformance/messages.ts";
 import { etcdctlLines } from "../tools/etcdctl.ts";
 import { type MemberOptions, startMember } from "../tools/member.ts";
 import { freePort } from "../tools/ports.ts";
@@ -110,13 +111,18 @@ test("with authentication, a hung disk is a problem although it already prevents
   assert.equal(exitCode, 1);
 });
 
-test("etcdlike 0.5.0 lists alarms without a Raft entry, which does not count as a commit", async (t) => {
+test("etcdlike 0.5.0, which lists alarms without a Raft entry, is shown to commit another one", async (t) => {
   const member = await startMember(t, { kind: "etcdlike", program: await releasedProgram("5515977b") });
-  const { stdout } = await eventually("the member is idle", async () => {
-    const result = await status(member);
-    return result.exitCode === 3 && result;
-  });
-  assert.match(stdout, /^Note: Commits were not checked.*without a Raft entry/m);
+  const client = clientOf(t, member);
+  const position = async () => {
+    const { raftIndex, header } = await succeed(client, "Status", {});
+    return { index: Number(raftIndex), revision: (header as Message)["revision"] };
+  };
+  const before = await position();
+  assert.equal((await status(member)).exitCode, 0);
+  const after = await position();
+  assert.ok(after.index > before.index);
+  assert.equal(after.revision, before.revision);
 });
 
 test("the console reuses a test entry for several polls", async (t) => {
