@@ -46,6 +46,8 @@ export interface EtcdSweepOptions {
 }
 
 const [flipCount, copyCount] = [100, 40];
+/** The kinds of findings that doubt only the value of a key. */
+const valueDoubts = ["unverified", "value"];
 
 export async function sweepEtcd(options: EtcdSweepOptions): Promise<void> {
   const { release, walKind, seed, onOutcome } = options;
@@ -77,7 +79,7 @@ export async function sweepEtcd(options: EtcdSweepOptions): Promise<void> {
       if (!mayHide) assert.deepEqual(unreported, [], "wrong keys are not reported");
       const wrong = wrongKeys(expected, result.keys);
       const isUnverified = result.listed.some(
-        ({ kind, key = "" }) => kind === "unverified" && wrong.includes(key),
+        ({ kind, key = "" }) => valueDoubts.includes(kind) && wrong.includes(key),
       );
       // If a value is changed into other data, nothing says whether it or an older copy is right.
       const isUnseen = unreported.length > 0 || (isUnverified && damage.bytes.some(Boolean));
@@ -95,7 +97,7 @@ export async function sweepEtcd(options: EtcdSweepOptions): Promise<void> {
         unreported.length > 0
           ? "wrong keys, not reported"
           : wrong.length > 0
-            ? `wrong keys, ${isUnverified ? "listed as unverified" : "reported"}`
+            ? `wrong keys, ${isUnverified ? "listed as damaged or unverified" : "reported"}`
             : "all keys";
       onOutcome(`${name}: salvage: ${outcome}`, shareOf(result.keys));
       if (!options.withSurgery || kind !== "zeros" || path !== dbFile) continue;
@@ -113,11 +115,11 @@ export async function sweepEtcd(options: EtcdSweepOptions): Promise<void> {
   rmSync(scratch, { recursive: true });
 }
 
-/** Drops the `unverified` lines of keys that came back in another version, because such a line only doubts the value. */
+/** Drops the doubts about the value of a key that came back in another version, which they do not cover. */
 function withoutOtherVersions({ keys, listed }: Recovered, expected: Keys): Recovered {
   const modRevisionIn = (all: Keys, key = "") => all.get(key)?.split(" ").at(-3);
   const isSame = (key?: string) => modRevisionIn(keys, key) === modRevisionIn(expected, key);
-  return { keys, listed: listed.filter(({ kind, key }) => kind !== "unverified" || isSame(key)) };
+  return { keys, listed: listed.filter(({ kind, key }) => !valueDoubts.includes(kind) || isSame(key)) };
 }
 
 function damagesOf({ files, earlier }: EtcdFixture, seed: number): Damage[] {

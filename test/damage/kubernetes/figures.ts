@@ -15,6 +15,7 @@ const columns: Readonly<Record<string, (outcomes: Outcomes) => string | number>>
   "listed but right, median": (all) => median(largest(all, (verdict) => verdict.listedRightCount)),
   max: (all) => Math.max(...largest(all, (verdict) => verdict.listedRightCount)),
   "intact but only listed": (all) => sum(largest(all, (verdict) => verdict.listedIntactCount)),
+  "damaged but only noted": (all) => sum(largest(all, (verdict) => verdict.notedDamageCount)),
   "unreported keys": (all) => sum(largest(all, (verdict) => verdict.unreported.length)),
   "wrong with no loss": (all) => all.filter((one) => one.verdicts.some((v) => v.isSilentlyWrong)).length,
   undecided: (all) => all.filter((one) => one.hasCandidates).length,

@@ -35,7 +35,7 @@ function verdictOf({ keys, findings = [], hasWal = true, store = Buffer.alloc(0)
 const revisions = (revision: number, lastRevision?: number) => [
   { kind: "revisions", revision, lastRevision },
 ];
-const unverified = (level: string) => [{ kind: "unverified", key: "a", level }];
+const noted = [{ kind: "unverified", key: "a" }];
 const withoutWal = { hasWal: false, findings: revisions(10) };
 
 const cases: readonly (readonly [string, Case, string])[] = [
@@ -64,8 +64,16 @@ const cases: readonly (readonly [string, Case, string])[] = [
     "",
   ],
   ["rejects a key that never existed", { keys: { a: current, c: older }, ...withoutWal }, "b"],
-  ["accepts a damaged value with a warning", { keys: { a: damaged }, findings: unverified("warn") }, ""],
-  ["rejects a damaged value with only a note", { keys: { a: damaged }, findings: unverified("info") }, "b"],
+  [
+    "accepts a damaged value with a warning",
+    { keys: { a: damaged }, findings: [{ kind: "value", key: "a" }] },
+    "",
+  ],
+  [
+    "rejects an older version that is only noted as unverifiable",
+    { keys: { a: older }, findings: noted },
+    "b",
+  ],
 ];
 
 for (const [name, given, rules] of cases)
@@ -83,4 +91,9 @@ test("the judge counts a listed key that is right, and one that is intact but wa
   const findings = [{ kind: "outdated", key: "a" }];
   assert.equal(verdictOf({ keys: { a: current }, findings }).listedRightCount, 1);
   assert.equal(verdictOf({ keys: { a: older }, findings, store: record }).listedIntactCount, 1);
+});
+
+test("the judge counts a damaged value that is only noted as unverifiable, and does not call the result exact", () => {
+  const { notedDamageCount, isExact, unreported } = verdictOf({ keys: { a: damaged }, findings: noted });
+  assert.deepEqual([notedDamageCount, isExact, unreported], [1, false, []]);
 });

@@ -5,6 +5,9 @@
 //       enough that an open-ended range of revisions covers the change.
 //   (c) A missing key is listed by name, or its mod revision lies in a reported range.
 //   (d) A current key whose record is intact anywhere in the damaged file is in the result, or is listed by name.
+//
+// bbolt gives no way to see that a block inside a large value holds other data. If only such a value is wrong, and the
+// report notes it by name as unverifiable, that is counted and breaks no rule.
 import { isDeepStrictEqual } from "node:util";
 import type { Truth } from "./corpus.ts";
 import { hasIntactRecord } from "./records.ts";
@@ -31,6 +34,8 @@ export interface Verdict {
   readonly listedRightCount: number;
   /** The number of keys that are listed and did not come back right, although their record is intact. */
   readonly listedIntactCount: number;
+  /** The number of damaged values that are only noted as unverifiable. */
+  readonly notedDamageCount: number;
   readonly unreported: readonly UnreportedKey[];
 }
 
@@ -48,16 +53,18 @@ export function judge(evidence: Evidence): Verdict {
   const wrong = new Set(
     [...names].filter((key) => !isDeepStrictEqual(truth.keys.get(key), result.keys.get(key))),
   );
-  const isTruth = wrong.size === 0 && isDeepStrictEqual(truth.leases, result.leases);
+  const hasLeases = isDeepStrictEqual(truth.leases, result.leases);
   const right = [...truth.keys.keys()].filter((key) => !wrong.has(key));
-  const unlisted = [...wrong].filter((key) => !report.listed.has(key));
+  const isNoted = (key: string) => report.unverified.has(key) && differsOnlyInValue(key, evidence);
+  const unlisted = [...wrong].filter((key) => !report.listed.has(key) && !isNoted(key));
   return {
-    isExact: !report.hasLoss && isTruth,
-    isSilentlyWrong: !report.hasLoss && !isTruth,
+    isExact: !report.hasLoss && wrong.size === 0 && hasLeases,
+    isSilentlyWrong: !report.hasLoss && (unlisted.length > 0 || !hasLeases),
     hasAllKeysRight: wrong.size === 0,
     rightShare: right.length / truth.keys.size,
     listedRightCount: right.filter((key) => report.listed.has(key)).length,
     listedIntactCount: [...wrong].filter((key) => report.listed.has(key) && isIntact(key, evidence)).length,
+    notedDamageCount: [...wrong].filter((key) => !report.listed.has(key) && isNoted(key)).length,
     unreported: unlisted.flatMap((key) => {
       const rule = brokenRule(key, evidence);
       return rule === undefined ? [] : [{ key, rule, fault: faultOf(key, evidence) }];
@@ -77,6 +84,12 @@ function brokenRule(key: string, evidence: Evidence): UnreportedKey["rule"] | un
     if (!isCovered || isCurrent) return "b";
   } else if (covering.length === 0) return "c";
   return isIntact(key, evidence) ? "d" : undefined;
+}
+
+function differsOnlyInValue(key: string, { truth, result }: Evidence): boolean {
+  const [expected, actual] = [truth.keys.get(key), result.keys.get(key)];
+  if (expected === undefined || actual?.value.length !== expected.value.length) return false;
+  return isDeepStrictEqual(expected, { ...actual, value: expected.value });
 }
 
 function isIntact(key: string, { truth, damagedStore }: Evidence): boolean {

@@ -5,6 +5,8 @@ export interface Report {
   readonly hasLoss: boolean;
   /** The keys that are listed by name. Each character is one byte of the key. */
   readonly listed: ReadonlySet<string>;
+  /** The keys whose value is only noted as unverifiable, which an undamaged store has too. */
+  readonly unverified: ReadonlySet<string>;
   /** The revisions in which unknown keys may be lost. */
   readonly ranges: readonly RevisionRange[];
 }
@@ -16,31 +18,36 @@ export interface RevisionRange {
 }
 
 interface Finding {
-  readonly level?: string;
   readonly kind?: string;
   readonly key?: string;
   readonly revision?: number;
   readonly lastRevision?: number;
 }
 
-const kindsWithKey = ["key", "outdated", "value", "unverified"];
+const kindsWithKey = ["key", "outdated", "value"];
 
 /** `lostCount` is `lost.count` of the standard output, and `stderr` has one line of JSON for each finding. */
 export function parseReport(lostCount: number, stderr: string): Report {
   const findings = stderr
     .split("\n")
     .filter((line) => line !== "")
-    .map((line) => JSON.parse(line) as Finding)
-    .filter(({ kind, level }) => kind !== "unverified" || level === "warn");
-  const listed = new Set(
-    findings.flatMap(({ kind = "", key }) =>
-      kindsWithKey.includes(kind) && key !== undefined ? [unescapeKey(key)] : [],
-    ),
-  );
+    .map((line) => JSON.parse(line) as Finding);
+  const keysOf = (kinds: readonly string[]) =>
+    new Set(
+      findings.flatMap(({ kind = "", key }) =>
+        kinds.includes(kind) && key !== undefined ? [unescapeKey(key)] : [],
+      ),
+    );
+  const listed = keysOf(kindsWithKey);
   const ranges = findings.flatMap(({ kind, revision, lastRevision = Infinity }) =>
     kind === "revisions" && revision !== undefined ? [{ first: revision, last: lastRevision }] : [],
   );
-  return { hasLoss: lostCount > 0 || listed.size > 0 || ranges.length > 0, listed, ranges };
+  return {
+    hasLoss: lostCount > 0 || listed.size > 0 || ranges.length > 0,
+    listed,
+    unverified: keysOf(["unverified"]),
+    ranges,
+  };
 }
 
 /** The command doubles a backslash, and writes \xNN for a byte and \uNNNN for a character. */

@@ -52,7 +52,7 @@ export function countKeys({ replay, losses }: Salvaged): KeyCounts {
   return { total, byResourceType };
 }
 
-export function resourceTypeOf(key: Uint8Array): string | undefined {
+function resourceTypeOf(key: Uint8Array): string | undefined {
   const [, group, resource] = resourcePattern.exec(textOf(key.subarray(0, prefixBytesMax))) ?? [];
   if (resource === undefined) return undefined;
   return group === undefined ? (kubectlNames.get(resource) ?? resource) : `${resource}.${group}`;
