@@ -5,7 +5,6 @@ import { isTombstoneKey, mainOf } from "../../core/mvcc/revision.ts";
 import { readUnfinishedTxn } from "../../core/mvcc/unfinished.ts";
 import type { StoreSource } from "../../datadir/load/load-store.ts";
 import type { Bucket } from "../../lib/backend.ts";
-import { noLease } from "../../lib/ids.ts";
 import { etcdRecordsOf } from "../../lib/named-records.ts";
 import type { BoltRecord } from "../../storage/bbolt/reader.ts";
 import { KeyValueScan } from "../../wire/hot-kv.ts";
@@ -160,9 +159,9 @@ export class Base implements StoreSource {
     if (!mayBeAhead)
       for (const loss of contradictions(check, !this.hasAllRecords)) this.contradictions.add(loss);
     for (const loss of this.scan.bolt?.strayLosses() ?? []) this.contradictions.add(loss);
-    for (const version of versions.puts()) {
+    for (const version of versions.withLease()) {
       const { key, lease } = new KeyValueScan(versions.recordOf(version));
-      if (lease === noLease || this.leases.ensure(lease) || !table.isComplete("lease")) continue;
+      if (this.leases.ensure(lease) || !table.isComplete("lease")) continue;
       const text = "its lease does not exist, so it may have been deleted";
       this.contradictions.add({ kind: "outdated", key, revision: mainOf(version.id), text });
     }

@@ -7,6 +7,7 @@ import { decodeVersion } from "../../core/mvcc/index/version.ts";
 import { isTombstoneKey, mainOf, recordKey } from "../../core/mvcc/revision.ts";
 import { must } from "../../lib/assert.ts";
 import { emptyBytes, equalBytes } from "../../lib/bytes.ts";
+import { noLease } from "../../lib/ids.ts";
 import type { BoltRecord } from "../../storage/bbolt/reader.ts";
 import { checkRecord, seedOf, trailerBytes } from "../../storage/lmdb/envelope.ts";
 import { encodeKeyValue, KeyValueScan } from "../../wire/hot-kv.ts";
@@ -31,7 +32,10 @@ export class NewestVersions {
 
   constructor(table: RecordTable, scratchDir: string) {
     this.#table = table;
-    this.#tables = new ScratchTables(scratchDir, "CREATE TABLE newest (key PRIMARY KEY, id, head, value)");
+    this.#tables = new ScratchTables(
+      scratchDir,
+      "CREATE TABLE newest (key PRIMARY KEY, id, head, value, hasLease)",
+    );
   }
 
   /** Takes the version that the key index names, unless it is at or after `endRevision`. */
@@ -42,14 +46,21 @@ export class NewestVersions {
       return;
     }
     const id = recordKey(head.main, head.sub, head.isTombstone);
-    this.#tables.run("REPLACE INTO newest VALUES (?, ?, ?, NULL)", key, id, version);
+    this.#tables.run(
+      "REPLACE INTO newest VALUES (?, ?, ?, NULL, ?)",
+      key,
+      id,
+      version,
+      Number(head.lease !== noLease),
+    );
   }
 
   /** Takes a record, unless its key has a newer version. */
   addRecord({ key: id, value }: BoltRecord): void {
-    const sql = `INSERT INTO newest VALUES (?, ?, NULL, NULL)
-      ON CONFLICT DO UPDATE SET id = excluded.id, head = NULL WHERE excluded.id > id`;
-    this.#tables.run(sql, new KeyValueScan(value).key, id);
+    const sql = `INSERT INTO newest VALUES (?, ?, NULL, NULL, ?)
+      ON CONFLICT DO UPDATE SET id = excluded.id, head = NULL, hasLease = excluded.hasLease WHERE excluded.id > id`;
+    const { key, lease } = new KeyValueScan(value);
+    this.#tables.run(sql, key, id, Number(lease !== noLease));
   }
 
   /** Takes a lost value from overflow pages whose leaf is damaged. The checksum proves that it is the right version. */
@@ -74,6 +85,10 @@ export class NewestVersions {
   *puts(): Generator<NewestVersion> {
     for (const version of this.#tables.rows<NewestVersion>("SELECT * FROM newest ORDER BY key"))
       if (version.key.length > 0 && !isTombstoneKey(version.id)) yield version;
+  }
+
+  withLease(): Iterable<NewestVersion> {
+    return this.#tables.rows("SELECT * FROM newest WHERE hasLease ORDER BY key");
   }
 
   /** Yields the records for the bucket `key`. */

@@ -6,7 +6,7 @@
 // - that an earlier record of one of its keys is not the current one.
 
 import { leaseKey } from "../../../core/lease/record.ts";
-import { isTombstoneKey, mainOf, revisionValue } from "../../../core/mvcc/revision.ts";
+import { isTombstoneKey, mainOf, revisionMax, revisionValue } from "../../../core/mvcc/revision.ts";
 import { noLease } from "../../../lib/ids.ts";
 import type { BoltRecord } from "../../../storage/bbolt/reader.ts";
 import { KeyValueScan } from "../../../wire/hot-kv.ts";
@@ -31,6 +31,8 @@ export interface ReadableRecord {
   readonly key: Uint8Array;
   /** Its lease's key in the bucket `lease`. */
   readonly lease: Uint8Array | null;
+  /** One of the leaves that have it. */
+  readonly leaf: number | null;
   /** The revision of the next readable record of the same key. */
   readonly supersededAt: number | null;
   /** 1 if a leaf proves that a compaction has removed it. */
@@ -48,20 +50,21 @@ export interface Copy {
   readonly checkedBytes: number;
 }
 
+/** SQLite uses an index in a join only if both columns have the same type. */
 const schema = `
   CREATE TABLE pages (number INTEGER PRIMARY KEY, isLeaf, firstId, lastId, obsoleteAt);
-  CREATE TABLE copies (id, leaf, position, bytes, checkedBytes, main, isTombstone, key, lease)`;
+  CREATE TABLE copies (id, leaf INTEGER, position, bytes, checkedBytes, main, isTombstone, key, lease)`;
 
 /** These run once after all pages are read. */
 const conclusions = [
   "CREATE INDEX pagesByFirstId ON pages (firstId)",
   "CREATE INDEX copiesById ON copies (id)",
   "CREATE INDEX copiesByLeaf ON copies (leaf, id)",
-  `CREATE TABLE records (id PRIMARY KEY, main, isTombstone, key, lease, leafCount, supersededAt, isRemoved)
+  `CREATE TABLE records (id PRIMARY KEY, main, isTombstone, key, lease, leaf, leafCount, supersededAt, isRemoved)
     WITHOUT ROWID`,
   // With max(), SQLite takes the other columns from that row, so a copy in a leaf is preferred.
   `INSERT INTO records
-    SELECT id, main, isTombstone, key, lease, leafCount,
+    SELECT id, main, isTombstone, key, lease, leaf, leafCount,
       iif(length(key) > 0, lead(main) OVER (PARTITION BY key ORDER BY id), NULL), 0
     FROM (SELECT *, max(leaf), count(leaf) AS leafCount FROM copies GROUP BY id)`,
   // The running sum is the number of leaves whose range includes the record.
@@ -75,7 +78,7 @@ const conclusions = [
   // A compaction may keep a tombstone that has exactly its revision.
   `UPDATE pages SET obsoleteAt = (
     SELECT min(iif(records.isTombstone, records.main + 1, supersededAt))
-    FROM copies JOIN records USING (id) WHERE leaf = pages.number) WHERE isLeaf`,
+    FROM copies JOIN records USING (id) WHERE copies.leaf = pages.number) WHERE isLeaf`,
 ];
 
 export class Catalog {
@@ -120,8 +123,8 @@ export class Catalog {
   }
 
   recordsIn({ first, last }: Gap): Iterable<ReadableRecord> {
-    const sql = "SELECT * FROM records WHERE id >= ? AND main <= ?";
-    return this.#tables.rows(sql, revisionValue(first), last);
+    const sql = "SELECT * FROM records WHERE id >= ? AND id < ?";
+    return this.#tables.rows(sql, revisionValue(first), revisionValue(Math.min(last + 1, revisionMax)));
   }
 
   /**
@@ -135,7 +138,7 @@ export class Catalog {
     const sql = `SELECT * FROM records
       WHERE id > ? AND main <= ? AND length(key) > 0
         AND NOT isTombstone AND supersededAt IS NULL AND NOT isRemoved AND EXISTS (
-        SELECT 1 FROM copies JOIN pages ON leaf = number
+        SELECT 1 FROM copies JOIN pages ON copies.leaf = number
         WHERE copies.id = records.id AND (obsoleteAt IS NULL OR obsoleteAt > ?))
       ORDER BY id`;
     return this.#tables.rows(sql, afterId, lastRevision, finishedCompaction);

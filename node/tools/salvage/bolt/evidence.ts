@@ -33,6 +33,12 @@ export interface Subtree {
   readonly hasRival: boolean;
 }
 
+export interface RecordFilter {
+  readonly afterId?: Uint8Array;
+  /** Says whether the caller has this record already. */
+  readonly isKnown?: (record: ReadableRecord) => boolean;
+}
+
 /** bbolt merges a branch that is less than a quarter full, so each branch but the root has at least this many children. */
 const childrenMin = 28;
 /** The revision of a cluster's first write. */
@@ -76,15 +82,15 @@ export class Evidence {
 
   /** Says whether a tree can end with this record, which is before the compact revision. All later keys must be deleted. */
   canEndEarly(lastId: Uint8Array): boolean {
-    const [later] = this.unexplainedRecords(lastId);
+    const [later] = this.unexplainedRecords({ afterId: lastId });
     return this.isCommitted && later === undefined;
   }
 
   /** Yields in order the readable puts up to the compact revision of which nothing shows that they are not current. */
-  *unexplainedRecords(afterId = revisionValue(0)): Generator<ReadableRecord> {
+  *unexplainedRecords({ afterId = revisionValue(0), isKnown }: RecordFilter = {}): Generator<ReadableRecord> {
     const range = { afterId, lastRevision: this.#table.compactRevision };
     for (const record of this.#context.catalog.possiblyCurrent(range, this.list.finishedCompaction))
-      if (!this.isDeleted(record)) yield record;
+      if (!isKnown?.(record) && !this.isDeleted(record)) yield record;
   }
 
   /** Says whether the key of a put was deleted by this state's time: its lease is gone, or the WAL has the deletion. */

@@ -24,6 +24,8 @@ export class BoltScan {
   /** Undefined if the file has no readable list of buckets. */
   readonly #evidence: Evidence | undefined;
   readonly #finder: GapFinder;
+  /** For each page, 1 if it is a leaf of the tree. */
+  readonly #isInTree: Uint8Array;
   /** True if compacted revisions were reached through a copy of a page, which may be from before the compaction. */
   #usesOldCopy = false;
   /** True if a page among the compacted revisions has kept its earlier content. */
@@ -31,6 +33,7 @@ export class BoltScan {
 
   constructor(context: BoltContext, list: BucketList | undefined) {
     this.#context = context;
+    this.#isInTree = new Uint8Array(context.file.pageCount);
     this.table = new RecordTable(context.scratchDir, (_bucket, row) => context.catalog.valueOf(row));
     this.table.complete.add("index_chunks");
     for (const bucket of smallBucketsByName) this.#addSmallBucket(bucket, list);
@@ -111,6 +114,7 @@ export class BoltScan {
       const isCompacted = piece.firstId !== undefined && mainOf(piece.firstId) <= compactRevision;
       if (piece.isStale && isCompacted) this.#hasStaleCompactedPage = true;
     } else {
+      this.#isInTree[piece.number] = 1;
       for (const copy of this.#context.catalog.copiesIn(piece.number)) {
         this.#finder.addRecord(copy.id);
         this.#addCopy(copy, ranks.current);
@@ -173,8 +177,9 @@ export class BoltScan {
       yield { kind: "revisions", revision: 1, lastRevision: this.table.compactRevision, text };
     }
     const [first] = this.table.rows("key");
-    for (const record of evidence.unexplainedRecords()) {
-      if (this.table.find("key", record.id) !== undefined) continue;
+    const isKnown = ({ id, leaf }: ReadableRecord) =>
+      this.#isInTree[leaf ?? 0] === 1 || this.table.find("key", id) !== undefined;
+    for (const record of evidence.unexplainedRecords({ isKnown })) {
       const revision = mainOf(record.id);
       const mayPrecedeRoot = !evidence.hasWitness && first !== undefined && revision < mainOf(first.key);
       if (!this.#hasStaleCompactedPage && !mayPrecedeRoot && !evidence.isCurrentInWal(record)) continue;

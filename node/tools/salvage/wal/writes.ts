@@ -55,6 +55,9 @@ const schema = `
   CREATE TABLE compactions (revision);
   CREATE TABLE barriers (entry INTEGER PRIMARY KEY)`;
 
+/** The number of deleted ranges that are searched for one key, those that begin closest to it. Any other one may include it. */
+const rangesMax = 200;
+
 export function hashOf(value: Uint8Array): number {
   return crc32(value);
 }
@@ -118,12 +121,11 @@ export class WalWrites {
 
   /** Says whether a deletion of a range with this key succeeded, or at least was requested. */
   rangeDeletion(key: Uint8Array, { first, last }: EntryRange): "certain" | "possible" | undefined {
-    const sql = `SELECT max(isUnconditional) AS isCertain FROM rangeDeletions
-      WHERE start <= ? AND (end > ? OR end = x'00') AND entry BETWEEN ? AND ?`;
-    const { isCertain = null } =
-      this.#tables.get<{ isCertain: number | null }>(sql, key, key, first, last) ?? {};
-    if (isCertain === null) return undefined;
-    return isCertain === 1 ? "certain" : "possible";
+    const sql = `SELECT count(*) AS count, max(iif((end > ? OR end = x'00') AND entry BETWEEN ? AND ?, isUnconditional, NULL)) AS isCertain
+      FROM (SELECT * FROM rangeDeletions WHERE start <= ? ORDER BY start DESC LIMIT ${rangesMax})`;
+    const found = this.#tables.get<{ count: number; isCertain: number | null }>(sql, key, first, last, key);
+    if (found?.isCertain === 1) return "certain";
+    return found?.isCertain === 0 || found?.count === rangesMax ? "possible" : undefined;
   }
 
   /** Says whether these entries prove that a key is deleted at their end, given that it had a version at `revision`. */
