@@ -61,6 +61,8 @@ async function createFixture(dir: string): Promise<Fixture> {
       first,
       times(1000, (n) => put(secret(n), `secret-${n}`)),
     );
+    // Otherwise the timing of the commits decides how full each leaf is.
+    await etcdctl(first, "defrag");
     await etcdctl(first, "snapshot", "save", join(dir, "snapshot.db"));
   } finally {
     await first.stop();
@@ -192,10 +194,11 @@ test("an etcd's store with rearranged pages", async (t) => {
     const stale = earlier.page(leafWith(earlier, secret(100)));
     const firstKey = /\/secrets\/\d{4}/.exec(stale.toString("latin1"))?.[0] as string;
     assert.notEqual(firstKey, secret(100), "the leaf keeps its first record, so it fits its place");
-    const { losses } = await salvage((db) => {
+    const { wrong, losses } = await salvage((db) => {
       db.clearFreePages();
       db.write(leafWith(original, firstKey), stale);
     });
+    assert.deepEqual(wrong, [secret(100)]);
     assert.ok(losses.some(({ key }) => key && textOf(key) === secret(100)));
   });
 
