@@ -104,10 +104,9 @@ function* lossesInFreePages({ table, versions, endRevision }: Base, { store }: R
 }
 
 /** Says whether a missing record can have replaced or deleted this version. */
-function mayBeOutdated({ id, head }: NewestVersion, { table, scan, gaps }: Base): boolean {
+function mayBeOutdated({ id, head }: NewestVersion, { table, scan, lastMissingRevision }: Base): boolean {
   if (scan.bolt === undefined) return head === null || !table.isComplete("index_chunks");
   // The compaction may have removed the tombstone that followed an old copy.
   if (table.find("key", id)?.rank !== ranks.current && mainOf(id) <= table.compactRevision) return true;
-  const lastMissing = gaps.at(-1)?.last ?? 0;
-  return lastMissing >= mainOf(id) && lastMissing > scan.bolt.settledRevision;
+  return lastMissingRevision >= mainOf(id) && lastMissingRevision > scan.bolt.settledRevision;
 }

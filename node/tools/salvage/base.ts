@@ -52,6 +52,8 @@ export class Base implements StoreSource {
   readonly isAuthUnknown: boolean;
   /** The gaps in bbolt's tree that the replay does not fill. */
   readonly gaps: readonly Gap[];
+  /** The last revision in a gap by which the keys before it count as outdated; 0 if there is none. */
+  readonly lastMissingRevision: number;
   /** True if the state's tree has all records up to the base's end. */
   readonly hasAllRecords: boolean;
   readonly hasAllLeases: boolean;
@@ -78,6 +80,9 @@ export class Base implements StoreSource {
     this.isRewound = cut?.isRewound ?? false;
     this.isAuthUnknown = !cut?.isAuthOff && isAuthRecordLost(table);
     this.gaps = scan.bolt?.gaps.filter(({ first }) => first < this.endRevision) ?? [];
+    // Without a WAL, any change after the tree's end may be lost. That is reported once, and not for each key.
+    const reportedFrom = source.wal.lastIndex === 0 ? (scan.bolt?.treeEnd ?? Infinity) : Infinity;
+    this.lastMissingRevision = this.gaps.findLast(({ first }) => first <= reportedFrom)?.last ?? 0;
     this.hasAllRecords = scan.bolt ? this.gaps.length === 0 : table.isComplete("key");
     this.versions = new NewestVersions(table, scratchDir);
     this.leases = new BaseLeases(table, scratchDir);

@@ -170,6 +170,21 @@ test("an etcd's store with rearranged pages", async (t) => {
     });
   }
 
+  await t.test(
+    "a copy of db that is read during a commit lists no key that the commit leaves alone",
+    async () => {
+      const earlier = new BoltEditor(fixture.beforeGrant);
+      for (const leaf of leaves.slice(-4)) earlier.append(original.page(leaf));
+      const { keys, losses } = await recover(dataDir, new Map([[dbFile, earlier.bytes]]));
+      assert.equal(keys.get("/hot"), fixture.keys.get("/hot"));
+      assert.deepEqual(
+        losses.filter(({ key }) => key && textOf(key).startsWith("/secrets/")).slice(0, 3),
+        [],
+      );
+      assert.ok(losses.some(({ kind, lastRevision }) => kind === "revisions" && lastRevision === undefined));
+    },
+  );
+
   await t.test("a branch does not pass as the root if all pages on its left are lost", async () => {
     const { losses } = await salvage((db) => {
       db.clearFreePages();

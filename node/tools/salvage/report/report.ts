@@ -18,8 +18,8 @@ export interface Tally {
 export interface Findings extends Pick<Salvaged, "basis" | "position" | "hasChecksums" | "mayHavePeers"> {
   readonly counts: KeyCounts;
   readonly lossesByKind: ReadonlyMap<Loss["kind"], Tally>;
-  /** True if changes up to an unknown revision may be lost. */
-  readonly mayLackLaterChanges: boolean;
+  /** Any change after this revision may be lost. Infinity if the files show the member's last state. */
+  readonly lastKnownRevision: number;
   readonly unverifiedCount: number;
   /** The amount by which the revision is raised. */
   readonly bump: number;
@@ -43,7 +43,7 @@ export class Report {
   /** `bump` is the amount by which the revision is raised. */
   add(salvaged: Salvaged, bump: number): void {
     const lossesByKind = new Map<Loss["kind"], Tally>();
-    let mayLackLaterChanges = false;
+    let lastKnownRevision = Infinity;
     for (const loss of salvaged.losses) {
       const { kind, key, revision, lastRevision, text } = loss;
       const name = key && keyText(key);
@@ -61,14 +61,15 @@ export class Report {
       const shown = name === undefined ? text : `key ${name.slice(0, shownCharsMax / 2)}: ${text}`;
       for (const tally of [this.lost, ofKind])
         if (tally.count++ < shownLossesMax) tally.first.push(shown.slice(0, shownCharsMax));
-      if (kind === "revisions" && lastRevision === undefined) mayLackLaterChanges = true;
+      if (kind === "revisions" && lastRevision === undefined)
+        lastKnownRevision = Math.min(lastKnownRevision, (revision ?? 1) - 1);
     }
     const unverifiedCount = this.#listUnverified(salvaged);
     this.#addDoubts(salvaged, bump);
     const { basis, position, hasChecksums, mayHavePeers } = salvaged;
     const counts = countKeys(salvaged);
     const origin = { basis, position, hasChecksums, mayHavePeers };
-    this.findings = { ...origin, counts, lossesByKind, mayLackLaterChanges, unverifiedCount, bump };
+    this.findings = { ...origin, counts, lossesByKind, lastKnownRevision, unverifiedCount, bump };
   }
 
   /** The fields for the command's result. */

@@ -57,12 +57,12 @@ function resourceTable({ byResourceType }: KeyCounts): readonly string[] {
 }
 
 function certainties(findings: Findings): string[] {
-  const { counts, lossesByKind, position, hasChecksums, mayLackLaterChanges, unverifiedCount } = findings;
+  const { counts, lossesByKind, hasChecksums, lastKnownRevision, unverifiedCount } = findings;
   const unlisted = amount(counts.total.recovered - counts.total.uncertain, "key");
   const lines = [];
   if (lossesByKind.size === 0) lines.push("The files show no loss.");
-  else if (mayLackLaterChanges)
-    lines.push(`The files show no loss for ${unlisted}, as of revision ${position.revision}.`);
+  else if (lastKnownRevision < Infinity)
+    lines.push(`The files show no loss for ${unlisted}, as of revision ${lastKnownRevision}.`);
   else lines.push(`The files show no loss for ${unlisted}.`);
   if (!hasChecksums) lines.push("etcd's store has no checksums, so a flipped bit in it would not show.");
   if (unverifiedCount > 0)
