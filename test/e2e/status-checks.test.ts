@@ -111,6 +111,22 @@ test("with authentication, a hung disk is a problem although it already prevents
   assert.equal(exitCode, 1);
 });
 
+test("a hung store is a problem while writes still fit into the write buffer", async (t) => {
+  const member = await startMember(t, { kind: "etcdlike" });
+  await using faults = new AsyncDisposableStack();
+  await injectDiskFault(faults, member, { part: "store", delayMs: 600_000 });
+  await succeed(clientOf(t, member), "Put", { key: "a", value: "1" });
+  const problem = /^Critical: .* reports: a backend commit has not finished/m;
+  await eventually(`status shows ${problem}`, async () => problem.test((await status(member)).stdout));
+});
+
+test("the quota of etcd 3.4 is checked for a client with a name, although authentication is disabled", async (t) => {
+  const member = await startMember(t, { kind: "etcd", tool: "etcd-3.4" });
+  const { exitCode, stdout } = await status(member, "--user=healthcheck:unused");
+  assert.match(stdout, / 0% of 2\.1 GB /);
+  assert.equal(exitCode, 0);
+});
+
 test("etcdlike 0.5.0, which lists alarms without a Raft entry, is shown to commit another one", async (t) => {
   const member = await startMember(t, { kind: "etcdlike", program: await releasedProgram("5515977b") });
   const client = clientOf(t, member);

@@ -115,6 +115,16 @@ for (const kind of ["etcdlike", "etcd"] as const) {
     await using _ = startWriters(cluster);
     assert.match((await status(cluster, "--compare-hashes")).stdout, different);
   });
+
+  test(`the hashes of an idle ${kind} are those of its data, and not those that its last compaction saw`, async (t) => {
+    const cluster = await restoredCluster(t, kind, { majority: ["a"], minority: ["b"] });
+    const { client } = cluster.member(0);
+    await succeed(client, "Compact", { revision: await put(client, "key", "same"), physical: true });
+    await eventually(
+      "the hashes are equal",
+      async () => (await status(cluster, "--compare-hashes")).exitCode === 0,
+    );
+  });
 }
 
 for (const kinds of [

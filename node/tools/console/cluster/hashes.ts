@@ -19,41 +19,34 @@ export async function compareHashes(
   const voters = targets.filter(({ status }) => !status.isLearner);
   if (voters.length === 0) return notCompared("no voter has reported its status");
   let hasDiffered = false;
-  let usesCurrentRevision = false;
+  let earlier = voters.map(({ status }) => status.header?.revision ?? 0);
   for (let attempt = 1; attempt <= attemptsMax; attempt++) {
     let hashes: readonly MemberHash[] | undefined;
     try {
-      hashes = await hashesAt(
-        voters,
-        usesCurrentRevision ? 0 : await commonRevision(voters, timeoutMs),
-        stop,
-      );
+      const revisions = await revisionsOf(voters, timeoutMs);
+      // For the revision of a compaction, a member returns the hash that it computed then, and reads nothing. An idle
+      // cluster stays at such a revision, so it is asked for the revision 0.
+      const isIdle = new Set([...earlier, ...revisions]).size === 1;
+      earlier = revisions;
+      hashes = await hashesAt(voters, isIdle ? 0 : Math.min(...revisions), stop);
     } catch (error) {
       return comparisonOfError(error);
     }
-    if (hashes === undefined) {
-      // For the revision of a compaction, a member returns the hash that it computed then, unless it has restarted
-      // since. That hash has the previous compact revision. Only the revision 0 avoids it in an idle cluster.
-      usesCurrentRevision = !usesCurrentRevision;
-    } else if (new Set(hashes.map(({ hash }) => hash)).size === 1) {
-      return agreementOf(hashes, members);
-    } else if (hasDiffered) {
-      return differenceOf(hashes);
-    } else {
-      // If no key exists, etcd hashes records that a running compaction has yet to delete. So a difference must repeat.
-      hasDiffered = true;
-    }
+    if (hashes === undefined) continue;
+    if (new Set(hashes.map(({ hash }) => hash)).size === 1) return agreementOf(hashes, members);
+    if (hasDiffered) return differenceOf(hashes);
+    // If no key exists, etcd hashes records that a running compaction has yet to delete. So a difference must repeat.
+    hasDiffered = true;
   }
   const reason = `the members' revisions or compact revisions did not match in ${attemptsMax} attempts`;
   return notCompared(hasDiffered ? `${reason}, apart from one in which the hashes differed` : reason);
 }
 
-/** Returns the latest revision that all members have. */
-async function commonRevision(voters: readonly Target[], timeoutMs: number): Promise<number> {
+async function revisionsOf(voters: readonly Target[], timeoutMs: number): Promise<number[]> {
   const statuses = await Promise.all(
     voters.map(({ client }) => client.call(services.maintenance.status, {}, timeoutMs)),
   );
-  return Math.min(...statuses.map(({ header }) => header?.revision ?? 0));
+  return statuses.map(({ header }) => header?.revision ?? 0);
 }
 
 /** Returns undefined unless all hashes cover the same revisions. The revision 0 means each member's current one. */

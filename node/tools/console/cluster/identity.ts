@@ -90,7 +90,7 @@ export class Identity {
 
   async #fetchPermissions(): Promise<Permissions> {
     const user = this.#name;
-    if (user === undefined || !(await this.#mayRequireAuth()))
+    if (user === undefined || !(await this.#mayRequireAuth(user)))
       return { user: "", isUnlimited: true, ranges: undefined };
     const { roles } = await this.#cluster.read(services.auth.userGet, { name: user });
     if (roles.includes("root")) return { user, isUnlimited: true, ranges: undefined };
@@ -108,12 +108,17 @@ export class Identity {
     return roles;
   }
 
-  async #mayRequireAuth(): Promise<boolean> {
+  async #mayRequireAuth(user: string): Promise<boolean> {
     try {
       return await this.#isAuthEnabled();
     } catch (error) {
-      // etcd 3.4 has no AuthStatus.
-      if (hasStatus(error, "UNIMPLEMENTED")) return true;
+      if (!hasStatus(error, "UNIMPLEMENTED")) throw error;
+    }
+    // etcd 3.4 has no AuthStatus. If it shows its users to a name that is none of them, authentication is disabled.
+    try {
+      return (await this.#cluster.read(services.auth.userList, {})).users.includes(user);
+    } catch (error) {
+      if (hasStatus(error, "PERMISSION_DENIED")) return true;
       throw error;
     }
   }

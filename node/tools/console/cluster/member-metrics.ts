@@ -19,8 +19,8 @@ export interface MemberMetrics {
   readonly quotaBytes: number;
   /** With `--compact-near-quota`, a file near the quota is normal. */
   readonly compactsNearQuota: boolean;
-  /** Only etcdlike reports this. Unlike etcd, it goes on applying entries while its own WAL hangs. */
-  readonly isWalStalled: boolean;
+  /** Only etcdlike reports these. Unlike etcd, it goes on applying entries for a while when its own disk hangs. */
+  readonly stalledStages: readonly string[];
   /** Whether the member is connected to each peer, by the peer's ID. A peer that was never connected has no entry. */
   readonly peers: ReadonlyMap<string, boolean>;
 }
@@ -69,7 +69,9 @@ export async function fetchMetrics(
     ),
     quotaBytes: samples(/^etcd_server_quota_backend_bytes() (\S+)/gm)[0]?.[1] ?? 0,
     compactsNearQuota: text.includes("\netcdlike_near_quota_steps_total{"),
-    isWalStalled: (samples(/^etcdlike_write_stall_seconds\{stage="(wal)"\} (\S+)/gm)[0]?.[1] ?? 0) > 0,
+    stalledStages: samples(/^etcdlike_write_stall_seconds\{stage="(\w+)"\} (\S+)/gm).flatMap(
+      ([stage, seconds]) => (seconds > 0 ? stage : []),
+    ),
     peers: new Map(
       samples(/^etcd_network_active_peers\{[^}]*Remote="(\w+)"[^}]*\} (\S+)/gm).map(([id, count]) => [
         id,

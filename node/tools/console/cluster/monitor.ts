@@ -39,7 +39,7 @@ interface Probe {
   /** The member's peer connections; undefined if its metrics were not read, or do not name its peers. */
   readonly peers?: MemberMetrics["peers"] | undefined;
   readonly startSeconds?: number | undefined;
-  readonly isWalStalled?: boolean;
+  readonly stalledStages?: MemberMetrics["stalledStages"];
   /** Why a member that has responded has not shown its status. */
   readonly note?: string;
   /** Why the metrics could not be read. */
@@ -127,6 +127,9 @@ export class Monitor {
         : []),
       ...probes.flatMap(({ note }) => note ?? []),
       ...notesOf(checks),
+      ...(targets.length > 0 && !isUnlimited && ranges === undefined
+        ? ["The metrics were not checked, because the user's permissions could not be read."]
+        : []),
     ];
     return {
       revision: Math.max(0, ...probes.map(({ status }) => status?.header?.revision ?? 0)),
@@ -203,7 +206,7 @@ export class Monitor {
       return {
         client,
         status: { ...status, dbSizeQuota },
-        isWalStalled: after.isWalStalled,
+        stalledStages: after.stalledStages,
         rates: before && ratesBetween(before, after),
         // Behind a load balancer or proxy, the metrics may come from another process.
         startSeconds:
@@ -335,10 +338,12 @@ function targetsOf(probes: readonly Probe[], members: readonly MemberRow[]): Tar
   return [...targets.values()].sort((a, b) => a.name.localeCompare(b.name));
 }
 
-function errorsOf({ status, isWalStalled }: Probe): string[] {
+function errorsOf({ status, stalledStages = [] }: Probe): string[] {
   const errors = (status?.errors ?? []).filter((text) => text !== noLeaderText && !alarmPattern.test(text));
   // A voter in this state also fails its commit check, but a learner has no such check.
-  if (isWalStalled) errors.push("a write to the WAL has not finished");
+  if (stalledStages.includes("wal")) errors.push("a write to the WAL has not finished");
+  // Writes succeed until the write buffer is full.
+  if (stalledStages.includes("store")) errors.push("a backend commit has not finished");
   return errors.map(nameText);
 }
 
