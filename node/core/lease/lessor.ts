@@ -16,7 +16,7 @@ import { LeaseClock } from "./lease-clock.ts";
 import { attachmentKey, attachmentRange, decodeLease, encodeLease, leaseKey } from "./record.ts";
 
 /** The maximum TTL. A grant with a longer TTL is rejected. */
-const ttlMaxSeconds = 9_000_000_000;
+export const ttlMaxSeconds = 9_000_000_000;
 
 export interface LessorOptions {
   /** The minimum TTL. Shorter TTLs are raised to it, because a lease must outlive an election. */

@@ -20,13 +20,16 @@ import {
   lossesByRecords,
 } from "./history-checks.ts";
 import { type Loss, Losses } from "./losses.ts";
+import { type Doubt, doubtAbout } from "./position.ts";
 import { type RecordTable, ranks } from "./record-table.ts";
 import type { Scanned } from "./state.ts";
 import { applyWal, reportUnappliedEntries } from "./wal/apply.ts";
 import type { WalScan } from "./wal/scan.ts";
+import type { WalWrites } from "./wal/writes.ts";
 
 export interface Job {
   readonly wal: WalScan;
+  readonly writes: WalWrites;
   /** The state with the newest data, with which every result must agree. */
   readonly newest: Scanned | undefined;
   /** The index of the newest Raft snapshot's file, which shows entries that a cut WAL no longer has. */
@@ -47,6 +50,8 @@ export interface Outcome {
   readonly isBehind: boolean;
   /** True if the replay has created a record that differs from the newest state's. */
   readonly isContradicted: boolean;
+  /** Present if the base may not end at its applied index. That is not among the losses yet. */
+  readonly doubt: Doubt | undefined;
   readonly losses: Losses;
 }
 
@@ -96,6 +101,7 @@ function prepare(backend: Backend, base: Base | undefined): void {
 async function run(job: Run): Promise<Outcome> {
   const { base, replay, wal, newest, losses, snapIndex } = job;
   if (base !== undefined && !base.isRewound) checkPosition(base, replay, wal);
+  const doubt = base && doubtAbout(base, replay.store.currentRevision, job.writes);
   await applyWal(job);
   if (base?.isRewound) checkRedoneRecords(base, replay, wal);
   if (newest !== undefined && newest.state !== base?.state) checkNewestRecords(newest, replay, wal);
@@ -118,7 +124,7 @@ async function run(job: Run): Promise<Outcome> {
   }
   if (base?.hasHistory === false) replay.store.compact(revision);
   await replay.complete();
-  return { replay, revision, isBehind, isContradicted, losses };
+  return { replay, revision, isBehind, isContradicted, doubt, losses };
 }
 
 function isBehindNewest({ base, replay, newest }: Run): boolean {

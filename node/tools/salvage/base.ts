@@ -16,6 +16,7 @@ import { NewestVersions } from "./newest-versions.ts";
 import { type RecordTable, ranks } from "./record-table.ts";
 import type { Source } from "./source.ts";
 import type { Gap, Scan, State } from "./state.ts";
+import { lostAuthChanges } from "./wal/auth-check.ts";
 import { contradictions, recoverValues } from "./wal/cross-check.ts";
 
 /** Ends a base before the last of its records. */
@@ -93,9 +94,9 @@ export class Base implements StoreSource {
     const knowsLostKeys = usesIndex && hasWholeIndex && this.endRevision === Infinity;
     const hasRecordsAndLeases =
       this.hasAllRecords && table.isComplete("lease") && table.compactRevision < Infinity;
-    if (this.isRewound) this.leases.rewind(source.writes, source.writes.accepted(this.index, table));
     if (!hasRecordsAndLeases || !isProvenByChecksums(state, table)) {
       this.#findVersions({ usesIndex, knowsLostKeys, scratchDir });
+      if (this.isRewound) this.#rewindLeases(source);
       this.#crossCheck(options);
     }
 
@@ -155,6 +156,18 @@ export class Base implements StoreSource {
     if (needsIndex) for (const bytes of this.scan.lmdb?.largeValues() ?? []) versions.addLargeValue(bytes);
   }
 
+  #rewindLeases({ writes }: Source): void {
+    const { table, versions, leases, scan } = this;
+    for (const version of versions.withLease())
+      leases.noteUse(new KeyValueScan(versions.recordOf(version)).lease);
+    for (const row of table.rows("key", ranks.later, "DESC")) {
+      if (mainOf(row.key) < this.endRevision) break;
+      leases.noteUse(new KeyValueScan(table.valueOf("key", row)).lease);
+    }
+    const knowsAllUses = scan.bolt?.gaps.length === 0;
+    leases.rewind(writes, { accepted: writes.accepted(this.index, table), knowsAllUses });
+  }
+
   #crossCheck({ source: { wal, writes }, cut }: BaseOptions): void {
     const { table, versions } = this;
     const check = { wal, writes, versions, accepted: writes.accepted(this.index, table) };
@@ -164,6 +177,7 @@ export class Base implements StoreSource {
     if (!mayBeAhead)
       for (const loss of contradictions(check, !this.hasAllRecords)) this.contradictions.add(loss);
     for (const loss of this.scan.bolt?.strayLosses() ?? []) this.contradictions.add(loss);
+    if (this.scan.bolt) for (const loss of lostAuthChanges(table, wal, writes)) this.contradictions.add(loss);
     for (const version of versions.withLease()) {
       const { key, lease } = new KeyValueScan(versions.recordOf(version));
       if (this.leases.ensure(lease) || !table.isComplete("lease")) continue;
@@ -174,7 +188,7 @@ export class Base implements StoreSource {
 
   /** True if a key is missing or outdated although the tree looks whole, so that other keys may be too. */
   #hasStaleKey(): boolean {
-    for (const { kind } of this.contradictions) if (kind !== "value") return true;
+    for (const { kind } of this.contradictions) if (kind !== "value" && kind !== "auth") return true;
     return false;
   }
 }

@@ -21,8 +21,9 @@ export function candidateOf(
     path: base?.state.path,
     isCommitted: base?.state.isCommitted ?? false,
     isProven: !base?.lacksUnknownKeys && !outcome.isContradicted,
-    // A replay onto incomplete data can create too many revisions.
-    revision: base?.isIntact === false ? Math.min(revision, storedRevision) : revision,
+    // A replay onto incomplete data, or from the wrong entry, can create too many revisions.
+    revision:
+      base?.isIntact === false || outcome.doubt !== undefined ? Math.min(revision, storedRevision) : revision,
     index,
     hasAppliedWholeWal: index !== undefined && wal.lastIndex > 0 && index >= wal.lastIndex,
     missingRecordsMax: base === undefined ? 0 : missingRecordsMaxOf(base, storedRevision),

@@ -20,11 +20,13 @@ import { HistoryError } from "./history-checks.ts";
 import type { Losses } from "./losses.ts";
 import { mayHavePeers } from "./peers.ts";
 import { baseOf, idOf, nameOf, type Plan, plansOf } from "./plans.ts";
+import { isUndisturbed } from "./position.ts";
 import { type Candidate, choose } from "./ranking.ts";
 import { Scans } from "./scans.ts";
 import { Source, type SourceOptions } from "./source.ts";
 import type { State } from "./state.ts";
 import { v2Losses } from "./v2-keys.ts";
+import { reportDoubtfulPosition } from "./wal/apply.ts";
 
 export interface SalvageOptions extends SourceOptions, Pick<Job, "withStore"> {
   /** The user's choice among the candidates of an AmbiguityError. */
@@ -80,9 +82,10 @@ export class AmbiguityError extends Error {
 
 type Use<T> = (salvaged: Salvaged) => T | Promise<T>;
 
-interface Inexact extends Candidate {
+interface Inexact extends Candidate, Pick<Outcome, "isBehind" | "doubt"> {
   readonly plan: Plan;
-  readonly isBehind: boolean;
+  /** True if it would be exact, but for its position in the WAL. */
+  readonly isComplete: boolean;
 }
 
 type Trial<T> =
@@ -124,6 +127,7 @@ class Search {
     const snapIndex = trustsStore ? 0 : (source.snapFiles[0]?.index ?? 0);
     this.#job = {
       wal: source.wal,
+      writes: source.writes,
       newest,
       snapIndex,
       scratchDir: options.scratchDir,
@@ -142,27 +146,36 @@ class Search {
       }
     }
     const { plan, reason } = this.#choose();
-    const result = await this.#withOutcome(plan, async (base, outcome) => ({
-      value: await use(this.#salvagedOf(plan, base, outcome, reason)),
-    }));
+    const result = await this.#withOutcome(plan, async (base, outcome) => {
+      if (outcome.doubt !== undefined)
+        reportDoubtfulPosition({ ...outcome, wal: this.#source.wal }, outcome.doubt);
+      return { value: await use(this.#salvagedOf(plan, base, outcome, reason)) };
+    });
     return must(result, "a base is built the same way each time").value;
   }
 
   async #try<T>(plan: Plan, use: Use<T>): Promise<Trial<T>> {
     const judge = async (base: Base | undefined, outcome: Outcome): Promise<Trial<T>> => {
-      if (this.#isExact(base, outcome)) {
+      const isComplete = this.#isComplete(base, outcome);
+      const { isBehind, doubt } = outcome;
+      const candidate =
+        isComplete && doubt === undefined
+          ? undefined
+          : {
+              ...candidateOf(base, outcome, this.#job),
+              base: idOf(plan),
+              plan,
+              isBehind,
+              isComplete,
+              doubt,
+            };
+      if (candidate === undefined || this.#isConfirmed(candidate)) {
         // An error of `use` is no fault of the base, so it must not reach the handler below.
         const result = (async () => use(this.#salvagedOf(plan, base, outcome, undefined)))();
         await Promise.allSettled([result]);
         return { kind: "exact", result };
       }
-      const candidate = {
-        ...candidateOf(base, outcome, this.#job),
-        base: idOf(plan),
-        plan,
-        isBehind: outcome.isBehind,
-      };
-      if (base?.isIntact ?? true) this.#scans.fillNewestFrom(outcome.replay.backend);
+      if ((base?.isIntact ?? true) && doubt === undefined) this.#scans.fillNewestFrom(outcome.replay.backend);
       return { kind: "inexact", candidate };
     };
     try {
@@ -199,10 +212,23 @@ class Search {
   }
 
   /** Says whether the result has everything that any other base could give. */
-  #isExact(base: Base | undefined, { replay, revision, isBehind, isContradicted }: Outcome): boolean {
+  #isComplete(base: Base | undefined, { replay, revision, isBehind, isContradicted }: Outcome): boolean {
     const isWhole = base === undefined || (base.isIntact && base.index !== undefined);
     const isNewest = !isBehind && this.#candidates.every((other) => revision >= other.revision);
     return isWhole && isNewest && !isContradicted && replay.index >= this.#source.wal.lastIndex;
+  }
+
+  /**
+   * An earlier state confirms the position of the last commit if both lead to the same result. That does not count if pages
+   * are out of order, because bbolt reuses them in a cycle, so that all trees can be off by the same number of entries.
+   */
+  #isConfirmed({ isComplete, digest, doubt }: Inexact): boolean {
+    const { newest } = this.#scans;
+    const last = this.#candidates.find(({ plan }) => plan.state === newest?.state);
+    if (newest === undefined || last === undefined || !isUndisturbed(newest.state, newest)) return false;
+    // Two commits that share their tree would both be ahead.
+    const isIndependent = !last.doubt?.mayBeAhead || last.doubt.revision !== doubt?.revision;
+    return isComplete && last.isComplete && digest === last.digest && isIndependent;
   }
 
   #record(plan: Plan, trial: Exclude<Trial<unknown>, { kind: "exact" }>): void {

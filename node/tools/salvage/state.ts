@@ -22,6 +22,11 @@ export interface State {
   readonly isCommitted: boolean;
   /** True if the state is that of the last commit. */
   readonly isLatest: boolean;
+  /**
+   * For bbolt, this is present if the state is the last commit, and no list of buckets is from a later one. It says whether
+   * the commit before has the same tree of the bucket `key`, or is unreadable.
+   */
+  readonly lastCommit?: { readonly isSoleTree: boolean } | undefined;
   /** bbolt has this number only in its meta pages. */
   readonly transactionId: number | undefined;
   /** The applied index, if it is known without a scan. */
@@ -55,7 +60,7 @@ export interface LmdbFindings {
 export interface BoltFindings {
   /** In ascending order. */
   readonly gaps: readonly Gap[];
-  /** The revision at the applied index; undefined unless the tree is known to end there. */
+  /** The revision at which the state's own tree ends; undefined if its last pages are lost. */
   readonly treeEnd: number | undefined;
   /** A gap up to this revision cannot hide a later change of a record in the tree, which a compaction would have removed. */
   readonly settledRevision: number;

@@ -8,15 +8,12 @@ import { test } from "node:test";
 import { textOf } from "../../../node/lib/bytes.ts";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { runInProcess } from "../../../node/tools/testing/run.ts";
-import { TestClient } from "../../conformance/client.ts";
-import type { InputMessage, Message } from "../../conformance/messages.ts";
 import { dbFile, startEtcd } from "../../damage/etcd-fixture.ts";
 import { type Files, filesIn } from "../../damage/fixture.ts";
 import { type Keys, recover, unreportedKeys, writeFiles, wrongKeys } from "../../damage/verdict.ts";
 import { etcdctl, tool } from "../../tools/etcdctl.ts";
-import type { Member } from "../../tools/member.ts";
-import { revisionOf, succeed } from "../support/kv.ts";
 import { BoltEditor } from "./bolt-editor.ts";
+import { compact, killed, send, times } from "./etcd-history.ts";
 
 interface Fixture {
   readonly files: Files;
@@ -29,27 +26,10 @@ interface Fixture {
 const leaseCount = 60;
 const secret = (n: number) => `/secrets/${String(n).padStart(4, "0")}`;
 
-/** Runs requests on an etcd, and commits its store. */
-async function send(etcd: Member, requests: Iterable<readonly [string, InputMessage]>): Promise<Message> {
-  const client = new TestClient(etcd.endpoint);
-  try {
-    for (const [method, request] of requests) await succeed(client, method, request);
-    await succeed(client, "Hash", {});
-    return await succeed(client, "Range", { key: "\0", range_end: "\0" });
-  } finally {
-    client.close();
-  }
-}
-
 const put = (key: string, value: string, lease = 0n) =>
   ["Put", { key, value: value.padEnd(1000, "."), lease }] as const;
 const del = (key: string) => ["DeleteRange", { key }] as const;
 const grant = (id: number) => ["LeaseGrant", { ID: 2n ** 40n + BigInt(id), TTL: 100_000 }] as const;
-const times = <T>(count: number, one: (i: number) => T) => Array.from({ length: count }, (_, i) => one(i));
-
-async function compact(etcd: Member): Promise<void> {
-  await send(etcd, [["Compact", { revision: revisionOf(await send(etcd, [])), physical: true }]]);
-}
 
 /** The tree has three levels, and its first write is deleted. The cluster was restored, so its WAL has no Secret. */
 async function createFixture(dir: string): Promise<Fixture> {
@@ -80,20 +60,11 @@ async function createFixture(dir: string): Promise<Fixture> {
     );
     const beforeGrant = db();
     await send(etcd, [grant(leaseCount), put("/leased", "1", grant(leaseCount)[1].ID)]);
-    const { kvs } = await send(
+    await send(
       etcd,
       times(10, (n) => put("/hot", `late-${n}`)),
     );
-    await etcd.kill();
-    const stateOf = ({ value, create_revision, mod_revision, version, lease = 0n }: Message) =>
-      `${textOf(value as Uint8Array)} ${create_revision} ${mod_revision} ${version} ${lease}`;
-    const keys = new Map(
-      (kvs as readonly Message[]).map((kv) => [textOf(kv["key"] as Uint8Array), stateOf(kv)]),
-    );
-    // Most of a segment's 64 MB are zeros, which only cost time.
-    const trimmed = ([path, bytes]: [string, Buffer]) =>
-      [path, path.endsWith(".wal") ? bytes.subarray(0, 1 << 20) : bytes] as const;
-    return { files: new Map([...filesIn(dataDir)].map(trimmed)), keys, beforeCompaction, beforeGrant };
+    return { ...(await killed(etcd, dataDir)), beforeCompaction, beforeGrant };
   } finally {
     await etcd.stop();
   }

@@ -88,20 +88,22 @@ export class Evidence {
 
   /** Yields in order the readable puts up to the compact revision of which nothing shows that they are not current. */
   *unexplainedRecords({ afterId = revisionValue(0), isKnown }: RecordFilter = {}): Generator<ReadableRecord> {
+    // The tree lacks these keys, so a request to delete one is enough, even if it may have been rejected.
+    const requested = this.#context.writes.sinceGap(this.list.index);
     const range = { afterId, lastRevision: this.#table.compactRevision };
     for (const record of this.#context.catalog.possiblyCurrent(range, this.list.finishedCompaction))
-      if (!isKnown?.(record) && !this.isDeleted(record)) yield record;
+      if (!isKnown?.(record) && !this.isDeleted(record, requested)) yield record;
   }
 
   /** Says whether the key of a put was deleted by this state's time: its lease is gone, or the WAL has the deletion. */
-  isDeleted({ id, key, lease }: ReadableRecord): boolean {
+  isDeleted({ id, key, lease }: ReadableRecord, entries = this.#acceptedEntries): boolean {
     const { writes } = this.#context;
     if (lease !== null && this.#table.isComplete("lease") && this.#table.find("lease", lease) === undefined) {
       // The page of the leases may be stale, and lack a recent grant.
       const lastChange = writes.leaseChanges(lease).findLast(({ entry }) => entry <= this.list.index);
       if (lastChange === undefined || lastChange.ttlSeconds === null) return true;
     }
-    return writes.provesDeletion(key, mainOf(id), this.#acceptedEntries);
+    return writes.provesDeletion(key, mainOf(id), entries);
   }
 
   /** Says whether the WAL has this put, and no later request that can have changed or deleted its key. */

@@ -51,6 +51,8 @@ interface Reach {
 }
 
 const lostSubtree: Reach = { height: 1, intactTo: undefined, lastId: undefined, isWhole: false };
+/** A page begins with its own number. */
+const pageNumberBytes = 8;
 const noId = revisionValue(0);
 
 export class KeyTree {
@@ -171,13 +173,18 @@ export class KeyTree {
     return this.#evidence.canBeRoot({ isNamed, height, firstId: page.firstId, lastId, hasRival });
   }
 
-  /** Looks for an intact branch that begins earlier, and for a leaf of which this page is a misplaced copy. */
-  #hasRival({ number, isLeaf, firstId, lastId }: TreePage): boolean {
-    for (const other of this.#catalog.pagesStartingIn(noId, firstId)) {
-      if (other.number === number) continue;
-      const isEarlier = compareBytes(other.firstId, firstId) < 0;
-      if (isEarlier && !other.isLeaf && this.#reachOf(other).isWhole) return true;
-      if (!isEarlier && isLeaf && equalBytes(other.lastId, lastId)) return true;
+  /** Looks for an intact tree that includes this page's first record, and for a page of which this one is a misplaced copy. */
+  #hasRival(page: TreePage): boolean {
+    const contentOf = ({ number }: TreePage) =>
+      this.#file.page(number)?.bytes.subarray(pageNumberBytes) ?? noId;
+    for (const other of this.#catalog.pagesStartingIn(noId, page.firstId)) {
+      if (other.number === page.number) continue;
+      if (equalBytes(other.firstId, page.firstId)) {
+        if (equalBytes(contentOf(other), contentOf(page))) return true;
+      } else if (!other.isLeaf) {
+        const { isWhole, lastId = noId } = this.#reachOf(other);
+        if (isWhole && compareBytes(lastId, page.firstId) >= 0) return true;
+      }
     }
     return false;
   }

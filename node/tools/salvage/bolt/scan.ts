@@ -129,16 +129,14 @@ export class BoltScan {
   }
 
   /**
-   * The tree ends at the state's applied index if its last leaf is intact, and its root page cannot have been reused.
-   * Records after that end are from a later commit, or show that a page of this one is stale.
+   * The tree has an end if its own last leaf is intact. Records after that end are from a later commit, or show that a
+   * page of this one is stale. position.ts checks that the end is that of the applied index.
    */
   #finishTree(): { readonly gaps: Gap[]; readonly treeEnd: number | undefined } {
-    const { file, catalog, lists } = this.#context;
+    const { file, catalog } = this.#context;
     // A compaction may have removed the last record, if that was a tombstone.
     const end = Math.max(this.#finder.lastRevision, this.table.compactRevision);
     const hasLaterRecords = catalog.lastRevision > end;
-    const isNewest = this.#evidence?.list.index === lists[0]?.index && !hasLaterRecords;
-    if (!this.#evidence?.isCommitted && !isNewest) this.#finder.addSeam();
     const gaps = this.#finder.finish();
     if (this.#finder.isOpen) return { gaps, treeEnd: undefined };
     // A backup is read while the member goes on writing, but it stands for one commit.
@@ -177,11 +175,14 @@ export class BoltScan {
       yield { kind: "revisions", revision: 1, lastRevision: this.table.compactRevision, text };
     }
     const [first] = this.table.rows("key");
+    // A lone leaf has no rival in a file whose branches are lost, and without the WAL nothing says where it must end.
+    const mayBeStaleLeaf =
+      !evidence.hasWitness && this.#isInTree.indexOf(1) === this.#isInTree.lastIndexOf(1);
     const isKnown = ({ id, leaf }: ReadableRecord) =>
       this.#isInTree[leaf ?? 0] === 1 || this.table.find("key", id) !== undefined;
     for (const record of evidence.unexplainedRecords({ isKnown })) {
       const revision = mainOf(record.id);
-      const mayPrecedeRoot = !evidence.hasWitness && first !== undefined && revision < mainOf(first.key);
+      const mayPrecedeRoot = mayBeStaleLeaf && first !== undefined && revision < mainOf(first.key);
       if (!this.#hasStaleCompactedPage && !mayPrecedeRoot && !evidence.isCurrentInWal(record)) continue;
       yield strayLoss(record.key, revision);
     }

@@ -1,6 +1,7 @@
 // Lists the states of a bbolt file: those that its meta pages name, and those whose list of buckets is in a free page.
 
 import { basename } from "node:path";
+import { emptyBytes, equalBytes } from "../../../lib/bytes.ts";
 import { fileKindOf, sniffBytes, wrongFormatText } from "../../../lib/file-kind.ts";
 import { foundStatesMax, type State, type Store } from "../state.ts";
 import type { WalScan } from "../wal/scan.ts";
@@ -39,6 +40,10 @@ export function openBoltStore(path: string, { wal, writes, scratchDir }: BoltSto
     ...boltState(path, list, context),
     name: list === first ? path : `the state with root page ${list?.number} of ${path}`,
     isLatest: latest !== undefined && list === latest,
+    lastCommit:
+      list === latest && latest !== undefined && lists.every(({ index }) => index <= latest.index)
+        ? { isSoleTree: committed.every((other) => hasSameTree(other, latest)) }
+        : undefined,
   });
   const close = () => {
     catalog.close();
@@ -77,6 +82,10 @@ function boltState(
       return { table, bolt: findings };
     },
   };
+}
+
+function hasSameTree(one: BucketList, other: BucketList): boolean {
+  return equalBytes(one.headers.get("key") ?? emptyBytes, other.headers.get("key") ?? emptyBytes);
 }
 
 /** A restore keeps the free pages of its snapshot, whose lists have the indexes and terms of another cluster. */

@@ -74,7 +74,7 @@ function certainties(findings: Findings): string[] {
 
 function lossLines({ counts, lossesByKind }: Findings): string[] {
   const { missing, uncertain } = counts.total;
-  const examplesOf = (kind: Loss["kind"]) => examples(lossesByKind.get(kind));
+  const examplesOf = (kind: Loss["kind"]) => examples(kind, lossesByKind.get(kind));
   const v2Count = lossesByKind.get("v2")?.count ?? 0;
   return [
     ...(lossesByKind.has("revisions") ? ["Possibly missing: keys and changes whose names are unknown."] : []),
@@ -89,10 +89,10 @@ function lossLines({ counts, lossesByKind }: Findings): string[] {
   ];
 }
 
-function examples(tally: Tally | undefined): string[] {
+function examples(kind: Loss["kind"], tally: Tally | undefined): string[] {
   if (tally === undefined) return [];
   const moreCount = tally.count - tally.first.length;
-  return [...tally.first, ...(moreCount > 0 ? [`and ${moreCount} more of this kind`] : [])].map(
+  return [...tally.first, ...(moreCount > 0 ? [`and ${moreCount} more of the kind "${kind}"`] : [])].map(
     (text) => `- ${text}`,
   );
 }

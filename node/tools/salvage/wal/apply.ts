@@ -15,6 +15,7 @@ import { keepAuth } from "../auth.ts";
 import type { Base } from "../base.ts";
 import { keysIn } from "../key-values.ts";
 import type { Losses } from "../losses.ts";
+import type { Doubt } from "../position.ts";
 import { ranks } from "../record-table.ts";
 import { withHashedPassword } from "./old-passwords.ts";
 import { deletionsOf, knownOperationsOf, putsOf, txnsIn } from "./requests.ts";
@@ -27,6 +28,9 @@ export interface WalJob {
   readonly base: Base | undefined;
   readonly losses: Losses;
 }
+
+/** etcd commits its store after 100 ms or this many changes, by default. */
+const skippedEntriesMax = 10_000;
 
 /** Applies the entries up to the first gap, and reports those whose outcome may depend on something that is lost. */
 export async function applyWal({ wal, replay, base, losses }: WalJob): Promise<void> {
@@ -101,6 +105,18 @@ export function reportUnappliedEntries(job: WalJob, end: ReplayEnd): void {
       losses.add({ kind: "outdated", key, text: `entry ${entry.index} may have changed it` });
   }
   if (hasAuth) keepAuth(replay.backend, true);
+}
+
+/** Reports the keys that are wrong if the base's tree ends at another entry than `index`. */
+export function reportDoubtfulPosition(
+  { wal, replay, losses }: Omit<WalJob, "base">,
+  { index, revision }: Doubt,
+): void {
+  const text = `nothing proves that the store ends at entry ${index}, so entries may be skipped or applied twice`;
+  losses.add({ kind: "revisions", revision: revision + 1, text });
+  for (const entry of wal.entriesAfter(Math.max(0, index - skippedEntriesMax)))
+    for (const key of keysOf(knownOperationsOf(entry) ?? {}, replay))
+      losses.add({ kind: "outdated", key, text });
 }
 
 /** Returns undefined if the replay has applied the member's last entry. */

@@ -36,14 +36,29 @@ export function recoverValues({ wal, writes, accepted, versions }: CrossCheck): 
  * lack records, a write that may have succeeded is enough.
  */
 export function* contradictions(check: CrossCheck, lacksRecords: boolean): Generator<Loss> {
+  const firstRevision = firstRevisionOf(check);
   for (const write of check.writes.lastWrites(check.accepted)) {
     const version = check.versions.get(write.key);
     const isAbsent = version === undefined || isTombstoneKey(version.id);
     const loss = isAbsent
       ? lossOfAbsentKey(write, check, lacksRecords)
-      : lossOfPresentKey(write, version, check);
+      : lossOfPresentKey(write, version, { ...check, firstRevision });
     if (loss !== undefined) yield loss;
   }
+}
+
+/** Returns a revision from which on the entries have every put of the base; Infinity if none is known. */
+function firstRevisionOf({ writes, accepted, versions }: CrossCheck): number {
+  let first = Infinity;
+  for (const { key, hash, isUnconditional, guard } of writes.lastWrites(accepted)) {
+    const version = versions.get(key);
+    if (version === undefined || isTombstoneKey(version.id) || mainOf(version.id) >= first) continue;
+    // Any other request may have failed, although the key has its value from an earlier one.
+    const isOwnPut = isUnconditional === 1 || guard !== null;
+    if (isOwnPut && hash === hashOf(new KeyValueScan(versions.recordOf(version)).value))
+      first = mainOf(version.id);
+  }
+  return first;
 }
 
 function lossOfAbsentKey(
@@ -52,14 +67,19 @@ function lossOfAbsentKey(
   lacksRecords: boolean,
 ): Loss | undefined {
   const { key, entry, hash, guard } = write;
-  // A key exists after a request to create it, whether or not that succeeds.
-  const mustExist = write.isUnconditional === 1 || guard === 0;
+  const later = { first: entry, last: accepted.last };
+  // A key exists after a request to create it. If that failed, the key may have had a lease.
+  const mustExist = write.isUnconditional === 1 || (guard === 0 && !writes.hasRevocation(later));
   if (hash === null || !(mustExist || (lacksRecords && guard !== null))) return undefined;
-  if (writes.rangeDeletion(key, { first: entry, last: accepted.last }) !== undefined) return undefined;
+  if (writes.rangeDeletion(key, later) !== undefined) return undefined;
   return { kind: "key", key, text: `entry ${entry} wrote it, but its record is lost` };
 }
 
-function lossOfPresentKey(write: Write, version: NewestVersion, check: CrossCheck): Loss | undefined {
+function lossOfPresentKey(
+  write: Write,
+  version: NewestVersion,
+  check: CrossCheck & { readonly firstRevision: number },
+): Loss | undefined {
   const { writes, accepted, versions } = check;
   if (versions.lacksValue(version)) return undefined;
   const { key, id } = version;
@@ -75,8 +95,10 @@ function lossOfPresentKey(write: Write, version: NewestVersion, check: CrossChec
   const { value } = new KeyValueScan(versions.recordOf(version));
   if (write.hash === hashOf(value)) return undefined;
   if (write.isUnconditional === 1) return outdatedBy(write);
-  const mayBeItsPut =
-    write.bytes === value.length && write.guard !== null && write.guard > 0 && write.guard < revision;
+  // If the record is older than the entries, its key's last write in them has failed. A creation may be their first put.
+  const isFromEntries =
+    revision > check.firstRevision || (revision === check.firstRevision - 1 && write.guard === 0);
+  const mayBeItsPut = isFromEntries && write.bytes === value.length;
   if (!mayBeItsPut || writes.find(key, hashOf(value)).length > 0) return undefined;
   return { kind: "value", key, revision, text: `it differs from the value that entry ${write.entry} wrote` };
 }

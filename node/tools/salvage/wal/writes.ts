@@ -4,9 +4,10 @@
 import { crc32 } from "node:zlib";
 import { authChanges } from "../../../core/apply/access.ts";
 import type { Operations } from "../../../core/apply/applier.ts";
+import { ttlMaxSeconds } from "../../../core/lease/lessor.ts";
 import { leaseKey } from "../../../core/lease/record.ts";
 import { must } from "../../../lib/assert.ts";
-import { leaseId, noLease } from "../../../lib/ids.ts";
+import { leaseId } from "../../../lib/ids.ts";
 import { AlarmAction } from "../../../wire/rpc.ts";
 import type { RecordTable } from "../record-table.ts";
 import { ScratchTables } from "../scratch-tables.ts";
@@ -25,8 +26,6 @@ export interface Write {
   readonly guard: number | null;
   /** 1 if its request has no other write. */
   readonly isAlone: number;
-  /** 1 if the put has a lease, or keeps one, so that the key can expire. */
-  readonly hasLease: number;
 }
 
 /** The grant or revocation of a lease. `id` is its key in the bucket `lease`. */
@@ -44,7 +43,7 @@ export interface EntryRange {
 }
 
 const schema = `
-  CREATE TABLE writes (key, entry, hash, bytes, isUnconditional, guard, isAlone, hasLease);
+  CREATE TABLE writes (key, entry, hash, bytes, isUnconditional, guard, isAlone);
   CREATE INDEX writesByEntry ON writes (key, entry);
   CREATE INDEX writesByHash ON writes (key, hash);
   CREATE INDEX writesByGuard ON writes (key, guard);
@@ -52,8 +51,10 @@ const schema = `
   CREATE INDEX rangesByStart ON rangeDeletions (start);
   CREATE TABLE leases (id, entry, ttlSeconds);
   CREATE INDEX leasesById ON leases (id, entry);
+  CREATE INDEX revocations ON leases (entry) WHERE ttlSeconds IS NULL;
   CREATE TABLE compactions (revision);
-  CREATE TABLE barriers (entry INTEGER PRIMARY KEY)`;
+  CREATE TABLE barriers (entry INTEGER PRIMARY KEY, reason);
+  CREATE INDEX barriersByReason ON barriers (reason, entry)`;
 
 /** The number of deleted ranges that are searched for one key, those that begin closest to it. Any other one may include it. */
 const rangesMax = 200;
@@ -82,6 +83,12 @@ export class WalWrites {
     return { first: (barrier ?? 0) + 1, last: index };
   }
 
+  /** Returns the entries up to `index` that follow the last missing one. */
+  sinceGap(index: number): EntryRange {
+    const sql = "SELECT max(entry) AS entry FROM barriers WHERE reason = 'gap' AND entry <= ?";
+    return { first: (this.#tables.get<{ entry: number | null }>(sql, index)?.entry ?? 0) + 1, last: index };
+  }
+
   /** Returns the entries up to `index` that neither authentication nor an alarm can have rejected. */
   accepted(index: number | undefined, table: RecordTable): EntryRange {
     if (index === undefined || table.mayRejectWrites) return { first: Infinity, last: index ?? 0 };
@@ -91,6 +98,24 @@ export class WalWrites {
   /** Returns at most two of the puts of a value with this hash, or of the deletions if it is null. */
   find(key: Uint8Array, hash: number | null): Write[] {
     return this.#tables.all("SELECT * FROM writes WHERE key = ? AND hash IS ? LIMIT 2", key, hash);
+  }
+
+  /** Says whether these entries have a put of a value with this hash, or a deletion if it is null. */
+  has(key: Uint8Array, hash: number | null, { first, last }: EntryRange): boolean {
+    const sql = "SELECT 1 FROM writes WHERE key = ? AND hash IS ? AND +entry BETWEEN ? AND ?";
+    return this.#tables.get(sql, key, hash, first, last) !== undefined;
+  }
+
+  hasRevocation({ first, last }: EntryRange): boolean {
+    const sql = "SELECT 1 FROM leases WHERE ttlSeconds IS NULL AND entry BETWEEN ? AND ?";
+    return this.#tables.get(sql, first, last) !== undefined;
+  }
+
+  /** Returns the entries from the first change of users or alarms to `index`, if none between them is missing. */
+  authChangesUpTo(index: number): EntryRange | undefined {
+    const sql = "SELECT entry FROM barriers WHERE reason = 'change' AND entry BETWEEN ? AND ? ORDER BY entry";
+    const first = this.#tables.get<{ entry: number }>(sql, this.sinceGap(index).first, index)?.entry;
+    return first === undefined ? undefined : { first, last: index };
   }
 
   /** Returns a write that was guarded by this mod revision of the key. */
@@ -109,7 +134,7 @@ export class WalWrites {
   lastWritingEntry(index: number): number | undefined {
     const sql = "SELECT entry FROM writes WHERE entry <= ? ORDER BY rowid DESC LIMIT 1";
     const entry = this.#tables.get<Write>(sql, index)?.entry;
-    return entry !== undefined && entry >= this.sinceBarrier(index).first ? entry : undefined;
+    return entry !== undefined && entry >= this.sinceGap(index).first ? entry : undefined;
   }
 
   /** Yields the last write of each key. */
@@ -167,12 +192,12 @@ export class WalWrites {
       const request = knownOperationsOf(entry);
       // These are the first and the last of the missing entries.
       if (entry.index !== expected)
-        for (const index of [expected, entry.index - 1]) addBarrier(tables, index);
-      if (request === undefined || changesAccess(request)) addBarrier(tables, entry.index);
+        for (const index of [expected, entry.index - 1]) addBarrier(tables, index, "gap");
+      if (request === undefined || changesAccess(request)) addBarrier(tables, entry.index, "change");
       else addRequest(tables, entry.index, request);
       expected = entry.index + 1;
     }
-    addBarrier(tables, expected);
+    addBarrier(tables, expected, "gap");
     return tables;
   }
 }
@@ -182,15 +207,15 @@ function changesAccess(request: Operations): boolean {
   return changesAlarm || authChanges.some((name) => request[name] !== undefined);
 }
 
-function addBarrier(tables: ScratchTables, entry: number): void {
-  tables.run("REPLACE INTO barriers VALUES (?)", entry);
+function addBarrier(tables: ScratchTables, entry: number, reason: "gap" | "change"): void {
+  tables.run("REPLACE INTO barriers VALUES (?, ?)", entry, reason);
 }
 
 function addRequest(tables: ScratchTables, entry: number, request: Operations): void {
   const { compaction, leaseGrant, leaseRevoke } = request;
   if (compaction !== undefined) tables.run("INSERT INTO compactions VALUES (?)", compaction.revision);
   const lease = leaseGrant ?? leaseRevoke;
-  if (lease !== undefined)
+  if (lease !== undefined && (leaseGrant?.TTL ?? 0) <= ttlMaxSeconds)
     tables.run(
       "INSERT INTO leases VALUES (?, ?, ?)",
       leaseKey(leaseId(lease.ID)),
@@ -202,20 +227,12 @@ function addRequest(tables: ScratchTables, entry: number, request: Operations): 
   const deletions = deletionsOf(request);
   const unconditional = Number(isUnconditional(request));
   const conditions = [unconditional, guardOf(request) ?? null, Number(puts.length + deletions.length === 1)];
-  const addWrite = "INSERT INTO writes VALUES (?, ?, ?, ?, ?, ?, ?, ?)";
+  const addWrite = "INSERT INTO writes VALUES (?, ?, ?, ?, ?, ?, ?)";
   // A transaction cannot put and delete the same key, so the order within it does not matter.
   for (const { key, rangeEnd } of deletions) {
-    if (rangeEnd.length === 0) tables.run(addWrite, key, entry, null, null, ...conditions, 0);
+    if (rangeEnd.length === 0) tables.run(addWrite, key, entry, null, null, ...conditions);
     else tables.run("INSERT INTO rangeDeletions VALUES (?, ?, ?, ?)", key, rangeEnd, entry, unconditional);
   }
-  for (const { key, value, lease: id, ignoreLease } of puts)
-    tables.run(
-      addWrite,
-      key,
-      entry,
-      hashOf(value),
-      value.length,
-      ...conditions,
-      Number(id !== noLease || ignoreLease),
-    );
+  for (const { key, value } of puts)
+    tables.run(addWrite, key, entry, hashOf(value), value.length, ...conditions);
 }
