@@ -27,6 +27,12 @@ export class BoltEditor {
     return this.bytes.subarray(number * pageBytes, (number + 1) * pageBytes);
   }
 
+  /** Returns a page with its overflow pages. */
+  run(number: number): Buffer {
+    const count = 1 + this.page(number).readUInt32LE(12);
+    return this.bytes.subarray(number * pageBytes, (number + count) * pageBytes);
+  }
+
   rootOf(bucket: string, list = this.list): number {
     return this.#headerOf(bucket, list).readUInt32LE();
   }

@@ -145,7 +145,7 @@ test("an etcd's store with rearranged pages", async (t) => {
     "a copy of db that is read during a commit lists no key that the commit leaves alone",
     async () => {
       const earlier = new BoltEditor(fixture.beforeGrant);
-      for (const leaf of leaves.slice(-4)) earlier.append(original.page(leaf));
+      for (const leaf of leaves.slice(-4)) earlier.append(original.run(leaf));
       const { keys, losses } = await recover(dataDir, new Map([[dbFile, earlier.bytes]]));
       assert.equal(keys.get("/hot"), fixture.keys.get("/hot"));
       assert.deepEqual(
@@ -153,6 +153,18 @@ test("an etcd's store with rearranged pages", async (t) => {
         [],
       );
       assert.ok(losses.some(({ kind, lastRevision }) => kind === "revisions" && lastRevision === undefined));
+    },
+  );
+
+  await t.test(
+    "without the WAL, the keys on the left of an older last branch in the root page are recovered",
+    async () => {
+      const { wrong } = await salvage((db) => {
+        db.clearFreePages();
+        db.write(root, db.page(parts["the last branch"]));
+        db.zero(parts["the last branch"]);
+      }, false);
+      assert.deepEqual(wrong.slice(0, 3), []);
     },
   );
 

@@ -115,17 +115,15 @@ export class Evidence {
     return isSame && writes.rangeDeletion(key, { first: write.entry, last: this.list.index }) === undefined;
   }
 
-  /** True if the WAL can say where this state's tree must end. */
-  get hasWitness(): boolean {
-    return this.#context.writes.lastWritingEntry(this.list.index) !== undefined;
-  }
-
   /** Says whether a subtree with this last record was written by this state's commit, and not by another one. */
   #isOfThisCommit(lastId: Uint8Array): boolean {
-    const { catalog, writes } = this.#context;
-    const lastEntry = writes.lastWritingEntry(this.list.index);
+    const { file, catalog, writes } = this.#context;
+    const { index } = this.list;
+    const lastEntry = writes.lastWritingEntry(index);
     if (lastEntry !== undefined) return this.#writesOf(lastId).some(({ entry }) => entry === lastEntry);
-    return this.isCommitted && catalog.lastRevision <= mainOf(lastId);
+    // The root page can be stale unless the file is a backup, or the WAL shows that no recent entry has written a key.
+    const cannotBeStale = file.isSnapshot || writes.sinceGap(index).first <= index;
+    return this.isCommitted && cannotBeStale && (file.isSnapshot || catalog.lastRevision <= mainOf(lastId));
   }
 
   /** Returns entries that can have created a record. */

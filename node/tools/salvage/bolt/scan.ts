@@ -174,17 +174,11 @@ export class BoltScan {
         "unknown keys may be lost, because pages that a compaction wrote have kept their earlier content";
       yield { kind: "revisions", revision: 1, lastRevision: this.table.compactRevision, text };
     }
-    const [first] = this.table.rows("key");
-    // A lone leaf has no rival in a file whose branches are lost, and without the WAL nothing says where it must end.
-    const mayBeStaleLeaf =
-      !evidence.hasWitness && this.#isInTree.indexOf(1) === this.#isInTree.lastIndexOf(1);
     const isKnown = ({ id, leaf }: ReadableRecord) =>
       this.#isInTree[leaf ?? 0] === 1 || this.table.find("key", id) !== undefined;
     for (const record of evidence.unexplainedRecords({ isKnown })) {
-      const revision = mainOf(record.id);
-      const mayPrecedeRoot = mayBeStaleLeaf && first !== undefined && revision < mainOf(first.key);
-      if (!this.#hasStaleCompactedPage && !mayPrecedeRoot && !evidence.isCurrentInWal(record)) continue;
-      yield strayLoss(record.key, revision);
+      if (this.#hasStaleCompactedPage || evidence.isCurrentInWal(record))
+        yield strayLoss(record.key, mainOf(record.id));
     }
   }
 }

@@ -85,6 +85,7 @@ export class WalWrites {
 
   /** Returns the entries up to `index` that follow the last missing one. */
   sinceGap(index: number): EntryRange {
+    if (this.#wal.termAt(index) === undefined) return { first: index + 1, last: index };
     const sql = "SELECT max(entry) AS entry FROM barriers WHERE reason = 'gap' AND entry <= ?";
     return { first: (this.#tables.get<{ entry: number | null }>(sql, index)?.entry ?? 0) + 1, last: index };
   }
