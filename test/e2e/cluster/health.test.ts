@@ -38,6 +38,8 @@ interface Row {
   readonly faulty?: readonly number[];
   /** The members that stay alive and responsive, by default all. The kubelet must not restart them. */
   readonly live?: readonly number[];
+  /** What `status` and the Overview must report on etcdlike, although puts succeed. etcd does not expose it. */
+  readonly problem?: RegExp;
 }
 
 function on(
@@ -77,7 +79,12 @@ const rows: readonly Row[] = [
   { what: "the disks of both followers hang", fault: disks([1, 2], hung), serving: [] },
   { what: "the disks of the leader and a follower hang", fault: disks([0, 1], hung), serving: [] },
   { what: "all disks hang", fault: disks(all, hung), serving: [] },
-  { what: "all stores hang, but not the WALs", fault: disks(all, { ...hung, part: "store" }), serving: all },
+  {
+    what: "all stores hang, but not the WALs",
+    fault: disks(all, { ...hung, part: "store" }),
+    serving: all,
+    problem: /a backend commit has not finished/,
+  },
   {
     what: "all stores hang until no put succeeds",
     async fault(faults, members) {
@@ -270,6 +277,16 @@ async function expectVerdictsToMatchPuts(
   if (puts.some((results) => !results.includes(true))) {
     assert.equal(status.exitCode, 1, `${summary}, but status says:\n${status.stdout}`);
     assert.notDeepEqual(overview.problems, [], `${summary}, but the Overview has no problem`);
+  } else if (row.problem !== undefined && kind === "etcdlike") {
+    const { problem } = row;
+    await eventually(`status reports ${problem}`, async () => {
+      const { exitCode, stdout } = await runStatus(members);
+      return exitCode === 1 && problem.test(stdout);
+    });
+    await eventually(`the Overview reports ${problem}`, async () => {
+      const { problems } = await api(served, "overview", {});
+      return problems.some(({ text }) => problem.test(text));
+    });
   } else if (row.faulty === undefined && row.serving.length === members.length) {
     await eventually(`status finds ${kind} healthy`, async () => (await runStatus(members)).exitCode === 0);
     // Unlike `status`, the Overview can warn of a slow disk.
