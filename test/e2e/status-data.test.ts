@@ -1,5 +1,6 @@
 // `etcdlike status` and the console's Overview on members whose data differs, and on busy members whose data does not.
 import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
@@ -32,6 +33,21 @@ async function snapshotOf(t: TestContext, values: readonly string[]): Promise<st
   return path;
 }
 
+/** Restores each member from its snapshot with etcd's own tool. */
+async function restoreAll(
+  members: readonly { readonly name: string; readonly dataDir: string; readonly peerUrl: string }[],
+  snapshotFor: (name: string) => string,
+): Promise<void> {
+  const initialCluster = members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
+  for (const { name, dataDir, peerUrl } of members)
+    await tool(
+      "etcdutl",
+      ...["snapshot", "restore", snapshotFor(name)],
+      ...[`--name=${name}`, `--data-dir=${dataDir}`],
+      ...[`--initial-cluster=${initialCluster}`, `--initial-advertise-peer-urls=${peerUrl}`],
+    );
+}
+
 /** Starts a cluster in which m0 and m1 were restored from one snapshot, and m2 from another. */
 async function restoredCluster(
   t: TestContext,
@@ -45,15 +61,7 @@ async function restoredCluster(
     isVerified: false,
     async onReserved(member) {
       reserved.push(member);
-      if (reserved.length < 3) return;
-      const initialCluster = reserved.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
-      for (const { name, dataDir, peerUrl } of reserved)
-        await tool(
-          "etcdutl",
-          ...["snapshot", "restore", name === "m2" ? minority : majority],
-          ...[`--name=${name}`, `--data-dir=${dataDir}`],
-          ...[`--initial-cluster=${initialCluster}`, `--initial-advertise-peer-urls=${peerUrl}`],
-        );
+      if (reserved.length === 3) await restoreAll(reserved, (name) => (name === "m2" ? minority : majority));
     },
   });
 }
@@ -90,6 +98,20 @@ for (const kind of ["etcdlike", "etcd"] as const) {
       assert.match(busy.stdout, /^Critical: The members have different data: m2 /m);
       assert.equal(busy.exitCode, 1);
     }
+  });
+
+  test(`the manual's repair gives the members of ${kind} the same data`, async (t) => {
+    const cluster = await restoredCluster(t, kind, { majority: ["a", "b"], minority: ["a"] });
+    const snapshot = join(scratchDir(t), "right.db");
+    await etcdctl(cluster.member(0).process, "snapshot", "save", snapshot);
+    await Promise.all(cluster.members.map((member) => member.kill()));
+    for (const { dataDir } of cluster.members) rmSync(dataDir, { recursive: true });
+    await restoreAll(cluster.members, () => snapshot);
+    await Promise.all(cluster.members.map((member) => member.start("existing")));
+    await eventually("the cluster is healthy", async () => {
+      return (await status(cluster, "--compare-hashes")).exitCode === 0;
+    });
+    assert.match(await etcdctl(cluster.member(2).process, "get", "key", "--print-value-only"), /^b$/m);
   });
 
   test(`only the hashes find a member of ${kind} that has another value at the same revision`, async (t) => {
