@@ -147,8 +147,7 @@ class Search {
     }
     const { plan, reason } = this.#choose();
     const result = await this.#withOutcome(plan, async (base, outcome) => {
-      if (outcome.doubt !== undefined)
-        reportDoubtfulPosition({ ...outcome, wal: this.#source.wal }, outcome.doubt);
+      this.#reportDoubt(outcome);
       return { value: await use(this.#salvagedOf(plan, base, outcome, reason)) };
     });
     return must(result, "a base is built the same way each time").value;
@@ -176,7 +175,8 @@ class Search {
         return { kind: "exact", result };
       }
       if ((base?.isIntact ?? true) && doubt === undefined) this.#scans.fillNewestFrom(outcome.replay.backend);
-      return { kind: "inexact", candidate };
+      this.#reportDoubt(outcome);
+      return { kind: "inexact", candidate: { ...candidate, lossCount: outcome.losses.count } };
     };
     try {
       return (await this.#withOutcome(plan, judge, (base) => this.#canWin(base))) ?? { kind: "inapplicable" };
@@ -204,6 +204,12 @@ class Search {
     } finally {
       base?.close();
     }
+  }
+
+  /** Adds the losses that follow from a position in the WAL which nothing has confirmed. */
+  #reportDoubt(outcome: Outcome): void {
+    if (outcome.doubt !== undefined)
+      reportDoubtfulPosition({ ...outcome, wal: this.#source.wal }, outcome.doubt);
   }
 
   /** False if the ranking's first criterion would exclude the base, which saves loading it. */

@@ -106,7 +106,8 @@ test("etcd 3.4 cannot read its own WAL entry of over 10 MiB, but etcd 3.5 and a 
   assert.deepEqual(await keysIn(await startEtcd(t, dataDir, "etcd-3.5")), keys);
 });
 
-test("etcd 3.4 with authentication starts with its users and keys, although its WAL has passwords in clear text", async (t) => {
+/** Damages the directory of an etcd with authentication, and expects its users and keys after a salvage. */
+async function assertRescuesUsers(t: TestContext, damage: (dataDir: string) => Promise<void> | void) {
   const dataDir = join(scratchDir(t), "data");
   const root = "--user=root:secret";
   const etcd = await startEtcd(t, dataDir);
@@ -114,27 +115,19 @@ test("etcd 3.4 with authentication starts with its users and keys, although its 
   await etcdctlLines(etcd, ["auth enable", `${root} put last write`]);
   const keys = await keysIn(etcd, root);
   await etcd.stop();
-  rmSync(join(dataDir, dbFile));
+  await damage(dataDir);
 
   const rescued = await startEtcd(t, await rescue(release, dataDir));
   assert.deepEqual(await keysIn(rescued, root), keys);
   await assert.rejects(etcdctl(rescued, "get", "last"), /user name is empty/);
-});
+}
 
-test("etcd 3.4 with authentication starts with its users and keys, if db has all changes of passwords", async (t) => {
-  const dataDir = join(scratchDir(t), "data");
-  const root = "--user=root:secret";
-  const etcd = await startEtcd(t, dataDir);
-  await etcdctlLines(etcd, ["user add root:secret", "role add root", "user grant-role root root"]);
-  await etcdctlLines(etcd, ["auth enable", `${root} put last write`]);
-  const keys = await keysIn(etcd, root);
-  await etcd.stop();
-  const db = readFileSync(join(dataDir, dbFile));
-  const message = "panic: page N already freed";
-  writeFileSync(join(dataDir, dbFile), dbDamages[message](db));
-  await assertFails({ release, dataDir }, message);
+test("etcd 3.4 with authentication starts with its users and keys, although its WAL has passwords in clear text", (t) =>
+  assertRescuesUsers(t, (dataDir) => rmSync(join(dataDir, dbFile))));
 
-  const rescued = await startEtcd(t, await rescue(release, dataDir));
-  assert.deepEqual(await keysIn(rescued, root), keys);
-  await assert.rejects(etcdctl(rescued, "get", "last"), /user name is empty/);
-});
+test("etcd 3.4 with authentication starts with its users and keys, if db has all changes of passwords", (t) =>
+  assertRescuesUsers(t, async (dataDir) => {
+    const message = "panic: page N already freed";
+    writeFileSync(join(dataDir, dbFile), dbDamages[message](readFileSync(join(dataDir, dbFile))));
+    await assertFails({ release, dataDir }, message);
+  }));

@@ -9,6 +9,7 @@ import { textOf } from "../../../node/lib/bytes.ts";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import type { InputMessage } from "../../conformance/messages.ts";
 import { dbFile, startEtcd } from "../../damage/etcd-fixture.ts";
+import { type Files, filesIn } from "../../damage/fixture.ts";
 import { recover } from "../../damage/verdict.ts";
 import { etcdctl, etcdctlLines, tool } from "../../tools/etcdctl.ts";
 import { clientOf } from "../support/kv.ts";
@@ -49,15 +50,22 @@ async function etcdAfter(t: TestContext, requests: readonly Request[]) {
   await tool("etcdutl", "snapshot", "restore", snapshot, `--data-dir=${dataDir}`);
   const etcd = await startEtcd("3.6", dataDir);
   t.after(() => etcd.stop());
+  const salvageOf =
+    (files: Files) =>
+    (db = files.get(dbFile) as Buffer) =>
+      recover(join(dir, "copy"), new Map(files).set(dbFile, db));
   return {
     etcd,
     db: () => new BoltEditor(readFileSync(join(dataDir, dbFile))),
     /** Kills etcd, and returns a function that salvages its files with another `db`. */
     async end() {
       const { files, keys } = await killed(etcd, dataDir);
-      const salvage = (db = files.get(dbFile) as Buffer) =>
-        recover(join(dir, "copy"), new Map(files).set(dbFile, db));
-      return { keys, salvage };
+      return { keys, salvage: salvageOf(files) };
+    },
+    /** Like `end`, for an etcd whose keys need a login. */
+    async kill() {
+      await etcd.kill();
+      return salvageOf(filesIn(dataDir));
     },
   };
 }
@@ -178,4 +186,29 @@ test("a stale page of users or roles does not undo a change unnoticed", async (t
     "the permission of role name-6",
     "the password of name-2",
   ]);
+});
+
+test("a stale page does not bring back a user whom root has deleted, and a denied deletion is no loss", async (t) => {
+  const history = await etcdAfter(t, []);
+  const root = "--user=root:secret";
+  await etcdctlLines(history.etcd, [
+    ...times(20, (n) => `user add name-${n}:old`),
+    "user add root:secret",
+    "user grant-role root root",
+    "auth enable",
+  ]);
+  // A snapshot commits the store.
+  const commit = () => etcdctl(history.etcd, root, "snapshot", "save", join(scratchDir(t), "snapshot.db"));
+  await commit();
+  const earlier = history.db();
+  await etcdctl(history.etcd, root, "user", "delete", "name-1");
+  await assert.rejects(etcdctl(history.etcd, "--user=name-2:old", "user", "delete", "name-3"), /denied/);
+  await commit();
+  const salvage = await history.kill();
+  assert.deepEqual((await salvage()).losses, []);
+  const db = history.db();
+  db.zero(...db.pages.filter((page) => page !== db.list && db.page(page).includes("consistent_index")));
+  db.write(db.rootOf("authUsers"), earlier.page(earlier.rootOf("authUsers")));
+  const changed = (await salvage(db.bytes)).losses.map(({ text }) => /changed (.*), but/.exec(text)?.[1]);
+  assert.deepEqual(changed, ["user name-1"]);
 });
