@@ -118,8 +118,18 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "operator/model": ["operator/lib", "operator/api", "operator/kube"],
   "operator/render": ["operator/lib", "operator/api", "operator/model"],
   "operator/member": ["operator/lib", "operator/model", "proto", "node/common", "node/common/etcd-client"],
-  "operator/clusters/decide": [
+  "operator/clusters/base": ["operator/lib", "operator/api", "operator/model", "operator/render"],
+  "operator/clusters/*/decide": [
     "node/common",
+    "operator/lib",
+    "operator/api",
+    "operator/model",
+    "operator/render",
+    "operator/clusters/base",
+  ],
+  "operator/clusters/decide": [
+    "operator/clusters/base",
+    "operator/clusters/*/decide",
     "operator/lib",
     "operator/api",
     "operator/model",
@@ -134,6 +144,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "operator/member",
     "operator/pki",
     "node/common/pki",
+    "operator/clusters/base",
+    "operator/clusters/*/decide",
     "operator/clusters/decide",
   ],
   "operator/snapshots/decide": ["operator/lib", "operator/api", "operator/model", "operator/render"],
@@ -190,6 +202,8 @@ const deterministic: readonly string[] = [
   ...core,
   "operator/api",
   "operator/model",
+  "operator/clusters/base",
+  "operator/clusters/*/decide",
   "operator/clusters/decide",
   "operator/snapshots/decide",
 ];
@@ -219,7 +233,7 @@ interface SourceFile {
 
 function dirOf(path: string): string {
   // Each subject keeps its pure decisions in a folder of this name. Together they form one layer.
-  if (/^operator\/clusters\/\w+\/decide\//.test(path)) return "operator/clusters/decide";
+  if (/^operator\/clusters\/\w+\/decide\//.test(path)) return "operator/clusters/*/decide";
   for (let dir = dirname(path); dir !== "."; dir = dirname(dir)) {
     if (dir in mayImport || dir === "proto") return dir;
   }

@@ -141,7 +141,8 @@ const operation = object(
   },
 );
 
-export type Operation = Infer<typeof operation>;
+/** Decisions use the union in model/operation.ts instead. */
+export type OperationRecord = Infer<typeof operation>;
 
 const aliasStatus = object(
   {

@@ -8,8 +8,8 @@ import { describeError } from "../lib/log.ts";
 import { bindingType } from "../model/bindings.ts";
 import type { Member } from "../model/objects.ts";
 import { type ObjectList, objectsOf } from "../model/stored.ts";
+import { compare } from "./base/view.ts";
 import { accountKinds, accountsObstacleOf, isForbiddenOrMissing } from "./crds.ts";
-import { compare } from "./decide/view.ts";
 import type { ClusterState } from "./state.ts";
 
 /** The watched kinds that a cluster owns. Their objects carry the cluster's label, unless someone has removed it. */

@@ -1,8 +1,21 @@
 // The users and roles inside a cluster: their observed state, the changes to them, and the Secrets that hold their passwords.
 
 import { operatorUser } from "../api/group.ts";
-import type { Cluster, User } from "./objects.ts";
+import type { AccountReason } from "../api/reasons.ts";
+import type { Cluster, Role, User } from "./objects.ts";
 import { copyNameOf, usesCopy } from "./secret-copies.ts";
+
+/** The status to report for one EtcdLikeUser or EtcdLikeRole. */
+export interface AccountReport {
+  readonly object: User | Role;
+  readonly kind: "User" | "Role";
+  readonly reason: AccountReason;
+  readonly message: string;
+  /** The cluster's ID, once the object is applied. */
+  readonly clusterId?: string;
+  /** Whether the user's binding Secret exists. It is absent if that is not known. */
+  readonly hasBindingSecret?: boolean;
+}
 
 /** The keys [key, rangeEnd) in hexadecimal. As in etcd, an empty rangeEnd means one key, and 00 means no upper bound. */
 export interface Permission {

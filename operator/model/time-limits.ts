@@ -1,7 +1,7 @@
 // Scales timeouts with the database size. A timeout in a spec applies up to 8 GiB and grows in proportion above that, because
 // copying, verifying and defragmenting take time linear in the size.
 
-import type { Operation } from "../api/cluster-status.ts";
+import type { OperationRecord } from "../api/cluster-status.ts";
 import { isJoined } from "./migration.ts";
 import type { Cluster } from "./objects.ts";
 
@@ -25,7 +25,7 @@ export function dbBytesBoundOf(cluster: Cluster | undefined): number {
 /** Returns whether an operation has exceeded `spec.progressDeadlineSeconds`. */
 export function isOverdue(
   { cluster, nowMs }: { readonly cluster: Cluster; readonly nowMs: number },
-  { type, startedAt }: Operation,
+  { type, startedAt }: Pick<OperationRecord, "type" | "startedAt">,
 ): boolean {
   const isRestored =
     type === "Restore" || (type === "Bootstrap" && cluster.spec.bootstrap?.restoreFrom !== undefined);

@@ -6,7 +6,7 @@ import { kinds } from "../../kube/objects.ts";
 import { MemberError, type Members } from "../../member/port.ts";
 import { type AuthChange, passwordKeyOf, rootUser } from "../../model/accounts.ts";
 import type { Observation } from "../../model/observation.ts";
-import type { ActionOn } from "../decide/action-table.ts";
+import type { ActionOn } from "../base/action-table.ts";
 import { quorumEndpoint } from "../endpoint.ts";
 import { inNamespaceOf, type MemberPorts, type Outcome } from "../requests.ts";
 import type { CertificatePorts } from "../tls/act.ts";

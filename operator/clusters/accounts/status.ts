@@ -4,12 +4,11 @@ import type { KubeClient } from "../../kube/client.ts";
 import { kinds } from "../../kube/objects.ts";
 import { canonical } from "../../lib/canonical.ts";
 import type { Clock } from "../../lib/clock.ts";
-import { passwordRefOf } from "../../model/accounts.ts";
+import { type AccountReport, passwordRefOf } from "../../model/accounts.ts";
 import { userBindingNameOf } from "../../model/bindings.ts";
 import { nextCondition } from "../../model/conditions.ts";
 import type { Role, User } from "../../model/objects.ts";
 import { patchStatus } from "../requests.ts";
-import type { AccountReport } from "./decide/accounts.ts";
 
 interface Ports {
   readonly client: KubeClient;

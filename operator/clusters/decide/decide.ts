@@ -1,16 +1,21 @@
 // Decides the single next step from an observation. The function is pure, and every decision carries its reason. Tested by tables
 // (decide.test.ts) and by the seeded simulator (test/sim/operator).
 
-import type { Operation } from "../../api/cluster-status.ts";
 import { annotations, instanceLabel, labels } from "../../api/group.ts";
 import { blocksDeletion, migrationOf } from "../../model/migration.ts";
 import { initialClusterOf, memberOfPeerUrl, schemeOf } from "../../model/names.ts";
 import type { Observation } from "../../model/observation.ts";
+import type { RestoreOperation } from "../../model/operation.ts";
 import { withLastRestoreTime } from "../../model/restore-order.ts";
 import { liveAnnotations, liveSettingsOf } from "../../render/live-settings.ts";
 import { originOf } from "../../render/restore-source.ts";
 import { stepsToAccounts } from "../accounts/decide/auth.ts";
 import { stepToClusterBinding, stepToWriteBinding } from "../accounts/decide/bindings.ts";
+import type { Action } from "../base/action.ts";
+import { act, actTogether, begin, type Decision, type Step, wait } from "../base/decision.ts";
+import { isStopping, waitForQuorum, withoutInterruption } from "../base/outage.ts";
+import { rejectionOfStep, StepRetryQueue } from "../base/rejected-steps.ts";
+import { type View, viewOf } from "../base/view.ts";
 import { stepBeforeAdopting } from "../bootstrap/decide/adopt.ts";
 import { stepToLatch } from "../bootstrap/decide/forming.ts";
 import { stepsToRecord, withRestoreHistory } from "../bootstrap/decide/record.ts";
@@ -45,12 +50,7 @@ import { stepToExpandVolume } from "../storage/decide/storage.ts";
 import { stepsToCertificates } from "../tls/decide/certificates.ts";
 import { stepsToReclaim } from "../tls/decide/overwrites.ts";
 import { stepsToStandby, withStandby } from "../tls/decide/standby.ts";
-import type { Action } from "./action.ts";
-import { act, actTogether, begin, type Decision, type Step, wait } from "./decision.ts";
 import { stepOfOperation } from "./operations.ts";
-import { isStopping, waitForQuorum, withoutInterruption } from "./outage.ts";
-import { rejectionOfStep, StepRetryQueue } from "./rejected-steps.ts";
-import { type View, viewOf } from "./view.ts";
 
 export function decide(observed: Observation): Decision {
   const restored = withRestoreHistory(withLastRestoreTime(observed.cluster, observed.restores), observed);
@@ -125,7 +125,7 @@ function mainStep(view: View, postponed: StepRetryQueue): Step {
   const corrected = postponed.firstOf(stepsToReplaceBrokenPods(view));
   if (corrected !== undefined) return corrected;
 
-  const operation = status.operation;
+  const { operation } = view;
   // A restore supersedes any operation in progress, because that operation concerns members that are about to stop.
   if (operation?.type === "Restore") {
     const step = stepOfOperation(view, operation);
@@ -185,7 +185,7 @@ function schemeMismatch({ observation: { cluster, memberList } }: View): string 
   return `spec.tls.peer requires ${scheme}, but the cluster has a member with the peer URL ${other.peerUrl}`;
 }
 
-/** Bootstraps the cluster with its first member, unless there is any sign of an existing cluster. */
+/** Bootstraps the cluster with its founders, which start together, unless there is any sign of an existing cluster. */
 function stepBeforeBootstrap(view: View): Step {
   const { observation } = view;
   const { members, foreignMembers, cluster } = observation;
@@ -231,7 +231,7 @@ function stepToHibernate(view: View): Step {
 }
 
 /** Recreates missing Pods of the old voters while a restore is blocked, as they serve until the restore stops them. */
-function stepsWhileRestoreBlocked(view: View, operation: Operation, step: Step): Iterable<Step> {
+function stepsWhileRestoreBlocked(view: View, operation: RestoreOperation, step: Step): Iterable<Step> {
   // `isPreparing` may already be cleared although the old Pods still run, if the new Pod's dry run was rejected.
   const isLastStep = step.kind === "Act" && step.action.kind === "DeletePods";
   if ((operation.isPreparing !== true && !isLastStep) || view.observation.cluster.spec.replicas === 0)

@@ -2,19 +2,20 @@
 // operator or another replica continues where the last one stopped, and an operation can end at any step for a more urgent one.
 
 import { never } from "../../../node/common/lib.ts";
-import type { Operation } from "../../api/cluster-status.ts";
 import { migrationOf } from "../../model/migration.ts";
+import type { Operation } from "../../model/operation.ts";
+import type { Step } from "../base/decision.ts";
+import { findMember, hasLeft, type View } from "../base/view.ts";
 import { stepOfAdopt } from "../bootstrap/decide/adopt.ts";
-import { stepOfBootstrap } from "../bootstrap/decide/forming.ts";
-import { stepOfAdd, stepOfReplace } from "../members/decide/adding.ts";
+import { stepOfBootstrap } from "../bootstrap/decide/bootstrap.ts";
+import { stepOfAdd } from "../members/decide/adding.ts";
 import { stepOfFence } from "../members/decide/fence.ts";
 import { stepToHeal, urgencies, urgencyOf } from "../members/decide/healing.ts";
 import { stepOfRemove } from "../members/decide/leaving.ts";
+import { stepOfReplace } from "../members/decide/replacing.ts";
 import { stepOfUpdate } from "../members/decide/updating.ts";
-import { stepOfRestore } from "../restore/decide/restore.ts";
+import { stepOfRestore } from "../restore/decide/restoring.ts";
 import { stepOfDefragment } from "../storage/decide/defragment.ts";
-import type { Step } from "./decision.ts";
-import { findMember, hasLeft, type View } from "./view.ts";
 
 export function stepOfOperation(view: View, operation: Operation): Step {
   if (givesWay(view, operation)) return { kind: "Finish", isUndone: true };
@@ -38,19 +39,21 @@ export function stepOfOperation(view: View, operation: Operation): Step {
     case "Fence":
       return stepOfFence(view, operation);
     default:
-      return never(operation.type);
+      return never(operation);
   }
 }
 
 /** Whether an operation that may take long ends, because another member has failed or left. Its new member is reused. */
-function givesWay(view: View, { type, member, replacement, isAbandoned }: Operation): boolean {
-  const mayTakeLong = type === "Add" || type === "Replace" || type === "Update";
-  if (!mayTakeLong || isAbandoned === true || !view.hasQuorum) return false;
+function givesWay(view: View, operation: Operation): boolean {
+  const { type, member } = operation;
+  const mayTakeLong = type === "Update" || ((type === "Add" || type === "Replace") && !operation.isAbandoned);
+  if (!mayTakeLong || !view.hasQuorum) return false;
   const old = type === "Replace" ? findMember(view, member) : undefined;
+  const successor = type === "Replace" ? operation.replacement : undefined;
   // Only this operation knows that the PVC of the member that it has removed must be quarantined.
   if (migrationOf(view.observation.cluster) !== undefined || (old !== undefined && hasLeft(old)))
     return false;
-  if (view.members.some((one) => hasLeft(one) && one.name !== replacement)) return true;
+  if (view.members.some((one) => hasLeft(one) && one.name !== successor)) return true;
   const next = stepToHeal(view);
   const other = next?.kind === "Begin" ? findMember(view, next.operation.member) : undefined;
   return (

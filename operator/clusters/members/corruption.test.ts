@@ -1,7 +1,7 @@
 // A member whose data differs from the others' is replaced, but only if a quorum of the others agrees.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Operation } from "../../api/cluster-status.ts";
+import type { Operation } from "../../model/operation.ts";
 import { decide } from "../decide/decide.ts";
 import { nowMs, observationOf, type Situation } from "../decide/testing/situation.ts";
 import { Run } from "../testing/run.ts";

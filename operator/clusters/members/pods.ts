@@ -12,7 +12,7 @@ import { ownerRefTo } from "../../model/owner.ts";
 import { fitsQuotas } from "../../model/quota-headroom.ts";
 import { createdByReleaseOf, firstRelease, supports } from "../../model/releases.ts";
 import { podLabels, podOf } from "../../render/pod.ts";
-import type { ActionOf } from "../decide/action-table.ts";
+import type { ActionOf } from "../base/action-table.ts";
 import { create, findAndRelabel, type Outcome } from "../requests.ts";
 import { listIfAllowed } from "./capacity.ts";
 

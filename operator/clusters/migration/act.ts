@@ -11,7 +11,7 @@ import { ownerOf } from "../../model/owner.ts";
 import { copyNameOf } from "../../model/secret-copies.ts";
 import { checkPodOf, sourceSnapshotOf } from "../../render/migration.ts";
 import { aliasServiceOf } from "../../render/objects.ts";
-import type { ActionOn } from "../decide/action-table.ts";
+import type { ActionOn } from "../base/action-table.ts";
 import { create, done, type Outcome, patch, retryIfReplaced } from "../requests.ts";
 import { writeCopy } from "./secret-copies.ts";
 

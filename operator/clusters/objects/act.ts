@@ -20,7 +20,7 @@ import type { Observation } from "../../model/observation.ts";
 import { ownerOf } from "../../model/owner.ts";
 import { sliceNameOf } from "../../render/aliases.ts";
 import { minimalObjectOf } from "../../render/objects.ts";
-import type { ActionOn } from "../decide/action-table.ts";
+import type { ActionOn } from "../base/action-table.ts";
 import { updateFinalizers } from "../finalizers.ts";
 import { done, inNamespaceOf, type Outcome, remove, retryIfReplaced } from "../requests.ts";
 import type { LastWritePorts } from "../restore/last-writes.ts";

@@ -2,7 +2,7 @@
 
 import { must } from "../../../node/common/lib.ts";
 import type { Observation } from "../../model/observation.ts";
-import type { ActionOn } from "../decide/action-table.ts";
+import type { ActionOn } from "../base/action-table.ts";
 import { dryRunPod } from "../members/pods.ts";
 import { done, type Outcome } from "../requests.ts";
 import { type LastWritePorts, stopMembers } from "./last-writes.ts";

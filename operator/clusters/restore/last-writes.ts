@@ -14,7 +14,7 @@ import type { Observation } from "../../model/observation.ts";
 import type { Pod } from "../../model/pod-problems.ts";
 import { versionError } from "../../model/releases.ts";
 import { archiveLabelOf } from "../../render/archive.ts";
-import type { ClusterEvent } from "../decide/decision.ts";
+import type { ClusterEvent } from "../base/decision.ts";
 import { endpointOf } from "../endpoint.ts";
 import { type MemberPorts, remove } from "../requests.ts";
 

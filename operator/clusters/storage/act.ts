@@ -6,7 +6,7 @@ import { kinds } from "../../kube/objects.ts";
 import { canonical } from "../../lib/canonical.ts";
 import type { Observation } from "../../model/observation.ts";
 import { pvcOf, volumeOwnersOf } from "../../render/volume.ts";
-import type { ActionOn } from "../decide/action-table.ts";
+import type { ActionOn } from "../base/action-table.ts";
 import { quorumEndpoint } from "../endpoint.ts";
 import {
   create,

@@ -7,7 +7,7 @@ import type { KubeClient } from "../../kube/client.ts";
 import { type KubeObject, kinds, resourcePath } from "../../kube/objects.ts";
 import type { Defrag } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
-import type { Action } from "../decide/action.ts";
+import type { Action } from "../base/action.ts";
 import { endpointOf } from "../endpoint.ts";
 import { ignoreGone, type MemberPorts, type Outcome, patch } from "../requests.ts";
 import { withOutcome } from "./decide/defragment.ts";

@@ -1,11 +1,12 @@
 // Tests the status of a restore before and after the cluster's part in it, and which restores are rejected.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ClusterStatus, Operation } from "../../api/cluster-status.ts";
+import type { ClusterStatus, OperationRecord } from "../../api/cluster-status.ts";
 import type { RestoreStatus } from "../../api/restore.ts";
 import type { SnapshotStatus } from "../../api/snapshot.ts";
 import { decide } from "../../clusters/decide/decide.ts";
 import { observationOf, type Situation } from "../../clusters/decide/testing/situation.ts";
+import type { Operation } from "../../model/operation.ts";
 import { restoreIdOf, restoreOriginToWrite } from "../../model/origin.ts";
 import {
   type AgentResult,
@@ -211,7 +212,9 @@ const verifiedRestore = { phase: "Verifying", conditions: [verified("True")] } a
 test("the cluster starts the oldest verified restore, even during another operation, and never starts a restore twice", () => {
   const begun = (situation: Situation) => {
     const { step } = decide(observationOf(situation));
-    return step.kind === "Begin" ? [step.operation.type, step.operation.runUid] : [step.kind];
+    return step.kind === "Begin"
+      ? [step.operation.type, (step.operation as OperationRecord).runUid]
+      : [step.kind];
   };
   const restores = [restoreOf({ status: verifiedRestore })];
   assert.deepEqual(begun({ restores }), ["Restore", "uid-r"]);

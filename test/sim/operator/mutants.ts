@@ -13,9 +13,9 @@ const edit = (file: string, from: string, to: string): Edit => ({
 });
 
 const removesFirst = edit(
-  "members/decide/adding",
-  "isPromotion(step) && !mayServe(old) ?",
-  "isPromotion(step) ?",
+  "members/decide/replacing",
+  "isPromotion && old !== undefined && !mayServe(old)",
+  "isPromotion && old !== undefined",
 );
 const handsOverToNoLeaver = edit(
   "members/decide/leaving",
@@ -27,7 +27,7 @@ const clusterMutants: readonly Mutant[] = [
   {
     name: "a failed member keeps the place that its successor needs",
     breaks: "rule 2",
-    ...edit("members/decide/adding", "return isBlocking ||", "return"),
+    ...edit("members/decide/replacing", "return isBlocking ?", "return false ?"),
   },
   {
     name: "a replacement after a deletion of all PVCs deadlocks, and deletes the learner's PVC",
@@ -49,7 +49,7 @@ const clusterMutants: readonly Mutant[] = [
   {
     name: "members that the operator cannot reach have lost their quorum",
     breaks: "rule 3",
-    ...edit("decide/outage", "if (cutOff.length > 0)", "if (false)"),
+    ...edit("base/outage", "if (cutOff.length > 0)", "if (false)"),
   },
   {
     name: "a corrected spec does not reach a running Pod without a quorum",
@@ -64,7 +64,7 @@ const clusterMutants: readonly Mutant[] = [
     name: "a hibernation counts towards the replacement of a member that is late",
     breaks: "rule 4: c-",
     ...edit(
-      "decide/outage",
+      "base/outage",
       "const outageMs =",
       'if (conditionOf(cluster, "Available")?.reason === "Restarting") return cluster; const outageMs =',
     ),
@@ -73,7 +73,7 @@ const clusterMutants: readonly Mutant[] = [
   {
     name: "a Pod is deleted although it keeps the last copy of the data",
     breaks: "rule 1",
-    ...edit("decide/outage", " && !viewOf(observation).members.some(isLosingVolume)", ""),
+    ...edit("base/outage", " && !viewOf(observation).members.some(isLosingVolume)", ""),
   },
   {
     name: "replacements that a user asks for count against the rate limit",
@@ -88,7 +88,7 @@ const clusterMutants: readonly Mutant[] = [
   {
     name: "a member is added again and again",
     breaks: "rule 4: the operator keeps writing",
-    ...edit("members/decide/adding", " || failedJoins >= failuresMax.late", ""),
+    ...edit("members/decide/giving-up", ">= failuresMax.late", ">= Infinity"),
   },
 ];
 
@@ -116,7 +116,7 @@ const guessingMutants: readonly Mutant[] = [
     name: "a healthy member that is in the way is removed",
     breaks: "rule 1: the healthy",
     seedStep: themes.room.step,
-    ...edit("members/decide/adding", "if (isLosingVolume(old)) {", "if (true) {"),
+    ...edit("members/decide/replacing", "if (isLosingVolume(old)) {", "if (true) {"),
   },
   {
     name: "any cordon shows that a member's node is in maintenance",
@@ -155,7 +155,7 @@ const guessingMutants: readonly Mutant[] = [
   {
     name: "a crash is blamed on NetworkPolicies",
     breaks: "rule 3: a Warning blames",
-    ...edit("decide/outage", "const readinessLagMs = 60_000", "const readinessLagMs = 0"),
+    ...edit("base/outage", "const readinessLagMs = 60_000", "const readinessLagMs = 0"),
   },
   {
     name: "no Warning follows when the cause is known",

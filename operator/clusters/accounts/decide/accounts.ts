@@ -4,6 +4,7 @@ import { type AccountsRecord, accountsMax } from "../../../api/cluster-status.ts
 import { operatorUser } from "../../../api/group.ts";
 import type { AccountReason } from "../../../api/reasons.ts";
 import {
+  type AccountReport,
   type AuthChange,
   type AuthState,
   operatorPasswordRefOf,
@@ -20,20 +21,8 @@ import { definedOf } from "../../../model/defined.ts";
 import type { Role, User } from "../../../model/objects.ts";
 import type { Observation } from "../../../model/observation.ts";
 import { accountHashOf, recordsOf } from "../../../model/volume-record.ts";
-import { byAge, compare } from "../../decide/view.ts";
+import { byAge, compare } from "../../base/view.ts";
 import { permissionsOf } from "./permissions.ts";
-
-/** The status to report for one EtcdLikeUser or EtcdLikeRole. */
-export interface AccountReport {
-  readonly object: User | Role;
-  readonly kind: "User" | "Role";
-  readonly reason: AccountReason;
-  readonly message: string;
-  /** The cluster's ID, once the object is applied. */
-  readonly clusterId?: string;
-  /** Whether the user's binding Secret exists. It is absent if that is not known. */
-  readonly hasBindingSecret?: boolean;
-}
 
 export interface AccountsPlan {
   /** The password Secret to create next. */

@@ -1,11 +1,11 @@
 // Decides the next change to users, roles and authentication, and computes the AuthReady condition.
 import type { ClusterConditionOf } from "../../../api/reasons.ts";
-import { credentialsRefOf, passwordKeyOf, rootPasswordRefOf, rootUser } from "../../../model/accounts.ts";
-import type { Observation } from "../../../model/observation.ts";
+import { passwordKeyOf, rootPasswordRefOf, rootUser } from "../../../model/accounts.ts";
 import { resetsRootPassword } from "../../../model/restore-login.ts";
-import { act, type Step, wait } from "../../decide/decision.ts";
-import { rejectionOfStep } from "../../decide/rejected-steps.ts";
-import type { View } from "../../decide/view.ts";
+import { act, type Step, wait } from "../../base/decision.ts";
+import { lockoutOf } from "../../base/outage.ts";
+import { rejectionOfStep } from "../../base/rejected-steps.ts";
+import type { View } from "../../base/view.ts";
 import { memberTooOldOf } from "../../status/decide/versions.ts";
 import { accountsPlanOf } from "./accounts.ts";
 
@@ -65,30 +65,6 @@ export function stepToRootPassword({ observation: { cluster, passwords } }: View
     `the restore needs the new root password from Secret ${ref.secret}: ${problem}`,
     "CredentialsMissing",
   );
-}
-
-/** Returns why the operator cannot authenticate, if the members respond but reject its login. */
-export function lockoutOf({ probes, memberList, cluster, passwords }: Observation): string | undefined {
-  if (memberList !== undefined) return undefined;
-  const rejected = Object.values(probes).find(
-    (probe) => !probe.hasResponded && probe.isLoginRejected === true,
-  );
-  if (rejected === undefined || rejected.hasResponded) return undefined;
-  const { auth } = cluster.spec;
-  const account = auth?.enabled === true ? "root" : "a user with the root role";
-  const ref = rootPasswordRefOf(cluster);
-  const isNamed = auth !== undefined || credentialsRefOf(cluster) !== undefined;
-  const unusable = !isNamed ? undefined : passwords.get(passwordKeyOf(ref))?.problem;
-  if (unusable !== undefined) {
-    return (
-      `the operator cannot authenticate to the members (${rejected.error}), and Secret ` +
-      `${ref.secret} is not usable: ${unusable}`
-    );
-  }
-  const remedy = isNamed
-    ? `put the username and password of ${account} into Secret ${ref.secret}`
-    : "set spec.auth.credentialsSecretRef to a Secret with a username and password";
-  return `the operator cannot authenticate to the members (${rejected.error}): ${remedy}`;
 }
 
 export function authConditionOf({ observation }: View): readonly ClusterConditionOf<"AuthReady">[] {

@@ -4,6 +4,7 @@ import type { ClusterStatus } from "../../../api/cluster-status.ts";
 import { bindingRecordsRevision } from "../../../api/group.ts";
 import type { ClusterConditionOf } from "../../../api/reasons.ts";
 import { canonical } from "../../../lib/canonical.ts";
+import type { AccountReport } from "../../../model/accounts.ts";
 import {
   type BindingRef,
   clusterBindingNameOf,
@@ -12,11 +13,10 @@ import {
 } from "../../../model/bindings.ts";
 import type { Observation } from "../../../model/observation.ts";
 import { type DesiredBinding, desiredBindingsOf } from "../../../render/binding.ts";
-import { act, type Step } from "../../decide/decision.ts";
-import { inRetryOrder, rejectionOfStep } from "../../decide/rejected-steps.ts";
-import type { View } from "../../decide/view.ts";
+import { act, type Step } from "../../base/decision.ts";
+import { inRetryOrder, rejectionOfStep } from "../../base/rejected-steps.ts";
+import type { View } from "../../base/view.ts";
 import { contestsOf, isBackingOff } from "../../tls/decide/overwrites.ts";
-import type { AccountReport } from "./accounts.ts";
 
 const keyOf = ({ namespace, name }: BindingRef) => `${namespace}/${name}`;
 

@@ -1,15 +1,15 @@
 // Adopts the PVCs of a deleted cluster with the same name. The members keep their names and peer URLs, which are recorded on the
 // PVCs. This happens only with spec.bootstrap.adoptFrom, and only for the PVCs of the cluster ID that it names.
 
-import type { Operation } from "../../../api/cluster-status.ts";
 import { sourceEntriesOf } from "../../../model/migration.ts";
 import { peerUrlOf } from "../../../model/names.ts";
 import type { Observation, VolumeFact } from "../../../model/observation.ts";
+import type { AdoptOperation } from "../../../model/operation.ts";
 import { isOverdue } from "../../../model/time-limits.ts";
 import { isUsable } from "../../../model/volumes.ts";
 import { stepBeforeServing } from "../../accounts/decide/auth.ts";
-import { act, begin, type Step, wait } from "../../decide/decision.ts";
-import { compare, type View } from "../../decide/view.ts";
+import { act, begin, type Step, wait } from "../../base/decision.ts";
+import { compare, type View } from "../../base/view.ts";
 import { memberSpecOf } from "../../members/decide/joining.ts";
 
 interface AdoptableVolume {
@@ -68,7 +68,7 @@ export function stepBeforeAdopting(view: View): Step | undefined {
 }
 
 /** Returns the next step of an Adopt operation, which creates a member for each PVC and then records the cluster ID. */
-export function stepOfAdopt(view: View, operation: Operation): Step {
+export function stepOfAdopt(view: View, operation: AdoptOperation): Step {
   const { clusterId = "", reason: why } = operation;
   const { observation } = view;
   const { cluster, members } = observation;

@@ -4,37 +4,47 @@
 // The client Service has not selected the old founders, but a client can reach a Pod through the headless Service. So the PVC of
 // a founder that may have run is quarantined, not deleted.
 
-import type { Operation } from "../../../api/cluster-status.ts";
+import { must } from "../../../../node/common/lib.ts";
 import { canonical } from "../../../lib/canonical.ts";
 import { amountOf } from "../../../lib/quantity.ts";
 import { definedOf } from "../../../model/defined.ts";
 import { foundersOf } from "../../../model/names.ts";
 import type { PodFact } from "../../../model/observation.ts";
+import type { BootstrapOperation, RestoreOperation } from "../../../model/operation.ts";
 import { quorumOf } from "../../../model/quorum.ts";
 import { isUsable } from "../../../model/volumes.ts";
 import { originOf } from "../../../render/restore-source.ts";
-import { act, begin, type Step } from "../../decide/decision.ts";
-import { type MemberView, nameWithNode, needsReplacement, type View } from "../../decide/view.ts";
+import { act, begin, type Step } from "../../base/decision.ts";
+import { type MemberView, nameWithNode, needsReplacement, type View } from "../../base/view.ts";
 import { isStuck, newName } from "../../members/decide/joining.ts";
 import { isTiedToNode } from "../../members/decide/room.ts";
 
 /** The minimum age of a founder that is replaced because its volume is damaged or out of reach. It limits the retry rate. */
 const seedAgeMsMin = 120_000;
 
+type Founding = BootstrapOperation | RestoreOperation;
+
 /** Returns the members that form the cluster of this Bootstrap or Restore. */
-export function foundersIn({ members }: View, { member: name }: Operation): readonly MemberView[] {
+export function foundersIn({ members }: View, { member: name }: Founding): readonly MemberView[] {
   return members.filter(({ member }) => member?.spec.role === "Seed" && foundersOf(member).includes(name));
 }
 
-/** Before the cluster of a Bootstrap or Restore is formed, replaces its founders if necessary, and deletes the replaced ones. */
-export function stepToStartOver(view: View, operation: Operation): Step | undefined {
+/** Returns a founder of an earlier attempt of this operation, if one is left. */
+export function replacedFounderOf(view: View, operation: Founding): MemberView | undefined {
   const founders = foundersIn(view, operation);
-  const replaced = view.members.find(
-    (one) => isUnformedSeed(view, one, operation) && !founders.includes(one),
-  );
-  if (replaced !== undefined) return stepToDiscard(replaced, operation.reason);
+  return view.members.find((one) => isUnformedSeed(view, one, operation) && !founders.includes(one));
+}
+
+/** The founders of an earlier attempt are deleted, before the new ones are created. */
+export function whileDiscarding(view: View, operation: Founding): Step {
+  return stepToDiscard(must(replacedFounderOf(view, operation), "one is left"), operation.reason);
+}
+
+/** Before the cluster of a Bootstrap or Restore is formed, begins again with other founders if that is necessary. */
+export function stepToStartOver(view: View, operation: Founding): Step | undefined {
+  const founders = foundersIn(view, operation);
   const count = foundersOf(founders[0]?.member).length;
-  const { type, run, runUid, runCreatedAt, survivor, isLossless, isSecured, isPreparing } = operation;
+  const { type, isPreparing } = operation;
   const lost = founders.filter(
     (one) => isUnrecoverable(view, one) || (!isUsable(one.volume) && (count > 1 || one.volume !== undefined)),
   );
@@ -46,13 +56,12 @@ export function stepToStartOver(view: View, operation: Operation): Step | undefi
   const cause = isOutdated
     ? "the spec was changed"
     : `${lost.map(nameWithNode).join(", ") || "a member"} was lost`;
-  return begin(view.observation, {
-    type,
-    member: newName(view, 0),
-    ...definedOf({ run, runUid, runCreatedAt, survivor, isLossless, isSecured }),
-    ...(type === "Bootstrap" && { isPreparing: true }),
-    reason: `starting over, because ${cause} before the cluster was formed`,
-  });
+  const member = newName(view, 0);
+  const reason = `starting over, because ${cause} before the cluster was formed`;
+  if (type === "Bootstrap") return begin(view.observation, { type, member, isPreparing: true, reason });
+  const { run, runUid, runCreatedAt, survivor, isLossless, isSecured } = operation;
+  const source = definedOf({ run, runUid, runCreatedAt, survivor, isLossless, isSecured });
+  return begin(view.observation, { type, member, ...source, reason });
 }
 
 /** Deletes a founder. Nothing waits for its Pod to terminate. */
@@ -83,11 +92,13 @@ function differsFromSpec({ observation }: View, { member }: MemberView): boolean
   );
 }
 
-function isUnformedSeed({ observation }: View, { member }: MemberView, { type, runUid }: Operation): boolean {
+function isUnformedSeed({ observation }: View, { member }: MemberView, operation: Founding): boolean {
   if (member?.spec.role !== "Seed" || member.spec.clusterId !== undefined) return false;
   const { clusterId, clusterToken } = observation.cluster.status ?? {};
-  if (type === "Bootstrap") return clusterId === undefined;
-  return member.spec.clusterToken.endsWith(`-${runUid}`) && member.spec.clusterToken !== clusterToken;
+  if (operation.type === "Bootstrap") return clusterId === undefined;
+  return (
+    member.spec.clusterToken.endsWith(`-${operation.runUid}`) && member.spec.clusterToken !== clusterToken
+  );
 }
 
 function isUnrecoverable(view: View, seed: MemberView): boolean {

@@ -10,8 +10,8 @@ import { restoreIdOf } from "../../../model/origin.ts";
 import { createdByReleaseOf } from "../../../model/releases.ts";
 import { accountHashOf, recordsOf, type VolumeRecord } from "../../../model/volume-record.ts";
 import { isUsable } from "../../../model/volumes.ts";
-import { act, type Step } from "../../decide/decision.ts";
-import type { View } from "../../decide/view.ts";
+import { act, type Step } from "../../base/decision.ts";
+import type { View } from "../../base/view.ts";
 
 /** Returns the cluster with a status.restored that merges what the status, the PVCs and the EtcdLikeRestores record. */
 export function withRestoreHistory(cluster: Cluster, { restores, volumes }: Observation): Cluster {

@@ -1,8 +1,8 @@
 // Handles the CORRUPT alarm, which means that the members' data differs. A member is only replaced if a quorum of the others has
 // the same KV hash, because the alarm alone may name members whose data is correct.
 import { quorumOf } from "../../../model/quorum.ts";
-import { act, type Step, wait } from "../../decide/decision.ts";
-import type { MemberView, View } from "../../decide/view.ts";
+import { act, type Step, wait } from "../../base/decision.ts";
+import type { MemberView, View } from "../../base/view.ts";
 
 /** Returns the KV hash that a quorum of voters has, or undefined if there is none. */
 function majorityHashOf({ observation, members, voters }: View): string | undefined {

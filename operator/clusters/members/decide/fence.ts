@@ -1,8 +1,9 @@
 // Fencing stops a member and keeps its volume, so that a user can inspect the data. The member stays a voter, so every decision
 // counts its vote as missing.
-import type { Operation } from "../../../api/cluster-status.ts";
-import { act, begin, type Step, wait } from "../../decide/decision.ts";
-import { findMember, type MemberView, mayRestart, type View } from "../../decide/view.ts";
+
+import type { FenceOperation } from "../../../model/operation.ts";
+import { act, begin, type Step, wait } from "../../base/decision.ts";
+import { findMember, type MemberView, mayRestart, type View } from "../../base/view.ts";
 import { stepToMoveLeader } from "./leaving.ts";
 
 function needsStop({ isFenced, pod }: MemberView): boolean {
@@ -21,7 +22,7 @@ export function stepToFence(view: View): Step | undefined {
   );
 }
 
-export function stepOfFence(view: View, { member: name, reason: why }: Operation): Step {
+export function stepOfFence(view: View, { member: name, reason: why }: FenceOperation): Step {
   const fenced = findMember(view, name);
   if (fenced?.pod === undefined || fenced.pod.isTerminating) return { kind: "Finish" };
   if (!fenced.isFenced || !mayRestart(view, fenced)) return { kind: "Finish", isUndone: true };

@@ -2,8 +2,8 @@
 
 import { isWithin, secondTime } from "../../../lib/time.ts";
 import { remedies } from "../../../model/exits.ts";
-import { begin, type Step, wait } from "../../decide/decision.ts";
-import { isStarting } from "../../decide/outage.ts";
+import { begin, type Step, wait } from "../../base/decision.ts";
+import { isStarting } from "../../base/outage.ts";
 import {
   hasLostVolume,
   isLosingVolume,
@@ -13,7 +13,7 @@ import {
   mayServe,
   needsReplacement,
   type View,
-} from "../../decide/view.ts";
+} from "../../base/view.ts";
 import { differsFromMajority, hasMajorityHash } from "./corruption.ts";
 import { beginReplace } from "./joining.ts";
 import { isInMaintenance } from "./room.ts";

@@ -13,9 +13,9 @@ import {
 import type { Observation } from "../../../model/observation.ts";
 import { quorumOf } from "../../../model/quorum.ts";
 import { supports } from "../../../model/releases.ts";
-import { act, begin, type Step, wait } from "../../decide/decision.ts";
-import { adviceOn, waitForQuorum } from "../../decide/outage.ts";
-import { hasLastingCopy, hasLeft, isVoter, type MemberView, type View } from "../../decide/view.ts";
+import { act, begin, type Step, wait } from "../../base/decision.ts";
+import { adviceOn, waitForQuorum } from "../../base/outage.ts";
+import { hasLastingCopy, hasLeft, isVoter, type MemberView, type View } from "../../base/view.ts";
 import { releaseOf } from "../../status/decide/versions.ts";
 import { stepToWaitForRetry } from "./retries.ts";
 
@@ -211,4 +211,10 @@ export function newName(view: View, slot: number): string {
   let incarnation = cluster.status?.incarnations ?? 0;
   while (used.has(suffixOf(memberNameOf(cluster, slot, incarnation)))) incarnation++;
   return memberNameOf(cluster, slot, incarnation);
+}
+
+/** Whether the learner has reached 90% of the leader's commit index, as promotion requires. Removals wait for this. */
+export function hasCaughtUp(view: View, learner: MemberView): boolean {
+  const leaderIndex = view.leader?.probe?.raftIndex;
+  return leaderIndex !== undefined && (learner.probe?.raftIndex ?? 0) >= leaderIndex * 0.9;
 }

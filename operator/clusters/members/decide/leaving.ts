@@ -1,12 +1,12 @@
 // The steps by which a member leaves: it hands over leadership, and is removed from the member list.
 
 import { must } from "../../../../node/common/lib.ts";
-import type { Operation } from "../../../api/cluster-status.ts";
 import { annotations } from "../../../api/group.ts";
 import { remedies } from "../../../model/exits.ts";
 import { migrationOf } from "../../../model/migration.ts";
-import { act, type Step, wait } from "../../decide/decision.ts";
-import { waitForQuorum } from "../../decide/outage.ts";
+import type { RemoveOperation } from "../../../model/operation.ts";
+import { act, type Step, wait } from "../../base/decision.ts";
+import { waitForQuorum } from "../../base/outage.ts";
 import {
   findMember,
   hasLostVolume,
@@ -18,12 +18,12 @@ import {
   mustTransferLeadership,
   needsReplacement,
   type View,
-} from "../../decide/view.ts";
+} from "../../base/view.ts";
 import { hasGoodData } from "./corruption.ts";
 import { hasSpareVoter } from "./healing.ts";
 import { fateOfVolume, stepToCleanUpMember } from "./joining.ts";
 
-export function stepOfRemove(view: View, { member: name, reason: why }: Operation): Step {
+export function stepOfRemove(view: View, { member: name, reason: why }: RemoveOperation): Step {
   if (!view.hasQuorum) return waitForQuorum(view);
   const { cluster } = view.observation;
   const leaving = findMember(view, name);

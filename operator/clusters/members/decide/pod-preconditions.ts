@@ -4,9 +4,9 @@ import type { Observation } from "../../../model/observation.ts";
 import { serviceAccountError } from "../../../render/artifact.ts";
 import { imageError } from "../../../render/image.ts";
 import { problemOfPod } from "../../../render/pod.ts";
-import type { Action } from "../../decide/action.ts";
-import { actionsOf, type Step, type WaitReason, wait } from "../../decide/decision.ts";
-import type { View } from "../../decide/view.ts";
+import type { Action } from "../../base/action.ts";
+import { actionsOf, type Step, type WaitReason, wait } from "../../base/decision.ts";
+import type { View } from "../../base/view.ts";
 import { secretProblemOf } from "../../tls/decide/certificates.ts";
 import { peersLoadingOf } from "../../tls/decide/loading.ts";
 

@@ -1,11 +1,12 @@
 // Limits the attempts to add a member. The pause after each failure doubles. The last new member is not removed again, so that
 // it joins whenever its obstacle is gone, and a user can read its log.
-import type { ClusterStatus, Operation } from "../../../api/cluster-status.ts";
+import type { ClusterStatus } from "../../../api/cluster-status.ts";
 import { secondTime } from "../../../lib/time.ts";
 import type { Cluster } from "../../../model/objects.ts";
+import { type JoinOperation, joinerOf } from "../../../model/operation.ts";
 import { isOverdue } from "../../../model/time-limits.ts";
-import { type Step, wait } from "../../decide/decision.ts";
-import { findMember, isVoter, type View } from "../../decide/view.ts";
+import { type Step, wait } from "../../base/decision.ts";
+import { findMember, isVoter, type View } from "../../base/view.ts";
 
 const firstPauseMs = 60_000;
 const pauseMsMax = 16 * firstPauseMs;
@@ -13,7 +14,11 @@ const pauseMsMax = 16 * firstPauseMs;
 export const failuresMax = { late: 3, broken: 8 } as const;
 
 /** Abandons the operation, because its new member has failed to join. */
-export function failJoin({ observation: { cluster } }: View, operation: Operation, message: string): Step {
+export function failJoin(
+  { observation: { cluster } }: View,
+  operation: JoinOperation,
+  message: string,
+): Step {
   return {
     kind: "UpdateOperation",
     operation: { ...operation, isAbandoned: true },
@@ -30,12 +35,11 @@ export function stepToWaitForRetry({ observation: { cluster, nowMs } }: View): S
 
 export function retryRecordOf(view: View, step: Step): Pick<ClusterStatus, "retryAfter" | "failedJoins"> {
   const { cluster, nowMs } = view.observation;
-  const { retryAfter, failedJoins = 0, operation } = cluster.status ?? {};
+  const { retryAfter, failedJoins = 0 } = cluster.status ?? {};
   if (step.kind === "UpdateOperation" && step.retryAfterMs !== undefined) {
     return { retryAfter: secondTime(nowMs + step.retryAfterMs), failedJoins: failedJoins + 1 };
   }
-  const joiner = operation?.type === "Add" ? operation.member : operation?.replacement;
-  const isOver = step.kind === "Idle" || isVoter(findMember(view, joiner));
+  const isOver = step.kind === "Idle" || isVoter(findMember(view, joinerOf(view.operation)));
   return {
     ...(retryAfter !== undefined && Date.parse(retryAfter) > nowMs && { retryAfter }),
     ...(failedJoins > 0 && !isOver && { failedJoins }),

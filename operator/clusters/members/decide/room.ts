@@ -4,19 +4,8 @@ import type * as k8s from "../../../lib/manifests.ts";
 import type { NodeFact } from "../../../model/observation.ts";
 import { fitsQuotas } from "../../../model/quota-headroom.ts";
 import { podOf } from "../../../render/pod.ts";
-import { findMember, type MemberView, mayRestart, mayServe, type View } from "../../decide/view.ts";
-
-/** Returns the message with which a ResourceQuota rejected the member's missing Pod or PVC. */
-function quotaMessageOf({ observation }: View, { name, pod, volume }: MemberView): string | undefined {
-  const missing = volume === undefined ? "CreateVolume" : pod === undefined ? "CreatePod" : undefined;
-  return observation.rejections?.find(
-    ({ action, reason }) => action === `${missing} ${name}` && reason === "QuotaExceeded",
-  )?.message;
-}
-
-export function lacksRoom(view: View, one: MemberView): boolean {
-  return one.problem?.reason === "Unschedulable" || quotaMessageOf(view, one) !== undefined;
-}
+import { quotaMessageOf } from "../../base/rejected-steps.ts";
+import { findMember, type MemberView, mayRestart, mayServe, type View } from "../../base/view.ts";
 
 /** The scheduler's reasons that another member's Pod can cause, and those that the Node object shows. */
 const causedByPod = /anti-affinity|free ports|Insufficient|Too many pods|volume count/;

@@ -1,5 +1,5 @@
 // Decides which member to add or remove next, on a cluster that has quorum and no member that needs replacing.
-import { begin, type Step, wait } from "../../decide/decision.ts";
+import { begin, type Step, wait } from "../../base/decision.ts";
 import {
   compare,
   hasLeft,
@@ -8,7 +8,7 @@ import {
   type MemberView,
   mayRemove,
   type View,
-} from "../../decide/view.ts";
+} from "../../base/view.ts";
 import { needsClassChange } from "../../storage/decide/storage.ts";
 import { beginReplace, freeSlot, learnersOf, needsTwoLearners, newName } from "./joining.ts";
 import { stepToWaitForRetry } from "./retries.ts";

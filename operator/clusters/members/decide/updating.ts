@@ -1,10 +1,11 @@
 // Keeps each member's Pod in place and up to date: the rolling update, and the Pods that are missing or do not work.
-import type { Operation } from "../../../api/cluster-status.ts";
+
+import { joinerOf, type Operation, type UpdateOperation } from "../../../model/operation.ts";
 import { jwtKeyRefOf } from "../../../model/secret-copies.ts";
 import { isUsable } from "../../../model/volumes.ts";
-import { act, begin, type Step, wait } from "../../decide/decision.ts";
-import { isStarting, waitForQuorum } from "../../decide/outage.ts";
-import { rejectionOfStep } from "../../decide/rejected-steps.ts";
+import { act, begin, type Step, wait } from "../../base/decision.ts";
+import { isStarting, waitForQuorum } from "../../base/outage.ts";
+import { lacksRoom, rejectionOfStep } from "../../base/rejected-steps.ts";
 import {
   findMember,
   isLosingVolume,
@@ -13,12 +14,12 @@ import {
   mayRestart,
   mustTransferLeadership,
   type View,
-} from "../../decide/view.ts";
+} from "../../base/view.ts";
 import { checkNewQuotaFits } from "../../storage/decide/quota.ts";
 import { reasonToReplace } from "./healing.ts";
 import { stepToMoveLeader } from "./leaving.ts";
 import { podBlockerOf } from "./pod-preconditions.ts";
-import { lacksRoom, mayHoldRoomOf } from "./room.ts";
+import { mayHoldRoomOf } from "./room.ts";
 
 /** Members that all respond, but have had no leader for this long, are not in an ordinary election. */
 const electionMsMax = 30_000;
@@ -60,7 +61,7 @@ function isOutOfService({ members, hasQuorum, observation }: View, one: MemberVi
 /** Recreates missing or terminated Pods on the same volumes, which is enough to recover from most failures. */
 export function* stepsToRecreatePods(view: View, operation: Operation | undefined): Generator<Step> {
   const { members, hasQuorum } = view;
-  const joiner = operation?.type === "Add" ? operation.member : operation?.replacement;
+  const joiner = joinerOf(operation);
   const isNew = ({ name, probe, pod }: MemberView) =>
     probe?.isLearner ?? (name === joiner && pod?.role !== "voter");
   // Without quorum a learner is of no use, so it gives its room to a voter, and gets a Pod again only after the voters.
@@ -73,7 +74,10 @@ export function* stepsToRecreatePods(view: View, operation: Operation | undefine
     if (member === undefined || one.isFenced || !isUsable(volume)) continue;
     // Without quorum the member list is unknown, so every member gets a Pod, which may restore the quorum.
     const makesRoom =
-      operation?.makesRoom === true && operation.isAbandoned !== true && name === operation.member;
+      operation?.type === "Replace" &&
+      operation.makesRoom === true &&
+      operation.isAbandoned !== true &&
+      name === operation.member;
     const isManaged = hasQuorum && (name === joiner || one.entry === undefined || makesRoom);
     if (waiting !== undefined && isNew(one)) {
       const why = `${waiting.name} needs the room to restore quorum`;
@@ -128,7 +132,7 @@ export function stepToUpdate(view: View): Step | undefined {
   return skipsOperation ? replaced : begin(view.observation, { type: "Update", member: name, reason });
 }
 
-export function stepOfUpdate(view: View, { member: name, reason: why }: Operation): Step {
+export function stepOfUpdate(view: View, { member: name, reason: why }: UpdateOperation): Step {
   const updated = findMember(view, name);
   if (updated?.member === undefined) return { kind: "Finish" };
   // The problem of the new Pod says more than the outage that it has caused.

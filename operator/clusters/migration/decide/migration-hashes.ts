@@ -1,6 +1,6 @@
 // Compares the KV hashes of old and new members before a migration pauses, and before the first old member is removed.
 import type { MigrationCheck } from "../../../api/migration-status.ts";
-import { displayNameOf, type View } from "../../decide/view.ts";
+import { displayNameOf, type View } from "../../base/view.ts";
 import { checkOf } from "./migration-checks.ts";
 
 /** Returns the result of the KV hash check, or undefined until the hashes are read. Members that are down are skipped. */

@@ -17,8 +17,8 @@ import {
 import { externalMemberNameOf } from "../../../model/names.ts";
 import type { MemberList, Observation } from "../../../model/observation.ts";
 import { checkPodOf } from "../../../render/migration.ts";
-import { act, type Step, wait } from "../../decide/decision.ts";
-import type { View } from "../../decide/view.ts";
+import { act, type Step, wait } from "../../base/decision.ts";
+import type { View } from "../../base/view.ts";
 import { faultToleranceOf, peerCheckBlockerOf, peerCheckOf, sourceChecksOf } from "./migration-checks.ts";
 import { hashCheckOf } from "./migration-hashes.ts";
 

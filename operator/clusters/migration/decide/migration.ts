@@ -13,7 +13,7 @@ import { isInPhase, isJoined, joinedPhases, migrationOf } from "../../../model/m
 import { peerUrlOf } from "../../../model/names.ts";
 import { quorumOf } from "../../../model/quorum.ts";
 import { awaitsHandOver } from "../../../render/aliases.ts";
-import { act, begin, type Step, wait } from "../../decide/decision.ts";
+import { act, begin, type Step, wait } from "../../base/decision.ts";
 import {
   displayNameOf,
   hasLeft,
@@ -21,7 +21,7 @@ import {
   type MemberView,
   mayRemove,
   type View,
-} from "../../decide/view.ts";
+} from "../../base/view.ts";
 import { reasonToReplace } from "../../members/decide/healing.ts";
 import { blocksPromotion, learnersOf, stepToRollBackJoin } from "../../members/decide/joining.ts";
 import { stepToMoveLeader } from "../../members/decide/leaving.ts";

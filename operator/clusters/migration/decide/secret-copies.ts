@@ -3,8 +3,8 @@ import { operatorUser } from "../../../api/group.ts";
 import { credentialsRefOf, passwordKeyOf, rootPasswordRefOf } from "../../../model/accounts.ts";
 import type { Observation } from "../../../model/observation.ts";
 import { copyNameOf, usesCopy } from "../../../model/secret-copies.ts";
-import { lockoutOf } from "../../accounts/decide/auth.ts";
-import { act, type Step } from "../../decide/decision.ts";
+import { act, type Step } from "../../base/decision.ts";
+import { lockoutOf } from "../../base/outage.ts";
 
 export function* stepsToCopy(observation: Observation): Generator<Step> {
   for (const { purpose, original, resourceVersion } of observation.outdatedCopies ?? []) {

@@ -10,9 +10,9 @@ import type * as k8s from "../../../lib/manifests.ts";
 import type { ObjectFact } from "../../../model/observation.ts";
 import { aliasesOf, aliasStatusOf } from "../../../render/aliases.ts";
 import { objectKey, peerServiceKey, renderedObjects } from "../../../render/objects.ts";
-import { act, type Step, wait } from "../../decide/decision.ts";
-import { rejectionOfStep } from "../../decide/rejected-steps.ts";
-import type { View } from "../../decide/view.ts";
+import { act, type Step, wait } from "../../base/decision.ts";
+import { rejectionOfStep } from "../../base/rejected-steps.ts";
+import type { View } from "../../base/view.ts";
 
 /** The minimum interval between drift corrections of one object, so as not to fight another controller. */
 const driftCooldownMs = 60_000;

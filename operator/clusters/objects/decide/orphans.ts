@@ -11,8 +11,8 @@ import { usesCopy } from "../../../model/secret-copies.ts";
 import { retainsData } from "../../../model/volumes.ts";
 import { labelsOfPod } from "../../../render/pod.ts";
 import { volumeLabelsOf } from "../../../render/volume.ts";
-import { act, type Step } from "../../decide/decision.ts";
-import type { View } from "../../decide/view.ts";
+import { act, type Step } from "../../base/decision.ts";
+import type { View } from "../../base/view.ts";
 
 export function* stepsToOwnership(view: View): Generator<Step> {
   const { observation, members } = view;

@@ -48,7 +48,7 @@ function stepFor(survivor: RestoreSpec["survivor"], situation: Situation = left,
 
 function chosen(...given: Parameters<typeof stepFor>): string | undefined {
   const { step } = stepFor(...given);
-  return step.kind === "Begin" ? step.operation.survivor : step.kind;
+  return step.kind === "Begin" && step.operation.type === "Restore" ? step.operation.survivor : step.kind;
 }
 
 test("a restore uses the most up-to-date member as the survivor, and accepts a lagging member only with acceptBehind", () => {

@@ -3,15 +3,16 @@
 // includes the survivor, and from then on no write commits without it. The second follows once those Pods are gone and the
 // survivor has served a linearizable read, which shows that it has the earlier writes too.
 
-import type { Operation } from "../../../api/cluster-status.ts";
+import type { OperationRecord } from "../../../api/cluster-status.ts";
 import { operationFlagsRevision } from "../../../api/group.ts";
 import type { PodFact } from "../../../model/observation.ts";
+import type { RestoreOperation } from "../../../model/operation.ts";
 import { quorumOf } from "../../../model/quorum.ts";
 import type { Restore } from "../../../model/snapshot-objects.ts";
 import { type Candidate, chooseSurvivor } from "../../../model/survivor.ts";
 import { isUsable } from "../../../model/volumes.ts";
-import { act, type Step, wait } from "../../decide/decision.ts";
-import { findMember, isLosingVolume, isVoter, type MemberView, type View } from "../../decide/view.ts";
+import { act, type Step, wait } from "../../base/decision.ts";
+import { findMember, isLosingVolume, isVoter, type MemberView, type View } from "../../base/view.ts";
 
 /** How long a restore waits for the members to report their Raft log positions, and for the survivor to catch up. */
 export const survivorTimeoutMs = 60_000;
@@ -37,7 +38,7 @@ export function candidatesOf({ members, observation }: View, { status }: Restore
 /** Returns the step that has to come before the last of the `old` Pods are deleted. */
 export function stepToSecureSurvivor(
   view: View,
-  operation: Operation,
+  operation: RestoreOperation,
   restore: Restore,
   old: readonly PodFact[],
 ): Step | undefined {
@@ -90,7 +91,7 @@ export function reject({ metadata: { name, uid } }: Restore, message: string): S
 }
 
 /** Says what a completed restore from a survivor may have lost. */
-export function lossWarningOf({ survivor, isSecured }: Operation): string | undefined {
+export function lossWarningOf({ survivor, isSecured }: OperationRecord): string | undefined {
   if (survivor === undefined || isSecured === true) return undefined;
   return `${survivor} was not known to be in a quorum when it stopped, so any write that other members acknowledged without it is lost. Their PVCs are kept`;
 }

@@ -3,8 +3,8 @@ import type { ClusterStatus } from "../../../api/cluster-status.ts";
 import type { ClusterConditionOf } from "../../../api/reasons.ts";
 import { clientAccessOf, wasOpenBeforeAdoption } from "../../../model/client-access.ts";
 import { clusterTokenOf } from "../../../model/names.ts";
-import type { Step } from "../../decide/decision.ts";
-import type { View } from "../../decide/view.ts";
+import type { Step } from "../../base/decision.ts";
+import type { View } from "../../base/view.ts";
 
 /**
  * Returns status.accessFrom, the default for spec.access. The field is set when a cluster is bootstrapped, or adopts

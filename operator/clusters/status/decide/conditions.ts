@@ -10,8 +10,8 @@ import { quorumOf } from "../../../model/quorum.ts";
 import { isOverdue } from "../../../model/time-limits.ts";
 import { authConditionOf } from "../../accounts/decide/auth.ts";
 import { bindingsConditionOf } from "../../accounts/decide/bindings.ts";
-import { isBackgroundAction } from "../../decide/action-table.ts";
-import type { Step } from "../../decide/decision.ts";
+import { isBackgroundAction } from "../../base/action-table.ts";
+import type { Step } from "../../base/decision.ts";
 import {
   adviceOn,
   isRestartPlanned,
@@ -19,8 +19,8 @@ import {
   isStopping,
   outageOf,
   suspectsNetwork,
-} from "../../decide/outage.ts";
-import { rejectionOfStep } from "../../decide/rejected-steps.ts";
+} from "../../base/outage.ts";
+import { rejectionOfStep } from "../../base/rejected-steps.ts";
 import {
   findMember,
   hasLeft,
@@ -29,7 +29,7 @@ import {
   isVoter,
   type MemberView,
   type View,
-} from "../../decide/view.ts";
+} from "../../base/view.ts";
 import { roomAdviceOf } from "../../members/decide/room.ts";
 import { missingSecretOf } from "../../migration/decide/secret-copies.ts";
 import { objectsConditionOf } from "../../objects/decide/objects.ts";

@@ -5,7 +5,7 @@ import { adviceFor, cutOffAdvice } from "../../../model/advice.ts";
 import { conditionOf } from "../../../model/conditions.ts";
 import type { Cluster } from "../../../model/objects.ts";
 import type { Observation } from "../../../model/observation.ts";
-import type { ClusterEvent, Step } from "../../decide/decision.ts";
+import type { ClusterEvent, Step } from "../../base/decision.ts";
 
 /** Whether the Wait step describes a problem that the Progressing condition does not report yet. */
 function isUnreported(cluster: Cluster, { reason, message }: Step & { readonly kind: "Wait" }): boolean {

@@ -6,7 +6,7 @@ import { canonical } from "../../../lib/canonical.ts";
 import { definedOf } from "../../../model/defined.ts";
 import type { Member } from "../../../model/objects.ts";
 import type { Observation } from "../../../model/observation.ts";
-import type { Decision } from "../../decide/decision.ts";
+import type { Decision } from "../../base/decision.ts";
 
 /** Returns the members whose status is out of date, each with its new status. */
 export function memberStatusesOf(

@@ -4,7 +4,7 @@ import { archiveConditionRevision } from "../../../api/group.ts";
 import type { ClusterCondition } from "../../../api/reasons.ts";
 import { adviceSeparator } from "../../../model/advice.ts";
 import { quorumOf } from "../../../model/quorum.ts";
-import { isVoter, type MemberView, type View } from "../../decide/view.ts";
+import { isVoter, type MemberView, type View } from "../../base/view.ts";
 
 export function spreadConditionsOf(view: View): readonly ClusterCondition[] {
   const { cluster, zones, crdRevision = archiveConditionRevision } = view.observation;

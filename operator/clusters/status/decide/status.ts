@@ -14,10 +14,8 @@ import { revisionCeilingOf } from "../../../model/revisions.ts";
 import { hasTls } from "../../../model/tls-names.ts";
 import { accountsPlanOf } from "../../accounts/decide/accounts.ts";
 import { bindingStatusOf, withBindingRecords } from "../../accounts/decide/bindings.ts";
-import { lineageRecordOf } from "../../bootstrap/decide/lineage.ts";
-import { creationRecordOf } from "../../bootstrap/decide/record.ts";
-import type { Decision, Step } from "../../decide/decision.ts";
-import { interruptionRecordOf } from "../../decide/outage.ts";
+import type { Decision, Step } from "../../base/decision.ts";
+import { interruptionRecordOf } from "../../base/outage.ts";
 import {
   displayNameOf,
   findMember,
@@ -26,7 +24,9 @@ import {
   mayServe,
   quorumText,
   type View,
-} from "../../decide/view.ts";
+} from "../../base/view.ts";
+import { lineageRecordOf } from "../../bootstrap/decide/lineage.ts";
+import { creationRecordOf } from "../../bootstrap/decide/record.ts";
 import { isRequested } from "../../members/decide/healing.ts";
 import { retryRecordOf } from "../../members/decide/retries.ts";
 import { migrationRecordOf } from "../../migration/decide/migration-start.ts";

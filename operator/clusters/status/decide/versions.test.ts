@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { clusterSpec } from "../../../api/cluster-spec.ts";
 import { schemaRevision } from "../../../api/group.ts";
 import { compareVersions, firstRelease, supports } from "../../../model/releases.ts";
+import type { Decision } from "../../base/decision.ts";
 import { decide } from "../../decide/decide.ts";
-import type { Decision } from "../../decide/decision.ts";
 import { observationOf, type Situation } from "../../decide/testing/situation.ts";
 
 function conditionValuesOf({ status }: Decision): readonly string[] {

@@ -12,7 +12,7 @@ import {
   supports,
   versionError,
 } from "../../../model/releases.ts";
-import type { MemberView, View } from "../../decide/view.ts";
+import type { MemberView, View } from "../../base/view.ts";
 
 /** A setting's name in messages, the feature that it needs, and whether the cluster uses it. */
 type Setting = readonly [name: string, feature: Feature, isUsed: boolean];

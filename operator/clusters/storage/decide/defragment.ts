@@ -3,14 +3,14 @@
 
 import { must, plainLine } from "../../../../node/common/lib.ts";
 import { quotaShares } from "../../../../node/common/maintenance.ts";
-import type { Operation } from "../../../api/cluster-status.ts";
 import type { DefragOutcome, DefragRule, DefragSpec, DefragStatus } from "../../../api/defrag.ts";
 import { secondTime } from "../../../lib/time.ts";
 import type { Defrag } from "../../../model/objects.ts";
+import type { DefragmentOperation } from "../../../model/operation.ts";
 import { scaledTimeoutOf } from "../../../model/time-limits.ts";
 import { compactsNearQuota } from "../../../render/member-env.ts";
-import { act, begin, type Step, wait } from "../../decide/decision.ts";
-import { byAge, type MemberView, mayRestart, type View } from "../../decide/view.ts";
+import { act, begin, type Step, wait } from "../../base/decision.ts";
+import { byAge, type MemberView, mayRestart, type View } from "../../base/view.ts";
 import { reasonToSkip } from "./defrag-rule.ts";
 
 /** The ttlSecondsAfterFinished of the EtcdLikeDefrags that are created for spec.maintenance.defrag. */
@@ -29,7 +29,7 @@ export function stepToDefragment(view: View): Step | undefined {
 }
 
 /** Defragments the member of the recorded operation. The operation ends early if anything else needs attention. */
-export function stepOfDefragment(view: View, operation: Operation): Step {
+export function stepOfDefragment(view: View, operation: DefragmentOperation): Step {
   const { member: name, reason: why } = operation;
   const run = view.observation.defrags.find((one) => one.metadata.name === operation.run);
   const entry = run?.status?.members?.find((one) => one.name === name);

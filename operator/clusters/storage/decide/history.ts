@@ -4,7 +4,7 @@ import { type ClusterConditionOf, clusterReasons } from "../../../api/reasons.ts
 import { secondTime } from "../../../lib/time.ts";
 import { conditionOf } from "../../../model/conditions.ts";
 import { compactsNearQuota } from "../../../render/member-env.ts";
-import type { View } from "../../decide/view.ts";
+import type { View } from "../../base/view.ts";
 
 /** Clients that compact the history do so more often than this. kube-apiserver does it every five minutes. */
 const compactionOverdueMs = 3_600_000;

@@ -11,8 +11,8 @@ import {
 import type { Observation } from "../../../model/observation.ts";
 import { recordsOf } from "../../../model/volume-record.ts";
 import { isUsable } from "../../../model/volumes.ts";
-import { type Step, wait } from "../../decide/decision.ts";
-import type { MemberView, View } from "../../decide/view.ts";
+import { type Step, wait } from "../../base/decision.ts";
+import type { MemberView, View } from "../../base/view.ts";
 
 /** The upper limit of the default quota before operator 0.2.0. Clusters with this quota keep it, to avoid restarts. */
 const legacyQuotaBytesMax = 8 * 2 ** 30;

@@ -7,8 +7,8 @@ import { amountOf } from "../../../lib/quantity.ts";
 import { withAdvice } from "../../../model/advice.ts";
 import type { VolumeFact } from "../../../model/observation.ts";
 import { isUsable } from "../../../model/volumes.ts";
-import { act, type Step } from "../../decide/decision.ts";
-import type { MemberView, View } from "../../decide/view.ts";
+import { act, type Step } from "../../base/decision.ts";
+import type { MemberView, View } from "../../base/view.ts";
 
 /** The delay before a rejected expansion is retried, in case the StorageClass has changed. */
 const rejectionRetryMs = 600_000;

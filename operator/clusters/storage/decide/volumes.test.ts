@@ -1,6 +1,7 @@
 // Table tests of PVCs: when they are expanded, and when those of a previous cluster are adopted.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { OperationRecord } from "../../../api/cluster-status.ts";
 import type { Observation, VolumeFact } from "../../../model/observation.ts";
 import { decide } from "../../decide/decide.ts";
 import { observationOf, type Situation } from "../../decide/testing/situation.ts";
@@ -126,7 +127,7 @@ test("adopts PVCs under their old member names, except quarantined ones and thos
   const begin = decide(observation).step;
   assert.ok(begin.kind === "Begin");
   assert.deepEqual(
-    [begin.operation.type, begin.operation.member, begin.operation.clusterId],
+    [begin.operation.type, begin.operation.member, (begin.operation as OperationRecord).clusterId],
     ["Adopt", "c-0-old", "c9"],
   );
   const status = { ...observation.cluster.status, operation: begin.operation };

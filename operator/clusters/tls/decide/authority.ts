@@ -8,7 +8,7 @@ import type { Cluster } from "../../../model/objects.ts";
 import type { Observation } from "../../../model/observation.ts";
 import { caSecretNameOf } from "../../../model/tls-names.ts";
 import { areSameCas, fingerprintsOf, type Trust } from "../../../model/trust.ts";
-import { act, type Step } from "../../decide/decision.ts";
+import { act, type Step } from "../../base/decision.ts";
 import { factOf, isForeign, type Leaf, lacksCertificate } from "./leaves.ts";
 import { hourMs, overlapMsOf, phaseEndMsOf } from "./loading.ts";
 import { isContested } from "./overwrites.ts";

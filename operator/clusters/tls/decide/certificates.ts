@@ -11,7 +11,7 @@ import type { Plane } from "../../../model/names.ts";
 import type { Observation } from "../../../model/observation.ts";
 import { caSecretNameOf, hasTls, memberSecretNameOf, planes } from "../../../model/tls-names.ts";
 import { areSameCas, fingerprintsOf, type Trust } from "../../../model/trust.ts";
-import { act, type Step, wait } from "../../decide/decision.ts";
+import { act, type Step, wait } from "../../base/decision.ts";
 import {
   certificateValidityMs,
   isRotationRequested,

@@ -7,7 +7,7 @@ import type { Plane } from "../../../model/names.ts";
 import type { Cluster } from "../../../model/objects.ts";
 import type { Observation, PodFact } from "../../../model/observation.ts";
 import { areSameCas, fingerprintsOf, pemOf, type Trust, trustAnnotations } from "../../../model/trust.ts";
-import { act, type Step } from "../../decide/decision.ts";
+import { act, type Step } from "../../base/decision.ts";
 import { hasPendingCa, isForeign, type Leaf, leavesOf } from "./leaves.ts";
 import { isContested } from "./overwrites.ts";
 

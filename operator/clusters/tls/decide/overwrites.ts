@@ -2,7 +2,7 @@
 
 import type { Overwrite } from "../../../model/certificates.ts";
 import type { Observation } from "../../../model/observation.ts";
-import { act, type Step } from "../../decide/decision.ts";
+import { act, type Step } from "../../base/decision.ts";
 
 /** The delay before the second correction. It doubles with each further one, except while a member waits for the Secret. */
 const backoffMsMin = 10_000;

@@ -2,9 +2,9 @@
 // a member that is added while a lost client CA is replaced. The voter's Pod then has the role label `standby`.
 
 import { hasEarlyClientCa } from "../../../model/trust.ts";
-import type { Action } from "../../decide/action.ts";
-import { act, type Step } from "../../decide/decision.ts";
-import type { MemberView, View } from "../../decide/view.ts";
+import type { Action } from "../../base/action.ts";
+import { act, type Step } from "../../base/decision.ts";
+import type { MemberView, View } from "../../base/view.ts";
 import { hasPendingCa, lacksCertificate, leavesOf } from "./leaves.ts";
 import { reloadMs, writtenMsOf } from "./loading.ts";
 

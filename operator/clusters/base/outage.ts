@@ -4,18 +4,19 @@
 import type { ClusterStatus } from "../../api/cluster-status.ts";
 import { interruptionRevision } from "../../api/group.ts";
 import { secondTime } from "../../lib/time.ts";
+import { credentialsRefOf, passwordKeyOf, rootPasswordRefOf } from "../../model/accounts.ts";
 import { cutOffAdvice, withAdvice } from "../../model/advice.ts";
 import { conditionOf } from "../../model/conditions.ts";
 import { isHibernating } from "../../model/migration.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
+import { joinerOf } from "../../model/operation.ts";
 import { quorumOf } from "../../model/quorum.ts";
 import { isOverdue } from "../../model/time-limits.ts";
 import { hasTls } from "../../model/tls-names.ts";
 import { isUsable } from "../../model/volumes.ts";
-import { lockoutOf } from "../accounts/decide/auth.ts";
-import { lacksRoom } from "../members/decide/room.ts";
 import { type Step, wait } from "./decision.ts";
+import { lacksRoom } from "./rejected-steps.ts";
 import { findMember, isLosingVolume, type MemberView, nameWithNode, type View, viewOf } from "./view.ts";
 
 /** A member that the operator has restarted counts as failed if it does not serve after this long. */
@@ -48,18 +49,41 @@ export function outageOf(view: View): Outage {
   return { reason: "QuorumLost", message };
 }
 
+/** Returns why the operator cannot authenticate, if the members respond but reject its login. */
+export function lockoutOf({ probes, memberList, cluster, passwords }: Observation): string | undefined {
+  if (memberList !== undefined) return undefined;
+  const rejected = Object.values(probes).find(
+    (probe) => !probe.hasResponded && probe.isLoginRejected === true,
+  );
+  if (rejected === undefined || rejected.hasResponded) return undefined;
+  const { auth } = cluster.spec;
+  const account = auth?.enabled === true ? "root" : "a user with the root role";
+  const ref = rootPasswordRefOf(cluster);
+  const isNamed = auth !== undefined || credentialsRefOf(cluster) !== undefined;
+  const unusable = !isNamed ? undefined : passwords.get(passwordKeyOf(ref))?.problem;
+  if (unusable !== undefined) {
+    return (
+      `the operator cannot authenticate to the members (${rejected.error}), and Secret ` +
+      `${ref.secret} is not usable: ${unusable}`
+    );
+  }
+  const remedy = isNamed
+    ? `put the username and password of ${account} into Secret ${ref.secret}`
+    : "set spec.auth.credentialsSecretRef to a Secret with a username and password";
+  return `the operator cannot authenticate to the members (${rejected.error}): ${remedy}`;
+}
+
 /** Whether the operator has stopped the members, and enough of them are on their way back. Otherwise it is an outage. */
 function isRestarting(view: View): boolean {
-  const { members, observation } = view;
-  const { operation, votingMembers = members.length } = observation.cluster.status ?? {};
+  const { members, observation, operation } = view;
+  const { votingMembers = members.length } = observation.cluster.status ?? {};
   if (operation?.type === "Restore" && operation.isPreparing !== true) {
     const { problem, pod, member, volume } = findMember(view, operation.member) ?? {};
     if (member?.spec.clusterId !== undefined && !isUsable(volume)) return false;
     return problem === undefined && pod?.restoreError === undefined && !isOverdue(observation, operation);
   }
   // A new member gets no Pod while a voter lacks room.
-  const joiner = operation?.type === "Add" ? operation.member : operation?.replacement;
-  const heldBack = members.some((one) => lacksRoom(view, one)) ? joiner : undefined;
+  const heldBack = members.some((one) => lacksRoom(view, one)) ? joinerOf(operation) : undefined;
   const coming = members.filter(
     (one) => one.health === "Lagging" || (one.name !== heldBack && isStarting(view, one)),
   );

@@ -1,13 +1,14 @@
 // Declares decisions and steps, with helpers to construct them.
 
 import { plainLine } from "../../../node/common/lib.ts";
-import { type ClusterStatus, type Operation, operationReasonMax } from "../../api/cluster-status.ts";
+import { type ClusterStatus, operationReasonMax } from "../../api/cluster-status.ts";
 import type { MemberObjectStatus } from "../../api/member.ts";
 import type { Migration } from "../../api/migration-status.ts";
 import { secondTime } from "../../lib/time.ts";
+import type { AccountReport } from "../../model/accounts.ts";
 import type { Member } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
-import type { AccountReport } from "../accounts/decide/accounts.ts";
+import type { Operation } from "../../model/operation.ts";
 import type { Action } from "./action.ts";
 
 /** The new status of the cluster, and the one step that is taken next. */
@@ -102,10 +103,11 @@ export function wait(message: string, reason: WaitReason = "Waiting"): Step {
   return { kind: "Wait", reason, message };
 }
 
-export function begin(
-  { nowMs, holder }: Observation,
-  operation: Omit<Operation, "startedAt" | "holder" | "message">,
-): Step {
+type NewOperation<Each = Operation> = Each extends Operation
+  ? Omit<Each, "startedAt" | "holder" | "message">
+  : never;
+
+export function begin({ nowMs, holder }: Observation, operation: NewOperation): Step {
   // The API server rejects the whole status if one string in it is too long.
   const reason = plainLine(operation.reason).slice(0, operationReasonMax);
   return { kind: "Begin", operation: { ...operation, reason, startedAt: secondTime(nowMs), holder } };

@@ -2,7 +2,7 @@
 import type { RejectedAction } from "../../model/observation.ts";
 import { actionKeyOf } from "./action-table.ts";
 import type { Step } from "./decision.ts";
-import type { View } from "./view.ts";
+import type { MemberView, View } from "./view.ts";
 
 /** Returns the rejection of the step's last attempt, or undefined if there was none. */
 export function rejectionOfStep(
@@ -12,6 +12,18 @@ export function rejectionOfStep(
   if (step?.kind !== "Act") return undefined;
   const actionKey = actionKeyOf(step.action);
   return rejections.find(({ action }) => action === actionKey);
+}
+
+/** Returns the message with which a ResourceQuota rejected the member's missing Pod or PVC. */
+export function quotaMessageOf({ observation }: View, { name, pod, volume }: MemberView): string | undefined {
+  const missing = volume === undefined ? "CreateVolume" : pod === undefined ? "CreatePod" : undefined;
+  return observation.rejections?.find(
+    ({ action, reason }) => action === `${missing} ${name}` && reason === "QuotaExceeded",
+  )?.message;
+}
+
+export function lacksRoom(view: View, one: MemberView): boolean {
+  return one.problem?.reason === "Unschedulable" || quotaMessageOf(view, one) !== undefined;
 }
 
 /** Orders the steps by their last rejection, oldest first. Steps without a rejection come before all others. */

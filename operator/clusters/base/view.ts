@@ -18,6 +18,7 @@ import type {
   Problem,
   VolumeFact,
 } from "../../model/observation.ts";
+import { type Operation, operationOf } from "../../model/operation.ts";
 import { canRemove, canRestart, quorumOf, type Votes } from "../../model/quorum.ts";
 import { isUsable } from "../../model/volumes.ts";
 import { templateHashOf } from "../../render/pod.ts";
@@ -52,6 +53,7 @@ export interface MemberView {
 
 export interface View {
   readonly observation: Observation;
+  readonly operation: Operation | undefined;
   /** The members, sorted by slot. Member list entries without an EtcdLikeMember come last. */
   readonly members: readonly MemberView[];
   /** The members of the migration source. They count for the quorum, and are not among `members`. */
@@ -87,6 +89,7 @@ export function viewOf(observation: Observation): View {
   };
   return {
     observation,
+    operation: operationOf(cluster),
     members,
     sources,
     hasQuorum: memberList !== undefined,

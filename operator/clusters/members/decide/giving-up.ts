@@ -1,0 +1,139 @@
+// Decides when an Add or a Replace gives up on its new member. Each step checks the reasons first, so that nothing waits for the
+// deadline of an operation that is obsolete or cannot succeed.
+
+import { isWithin, secondTime } from "../../../lib/time.ts";
+import { withAdvice } from "../../../model/advice.ts";
+import type { JoinOperation } from "../../../model/operation.ts";
+import { isOverdue } from "../../../model/time-limits.ts";
+import { type Step, wait } from "../../base/decision.ts";
+import { lacksRoom } from "../../base/rejected-steps.ts";
+import {
+  hasLeft,
+  hasLostVolume,
+  isLosingVolume,
+  isVoter,
+  type MemberView,
+  needsReplacement,
+  type View,
+} from "../../base/view.ts";
+import { isStuck, stepToRollBackJoin } from "./joining.ts";
+import { failJoin, failuresMax } from "./retries.ts";
+import { isTiedToNode } from "./room.ts";
+import { stepToUpdate } from "./updating.ts";
+
+/** How long a new member waits for a node before a healthy member makes room. It is the cluster autoscaler's default limit. */
+export const autoscalerMsMax = 900_000;
+/** How long a new member's Pod may take to be scheduled where there is room for it, which includes provisioning its volume. */
+const schedulingMsMax = 180_000;
+
+/** A new member that does not vote yet. */
+export interface Join {
+  readonly view: View;
+  readonly operation: JoinOperation;
+  readonly name: string;
+  /** Undefined until its EtcdLikeMember exists. */
+  readonly joiner: MemberView | undefined;
+  /** Whether the cluster no longer needs it. */
+  readonly isObsolete: boolean;
+  /** Whether the old member is about to make room for it. */
+  readonly awaitsRoom?: boolean;
+}
+
+/** The reasons to give up, by priority. Each returns the step that ends the join, or undefined if it does not apply. */
+const reasonsToGiveUp: readonly ((join: Join) => Step | undefined)[] = [
+  ifRemovedExternally,
+  ifUnwanted,
+  ifBroken,
+  ifUpdateMayMakeRoom,
+  ifRoomWasMadeInVain,
+  ifLate,
+];
+
+/** Returns the step that gives up on the new member, or undefined while it should still join. */
+export function stepToGiveUp(join: Join): Step | undefined {
+  for (const reason of reasonsToGiveUp) {
+    const step = reason(join);
+    if (step !== undefined) return step;
+  }
+  return undefined;
+}
+
+/** Removes the new member of an abandoned operation, and then ends that. */
+export function stepToUndoJoin(view: View, name: string): Step {
+  return stepToRollBackJoin(view, name, "its operation was abandoned") ?? { kind: "Finish" };
+}
+
+/** The member's data belongs to the removed ID, so it cannot be added again. */
+function ifRemovedExternally({ joiner }: Join): Step | undefined {
+  return joiner !== undefined && hasLeft(joiner) ? { kind: "Finish", isUndone: true } : undefined;
+}
+
+/** This is no failure, so the next attempt need not wait. */
+function ifUnwanted({ view, operation, joiner, isObsolete }: Join): Step | undefined {
+  const { metadata, spec } = joiner?.member ?? {};
+  const { storageClassName } = view.observation.cluster.spec.storage;
+  const hasOtherClass = spec !== undefined && spec.storage.storageClassName !== storageClassName;
+  const isUnwanted =
+    isObsolete ||
+    metadata?.deletionTimestamp !== undefined ||
+    (hasOtherClass && joiner?.volume?.bound === undefined);
+  return isUnwanted ? { kind: "UpdateOperation", operation: { ...operation, isAbandoned: true } } : undefined;
+}
+
+function ifBroken({ view, operation, name, joiner }: Join): Step | undefined {
+  const defect = joiner && defectOf(view, joiner);
+  if (defect === undefined) return undefined;
+  const message = `${name} cannot join: ${defect}`;
+  const { failedJoins = 0 } = view.observation.cluster.status ?? {};
+  if (failedJoins < failuresMax.broken) return failJoin(view, operation, message);
+  return wait(
+    `${message}. After ${failedJoins} failed attempts, delete its EtcdLikeMember to try again`,
+    "JoinFailed",
+  );
+}
+
+/** Returns why a new member will never catch up, where another one could. */
+function defectOf(view: View, joiner: MemberView): string | undefined {
+  const { pod, exitReason } = joiner;
+  if (needsReplacement(joiner)) return `it exited with ${exitReason}`;
+  if (hasLostVolume(joiner) || isLosingVolume(joiner)) return "its volume is lost";
+  if (isStuck(view, joiner)) return "its Pod does not terminate";
+  return isTiedToNode(joiner) && view.observation.nowMs - (pod?.createdMs ?? 0) > schedulingMsMax
+    ? joiner.reason
+    : undefined;
+}
+
+/** Updated Pods may need less room. The pause before the next attempt lets the update begin. */
+function ifUpdateMayMakeRoom({ view, operation, name, joiner, awaitsRoom }: Join): Step | undefined {
+  if (joiner === undefined || !lacksRoom(view, joiner) || awaitsRoom === true) return undefined;
+  return stepToUpdate({ ...view, members: view.members.filter(isVoter) })?.kind === "Begin"
+    ? failJoin(view, operation, `${name} has no room, so the other members are updated first`)
+    : undefined;
+}
+
+function ifRoomWasMadeInVain({ view, operation, name, joiner }: Join): Step | undefined {
+  if (operation.type !== "Replace" || operation.makesRoom !== true) return undefined;
+  const isEarly = isWithin(schedulingMsMax, operation.startedAt, view.observation.nowMs);
+  if (isEarly || joiner?.pod?.nodeName !== undefined) return undefined;
+  return failJoin(
+    view,
+    operation,
+    `${name} has no room even without ${operation.member}, which starts again`,
+  );
+}
+
+function ifLate({ view, operation, name, joiner, awaitsRoom }: Join): Step | undefined {
+  const { cluster, nowMs, rejections } = view.observation;
+  if (awaitsRoom === true || (cluster.status?.failedJoins ?? 0) >= failuresMax.late) return undefined;
+  // A member that has waited for a node gets the whole deadline once it has one. The kubelet reports that a moment later.
+  const { pod } = joiner ?? {};
+  const placedMs =
+    pod?.nodeName === undefined
+      ? 0
+      : (pod.startedMs ?? Math.min(nowMs, (pod.createdMs ?? 0) + autoscalerMsMax));
+  const startedAt = secondTime(Math.max(Date.parse(operation.startedAt), placedMs));
+  if (!isOverdue(view.observation, { ...operation, startedAt })) return undefined;
+  const rejection = rejections?.findLast(({ action }) => action.endsWith(` ${name}`));
+  const cause = rejection === undefined ? joiner?.reason : withAdvice(rejection.message, rejection.reason);
+  return failJoin(view, operation, `${name} did not join in time${cause ? `: ${cause}` : ""}`);
+}
