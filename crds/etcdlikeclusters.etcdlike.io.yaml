@@ -6,7 +6,7 @@ metadata:
   labels:
     servicebinding.io/provisioned-service: "true"
   annotations:
-    etcdlike.io/schema-revision: "26"
+    etcdlike.io/schema-revision: "27"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -1880,6 +1880,14 @@ spec:
                   description: Cluster ID, in hexadecimal. Once it is set, the operator never starts a member as a new cluster.
                   maxLength: 16
                   pattern: ^[0-9a-f]*$
+                stage:
+                  type: string
+                  enum:
+                    - Forming
+                    - Running
+                    - Hibernated
+                    - Restarting
+                  description: "Whether the members are expected to serve. Restarting: the operator has stopped the members that the quorum needs, and not all have served since."
                 lineage:
                   type: array
                   description: The cluster ID, followed by the IDs of the clusters that its data was restored from. The last one identifies the history. Retention deletes only snapshots of this history.
@@ -2033,6 +2041,10 @@ spec:
                         type: string
                         description: Why the member is not healthy.
                         maxLength: 256
+                      cause:
+                        type: string
+                        description: Why the member is not healthy, as a code such as NoPod, CutOff or DISK_FULL.
+                        maxLength: 64
                       since:
                         type: string
                         format: date-time
@@ -2260,6 +2272,10 @@ spec:
                         - Restore
                         - Fence
                       description: Type of the operation.
+                    phase:
+                      type: string
+                      description: Phase of a Bootstrap, Replace or Restore. The operator derives it anew for every step.
+                      maxLength: 64
                     member:
                       type: string
                       description: Name of the member that the operation acts on.
@@ -2710,6 +2726,10 @@ spec:
                       type: string
                       description: Why the archiver is not running, or the failure that it is retrying.
                       maxLength: 1024
+                    cause:
+                      type: string
+                      description: The message as a code. It is ArchiverFailing if the archiver itself reports the failure.
+                      maxLength: 64
                     rehearsal:
                       type: object
                       description: The last rehearsal that finished.
@@ -2873,6 +2893,39 @@ spec:
                       - status
                       - lastTransitionTime
                       - reason
+                      - message
+                causes:
+                  type: array
+                  description: The causes behind the conditions, for programs. A condition's message has the same text.
+                  maxItems: 32
+                  x-kubernetes-list-type: atomic
+                  items:
+                    type: object
+                    description: One cause behind a condition.
+                    properties:
+                      condition:
+                        type: string
+                        description: Type of the condition that reports the cause.
+                        maxLength: 64
+                      code:
+                        type: string
+                        description: The cause, such as QuotaExceeded or MemberNotHealthy.
+                        maxLength: 64
+                      member:
+                        type: string
+                        description: Name of the member that the cause concerns.
+                        maxLength: 253
+                      message:
+                        type: string
+                        description: What has happened.
+                        maxLength: 1024
+                      advice:
+                        type: string
+                        description: What to do about it.
+                        maxLength: 1024
+                    required:
+                      - condition
+                      - code
                       - message
       subresources:
         status: {}

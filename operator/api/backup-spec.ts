@@ -118,6 +118,13 @@ export const archiveStatus = object(
       ),
     ),
     message: optional(message("Why the archiver is not running, or the failure that it is retrying.")),
+    cause: optional(
+      string({
+        description:
+          "The message as a code. It is ArchiverFailing if the archiver itself reports the failure.",
+        maxLength: 64,
+      }),
+    ),
     rehearsal: optional(
       object(
         {

@@ -15,10 +15,14 @@ export const accountsMax = 1_000;
 export const restoreHistoryMax = 1_000;
 
 export const operationReasonMax = 256;
+export const causesMax = 32;
+export const causeTextMax = 1_024;
 
 const name = (description: string) => string({ description, maxLength: 253 });
 const count = (description: string) => integer({ description, minimum: 0 });
 const int64 = (description: string) => integer({ description, minimum: 0, format: "int64" });
+/** Codes are not enumerated, so that a later release can add one. */
+const code = (description: string) => string({ description, maxLength: 64 });
 /** IDs are strings, because 64-bit integers lose digits as JSON numbers. */
 const id = (description: string) => string({ description, maxLength: 16, pattern: "^[0-9a-f]*$" });
 
@@ -42,6 +46,7 @@ const memberStatus = object(
       },
     ),
     reason: optional(string({ description: "Why the member is not healthy.", maxLength: 256 })),
+    cause: optional(code("Why the member is not healthy, as a code such as NoPod, CutOff or DISK_FULL.")),
     since: dateTime(
       "Time when the member last changed between healthy and unhealthy. For an unhealthy member, it moves " +
         "forward by the length of a hibernation, an outage or a pause.",
@@ -84,6 +89,9 @@ const operation = object(
       {
         description: "Type of the operation.",
       },
+    ),
+    phase: optional(
+      code("Phase of a Bootstrap, Replace or Restore. The operator derives it anew for every step."),
     ),
     member: name("Name of the member that the operation acts on."),
     replacement: optional(name("Name of the new member, if the operation replaces one.")),
@@ -143,6 +151,19 @@ const operation = object(
 
 /** Decisions use the union in model/operation.ts instead. */
 export type OperationRecord = Infer<typeof operation>;
+
+const causeStatus = object(
+  {
+    condition: code("Type of the condition that reports the cause."),
+    code: code("The cause, such as QuotaExceeded or MemberNotHealthy."),
+    member: optional(name("Name of the member that the cause concerns.")),
+    message: string({ description: "What has happened.", maxLength: causeTextMax }),
+    advice: optional(string({ description: "What to do about it.", maxLength: causeTextMax })),
+  },
+  { description: "One cause behind a condition." },
+);
+
+export type CauseStatus = Infer<typeof causeStatus>;
 
 const aliasStatus = object(
   {
@@ -218,6 +239,13 @@ export const clusterStatus = object(
     ),
     clusterId: optional(
       id("Cluster ID, in hexadecimal. Once it is set, the operator never starts a member as a new cluster."),
+    ),
+    stage: optional(
+      oneOf(["Forming", "Running", "Hibernated", "Restarting"], {
+        description:
+          "Whether the members are expected to serve. Restarting: the operator has stopped the members " +
+          "that the quorum needs, and not all have served since.",
+      }),
     ),
     lineage: optional(
       lineage(
@@ -401,6 +429,13 @@ export const clusterStatus = object(
     ),
     defragmentedAt: optional(dateTime("Time when the last defragmentation of a member started.")),
     conditions: optional(conditions),
+    causes: optional(
+      list(causeStatus, {
+        description:
+          "The causes behind the conditions, for programs. A condition's message has the same text.",
+        maxItems: causesMax,
+      }),
+    ),
   },
   { description: "Observed state of the cluster." },
 );

@@ -5,7 +5,7 @@ export const version = "v1alpha1";
 export const apiVersion = `${group}/${version}`;
 
 /** The revision of the CRD schemas. Increment it with every schema change. */
-export const schemaRevision = 26;
+export const schemaRevision = 27;
 /**
  * The oldest supported CRD schema revision, that of the first release. The operator does not act on older CRDs, which
  * would prune required fields such as status.operation. Fields added by later revisions are optional.
@@ -29,6 +29,8 @@ export const operationFlagsRevision = 23;
 export const recordsRevision = 24;
 /** The first CRD schema revision with status.deliveries of clusters and members, and with status.hasBindingSecret of users. */
 export const bindingRecordsRevision = 25;
+/** The first CRD schema revision with status.stage, the codes of causes, the phase of an operation, and a member's previous Pod. */
+export const causesRevision = 27;
 export const schemaRevisionAnnotation = `${group}/schema-revision`;
 
 /** Kind, plural and short name of every custom resource. */

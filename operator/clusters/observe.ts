@@ -9,6 +9,7 @@ import { definedOf } from "../model/defined.ts";
 import { migrationOf } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Observation, Settings } from "../model/observation.ts";
+import { withCodes } from "../model/older-status.ts";
 import { readJwtKey } from "./accounts/jwt.ts";
 import { observeAuth, observePasswords } from "./accounts/observe.ts";
 import type { CrdRevision } from "./crds.ts";
@@ -47,10 +48,11 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
   const readSecret = async (name: string) =>
     state.secrets.find(({ metadata }) => metadata.name === name) ??
     ports.secrets.read(stored.metadata.namespace, name);
+  const parsed = withCodes(stored);
   const { cluster, outdatedCopies } =
     (crdRevision ?? takeoverRevision) < takeoverRevision
-      ? { cluster: stored, outdatedCopies: [] }
-      : await observeCopies(stored, state.secrets, readSecret);
+      ? { cluster: parsed, outdatedCopies: [] }
+      : await observeCopies(parsed, state.secrets, readSecret);
   const own = await observeMembers(ports.client, state, cluster);
   const { members, pods } = own;
   const volumes = [

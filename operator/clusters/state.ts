@@ -62,7 +62,11 @@ export function podFactOf(pod: Pod): PodFact {
   const ready = status?.conditions?.find(({ type }) => type === "Ready");
   const since = metadata.deletionTimestamp;
   const unschedulable = unschedulableText(status?.conditions);
-  const { args = [], env = [] } = pod.spec?.containers?.find(({ name }) => name === memberContainer) ?? {};
+  const {
+    args = [],
+    env = [],
+    image,
+  } = pod.spec?.containers?.find(({ name }) => name === memberContainer) ?? {};
   const learnersMax = Number(env.find(({ name }) => name === learnersVariable)?.value);
   const live = Object.entries(annotationSet).filter(([name]) => liveAnnotations.some((one) => one === name));
   // A Pod that an operator before 0.3.0 created cannot read its settings. Once it has any, it counts as outdated.
@@ -94,6 +98,7 @@ export function podFactOf(pod: Pod): PodFact {
       createdMs: Date.parse(metadata.creationTimestamp ?? "") || undefined,
       startedMs: Date.parse(status?.startTime ?? "") || undefined,
       spec: pod.spec,
+      image,
       unschedulable,
       clusterUid: metadata.labels?.[labels.clusterUid],
       templateHash: lacksSettings ? undefined : annotationSet[annotations.templateHash],

@@ -7,7 +7,16 @@ export type RejectionReason = "NameTaken" | (typeof patterns)[number][0] | "Refu
 export interface Rejection {
   readonly reason: RejectionReason;
   readonly message: string;
+  /** What a ResourceQuota has said, if the reason is QuotaExceeded. */
+  readonly quota?: QuotaVerdict;
 }
+
+export type QuotaVerdict =
+  /** `requested` is the object's usage after all admission, but only of the resources that it exceeds. */
+  | { readonly kind: "Exceeded"; readonly name: string; readonly requested: Readonly<Record<string, string>> }
+  | { readonly kind: "NeedsResources"; readonly resources: readonly string[] }
+  /** Kubernetes has not counted the usage of a new quota yet. */
+  | { readonly kind: "Unknown" };
 
 const patterns = [
   ["NamespaceTerminating", /because it is being terminated/],
@@ -28,8 +37,8 @@ export function rejectionOf(error: unknown): Rejection | undefined {
   if (!(error instanceof ApiError)) return undefined;
   const { message, reason } = error;
   if (reason === "NameTaken") return { reason, message };
-  const known = knownReasonOf(message);
-  if (known !== undefined) return { reason: known, message };
+  const known = knownRejectionOf(message);
+  if (known !== undefined) return known;
   // The API server responds with 504 after 34 s if its admission webhooks, which it calls in sequence, take longer.
   const isRejected = isStatus(error, 400, 403, 422, 504) || mistypedField.test(message);
   return isRejected ? { reason: "Refused", message } : undefined;
@@ -41,11 +50,26 @@ const mistypedField = /failed to create typed patch object/;
 /** Parses a Job's Event about a rejected Pod. The Pod's name is dropped, because it differs in each attempt. */
 export function rejectionOfPod(event: string): Rejection {
   const message = event.replace(/^Error creating: /, "").replace(/^pods "[^"]*" is/, "its Pod is");
-  return { reason: knownReasonOf(message) ?? "Refused", message };
+  return knownRejectionOf(message) ?? { reason: "Refused", message };
 }
 
-function knownReasonOf(message: string): RejectionReason | undefined {
-  return patterns.find(([, pattern]) => pattern.test(message))?.[0];
+function knownRejectionOf(message: string): Rejection | undefined {
+  const reason = patterns.find(([, pattern]) => pattern.test(message))?.[0];
+  const quota = reason === "QuotaExceeded" ? quotaVerdictOf(message) : undefined;
+  return reason && { reason, message, ...(quota && { quota }) };
+}
+
+function quotaVerdictOf(message: string): QuotaVerdict | undefined {
+  const [, name, requested = ""] = /exceeded quota: ([^,\s]+), requested: (\S+), used: /.exec(message) ?? [];
+  if (name !== undefined) {
+    const pairs = requested.split(",").map((pair) => pair.split("="));
+    return { kind: "Exceeded", name, requested: Object.fromEntries(pairs) };
+  }
+  // For example "must specify limits.cpu for: a,b; limits.memory for: a". Before Kubernetes 1.25, no container is named.
+  const [, missing] = /failed quota: \S+ must specify (.+)/.exec(message) ?? [];
+  if (missing !== undefined)
+    return { kind: "NeedsResources", resources: missing.replace(/ for: [^;]*/g, "").split(/[;,] ?/) };
+  return message.includes("status unknown for quota") ? { kind: "Unknown" } : undefined;
 }
 
 /** Creates the error for an object that already exists under this name and has a different owner. */

@@ -1,11 +1,13 @@
-// What a user can do about a member that does not run. The conditions and the kubectl plugin both give this advice.
+// Turns a cause into advice. The conditions, the Events and the kubectl plugin all get their advice here.
+
+import type { Cause, PlainCode } from "./causes.ts";
 
 const pod =
   "correct the Secret, command or setting that is named, in spec.template or in the webhook that adds it";
 const policy = "change spec.template so that the policy admits the object, or exempt the namespace";
 
-/** Keyed by the reason of a Pod's problem, of a rejected request, of a wait, or of a member's exit. */
-export const adviceFor: Readonly<Record<string, string>> = {
+/** A code that is missing here has no advice, or its message says what to do. */
+const plainAdvice: { readonly [Code in PlainCode]?: string } = {
   Unschedulable:
     "add or uncordon a node, provide volumes of the StorageClass, lower spec.template.resources, or relax spec.spread and the affinity in spec.template",
   SchedulingGated: "find the controller that owns the gates, such as a queue, and let it admit the Pod",
@@ -17,6 +19,7 @@ export const adviceFor: Readonly<Record<string, string>> = {
   OOMKilled: "raise the memory limit in spec.template.resources",
   QuotaExceeded:
     "raise the namespace's ResourceQuota, lower spec.template.resources, or delete quarantined PVCs",
+  QuotaUnknown: "wait for Kubernetes to count the quota's usage, or check that kube-controller-manager runs",
   LimitRange: "set spec.template.resources within the namespace's LimitRange",
   NotAllowed: "give the operator the RBAC permission that is named, for example by upgrading its chart",
   CreateContainerConfigError: pod,
@@ -33,6 +36,7 @@ export const adviceFor: Readonly<Record<string, string>> = {
   RateLimited: "wait, raise that limit, or delete the EtcdLikeMember to replace it now",
   DataLost: "bring its volume back, or create an EtcdLikeRestore",
   DeadlineExceeded: "read that member's log, or raise spec.progressDeadlineSeconds if it is only slow",
+  CutOff: "check the NetworkPolicies and the network between the operator and the members",
   NotResponding: "read its log, and revert any change of the spec that caused this",
   // A learner's Pod is never Ready, so a learner that hangs looks like one that the operator cannot reach.
   LearnerNotResponding:
@@ -43,17 +47,40 @@ export const adviceFor: Readonly<Record<string, string>> = {
   ADDRESS_SPACE_FULL: "raise the address space limit of the node's container runtime",
 };
 
-export const adviceSeparator = ". To fix this, ";
-
-/** Appends the advice for the reason to a message, if there is any and the message has none. */
-export function withAdvice(message: string, reason: string | undefined): string {
-  const advice = adviceFor[reason ?? ""];
-  return advice === undefined || message.includes(adviceSeparator)
-    ? message
-    : `${message.replace(/\.$/, "")}${adviceSeparator}${advice}`;
+/** Returns what a user can do about the cause, as a clause that begins with a verb. */
+export function adviceOn(cause: Cause): string | undefined {
+  switch (cause.code) {
+    case "MemberNotHealthy":
+      return undefined;
+    case "QuotaNeedsResources":
+      return `set ${cause.resources.join(" and ")} in spec.template.resources (for backups, in agentResources), or add a LimitRange with defaults`;
+    case "ImageNotPulledOnNode":
+      return `check that node ${cause.node} can reach the registry, and that spec.image.pullSecrets is valid. Other members run this image`;
+    case "PodNotDeleted":
+      return `check ${cause.node === undefined ? "its node" : `node ${cause.node}`}. If it is lost, make sure that it is powered off, and run: kubectl delete pod ${cause.member} --force`;
+    case "QuorumInOnePlace":
+      return `make sure that another ${cause.place} has room, and move a member with "kubectl delete elm ${cause.member} -n ${cause.namespace} --wait=false"`;
+    default:
+      return plainAdvice[cause.code];
+  }
 }
 
-/** The status.members reason of a member that passes its readiness probe but does not respond to the operator starts with this. */
-export const cutOffReason = "its Pod is Ready, but the operator cannot reach it";
-export const cutOffAdvice =
-  "if this lasts, check the NetworkPolicies and the network between the operator and the members";
+/** Returns the advice for the reason of a condition, which may be one of another release. */
+export function adviceOnReason(reason: string): string | undefined {
+  return Object.hasOwn(plainAdvice, reason) ? adviceOn({ code: reason as PlainCode }) : undefined;
+}
+
+/** The plugins of 0.5.0 and earlier split a message here. */
+export const adviceSeparator = ". To fix this, ";
+
+/** Builds the sentence: what has happened, and then the advice on its cause, if there is any. */
+export function explain({
+  message,
+  cause,
+}: {
+  readonly message: string;
+  readonly cause?: Cause | undefined;
+}): string {
+  const advice = cause && adviceOn(cause);
+  return advice === undefined ? message : `${message.replace(/\.$/, "")}${adviceSeparator}${advice}`;
+}

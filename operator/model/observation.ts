@@ -7,6 +7,7 @@ import type { Rejection } from "../kube/rejection.ts";
 import type * as k8s from "../lib/manifests.ts";
 import type { AuthState, PasswordFact } from "./accounts.ts";
 import type { Bindings } from "./bindings.ts";
+import type { Cause } from "./causes.ts";
 import type { CaCertificate, DisownedSecret, Overwrite, SecretFact } from "./certificates.ts";
 import type { ExitReason } from "./exits.ts";
 import type { Cluster, Defrag, Member, Role, User } from "./objects.ts";
@@ -195,6 +196,7 @@ export interface PodFact {
   readonly startedMs?: number;
   /** The Pod's spec after admission, which is what ResourceQuotas count. */
   readonly spec?: k8s.StoredPod["spec"];
+  readonly image?: string;
   readonly nodeName?: string;
   /** Set if no earlier Pod has used the PVC. Only the first members of a cluster record that. */
   readonly isFirst?: true;
@@ -245,6 +247,8 @@ export interface NodeFact {
 export interface Problem {
   readonly reason: ProblemReason;
   readonly message: string;
+  /** Set if more is known than the reason says. */
+  readonly cause?: Cause;
 }
 
 export interface PodExit {

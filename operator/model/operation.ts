@@ -4,7 +4,6 @@
 import { must, never } from "../../node/common/lib.ts";
 import type { OperationRecord } from "../api/cluster-status.ts";
 import { definedOf } from "./defined.ts";
-import type { Cluster } from "./objects.ts";
 
 type Of<Type extends OperationRecord["type"], Field extends keyof OperationRecord = never> = {
   readonly type: Type;
@@ -40,10 +39,8 @@ export type Operation =
   | AdoptOperation
   | RestoreOperation;
 
-/** Parses status.operation. Returns undefined if no operation is in progress. */
-export function operationOf({ status }: Cluster): Operation | undefined {
-  if (status?.operation === undefined) return undefined;
-  const record = status.operation;
+/** Parses status.operation. */
+export function parseOperation(record: OperationRecord): Operation {
   const { type, member, reason, startedAt, holder, message, isPreparing, isAbandoned, run } = record;
   const common = { member, reason, startedAt, holder, ...definedOf({ message }) };
   switch (type) {

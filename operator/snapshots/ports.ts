@@ -21,7 +21,15 @@ import type { Obstacle, SnapshotObservation } from "./decide/decide-snapshot.ts"
 import { type Caches, hasLiveAgent, jobsOf, type ObjectKey } from "./read.ts";
 
 /** The last status of each archive, by NAMESPACE/NAME of its cluster. */
-export type ArchiveStatusCache = Map<string, { readonly uid: string; readonly status: ArchiveStatus }>;
+export type ArchiveStatusCache = Map<
+  string,
+  {
+    readonly uid: string;
+    readonly status: ArchiveStatus;
+    /** The message with which an admission policy denied the archiver's anti-affinity in the last reconcile. */
+    readonly affinityDenial?: string | undefined;
+  }
+>;
 
 export interface SnapshotPorts {
   /** This client rejects writes while this operator is not the leader. */

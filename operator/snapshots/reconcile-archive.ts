@@ -10,7 +10,6 @@ import { nameTaken, rejectionOf } from "../kube/rejection.ts";
 import { createIfAbsent, deleteObject, ignoreStatuses } from "../kube/requests.ts";
 import { publicKeysOf } from "../lib/age.ts";
 import type * as k8s from "../lib/manifests.ts";
-import { strategicMerge } from "../lib/strategic-merge.ts";
 import { type ArchiverReport, archiverReportOf } from "../model/archiver-report.ts";
 import { hostPort, metricsPort } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";
@@ -53,17 +52,34 @@ export async function reconcileArchive(
     archives.delete(key);
     return cluster?.spec.backup === undefined ? undefined : pollMs;
   }
-  const observation = await observe(ports, cluster);
+  const earlierDenial = archives.get(key)?.affinityDenial;
+  const observation = { ...(await observe(ports, cluster)), isAffinityDenied: earlierDenial !== undefined };
   const { action, adoptableClusterId, ...decision } = decideArchive(observation);
   const obstacle = action && (await act(ports, observation.cluster, action));
   if (decision.status === undefined) {
     archives.delete(key);
     return observation.jobs.length === 0 && observation.deployment === undefined ? undefined : pollMs;
   }
-  const status = obstacle === undefined ? decision.status : withMessage(decision.status, obstacle);
-  archives.set(key, { uid: cluster.metadata.uid, status });
+  const isPut = action?.kind === "PutDeployment";
+  const affinityDenial =
+    isPut && earlierDenial === undefined && obstacle?.isDenied ? obstacle.message : undefined;
+  // The next decision follows at once, and may succeed without the anti-affinity.
+  const status =
+    obstacle === undefined || affinityDenial !== undefined
+      ? decision.status
+      : withMessage(decision.status, { cause: "ArchiveBlocked", message: obstacle.message });
+  archives.set(key, { uid: cluster.metadata.uid, status, affinityDenial });
   emitEvents(ports, cluster, observation.before, status);
-  if (adoptableClusterId !== undefined && action?.kind === "PutDeployment" && obstacle === undefined) {
+  if (affinityDenial !== undefined) return 0;
+  if (isPut && obstacle === undefined && earlierDenial !== undefined) {
+    const message = `the archiver runs without its anti-affinity: ${earlierDenial}`;
+    ports.recordEvent(kinds.cluster, cluster, {
+      type: "Warning",
+      reason: "ArchiverAffinityRejected",
+      message,
+    });
+  }
+  if (isPut && obstacle === undefined && adoptableClusterId !== undefined) {
     const message = `the archiver continues at ${status.uri} with cluster ID ${adoptableClusterId}, on a new timeline`;
     ports.recordEvent(kinds.cluster, cluster, { type: "Normal", reason: "ArchiveAdopted", message });
   }
@@ -133,12 +149,12 @@ async function reportOf(
   return text === undefined ? undefined : archiverReportOf(text);
 }
 
-/** Performs the action. Returns the reason if a Job or the Deployment cannot be written. */
+/** Performs the action. Returns the reason if a Job or the Deployment cannot be written, and whether a policy has denied it. */
 async function act(
   ports: SnapshotPorts,
   cluster: Cluster,
   action: ArchiveAction,
-): Promise<string | undefined> {
+): Promise<{ readonly message: string; readonly isDenied?: boolean } | undefined> {
   const { client } = ports;
   const { namespace } = cluster.metadata;
   if (action.kind === "Delete") {
@@ -148,7 +164,7 @@ async function act(
   }
   const source = archiveIn(cluster.spec.backup?.continuous?.destination ?? {}, cluster.metadata);
   const obstacle = await findObstacle(ports, cluster, { namespace, source });
-  if (obstacle !== undefined) return obstacle.message;
+  if (obstacle !== undefined) return obstacle;
   try {
     const name = archiverNameOf(cluster);
     if (action.kind === "CreateJob") await createJob(client, action.job.body, cluster);
@@ -168,20 +184,7 @@ async function act(
   } catch (error) {
     const rejection = rejectionOf(error);
     if (rejection === undefined) throw error;
-    const isDenied = /denied (the )?request/.test(rejection.message);
-    if (!isDenied || action.kind !== "PutDeployment" || !action.body.spec.template.spec?.affinity)
-      return rejection.message;
-    // GKE Autopilot rejects the anti-affinity. It only keeps two archivers from overlapping during an eviction.
-    const body = strategicMerge(action.body, { spec: { template: { spec: { affinity: null } } } });
-    const problem = await act(ports, cluster, { ...action, body: body as k8s.Deployment });
-    const message = `the archiver runs without its anti-affinity: ${rejection.message}`;
-    if (problem === undefined)
-      ports.recordEvent(kinds.cluster, cluster, {
-        type: "Warning",
-        reason: "ArchiverAffinityRejected",
-        message,
-      });
-    return problem;
+    return { message: rejection.message, isDenied: /denied (the )?request/.test(rejection.message) };
   }
 }
 

@@ -6,10 +6,12 @@ import type { MemberObjectStatus } from "../../api/member.ts";
 import type { Migration } from "../../api/migration-status.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { AccountReport } from "../../model/accounts.ts";
+import type { Cause, WaitReason } from "../../model/causes.ts";
 import type { Member } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
 import type { Operation } from "../../model/operation.ts";
 import type { Action } from "./action.ts";
+import type { MemberView } from "./view.ts";
 
 /** The new status of the cluster, and the one step that is taken next. */
 export interface Decision {
@@ -56,35 +58,12 @@ type StepKind =
       readonly kind: "Wait";
       readonly reason: WaitReason;
       readonly message: string;
+      /** Set if more is known than the reason says. */
+      readonly cause?: Cause;
       readonly needsComparison?: true;
     }
   /** Nothing has to be done. */
   | { readonly kind: "Idle" };
-
-/** Why the operator waits. `Waiting` resolves by itself, and the other reasons need a user's attention. */
-export type WaitReason =
-  | "Waiting"
-  | "Paused"
-  | "MigrationPaused"
-  | "MigrationBlocked"
-  | "QuorumLost"
-  | "MembersUnreachable"
-  | "VolumesExist"
-  | "NameTaken"
-  | "NotSafe"
-  | "QuorumAtRisk"
-  | "QuotaTooLarge"
-  | "RateLimited"
-  | "NoEligibleNode"
-  | "JoinFailed"
-  | "DataLost"
-  | "CertificateProblem"
-  | "ImageNotAllowed"
-  | "TemplateRefused"
-  | "RestoreRefused"
-  | "MajorityUnclear"
-  | "CredentialsMissing"
-  | "LoginRefused";
 
 export function act(action: Action): Step {
   return { kind: "Act", action };
@@ -99,8 +78,14 @@ export function actionsOf(step: Step): readonly Action[] {
   return step.kind === "Act" ? [step.action, ...(step.others ?? [])] : [];
 }
 
-export function wait(message: string, reason: WaitReason = "Waiting"): Step {
-  return { kind: "Wait", reason, message };
+export function wait(message: string, reason: WaitReason = "Waiting", cause?: Cause): Step {
+  return { kind: "Wait", reason, message, ...(cause && { cause }) };
+}
+
+/** Postpones planned work, which `what` describes as in "not adding a member", until the member is healthy. */
+export function waitForHealth(what: string, { name, reason }: MemberView): Step {
+  const cause = { code: "MemberNotHealthy", member: name } as const;
+  return wait(`${what} while ${name} is not healthy: ${reason}`, "Waiting", cause);
 }
 
 type NewOperation<Each = Operation> = Each extends Operation

@@ -5,11 +5,11 @@ import type { ClusterStatus } from "../../api/cluster-status.ts";
 import { interruptionRevision } from "../../api/group.ts";
 import { secondTime } from "../../lib/time.ts";
 import { credentialsRefOf, passwordKeyOf, rootPasswordRefOf } from "../../model/accounts.ts";
-import { cutOffAdvice, withAdvice } from "../../model/advice.ts";
-import { conditionOf } from "../../model/conditions.ts";
+import { type Cause, causeOfProblem } from "../../model/causes.ts";
 import { isHibernating } from "../../model/migration.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
+import { reportedOutageOf } from "../../model/older-status.ts";
 import { joinerOf } from "../../model/operation.ts";
 import { quorumOf } from "../../model/quorum.ts";
 import { isOverdue } from "../../model/time-limits.ts";
@@ -17,7 +17,15 @@ import { hasTls } from "../../model/tls-names.ts";
 import { isUsable } from "../../model/volumes.ts";
 import { type Step, wait } from "./decision.ts";
 import { lacksRoom } from "./rejected-steps.ts";
-import { findMember, isLosingVolume, type MemberView, nameWithNode, type View, viewOf } from "./view.ts";
+import {
+  findMember,
+  isLosingVolume,
+  isVoter,
+  type MemberView,
+  nameWithNode,
+  type View,
+  viewOf,
+} from "./view.ts";
 
 /** A member that the operator has restarted counts as failed if it does not serve after this long. */
 const plannedStartMs = 120_000;
@@ -27,6 +35,7 @@ const readinessLagMs = 60_000;
 export interface Outage {
   readonly reason: "LoginRefused" | "MembersUnreachable" | "Restarting" | "QuorumLost";
   readonly message: string;
+  readonly cause?: Cause;
 }
 
 /** Returns why the operator sees no quorum. */
@@ -38,8 +47,8 @@ export function outageOf(view: View): Outage {
   const cutOff = members.filter(({ isCutOff }) => isCutOff).map(({ name }) => name);
   if (cutOff.length > 0) {
     const message = `the operator cannot reach ${cutOff.join(", ")}, but the cluster may be serving, because their Pods are Ready`;
-    const advice = members.some((one) => suspectsNetwork(view, one)) ? `: ${cutOffAdvice}` : "";
-    return { reason: "MembersUnreachable", message: message + advice };
+    const isNetwork = members.some((one) => suspectsNetwork(view, one));
+    return { reason: "MembersUnreachable", message, ...(isNetwork && { cause: { code: "CutOff" } }) };
   }
   const silent = members.filter(({ probe }) => probe === undefined).map(nameWithNode);
   const message =
@@ -95,8 +104,8 @@ function isRestarting(view: View): boolean {
 }
 
 export function waitForQuorum(view: View): Step {
-  const { reason, message } = outageOf(view);
-  return wait(message, reason === "Restarting" ? "Waiting" : reason);
+  const { reason, message, cause } = outageOf(view);
+  return wait(message, reason === "Restarting" ? "Waiting" : reason, cause);
 }
 
 /** Whether the members are to stop. Those whose PVCs are being deleted first get successors, or the data would be lost. */
@@ -106,10 +115,21 @@ export function isStopping(observation: Observation): boolean {
 
 /** Whether the operator has stopped the members that the quorum needs, and not all have served since. */
 export function isRestartPlanned({ observation: { cluster } }: View): boolean {
-  const { reason = "" } = conditionOf(cluster, "Available") ?? {};
-  const { operation, votingMembers = 0 } = cluster.status ?? {};
+  const { stage, operation, votingMembers = 0 } = cluster.status ?? {};
   const isUpdatingAlone = operation?.type === "Update" && votingMembers === 1;
-  return reason === "Hibernated" || reason === "Restarting" || isUpdatingAlone;
+  return stage === "Hibernated" || stage === "Restarting" || isUpdatingAlone;
+}
+
+/** Returns status.stage. `clusterId` is the ID that the status is about to get. */
+export function stageOf(view: View, clusterId: string | undefined): NonNullable<ClusterStatus["stage"]> {
+  const { observation, members, hasQuorum } = view;
+  const { cluster } = observation;
+  // No member list is trusted before the cluster ID has been written.
+  if (clusterId === undefined || cluster.status?.clusterId === undefined) return "Forming";
+  if (isStopping(observation) && !(cluster.spec.paused && hasQuorum)) return "Hibernated";
+  if (!hasQuorum) return outageOf(view).reason === "Restarting" ? "Restarting" : "Running";
+  const late = members.filter((one) => isVoter(one) && one.health !== "Healthy");
+  return isRestartPlanned(view) && late.some((one) => isStarting(view, one)) ? "Restarting" : "Running";
 }
 
 /** Whether nothing keeps the member from starting, and it has not taken too long yet. */
@@ -132,13 +152,14 @@ export function suspectsNetwork(
   );
 }
 
-/** Appends to a message what a user can do about this member, which is not healthy. */
-export function adviceOn(view: View, one: MemberView, message: string): string {
-  if (one.isCutOff) return suspectsNetwork(view, one) ? `${message}; ${cutOffAdvice}` : message;
+/** Returns the cause that a user has to act on, if one is known for this member, which is not healthy. */
+export function causeOfFailure(view: View, one: MemberView): Cause | undefined {
+  if (one.isCutOff) return suspectsNetwork(view, one) ? { code: "CutOff" } : undefined;
+  if (one.exitReason !== undefined) return { code: one.exitReason };
+  if (one.problem !== undefined) return causeOfProblem(one.problem);
   const isSilent = one.pod?.address !== undefined && one.probe === undefined && !one.pod.isTerminating;
-  const isLate = isSilent && one.health !== "LoginRefused" && !isStarting(view, one);
-  const silence = one.entry?.isLearner === true ? "LearnerNotResponding" : "NotResponding";
-  return withAdvice(message, one.exitReason ?? one.problem?.reason ?? (isLate ? silence : undefined));
+  if (!isSilent || one.health === "LoginRefused" || isStarting(view, one)) return undefined;
+  return { code: one.entry?.isLearner === true ? "LearnerNotResponding" : "NotResponding" };
 }
 
 /** Whether members can be expected to become healthy and to join. For that they need a quorum, and the operator's help. */
@@ -146,7 +167,7 @@ function isOperating(observation: Observation): boolean {
   return observation.memberList !== undefined && !observation.cluster.spec.paused && !isStopping(observation);
 }
 
-/** Returns status.interruptedAt. An operator before 0.4.0 left only the Available condition as a record of an outage. */
+/** Returns status.interruptedAt. */
 export function interruptionRecordOf(observation: Observation): Pick<ClusterStatus, "interruptedAt"> {
   const { cluster, nowMs, crdRevision = interruptionRevision } = observation;
   if (
@@ -155,9 +176,7 @@ export function interruptionRecordOf(observation: Observation): Pick<ClusterStat
     crdRevision < interruptionRevision
   )
     return {};
-  const available = conditionOf(cluster, "Available");
-  const before = available?.status === "False" ? available.lastTransitionTime : undefined;
-  return { interruptedAt: cluster.status.interruptedAt ?? before ?? secondTime(nowMs) };
+  return { interruptedAt: cluster.status.interruptedAt ?? reportedOutageOf(cluster) ?? secondTime(nowMs) };
 }
 
 /**

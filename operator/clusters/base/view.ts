@@ -1,10 +1,6 @@
 // Groups an observation by member: each member with its Pod, PVC, member list entry and health.
 
-import type { MemberStatus } from "../../api/cluster-status.ts";
-import { loginHealthRevision } from "../../api/group.ts";
 import { secondTime } from "../../lib/time.ts";
-import { cutOffReason } from "../../model/advice.ts";
-import { conditionOf } from "../../model/conditions.ts";
 import { type ExitReason, remedies } from "../../model/exits.ts";
 import { migrationOf, migrationUrlOf, sourceEntriesOf } from "../../model/migration.ts";
 import { externalMemberNameOf, memberOfPeerUrl, peerUrlOf } from "../../model/names.ts";
@@ -18,12 +14,13 @@ import type {
   Problem,
   VolumeFact,
 } from "../../model/observation.ts";
-import { type Operation, operationOf } from "../../model/operation.ts";
+import { type Operation, parseOperation } from "../../model/operation.ts";
 import { canRemove, canRestart, quorumOf, type Votes } from "../../model/quorum.ts";
 import { isUsable } from "../../model/volumes.ts";
 import { templateHashOf } from "../../render/pod.ts";
+import { type Health, healthOf, healthy, problemOf, unhealthy } from "./health.ts";
 
-export interface MemberView {
+export interface MemberView extends Health {
   readonly name: string;
   /** The EtcdLikeMember; undefined for a member list entry that has none. */
   readonly member: Member | undefined;
@@ -42,8 +39,6 @@ export interface MemberView {
   readonly isFenced: boolean;
   /** Whether the member passes its readiness probe but does not respond to the operator. It may well be serving. */
   readonly isCutOff: boolean;
-  readonly health: MemberStatus["health"];
-  readonly reason: string;
   readonly exitReason: ExitReason | undefined;
   /** Why the Pod does not run, as Kubernetes reports it. */
   readonly problem: Problem | undefined;
@@ -89,7 +84,7 @@ export function viewOf(observation: Observation): View {
   };
   return {
     observation,
-    operation: operationOf(cluster),
+    operation: cluster.status?.operation && parseOperation(cluster.status.operation),
     members,
     sources,
     hasQuorum: memberList !== undefined,
@@ -104,11 +99,12 @@ export function viewOf(observation: Observation): View {
 /** Returns the view of a migration source's member. It has no known Pod, so its health comes from the probe alone. */
 function sourceView(observation: Observation, { id }: MemberListEntry): MemberView {
   const view = memberView(observation, externalMemberNameOf(id));
-  if (view.probe?.isParticipating === true) return { ...view, health: "Healthy", reason: "" };
+  if (view.probe === undefined)
+    return { ...view, ...unhealthy("Unreachable", "NoResponse", "it does not respond") };
+  const { isParticipating } = view.probe;
   return {
     ...view,
-    health: "Unreachable",
-    reason: view.probe === undefined ? "it does not respond" : "it has no quorum",
+    ...(isParticipating ? healthy : unhealthy("Unreachable", "NoQuorum", "it has no quorum")),
   };
 }
 
@@ -127,28 +123,23 @@ function memberView(observation: Observation, name: string): MemberView {
   const given = observation.probes[name];
   const probe = given?.hasResponded === true ? given : undefined;
   const exitReason = pod?.exit?.reason;
-  const problem = problemOf(pod, volume, nowMs);
+  const problem = problemOf(observation, pod, volume);
   const isCorrupt =
     memberList?.alarms.some(({ alarm, memberId }) => alarm === "CORRUPT" && memberId === entry?.id) === true;
-  const found = healthOf({ observation, member, pod, probe: given, entry, problem });
-  const isDiverged = isCorrupt && found[0] === "Healthy";
   const isFenced = fencedNamesOf(observation).includes(name) && entry?.isLearner !== true;
-  const [health, reason] = isDiverged
-    ? (["Failed", "its data differs from that of the other members"] as const)
-    : isFenced && found[0] === "Stopped"
-      ? (["Fenced", "it is listed in spec.fencedMembers"] as const)
-      : found;
   const before = cluster.status?.members?.find((one) => one.name === name);
   // `kubectl etcdlike fence` takes a missing node name to mean that the Pod is gone.
   const nodeName = pod?.nodeName ?? (isFenced ? undefined : before?.nodeName);
-  const isCutOff = reason.startsWith(cutOffReason);
+  const node = observation.nodes?.get(nodeName ?? "");
+  const found = healthOf({ observation, pod, node, probe: given, entry, problem });
+  const { health, cause, reason } = withFlags(found, { isCorrupt, isFenced });
+  const isCutOff = cause === "CutOff";
   // These changes reset `sinceMs`, so time spent forming, fenced or cut off does not count towards the replacement timeout.
-  const hasJustFormed =
-    memberList !== undefined && conditionOf(cluster, "Available")?.reason === "Bootstrapping";
+  const hasJustFormed = memberList !== undefined && cluster.status?.stage === "Forming";
   const isUnchanged =
     before !== undefined &&
     !hasJustFormed &&
-    (before.reason?.startsWith(cutOffReason) === true) === isCutOff &&
+    (before.cause === "CutOff") === isCutOff &&
     ["Healthy", "Fenced"].every((one) => (before.health === one) === (health === one));
   return {
     name,
@@ -156,7 +147,7 @@ function memberView(observation: Observation, name: string): MemberView {
     pod,
     volume,
     nodeName,
-    node: observation.nodes?.get(nodeName ?? ""),
+    node,
     probe,
     entry,
     isLeader: isCutOff
@@ -168,6 +159,7 @@ function memberView(observation: Observation, name: string): MemberView {
     isFenced,
     isCutOff,
     health,
+    cause,
     reason,
     exitReason,
     problem,
@@ -178,6 +170,17 @@ function memberView(observation: Observation, name: string): MemberView {
   };
 }
 
+function withFlags(
+  found: Health,
+  { isCorrupt, isFenced }: Pick<MemberView, "isCorrupt" | "isFenced">,
+): Health {
+  if (isCorrupt && found.health === "Healthy")
+    return unhealthy("Failed", "DataDiffers", "its data differs from that of the other members");
+  if (isFenced && found.health === "Stopped")
+    return unhealthy("Fenced", "Fenced", "it is listed in spec.fencedMembers");
+  return found;
+}
+
 /** Returns the first entries of spec.fencedMembers, as many as the quorum can tolerate. */
 function fencedNamesOf({ cluster: { spec }, members }: Observation): readonly string[] {
   if (spec.fencedMembers === undefined) return [];
@@ -186,65 +189,6 @@ function fencedNamesOf({ cluster: { spec }, members }: Observation): readonly st
     members.some((one) => one.metadata.name === name),
   );
   return known.slice(0, Math.max(0, count - quorumOf(count)));
-}
-
-/** For this long, it is normal that a new Pod cannot be scheduled because its PVC is still being provisioned. */
-const provisioningMs = 30_000;
-
-function problemOf(
-  pod: PodFact | undefined,
-  volume: VolumeFact | undefined,
-  nowMs: number,
-): Problem | undefined {
-  if (pod === undefined || pod.isTerminating || pod.isIdle === false) return undefined;
-  if (volume?.problem !== undefined) {
-    const { reason, message } = volume.problem;
-    return { reason, message: `its PVC ${volume.name} is not bound: ${message}` };
-  }
-  if (pod.unschedulable !== undefined) {
-    const isNew = nowMs - (pod.createdMs ?? 0) < provisioningMs;
-    if (isNew && pod.unschedulable.includes("unbound immediate PersistentVolumeClaims")) return undefined;
-    return { reason: "Unschedulable", message: `its Pod cannot be scheduled: ${pod.unschedulable}` };
-  }
-  return pod.problem;
-}
-
-function healthOf(of: {
-  readonly observation: Observation;
-  readonly member: Member | undefined;
-  readonly pod: PodFact | undefined;
-  readonly probe: Probe | undefined;
-  readonly entry: MemberListEntry | undefined;
-  readonly problem: Problem | undefined;
-}): readonly [MemberStatus["health"], string] {
-  const { pod, probe, entry, problem } = of;
-  if (pod === undefined) return ["Stopped", "it has no Pod"];
-  if (pod.isTerminating) return ["Stopped", "its Pod is being deleted"];
-  if (pod.phase === "Failed" || pod.phase === "Succeeded")
-    return ["Failed", `its Pod terminated with phase ${pod.phase}`];
-  if (pod.exit?.reason !== undefined) return ["Failed", pod.exit.reason];
-  const expectedId = of.observation.cluster.status?.clusterId;
-  if (probe?.hasResponded === true) {
-    if (expectedId !== undefined && probe.clusterId !== expectedId) {
-      return ["Failed", `it reports a different cluster ID, ${probe.clusterId}`];
-    }
-    if (of.observation.memberList !== undefined && entry === undefined) {
-      return ["Lagging", "it is not in the member list"];
-    }
-    if (probe.isLearner || probe.isParticipating) return ["Healthy", ""];
-    return ["Lagging", "it serves only serializable reads"];
-  }
-  if (probe?.isLoginRejected === true) {
-    const { crdRevision = loginHealthRevision } = of.observation;
-    const health = crdRevision >= loginHealthRevision ? "LoginRefused" : "Starting";
-    return [health, `it rejects the operator's login: ${probe.error}`];
-  }
-  if (problem !== undefined) return [pod.exit === undefined ? "Starting" : "Unreachable", problem.message];
-  if (pod.exit !== undefined) return ["Unreachable", `it exited with code ${pod.exit.code}`];
-  if (pod.nodeName === undefined) return ["Starting", "its Pod is not scheduled"];
-  if (pod.address === undefined) return ["Starting", "its Pod has no IP address yet"];
-  const error = probe?.error ?? "it has not been probed yet";
-  return pod.isReady ? ["Unreachable", `${cutOffReason}: ${error}`] : ["Starting", error];
 }
 
 export function findMember({ members }: View, name: string | undefined): MemberView | undefined {

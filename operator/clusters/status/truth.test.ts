@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { clusterReasons } from "../../api/reasons.ts";
-import { adviceFor } from "../../model/advice.ts";
+import { adviceOnReason } from "../../model/advice.ts";
 import { volumeNameOf } from "../../model/names.ts";
 import { Run } from "../testing/run.ts";
 
@@ -94,7 +94,7 @@ test("reports a Pod that has scheduling gates", async () => {
 test("has advice for every reason why the operator cannot continue", () => {
   const reasons = clusterReasons.Progressing.slice(clusterReasons.Progressing.indexOf("DeadlineExceeded"));
   assert.deepEqual(
-    reasons.filter((reason) => adviceFor[reason] === undefined),
+    reasons.filter((reason) => adviceOnReason(reason) === undefined),
     [],
   );
 });

@@ -158,8 +158,8 @@ const archived: Situation = {
 const down: Situation = { unreachable: ["c-1", "c-2"], hasQuorum: false };
 
 test("the status command suggests checking the archive's destination only if the archiver runs and the cluster is available", () => {
-  const textWith = (situation: Situation, message: string) => {
-    const archive = { uri: "s3://b/a", enabledAt: secondTime(0), message };
+  const textWith = (situation: Situation, message: string, cause = "ArchiverFailing") => {
+    const archive = { uri: "s3://b/a", enabledAt: secondTime(0), message, cause };
     return statusOf(clusterIn({ ...archived, ...situation, status: { archive } })).text;
   };
   assert.match(textWith({}, "Access Denied"), /check the destination/);
@@ -168,7 +168,7 @@ test("the status command suggests checking the archive's destination only if the
     "starting the archiver",
     "the archiver does not respond: its Pod cannot be scheduled",
   ])
-    assert.doesNotMatch(textWith({}, message), /destination/);
+    assert.doesNotMatch(textWith({}, message, "ArchiverNotRunning"), /destination/);
 });
 
 test("the status command does not point to Job logs for a snapshot that is waiting for the cluster", () => {

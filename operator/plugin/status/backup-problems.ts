@@ -2,8 +2,10 @@
 
 import { alerts } from "../../../node/common/alerts.ts";
 import { labels, resources } from "../../api/group.ts";
+import { rejectionOfPod } from "../../kube/rejection.ts";
 import { isWithin } from "../../lib/time.ts";
-import { adviceFor } from "../../model/advice.ts";
+import { adviceOn, adviceOnReason } from "../../model/advice.ts";
+import { causeOfRejection } from "../../model/causes.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
 import { durationText, sentenceOf, timeText } from "../text.ts";
@@ -41,7 +43,7 @@ export function* backupProblems(facts: StatusFacts): Generator<Problem> {
     advice: isDown(cluster)
       ? [`Once the cluster is available, try again with ${commandText(cluster, "backup", ...args)}.`]
       : [
-          `${sentenceOf(adviceFor[conditionOf(snapshot, "Complete")?.reason ?? ""] ?? "check the destination and its credentials")}. Then try again with ${commandText(cluster, "backup", ...args)}.`,
+          `${sentenceOf(adviceOnSnapshot(snapshot) ?? "check the destination and its credentials")}. Then try again with ${commandText(cluster, "backup", ...args)}.`,
           `${commandText(cluster, "logs", "--jobs")} shows the logs of the backup Jobs.`,
         ],
   });
@@ -81,6 +83,13 @@ export function* backupProblems(facts: StatusFacts): Generator<Problem> {
   }
 }
 
+function adviceOnSnapshot(snapshot: Snapshot): string | undefined {
+  const { reason = "", message = "" } = conditionOf(snapshot, "Complete") ?? {};
+  // The message of a rejection is the API server's own.
+  if (reason === "QuotaExceeded") return adviceOn(causeOfRejection({ ...rejectionOfPod(message), reason }));
+  return adviceOnReason(reason);
+}
+
 /** Whether the cluster cannot be backed up. An alarm does not count, because members still serve reads. */
 function isDown(cluster: Cluster): boolean {
   return ["QuorumLost", "Hibernated", "Restarting", "Bootstrapping"].includes(
@@ -89,7 +98,7 @@ function isDown(cluster: Cluster): boolean {
 }
 
 function* archiveProblems({ cluster, nowMs }: StatusFacts): Generator<Problem> {
-  const { message, archivedUntil, lastGapAt, rehearsal } = cluster.status?.archive ?? {};
+  const { message, cause: code, archivedUntil, lastGapAt, rehearsal } = cluster.status?.archive ?? {};
   if (cluster.spec.backup?.continuous === undefined || cluster.spec.replicas === 0) return;
   // The archiver starts once the cluster is formed.
   if (cluster.status?.clusterId === undefined) return;
@@ -104,10 +113,7 @@ function* archiveProblems({ cluster, nowMs }: StatusFacts): Generator<Problem> {
   if (remedy !== undefined) {
     yield warning(reason, `ArchiveReady is false: ${cause}`, remedy, logs);
   } else if (message !== undefined) {
-    // These messages come from the operator, not from the archiver, so they do not point to a storage problem.
-    const isOperatorError = /^(starting the archiver|the archiver|an archive needs|(the )?rehearsal)/.test(
-      message,
-    );
+    const isOperatorError = code === "ArchiverNotRunning" || code === "RehearsalNotRunning";
     const check = "If this lasts, check the destination in spec.backup.continuous and its credentials.";
     const advice = downAdvice ?? (isOperatorError ? [logs] : [check, logs]);
     yield warning("ArchiveFailing", `The continuous archive reports: ${message}`, ...advice);

@@ -4,15 +4,17 @@
 import { alarmEffects, alerts } from "../../../node/common/alerts.ts";
 import type { MemberStatus } from "../../api/cluster-status.ts";
 import { secondTime } from "../../lib/time.ts";
-import { adviceFor, adviceSeparator, cutOffAdvice, cutOffReason } from "../../model/advice.ts";
+import { adviceOn, adviceOnReason } from "../../model/advice.ts";
 import { remedies } from "../../model/exits.ts";
 import { isInPhase, isJoined, migrationOf } from "../../model/migration.ts";
 import type { Cluster } from "../../model/objects.ts";
+import { withCodes } from "../../model/older-status.ts";
 import { quorumOf } from "../../model/quorum.ts";
 import { compactsNearQuota } from "../../render/member-env.ts";
 import { bytesText, countText, durationText, sentenceOf, timeText } from "../text.ts";
 import { backupProblems } from "./backup-problems.ts";
 import {
+  causeOf,
   commandText,
   conditionOf,
   notice,
@@ -30,10 +32,12 @@ const staleSizeFactor = 1.1;
 const certificateNoticeMs = 14 * 86_400_000;
 /** The reasons of the Available condition that explain why members are down and the operator waits. */
 const outages = ["QuorumLost", "MembersUnreachable", "LoginRefused", "Hibernated"];
+const cutOffAdvice = `If this lasts, ${adviceOn({ code: "CutOff" })}.`;
 const severities = ["Critical", "Warning", "Notice"];
 
 /** Returns the problems, the most severe first. */
-export function problemsOf(facts: StatusFacts): readonly Problem[] {
+export function problemsOf(given: StatusFacts): readonly Problem[] {
+  const facts = { ...given, cluster: withCodes(given.cluster) };
   const finders = [
     ...[operatorProblems, availabilityProblems, memberProblems, sourceProblems, progressProblems],
     ...[quotaProblems, backupProblems, certificateProblems, conditionProblems],
@@ -69,20 +73,16 @@ function* availabilityProblems(facts: StatusFacts): Generator<Problem> {
   // Members that are shutting down may still have a quorum.
   if (operation?.type === "Restore" && !operation.isPreparing && (status === "False" || !readyReplicas)) {
     const cause = `The cluster is unavailable while EtcdLikeRestore ${operation.run} replaces its data`;
-    const awaited = operation.message ?? "";
-    const advice = awaited.includes("--force")
-      ? [sentenceOf(awaited)]
+    const isStuck = causeOf(cluster, "Progressing")?.code === "PodNotDeleted";
+    const advice = isStuck
+      ? [sentenceOf(operation.message ?? "")]
       : waitAdvice(cluster, "the restore to finish");
     yield { code: "Restoring", severity: "Critical", cause, advice };
     return;
   }
   if (reason === "MembersUnreachable") {
-    const cause = sentenceOf(message?.replace(`: ${cutOffAdvice}`, "") ?? reason);
-    yield warning(
-      reason,
-      `${cause}. Until it can, it neither heals nor updates them`,
-      `${sentenceOf(cutOffAdvice)}.`,
-    );
+    const cause = sentenceOf(causeOf(cluster, "Available")?.message ?? message ?? reason);
+    yield warning(reason, `${cause}. Until it can, it neither heals nor updates them`, cutOffAdvice);
   }
   if (status === "True" || reason === undefined || reason === "MembersUnreachable") return;
   // During a migration, the cluster has no members until they join the source cluster.
@@ -181,12 +181,8 @@ function* memberProblems({ cluster, nodeProblems, nowMs }: StatusFacts): Generat
       yield warning("MemberFenced", `Member ${name} is fenced. ${toleranceText(cluster)}`, advice);
       continue;
     }
-    if (node === undefined && reason?.startsWith(cutOffReason) === true) {
-      yield warning(
-        "MemberUnreachable",
-        `Member ${name} may be serving: ${reason}`,
-        `${sentenceOf(cutOffAdvice)}.`,
-      );
+    if (node === undefined && member.cause === "CutOff") {
+      yield warning("MemberUnreachable", `Member ${name} may be serving: ${reason}`, cutOffAdvice);
       continue;
     }
     const why = node === undefined ? reason : `${node} (${reason})`;
@@ -206,12 +202,11 @@ function* memberProblems({ cluster, nodeProblems, nowMs }: StatusFacts): Generat
 }
 
 /** Returns troubleshooting advice for an unhealthy member on a healthy node: check its Pod, or read its log. */
-function diagnosisOf(cluster: Cluster, { name, health, reason = "" }: MemberStatus): string {
-  if (reason === "DISK_FULL")
+function diagnosisOf(cluster: Cluster, { name, health, cause }: MemberStatus): string {
+  if (cause === "DISK_FULL")
     return "Raise spec.storage.size. The operator does not replace a member whose disk is full.";
-  if (reason === "it has no Pod")
-    return `${commandText(cluster, "logs", "--operator")} shows why ${name} has no Pod.`;
-  if (health === "Stopped" || (health === "Starting" && /^its /.test(reason)))
+  if (cause === "NoPod") return `${commandText(cluster, "logs", "--operator")} shows why ${name} has no Pod.`;
+  if (health === "Stopped" || (health === "Starting" && cause !== "NoResponse" && cause !== "LoginRefused"))
     return `Check its Pod with "kubectl describe pod ${name} -n ${cluster.metadata.namespace}".`;
   return `Read its log with ${commandText(cluster, "logs", "--member", name)}; add --previous if it has restarted.`;
 }
@@ -228,6 +223,7 @@ function* sourceProblems({ cluster }: StatusFacts): Generator<Problem> {
 }
 
 function toleranceText({ status }: Cluster): string {
+  // The CRD documents this format, and no other field counts the healthy members of a migration's source.
   const spare = Number(/\(\+(\d+)\)/.exec(status?.quorum ?? "")?.[1] ?? 0);
   return spare === 0
     ? "One more failure would break quorum"
@@ -236,19 +232,18 @@ function toleranceText({ status }: Cluster): string {
 
 function healingAdvice(
   cluster: Cluster,
-  { name, reason = "", since }: MemberStatus,
+  { name, cause, since }: MemberStatus,
   nowMs: number,
 ): readonly string[] {
   const { metadata, spec, status } = cluster;
   if (status?.operation?.type === "Replace" && status.operation.member === name)
     return [`The operator is replacing it with ${status.operation.replacement}.`];
-  if (spec.paused || reason === "DISK_FULL") return [];
-  const remedy = Object.entries(remedies).find(([exit]) => exit === reason)?.[1];
-  if (remedy === "Report") return [`The operator does not replace a member that exited with ${reason}.`];
+  if (spec.paused || cause === "DISK_FULL") return [];
+  const remedy = Object.entries(remedies).find(([exit]) => exit === cause)?.[1];
+  if (remedy === "Report") return [`The operator does not replace a member that exited with ${cause}.`];
   if (remedy !== undefined) return ["The operator replaces it, and keeps its PVC."];
   const { replaceAfterSeconds, maintenanceSeconds } = spec.healing;
-  const isCordoned =
-    reason.includes("node(s) were unschedulable") && maintenanceSeconds > replaceAfterSeconds;
+  const isCordoned = cause === "NodeCordoned" && maintenanceSeconds > replaceAfterSeconds;
   const due = (seconds: number) => timeText(secondTime(Date.parse(since) + seconds * 1000), nowMs);
   const ifDrained = isCordoned ? `, or after ${due(maintenanceSeconds)} if its node was drained` : "";
   return [
@@ -261,8 +256,9 @@ function healingAdvice(
 function* progressProblems({ cluster }: StatusFacts): Generator<Problem> {
   const { spec, status: { members = [], updatedReplicas = 0, operation } = {} } = cluster;
   const { status, reason = "Idle", message: text = "" } = conditionOf(cluster, "Progressing") ?? {};
-  // An older operator leaves the advice out of its message.
-  const [message = "", known = adviceFor[reason]] = text.split(adviceSeparator);
+  const cause = causeOf(cluster, "Progressing");
+  // An older operator gives no advice.
+  const { message = text, advice: known = adviceOnReason(reason) } = cause ?? {};
   const { reason: availability = "" } = conditionOf(cluster, "Available") ?? {};
   if (outages.includes(availability) && operation?.type !== "Restore") return;
   if (reason === "MigrationPaused") {
@@ -280,7 +276,7 @@ function* progressProblems({ cluster }: StatusFacts): Generator<Problem> {
   const progress = `The rolling update is waiting, with ${updatedReplicas} of ${countText(members.length, "member")} up to date`;
   const waiting = (why: string, advice: string) => warning("UpdateWaiting", `${progress}: ${why}`, advice);
   const blocker = members.find(
-    ({ name, health }) => health !== "Healthy" && message.includes(`while ${name} `),
+    ({ name, health }) => health !== "Healthy" && cause?.code === "MemberNotHealthy" && cause.member === name,
   );
   if (outdated > 0 && spec.paused) yield waiting("spec.paused is set", "Set spec.paused to false.");
   else if (outdated > 0 && spec.updateStrategy.type === "OnDelete" && !isStuck)
@@ -382,8 +378,8 @@ function* conditionProblems({ cluster }: StatusFacts): Generator<Problem> {
   if (code === "SecretMissing" || code === "VolumeDeleted" || code === "MemberMissing")
     yield warning(code, sentenceOf(cause));
   for (const type of ["SurvivesDrain", "SurvivesZoneLoss"]) {
-    const { reason = "", message = "" } = conditionOf(cluster, type) ?? {};
-    const [cause = "", advice] = message.split(adviceSeparator);
+    const { reason = "" } = conditionOf(cluster, type) ?? {};
+    const { message: cause = "", advice } = causeOf(cluster, type) ?? {};
     if (advice !== undefined) yield notice(reason, sentenceOf(cause), `${sentenceOf(advice)}.`);
   }
   for (const [type, [advice, ...benign]] of Object.entries(otherConditions)) {

@@ -17,7 +17,7 @@ interface StatusInput {
 export function nextStatus(input: StatusInput): ArchiveStatus {
   const { clusterId, before, report } = input;
   // These fields are dropped unless this reconcile confirms them.
-  const { message, keyProblem, isRestorable, otherCluster: _, ...kept } = before;
+  const { message, cause, keyProblem, isRestorable, otherCluster: _, ...kept } = before;
   const otherCluster = nextOtherCluster(input);
   const known = { ...kept, ...(otherCluster && { otherCluster }) };
   if (report === undefined) return known;

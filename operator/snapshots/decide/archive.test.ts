@@ -91,6 +91,7 @@ test("enabling the archive creates an archiver that has only the public encrypti
   assert.deepEqual(status, {
     uri: known.uri,
     enabledAt: "2026-01-01T12:00:30Z",
+    cause: "ArchiverNotRunning",
     message: "starting the archiver",
   });
   const name = observation.members[0]?.metadata.name ?? "";
@@ -129,7 +130,11 @@ test("deletes an archiver Pod that is still terminating after its grace period",
 
 test("the archive lag grows while the archiver does not respond, and changing the destination resets the recovery window", () => {
   const { status } = decided({ pods: [{ ...pod, problem: "Access Denied" }], report: undefined });
-  assert.deepEqual(status, { ...known, message: "the archiver does not respond: Access Denied" });
+  assert.deepEqual(status, {
+    ...known,
+    cause: "ArchiverNotRunning",
+    message: "the archiver does not respond: Access Denied",
+  });
   assert.equal(archiveMetricValues(clusterWith({}, { archive: known }), nowMs)?.lagSeconds, 30);
   const moved = clusterWith({
     backup: { continuous: { ...spec, destination: { pvc: { claimName: "other" } } } },

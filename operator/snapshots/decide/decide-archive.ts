@@ -12,9 +12,11 @@ import { uriOfSource } from "../../render/artifact.ts";
 import { adoptableClusterIdOf, nextStatus, problemOfKey } from "./archive-status.ts";
 import {
   type ArchiveAction,
+  type ArchiveMessage,
   type ArchiverObservation,
   decideArchiver,
   deletionOf,
+  notRunning,
   type Step,
 } from "./decide-archiver.ts";
 
@@ -54,10 +56,10 @@ export function decideArchive(observation: ArchiveObservation): ArchiveDecision 
       ? decideArchiver(config, observation, adoptableClusterId)
       : {
           action: stopping(jobs.find(({ name }) => dueMsOfJob(cluster, name) === undefined)),
-          message: reason,
+          report: notRunning(reason),
         };
   const rehearsal = decideRehearsal(config, own, status, nowMs);
-  const message = archiver.message ?? rehearsal.message;
+  const message = archiver.report ?? rehearsal.report;
   return {
     status: message === undefined ? status : withMessage(status, message),
     action: mayAct ? (archiver.action ?? rehearsal.action) : undefined,
@@ -65,8 +67,8 @@ export function decideArchive(observation: ArchiveObservation): ArchiveDecision 
   };
 }
 
-export function withMessage(status: ArchiveStatus, message: string): ArchiveStatus {
-  return { ...status, message: toStatusText(message) };
+export function withMessage(status: ArchiveStatus, { cause, message }: ArchiveMessage): ArchiveStatus {
+  return { ...status, cause, message: toStatusText(message) };
 }
 
 function keyStatusOf(
@@ -139,11 +141,12 @@ function decideRehearsal(
   );
   if (disposable !== undefined) return { action: deletionOf("job", disposable) };
   if (spec.rehearsal === undefined) return {};
+  const blocked = (message: string): Step => ({ report: { cause: "RehearsalNotRunning", message } });
   const cron = parseCron(spec.rehearsal.schedule, spec.rehearsal.timeZone);
-  if (!cron.ok) return { message: `rehearsal.schedule is invalid: ${cron.message}` };
+  if (!cron.ok) return blocked(`rehearsal.schedule is invalid: ${cron.message}`);
   const active = rehearsals.find(({ outcome }) => outcome === "Active");
   if (active !== undefined)
-    return { message: active.problem && `the rehearsal does not run: ${active.problem.message}` };
+    return active.problem ? blocked(`the rehearsal does not run: ${active.problem.message}`) : {};
   const dueMs = cron.schedule.lastAt(nowMs) ?? 0;
   const isDue = dueMs > Date.parse(status.rehearsal?.scheduledAt ?? status.enabledAt);
   const isPossible =

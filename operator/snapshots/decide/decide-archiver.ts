@@ -1,6 +1,8 @@
 // Decides the next step for the Deployment that runs a cluster's archiver. The function is pure.
 import type * as k8s from "../../lib/manifests.ts";
+import { strategicMerge } from "../../lib/strategic-merge.ts";
 import type { ArchiverReport } from "../../model/archiver-report.ts";
+import type { ArchiveCode } from "../../model/causes.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { Settings } from "../../model/observation.ts";
 import type { ArchiverFact, ArchiverPod, JobFact } from "../../model/snapshot-objects.ts";
@@ -23,7 +25,17 @@ export type ArchiveAction =
 
 export interface Step {
   readonly action?: ArchiveAction | undefined;
-  readonly message?: string | undefined;
+  readonly report?: ArchiveMessage | undefined;
+}
+
+/** The message of status.archive, and its cause. */
+export interface ArchiveMessage {
+  readonly cause: ArchiveCode;
+  readonly message: string;
+}
+
+export function notRunning(message: string): ArchiveMessage {
+  return { cause: "ArchiverNotRunning", message };
 }
 
 export interface ArchiverObservation {
@@ -34,42 +46,56 @@ export interface ArchiverObservation {
   readonly jobs: readonly JobFact[];
   /** The archiver's status report; undefined if no archiver has responded. */
   readonly report: ArchiverReport | undefined;
+  /** Set if an admission policy has just denied the Deployment with its anti-affinity. */
+  readonly isAffinityDenied?: boolean;
 }
 
 /** A Pod that is still terminating this long after its grace period is presumed to be on a lost node. */
 const stuckAfterMs = 10_000;
-const startingMessage = "starting the archiver";
+const starting = notRunning("starting the archiver");
 
 /** Decides the next action for the archiver. `adoptableClusterId` is a new cluster ID that it must switch to. */
 export function decideArchiver(
   config: ArchiveConfig,
-  { nowMs, deployment, pods, jobs, report }: ArchiverObservation,
+  { nowMs, deployment, pods, jobs, report, isAffinityDenied }: ArchiverObservation,
   adoptableClusterId: string | undefined,
 ): Step {
   // Force-delete a Pod on a lost node, because the anti-affinity would keep its replacement Pending.
   const lost = pods.find(({ graceEndsAt }) => graceEndsAt && nowMs - Date.parse(graceEndsAt) > stuckAfterMs);
-  if (lost !== undefined) return { action: deletionOf("pod", lost), message: startingMessage };
+  if (lost !== undefined) return { action: deletionOf("pod", lost), report: starting };
   const { name, hash, body } = archiverOf(config, adoptableClusterId);
   // The cluster ID is not in the template hash: adding it needs an update, but dropping it causes no restart.
   const lacksClusterId =
     adoptableClusterId !== undefined && adoptableClusterId !== deployment?.adoptableClusterId;
   if (deployment?.hash !== hash || !deployment.hasOneReplica || lacksClusterId) {
     const replaces = deployment?.resourceVersion;
-    return { action: { kind: "PutDeployment", body, replaces }, message: startingMessage };
+    // GKE Autopilot rejects the anti-affinity. It only keeps two archivers from overlapping during an eviction.
+    const admissible = isAffinityDenied === true ? withoutAffinity(body) : body;
+    return { action: { kind: "PutDeployment", body: admissible, replaces }, report: starting };
   }
   const pod = pods.find((one) => one.hash === hash && one.graceEndsAt === undefined);
   if (pod === undefined)
     return {
-      message: deployment.problem ? `the archiver's Pod is rejected: ${deployment.problem}` : startingMessage,
+      report: deployment.problem
+        ? notRunning(`the archiver's Pod is rejected: ${deployment.problem}`)
+        : starting,
     };
   // Once the new Pod exists, delete operator 0.2.0's Jobs, whose Pods block it. A deleted rehearsal reruns later.
   const old =
     jobs.find(
       (job) => dueMsOfJob(config.cluster, job.name) && pods.some(({ ownerUid }) => ownerUid === job.uid),
     ) ?? jobs.find((job) => dueMsOfJob(config.cluster, job.name) === undefined);
-  if (old !== undefined) return { action: deletionOf("job", old), message: startingMessage };
-  if (report !== undefined) return { message: report.problems.join("; ") || undefined };
-  return { message: `the archiver does not respond: ${pod.problem ?? `see the logs of Deployment ${name}`}` };
+  if (old !== undefined) return { action: deletionOf("job", old), report: starting };
+  if (report === undefined) {
+    const why = pod.problem ?? `see the logs of Deployment ${name}`;
+    return { report: notRunning(`the archiver does not respond: ${why}`) };
+  }
+  const message = report.problems.join("; ");
+  return message === "" ? {} : { report: { cause: "ArchiverFailing", message } };
+}
+
+function withoutAffinity(body: k8s.Deployment): k8s.Deployment {
+  return strategicMerge(body, { spec: { template: { spec: { affinity: null } } } }) as k8s.Deployment;
 }
 
 /**

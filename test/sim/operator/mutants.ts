@@ -66,7 +66,7 @@ const clusterMutants: readonly Mutant[] = [
     ...edit(
       "base/outage",
       "const outageMs =",
-      'if (conditionOf(cluster, "Available")?.reason === "Restarting") return cluster; const outageMs =',
+      'if (cluster.status?.stage === "Restarting") return cluster; const outageMs =',
     ),
   },
   { name: "a healthy member is removed before its successor votes", breaks: "rule 1", ...removesFirst },
@@ -122,7 +122,7 @@ const guessingMutants: readonly Mutant[] = [
     name: "any cordon shows that a member's node is in maintenance",
     breaks: "rule 2: c-",
     ...edit(
-      "members/decide/room",
+      "base/health",
       ' || node === "Gone") return false;\n  return node?.isCordoned ??',
       ") return false;\n  return",
     ),

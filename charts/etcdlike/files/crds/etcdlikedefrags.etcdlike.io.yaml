@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: etcdlikedefrags.etcdlike.io
   annotations:
-    etcdlike.io/schema-revision: "26"
+    etcdlike.io/schema-revision: "27"
 spec:
   group: etcdlike.io
   scope: Namespaced

@@ -25,7 +25,7 @@ export function stepOfBootstrap(view: View, operation: BootstrapOperation): Step
   return phases[bootstrapPhaseOf(view, operation)](view, operation);
 }
 
-function bootstrapPhaseOf(view: View, operation: BootstrapOperation): keyof typeof phases {
+export function bootstrapPhaseOf(view: View, operation: BootstrapOperation): keyof typeof phases {
   if (view.observation.cluster.status?.clusterId !== undefined) return "AdmittingClients";
   if (replacedFounderOf(view, operation) !== undefined) return "Discarding";
   const hasFounders = foundersIn(view, operation).length > 0;

@@ -9,7 +9,7 @@ import { isUsable } from "../../../model/volumes.ts";
 import { stepBeforeServing } from "../../accounts/decide/auth.ts";
 import type { Action } from "../../base/action.ts";
 import { act, actTogether, type Step, wait } from "../../base/decision.ts";
-import { adviceOn, isStarting, waitForQuorum } from "../../base/outage.ts";
+import { causeOfFailure, isStarting, waitForQuorum } from "../../base/outage.ts";
 import { type MemberView, nameWithNode, needsReplacement, type View } from "../../base/view.ts";
 import { volumeRecordOf } from "./record.ts";
 
@@ -119,7 +119,8 @@ function stepToWaitFor(view: View, founders: readonly MemberView[]): Step {
   );
   const error = one.pod?.restoreError;
   if (error !== undefined) return wait(`${one.name} cannot restore the snapshot: ${error}`, "RestoreRefused");
-  return wait(adviceOn(view, one, `${nameWithNode(one)} has not formed the cluster yet: ${one.reason}`));
+  const message = `${nameWithNode(one)} has not formed the cluster yet: ${one.reason}`;
+  return wait(message, "Waiting", causeOfFailure(view, one));
 }
 
 /** Records the cluster ID on the founders and their PVCs, and sets their Pods' initial cluster state to "existing". */

@@ -2,7 +2,8 @@
 // deadline of an operation that is obsolete or cannot succeed.
 
 import { isWithin, secondTime } from "../../../lib/time.ts";
-import { withAdvice } from "../../../model/advice.ts";
+import { explain } from "../../../model/advice.ts";
+import { causeOfRejection } from "../../../model/causes.ts";
 import type { JoinOperation } from "../../../model/operation.ts";
 import { isOverdue } from "../../../model/time-limits.ts";
 import { type Step, wait } from "../../base/decision.ts";
@@ -134,6 +135,9 @@ function ifLate({ view, operation, name, joiner, awaitsRoom }: Join): Step | und
   const startedAt = secondTime(Math.max(Date.parse(operation.startedAt), placedMs));
   if (!isOverdue(view.observation, { ...operation, startedAt })) return undefined;
   const rejection = rejections?.findLast(({ action }) => action.endsWith(` ${name}`));
-  const cause = rejection === undefined ? joiner?.reason : withAdvice(rejection.message, rejection.reason);
+  const cause =
+    rejection === undefined
+      ? joiner?.reason
+      : explain({ message: rejection.message, cause: causeOfRejection(rejection) });
   return failJoin(view, operation, `${name} did not join in time${cause ? `: ${cause}` : ""}`);
 }

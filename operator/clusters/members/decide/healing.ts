@@ -16,7 +16,6 @@ import {
 } from "../../base/view.ts";
 import { differsFromMajority, hasMajorityHash } from "./corruption.ts";
 import { beginReplace } from "./joining.ts";
-import { isInMaintenance } from "./room.ts";
 
 const hourMs = 3_600_000;
 
@@ -101,7 +100,8 @@ export function reasonToReplace(view: View, one: MemberView): string | undefined
   // After a drain the Pod is recreated at once, unlike on a lost node, which may have been cordoned later.
   const recreationSeconds = ((one.pod?.createdMs ?? 0) - one.sinceMs) / 1000;
   const isDrained =
-    isInMaintenance(one) && recreationSeconds <= cluster.spec.template.terminationGracePeriodSeconds + 90;
+    one.cause === "NodeCordoned" &&
+    recreationSeconds <= cluster.spec.template.terminationGracePeriodSeconds + 90;
   const timeoutSeconds = Math.max(replaceAfterSeconds, isDrained ? maintenanceSeconds : 0);
   if (unhealthySeconds < timeoutSeconds) return undefined;
   return `it has not been healthy since ${secondTime(one.sinceMs)}: ${one.reason}`;

@@ -14,7 +14,7 @@ import type { Observation } from "../../../model/observation.ts";
 import { quorumOf } from "../../../model/quorum.ts";
 import { supports } from "../../../model/releases.ts";
 import { act, begin, type Step, wait } from "../../base/decision.ts";
-import { adviceOn, waitForQuorum } from "../../base/outage.ts";
+import { causeOfFailure, waitForQuorum } from "../../base/outage.ts";
 import { hasLastingCopy, hasLeft, isVoter, type MemberView, type View } from "../../base/view.ts";
 import { releaseOf } from "../../status/decide/versions.ts";
 import { stepToWaitForRetry } from "./retries.ts";
@@ -70,8 +70,8 @@ export function stepToAddLearner(view: View, name: string, slot: number, why: st
     return act({ kind: "UpdatePod", name, initialCluster, why: listChanged });
   }
   if (joiner.probe === undefined || joiner.pod.isTerminating) {
-    const message = adviceOn(view, joiner, `${name} is not responding yet: ${joiner.reason}`);
-    return wait(message, joiner.problem?.reason === "Unschedulable" ? "NoEligibleNode" : "Waiting");
+    const reason = joiner.problem?.reason === "Unschedulable" ? "NoEligibleNode" : "Waiting";
+    return wait(`${name} is not responding yet: ${joiner.reason}`, reason, causeOfFailure(view, joiner));
   }
   return undefined;
 }

@@ -1,11 +1,12 @@
 // Checks the preconditions for creating a member's Pod, and for stopping a running Pod to replace it.
 
+import type { WaitReason } from "../../../model/causes.ts";
 import type { Observation } from "../../../model/observation.ts";
 import { serviceAccountError } from "../../../render/artifact.ts";
 import { imageError } from "../../../render/image.ts";
 import { problemOfPod } from "../../../render/pod.ts";
 import type { Action } from "../../base/action.ts";
-import { actionsOf, type Step, type WaitReason, wait } from "../../base/decision.ts";
+import { actionsOf, type Step, wait } from "../../base/decision.ts";
 import type { View } from "../../base/view.ts";
 import { secretProblemOf } from "../../tls/decide/certificates.ts";
 import { peersLoadingOf } from "../../tls/decide/loading.ts";

@@ -57,7 +57,7 @@ export function stepOfReplace(view: View, operation: ReplaceOperation): Step {
 }
 
 /** The phase follows from the member list and the record, so the result is only meaningful with quorum. */
-function replacementPhaseOf(view: View, operation: ReplaceOperation): keyof typeof phases {
+export function replacementPhaseOf(view: View, operation: ReplaceOperation): keyof typeof phases {
   const isOldListed = findMember(view, operation.member)?.entry !== undefined;
   if (isVoter(findMember(view, operation.replacement))) return isOldListed ? "RemovingOld" : "CleaningUp";
   if (operation.isAbandoned === true) return "RollingBack";

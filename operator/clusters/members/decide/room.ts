@@ -64,12 +64,6 @@ export function isTiedToNode({ pod, volume, node }: MemberView): boolean {
   );
 }
 
-/** Whether the member's Pod waits for its cordoned node. Without the Node, any cordon in the scheduler's message counts. */
-export function isInMaintenance({ pod, node }: MemberView): boolean {
-  if (pod?.unschedulable === undefined || node === "Gone") return false;
-  return node?.isCordoned ?? pod.unschedulable.includes("node(s) were unschedulable");
-}
-
 /** Returns a sentence on how a user can make room for a successor, or "" if none waits beside a healthy member. */
 export function roomAdviceOf(view: View): string {
   const { member, replacement } = view.observation.cluster.status?.operation ?? {};

@@ -1,5 +1,5 @@
 // Decides which member to add or remove next, on a cluster that has quorum and no member that needs replacing.
-import { begin, type Step, wait } from "../../base/decision.ts";
+import { begin, type Step, wait, waitForHealth } from "../../base/decision.ts";
 import {
   compare,
   hasLeft,
@@ -54,8 +54,7 @@ export function stepToScale(view: View): Step | undefined {
   const count = view.members.length;
   if (count < replicas) {
     const unhealthy = view.members.find((one) => !isHealthyVoter(one));
-    if (unhealthy !== undefined)
-      return wait(`not adding a member while ${unhealthy.name} is not healthy: ${unhealthy.reason}`);
+    if (unhealthy !== undefined) return waitForHealth("not adding a member", unhealthy);
     return stepToAdd(view);
   }
   if (count === replicas || replicas === 0) return undefined;
@@ -90,9 +89,7 @@ export function stepToChangeStorageClass(view: View): Step | undefined {
   if (next === undefined || updateStrategy.type === "OnDelete") return undefined;
   const unhealthy = view.members.find((one) => !isHealthyVoter(one));
   if (unhealthy !== undefined)
-    return wait(
-      `not moving ${next.name} to the new StorageClass while ${unhealthy.name} is not healthy: ${unhealthy.reason}`,
-    );
+    return waitForHealth(`not moving ${next.name} to the new StorageClass`, unhealthy);
   return beginReplace(view, next, `spec.storage.storageClassName is ${storage.storageClassName}`);
 }
 

@@ -3,7 +3,7 @@
 import { joinerOf, type Operation, type UpdateOperation } from "../../../model/operation.ts";
 import { jwtKeyRefOf } from "../../../model/secret-copies.ts";
 import { isUsable } from "../../../model/volumes.ts";
-import { act, begin, type Step, wait } from "../../base/decision.ts";
+import { act, begin, type Step, wait, waitForHealth } from "../../base/decision.ts";
 import { isStarting, waitForQuorum } from "../../base/outage.ts";
 import { lacksRoom, rejectionOfStep } from "../../base/rejected-steps.ts";
 import {
@@ -112,8 +112,7 @@ export function stepToUpdate(view: View): Step | undefined {
     return wait(`rolling update is stopped: ${incompatible.name} exited with UNKNOWN_ENTRY`, "NotSafe");
   }
   const unhealthy = view.members.find((one) => isVoter(one) && one.health !== "Healthy" && one !== outdated);
-  if (unhealthy !== undefined)
-    return wait(`not updating ${outdated.name} while ${unhealthy.name} is not healthy: ${unhealthy.reason}`);
+  if (unhealthy !== undefined) return waitForHealth(`not updating ${outdated.name}`, unhealthy);
   if (view.members.some(isLosingVolume)) return undefined;
   const obstacle = podBlockerOf(view.observation, outdated.name);
   if (obstacle !== undefined) {

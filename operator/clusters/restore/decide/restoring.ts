@@ -5,7 +5,7 @@
 
 import { must } from "../../../../node/common/lib.ts";
 import { isWithin } from "../../../lib/time.ts";
-import { withAdvice } from "../../../model/advice.ts";
+import { causeOfProblem } from "../../../model/causes.ts";
 import { clusterTokenOf } from "../../../model/names.ts";
 import type { PodFact } from "../../../model/observation.ts";
 import type { RestoreOperation } from "../../../model/operation.ts";
@@ -49,7 +49,7 @@ export function stepOfRestore(view: View, operation: RestoreOperation): Step {
   return (mayReject ? stepIfSurvivorLost(view, operation) : undefined) ?? phases[phase](view, operation);
 }
 
-function restorePhaseOf(view: View, operation: RestoreOperation): keyof typeof phases {
+export function restorePhaseOf(view: View, operation: RestoreOperation): keyof typeof phases {
   const founder = findMember(view, operation.member);
   if (hasFormed(view, founder)) return "AdmittingClients";
   const restore = findRestore(view, operation);
@@ -175,23 +175,17 @@ function stepBeforeStopping(view: View, restore: Restore, { member, volume }: Me
   const { observation } = view;
   const lockout = needsCurrentLogin(observation.cluster, restore) ? lockoutOf(observation) : undefined;
   if (lockout !== undefined) return wait(lockout, "LoginRefused");
-  if (volume?.problem !== undefined)
-    return wait(
-      withAdvice(`the new PVC ${volume.name} is not bound: ${volume.problem.message}`, volume.problem.reason),
-      "RestoreRefused",
-    );
+  if (volume?.problem !== undefined) {
+    const message = `the new PVC ${volume.name} is not bound: ${volume.problem.message}`;
+    return wait(message, "RestoreRefused", causeOfProblem(volume.problem));
+  }
   // Without quorum the cluster is already unavailable, so stopping the old members needs no further checks.
   if (!view.hasQuorum) return undefined;
-  for (const { name, pod } of view.members) {
+  for (const { name, pod, problem } of view.members) {
     const isStuckPod = pod?.problem !== undefined && pod.problem.reason !== "OOMKilled";
-    if (isStuckPod && pod.templateHash === view.templateHash(name))
-      return wait(
-        withAdvice(
-          `the new member could not start, just like ${name}: ${pod.problem.message}`,
-          pod.problem.reason,
-        ),
-        "RestoreRefused",
-      );
+    if (!isStuckPod || pod.templateHash !== view.templateHash(name)) continue;
+    const message = `the new member could not start, just like ${name}: ${pod.problem.message}`;
+    return wait(message, "RestoreRefused", causeOfProblem(problem ?? pod.problem));
   }
   const mayBeProvisioning = isWithin(
     provisioningWaitMs,

@@ -83,7 +83,7 @@ export function stepToStop(
 ): Step | undefined {
   const pods = old.filter((pod) => !pod.isTerminating).map(({ name, uid }) => ({ name, uid }));
   if (pods.length > 0) return act({ kind: "DeletePods", pods, why, ...options });
-  return old[0] && wait(podWaitMessage(old[0], observation.nowMs));
+  return old[0] && waitForDeletion(old[0], observation.nowMs);
 }
 
 export function reject({ metadata: { name, uid } }: Restore, message: string): Step {
@@ -96,10 +96,9 @@ export function lossWarningOf({ survivor, isSecured }: OperationRecord): string 
   return `${survivor} was not known to be in a quorum when it stopped, so any write that other members acknowledged without it is lost. Their PVCs are kept`;
 }
 
-/** Returns the message for a Pod that blocks a restore. It suggests a forced deletion 30 s after the grace period. */
-function podWaitMessage({ name, nodeName, graceEndsAtMs }: PodFact, nowMs: number): string {
-  const text = `the restore is waiting for Pod ${name} to be deleted`;
-  if (nowMs - (graceEndsAtMs ?? nowMs) < 30_000) return text;
-  const node = nodeName === undefined ? "its node" : `node ${nodeName}`;
-  return `${text}. If ${node} is lost, make sure that it is powered off, and run: kubectl delete pod ${name} --force`;
+/** Waits for a Pod that blocks a restore. It counts as stuck 30 s after its grace period. */
+function waitForDeletion({ name, nodeName, graceEndsAtMs }: PodFact, nowMs: number): Step {
+  const isStuck = nowMs - (graceEndsAtMs ?? nowMs) >= 30_000;
+  const cause = isStuck ? ({ code: "PodNotDeleted", member: name, node: nodeName } as const) : undefined;
+  return wait(`the restore is waiting for Pod ${name} to be deleted`, "Waiting", cause);
 }

@@ -1,26 +1,23 @@
 // Computes the conditions of a cluster. Ready summarizes them, and is only True when the cluster matches its spec.
 
 import type { ClusterStatus } from "../../../api/cluster-status.ts";
-import type { Condition } from "../../../api/conditions.ts";
-import type { ClusterCondition, ClusterConditionOf } from "../../../api/reasons.ts";
-import { withAdvice } from "../../../model/advice.ts";
+import type { ClusterConditionOf } from "../../../api/reasons.ts";
+import { explain } from "../../../model/advice.ts";
+import type { Finding } from "../../../model/causes.ts";
 import { conditionOf, nextCondition } from "../../../model/conditions.ts";
 import { migrationOf } from "../../../model/migration.ts";
 import { quorumOf } from "../../../model/quorum.ts";
-import { isOverdue } from "../../../model/time-limits.ts";
 import { authConditionOf } from "../../accounts/decide/auth.ts";
 import { bindingsConditionOf } from "../../accounts/decide/bindings.ts";
-import { isBackgroundAction } from "../../base/action-table.ts";
 import type { Step } from "../../base/decision.ts";
 import {
-  adviceOn,
+  causeOfFailure,
   isRestartPlanned,
   isStarting,
   isStopping,
   outageOf,
   suspectsNetwork,
 } from "../../base/outage.ts";
-import { rejectionOfStep } from "../../base/rejected-steps.ts";
 import {
   findMember,
   hasLeft,
@@ -30,7 +27,6 @@ import {
   type MemberView,
   type View,
 } from "../../base/view.ts";
-import { roomAdviceOf } from "../../members/decide/room.ts";
 import { missingSecretOf } from "../../migration/decide/secret-copies.ts";
 import { objectsConditionOf } from "../../objects/decide/objects.ts";
 import { historyConditionOf } from "../../storage/decide/history.ts";
@@ -39,20 +35,22 @@ import { storageConditionOf } from "../../storage/decide/storage.ts";
 import type { CertificatesReport } from "../../tls/decide/report.ts";
 import { archiveConditionOf } from "./backups.ts";
 import { accessConditionOf } from "./client-access.ts";
+import { causesOf, type Explained, reportOf } from "./findings.ts";
 import { plausibilityConditionOf } from "./plausibility.ts";
+import { obstacleOf, progressingOf } from "./progress.ts";
 import { singleHistoryConditionOf } from "./snapshot-history.ts";
 import { spreadConditionsOf } from "./spread.ts";
 import { versionsConditionOf } from "./versions.ts";
 
-/** Returns status.conditions. `step` is the step that the conditions describe. */
+/** Returns status.conditions and status.causes. `step` is the step that the conditions describe. */
 export function conditionsOf(
   view: View,
   step: Step,
   status: ClusterStatus,
   report: CertificatesReport,
-): readonly Condition[] {
+): Required<Pick<ClusterStatus, "conditions" | "causes">> {
   const { cluster, nowMs } = view.observation;
-  const updates: readonly ClusterCondition[] = [
+  const updates: readonly Explained[] = [
     ...readinessConditionsOf(view, step, status, report),
     ...certificatesReadyOf(report),
     storageConditionOf(view),
@@ -71,10 +69,11 @@ export function conditionsOf(
       message: cluster.spec.paused ? "spec.paused is set: the operator only updates the status" : "",
     },
   ];
-  return updates.map(({ type, isTrue, reason, message }) => {
+  const conditions = updates.map(({ type, isTrue, reason, message }) => {
     const value = isTrue === undefined ? "Unknown" : isTrue ? "True" : "False";
     return nextCondition(cluster, { type, status: value, reason, message }, nowMs);
   });
+  return { conditions, causes: causesOf(updates) };
 }
 
 /** Returns Ready, and the conditions that it summarizes. */
@@ -83,7 +82,7 @@ function readinessConditionsOf(
   step: Step,
   status: ClusterStatus,
   report: CertificatesReport,
-): readonly ClusterCondition[] {
+): readonly Explained[] {
   const { cluster } = view.observation;
   const available = availableOf(view, step, status);
   const progressing = progressingOf(view, step, status);
@@ -141,16 +140,19 @@ function readinessConditionsOf(
   ];
 }
 
-function availableOf(view: View, step: Step, status: ClusterStatus): ClusterConditionOf<"Available"> {
+function availableOf(
+  view: View,
+  step: Step,
+  { stage }: ClusterStatus,
+): Explained<ClusterConditionOf<"Available">> {
   const type = "Available";
   const { cluster } = view.observation;
-  // No member list is trusted before the cluster ID has been written.
-  if (status.clusterId === undefined || cluster.status?.clusterId === undefined) {
-    const problem = problemOf(view, step);
-    const why = problem === undefined ? "" : `: ${problem.message}`;
+  if (stage === "Forming") {
+    const obstacle = obstacleOf(view, step);
+    const why = obstacle === undefined ? "" : `: ${explain(obstacle)}`;
     return { type, isTrue: false, reason: "Bootstrapping", message: `the cluster is not formed yet${why}` };
   }
-  if (isStopping(view.observation) && !(cluster.spec.paused && view.hasQuorum)) {
+  if (stage === "Hibernated") {
     return {
       type,
       isTrue: false,
@@ -166,95 +168,18 @@ function availableOf(view: View, step: Step, status: ClusterStatus): ClusterCond
   if (!view.hasQuorum) {
     const outage = outageOf(view);
     const isUnknown = outage.reason === "LoginRefused" || view.members.some(({ isCutOff }) => isCutOff);
-    return { type, isTrue: isUnknown ? undefined : false, ...outage };
+    return { type, isTrue: isUnknown ? undefined : false, reason: outage.reason, ...reportOf(outage) };
   }
   // During a migration, the members of the source vote too.
   const wanted = migrationOf(cluster) === undefined ? cluster.spec.replicas : 0;
   const count = Math.max(view.voters.length, wanted);
   const message = `${view.healthyVoters} of ${count} voters are healthy, and a quorum is ${quorumOf(view.voters.length)}`;
-  const late = view.members.filter((one) => isVoter(one) && one.health !== "Healthy");
-  if (isRestartPlanned(view) && late.some((one) => isStarting(view, one)))
-    return { type, isTrue: true, reason: "Restarting", message };
+  if (stage === "Restarting") return { type, isTrue: true, reason: "Restarting", message };
   return {
     type,
     isTrue: true,
     reason: view.healthyVoters < count ? "QuorumDegraded" : "QuorumHealthy",
     message,
-  };
-}
-
-const operationReasons = {
-  Bootstrap: "Bootstrapping",
-  Add: "ScalingOut",
-  Replace: "ReplacingMember",
-  Remove: "ScalingIn",
-  Update: "Updating",
-  Defragment: "Defragmenting",
-  Adopt: "Adopting",
-  Restore: "Restoring",
-  Fence: "Fencing",
-} as const;
-
-function progressingOf(view: View, step: Step, status: ClusterStatus): ClusterConditionOf<"Progressing"> {
-  const type = "Progressing";
-  const { operation } = status;
-  const problem = problemOf(view, step);
-  if (problem !== undefined)
-    return { type, isTrue: false, ...problem, message: problem.message + roomAdviceOf(view) };
-  if (operation !== undefined && !(step.kind === "Idle" && isStopping(view.observation))) {
-    const message = `${operation.type} ${operation.member}: ${operation.message ?? operation.reason}`;
-    // A defragmentation has its own timeout per member.
-    if (isOverdue(view.observation, operation) && operation.type !== "Defragment")
-      return {
-        type,
-        isTrue: false,
-        reason: "DeadlineExceeded",
-        message: withAdvice(message, "DeadlineExceeded"),
-      };
-    return { type, isTrue: true, reason: operationReasons[operation.type], message };
-  }
-  if (step.kind === "Migrate") {
-    return {
-      type,
-      isTrue: true,
-      reason: "Migrating",
-      message: `the migration is in phase ${step.migration.phase}`,
-    };
-  }
-  if (step.kind === "Wait" && step.reason === "Waiting") {
-    const reason = migrationOf(view.observation.cluster) === undefined ? "Waiting" : "Migrating";
-    return { type, isTrue: true, reason, message: step.message };
-  }
-  // The next reconcile follows immediately, and may begin the next operation.
-  if (step.kind === "Finish")
-    return { type, isTrue: true, reason: "Acting", message: "an operation has finished" };
-  if (step.kind === "Act" && isBackgroundAction(step.action)) {
-    return { type, isTrue: false, reason: "Idle", message: step.action.why };
-  }
-  if (step.kind === "Act") return { type, isTrue: true, reason: "Acting", message: step.action.why };
-  return { type, isTrue: false, reason: "Idle", message: "" };
-}
-
-/** Returns the problem that needs a user's attention, if any. */
-function problemOf(
-  view: View,
-  step: Step,
-): Pick<ClusterConditionOf<"Progressing">, "reason" | "message"> | undefined {
-  const rejected = rejectionOfStep(view, step);
-  if (step.kind === "Act" && rejected !== undefined) {
-    return {
-      reason: rejected.reason,
-      message: withAdvice(`${step.action.why}: ${rejected.message}`, rejected.reason),
-    };
-  }
-  if (step.kind !== "Wait" || step.reason === "Paused") return undefined;
-  if (step.reason === "MigrationPaused") return { reason: step.reason, message: step.message };
-  if (step.reason !== "Waiting") return { reason: "Blocked", message: withAdvice(step.message, step.reason) };
-  const stuck = view.members.find(({ problem }) => problem !== undefined);
-  if (stuck?.problem === undefined) return undefined;
-  return {
-    reason: stuck.problem.reason,
-    message: withAdvice(`${stuck.name}: ${stuck.problem.message}`, stuck.problem.reason),
   };
 }
 
@@ -269,7 +194,7 @@ function alarmSourceOf({ memberId }: { readonly memberId: string }): string {
   return memberId === "0" ? "members" : `member ${memberId}`;
 }
 
-function degradedOf(view: View, { problems }: CertificatesReport): ClusterConditionOf<"Degraded"> {
+function degradedOf(view: View, { problems }: CertificatesReport): Explained<ClusterConditionOf<"Degraded">> {
   const type = "Degraded";
   const alarm = view.observation.memberList?.alarms[0];
   if (alarm !== undefined) {
@@ -278,6 +203,9 @@ function degradedOf(view: View, { problems }: CertificatesReport): ClusterCondit
   }
   const missing = missingSecretOf(view.observation);
   if (missing !== undefined) return { type, isTrue: true, reason: "SecretMissing", message: missing };
+  const unhealthy = unhealthyOf(view);
+  const texts = unhealthy.map(({ text }) => text);
+  const findings = unhealthy.flatMap(({ finding }) => finding ?? []);
   const losing = view.members.filter(isLosingVolume).map(({ name }) => name);
   if (losing.length > 0) {
     const message = `the PVCs of ${losing.join(", ")} are being deleted: do not delete these Pods before the operator has replaced them`;
@@ -285,12 +213,12 @@ function degradedOf(view: View, { problems }: CertificatesReport): ClusterCondit
       type,
       isTrue: true,
       reason: "VolumeDeleted",
-      message: [message, ...unhealthyOf(view)].join(". "),
+      message: [message, ...texts].join(". "),
+      findings,
     };
   }
-  const unhealthy = unhealthyOf(view);
   if (unhealthy.length > 0)
-    return { type, isTrue: true, reason: "MemberUnhealthy", message: unhealthy.join(", ") };
+    return { type, isTrue: true, reason: "MemberUnhealthy", message: texts.join(", "), findings };
   const vacancy = vacancyOf(view);
   if (vacancy !== undefined) return { type, isTrue: true, reason: "MemberMissing", message: vacancy };
   if (problems.length > 0)
@@ -320,7 +248,7 @@ function vacancyOf(view: View): string | undefined {
 }
 
 /** Describes each member that is not healthy although it should be, with what a user can do about it. */
-function unhealthyOf(view: View): readonly string[] {
+function unhealthyOf(view: View): readonly { readonly text: string; readonly finding?: Finding }[] {
   if (isStopping(view.observation)) return [];
   return view.members
     .filter((one) => one.health !== "Healthy" && !isDownAsPlanned(view, one))
@@ -330,8 +258,12 @@ function unhealthyOf(view: View): readonly string[] {
         view.observation.cluster.spec.updateStrategy.type === "OnDelete" &&
         pod !== undefined &&
         pod.templateHash !== view.templateHash(name);
-      const text = adviceOn(view, one, reason);
-      return `${name} is ${health} (${text}${isKept ? "; its Pod is outdated, and with OnDelete you have to delete it" : ""})`;
+      const cause = causeOfFailure(view, one);
+      const kept = isKept ? "; its Pod is outdated, and with OnDelete you have to delete it" : "";
+      return {
+        text: `${name} is ${health} (${explain({ message: reason, cause })}${kept})`,
+        ...(cause && { finding: { member: name, message: reason, cause } }),
+      };
     });
 }
 
@@ -353,7 +285,7 @@ function isDownAsPlanned(view: View, one: MemberView): boolean {
     : hasNeverStarted ||
       one.name === replacement ||
       type === "Bootstrap" ||
-      (isNamed && /Add|Restore/.test(type ?? ""));
+      (isNamed && (type === "Add" || type === "Restore"));
   // A restore may have taken the place of an update.
   const isRestarted = isRestartPlanned(view) || type === "Restore" || (isNamed && type === "Update");
   return isNew || (isStarting(view, one) && isRestarted);

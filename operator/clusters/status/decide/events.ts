@@ -1,18 +1,25 @@
 // Decides the Events of a cluster: an operation that started or ended, a condition that changed its status, a new problem.
 
 import type { ClusterStatus } from "../../../api/cluster-status.ts";
-import { adviceFor, cutOffAdvice } from "../../../model/advice.ts";
+import { explain } from "../../../model/advice.ts";
 import { conditionOf } from "../../../model/conditions.ts";
 import type { Cluster } from "../../../model/objects.ts";
 import type { Observation } from "../../../model/observation.ts";
 import type { ClusterEvent, Step } from "../../base/decision.ts";
 
 /** Whether the Wait step describes a problem that the Progressing condition does not report yet. */
-function isUnreported(cluster: Cluster, { reason, message }: Step & { readonly kind: "Wait" }): boolean {
+function isUnreported(
+  cluster: Cluster,
+  status: ClusterStatus,
+  { reason }: Step & { readonly kind: "Wait" },
+): boolean {
   if (reason === "Waiting" || reason === "Paused" || reason === "MigrationPaused") return false;
   // The Available condition has its own Event, which is not repeated whenever another member responds or stops.
   if (reason === "QuorumLost" || reason === "MembersUnreachable") return false;
-  return conditionOf(cluster, "Progressing")?.message !== message;
+  return (
+    conditionOf(cluster, "Progressing")?.message !==
+    conditionOf({ ...cluster, status }, "Progressing")?.message
+  );
 }
 
 const nearQuotaEvents = {
@@ -35,10 +42,14 @@ export function* nearQuotaEventsOf({ probes }: Observation): Generator<ClusterEv
   }
 }
 
-/** Finds the exit reasons and the advice in a message. A member is often found to be down before these are known. */
-function causesIn(message: string): readonly string[] {
-  const advice = [...Object.values(adviceFor), cutOffAdvice].filter((one) => message.includes(one));
-  return [...(message.match(/\S+ is Failed \([A-Z_]+/g) ?? []), ...advice];
+/** Whether a member's failure has a cause that was not known. A member is often found to be down before that. */
+function hasNewFailure({ status: before }: Cluster, now: ClusterStatus): boolean {
+  const keysOf = (status: ClusterStatus | undefined) =>
+    (status?.causes ?? []).flatMap(({ condition, code, member }) =>
+      condition === "Degraded" ? `${member} ${code}` : [],
+    );
+  const known = keysOf(before);
+  return keysOf(now).some((key) => !known.includes(key));
 }
 
 /** Yields the Events for the change from the stored `cluster` to `status`. */
@@ -58,8 +69,8 @@ export function* eventsOf(cluster: Cluster, status: ClusterStatus, step: Step): 
       reason: `Migration${phase}`,
       message: `the migration is in phase ${phase}`,
     };
-  } else if (step.kind === "Wait" && isUnreported(cluster, step)) {
-    yield { type: "Warning", reason: step.reason, message: step.message };
+  } else if (step.kind === "Wait" && isUnreported(cluster, status, step)) {
+    yield { type: "Warning", reason: step.reason, message: explain(step) };
   }
   if (step.kind === "Act" && step.action.kind === "RotateAuthority") {
     yield { type: "Normal", reason: "RotatingAuthority", message: step.action.why };
@@ -85,7 +96,7 @@ export function* eventsOf(cluster: Cluster, status: ClusterStatus, step: Step): 
     if (reason !== before?.reason && (reason === "Overwritten" || reason === "TrustUnknown"))
       yield { type: "Warning", reason, message };
     const hasWorsened = type === "Available" && now !== "True" && reason !== before?.reason;
-    const namesCause = type === "Degraded" && causesIn(message).some((one) => !before?.message.includes(one));
+    const namesCause = type === "Degraded" && message !== before?.message && hasNewFailure(cluster, status);
     if (before === undefined || (before.status === now && !hasWorsened && !namesCause)) continue;
     // Available only returns to Bootstrapping after an aborted migration, which has a separate Event.
     if (type === "Available" && reason !== "Bootstrapping") {

@@ -2,20 +2,22 @@
 // progress is always recorded. The status also stays accurate while members are down.
 
 import { plainLine } from "../../../../node/common/lib.ts";
-import type { ClusterStatus, MemberStatus } from "../../../api/cluster-status.ts";
-import { labels } from "../../../api/group.ts";
+import type { ClusterStatus, MemberStatus, OperationRecord } from "../../../api/cluster-status.ts";
+import { causesRevision, labels } from "../../../api/group.ts";
 import { isWithin, secondTime } from "../../../lib/time.ts";
+import { explain } from "../../../model/advice.ts";
 import { definedOf } from "../../../model/defined.ts";
 import { isJoined, joinedPhases } from "../../../model/migration.ts";
 import { clusterTokenOf } from "../../../model/names.ts";
 import type { Cluster } from "../../../model/objects.ts";
+import { parseOperation } from "../../../model/operation.ts";
 import { creationTimeOf } from "../../../model/restore-order.ts";
 import { revisionCeilingOf } from "../../../model/revisions.ts";
 import { hasTls } from "../../../model/tls-names.ts";
 import { accountsPlanOf } from "../../accounts/decide/accounts.ts";
 import { bindingStatusOf, withBindingRecords } from "../../accounts/decide/bindings.ts";
 import type { Decision, Step } from "../../base/decision.ts";
-import { interruptionRecordOf } from "../../base/outage.ts";
+import { interruptionRecordOf, stageOf } from "../../base/outage.ts";
 import {
   displayNameOf,
   findMember,
@@ -25,12 +27,15 @@ import {
   quorumText,
   type View,
 } from "../../base/view.ts";
+import { bootstrapPhaseOf } from "../../bootstrap/decide/bootstrap.ts";
 import { lineageRecordOf } from "../../bootstrap/decide/lineage.ts";
 import { creationRecordOf } from "../../bootstrap/decide/record.ts";
 import { isRequested } from "../../members/decide/healing.ts";
+import { replacementPhaseOf } from "../../members/decide/replacing.ts";
 import { retryRecordOf } from "../../members/decide/retries.ts";
 import { migrationRecordOf } from "../../migration/decide/migration-start.ts";
 import { aliasRecordOf } from "../../objects/decide/objects.ts";
+import { restorePhaseOf } from "../../restore/decide/restoring.ts";
 import { lossWarningOf } from "../../restore/decide/survivor.ts";
 import { compactionRecordOf } from "../../storage/decide/history.ts";
 import { quotaRecordOf } from "../../storage/decide/quota.ts";
@@ -83,6 +88,7 @@ export function statusOf(
     selector: `${labels.cluster}=${cluster.metadata.name}`,
     operator: view.observation.settings.operator,
     clusterToken,
+    stage: stageOf(view, recorded.clusterId),
     ...lineage,
     ...storageRecordOf(view),
     ...quotaRecordOf(view, step),
@@ -104,18 +110,33 @@ export function statusOf(
     ...plaintextMembersOf(view),
     ...(accounts.record === undefined ? {} : { accounts: accounts.record }),
   };
-  const status = {
-    ...withoutConditions,
-    conditions: conditionsOf(view, reported, withoutConditions, report),
-  };
+  const { conditions, causes } = conditionsOf(view, reported, withoutConditions, report);
+  const status = { ...withoutConditions, conditions, ...(causes.length > 0 && { causes }) };
   return {
-    status,
+    status: asStored(view, status),
     members: memberStatusesOf(view.observation, status),
     events: [...eventsOf(stored, status, step), ...restoreEventsOf(view.observation, stored, status)],
     action: step.kind === "Act" ? step.action : undefined,
     step,
     accounts: withBindingRecords(view.observation, accounts.reports),
     requeueAfterMs: step.kind === "Idle" ? idleRequeueMs : step.kind === "Wait" ? waitMsOf(view, step) : 0,
+  };
+}
+
+/** Leaves out the fields that older CRDs would prune, because the status would then be written in every reconcile. */
+function asStored(
+  { observation: { crdRevision = causesRevision } }: View,
+  status: ClusterStatus,
+): ClusterStatus {
+  if (crdRevision >= causesRevision) return status;
+  const { stage: _stage, causes: _causes, members = [], operation, archive, ...rest } = status;
+  const withoutCause = <T extends { readonly cause?: string }>({ cause: _, ...kept }: T) => kept;
+  const withoutPhase = ({ phase: _, ...kept }: OperationRecord) => kept;
+  return {
+    ...rest,
+    members: members.map(withoutCause),
+    ...(operation && { operation: withoutPhase(operation) }),
+    ...(archive && { archive: withoutCause(archive) }),
   };
 }
 
@@ -141,7 +162,7 @@ function recordOf(view: View, step: Step): Partial<ClusterStatus> {
   return {
     ...definedOf({
       clusterId,
-      operation,
+      operation: operation && withPhase(view, operation),
       defragmentedAt,
       lastRestore,
       revisionCeiling,
@@ -199,17 +220,26 @@ function lastRestoreOf({ observation }: View, step: Step): ClusterStatus["lastRe
   return before;
 }
 
-function withMessage(operation: NonNullable<ClusterStatus["operation"]>, step: Step) {
+function withMessage(operation: OperationRecord, step: Step) {
   const { message: _, isPreparing, ...rest } = operation;
   return {
     ...rest,
     ...(isPreparing === true && !endsPreparation(operation, step) ? { isPreparing } : {}),
-    ...(step.kind === "Wait" ? { message: plainLine(step.message).slice(0, 1_024) } : {}),
+    ...(step.kind === "Wait" ? { message: plainLine(explain(step)).slice(0, 1_024) } : {}),
   };
 }
 
+/** Adds the phase, for users. Without quorum, that of a replacement is unknown and stays as it was. */
+function withPhase(view: View, record: OperationRecord): OperationRecord {
+  const operation = parseOperation(record);
+  if (operation.type === "Bootstrap") return { ...record, phase: bootstrapPhaseOf(view, operation) };
+  if (operation.type === "Restore") return { ...record, phase: restorePhaseOf(view, operation) };
+  const isKnown = operation.type === "Replace" && view.hasQuorum;
+  return isKnown ? { ...record, phase: replacementPhaseOf(view, operation) } : record;
+}
+
 /** Whether this step stops the old members, which then stay down, or starts a member of a new cluster. */
-function endsPreparation({ type, member }: NonNullable<ClusterStatus["operation"]>, step: Step): boolean {
+function endsPreparation({ type, member }: OperationRecord, step: Step): boolean {
   if (step.kind !== "Act") return false;
   const { action } = step;
   return (
@@ -236,7 +266,7 @@ function memberStatusOf(view: View, one: MemberView): MemberStatus {
     name: one.name,
     health: one.health,
     since: secondTime(one.sinceMs),
-    ...definedOf({ id, nodeName, role, release, revision } as const),
+    ...definedOf({ id, nodeName, role, release, revision, cause: one.cause } as const),
     ...(one.reason === "" ? {} : { reason: plainLine(one.reason).slice(0, 256) }),
     // Sizes and indexes change constantly, so the status shows approximate values.
     ...(probe && { version: probe.version, ...memberStatsOf(view, before, probe) }),

@@ -4,7 +4,7 @@
 import type { ClusterStatus } from "../../../api/cluster-status.ts";
 import type { ClusterConditionOf } from "../../../api/reasons.ts";
 import { amountOf } from "../../../lib/quantity.ts";
-import { withAdvice } from "../../../model/advice.ts";
+import { explain } from "../../../model/advice.ts";
 import type { VolumeFact } from "../../../model/observation.ts";
 import { isUsable } from "../../../model/volumes.ts";
 import { act, type Step } from "../../base/decision.ts";
@@ -69,7 +69,12 @@ export function storageConditionOf(view: View): ClusterConditionOf<"StorageReady
   const failed = volumes.find(({ bound }) => bound?.resizeError !== undefined);
   if (failed !== undefined) {
     const message = `PVC ${failed.name} cannot be expanded: ${failed.bound?.resizeError}`;
-    return { type, isTrue: false, reason: "ResizeFailed", message: withAdvice(message, "ResizeFailed") };
+    return {
+      type,
+      isTrue: false,
+      reason: "ResizeFailed",
+      message: explain({ message, cause: { code: "ResizeFailed" } }),
+    };
   }
   const unbound = volumes.find((volume) => volume.bound === undefined);
   if (unbound !== undefined) {
