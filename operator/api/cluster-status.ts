@@ -36,6 +36,13 @@ const memberStatus = object(
       ),
     ),
     role: optional(oneOf(["Leader", "Follower", "Learner"], { description: "Raft role of the member." })),
+    standing: optional(
+      oneOf(["Voter", "Learner", "Damaged", "Removed"], {
+        description:
+          "Whether the member can vote, as far as it was last known. Unlike the role, it is kept while the " +
+          "cluster has no quorum, and then decides which member gets a Pod if not all Pods fit.",
+      }),
+    ),
     health: oneOf(
       ["Healthy", "Starting", "Unreachable", "Lagging", "Failed", "Stopped", "Fenced", "LoginRefused"],
       {
@@ -102,6 +109,9 @@ const operation = object(
       boolean({
         description: "True until a restore stops the existing members, or a bootstrap creates its first Pod.",
       }),
+    ),
+    awaitsFirstPod: optional(
+      boolean({ description: "True until a restore creates the first Pod of its new member." }),
     ),
     clusterId: optional(id("ID of the deleted cluster whose PVCs are being adopted.")),
     survivor: optional(name("Name of the surviving member whose data is being restored.")),

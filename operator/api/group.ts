@@ -29,7 +29,7 @@ export const operationFlagsRevision = 23;
 export const recordsRevision = 24;
 /** The first CRD schema revision with status.deliveries of clusters and members, and with status.hasBindingSecret of users. */
 export const bindingRecordsRevision = 25;
-/** The first CRD schema revision with status.stage, the codes of causes, the phase of an operation, and a member's previous Pod. */
+/** The first CRD schema revision with status.stage, the codes of causes, the phase of an operation, and a member's standing. */
 export const causesRevision = 27;
 export const schemaRevisionAnnotation = `${group}/schema-revision`;
 
@@ -75,6 +75,16 @@ export const annotations = {
   templateHash: `${group}/template-hash`,
   /** Marks a Pod before which no other has used the PVC. */
   firstPod: `${group}/first-pod`,
+  /** On PVCs: the spec and the resources with which the member was last healthy, as JSON. */
+  previousPod: `${group}/previous-pod`,
+  /** On a Pod that was started again as it was: why its update was rejected, as JSON. It stops the rolling update. */
+  rejectedUpdate: `${group}/rejected-update`,
+  /** On members: `true` for a founder that the operator has stopped for good before the cluster was formed. */
+  discarded: `${group}/discarded`,
+  /** On clusters, set by users: the successor for which the operator may stop the healthy member that it replaces. */
+  makeRoomFor: `${group}/make-room-for`,
+  /** On clusters, set by users: the first founder of a cluster that the operator may discard although it may have formed. */
+  discardFounders: `${group}/discard-founders`,
   /** On Pods: --initial-cluster-state, read at every container start. It is `new` only until the cluster is formed. */
   initialClusterState: `${group}/initial-cluster-state`,
   initialCluster: `${group}/initial-cluster`,

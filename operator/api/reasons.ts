@@ -60,6 +60,7 @@ export const clusterReasons = {
     "Idle",
     "Blocked",
     "DeadlineExceeded",
+    "UpdateRejected",
     ...problems,
     ...rejectionReasons,
   ],

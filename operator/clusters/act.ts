@@ -8,7 +8,8 @@ import type { Cluster } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
 import { type AccountPorts, actOnAccounts } from "./accounts/act.ts";
 import type { Action } from "./base/action.ts";
-import { actionKeyOf, isActionOn, memberOf } from "./base/action-table.ts";
+import { actionKeyOf, isActionOn, memberOf, settledKeysOf } from "./base/action-table.ts";
+import { actOnBootstrap } from "./bootstrap/act.ts";
 import { actOnMembers } from "./members/act.ts";
 import type { ReconcileMemory } from "./memory.ts";
 import { actOnMigration } from "./migration/act.ts";
@@ -37,7 +38,7 @@ export async function attempt(
   try {
     const outcome = await perform(ports, observation, action);
     ports.onAction(cluster, summary, "success");
-    ports.memory.recordRejection(cluster, actionKeyOf(action), undefined);
+    ports.memory.forgetRejections(cluster, settledKeysOf(action));
     if (outcome.kind === "Unhealthy") ports.memory.recordUnhealthy(cluster, observation.nowMs);
     if (outcome.kind === "Done" && outcome.warning !== undefined)
       ports.recordEvent(cluster, { type: "Warning", ...outcome.warning });
@@ -60,6 +61,7 @@ async function perform(ports: ActPorts, observation: Observation, action: Action
   if (isActionOn("storage", action)) return actOnStorage(ports, observation, action);
   if (isActionOn("accounts", action)) return actOnAccounts(ports, observation, action);
   if (isActionOn("migration", action)) return actOnMigration(ports.client, observation, action);
+  if (isActionOn("bootstrap", action)) return actOnBootstrap(ports, observation, action);
   if (isActionOn("restore", action)) return actOnRestore(ports, observation, action);
   if (!isActionOn("tls", action)) return never(action);
   const isDone = await actOnCertificates(ports, observation, action);
@@ -72,14 +74,17 @@ async function perform(ports: ActPorts, observation: Observation, action: Action
  */
 function reportRejection(
   ports: ActPorts,
-  { cluster, rejections = [] }: Observation,
+  { cluster, nowMs, rejections = [] }: Observation,
   action: Action,
   error: unknown,
 ): "None" | "Known" | "New" {
   const rejection = rejectionOf(error) ?? rejectionOfAuthChange(action, error);
   const actionKey = actionKeyOf(action);
-  ports.memory.recordRejection(cluster, actionKey, rejection);
-  if (rejection === undefined) return "None";
+  if (rejection === undefined) {
+    ports.memory.forgetRejections(cluster, [actionKey]);
+    return "None";
+  }
+  ports.memory.recordRejection(cluster, actionKey, rejection, nowMs);
   if (rejections.some((one) => one.action === actionKey && one.reason === rejection.reason)) return "Known";
   const message = `${action.why}: ${rejection.message}`;
   ports.recordEvent(cluster, { type: "Warning", reason: rejection.reason, message });

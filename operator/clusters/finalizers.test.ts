@@ -26,13 +26,15 @@ test("scaling in completes even if another controller's finalizer keeps the remo
 });
 
 test("a retried bootstrap uses a new member name while a finalizer keeps the old EtcdLikeMember", async () => {
-  const run = new Run({ spec: {} });
+  const run = new Run({
+    spec: { storage: { size: "1Gi", reclaimPolicy: "Delete", storageClassName: "missing" } },
+  });
   const { api } = run.sim;
   await run.until(() => run.sim.podNames().length === 3, 30);
   const [held = ""] = run.sim.podNames();
   const finalizers = [memberFinalizer, "example.com/audit"];
   api.edit("etcdlikemembers", held, { metadata: { finalizers } });
-  run.set({ storage: { size: "2Gi" } });
+  run.set({ storage: { storageClassName: "fast" } });
   await run.until(() => run.isReady());
   assert.ok(!run.sim.podNames().includes(held));
   assert.deepEqual(api.get("etcdlikemembers", held)?.metadata.finalizers, ["example.com/audit"]);

@@ -3,6 +3,7 @@
 import type { Rejection } from "../kube/rejection.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { RejectedAction } from "../model/observation.ts";
+import { compare } from "./base/view.ts";
 import { NodeReader } from "./members/capacity.ts";
 import { SecretMemory } from "./tls/memory.ts";
 
@@ -14,7 +15,7 @@ const heartbeatTimeoutMs = 180_000;
 /** The age at which another operator's status.lastProbeTime is ignored. It must exceed the clock skew of operators. */
 const heartbeatAgeMaxMs = 15 * 60_000;
 
-type Remembered = RejectedAction & { readonly recent?: readonly string[] };
+type Remembered = RejectedAction & { readonly recent?: readonly Rejection[] };
 
 interface ClusterMemory {
   /** The rejected actions, oldest first. */
@@ -30,14 +31,18 @@ export class ReconcileMemory {
   readonly secrets = new SecretMemory();
   readonly #clusters = new Map<string, ClusterMemory>();
 
-  /** Records the rejection of an action. Pass undefined once the action has succeeded. */
-  recordRejection({ metadata }: Cluster, action: string, rejection: Rejection | undefined): void {
-    const others = this.rejectionsOf({ metadata }).filter((one) => one.action !== action);
-    const before = this.rejectionsOf({ metadata }).find((one) => one.action === action);
-    const rejections =
-      rejection === undefined
-        ? others
-        : [...others, withStableMessage({ action, ...rejection }, before)].slice(-rejectionsMax);
+  recordRejection({ metadata }: Cluster, action: string, rejection: Rejection, atMs: number): void {
+    const all = this.rejectionsOf({ metadata });
+    const before = all.find((one) => one.action === action);
+    const times = { firstAtMs: before?.firstAtMs ?? atMs, lastAtMs: atMs };
+    const now = { action, ...times, ...withStableMessage(rejection, before) };
+    const rejections = [...all.filter((one) => one !== before), now].slice(-rejectionsMax);
+    this.#remember(metadata.uid, { rejections });
+  }
+
+  /** Forgets the rejections of actions that have succeeded, or have failed in another way. */
+  forgetRejections({ metadata }: Cluster, actions: readonly string[]): void {
+    const rejections = this.rejectionsOf({ metadata }).filter(({ action }) => !actions.includes(action));
     this.#remember(metadata.uid, rejections.length === 0 ? {} : { rejections });
   }
 
@@ -80,8 +85,9 @@ export class ReconcileMemory {
 }
 
 /** Of several exceeded quotas, the API server names one at random. A status that followed it would trigger reconciles forever. */
-function withStableMessage(now: RejectedAction, before: Remembered | undefined): Remembered {
+function withStableMessage(now: Rejection, before: Remembered | undefined): Omit<Remembered, "action"> {
   if (now.reason !== "QuotaExceeded") return now;
-  const recent = [...(before?.recent ?? []), now.message].slice(-8);
-  return { ...now, message: recent.toSorted()[0] ?? now.message, recent };
+  const recent = [...(before?.recent ?? []), now].slice(-8);
+  const [first = now] = recent.toSorted((a, b) => compare(a.message, b.message));
+  return { ...first, recent };
 }

@@ -98,14 +98,17 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
       cluster,
       participating === undefined ? undefined : endpointOf(context, participating),
     )),
-    zones: await readZones(ports.client, cluster),
+    zones: await readZones(ports.client, cluster, members),
     rejections: ports.memory.rejectionsOf(cluster),
   });
 }
 
 /** Adds the facts that are only read if the observation so far calls for them. */
 async function withFurtherFacts(ports: ObservePorts, observation: Observation): Promise<Observation> {
-  const { cluster } = observation;
+  const { cluster, rejections = [], pods } = observation;
+  const needsQuotas =
+    rejections.some(({ reason }) => reason === "QuotaExceeded") ||
+    pods.some(({ rejectedUpdate }) => rejectedUpdate?.quotaHash !== undefined);
   return {
     ...observation,
     ...definedOf({
@@ -113,7 +116,7 @@ async function withFurtherFacts(ports: ObservePorts, observation: Observation): 
       brokenReference: await brokenReferenceOf(ports.client, observation),
       trialAddresses: await trialAddressesOf(ports, observation),
       nodes: await ports.memory.nodes.read(ports.client, observation),
-      quotas: observation.rejections?.some(({ reason }) => reason === "QuotaExceeded")
+      quotas: needsQuotas
         ? await listIfAllowed<k8s.StoredQuota>(ports.client, kinds.quota, cluster)
         : undefined,
       unhealthyAtMs: ports.memory.unhealthyAtMsOf(cluster),

@@ -16,6 +16,7 @@ import {
   problemOfPod,
   unschedulableText,
 } from "../model/pod-problems.ts";
+import { parsePreviousPod, parseRejectedUpdate } from "../model/previous-pod.ts";
 import { agentResultOf, type Restore, type Snapshot } from "../model/snapshot-objects.ts";
 import { planes } from "../model/tls-names.ts";
 import { trustAnnotations } from "../model/trust.ts";
@@ -99,6 +100,8 @@ export function podFactOf(pod: Pod): PodFact {
       startedMs: Date.parse(status?.startTime ?? "") || undefined,
       spec: pod.spec,
       image,
+      resourceVersion: metadata.resourceVersion,
+      rejectedUpdate: parseRejectedUpdate(annotationSet[annotations.rejectedUpdate]),
       unschedulable,
       clusterUid: metadata.labels?.[labels.clusterUid],
       templateHash: lacksSettings ? undefined : annotationSet[annotations.templateHash],
@@ -173,6 +176,8 @@ export function volumeFactOf({ metadata, spec, status }: Pvc): VolumeFact {
       ownerUid: metadata.ownerReferences?.find(({ kind }) => kind === resources.cluster.kind)?.uid,
       member: labelSet[labels.member],
       bound,
+      resourceVersion: metadata.resourceVersion,
+      previousPod: parsePreviousPod(annotationSet[annotations.previousPod]),
       storageClassName: spec?.storageClassName,
       record: parseVolumeRecord(annotationSet[annotations.record]),
       resizeRejection: resizeRejectionOf(annotationSet[annotations.resizeRejection]),

@@ -71,6 +71,8 @@ export async function writeStatus<T extends KubeObject & { readonly status?: obj
   return ignoreStatuses<T>([404, 409], client.request({ method: "PUT", path, body }));
 }
 
+const deleteOptions = { apiVersion: "v1", kind: "DeleteOptions", propagationPolicy: "Background" };
+
 /** Deletes the object if it exists. With a `uid`, the API server does not delete another object that has the same name. */
 export async function deleteObject(
   client: KubeClient,
@@ -80,13 +82,21 @@ export async function deleteObject(
 ): Promise<void> {
   const preconditions = uid === undefined ? {} : { preconditions: { uid } };
   const body = {
-    apiVersion: "v1",
-    kind: "DeleteOptions",
-    propagationPolicy: "Background",
+    ...deleteOptions,
     ...options,
     ...preconditions,
   };
   await isApplied(client.request({ method: "DELETE", path, body }));
+}
+
+/** Deletes the object only if it has not changed since it was read. Resolves to whether it did. */
+export function deleteIfUnchanged(
+  client: KubeClient,
+  path: string,
+  resourceVersion: string,
+): Promise<boolean> {
+  const body = { ...deleteOptions, preconditions: { resourceVersion } };
+  return isApplied(client.request({ method: "DELETE", path, body }));
 }
 
 /** Resolves to false if the write fails because its object was deleted, changed or replaced. */

@@ -1,6 +1,7 @@
 // Turns a cause into advice. The conditions, the Events and the kubectl plugin all get their advice here.
 
-import type { Cause, PlainCode } from "./causes.ts";
+import { annotations } from "../api/group.ts";
+import type { Cause, PlainCode, Risk } from "./causes.ts";
 
 const pod =
   "correct the Secret, command or setting that is named, in spec.template or in the webhook that adds it";
@@ -34,6 +35,8 @@ const plainAdvice: { readonly [Code in PlainCode]?: string } = {
   Refused: "revert the change of the spec that the rejected value comes from",
   QuorumAtRisk: "bring back the members that the Degraded condition names",
   RateLimited: "wait, raise that limit, or delete the EtcdLikeMember to replace it now",
+  FoundersLost: "bring back their nodes and volumes",
+  UpdateRejected: "remove what has rejected the Pod, or revert the change of the spec",
   DataLost: "bring its volume back, or create an EtcdLikeRestore",
   DeadlineExceeded: "read that member's log, or raise spec.progressDeadlineSeconds if it is only slow",
   CutOff: "check the NetworkPolicies and the network between the operator and the members",
@@ -58,11 +61,32 @@ export function adviceOn(cause: Cause): string | undefined {
       return `check that node ${cause.node} can reach the registry, and that spec.image.pullSecrets is valid. Other members run this image`;
     case "PodNotDeleted":
       return `check ${cause.node === undefined ? "its node" : `node ${cause.node}`}. If it is lost, make sure that it is powered off, and run: kubectl delete pod ${cause.member} --force`;
+    case "UpdateUndone":
+      return `${adviceOn(cause.obstacle) ?? "remove the obstacle"}. The update continues when the spec or the rejecting quota changes, or after: kubectl annotate pod ${cause.member} -n ${cause.namespace} ${annotations.rejectedUpdate}-`;
+    case "NoRoomForSuccessor":
+      return offer(
+        cause,
+        `let the operator stop ${cause.member}, at the risk that another Pod takes its room and neither member runs`,
+        `${annotations.makeRoomFor}=${cause.successor}`,
+      );
+    case "FoundersMayHaveData":
+      return offer(
+        cause,
+        "start over, and lose any write that these members have acknowledged",
+        `${annotations.discardFounders}=${cause.member}`,
+      );
     case "QuorumInOnePlace":
       return `make sure that another ${cause.place} has room, and move a member with "kubectl delete elm ${cause.member} -n ${cause.namespace} --wait=false"`;
     default:
       return plainAdvice[cause.code];
   }
+}
+
+/** Returns the safe remedy, if there is one, and then the command that accepts the risk. */
+function offer({ obstacle, cluster, namespace }: Risk, risk: string, annotation: string): string {
+  const safe = adviceOn(obstacle);
+  const risky = `${risk}: kubectl annotate elc ${cluster} -n ${namespace} --overwrite ${annotation}`;
+  return safe === undefined ? risky : `${safe}. Or ${risky}`;
 }
 
 /** Returns the advice for the reason of a condition, which may be one of another release. */

@@ -23,6 +23,8 @@ export type WaitReason =
   | "NoEligibleNode"
   | "JoinFailed"
   | "DataLost"
+  | "UpdateRejected"
+  | "FoundersLost"
   | "CertificateProblem"
   | "ImageNotAllowed"
   | "TemplateRefused"
@@ -73,12 +75,31 @@ export type Cause =
   | { readonly code: "ImageNotPulledOnNode"; readonly node: string }
   /** A Pod is still terminating long after its grace period. */
   | { readonly code: "PodNotDeleted"; readonly member: string; readonly node: string | undefined }
+  /** The member runs as before, because `obstacle` has rejected its new Pod. */
+  | {
+      readonly code: "UpdateUndone";
+      readonly member: string;
+      readonly namespace: string;
+      readonly obstacle: Cause;
+    }
+  /** The successor of a healthy member has no room. */
+  | ({ readonly code: "NoRoomForSuccessor"; readonly successor: string } & Risk)
+  /** Founders cannot complete the cluster, but may have acknowledged writes. `member` is the first of them. */
+  | ({ readonly code: "FoundersMayHaveData" } & Risk)
   | {
       readonly code: "QuorumInOnePlace";
       readonly place: "node" | "zone";
       readonly member: string;
       readonly namespace: string;
     };
+
+/** An obstacle that the operator can only get around at a risk to `member`, which a user has to accept. */
+export interface Risk {
+  readonly obstacle: Cause;
+  readonly member: string;
+  readonly cluster: string;
+  readonly namespace: string;
+}
 
 /** Something that a condition reports. `message` says what has happened, and has no advice. */
 export interface Finding {

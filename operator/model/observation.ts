@@ -11,6 +11,7 @@ import type { Cause } from "./causes.ts";
 import type { CaCertificate, DisownedSecret, Overwrite, SecretFact } from "./certificates.ts";
 import type { ExitReason } from "./exits.ts";
 import type { Cluster, Defrag, Member, Role, User } from "./objects.ts";
+import type { PreviousPod, RejectedUpdate } from "./previous-pod.ts";
 import type { BrokenReference } from "./references.ts";
 import type { OutdatedCopy } from "./secret-copies.ts";
 import type { AgentResult, Restore, Snapshot } from "./snapshot-objects.ts";
@@ -57,11 +58,11 @@ interface MemberFacts {
   readonly memberList: MemberList | undefined;
   /** The KV hash of each member, by name. It is only read while a CORRUPT alarm is active. */
   readonly hashes?: ReadonlyMap<string, string>;
-  /** The zones of the Pods by name, if spec.leadership needs them; undefined when they could not be read. */
+  /** The zones of the Pods by name, if spec.leadership or a scale-in needs them; undefined when they could not be read. */
   readonly zones?: Readonly<Record<string, string>> | undefined;
   /** The members' current or last Nodes by name. One that the operator cannot read is omitted. */
   readonly nodes?: ReadonlyMap<string, NodeFact | "Gone">;
-  /** The namespace's ResourceQuotas. They are read while one rejects a request, if the operator may list them. */
+  /** The namespace's ResourceQuotas. They are read while one rejects a request or has stopped an update, if the operator may list them. */
   readonly quotas?: readonly k8s.StoredQuota[];
 }
 
@@ -129,6 +130,9 @@ export interface Orphan {
 export interface RejectedAction extends Rejection {
   /** The rejected action's key, from `actionKeyOf`. */
   readonly action: string;
+  /** The wall-clock times of the first and the last of its rejections in a row. */
+  readonly firstAtMs?: number;
+  readonly lastAtMs?: number;
 }
 
 export interface Login {
@@ -180,6 +184,7 @@ export interface ObjectFact {
 export interface PodFact {
   readonly name: string;
   readonly uid: string;
+  readonly resourceVersion?: string;
   /** Set if the Pod has lost the labels by which the operator lists it. */
   readonly isUnlabelled?: true;
   /** The UID of the Pod's cluster. It is missing on Pods that older operators created. */
@@ -210,6 +215,8 @@ export interface PodFact {
   readonly unschedulable?: string;
   readonly address?: string;
   readonly templateHash?: string;
+  /** Set if the Pod was started again as it was, because its update was rejected. */
+  readonly rejectedUpdate?: RejectedUpdate;
   readonly role?: string;
   /** Set for a voter that is kept out of the client Service. Its `role` is `voter`. */
   readonly isStandby?: true;
@@ -237,6 +244,7 @@ export interface PodFact {
 }
 
 export interface NodeFact {
+  readonly name: string;
   readonly isCordoned: boolean;
   readonly labels: Readonly<Record<string, string>>;
   /** The taints that keep new Pods away. A node that is not ready has one too. */
@@ -260,6 +268,7 @@ export interface PodExit {
 
 export interface VolumeFact {
   readonly name: string;
+  readonly resourceVersion?: string;
   readonly isTerminating: boolean;
   readonly isQuarantined: boolean;
   /** Whether the PVC has the app.kubernetes.io/instance label, which would make Argo CD prune it. */
@@ -282,6 +291,8 @@ export interface VolumeFact {
   readonly storageClassName?: string;
   /** The annotation etcdlike.io/record, if it is valid. */
   readonly record?: VolumeRecord;
+  /** The annotation etcdlike.io/previous-pod, if it is valid. */
+  readonly previousPod?: PreviousPod;
   /** Why the PVC is not bound. */
   readonly problem?: Problem;
   /** The PVC's sizes and resize state, set once it is bound. */

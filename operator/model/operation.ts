@@ -24,7 +24,15 @@ export type AdoptOperation = Of<"Adopt", "clusterId">;
 /** `member` is the founder of the new cluster. `runUid` is missing if the operation's first record was lost. */
 export type RestoreOperation = Of<
   "Restore",
-  "run" | "runUid" | "runCreatedAt" | "survivor" | "isLossless" | "isSecured" | "isPreparing" | "isAbandoned"
+  | "run"
+  | "runUid"
+  | "runCreatedAt"
+  | "survivor"
+  | "isLossless"
+  | "isSecured"
+  | "isPreparing"
+  | "awaitsFirstPod"
+  | "isAbandoned"
 >;
 
 export type JoinOperation = AddOperation | ReplaceOperation;
@@ -62,9 +70,13 @@ export function parseOperation(record: OperationRecord): Operation {
     case "Adopt":
       return { type, ...common, ...definedOf({ clusterId: record.clusterId }) };
     case "Restore": {
-      const { runUid, runCreatedAt, survivor, isLossless, isSecured } = record;
+      const { runUid, runCreatedAt, survivor, isLossless, isSecured, awaitsFirstPod } = record;
       const source = { run, runUid, runCreatedAt, survivor, isLossless };
-      return { type, ...common, ...definedOf({ ...source, isSecured, isPreparing, isAbandoned }) };
+      return {
+        type,
+        ...common,
+        ...definedOf({ ...source, isSecured, isPreparing, awaitsFirstPod, isAbandoned }),
+      };
     }
     default:
       return never(type);

@@ -5,8 +5,8 @@ import { fitsQuotas } from "./quota-headroom.ts";
 
 type Spec = NonNullable<k8s.StoredPod["spec"]>;
 
-const rejection =
-  'pods "c-0" is forbidden: exceeded quota: q, requested: pods=1, used: pods=3, limited: pods=3';
+const verdictOf = (requested: Record<string, string>) =>
+  ({ kind: "Exceeded", name: "q", requested }) as const;
 
 function quotaOf(resource: string, used: string, hard: string, name = "q", spec = {}): k8s.StoredQuota {
   return { metadata: { name }, spec, status: { used: { [resource]: used }, hard: { [resource]: hard } } };
@@ -17,8 +17,12 @@ function podOf(cpu: string, memory: string): Spec {
 }
 
 const old = podOf("500m", "1Gi");
-const fits = (quotas: readonly k8s.StoredQuota[], wanted: Spec, leaving = [old]) =>
-  fitsQuotas(quotas, { wanted, leaving, rejection });
+const fits = (
+  quotas: readonly k8s.StoredQuota[],
+  wanted: Spec,
+  leaving = [old],
+  verdict = verdictOf({ pods: "1" }),
+) => fitsQuotas(quotas, { wanted, leaving: leaving.map((spec) => ({ spec, phase: "Running" })), verdict });
 
 test("a Pod fits the ResourceQuota if the Pod that it replaces frees enough resources", () => {
   const table = [
@@ -63,30 +67,46 @@ test("a Pod must fit every quota whose scope includes it, whichever one the reje
   );
 });
 
-test("expects the defaults and sidecars that admission gave the old Pod", () => {
+test("believes the rejection's figures, which include what admission adds", () => {
+  const bare = { containers: [{ name: "member" }] };
   const full = [quotaOf("requests.cpu", "2", "2")];
-  const injected = {
-    containers: [...(old.containers ?? []), { name: "proxy", resources: { requests: { cpu: "1" } } }],
-  };
-  assert.equal(fits(full, podOf("600m", "1Gi"), [injected]), false);
-  assert.equal(fits(full, { containers: [{ name: "member" }] }, [injected]), true);
+  assert.equal(fits(full, bare, [old], verdictOf({ "requests.cpu": "500m" })), true);
+  assert.equal(fits(full, bare, [old], verdictOf({ "requests.cpu": "2" })), false);
+  const other = [quotaOf("cpu", "2", "4"), quotaOf("requests.cpu", "2", "2", "other")];
+  assert.equal(fits(other, bare, [old], verdictOf({ cpu: "1" })), false, "they hold for every quota");
   assert.equal(fits(full, { containers: [{ name: "member", resources: { limits: { cpu: "1" } } }] }), false);
 });
 
-test("counts init containers when they need more than the other containers", () => {
-  const resources = { requests: { memory: "3Gi" } };
-  const needs = (amount: string, restartPolicy?: string) => {
-    const initContainers = [{ name: "init", resources, ...(restartPolicy && { restartPolicy }) }];
-    return fits([quotaOf("memory", "9Gi", "9Gi")], podOf("1", amount), [{ ...old, initContainers }]);
+test("the quota that the rejection names is in scope, and a Pod frees only a quota that is known to count it", () => {
+  const term = { topologyKey: "zone", namespaces: ["apps"] };
+  const across = {
+    ...old,
+    affinity: { podAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [term] } },
   };
-  assert.deepEqual([needs("3Gi"), needs("4Gi")], [true, false]);
-  assert.deepEqual([needs("1Gi", "Always"), needs("2Gi", "Always")], [true, false]);
+  const fitsIn = (scope: string, leaving: Spec) =>
+    fits([quotaOf("pods", "1", "1", "q", { scopes: [scope] })], old, [leaving]);
+  assert.deepEqual(
+    [fitsIn("CrossNamespacePodAffinity", across), fitsIn("CrossNamespacePodAffinity", old)],
+    [true, false],
+  );
+  assert.deepEqual([fitsIn("NotTerminating", old), fitsIn("OfALaterRelease", old)], [true, false]);
+  const leaving = [{ spec: old, phase: "Failed" }];
+  assert.ok(
+    !fitsQuotas([quotaOf("pods", "1", "1")], { wanted: old, leaving, verdict: verdictOf({ pods: "1" }) }),
+  );
 });
 
-test("assumes that a Pod does not fit if the rejection is not about the amounts of a known quota", () => {
+test("counts init containers when they need more than the other containers", () => {
+  const fitsWith = (memory: string, restartPolicy?: string) => {
+    const initContainers = [
+      { name: "init", resources: { requests: { memory } }, ...(restartPolicy && { restartPolicy }) },
+    ];
+    return fits([quotaOf("memory", "7Gi", "9Gi")], { ...old, initContainers });
+  };
+  assert.deepEqual([fitsWith("3Gi"), fitsWith("4Gi")], [true, false]);
+  assert.deepEqual([fitsWith("2Gi", "Always"), fitsWith("3Gi", "Always")], [true, false]);
+});
+
+test("assumes that a Pod does not fit if the rejection names an unknown quota", () => {
   assert.ok(!fits([quotaOf("pods", "1", "9", "another")], old));
-  const unspecified = "failed quota: q: must specify limits.memory";
-  assert.ok(
-    !fitsQuotas([quotaOf("pods", "1", "9")], { wanted: old, leaving: [old], rejection: unspecified }),
-  );
 });

@@ -1,7 +1,7 @@
 // Redacts possible secrets and user data from a report. The report never reads a Secret or a key, so the remaining
 // risks are text that users write into other objects, and requests that members quote in their logs. Pure.
 
-import { group } from "../api/group.ts";
+import { annotations, group } from "../api/group.ts";
 import { fieldsOf } from "./text.ts";
 
 const removed = "[removed]";
@@ -19,7 +19,7 @@ export function redactedObject(value: unknown, parent = ""): unknown {
   if (typeof value !== "object" || value === null) return value;
   const isOwn = "name" in value && ownContainers.includes(value.name);
   const isRemoved = (key: string) => {
-    if (/annotations$/i.test(parent)) return !key.startsWith(`${group}/`);
+    if (/annotations$/i.test(parent)) return !key.startsWith(`${group}/`) || key === annotations.previousPod;
     if (parent === "spec") return key === "permissions";
     return (parent === "env" && key === "value") || (textFields.includes(key) && !(isOwn && key === "args"));
   };

@@ -190,11 +190,15 @@ export function objectNamesOf(cluster: Cluster, kind: string, found: readonly st
   return [found.includes(name) ? name : cluster.metadata.name];
 }
 
-/** Evictions must leave a quorum of the current or the desired voters, whichever number is larger. */
+/**
+ * Evictions must leave a quorum of the current or the desired voters, whichever number is larger. Kubernetes evicts a Pod that is not
+ * Ready only while the budget is met, so while there is one, only the current voters count.
+ */
 function disruptionBudget(observation: Observation, voters: number): k8s.PodDisruptionBudget {
-  const { cluster } = observation;
+  const { cluster, pods } = observation;
   const known = voters > 0 ? voters : (cluster.status?.votingMembers ?? 0);
-  const members = Math.max(known, cluster.spec.replicas);
+  const isOneDown = voters > 1 && pods.some(({ role, isReady }) => role === "voter" && !isReady);
+  const members = isOneDown ? known : Math.max(known, cluster.spec.replicas);
   return {
     apiVersion: "policy/v1",
     kind: "PodDisruptionBudget",
@@ -208,7 +212,8 @@ function disruptionBudget(observation: Observation, voters: number): k8s.PodDisr
             matchExpressions: [{ key: labels.role, operator: "In", values: ["voter", "standby"] }],
           }
         : { matchLabels: { ...selectorOf(observation), [labels.role]: "voter" } },
-      unhealthyPodEvictionPolicy: "IfHealthyBudget",
+      // A budget of 0 never counts as met. With several voters, a loss of quorum makes the survivors not Ready too.
+      unhealthyPodEvictionPolicy: (known || members) === 1 ? "AlwaysAllow" : "IfHealthyBudget",
     },
   };
 }

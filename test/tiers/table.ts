@@ -403,6 +403,13 @@ const nightly: readonly Omit<Suite, "tier">[] = [
     covers: [...core, "test/sim/"],
   },
   {
+    name: "operator-fresh-seeds",
+    checks: "The operator's simulator for 2,000 seeds from a random start.",
+    command: "node test/sim/main.ts --operator --fresh --seeds 2000",
+    minutes: 10,
+    covers: ["operator/", "test/sim/"],
+  },
+  {
     name: "operator",
     checks:
       "The operator against simulated kubelets and members, with a crash at each of its writes in turn.",

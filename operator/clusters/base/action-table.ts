@@ -13,7 +13,15 @@ type Effect = "Safe" | "Background" | "Destructive" | "DestructiveInBackground";
 
 interface Row<A> {
   /** The folder whose act.ts performs the action. */
-  readonly subject: "objects" | "members" | "storage" | "tls" | "accounts" | "migration" | "restore";
+  readonly subject:
+    | "objects"
+    | "members"
+    | "storage"
+    | "tls"
+    | "accounts"
+    | "migration"
+    | "bootstrap"
+    | "restore";
   readonly effect: Effect | ((action: A) => Effect);
   /** Returns what the action changes, and the member that this belongs to. */
   readonly target: (action: A) => { readonly name: string; readonly member?: string | undefined };
@@ -36,8 +44,8 @@ const foundObject = ({ object }: ActionOf<"OwnObject" | "LabelObject">) => ({
   name: `${object.kind}/${object.name}`,
 });
 /** A deletion that is rejected because of the replacement Pod must not postpone a plain one. */
-const deletedPod = ({ name, isReplaced }: ActionOf<"DeletePod">) => ({
-  name: isReplaced ? `${name} replaced` : name,
+const deletedPod = ({ name, isReplaced, successor }: ActionOf<"DeletePod">) => ({
+  name: isReplaced ? `${name} replaced${successor === undefined ? "" : ` by ${successor}`}` : name,
   member: name,
 });
 const effectOfMember = ({ spec }: ActionOf<"CreateMember">) =>
@@ -60,6 +68,7 @@ const table = {
   UpdateMember: { subject: "members", effect: "Safe", target: namedMember },
   DeleteMember: { subject: "members", effect: "Destructive", target: namedMember },
   CreatePod: { subject: "members", effect: effectOfPod, target: member },
+  RestorePod: { subject: "members", effect: "Destructive", target: member },
   UpdatePod: { subject: "members", effect: "Safe", target: namedMember },
   DeletePod: { subject: "members", effect: "Destructive", target: deletedPod },
   AddLearner: { subject: "members", effect: "Destructive", target: member },
@@ -74,6 +83,7 @@ const table = {
   ClaimVolume: { subject: "storage", effect: "Destructive", target: volume },
   LatchVolume: { subject: "storage", effect: "Safe", target: volume },
   RecordOnVolume: { subject: "storage", effect: "DestructiveInBackground", target: volume },
+  RecordPod: { subject: "storage", effect: "Background", target: volume },
   QuarantineVolume: { subject: "storage", effect: "Destructive", target: volume },
   DeleteVolume: { subject: "storage", effect: "Destructive", target: volume },
   CreateDefrag: { subject: "storage", effect: "Destructive", target: named },
@@ -96,6 +106,7 @@ const table = {
   CreateCheckPod: { subject: "migration", effect: "Safe", target: named },
   CreateSnapshot: { subject: "migration", effect: "Safe", target: named },
   CopySecret: { subject: "migration", effect: "Background", target: named },
+  DiscardFounder: { subject: "bootstrap", effect: "Destructive", target: member },
   DeletePods: { subject: "restore", effect: "Destructive", target: wholeCluster },
 } as const satisfies { readonly [Kind in Action["kind"]]: Row<ActionOf<Kind>> };
 
@@ -130,6 +141,12 @@ export function isBackgroundAction(action: Action): boolean {
 /** Returns a key that is equal for the same kind of action on the same object. */
 export function actionKeyOf(action: Action): string {
   return `${action.kind} ${rowOf(action).target(action).name}`.trimEnd();
+}
+
+/** Returns the keys of the actions whose rejections no longer matter once this action has succeeded. */
+export function settledKeysOf(action: Action): readonly string[] {
+  const createsPod = action.kind === "CreatePod" || action.kind === "RestorePod";
+  return createsPod ? [`CreatePod ${action.member}`, `RestorePod ${action.member}`] : [actionKeyOf(action)];
 }
 
 /** Returns the member that the action concerns, if there is one. */

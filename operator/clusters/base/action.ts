@@ -9,6 +9,7 @@ import type { BindingRef } from "../../model/bindings.ts";
 import type { CaPhase, DisownedSecret } from "../../model/certificates.ts";
 import type { Plane } from "../../model/names.ts";
 import type { Orphan } from "../../model/observation.ts";
+import type { PreviousPod, RejectedUpdate } from "../../model/previous-pod.ts";
 import type { VolumeRecord } from "../../model/volume-record.ts";
 
 export type Action = { readonly why: string } & (
@@ -87,13 +88,26 @@ export type Action = { readonly why: string } & (
     }
   /** Restores the labels and the owner of a TLS or binding Secret. */
   | ({ readonly kind: "ReclaimSecret" } & DisownedSecret)
+  /** Creates the Pod with which the member was last healthy. */
+  | {
+      readonly kind: "RestorePod";
+      readonly member: string;
+      readonly previous: PreviousPod;
+      readonly rejectedUpdate?: RejectedUpdate;
+    }
+  /** Writes the annotation etcdlike.io/previous-pod of a PVC. */
+  | { readonly kind: "RecordPod"; readonly name: string; readonly text: string }
   /** Deletes a member's Pod. With `isReplaced`, a dry-run creation of the replacement Pod must succeed first. */
   | {
       readonly kind: "DeletePod";
       readonly name: string;
       readonly uid: string;
       readonly isReplaced?: true;
+      /** The member whose Pod replaces this one, if that is another member. */
+      readonly successor?: string;
     }
+  /** Stops a founder for good, unless its Pod or its unbound PVC has changed since the observation. */
+  | { readonly kind: "DiscardFounder"; readonly member: string; readonly volumeFate: "Delete" | "Quarantine" }
   /** Stops old members for a restore. Unless it `keepsQuorum`, their last writes are archived first. */
   | {
       readonly kind: "DeletePods";

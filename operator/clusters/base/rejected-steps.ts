@@ -14,16 +14,16 @@ export function rejectionOfStep(
   return rejections.find(({ action }) => action === actionKey);
 }
 
-/** Returns the message with which a ResourceQuota rejected the member's missing Pod or PVC. */
-export function quotaMessageOf({ observation }: View, { name, pod, volume }: MemberView): string | undefined {
+/** Returns the verdict of the ResourceQuota that the member's missing Pod or PVC exceeds. */
+export function exceededQuotaOf({ observation }: View, { name, pod, volume }: MemberView) {
   const missing = volume === undefined ? "CreateVolume" : pod === undefined ? "CreatePod" : undefined;
-  return observation.rejections?.find(
-    ({ action, reason }) => action === `${missing} ${name}` && reason === "QuotaExceeded",
-  )?.message;
+  const { quota } = observation.rejections?.find(({ action }) => action === `${missing} ${name}`) ?? {};
+  return quota?.kind === "Exceeded" ? quota : undefined;
 }
 
+/** Whether the member's Pod fits on no node, or its Pod or PVC exceeds a ResourceQuota. */
 export function lacksRoom(view: View, one: MemberView): boolean {
-  return one.problem?.reason === "Unschedulable" || quotaMessageOf(view, one) !== undefined;
+  return one.problem?.reason === "Unschedulable" || exceededQuotaOf(view, one) !== undefined;
 }
 
 /** Orders the steps by their last rejection, oldest first. Steps without a rejection come before all others. */

@@ -191,6 +191,11 @@ function fencedNamesOf({ cluster: { spec }, members }: Observation): readonly st
   return known.slice(0, Math.max(0, count - quorumOf(count)));
 }
 
+/** Returns the zone of the member's node, if it is known. */
+export function zoneOf({ observation: { zones } }: View, { name, node }: MemberView): string | undefined {
+  return (typeof node === "object" ? node.labels["topology.kubernetes.io/zone"] : zones?.[name]) || undefined;
+}
+
 export function findMember({ members }: View, name: string | undefined): MemberView | undefined {
   return members.find((one) => one.name === name);
 }

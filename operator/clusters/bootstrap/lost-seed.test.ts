@@ -82,3 +82,36 @@ test("a cluster with authentication bootstraps from another cluster's snapshot w
   );
   assert.equal(run.sim.entries.length, 3);
 });
+
+/** Lets the first member of a restore acknowledge writes while the operator is down. */
+async function restoreUnseen() {
+  const run = new Run({ spec: {} });
+  await run.until(() => run.isReady());
+  await run.restore("back");
+  const name = () => run.cluster().status?.operation?.member ?? "";
+  await run.until(() => run.sim.api.get("pods", name()) !== undefined);
+  while (!run.sim.hasQuorum) run.sim.tick();
+  return { run, founder: name() };
+}
+
+test("a restore whose first member has served is finished, although its EtcdLikeRestore is deleted", async () => {
+  const { run, founder } = await restoreUnseen();
+  run.sim.api.erase("etcdlikerestores", "back");
+  await run.until(() => run.isReady());
+  assert.ok(run.sim.podNames().includes(founder));
+});
+
+test("a restore whose first member is lost after it may have served starts over only on request", async () => {
+  const { run, founder } = await restoreUnseen();
+  run.sim.loseNodeOf(founder);
+  run.sim.api.delete("pods", founder);
+  await run.runFor(400);
+  assert.equal(run.sim.restorations, 1);
+  assert.match(
+    run.condition("Progressing")?.message ?? "",
+    /may have acknowledged writes.*bring back their nodes/,
+  );
+  run.followAdvice();
+  await run.until(() => run.isReady());
+  assert.equal(run.sim.restorations, 2);
+});

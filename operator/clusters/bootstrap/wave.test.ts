@@ -45,6 +45,15 @@ for (const lostCount of [1, 2, 3]) {
     }
     sim.tick();
     run.restartOperator();
+    if (lostCount === 2) {
+      await run.runFor(300);
+      assert.deepEqual(
+        [sim.formations, quarantined(run)],
+        [1, []],
+        "the last founder has acknowledged writes",
+      );
+      run.followAdvice();
+    }
     await run.until(() => run.isReady());
     assert.deepEqual(
       sim.podNames().filter((name) => lost.includes(name)),
@@ -64,6 +73,61 @@ test("a change of the StorageClass keeps the data of members that run, even befo
   run.sim.isReachable = () => true;
   await run.until(() => run.isReady() && run.condition("StorageReady")?.status === "True");
   assert.equal(run.sim.formations, 1);
+});
+
+for (const change of [
+  { storage: { size: "2Gi" } },
+  { storage: { storageClassName: "fast" } },
+  { replicas: 1 },
+])
+  for (const seconds of [0, 1, 2, 3])
+    test(`a bootstrap is finished if ${JSON.stringify(change)} follows its Pods after ${seconds} s`, async () => {
+      const run = new Run({ spec: {} });
+      run.sim.pods.nodes.areVolumesZonal = true;
+      await run.reconcileUntilIdle();
+      for (let second = 0; second < seconds; second++) run.sim.tick();
+      run.set(change);
+      await run.until(() => run.isReady() && run.condition("StorageReady")?.status === "True");
+      assert.deepEqual(
+        [run.sim.formations, run.events.filter((one) => one.includes("starting over"))],
+        [1, []],
+      );
+    });
+
+test("founders that get their nodes just before they are discarded form the cluster", async () => {
+  const run = new Run({ spec: {} });
+  const { sim } = run;
+  const { nodes } = sim.pods;
+  for (const node of nodes.all) node.isCordoned = true;
+  await run.runFor(10);
+  const founders = sim.podNames();
+  const { beforeChange } = sim.api;
+  sim.api.beforeChange = (request) => {
+    if (request.method === "DELETE" && nodes.usable.length === 0) {
+      for (const node of nodes.all) node.isCordoned = false;
+      while (!sim.hasQuorum) sim.tick();
+    }
+    beforeChange(request);
+  };
+  run.set({ storage: { size: "2Gi" } });
+  await run.until(() => run.isReady());
+  assert.deepEqual([nodes.usable.length, sim.formations, sim.podNames()], [3, 1, founders]);
+});
+
+test("founders that may have run and cannot start again are discarded only on request", async () => {
+  const run = new Run({ spec: { replicas: 5 } });
+  const { sim } = run;
+  await run.reconcileUntilIdle();
+  while (!sim.hasQuorum) sim.tick();
+  for (const name of sim.podNames()) sim.api.delete("pods", name);
+  sim.tick();
+  sim.pods.nodes.quota.pods = 1;
+  run.set({ replicas: 1 });
+  await run.runFor(300);
+  assert.equal(sim.formations, 1);
+  run.followAdvice();
+  await run.until(() => run.isReady());
+  assert.deepEqual([sim.formations, quarantined(run).length], [2, 5]);
 });
 
 test("a corrected StorageClass leaves no PVC behind", async () => {

@@ -24,6 +24,7 @@ import { stepOnIgnoredFence, stepToFence } from "../members/decide/fence.ts";
 import { stepToHeal } from "../members/decide/healing.ts";
 import { newName } from "../members/decide/joining.ts";
 import { withPodPreconditions } from "../members/decide/pod-preconditions.ts";
+import { stepsToRecreatePods } from "../members/decide/recreating.ts";
 import { withNewAttempt } from "../members/decide/retries.ts";
 import {
   stepToChangeStorageClass,
@@ -31,7 +32,8 @@ import {
   stepToRemoveLeftover,
   stepToScale,
 } from "../members/decide/scaling.ts";
-import { stepsToRecreatePods, stepsToReplaceBrokenPods, stepToUpdate } from "../members/decide/updating.ts";
+import { stepsToRecordPods } from "../members/decide/undoing.ts";
+import { stepsToReplaceBrokenPods, stepToUpdate } from "../members/decide/updating.ts";
 import {
   blocksRestore,
   stepOfDeletion,
@@ -115,6 +117,7 @@ function* stepsToDependencies(view: View): Generator<Step | undefined> {
   yield stepToLatch(view);
   yield stepToClusterBinding(view);
   yield* stepsToLiveSettings(view);
+  yield* stepsToRecordPods(view);
 }
 
 function mainStep(view: View, postponed: StepRetryQueue): Step {

@@ -8,6 +8,7 @@ import { definedOf } from "../../model/defined.ts";
 import type { Member } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
 import { memberLabelsOf, ownerOf } from "../../model/owner.ts";
+import { restoredPodOf } from "../../render/restored-pod.ts";
 import type { Action } from "../base/action.ts";
 import type { ActionOn } from "../base/action-table.ts";
 import { endpointOf, quorumEndpoint } from "../endpoint.ts";
@@ -39,6 +40,8 @@ export async function actOnMembers(
     }
     case "CreatePod":
       return createPod(client, observation, action);
+    case "RestorePod":
+      return create(client, kinds.pod, namespace, restoredPodOf(observation, action.member, action));
     case "UpdatePod": {
       const { role, clusterUid, initialCluster, initialClusterState } = action;
       const labelSet = definedOf({ [labels.role]: role, [labels.clusterUid]: clusterUid });
@@ -55,7 +58,8 @@ export async function actOnMembers(
       });
     }
     case "DeletePod":
-      if (action.isReplaced === true) await dryRunPod(client, observation, action.name, [action.name]);
+      if (action.isReplaced === true)
+        await dryRunPod(client, observation, action.successor ?? action.name, [action.name]);
       return remove(client, at(kinds.pod, action.name), action.uid);
     case "AddLearner":
       return requestChange(() => ports.members.addLearner(quorumEndpoint(observation), action.peerUrl));

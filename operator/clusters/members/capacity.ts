@@ -6,10 +6,10 @@ import { kinds, type Resource, resourcePath } from "../../kube/objects.ts";
 import { listObjects } from "../../kube/requests.ts";
 import type * as k8s from "../../lib/manifests.ts";
 import { peerServiceName } from "../../model/names.ts";
-import type { Cluster } from "../../model/objects.ts";
+import type { Cluster, Member } from "../../model/objects.ts";
 import type { NodeFact, Observation } from "../../model/observation.ts";
 
-/** The maximum age of a Node's zone, and of its state while a member's Pod is unschedulable. */
+/** The maximum age of a Node's zone, and of its state while a member's Pod is unschedulable or may be stopped. */
 const ageMsMax = { zone: 600_000, state: 5_000 };
 const nodesMax = 5_000;
 
@@ -22,7 +22,13 @@ export class NodeReader {
 
   /** Returns the Nodes that the members are on, or were on last. */
   async read(client: KubeClient, { cluster, pods, nowMs }: Pick<Observation, "cluster" | "pods" | "nowMs">) {
-    const limitMs = pods.some((pod) => pod.unschedulable !== undefined) ? ageMsMax.state : ageMsMax.zone;
+    const { observedGeneration, replicas, updatedReplicas, operation } = cluster.status ?? {};
+    const mayStopPods =
+      observedGeneration !== cluster.metadata.generation ||
+      updatedReplicas !== replicas ||
+      operation !== undefined;
+    const needsState = mayStopPods || pods.some((pod) => pod.unschedulable !== undefined);
+    const limitMs = needsState ? ageMsMax.state : ageMsMax.zone;
     const names = new Set(
       [...pods, ...(cluster.status?.members ?? [])].flatMap(({ nodeName }) => nodeName ?? []),
     );
@@ -47,7 +53,7 @@ async function readNode(client: KubeClient, name: string): Promise<NodeFact | "G
       path: resourcePath(kinds.node, { name }),
     })) as k8s.StoredNode;
     const taints = spec?.taints?.filter(({ effect }) => effect !== "PreferNoSchedule") ?? [];
-    return { isCordoned: spec?.unschedulable === true, labels: metadata.labels ?? {}, taints };
+    return { name, isCordoned: spec?.unschedulable === true, labels: metadata.labels ?? {}, taints };
   } catch (error) {
     return isStatus(error, 404) ? "Gone" : undefined;
   }
@@ -64,8 +70,14 @@ export function listIfAllowed<T>(
 }
 
 /** Returns the zones of the Pods by name, from the EndpointSlices of the peer Service, which needs no access to Nodes. */
-export async function readZones(client: KubeClient, cluster: Cluster): Promise<Observation["zones"]> {
-  if ((cluster.spec.leadership?.preferredZones ?? []).length === 0) return {};
+export async function readZones(
+  client: KubeClient,
+  cluster: Cluster,
+  members: readonly Member[],
+): Promise<Observation["zones"]> {
+  const { leadership, replicas } = cluster.spec;
+  const isScalingIn = replicas > 0 && members.length > replicas;
+  if ((leadership?.preferredZones ?? []).length === 0 && !isScalingIn) return {};
   const labelSelector = `kubernetes.io/service-name=${peerServiceName(cluster)}`;
   const slices = await listIfAllowed<k8s.StoredEndpointSlice>(client, kinds.endpointSlice, cluster, {
     labelSelector,

@@ -62,6 +62,9 @@ async function findOtherPod(
   return undefined;
 }
 
+/** Of several exceeded quotas, a rejection names one at random. The dry run is repeated this often to hear from the others. */
+const dryRunsMax = 32;
+
 /** Creates the Pod as a dry run, and throws if it would still be rejected after the Pods in `leave` are gone. */
 export async function dryRunPod(
   client: KubeClient,
@@ -70,25 +73,39 @@ export async function dryRunPod(
   leave: readonly string[],
   initialClusterState: "new" | "existing" = "existing",
 ): Promise<void> {
-  const { namespace } = observation.cluster.metadata;
-  const path = resourcePath(kinds.pod, { namespace });
   const body = await podWithRequestsOf(client, observation, name, initialClusterState);
+  let exceeded = await exceededQuotaIn(client, body);
+  if (exceeded === undefined) return;
+  const leaving = observation.pods.filter((pod) => leave.includes(pod.name));
+  const quotas = await listIfAllowed<k8s.StoredQuota>(client, kinds.quota, observation.cluster);
+  if (quotas === undefined) {
+    // Stopping Pods that do not serve costs nothing, even if their replacement does not fit.
+    if (!leaving.some(({ isReady }) => isReady)) return;
+    const message = `${exceeded.error.message}. The operator cannot list ResourceQuotas, so it cannot tell whether stopping ${leave.join(", ")} would make room`;
+    throw new ApiError({ status: 403, reason: "Forbidden", message });
+  }
+  const named = new Set<string>();
+  for (let count = 1; exceeded !== undefined; count++) {
+    const { verdict, error } = exceeded;
+    if (!fitsQuotas(quotas, { wanted: body.spec, leaving, verdict })) throw error;
+    if (named.add(verdict.name).size === quotas.length || count === dryRunsMax) return;
+    exceeded = await exceededQuotaIn(client, body);
+  }
+}
+
+/** Sends one dry run. Resolves to undefined if the Pod is valid, and throws any rejection other than an exceeded quota. */
+async function exceededQuotaIn(client: KubeClient, body: k8s.Pod) {
+  const path = resourcePath(kinds.pod, { namespace: body.metadata.namespace });
   try {
     await client.request({ method: "POST", path, query: { fieldManager, dryRun: "All" }, body });
+    return undefined;
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
     // The API server checks for name conflicts last, so AlreadyExists means valid. Some webhooks reject all dry runs.
-    if (error.reason === "AlreadyExists" || error.message.includes("dry run")) return;
-    if (rejectionOf(error)?.reason !== "QuotaExceeded") throw error;
-    const leaving = observation.pods.filter((pod) => leave.includes(pod.name));
-    const quotas = await listIfAllowed<k8s.StoredQuota>(client, kinds.quota, observation.cluster);
-    const specs = { wanted: body.spec, leaving: leaving.map(({ spec = {} }) => spec) };
-    if (quotas !== undefined && !fitsQuotas(quotas, { ...specs, rejection: error.message })) throw error;
-    // Stopping Pods that do not serve costs nothing, even if their replacement does not fit.
-    if (quotas === undefined && leaving.some(({ isReady }) => isReady)) {
-      const message = `${error.message}. The operator cannot list ResourceQuotas, so it cannot tell whether stopping ${leave.join(", ")} would make room`;
-      throw new ApiError({ status: 403, reason: "Forbidden", message });
-    }
+    if (error.reason === "AlreadyExists" || error.message.includes("dry run")) return undefined;
+    const verdict = rejectionOf(error)?.quota;
+    if (verdict?.kind !== "Exceeded") throw error;
+    return { verdict, error };
   }
 }
 

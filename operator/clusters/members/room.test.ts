@@ -1,4 +1,4 @@
-// A healthy member is stopped only if Nodes and ResourceQuotas show that its replacement will fit, and it is never lost by that.
+// A healthy member is stopped for its successor only if a quota is in the way or a user accepts the risk, and it stays a voter.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { containerOf } from "../testing/kubelet.ts";
@@ -27,10 +27,10 @@ async function lowestIn(run: Run, minutes: number): Promise<readonly number[]> {
   return lowest;
 }
 
-test("gives an autoscaler 15 minutes before a healthy member makes room", async () => {
+test("waits for a node, however long that takes, and keeps the same successor", async () => {
   const { run, nodes, old } = await fullCluster();
   run.sim.api.delete("etcdlikemembers", old);
-  assert.deepEqual(await lowestIn(run, 14), [1, 3]);
+  assert.deepEqual(await lowestIn(run, 25), [1, 3]);
   nodes.all.push({ name: "new" });
   await run.until(() => run.isReady() && !run.sim.podNames().includes(old));
   assert.doesNotMatch(run.warnings.join(), /HealthyMember|JoinFailed/);
@@ -42,8 +42,15 @@ test("a member that has made room in vain starts again as a voter", async () => 
   // The scheduler does not look at volumes on a node that is full.
   nodes.isStorageExhausted = true;
   run.set({ storage: { storageClassName: "local" } });
-  assert.deepEqual(await lowestIn(run, 20), [0, 3]);
+  await run.runFor(10);
+  run.followAdvice();
+  assert.deepEqual(await lowestIn(run, 10), [0, 3]);
   assert.match(run.warnings.join(), /StoppingHealthyMember.*JoinFailed: \S+ has no room even without/);
+  assert.equal(
+    run.warnings.filter((one) => one.startsWith("Stopping")).length,
+    1,
+    "the consent is for one attempt",
+  );
   assert.deepEqual([run.sim.voters.map(({ name }) => name), run.sim.tolerance], [names, 1]);
 });
 
@@ -68,17 +75,66 @@ test("a member that crashes while it waits to be moved keeps its vote", async ()
   assert.deepEqual(await lowestIn(run, 2), [0, 3]);
 });
 
-test("without access to Nodes it waits, and the remedy that it names works", async () => {
-  const { run, old } = await fullCluster("nodes");
+for (const [how, accept] of [
+  ["the command in the condition", (run: Run) => run.followAdvice()],
+  ["spec.fencedMembers", (run: Run, old: string) => run.set({ fencedMembers: [old] })],
+] as const)
+  test(`a user lets a healthy member make room on a node with ${how}`, async () => {
+    const { run, old } = await fullCluster("nodes");
+    run.sim.api.delete("etcdlikemembers", old);
+    assert.deepEqual(await lowestIn(run, 2), [1, 3]);
+    assert.match(
+      run.condition("Progressing")?.message ?? "",
+      new RegExp(`add or uncordon.*stop ${old}, at the risk`),
+    );
+    accept(run, old);
+    await run.until(() => run.sim.voters.length === 3 && run.sim.voters.every(({ name }) => name !== old));
+  });
+
+test("a healthy member makes room in a full quota by itself", async () => {
+  const { run, nodes, old } = await fullCluster();
+  nodes.quota = { pods: 3 };
   run.sim.api.delete("etcdlikemembers", old);
-  assert.deepEqual(await lowestIn(run, 17), [1, 3]);
-  assert.match(
-    run.condition("Progressing")?.message ?? "",
-    new RegExp(`stopping ${old} .* spec.fencedMembers`),
-  );
-  run.set({ fencedMembers: [old] });
-  await run.until(() => run.sim.voters.length === 3 && run.sim.voters.every(({ name }) => name !== old));
+  const phases = new Set<string | undefined>();
+  const { beforeChange } = run.sim.api;
+  run.sim.api.beforeChange = (request) => {
+    phases.add(run.cluster().status?.operation?.phase);
+    beforeChange(request);
+  };
+  await run.until(() => run.isReady() && !run.sim.podNames().includes(old));
+  assert.deepEqual([...phases].filter(Boolean), ["Joining", "MakingRoom", "JoiningAlone", "CleaningUp"]);
 });
+
+for (const hasSpareNode of [true, false])
+  test(`an update ${hasSpareNode ? "replaces" : "does not stop"} a member whose node has lost its label`, async () => {
+    const { run, nodes } = await fullCluster();
+    for (const node of nodes.all) node.pool = "storage";
+    run.set({ template: { nodeSelector: { pool: "storage" } } });
+    await run.until(() => run.isReady());
+    Object.assign(nodes.all[2] ?? {}, { pool: "other" });
+    if (hasSpareNode) nodes.all.push({ name: "spare", pool: "storage" });
+    const misplaced = run.sim.pods.all.find((pod) => nodes.nodeOf(pod)?.pool === "other");
+    await run.runFor(10);
+    run.set({ restartedAt: "now" });
+    await run.runFor(600);
+    assert.deepEqual([run.isReady(), run.sim.tolerance], [hasSpareNode, 1]);
+    const { uid } = run.sim.api.get("pods", misplaced?.metadata.name ?? "")?.metadata ?? {};
+    assert.equal(uid, hasSpareNode ? undefined : misplaced?.metadata.uid);
+  });
+
+for (const fault of ["REMOVED", "STORE_DAMAGED"] as const)
+  test(`a voter that the quorum needs gets the quota of a member that exits with ${fault}`, async () => {
+    const { run, nodes } = await fullCluster();
+    const { sim } = run;
+    const [useless = "", needed = ""] = sim.podNames();
+    if (fault === "REMOVED") sim.removeExternally(useless);
+    else sim.damage(useless, fault);
+    sim.api.delete("pods", needed);
+    nodes.quota = { pods: 2 };
+    sim.tick();
+    run.restartOperator();
+    await run.until(() => sim.hasQuorum, 60);
+  });
 
 test("waits for a cordoned node, but not for a deleted one while the next is cordoned", async () => {
   const { run, nodes, old } = await fullCluster();

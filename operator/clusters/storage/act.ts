@@ -55,6 +55,10 @@ export async function actOnStorage(
       const body = { metadata: { annotations: { [annotations.record]: canonical(action.record) } } };
       return patchIfPresent(kinds.pvc, action.name, body);
     }
+    case "RecordPod":
+      return patchIfPresent(kinds.pvc, action.name, {
+        metadata: { annotations: { [annotations.previousPod]: action.text } },
+      });
     case "QuarantineVolume":
       // Without an owner, the PVC outlives the cluster. Its name and labels still identify the member.
       return patchIfPresent(kinds.pvc, action.name, {

@@ -1,5 +1,9 @@
 // The safety invariants that are checked before the operator deletes a Pod or an EtcdLikeMember.
+
+import { annotations } from "../../api/group.ts";
+import type { MemberSpec } from "../../api/member.ts";
 import { volumeNameOf } from "../../model/names.ts";
+import type { Cluster } from "../../model/objects.ts";
 import { pvcNameOf } from "./kubelet.ts";
 import { hasData } from "./member-model.ts";
 import type { SimulatedCluster } from "./simulated-cluster.ts";
@@ -24,11 +28,30 @@ export function checkPodDeletion(
     throw new Violation(`deleting ${name} loses the quorum`);
 }
 
-/** Checks that the garbage collector does not delete the PVC of a founder that may have acknowledged a write. */
+/** Checks that a founder that has acknowledged writes is neither discarded unasked, nor loses its PVC to the garbage collector. */
 export function checkFounderDeletion(sim: SimulatedCluster, name: string): void {
   const pvc = sim.api.get("persistentvolumeclaims", volumeNameOf(name));
   const isOwned = pvc?.metadata.ownerReferences?.[0]?.name === name && !pvc.metadata.deletionTimestamp;
   const disk = sim.diskOf(name);
-  if (isOwned && disk?.writes !== undefined && hasData(disk))
+  const hasWrites = disk?.writes !== undefined && hasData(disk);
+  const { role } = (sim.api.get("etcdlikemembers", name)?.["spec"] ?? {}) as Partial<MemberSpec>;
+  const isFounder = role === "Seed" && sim.voters.some(({ id }) => id === disk?.memberId);
+  // A volume with the data of another cluster no longer has this one's.
+  const isKept = pvc !== undefined && !pvc.metadata.deletionTimestamp && disk?.fault !== "CLUSTER_MISMATCH";
+  if (hasWrites && isFounder && isKept && !isDiscardRequested(sim))
+    throw new Violation(`the founder ${name} is discarded, although it has acknowledged writes`);
+  if (isOwned && hasWrites)
     throw new Violation(`volume ${pvc.metadata.name} is deleted with a founder that has served`);
+}
+
+/** Whether a user has accepted the loss of the founders, or has deleted their restore. */
+function isDiscardRequested({ api }: SimulatedCluster): boolean {
+  const { metadata, status } = api.get("etcdlikeclusters", "c") as unknown as Cluster;
+  const { type, runUid } = status?.operation ?? {};
+  const isCanceled =
+    type === "Restore" &&
+    !api
+      .all("etcdlikerestores")
+      .some((one) => one.metadata.uid === runUid && !one.metadata.deletionTimestamp);
+  return isCanceled || metadata.annotations?.[annotations.discardFounders] !== undefined;
 }

@@ -138,3 +138,7 @@ export function provision(api: MemoryApi, pvc: StoredObject, bytesMax: number): 
     status: { phase: "Bound", capacity: { storage } },
   });
 }
+
+export function hasTerminated(pod: StoredObject): boolean {
+  return (pod["status"] as { phase?: string } | undefined)?.phase === "Failed";
+}

@@ -1,5 +1,5 @@
 // An in-memory API server with the features that reconciles use: optimistic locking, merge patches, finalizers, owner references
-// and UID preconditions. test/k8s uses a real one; this one lets a test intercept every request.
+// and preconditions. test/k8s uses a real one; this one lets a test intercept every request.
 
 import { must } from "../../../node/common/lib.ts";
 import { ApiError, type ApiRequest, type KubeClient } from "../../kube/client.ts";
@@ -25,8 +25,10 @@ export class MemoryApi implements KubeClient {
   readonly #byKind = new Map<string, Map<string, StoredObject>>();
   /** Called before anything is changed; may throw. */
   beforeChange: (request: ApiRequest) => void = () => {};
+  /** Returns the object as LimitRanges and mutating webhooks change it before it is created. */
+  mutate: (plural: string, object: StoredObject) => StoredObject = (_, object) => object;
   /** Called before an object is created, also in a dry run; may throw an ApiError. */
-  admit: (plural: string, object: StoredObject) => void = () => {};
+  admit: (plural: string, object: StoredObject, isDryRun?: boolean) => void = () => {};
   wallMs: () => number = () => 0;
   #revision = 0;
   #uids = 0;
@@ -97,11 +99,12 @@ export class MemoryApi implements KubeClient {
   #change(request: ApiRequest, at: ObjectPath): unknown {
     const body = request.body as StoredObject;
     switch (request.method) {
-      case "POST":
-        this.admit(at.plural, body);
+      case "POST": {
+        const [object, isDryRun] = [this.mutate(at.plural, body), request.query?.["dryRun"] !== undefined];
+        this.admit(at.plural, object, isDryRun);
         if (this.get(at.plural, body.metadata.name) !== undefined) throw rejection(409, "AlreadyExists");
-        if (request.query?.["dryRun"] !== undefined) return body;
-        return this.#create(at, body);
+        return isDryRun ? object : this.#create(at, object);
+      }
       case "PUT": {
         const now = this.#must(at);
         if (body.metadata.resourceVersion !== now.metadata.resourceVersion) throw rejection(409, "Conflict");
@@ -135,8 +138,8 @@ export class MemoryApi implements KubeClient {
       }
       case "DELETE": {
         const now = this.#must(at);
-        const uid = (body as { preconditions?: { uid?: string } } | undefined)?.preconditions?.uid;
-        if (uid !== undefined && uid !== now.metadata.uid) throw rejection(409, "Conflict");
+        const { preconditions = {} } = (body ?? {}) as { preconditions?: object };
+        if (!contains(now.metadata, preconditions)) throw rejection(409, "Conflict");
         this.delete(at.plural, now.metadata.name);
         return {};
       }

@@ -1,9 +1,10 @@
-// Simulates the nodes, the scheduler and ResourceQuotas. The messages are those of Kubernetes 1.34.
+// Simulates the nodes and the scheduler. The messages are those of Kubernetes 1.34.
 
-import { labels } from "../../api/group.ts";
 import { ApiError } from "../../kube/client.ts";
-import { amountOf } from "../../lib/quantity.ts";
-import { containerOf, isMemberPod, nodeNameOf, pvcNameOf } from "./kubelet.ts";
+import type * as k8s from "../../lib/manifests.ts";
+import { definedOf } from "../../model/defined.ts";
+import { Admission, type Quota } from "./admission.ts";
+import { containerOf, hasTerminated, isMemberPod, nodeNameOf, pvcNameOf } from "./kubelet.ts";
 import type { MemoryApi, StoredObject } from "./memory-api.ts";
 
 export interface SimulatedNode {
@@ -14,6 +15,10 @@ export interface SimulatedNode {
   /** Until this time, the kubelet neither starts nor stops a container. */
   lateUntilMs?: number;
   zone?: string;
+  /** The label `pool`. A node without it takes any Pod. */
+  pool?: string;
+  /** How many of its slots the Pods of other applications have taken. */
+  otherPods?: number;
   /** When the node stopped responding. */
   lostAtMs?: number | undefined;
 }
@@ -29,16 +34,24 @@ export class Nodes {
   readonly zones = new Map<string, string>();
   /** Whether no node finds a volume for an unbound zonal PVC. */
   isStorageExhausted = false;
-  /** The limits on members' objects, each in a ResourceQuota of its own. Memory is in MiB. */
-  quota: { pods?: number; persistentvolumeclaims?: number; memory?: number } = {};
+  /** How many Pods of other applications wait for a node. Each is as large as a member's. */
+  pendingPods = 0;
   /** The resources that the operator lacks the permission to read. */
   readonly forbidden = new Set<string>();
-  #rejections = 0;
+  readonly admission: Admission;
   readonly #api: MemoryApi;
 
   constructor(api: MemoryApi) {
     this.#api = api;
-    api.admit = (plural, object) => this.#admit(plural, object);
+    this.admission = new Admission(api);
+  }
+
+  get quota(): Quota {
+    return this.admission.quota;
+  }
+
+  set quota(quota: Quota) {
+    this.admission.quota = quota;
   }
 
   get usable(): readonly SimulatedNode[] {
@@ -47,24 +60,20 @@ export class Nodes {
     );
   }
 
-  /** Responds to a GET of a Node or of the ResourceQuotas. Returns undefined for other paths. */
+  /** Responds to a GET of a Node, the ResourceQuotas or the LimitRanges. Returns undefined for other paths. */
   read(path: string): object | undefined {
     const [, plural = "", name] = /\/(nodes|resourcequotas|limitranges)(?:\/(.+))?$/.exec(path) ?? [];
     if (this.forbidden.has(plural))
       throw new ApiError({ status: 403, reason: "Forbidden", message: `cannot get resource "${plural}"` });
-    if (plural === "resourcequotas") {
-      const items = this.#limits().map(([name, limit]) => ({
-        metadata: { name },
-        status: { hard: { [name]: textOf(name, limit) }, used: { [name]: textOf(name, this.used(name)) } },
-      }));
-      return { items };
-    }
+    if (plural === "resourcequotas") return { items: this.admission.resourceQuotas };
+    if (plural === "limitranges" && this.admission.limitRanges.length > 0)
+      return { items: this.admission.limitRanges };
     if (plural !== "nodes") return undefined;
     const node = this.all.find((one) => one.name === name);
     if (node === undefined) throw new ApiError({ status: 404, reason: "NotFound", message: `node ${name}` });
     const taints =
       node.lostAtMs === undefined ? [] : [{ key: "node.kubernetes.io/unreachable", effect: "NoSchedule" }];
-    const labelSet = node.zone === undefined ? {} : { "topology.kubernetes.io/zone": node.zone };
+    const labelSet = definedOf({ "topology.kubernetes.io/zone": node.zone, pool: node.pool });
     return { metadata: { name, labels: labelSet }, spec: { unschedulable: node.isCordoned, taints } };
   }
 
@@ -85,26 +94,11 @@ export class Nodes {
     const claim = `${none} persistentvolumeclaim "${pvcNameOf(pod)}"`;
     if (pvc === undefined) return `${claim} not found.`;
     if (pvc.metadata.deletionTimestamp !== undefined) return `${claim} is being deleted.`;
-    const members = this.#api.all("pods").filter((one) => isMemberPod(one) && !hasTerminated(one));
-    const onNode = ({ name }: SimulatedNode) => members.filter((one) => nodeNameOf(one) === name);
-    const zone = this.zones.get(pvc.metadata.uid);
-    const obstacleOf = (node: SimulatedNode) => {
-      if (node.isCordoned === true) return "node(s) were unschedulable";
-      if (node.lostAtMs !== undefined) return "node(s) had untolerated taint(s)";
-      if (containerOf(pod)?.resources?.requests?.["cpu"] === tooManyCpus) return "Insufficient cpu";
-      if (onNode(node).length >= (node.slots ?? Number.POSITIVE_INFINITY)) return "Insufficient cpu";
-      if (this.isStorageExhausted && pvc["status"] === undefined && zone === undefined)
-        return "node(s) didn't find available persistent volumes to bind";
-      if (zone !== undefined && zone !== node.name)
-        return "node(s) didn't match PersistentVolume's node affinity";
-      if (onNode(node).length > 0 && repels(pod)) return "node(s) didn't match pod anti-affinity rules";
-      return onNode(node).some(repels)
-        ? "node(s) didn't satisfy existing pods anti-affinity rules"
-        : undefined;
-    };
+    const others = this.#api.all("pods").filter((one) => isMemberPod(one) && !hasTerminated(one));
+    const obstacleOf = (node: SimulatedNode) => this.obstacleOn(node, { pod, pvc, others });
     const [best] = this.all
       .filter((node) => obstacleOf(node) === undefined)
-      .sort((a, b) => onNode(a).length - onNode(b).length);
+      .sort((a, b) => podsOn(a, others).length - podsOn(b, others).length);
     if (best !== undefined) {
       if (this.areVolumesZonal) this.zones.set(pvc.metadata.uid, best.name);
       return best;
@@ -116,55 +110,54 @@ export class Nodes {
     return `${none} ${counted.sort().join(", ")}.`;
   }
 
-  /** Returns how much counts against a quota. Pods that have terminated or outlived their grace period do not. */
-  used(name: Limit): number {
-    const isStuck = ({ metadata: { deletionTimestamp = "" } }: StoredObject) =>
-      this.#api.wallMs() - Date.parse(deletionTimestamp) > 30_000;
-    const plural = pluralOf(name);
-    return this.#api
-      .all(plural)
-      .filter((one) => one.metadata.labels?.[labels.member] !== undefined)
-      .filter((one) => plural !== "pods" || !(hasTerminated(one) || isStuck(one)))
-      .reduce((sum, one) => sum + usageOf(name, one), 0);
+  /** Returns the scheduler's reason why the node does not take the Pod beside `others`. Without a PVC, the Pod gets a new one. */
+  obstacleOn(node: SimulatedNode, { pod, pvc, others }: Placement): string | undefined {
+    const neighbors = podsOn(node, others);
+    const zone = this.zones.get(pvc?.metadata.uid ?? "");
+    if (node.isCordoned === true) return "node(s) were unschedulable";
+    if (node.lostAtMs !== undefined) return "node(s) had untolerated taint(s)";
+    if (!isInPool(node, pod)) return "node(s) didn't match Pod's node affinity/selector";
+    if (containerOf(pod)?.resources?.requests?.["cpu"] === tooManyCpus) return "Insufficient cpu";
+    if (neighbors.length + (node.otherPods ?? 0) >= (node.slots ?? Number.POSITIVE_INFINITY))
+      return "Insufficient cpu";
+    if (this.isStorageExhausted && pvc?.["status"] === undefined && zone === undefined)
+      return "node(s) didn't find available persistent volumes to bind";
+    if (zone !== undefined && zone !== node.name)
+      return "node(s) didn't match PersistentVolume's node affinity";
+    if (neighbors.length > 0 && repels(pod)) return "node(s) didn't match pod anti-affinity rules";
+    return neighbors.some(repels) ? "node(s) didn't satisfy existing pods anti-affinity rules" : undefined;
   }
 
-  #limits(): readonly (readonly [Limit, number])[] {
-    return Object.entries(this.quota) as [Limit, number][];
-  }
-
-  /** Like the API server, it names only one of the exceeded quotas, and not always the same. */
-  #admit(plural: string, object: StoredObject): void {
-    const { metadata } = object;
-    if (metadata.labels?.[labels.member] === undefined) return;
-    const exceeded = this.#limits().filter(
-      ([name, limit]) =>
-        pluralOf(name) === plural &&
-        usageOf(name, object) > 0 &&
-        this.used(name) + usageOf(name, object) > limit,
-    );
-    if (exceeded.length === 0) return;
-    const [name, limit] = exceeded[this.#rejections++ % exceeded.length] as [Limit, number];
-    const [requested, used, limited] = [usageOf(name, object), this.used(name), limit].map(
-      (amount) => `${name}=${textOf(name, amount)}`,
-    );
-    const message = `${plural} "${metadata.name}" is forbidden: exceeded quota: ${name}, requested: ${requested}, used: ${used}, limited: ${limited}`;
-    throw new ApiError({ status: 403, reason: "Forbidden", message });
+  /** Schedules the Pending Pods of other applications, which have waited longer than any member's. */
+  placeOtherPods(): void {
+    if (this.pendingPods === 0) return;
+    const members = this.#api.all("pods").filter((one) => isMemberPod(one) && !hasTerminated(one));
+    for (const node of this.usable) {
+      const { slots = Number.POSITIVE_INFINITY, otherPods = 0 } = node;
+      if (this.pendingPods === 0 || podsOn(node, members).length + otherPods >= slots) continue;
+      node.otherPods = otherPods + 1;
+      this.pendingPods--;
+    }
   }
 }
 
-type Limit = keyof Nodes["quota"];
-
-const pluralOf = (name: Limit) => (name === "memory" ? "pods" : name);
-const textOf = (name: Limit, amount: number) => `${amount}${name === "memory" ? "Mi" : ""}`;
-
-export function usageOf(name: Limit, object: StoredObject): number {
-  return name === "memory"
-    ? amountOf(containerOf(object)?.resources?.requests?.["memory"] ?? 0) / 2 ** 20
-    : 1;
+interface Placement {
+  readonly pod: StoredObject;
+  readonly pvc: StoredObject | undefined;
+  readonly others: readonly StoredObject[];
 }
 
-export function hasTerminated(pod: StoredObject): boolean {
-  return (pod["status"] as { phase?: string } | undefined)?.phase === "Failed";
+function podsOn({ name }: SimulatedNode, pods: readonly StoredObject[]): readonly StoredObject[] {
+  return pods.filter((one) => nodeNameOf(one) === name);
+}
+
+/** Whether the node is in the pool that the Pod requires, by its selector or its affinity. */
+export function isInPool({ pool }: SimulatedNode, pod: StoredObject): boolean {
+  const { nodeSelector, affinity } = pod["spec"] as k8s.PodSpec;
+  const [term] =
+    affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? [];
+  const required = nodeSelector?.["pool"] ?? term?.matchExpressions?.[0]?.values?.[0];
+  return pool === undefined || required === undefined || required === pool;
 }
 
 /** Whether the Pod has a required anti-affinity, which is taken to keep it from the nodes of other members. */

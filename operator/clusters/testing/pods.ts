@@ -7,6 +7,7 @@ import {
   failToPull,
   failToRestore,
   hasMissingClass,
+  hasTerminated,
   isMemberPod,
   isReady,
   nodeNameOf,
@@ -17,7 +18,7 @@ import {
   setReady,
 } from "./kubelet.ts";
 import type { MemoryApi, StoredObject } from "./memory-api.ts";
-import { hasTerminated, Nodes } from "./nodes.ts";
+import { Nodes } from "./nodes.ts";
 
 /** The member processes, which are identified by their Pod's UID. */
 export interface Processes {
@@ -83,6 +84,7 @@ export class Pods {
 
   tick(): void {
     const api = this.#api;
+    this.nodes.placeOtherPods();
     for (const pod of this.all) {
       const { name, uid, deletionTimestamp } = pod.metadata;
       if (this.isLost(pod)) {
@@ -132,16 +134,26 @@ export class Pods {
 
   /** Requests an eviction, as a drain does. Returns false if the PodDisruptionBudget forbids it. */
   evict(pod: StoredObject): boolean {
-    const [budget] = this.#api.all("poddisruptionbudgets");
-    const { minAvailable = 0, selector } = (budget?.["spec"] ?? {}) as k8s.PodDisruptionBudget["spec"];
-    const roles = selector?.matchExpressions?.[0]?.values ?? ["voter"];
-    const isVoter = ({ metadata }: StoredObject) => roles.includes(metadata.labels?.[labels.role] ?? "");
-    const others = this.all.filter(
-      (one) => one !== pod && isVoter(one) && isReady(one) && one.metadata.deletionTimestamp === undefined,
-    );
-    if (isVoter(pod) && others.length < Number(minAvailable)) return false;
+    if (!this.mayEvict(pod)) return false;
     this.#api.delete("pods", pod.metadata.name);
     return true;
+  }
+
+  /** Follows the API server's rules for an eviction. */
+  mayEvict(pod: StoredObject): boolean {
+    const [budget] = this.#api.all("poddisruptionbudgets");
+    const { selector, unhealthyPodEvictionPolicy, ...spec } = (budget?.["spec"] ??
+      {}) as k8s.PodDisruptionBudget["spec"];
+    const roles = selector?.matchExpressions?.[0]?.values ?? ["voter"];
+    const isSelected = ({ metadata }: StoredObject) => roles.includes(metadata.labels?.[labels.role] ?? "");
+    const isRunning = (pod["status"] as { phase?: string } | undefined)?.phase === "Running";
+    if (budget === undefined || !isSelected(pod) || !isRunning || pod.metadata.deletionTimestamp) return true;
+    const desired = Number(spec.minAvailable);
+    const healthy = this.all.filter(
+      (one) => isSelected(one) && isReady(one) && !one.metadata.deletionTimestamp,
+    ).length;
+    const isMet = healthy >= desired && desired > 0;
+    return healthy > desired || (!isReady(pod) && (isMet || unhealthyPodEvictionPolicy === "AlwaysAllow"));
   }
 
   #start(pod: StoredObject): void {

@@ -1,5 +1,6 @@
 // A test harness that reconciles one simulated cluster, and can crash the operator at a chosen change.
 
+import { must } from "../../../node/common/lib.ts";
 import { isFull } from "../../../node/lib/testing/mode.ts";
 import type { Condition } from "../../api/conditions.ts";
 import { labels } from "../../api/group.ts";
@@ -203,6 +204,20 @@ export class Run {
 
   annotate(annotations: Readonly<Record<string, string>>): void {
     this.sim.api.edit("etcdlikeclusters", "c", { metadata: { annotations } });
+  }
+
+  /** Runs the `kubectl annotate` command in the Progressing condition. Throws if it has none. */
+  followAdvice(): void {
+    const { message = "" } = this.condition("Progressing") ?? {};
+    const command = /kubectl annotate (elc|pod) (\S+) -n default (?:--overwrite )?(\S+?)(?:=(\S+)|-)$/.exec(
+      message,
+    );
+    const [, kind, name = "", key = "", value = null] = must(command ?? undefined, "a command is named", {
+      message,
+    });
+    this.sim.api.edit(kind === "pod" ? "pods" : "etcdlikeclusters", name, {
+      metadata: { annotations: { [key]: value } },
+    });
   }
 
   /** Returns tls.crt of every Secret. */

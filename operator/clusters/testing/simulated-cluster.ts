@@ -4,8 +4,13 @@
 import { must } from "../../../node/common/lib.ts";
 import type { ClusterStatus } from "../../api/cluster-status.ts";
 import { annotations, labels } from "../../api/group.ts";
-import type { Defragmentation, Endpoint, Members, ProbeResult } from "../../member/port.ts";
-import { codes } from "../../member/port.ts";
+import {
+  codes,
+  type Defragmentation,
+  type Endpoint,
+  type Members,
+  type ProbeResult,
+} from "../../member/port.ts";
 import type { ExitReason } from "../../model/exits.ts";
 import { volumeNameOf } from "../../model/names.ts";
 import type { MemberList, MemberListEntry } from "../../model/observation.ts";
@@ -191,10 +196,11 @@ export class SimulatedCluster
     const isRestored = agent !== undefined;
     if (isRestored) this.restorations++;
     if (isRestored) this.accounts.restore(variableOf(this.api, agent, "ETCDLIKE_ROOT_PASSWORD"));
-    // Founders that failed before their cluster was recorded have not been in the client Service.
+    // Before a cluster ID is recorded, deletions.ts checks that the earlier founders could be discarded.
     const { clusterId, operation } = this.#status() ?? {};
-    const isRetry = clusterId === undefined && /^starting over/.test(operation?.reason ?? "");
-    if (this.#formations > 1 && !isRetry) this.#checkRestoreFormation(isRestored);
+    const areDiscarded = this.voters.every(({ name }) => this.api.get("etcdlikemembers", name) === undefined);
+    if (this.#formations > 1 && !(clusterId === undefined && areDiscarded))
+      this.#checkRestoreFormation(isRestored);
     const kept =
       operation?.survivor === undefined ? undefined : (this.diskOf(operation.survivor)?.writes ?? 0);
     // A retry does not count the writes of a restored founder that was lost, because the survivor never had them.

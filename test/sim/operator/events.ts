@@ -4,6 +4,7 @@ import { nodeNameOf, sidecar } from "../../../operator/clusters/testing/kubelet.
 import { type SimulatedNode, tooManyCpus } from "../../../operator/clusters/testing/nodes.ts";
 import { tooLittleCpu, tooLittleMemory } from "../../../operator/clusters/testing/pods.ts";
 import { exitReasons } from "../../../operator/model/exits.ts";
+import { constraintEventsOf } from "./constraints.ts";
 import { themes } from "./themes.ts";
 import { tlsFaults } from "./tls-events.ts";
 import { antiAffinity, missingImage, type World } from "./world.ts";
@@ -277,8 +278,11 @@ export function eventsOf(world: World): () => Promise<unknown> | undefined {
   if (world.isAboutBackups)
     kinds.splice(1, kinds.length, ...backups, ...Array(4).fill(backups.at(-1 - Number(world.isQuiet))));
   if (world.isAboutTls) kinds.splice(3, kinds.length, ...tlsFaults);
-  const themed = all.filter(([name]) => world.theme !== undefined && themes[world.theme].events.test(name));
-  if (themed.length > 0) kinds.splice(1, kinds.length, ...themed, ...themed);
+  const themed = [...all, ...Object.entries(constraintEventsOf(change))].filter(
+    ([name]) => world.theme !== undefined && themes[world.theme].events.test(name),
+  );
+  const isConstrained = world.theme === "nodes" || world.theme === "admission" || world.theme === "zones";
+  if (themed.length > 0) kinds.splice(isConstrained ? 4 : 1, kinds.length, ...themed, ...themed);
   return () => {
     const [name = "", event] = world.pick(kinds) ?? [];
     const details = event?.(world);

@@ -107,12 +107,6 @@ const guessingMutants: readonly Mutant[] = [
     ...edit("restore/decide/survivor", "survivor === undefined || isSecured === true", "true"),
   },
   {
-    name: "any full node shows that a healthy member is in the way",
-    breaks: "rule 1: c-",
-    seedStep: themes.room.step,
-    ...edit("members/decide/room", "isExplained && isSameSize", "isSameSize"),
-  },
-  {
     name: "a healthy member that is in the way is removed",
     breaks: "rule 1: the healthy",
     seedStep: themes.room.step,
@@ -128,19 +122,17 @@ const guessingMutants: readonly Mutant[] = [
     ),
   },
   {
-    name: "only the quota that a rejection names is checked",
+    name: "only the quota that the first rejection names is checked",
     breaks: "rule 1: c-",
-    seedStep: themes.room.step,
-    file: "model/quota-headroom.ts",
-    from: "isInScope(pod, quota))",
-    to: 'rejection.includes(": " + quota.metadata.name + ","))',
-  },
-  {
-    name: "the volume of a founder that has served is deleted",
-    breaks: "rule 1: volume",
-    seedStep: themes.bootstrap.step,
-    ...edit("bootstrap/decide/lost-seed", "const isEmpty =", "const isEmpty = true ||"),
-    more: [edit("bootstrap/decide/lost-seed", '"Bootstrap" && !isRunning', '"Bootstrap"')],
+    seedStep: themes.admission.step,
+    ...edit("members/pods", "const dryRunsMax = 32", "const dryRunsMax = 1"),
+    more: [
+      {
+        file: "model/quota-headroom.ts",
+        from: "|| isInScope(quota, wanted, isBestEffort) !== false",
+        to: "",
+      },
+    ],
   },
   {
     name: "a cluster that lacks a voter is not Degraded",
@@ -164,9 +156,86 @@ const guessingMutants: readonly Mutant[] = [
   },
 ];
 
+/** Each of these takes a member down, or keeps it down, without need. */
+const stoppingMutants: readonly Mutant[] = [
+  {
+    name: "an update ignores the figures of a quota's rejection",
+    breaks: "rule 1: c-",
+    seedStep: themes.admission.step,
+    file: "model/quota-headroom.ts",
+    from: "figures.get(fullNameOf(name)) ?? 0",
+    to: "0",
+  },
+  {
+    name: "a member whose new Pod is rejected stays down",
+    breaks: "rule 1: c-",
+    seedStep: themes.admission.step,
+    ...edit("members/decide/recreating", "if (undo !== undefined) yield undo;", ""),
+  },
+  {
+    name: "an update that was undone is tried again at once",
+    breaks: "rule 4",
+    seedStep: themes.admission.step,
+    ...edit("members/decide/undoing", "...(isUpdate && { rejectedUpdate })", ""),
+  },
+  {
+    name: "a healthy member is stopped for room on a node",
+    breaks: "rule 1: c-",
+    seedStep: themes.nodes.step,
+    ...edit(
+      "members/decide/replacing",
+      "holdsQuotaOf(view, old, successor)",
+      "mayMakeRoom(view, old, successor)",
+    ),
+  },
+  {
+    name: "a required node affinity is overlooked",
+    breaks: "rule 1: c-",
+    seedStep: themes.nodes.step,
+    file: "model/node-constraints.ts",
+    from: "!Array.isArray(terms) ||",
+    to: "true ||",
+  },
+  {
+    name: "founders are discarded for a changed spec, unless they are known to serve",
+    breaks: "rule 1: the founder",
+    seedStep: themes.bootstrap.step,
+    ...edit(
+      "bootstrap/decide/lost-seed",
+      "if (kept.length < quorum ||",
+      "if (isOutdated || kept.length < quorum ||",
+    ),
+  },
+  {
+    name: "founders that are lost are replaced, although one has data",
+    breaks: "rule 1: the founder",
+    seedStep: themes.bootstrap.step,
+    ...edit("bootstrap/decide/lost-seed", "if (kept.some(mayHaveData))", "if (false)"),
+  },
+  {
+    name: "a scale-in ignores zones",
+    breaks: "rule 1: a scale-in",
+    seedStep: themes.zones.step,
+    ...edit("members/decide/scaling", "(one) => zoneOf(view, one),", ""),
+  },
+  {
+    name: "a single member that crashes blocks a drain",
+    breaks: "rule 2: c-",
+    file: "render/objects.ts",
+    from: '"AlwaysAllow"',
+    to: '"IfHealthyBudget"',
+  },
+  {
+    name: "a learner keeps the room that a voter needs for the quorum",
+    breaks: "rule 2",
+    ...edit("members/decide/recreating", "rankOf(one) > rankOf(waiting)", "false"),
+  },
+];
+
 export const mutants: readonly Mutant[] = [
   ...clusterMutants,
   ...guessingMutants,
+  ...stoppingMutants,
   ...backupMutants.map((one) => ({ ...one, seedStep: backupSeedStep })),
   ...tlsMutants,
 ];

@@ -1,32 +1,90 @@
-// The rules about nodes, volumes and quotas: no healthy member is stopped for a Pod that cannot run, and none waits for a node that
-// is gone.
-import { nodeNameOf, pvcNameOf } from "../../../operator/clusters/testing/kubelet.ts";
-import { usageOf } from "../../../operator/clusters/testing/nodes.ts";
-import { amountOf } from "../../../operator/lib/quantity.ts";
+// The rules about nodes, volumes and quotas. A healthy member is stopped only if it can come back, a scale-in keeps the best spread,
+// a member that is down does not block a drain, and none waits for a node that is gone.
+
+import { annotations, labels } from "../../../operator/api/group.ts";
+import { isReady, nodeNameOf, pvcNameOf } from "../../../operator/clusters/testing/kubelet.ts";
+import type { StoredObject } from "../../../operator/clusters/testing/memory-api.ts";
 import type { World } from "./world.ts";
 
-/** Called before the operator deletes a Pod. */
-export function checkStop(world: World, name: string): void {
-  const { sim, run, spec } = world;
+/** The operator may act on a Node's labels that are this old. */
+const labelAgeMsMax = 6_000;
+
+/** Called before the operator deletes a Pod. Returns whether it stops a serving voter without being told to. */
+export function checkStop(world: World, name: string): boolean {
+  const { sim, run, spec, capacity } = world;
   const { nodes } = sim.pods;
   const pod = sim.api.get("pods", name);
-  const { type, member, replacement = "" } = run.cluster().status?.operation ?? {};
   const isServing = sim.hasQuorum && sim.voters.some((one) => one.name === name && sim.runs(one.id));
-  if (pod === undefined || pod.metadata.deletionTimestamp !== undefined || !isServing || member !== name)
-    return;
-  if (spec.replicas === 0 || spec.fencedMembers?.includes(name) || !sim.isReachable(name)) return;
-  const wanted = amountOf(spec.template.resources?.requests?.["memory"] ?? 0) / 2 ** 20;
-  const { memory = Number.POSITIVE_INFINITY } = nodes.quota;
-  if (type === "Update" && wanted > 0 && nodes.used("memory") - usageOf("memory", pod) + wanted > memory)
-    throw new Error(`rule 1: ${name} is stopped for an update that exceeds a quota`);
-  if (type !== "Replace") return;
-  world.count("a healthy member makes room");
+  if (pod === undefined || pod.metadata.deletionTimestamp !== undefined || !isServing) return false;
+  const { metadata, status } = run.cluster();
+  const { type, member, replacement = "" } = status?.operation ?? {};
+  const isAccepted = metadata.annotations?.[annotations.makeRoomFor] === replacement;
+  if (spec.replicas === 0 || spec.fencedMembers?.includes(name) || type === "Restore" || isAccepted)
+    return false;
+  // The operator cannot know that a member serves if it cannot reach it, or if that has only just started.
+  if (!sim.isReachable(name) || !isReady(pod) || status?.clusterId === undefined) return false;
+
+  const isLabelKnown = !nodes.forbidden.has("nodes") && sim.nowMs - world.relabeledAtMs > labelAgeMsMax;
+  if (isLabelKnown && !capacity.canReturn(pod))
+    throw new Error(`rule 1: ${name} is stopped, and cannot return to its node`);
+  const { admission } = nodes;
+  const others = admission.counted("pods").filter((one) => one !== pod);
+  // A webhook that rejects dry runs hides the quota's verdict.
   if (
-    JSON.stringify(sim.api.get("pods", replacement)?.["status"] ?? "").includes(
-      "available persistent volumes",
-    )
+    admission.deniedText === undefined &&
+    admission.exceededBy("pods", capacity.wantedPod(), others).length > 0
   )
-    throw new Error(`rule 1: ${name} is stopped for a successor that finds no volume`);
+    throw new Error(`rule 1: ${name} is stopped for a Pod that exceeds a quota`);
+  if (type !== "Replace" || member !== name) return true;
+  world.count("a healthy member makes room");
+  const successor = sim.api.get("pods", replacement);
+  if (successor !== undefined && nodeNameOf(successor) === undefined)
+    throw new Error(`rule 1: ${name} is stopped for room on a node, which any Pod may take`);
+  return true;
+}
+
+/** Called before the operator removes a voter from a cluster with more voters than spec.replicas. */
+export function checkScaleIn({ sim, spec }: World, name: string): void {
+  const { nodes } = sim.pods;
+  const zoneOf = (member: string) => nodes.nodeOf(sim.api.get("pods", member) as StoredObject)?.zone;
+  const isSettled = sim.voters.every(
+    (one) =>
+      sim.runs(one.id) &&
+      sim.isReachable(one.name) &&
+      sim.uptimeMsOf(one.name) > 0 &&
+      sim.hasLastingCopy(one) &&
+      zoneOf(one.name) !== undefined &&
+      ["pods", "etcdlikemembers"].every(
+        (plural) => !sim.api.get(plural, one.name)?.metadata.deletionTimestamp,
+      ),
+  );
+  if (!isSettled || nodes.forbidden.has("nodes") || spec.replicas === 0) return;
+  /** The fewest members that the fullest zone can be left with. */
+  const bestOf = (members: readonly string[]): number => {
+    const sizes = [...Map.groupBy(members, zoneOf).values()].map(({ length }) => length);
+    let most = 1;
+    while (sizes.reduce((sum, size) => sum + Math.min(size, most), 0) < spec.replicas) most++;
+    return most;
+  };
+  const names = sim.voters.map((one) => one.name);
+  if (bestOf(names.filter((one) => one !== name)) > bestOf(names))
+    throw new Error(`rule 1: a scale-in removes ${name}, which leaves more members in one zone than it must`);
+}
+
+/** Checks that a Pod that is not Ready can be evicted, if it is the only voter's or the others are a quorum. */
+export function checkDrain({ sim, spec, cutOff, run }: World): void {
+  const { votingMembers } = run.cluster().status ?? {};
+  // The operator cannot adapt the PodDisruptionBudget to voters that it has not seen.
+  if (spec.paused || spec.replicas === 0 || cutOff.size > 0 || votingMembers !== sim.voters.length) return;
+  const pods = sim.voters.flatMap(({ name }) => sim.api.get("pods", name) ?? []);
+  const ready = pods.filter(
+    (pod) =>
+      isReady(pod) && pod.metadata.labels?.[labels.role] === "voter" && !pod.metadata.deletionTimestamp,
+  );
+  const hasQuorum = run.condition("Available")?.status === "True" && ready.length > sim.voters.length / 2;
+  const blocked = pods.find((pod) => !isReady(pod) && !sim.pods.mayEvict(pod));
+  if (blocked !== undefined && (sim.voters.length === 1 || hasQuorum))
+    throw new Error(`rule 2: ${blocked.metadata.name} blocks a drain, although no quorum needs it`);
 }
 
 /** Checks that the operator does not idle beside a member whose volume was on a deleted node. */

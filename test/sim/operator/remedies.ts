@@ -5,7 +5,6 @@ import type { StoredObject } from "../../../operator/clusters/testing/memory-api
 import { tooManyCpus } from "../../../operator/clusters/testing/nodes.ts";
 import { foreignFingerprint } from "../../../operator/clusters/testing/overwriter.ts";
 import { tooLittleCpu, tooLittleMemory } from "../../../operator/clusters/testing/pods.ts";
-import { amountOf } from "../../../operator/lib/quantity.ts";
 import type { ExitReason } from "../../../operator/model/exits.ts";
 import { volumeNameOf } from "../../../operator/model/names.ts";
 import { missingImage, type World } from "./world.ts";
@@ -39,33 +38,8 @@ function clearFault(world: World, fault: ExitReason): void {
   for (const disk of disksWith(world, fault)) disk.fault = undefined;
 }
 
-/** The Pods that the cluster needs at once. A single member cannot leave before its successor has the data. */
-function podsNeeded({ spec, sim, run, counts }: World): number {
-  const isReplacing = run.cluster().status?.operation?.type === "Replace";
-  const running = sim.voters.filter(({ id }) => sim.runs(id)).length;
-  // Nor can a member leave first if it would leave a single voter, or the others would have no quorum.
-  const isTooSmall = sim.voters.length < 3 || running - 1 <= (sim.voters.length - 1) / 2;
-  // A healthy member makes room only if the operator has the facts, the cluster is whole, and that has not failed too often.
-  const { failedJoins = 0, updatedReplicas = 0, operation } = run.cluster().status ?? {};
-  const isHealthy = sim.voters.some(({ id, name }) => name === operation?.member && sim.runs(id));
-  const isWhole = running >= Math.max(spec.replicas, sim.voters.length);
-  const staysUp =
-    isHealthy &&
-    (sim.pods.nodes.forbidden.size > 0 ||
-      failedJoins >= 3 ||
-      !isWhole ||
-      updatedReplicas < Math.max(sim.voters.length, sim.pods.all.length));
-  const needsSpare = isReplacing && (isTooSmall || staysUp);
-  // A recreated EtcdLikeCluster has no record of who votes, so without a quorum every member needs a Pod.
-  const mayVote = counts.has("user: recreates the cluster object")
-    ? sim.api.all("etcdlikemembers")
-    : sim.voters;
-  return Math.max(
-    // A cluster keeps its size while a deleted PVC delays its hibernation.
-    spec.replicas || sim.voters.length,
-    needsSpare ? sim.voters.length + 1 : 0,
-    sim.hasQuorum ? 0 : Math.max(sim.voters.length, mayVote.length),
-  );
+function lacksRoom({ capacity }: World): boolean {
+  return capacity.permittedAction() === undefined;
 }
 
 function quarantined({ sim }: World): readonly StoredObject[] {
@@ -189,24 +163,7 @@ const remedies: readonly Remedy[] = [
   {
     name: "raise the quota",
     advice: /raise the namespace's ResourceQuota/,
-    isNeeded: (world) => {
-      const { nodes } = world.sim.pods;
-      const { pods = Number.NaN, persistentvolumeclaims = Number.NaN } = nodes.quota;
-      const { resources } = world.spec.template;
-      const podMib = resources === undefined ? 256 : amountOf(resources.requests?.["memory"] ?? 0) / 2 ** 20;
-      const { memory = Number.NaN } = nodes.quota;
-      // A Pod that cannot be updated first keeps its larger request.
-      const missingMib = (podsNeeded(world) - nodes.used("pods")) * podMib;
-      const neededMib = Math.max(podsNeeded(world) * podMib, nodes.used("memory") + missingMib);
-      // Without the quotas, the operator stops no member unless its new Pod fits beside the old one.
-      const isUnknown = nodes.forbidden.has("resourcequotas") && !Number.isNaN(pods);
-      return (
-        isUnknown ||
-        memory < neededMib ||
-        pods < podsNeeded(world) ||
-        persistentvolumeclaims <= nodes.used("persistentvolumeclaims")
-      );
-    },
+    isNeeded: (world) => Object.keys(world.sim.pods.nodes.quota).length > 0 && lacksRoom(world),
     apply: ({ sim }) => Object.assign(sim.pods.nodes, { quota: {} }),
   },
   {
@@ -216,19 +173,39 @@ const remedies: readonly Remedy[] = [
     apply: ({ sim }) => Object.assign(sim.pods.nodes, { isStorageExhausted: false }),
   },
   {
+    name: "accept the risk of making room",
+    advice: /--overwrite (etcdlike\.io\/make-room-for)=(\S+)/,
+    isNeeded: (world) =>
+      lacksRoom(world) && !world.counts.has("remedy: accept the risk of making room") && world.oneIn(2),
+    apply: ({ run }, [, key = "", value = ""]) => run.annotate({ [key]: value }),
+  },
+  {
     name: "add nodes",
     advice: /add or uncordon a node/,
-    isNeeded: (world) => {
-      const { usable, all } = world.sim.pods.nodes;
-      // The operator removes no healthy member for a Pod that may only be waiting for the end of a node's maintenance.
-      const isHeldBack =
-        world.run.cluster().status?.operation?.type === "Replace" && all.some((one) => one.isCordoned);
-      return usable.length < podsNeeded(world) + Number(isHeldBack);
+    isNeeded: (world) => !world.counts.has("remedy: add nodes") && lacksRoom(world),
+    apply: ({ sim: { pods } }) => {
+      const { all } = pods.nodes;
+      all.push(
+        ...Array.from({ length: 8 }, (_, i) => ({ name: `added-${all.length + i}`, pool: "storage" })),
+      );
+      // The other applications move to the new nodes.
+      pods.nodes.pendingPods = 0;
+      for (const node of all) node.otherPods = 0;
     },
-    apply: ({ sim }) => {
-      const { all } = sim.pods.nodes;
-      all.push(...Array.from({ length: 6 }, (_, i) => ({ name: `added-${all.length + i}` })));
-    },
+  },
+  {
+    name: "exempt the namespace",
+    advice: /or exempt the namespace/,
+    isNeeded: ({ sim }) => sim.pods.nodes.admission.deniedText !== undefined,
+    apply: ({ sim }) => Object.assign(sim.pods.nodes.admission, { deniedText: undefined }),
+  },
+  {
+    name: "continue the update",
+    advice: /kubectl annotate pod (\S+) -n default (etcdlike\.io\/rejected-update)-/,
+    isNeeded: ({ counts }) =>
+      counts.has("remedy: exempt the namespace") || counts.has("remedy: raise the quota"),
+    apply: ({ sim }, [, name = "", key = ""]) =>
+      sim.api.edit("pods", name, { metadata: { annotations: { [key]: null } } }),
   },
   {
     name: "delete a Pod by force",
@@ -239,11 +216,27 @@ const remedies: readonly Remedy[] = [
   },
   {
     name: "bring the nodes back",
-    advice: /Bring the nodes and volumes back/,
+    advice: /Bring the nodes and volumes back|bring back their nodes and volumes/,
     isNeeded: ({ sim }) =>
-      !sim.hasQuorum && sim.pods.nodes.all.some((one) => one.isCordoned || one.lostAtMs !== undefined),
-    apply: ({ sim }) =>
-      sim.pods.nodes.all.map((node) => Object.assign(node, { isCordoned: false, lostAtMs: undefined })),
+      !sim.hasQuorum &&
+      sim.pods.nodes.all.some(
+        (one) => one.isCordoned || one.lostAtMs !== undefined || one.pool === "other" || one.otherPods,
+      ),
+    apply: ({ sim: { pods } }) => {
+      pods.nodes.pendingPods = 0;
+      for (const node of pods.nodes.all)
+        Object.assign(
+          node,
+          { isCordoned: false, lostAtMs: undefined, otherPods: 0 },
+          node.pool && { pool: "storage" },
+        );
+    },
+  },
+  {
+    name: "discard the founders",
+    advice: /--overwrite (etcdlike\.io\/discard-founders)=(\S+)/,
+    isNeeded: lacksRoom,
+    apply: ({ run }, [, key = "", value = ""]) => run.annotate({ [key]: value }),
   },
   {
     name: "restore",

@@ -1,11 +1,12 @@
 // The rules that are checked while a seed runs. simulation.ts lists them. The simulated members and Pods check the rest of
 // rule 1 themselves, at each request.
 import type { ClusterStatus } from "../../../operator/api/cluster-status.ts";
+import type { StoredObject } from "../../../operator/clusters/testing/memory-api.ts";
 import { tooLittleCpu } from "../../../operator/clusters/testing/pods.ts";
 import type { ObjectMeta } from "../../../operator/kube/objects.ts";
 import { volumeNameOf } from "../../../operator/model/names.ts";
 import { problemsOf } from "../../../operator/plugin/status/problems.ts";
-import { checkStop, checkWaitForNode } from "./placement-rules.ts";
+import { checkDrain, checkScaleIn, checkStop, checkWaitForNode } from "./placement-rules.ts";
 import { isBadPod } from "./remedies.ts";
 import { Truth } from "./truth.ts";
 import { isHeartbeat, type Observer, type World } from "./world.ts";
@@ -22,6 +23,8 @@ export class Rules implements Observer {
   readonly #healedAtMs: number[] = [];
   /** The members whose early removal the operator has announced. */
   readonly #announced = new Set<string>();
+  /** By name, the serving voters that the operator has stopped and that have no Pod again, with the admission of that time. */
+  readonly #stopped = new Map<string, { readonly pod: StoredObject; readonly admission: string }>();
 
   constructor(world: World) {
     this.#world = world;
@@ -35,8 +38,14 @@ export class Rules implements Observer {
     sim.api.beforeChange = (request) => {
       beforeChange(request);
       const { method, path, query, body } = request;
+      if (method === "POST" && path.endsWith("/pods")) world.capacity.noteRequest(body as StoredObject);
       if (query?.["dryRun"] !== undefined) return;
-      if (method === "DELETE" && path.includes("/pods/")) checkStop(world, path.split("/").at(-1) ?? "");
+      const last = path.split("/").at(-1) ?? "";
+      if (method === "DELETE" && path.includes("/pods/") && checkStop(world, last))
+        this.#stopped.set(last, {
+          pod: sim.api.get("pods", last) as StoredObject,
+          admission: this.#admissionText(),
+        });
       const { status, metadata } = (body ?? {}) as { status?: ClusterStatus; metadata?: Partial<ObjectMeta> };
       if (path.includes("/secrets") && method !== "DELETE")
         world.tlsRules.beforeWrite(metadata?.name ?? path.split("/").at(-1) ?? "", metadata?.resourceVersion);
@@ -46,7 +55,8 @@ export class Rules implements Observer {
         .join("/")} ${metadata?.name ?? ""}`;
       if (!path.endsWith("/c/status") || status === undefined) {
         // A creation counts once it is admitted, because a rejected one is retried for as long as it is needed.
-        if (method === "POST") sim.api.admit(path.split("/").at(-1) ?? "", body as never);
+        if (method === "POST") sim.api.admit(last, sim.api.mutate(last, body as StoredObject));
+        if (method === "POST" && last === "pods") this.#stopped.delete(metadata?.name ?? "");
         const isTaken =
           method === "POST" && path.endsWith("/secrets") && sim.api.get("secrets", metadata?.name ?? "");
         if (!isTaken) wrote(`${method} ${target}`);
@@ -89,6 +99,30 @@ export class Rules implements Observer {
     }
   }
 
+  whenStuck(): void {
+    const { sim, spec } = this.#world;
+    const { admission } = sim.pods.nodes;
+    for (const [name, { pod, admission: before }] of this.#stopped) {
+      const isWanted =
+        sim.voters.some((one) => one.name === name && sim.hasLastingCopy(one)) && !spec.fencedMembers;
+      const mayStart =
+        !spec.paused && spec.replicas > 0 && this.#world.run.cluster().status?.operation?.type !== "Restore";
+      const fits =
+        admission.exceededBy("pods", admission.mutated(pod), admission.counted("pods")).length === 0;
+      if (
+        isWanted &&
+        mayStart &&
+        sim.api.get("pods", name) === undefined &&
+        (fits || before === this.#admissionText())
+      )
+        throw new Error(`rule 1: ${name} was stopped while it was healthy, and does not get a Pod again`);
+    }
+  }
+
+  #admissionText(): string {
+    return JSON.stringify(this.#world.sim.pods.nodes.admission);
+  }
+
   #checkTimeout(name: string): void {
     const downMs = this.#downMs.get(name) ?? 0;
     if (downMs + samplingMs < this.#world.spec.healing.replaceAfterSeconds * 1_000)
@@ -101,12 +135,14 @@ export class Rules implements Observer {
     const { sim, run, spec } = this.#world;
     const leaving = sim.voters.find((one) => one.id === id);
     const { type, replacement = "" } = run.cluster().status?.operation ?? {};
+    if (leaving === undefined && !sim.rejectsChanges) this.#world.capacity.removedLearners++;
     if (leaving === undefined || sim.rejectsChanges) return;
     const { name } = leaving;
     const isDeleted = (plural: string, name: string) => sim.api.get(plural, name)?.metadata.deletionTimestamp;
     const isRequested =
       isDeleted("etcdlikemembers", name) ?? isDeleted("persistentvolumeclaims", volumeNameOf(name));
     if (type === "Replace" && isRequested === undefined) this.#healedAtMs.push(sim.nowMs);
+    if (type === "Remove" && sim.voters.length > spec.replicas) checkScaleIn(this.#world, name);
     const successor = sim.entries.find(({ peerUrl }) => peerUrl.includes(`/${replacement}.`));
     const isSpare = type === "Replace" ? successor?.isLearner === false : sim.voters.length > spec.replicas;
     const pod = sim.api.get("pods", name);
@@ -147,6 +183,7 @@ export class Rules implements Observer {
     if (status?.clusterId === undefined) return;
     this.#truth.checkStatus(status, fail);
     checkWaitForNode(this.#world);
+    checkDrain(this.#world);
     if (this.#world.isAboutTls) this.#world.tlsRules.afterReconciles();
     if (available === "True" && !sim.hasQuorum) fail("Available without a quorum");
     const facts = { nowMs: sim.nowMs, cluster, snapshots: [], schedules: [], restores: [] };

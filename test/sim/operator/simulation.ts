@@ -1,10 +1,10 @@
 // The simulator of the operator. One seed draws a cluster and overlapping events (events.ts, backups.ts), runs the real
 // reconcilers against them, then lets the faults stop, and checks four rules:
 //
-// 1. Safety. The operator costs no quorum, and deletes no last lasting copy. It removes a healthy member before its successor
-//    votes only if the successor has no room, and says so. No member trusts a foreign CA.
-// 2. Liveness. The cluster reaches its spec, and then nothing more is written. If it cannot, a condition names a remedy
-//    (remedies.ts), and that remedy works.
+// 1. Safety. The operator costs no quorum, and deletes no last lasting copy. It discards no acknowledged write unasked,
+//    and takes a healthy member down only if it can bring it back (placement-rules.ts). No member trusts a foreign CA.
+// 2. Liveness. The cluster reaches its spec, and then nothing more is written. It may stay broken only if no
+//    permitted action could mend it (capacity.ts). A condition then names a remedy (remedies.ts), and that remedy works.
 // 3. Truth. The conditions and the kubectl plugin agree with the simulated state.
 // 4. Quiet. A run without faults emits no Warning. Retries end, and limits count only what their documentation says.
 import { annotations } from "../../../operator/api/group.ts";
@@ -98,25 +98,13 @@ async function settle(world: World): Promise<void> {
       if (backup !== undefined) throw new Error(`liveness: ${backup}`);
       return;
     }
-    if (isHeldUp(world)) throw new Error(`rule 2: a failed member waits for another operation: ${status()}`);
-    if (!(await applyRemedy(world)))
-      throw new Error(`rule 2: ${missing}, and no remedy is named: ${status()}`);
+    world.observer?.whenStuck();
+    if (await applyRemedy(world)) continue;
+    const action = world.capacity.permittedAction();
+    const why = action === undefined ? "no remedy is named" : `the operator does not ${action}`;
+    throw new Error(`rule 2: ${missing}, and ${why}: ${status()}`);
   }
   throw new Error(`rule 2: the remedies do not work: ${status()}`);
-}
-
-/** Whether the operator is stuck in a scale-out or an update, although it could replace a member that has lost its data. */
-function isHeldUp({ run, sim, spec, cutOff }: World): boolean {
-  const { type = "" } = run.cluster().status?.operation ?? {};
-  const mayHeal = sim.hasQuorum && cutOff.size === 0 && !spec.paused && spec.replicas > 0;
-  const hasFailed = ({ name }: { name: string }) =>
-    /DAMAGED|DATA_LOST/.test(run.cluster().status?.members?.find((one) => one.name === name)?.reason ?? "");
-  return (
-    mayHeal &&
-    spec.healing.maxReplacementsPerHour > 0 &&
-    /Add|Update/.test(type) &&
-    sim.voters.some(hasFailed)
-  );
 }
 
 function differenceFromSpec({ run, sim, spec }: World): string | undefined {

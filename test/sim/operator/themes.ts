@@ -7,6 +7,10 @@ export const themes = {
     step: 19,
     events: /changes the storage|deletes PVCs|deletes Pods|loses|crashes|scales|is cut off/,
   },
+  // The worlds of these themes have constraints that the others lack (constraints.ts), and draw more other events.
+  nodes: { step: 7, events: /relabels|Pending Pods|replaces members|restarts$|drains/ },
+  admission: { step: 9, events: /webhook|LimitRange|quota's scope|memory|replaces members/ },
+  zones: { step: 23, events: /scales|is killed/ },
 } as const;
 
 export type Theme = keyof typeof themes;

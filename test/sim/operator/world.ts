@@ -1,7 +1,7 @@
 // One seed's cluster, with its nodes, quota and spec, and the loop that advances its time and runs the operator.
 
 import { SeededRandom } from "../../../node/lib/random.ts";
-import type { ClusterSpec } from "../../../operator/api/cluster-spec.ts";
+import { type ClusterSpec, defaultVersion } from "../../../operator/api/cluster-spec.ts";
 import { reconcile } from "../../../operator/clusters/reconcile.ts";
 import { hasData } from "../../../operator/clusters/testing/member-model.ts";
 import type { StoredObject } from "../../../operator/clusters/testing/memory-api.ts";
@@ -13,6 +13,8 @@ import { MemberError } from "../../../operator/member/port.ts";
 import { type Choices, choicesOf } from "../choices.ts";
 import { backupSeedStep } from "./backup-mutants.ts";
 import { Backups } from "./backups.ts";
+import { Capacity } from "./capacity.ts";
+import { constrain } from "./constraints.ts";
 import { type Theme, themeOf } from "./themes.ts";
 import { tlsSeedStep } from "./tls-mutants.ts";
 import { TlsRules } from "./tls-rules.ts";
@@ -41,6 +43,8 @@ export interface Observer {
   beforeTick(ms: number): void;
   /** Called when the operator has nothing more to do at this instant, and its caches are current. */
   afterReconciles(): void;
+  /** Called when the operator has come to rest. */
+  whenStuck(): void;
 }
 
 export class World {
@@ -71,6 +75,9 @@ export class World {
   readonly cutOff = new Set<string>();
   /** The password Secrets that a user has deleted, as a backup has them. */
   readonly deletedLogins = new Map<string, StoredObject>();
+  /** When a node last lost its label. */
+  relabeledAtMs = 0;
+  readonly capacity = new Capacity(this);
   /** The ends of temporary faults. */
   #timers: { readonly atMs: number; readonly end: () => void }[] = [];
   #stepSeconds = 1;
@@ -86,7 +93,7 @@ export class World {
     const replicas = this.pick(this.isAboutBackups ? [1, 1, 3] : [1, 3, 3, 3, 3, 5]);
     const spec = {
       replicas,
-      version: this.pick(["0.4.0", "0.4.0", "0.4.0", "0.2.0"]),
+      version: this.pick([defaultVersion, defaultVersion, "0.4.0", "0.2.0"]),
       // Certificates take most of the time of a seed that has them.
       ...(!this.oneIn(25) && { tls: plaintext }),
       ...(this.isAboutTls && { tls: { ...plaintext, peer: mutual, client: mutual } }),
@@ -146,15 +153,16 @@ export class World {
           ? { lastTerm: 2, lastIndex: 1_000, commit: 1_000 }
           : undefined,
     });
-    const { all: nodes, areVolumesZonal, quota, forbidden } = pods.nodes;
+    constrain(this);
+    const { all: nodes, areVolumesZonal, forbidden } = pods.nodes;
     this.trace(
       JSON.stringify({
         isQuiet: this.isQuiet,
         areVolumesZonal,
-        quota,
         forbidden: [...forbidden],
+        admission: pods.nodes.admission,
         nodes,
-        spec,
+        spec: this.spec,
       }),
     );
   }

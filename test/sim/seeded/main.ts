@@ -2,9 +2,11 @@
 // ../operator and ../history:
 //   npm run sim -- --archive                       20,000 seeds (the others: 5,000) and every mutant
 //   npm run sim -- --archive --seed N --seeds M [--trace]
+//   npm run sim -- --archive --fresh --seeds M     M seeds from a random start, which the last line prints
 //   npm run sim -- --archive --mutants
 // Exits with 1 when a rule was broken or a mutant survived.
 
+import { randomInt } from "node:crypto";
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import { mutantsOf, runSeeds, type Task } from "./runs.ts";
@@ -20,6 +22,7 @@ const { values } = parseArgs({
     seeds: { type: "string" },
     workers: { type: "string", default: String(availableParallelism()) },
     trace: { type: "boolean", default: false },
+    fresh: { type: "boolean", default: false },
     mutants: { type: "boolean", default: false },
   },
 });
@@ -27,7 +30,7 @@ const simulator = values.operator ? "operator" : values.history ? "history" : "a
 const [seedsDefault, seedsPerTask] = simulator === "archive" ? ["20000", 500] : ["5000", 250];
 const { mutants } = await mutantsOf(simulator);
 const [first, seeds, workers] = [
-  values.seed,
+  values.fresh ? String(randomInt(10 ** 6, 10 ** 9)) : values.seed,
   values.seeds ?? (values.mutants ? "0" : seedsDefault),
   values.workers,
 ].map((text) => {

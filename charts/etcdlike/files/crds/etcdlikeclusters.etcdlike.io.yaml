@@ -2025,6 +2025,14 @@ spec:
                           - Follower
                           - Learner
                         description: Raft role of the member.
+                      standing:
+                        type: string
+                        enum:
+                          - Voter
+                          - Learner
+                          - Damaged
+                          - Removed
+                        description: Whether the member can vote, as far as it was last known. Unlike the role, it is kept while the cluster has no quorum, and then decides which member gets a Pod if not all Pods fit.
                       health:
                         type: string
                         enum:
@@ -2299,6 +2307,9 @@ spec:
                     isPreparing:
                       type: boolean
                       description: True until a restore stops the existing members, or a bootstrap creates its first Pod.
+                    awaitsFirstPod:
+                      type: boolean
+                      description: True until a restore creates the first Pod of its new member.
                     clusterId:
                       type: string
                       description: ID of the deleted cluster whose PVCs are being adopted.

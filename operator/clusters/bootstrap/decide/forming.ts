@@ -67,7 +67,9 @@ function stepToPods(
   founders: readonly MemberView[],
   { isFormed, why }: { readonly isFormed: boolean; readonly why: string },
 ): Step | undefined {
-  const isFirst = operation?.type === "Bootstrap" && operation.isPreparing === true;
+  const isFirst =
+    (operation?.type === "Bootstrap" && operation.isPreparing === true) ||
+    (operation?.type === "Restore" && operation.awaitsFirstPod === true);
   const initialClusterState = isFormed ? "existing" : "new";
   return forEach(founders, ({ name, pod, volume }) => {
     if (pod === undefined)

@@ -1,12 +1,16 @@
-// Starts over with other founders if too many are lost before the cluster is formed, or if the spec changes before they run. The
-// new founders have other names, and therefore another cluster ID.
+// Starts over with other founders if those of a Bootstrap or Restore cannot form the cluster. The new founders have other names,
+// and therefore another cluster ID.
 //
-// The client Service has not selected the old founders, but a client can reach a Pod through the headless Service. So the PVC of
-// a founder that may have run is quarantined, not deleted.
+// A client can reach a founder through the headless Service before the operator has seen the cluster, so a quorum of founders may
+// have acknowledged writes at any time. The operator therefore finishes every bootstrap that it can, and applies a changed spec
+// afterwards. It starts over by itself only after it has discarded so many founders that never ran that the rest are no quorum, or
+// if no founder has data left. Otherwise a user decides.
 
 import { must } from "../../../../node/common/lib.ts";
+import { annotations } from "../../../api/group.ts";
 import { canonical } from "../../../lib/canonical.ts";
 import { amountOf } from "../../../lib/quantity.ts";
+import type { Cause } from "../../../model/causes.ts";
 import { definedOf } from "../../../model/defined.ts";
 import { foundersOf } from "../../../model/names.ts";
 import type { PodFact } from "../../../model/observation.ts";
@@ -14,8 +18,15 @@ import type { BootstrapOperation, RestoreOperation } from "../../../model/operat
 import { quorumOf } from "../../../model/quorum.ts";
 import { isUsable } from "../../../model/volumes.ts";
 import { originOf } from "../../../render/restore-source.ts";
-import { act, begin, type Step } from "../../base/decision.ts";
-import { type MemberView, nameWithNode, needsReplacement, type View } from "../../base/view.ts";
+import { act, begin, type Step, wait } from "../../base/decision.ts";
+import { isStarting } from "../../base/outage.ts";
+import {
+  isLosingVolume,
+  type MemberView,
+  nameWithNode,
+  needsReplacement,
+  type View,
+} from "../../base/view.ts";
 import { isStuck, newName } from "../../members/decide/joining.ts";
 import { isTiedToNode } from "../../members/decide/room.ts";
 
@@ -40,52 +51,105 @@ export function whileDiscarding(view: View, operation: Founding): Step {
   return stepToDiscard(must(replacedFounderOf(view, operation), "one is left"), operation.reason);
 }
 
-/** Before the cluster of a Bootstrap or Restore is formed, begins again with other founders if that is necessary. */
+/** Before the cluster is formed, returns the next step towards other founders, or undefined while these should form it. */
 export function stepToStartOver(view: View, operation: Founding): Step | undefined {
   const founders = foundersIn(view, operation);
+  if (founders.length === 0 || founders.some(({ probe }) => probe?.isParticipating)) return undefined;
+  const isOutdated = operation.type === "Bootstrap" && founders.some((one) => differsFromSpec(view, one));
+  const changed = "the spec was changed";
+  if (operation.isPreparing === true) return isOutdated ? beginAgain(view, operation, changed) : undefined;
+
   const count = foundersOf(founders[0]?.member).length;
-  const { type, isPreparing } = operation;
-  const lost = founders.filter(
-    (one) => isUnrecoverable(view, one) || (!isUsable(one.volume) && (count > 1 || one.volume !== undefined)),
-  );
-  const isLost = count > 0 && isPreparing !== true && founders.length - lost.length < quorumOf(count);
-  const isRunning =
-    founders.filter(({ pod }) => pod?.isIdle === false && !pod.isRestoring).length >= quorumOf(count);
-  const isOutdated = type === "Bootstrap" && !isRunning && founders.some((one) => differsFromSpec(view, one));
-  if ((!isLost && !isOutdated) || founders.some(({ probe }) => probe?.isParticipating)) return undefined;
-  const cause = isOutdated
-    ? "the spec was changed"
-    : `${lost.map(nameWithNode).join(", ") || "a member"} was lost`;
+  const quorum = quorumOf(count);
+  const kept = founders.filter((one) => !isDiscarded(one));
+  const lost = kept.filter((one) => isLost(view, one, count));
+  const canForm = kept.length - lost.length >= quorum;
+  if (canForm && !isOutdated) return undefined;
+  const cause = isOutdated ? changed : `${lost.map(nameWithNode).join(", ") || "a member"} was lost`;
+  const { annotations: given } = view.observation.cluster.metadata;
+  if (kept.length < quorum || given?.[annotations.discardFounders] === operation.member)
+    return beginAgain(view, operation, cause);
+
+  const isInTheWay = (one: MemberView) => !canForm || !isStarting(view, one) || hasOtherOrigin(view, one);
+  const [first, ...others] = kept.filter((one) => hasNeverRun(one) && isInTheWay(one));
+  if (first !== undefined && kept.length - 1 - others.length < quorum) return stepToDiscard(first, cause);
+  if (canForm) return undefined;
+  const message = `the cluster may have acknowledged writes before ${lost.map(nameWithNode).join(", ")} failed`;
+  if (kept.some(mayHaveData)) return wait(message, "FoundersLost");
+  const warning = { reason: "FoundersLost", message: `${message}, and no member has data left` };
+  return { ...beginAgain(view, operation, cause), warning };
+}
+
+/** Adds to the obstacle of founders that may never form the cluster the command with which a user discards them. */
+export function withOfferToStartOver(view: View, obstacle: Cause): Cause {
+  const { operation, observation } = view;
+  const { metadata, status } = observation.cluster;
+  if (operation?.type !== "Bootstrap" && operation?.type !== "Restore") return obstacle;
+  const isOutdated =
+    operation.type === "Bootstrap" &&
+    status?.clusterId === undefined &&
+    foundersIn(view, operation).some((one) => differsFromSpec(view, one));
+  if (!isOutdated && obstacle.code !== "FoundersLost") return obstacle;
+  const { name: cluster, namespace } = metadata;
+  return { code: "FoundersMayHaveData", member: operation.member, cluster, namespace, obstacle };
+}
+
+function beginAgain(view: View, operation: Founding, cause: string): Step {
   const member = newName(view, 0);
   const reason = `starting over, because ${cause} before the cluster was formed`;
-  if (type === "Bootstrap") return begin(view.observation, { type, member, isPreparing: true, reason });
+  if (operation.type === "Bootstrap")
+    return begin(view.observation, { type: "Bootstrap", member, isPreparing: true, reason });
   const { run, runUid, runCreatedAt, survivor, isLossless, isSecured } = operation;
   const source = definedOf({ run, runUid, runCreatedAt, survivor, isLossless, isSecured });
-  return begin(view.observation, { type, member, ...source, reason });
+  return begin(view.observation, { type: "Restore", member, ...source, awaitsFirstPod: true, reason });
 }
 
-/** Deletes a founder. Nothing waits for its Pod to terminate. */
-export function stepToDiscard({ name, pod, volume }: MemberView, why: string): Step {
-  if (isUsable(volume)) {
-    const cannotStart = pod?.problem !== undefined || pod?.nodeName === undefined;
-    const hasNeverRun = pod?.isFirst === true && cannotStart && pod.exit === undefined && pod.restarts === 0;
-    // A restore fails only on a volume that has no data yet.
-    const isEmpty = volume.bound === undefined || hasNeverRun || pod?.restoreError !== undefined;
-    return act(
-      isEmpty
-        ? { kind: "DeleteVolume", name: volume.name, why }
-        : { kind: "QuarantineVolume", name: volume.name, reason: why, why },
-    );
-  }
-  if (pod?.isTerminating === false) return act({ kind: "DeletePod", name, uid: pod.uid, why });
-  return act({ kind: "DeleteMember", name, why });
+/** Stops a founder for good, and then deletes it. Nothing waits for its Pod to terminate. */
+export function stepToDiscard(one: MemberView, why: string): Step {
+  const { name, pod } = one;
+  if (isDiscarded(one)) return act({ kind: "DeleteMember", name, why });
+  // The init container also runs for a moment on a volume that has data.
+  const isEmpty = hasNeverRun(one) && (pod?.isRestoring !== true || pod.isFirst === true);
+  return act({ kind: "DiscardFounder", member: name, volumeFate: isEmpty ? "Delete" : "Quarantine", why });
 }
 
-function differsFromSpec({ observation }: View, { member }: MemberView): boolean {
-  const { storage, replicas } = observation.cluster.spec;
-  const found = originOf(observation);
+export function isDiscarded({ member }: MemberView): boolean {
+  return member?.metadata.annotations?.[annotations.discarded] === "true";
+}
+
+/** Whether the founder's PVC or Pod shows that no member has served from its volume. */
+function hasNeverRun({ pod, volume }: MemberView): boolean {
+  if (volume !== undefined && volume.bound === undefined && !volume.isLost) return true;
+  if (pod === undefined) return false;
+  // A restore runs, or fails, only on a volume that has no data yet.
+  if (pod.isRestoring === true || pod.restoreError !== undefined) return true;
+  // Neither a peer nor a client can find a Pod whose IP address is not published.
+  const isUnreached = pod.problem !== undefined || pod.address === undefined;
+  return pod.isFirst === true && isUnreached && pod.exit === undefined && pod.restarts === 0;
+}
+
+function mayHaveData(one: MemberView): boolean {
+  const hasVolume = isUsable(one.volume) || isLosingVolume(one);
+  return hasVolume && !hasNeverRun(one) && !needsReplacement(one) && one.exitReason !== "CLUSTER_MISMATCH";
+}
+
+/** A single founder gets a new PVC if it has none, because it cannot disagree with a peer. */
+function isLost(view: View, one: MemberView, founderCount: number): boolean {
   return (
-    (found.ok && canonical(found.origin ?? {}) !== canonical(member?.spec.restoreFrom ?? {})) ||
+    isUnrecoverable(view, one) || (!isUsable(one.volume) && (founderCount > 1 || one.volume !== undefined))
+  );
+}
+
+function hasOtherOrigin({ observation }: View, { member }: MemberView): boolean {
+  const found = originOf(observation);
+  return found.ok && canonical(found.origin ?? {}) !== canonical(member?.spec.restoreFrom ?? {});
+}
+
+function differsFromSpec(view: View, one: MemberView): boolean {
+  const { storage, replicas } = view.observation.cluster.spec;
+  const { member } = one;
+  return (
+    hasOtherOrigin(view, one) ||
     member?.spec.storage.storageClassName !== storage.storageClassName ||
     amountOf(member?.spec.storage.size ?? 0) !== amountOf(storage.size) ||
     (replicas > 0 && replicas < foundersOf(member).length)

@@ -5,8 +5,7 @@ import type { TrustRecord } from "../../../api/tls-status.ts";
 import type { AuthState, PasswordFact } from "../../../model/accounts.ts";
 import type { SecretFact } from "../../../model/certificates.ts";
 import type { ExitReason } from "../../../model/exits.ts";
-import type { Plane } from "../../../model/names.ts";
-import { initialClusterOf, peerUrlOf } from "../../../model/names.ts";
+import { initialClusterOf, type Plane, peerUrlOf } from "../../../model/names.ts";
 import type { Cluster, Defrag, Member, Role, User } from "../../../model/objects.ts";
 import type { MemberListEntry, ObjectFact, Observation, Probe } from "../../../model/observation.ts";
 import type { Restore, Snapshot } from "../../../model/snapshot-objects.ts";
@@ -193,7 +192,7 @@ export function observationOf(situation: Situation): Observation {
         ...(unschedulable === undefined
           ? { nodeName: `node-${name}`, address: `10.0.0.${names.indexOf(name)}` }
           : { unschedulable }),
-        role: "voter",
+        role: situation.learners?.includes(name) ? "learner" : "voter",
         caBundles: Object.fromEntries(
           Object.entries(observation.trust).map(([plane, { bundle }]) => [
             plane,

@@ -22,8 +22,8 @@ import { failJoin, failuresMax } from "./retries.ts";
 import { isTiedToNode } from "./room.ts";
 import { stepToUpdate } from "./updating.ts";
 
-/** How long a new member waits for a node before a healthy member makes room. It is the cluster autoscaler's default limit. */
-export const autoscalerMsMax = 900_000;
+/** The cluster autoscaler's default limit for the start of a node. */
+const autoscalerMsMax = 900_000;
 /** How long a new member's Pod may take to be scheduled where there is room for it, which includes provisioning its volume. */
 const schedulingMsMax = 180_000;
 
@@ -36,7 +36,7 @@ export interface Join {
   readonly joiner: MemberView | undefined;
   /** Whether the cluster no longer needs it. */
   readonly isObsolete: boolean;
-  /** Whether the old member is about to make room for it. */
+  /** Whether a user may let the old member make room for it. Another new member would have no more room. */
   readonly awaitsRoom?: boolean;
 }
 
@@ -105,9 +105,10 @@ function defectOf(view: View, joiner: MemberView): string | undefined {
 }
 
 /** Updated Pods may need less room. The pause before the next attempt lets the update begin. */
-function ifUpdateMayMakeRoom({ view, operation, name, joiner, awaitsRoom }: Join): Step | undefined {
-  if (joiner === undefined || !lacksRoom(view, joiner) || awaitsRoom === true) return undefined;
-  return stepToUpdate({ ...view, members: view.members.filter(isVoter) })?.kind === "Begin"
+function ifUpdateMayMakeRoom({ view, operation, name, joiner }: Join): Step | undefined {
+  if (joiner === undefined || !lacksRoom(view, joiner)) return undefined;
+  const next = stepToUpdate({ ...view, members: view.members.filter(isVoter) });
+  return next?.kind === "Begin" && next.operation.type === "Update"
     ? failJoin(view, operation, `${name} has no room, so the other members are updated first`)
     : undefined;
 }
@@ -125,7 +126,10 @@ function ifRoomWasMadeInVain({ view, operation, name, joiner }: Join): Step | un
 
 function ifLate({ view, operation, name, joiner, awaitsRoom }: Join): Step | undefined {
   const { cluster, nowMs, rejections } = view.observation;
-  if (awaitsRoom === true || (cluster.status?.failedJoins ?? 0) >= failuresMax.late) return undefined;
+  // The last new member stays however late it is, unless a healthy member is stopped for it.
+  const isLast = (cluster.status?.failedJoins ?? 0) >= failuresMax.late;
+  const makesRoom = operation.type === "Replace" && operation.makesRoom === true;
+  if (!makesRoom && (awaitsRoom === true || isLast)) return undefined;
   // A member that has waited for a node gets the whole deadline once it has one. The kubelet reports that a moment later.
   const { pod } = joiner ?? {};
   const placedMs =

@@ -44,8 +44,12 @@ function startedBy(
   switch (action.kind) {
     case "CreatePod":
       return { member: action.member, isFirst: action.initialClusterState === "new" };
+    case "RestorePod":
+      return { member: action.member, isFirst: false };
     case "DeletePod":
-      return action.isReplaced === true ? { member: action.name, isFirst: false } : undefined;
+      return action.isReplaced === true
+        ? { member: action.successor ?? action.name, isFirst: false }
+        : undefined;
     case "DeletePods": {
       const { member } = cluster.status?.operation ?? {};
       return member === undefined ? undefined : { member, isFirst: true };

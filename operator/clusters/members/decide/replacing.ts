@@ -2,8 +2,8 @@
 // phase has one function. docs/internals/operator.md has the diagram.
 
 import { must } from "../../../../node/common/lib.ts";
-import { operationFlagsRevision } from "../../../api/group.ts";
-import { isWithin, secondTime } from "../../../lib/time.ts";
+import { annotations, operationFlagsRevision } from "../../../api/group.ts";
+import { secondTime } from "../../../lib/time.ts";
 import type { ReplaceOperation } from "../../../model/operation.ts";
 import { act, type Step, wait } from "../../base/decision.ts";
 import { isStarting, waitForQuorum } from "../../base/outage.ts";
@@ -21,12 +21,20 @@ import {
   type View,
 } from "../../base/view.ts";
 import { needsClassChange } from "../../storage/decide/storage.ts";
-import { autoscalerMsMax, stepToGiveUp, stepToUndoJoin } from "./giving-up.ts";
+import { stepToGiveUp, stepToUndoJoin } from "./giving-up.ts";
 import { hasSpareVoter, reasonToReplace } from "./healing.ts";
 import { freeSlot, hasCaughtUp, stepToAddLearner, stepToCleanUpMember, stepToPromote } from "./joining.ts";
 import { stepToMoveLeader, stepToRemove, stepToReplaceCorruptLeader } from "./leaving.ts";
 import { failuresMax } from "./retries.ts";
-import { holdsRoomOf, isTiedToNode, mayHoldRoomOf } from "./room.ts";
+import {
+  cannotReturn,
+  canStopForSuccessor,
+  holdsQuotaOf,
+  isTiedToNode,
+  mayHoldRoomOf,
+  mayMakeRoom,
+} from "./room.ts";
+import { needsOtherNode } from "./updating.ts";
 
 /** Members count a peer as connected only after 5 s, and may reject a membership change until then. */
 const connectionsSettleMs = 10_000;
@@ -135,12 +143,7 @@ function withCleanUp({ view, operation, old }: Replacement, step: Step): Step {
 /** Returns the next step for the successor, up to its promotion. */
 function stepToJoin({ view, operation, old, successor }: Replacement): Step {
   const { replacement: name, reason: why } = operation;
-  const awaitsRoom =
-    old !== undefined &&
-    successor !== undefined &&
-    lacksRoom(view, successor) &&
-    operation.makesRoom !== true &&
-    mayMakeRoom(view, old, successor);
+  const awaitsRoom = old !== undefined && successor !== undefined && mayMakeRoom(view, old, successor);
   return (
     stepToGiveUp({ view, operation, name, joiner: successor, isObsolete: false, awaitsRoom }) ??
     stepToReplaceCorruptLeader(view, why) ??
@@ -167,6 +170,7 @@ function stepToWithdraw({ view, operation, old, successor }: Replacement): Step 
   const hasRecovered =
     (mayServe(old) || old.isFenced) &&
     !needsClassChange(view, old) &&
+    !needsOtherNode(view, old) &&
     reasonToReplace(view, old) === undefined;
   const isObsolete = hasRecovered || (hasSpareVoter(view) && mayRemove(view, old));
   return isObsolete
@@ -215,20 +219,26 @@ function stepToStopOld({ view, old, successor }: Replacement): Step | undefined 
   if (successor === undefined || old?.pod?.isTerminating !== false || !mayServe(old)) return undefined;
   if (!mayRestart(view, old)) return undefined;
   const why = `the Pod of ${successor.name} needs the room`;
-  return (
-    stepToMoveLeader(view, old, why) ?? act({ kind: "DeletePod", name: old.name, uid: old.pod.uid, why })
-  );
+  // Unless a user has decided it, the successor's Pod must pass a dry run first.
+  const check =
+    old.isFenced || isRiskAccepted(view, successor)
+      ? {}
+      : ({ isReplaced: true, successor: successor.name } as const);
+  const stop = act({ kind: "DeletePod", name: old.name, uid: old.pod.uid, ...check, why });
+  return rejectionOfStep(view, stop) === undefined ? (stepToMoveLeader(view, old, why) ?? stop) : undefined;
+}
+
+function isRiskAccepted({ observation: { cluster } }: View, successor: MemberView): boolean {
+  return cluster.metadata.annotations?.[annotations.makeRoomFor] === successor.name;
 }
 
 function stepToBeginMakingRoom({ view, operation, old, successor }: Replacement): Step | undefined {
-  if (successor === undefined || old?.pod?.isTerminating !== false || !mayServe(old)) return undefined;
-  if (!mayMakeRoom(view, old, successor)) return undefined;
-  const { cluster, nowMs } = view.observation;
-  // A short progress deadline shortens the wait. No autoscaler raises a quota.
-  const waitMs = Math.min(autoscalerMsMax, 1_500 * cluster.spec.progressDeadlineSeconds);
-  if (successor.pod !== undefined && isWithin(waitMs, operation.startedAt, nowMs)) return undefined;
+  if (old === undefined || successor === undefined || !lacksRoom(view, successor)) return undefined;
+  const { nowMs, crdRevision = operationFlagsRevision } = view.observation;
+  const isWanted = isRiskAccepted(view, successor) || isSafeToMakeRoom(view, old, successor);
+  if (!isWanted || !canStopForSuccessor(view, old) || crdRevision < operationFlagsRevision) return undefined;
   const why = `the Pod of ${successor.name} needs the room`;
-  // The data on a PVC that is being deleted is lost with the Pod, so that member could not come back.
+  // The data on a PVC that is being deleted is lost with the Pod, so that member has to go anyway.
   if (isLosingVolume(old)) {
     const step = stepToRemove(view, old, why);
     const message = `${old.name} is removed first, because ${why}`;
@@ -242,10 +252,11 @@ function stepToBeginMakingRoom({ view, operation, old, successor }: Replacement)
   };
 }
 
-function mayMakeRoom(view: View, old: MemberView, successor: MemberView): boolean {
-  const { cluster, crdRevision = operationFlagsRevision } = view.observation;
-  const isFull = view.healthyVoters >= Math.max(3, view.voters.length, cluster.spec.replicas);
-  const mayRetry =
-    (cluster.status?.failedJoins ?? 0) < failuresMax.late && crdRevision >= operationFlagsRevision;
-  return isFull && mayRetry && mayRemove(view, old) && holdsRoomOf(view, old, successor);
+/** Whether a quota is the successor's obstacle, and the old member can start again if another one follows. */
+function isSafeToMakeRoom(view: View, old: MemberView, successor: MemberView): boolean {
+  const { spec, status } = view.observation.cluster;
+  const isComplete = view.healthyVoters >= Math.max(view.voters.length, spec.replicas);
+  const mayRetry = (status?.failedJoins ?? 0) < failuresMax.late;
+  const canComeBack = isLosingVolume(old) || !cannotReturn(view, old);
+  return isComplete && mayRetry && canComeBack && holdsQuotaOf(view, old, successor);
 }

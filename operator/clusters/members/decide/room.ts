@@ -1,57 +1,83 @@
-// Finds out whether a member's Pod cannot start because another member's Pod takes its place on a node or in a ResourceQuota.
+// Decides whether one member gives up its Pod, so that another's fits on a node or in a ResourceQuota.
+//
+// A member without a vote to lose does so whenever that may help. A healthy one does so only for a quota, whose figures show that it
+// helps. The room on a full node cannot be reserved, because any Pending Pod may take it, so there a user must accept the risk.
 
-import type * as k8s from "../../../lib/manifests.ts";
-import type { NodeFact } from "../../../model/observation.ts";
+import type { Cause } from "../../../model/causes.ts";
+import { meetsConstraints } from "../../../model/node-constraints.ts";
 import { fitsQuotas } from "../../../model/quota-headroom.ts";
 import { podOf } from "../../../render/pod.ts";
-import { quotaMessageOf } from "../../base/rejected-steps.ts";
-import { findMember, type MemberView, mayRestart, mayServe, type View } from "../../base/view.ts";
+import { exceededQuotaOf } from "../../base/rejected-steps.ts";
+import {
+  findMember,
+  isLosingVolume,
+  type MemberView,
+  mayRemove,
+  mayRestart,
+  mayServe,
+  type View,
+} from "../../base/view.ts";
 
-/** The scheduler's reasons that another member's Pod can cause, and those that the Node object shows. */
+/** The scheduler's reasons that another member's Pod can cause. */
 const causedByPod = /anti-affinity|free ports|Insufficient|Too many pods|volume count/;
-const shownByNode = /were unschedulable|untolerated taint|Pod's node affinity/;
 
-/** Whether the Pod of `holder` may be what keeps out that of `waiting`. That is reason enough only if `holder` has no vote to lose. */
+/** Whether the Pod of `holder` may be what keeps out that of `waiting`. */
 export function mayHoldRoomOf(view: View, { pod }: MemberView, waiting: MemberView): boolean {
   if (pod === undefined || pod.isTerminating) return false;
-  if (quotaMessageOf(view, waiting) !== undefined) return waiting.volume !== undefined;
+  if (exceededQuotaOf(view, waiting) !== undefined) return waiting.volume !== undefined;
   return pod.nodeName !== undefined && causedByPod.test(waiting.pod?.unschedulable ?? "");
 }
 
-/** Whether the ResourceQuotas or the holder's Node show that the Pod of `waiting` fits once that of `holder` is gone. */
-export function holdsRoomOf(view: View, holder: MemberView, waiting: MemberView): boolean {
-  if (!mayHoldRoomOf(view, holder, waiting) || waiting.volume?.problem !== undefined) return false;
+/** Whether the ResourceQuotas admit the Pod of `waiting` once that of `holder` is gone. */
+export function holdsQuotaOf(view: View, holder: MemberView, waiting: MemberView): boolean {
   const { observation } = view;
-  const { pod, node } = holder;
+  const verdict = exceededQuotaOf(view, waiting);
+  if (verdict === undefined || holder.pod === undefined || !mayHoldRoomOf(view, holder, waiting))
+    return false;
+  if (waiting.volume?.problem !== undefined) return false;
   const wanted = podOf(observation, waiting.name, "existing").spec;
-  const rejection = quotaMessageOf(view, waiting);
-  if (rejection !== undefined)
-    return fitsQuotas(observation.quotas ?? [], { wanted, leaving: [pod?.spec ?? {}], rejection });
-  // The message counts one reason for each node, and names none. Any other reason, such as a missing volume, may be this node's.
-  const [reasons = ""] = (waiting.pod?.unschedulable ?? "").split(/\.(?: |$)/);
-  const isExplained = reasons
-    .split(/, (?=\d)/)
-    .every((one) => causedByPod.test(one) || shownByNode.test(one));
-  const isSameSize = pod?.templateHash === view.templateHash(holder.name);
-  return isExplained && isSameSize && typeof node === "object" && accepts(node, wanted);
+  return fitsQuotas(observation.quotas ?? [], { wanted, leaving: [holder.pod], verdict });
 }
 
-function accepts(
-  { isCordoned, labels, taints }: NodeFact,
-  { nodeSelector = {}, tolerations = [] }: k8s.PodSpec,
-): boolean {
-  const isTolerated = (taint: NodeFact["taints"][number]) =>
-    tolerations.some(
-      ({ key, effect, operator, value = "" }) =>
-        (key || taint.key) === taint.key &&
-        (effect || taint.effect) === taint.effect &&
-        (operator === "Exists" || value === (taint.value ?? "")),
-    );
+/**
+ * Whether the member's Node shows that neither its Pod nor an updated one would be scheduled there again. A cordoned node does not
+ * count, because its members have to go anyway.
+ */
+export function cannotReturn({ observation }: View, { name, member, pod, node }: MemberView): boolean {
+  if (member === undefined || pod?.spec === undefined || typeof node !== "object" || node.isCordoned)
+    return false;
   return (
-    !isCordoned &&
-    taints.every(isTolerated) &&
-    Object.entries(nodeSelector).every(([key, value]) => labels[key] === value)
+    !meetsConstraints(node, pod.spec) && !meetsConstraints(node, podOf(observation, name, "existing").spec)
   );
+}
+
+/** Whether stopping the healthy `old` member may make room for its successor, and leaves a quorum to admit that. */
+export function mayMakeRoom(view: View, old: MemberView, successor: MemberView): boolean {
+  const isOnUsableNode = exceededQuotaOf(view, successor) !== undefined || !cannotReturn(view, old);
+  return canStopForSuccessor(view, old) && mayHoldRoomOf(view, old, successor) && isOnUsableNode;
+}
+
+export function canStopForSuccessor(view: View, old: MemberView): boolean {
+  if (old.pod?.isTerminating !== false || !mayServe(old) || view.voters.length < 3 || !mayRemove(view, old))
+    return false;
+  return isLosingVolume(old) || mayRestart(view, old);
+}
+
+/** Adds to the obstacle of a successor the command with which a user lets the old member make room. */
+export function withOfferToMakeRoom(view: View, obstacle: Cause): Cause {
+  const { operation, observation } = view;
+  if (operation?.type !== "Replace" || operation.makesRoom === true) return obstacle;
+  const [old, successor] = [findMember(view, operation.member), findMember(view, operation.replacement)];
+  if (old === undefined || successor === undefined || !mayMakeRoom(view, old, successor)) return obstacle;
+  const { name: cluster, namespace } = observation.cluster.metadata;
+  return {
+    code: "NoRoomForSuccessor",
+    member: old.name,
+    successor: successor.name,
+    cluster,
+    namespace,
+    obstacle,
+  };
 }
 
 /** Whether the member's Pod cannot be scheduled, and its bound volume may keep it from nodes that would take a successor. */
@@ -62,19 +88,4 @@ export function isTiedToNode({ pod, volume, node }: MemberView): boolean {
     node?.isCordoned === true ||
     /volume node affinity conflict|PersistentVolume's node affinity/.test(pod.unschedulable)
   );
-}
-
-/** Returns a sentence on how a user can make room for a successor, or "" if none waits beside a healthy member. */
-export function roomAdviceOf(view: View): string {
-  const { member, replacement } = view.observation.cluster.status?.operation ?? {};
-  const [old, joiner] = [findMember(view, member), findMember(view, replacement)];
-  if (
-    old === undefined ||
-    joiner === undefined ||
-    !mayServe(old) ||
-    !mayRestart(view, old) ||
-    !mayHoldRoomOf(view, old, joiner)
-  )
-    return "";
-  return `. If stopping ${old.name} would make room, you can also add it to spec.fencedMembers`;
 }

@@ -8,10 +8,14 @@ import {
   type MemberView,
   mayRemove,
   type View,
+  zoneOf,
 } from "../../base/view.ts";
 import { needsClassChange } from "../../storage/decide/storage.ts";
 import { beginReplace, freeSlot, learnersOf, needsTwoLearners, newName } from "./joining.ts";
 import { stepToWaitForRetry } from "./retries.ts";
+
+/** A member that is down for longer than this leaves in a scale-in, even if that makes the spread worse. */
+const restartMsMax = 120_000;
 
 /** Removes what is left of a member that has left, and a learner that is no longer wanted. Both may be in a new member's way. */
 export function stepToRemoveLeftover(view: View): Step | undefined {
@@ -58,8 +62,14 @@ export function stepToScale(view: View): Step | undefined {
     return stepToAdd(view);
   }
   if (count === replicas || replicas === 0) return undefined;
-  const leaving = view.members.toSorted(removalOrder(view))[0];
+  const ordered = view.members.toSorted(removalOrder(view));
+  const unhealthy = ordered.find(({ health }) => health !== "Healthy");
+  const leaving = unhealthy ?? ordered[0];
   if (leaving === undefined) return undefined;
+  // A member that is only restarting must not cost a zone its last member.
+  const isNeeded = crowdingOrder(view)(leaving, ordered[0] ?? leaving) > 0;
+  if (isNeeded && !leaving.isFenced && view.observation.nowMs - leaving.sinceMs < restartMsMax)
+    return waitForHealth("not removing a member", leaving);
   if (!mayRemove(view, leaving)) {
     return wait(`removing ${leaving.name} would lose quorum`, "QuorumAtRisk");
   }
@@ -93,16 +103,37 @@ export function stepToChangeStorageClass(view: View): Step | undefined {
   return beginReplace(view, next, `spec.storage.storageClassName is ${storage.storageClassName}`);
 }
 
-/** Orders members for removal: unhealthy ones first, then followers, then those that share a node, then the highest slot. */
-function removalOrder(view: View): (a: MemberView, b: MemberView) => number {
-  const colocatedCount = (one: MemberView) =>
-    view.members.filter(
-      (other) => other.pod?.nodeName !== undefined && other.pod.nodeName === one.pod?.nodeName,
-    ).length;
+type Order = (a: MemberView, b: MemberView) => number;
+
+/** Orders members for removal: those in the most crowded places first, then followers, then the highest slot. */
+function removalOrder(view: View): Order {
+  const byCrowding = crowdingOrder(view);
   return (a, b) =>
-    Number(a.health === "Healthy") - Number(b.health === "Healthy") ||
+    byCrowding(a, b) ||
     Number(a.isLeader) - Number(b.isLeader) ||
-    colocatedCount(b) - colocatedCount(a) ||
     (b.member?.spec.slot ?? 0) - (a.member?.spec.slot ?? 0) ||
     compare(a.name, b.name);
+}
+
+/** Compares how many members share their zone, then the domains of spec.spread.topologyKeys, and then their node. */
+function crowdingOrder(view: View): Order {
+  const keys = view.observation.cluster.spec.spread.topologyKeys.filter(
+    (key) => key !== "kubernetes.io/hostname",
+  );
+  const places: readonly ((one: MemberView) => string | undefined)[] = [
+    (one) => zoneOf(view, one),
+    ...keys.map(
+      (key) => (one: MemberView) => (typeof one.node === "object" ? one.node.labels[key] : undefined),
+    ),
+    (one) => one.nodeName,
+  ];
+  const countsOf = (one: MemberView) =>
+    places.map((placeOf) =>
+      placeOf(one) === undefined ? 1 : view.members.filter((other) => placeOf(other) === placeOf(one)).length,
+    );
+  return (a, b) => {
+    const ofA = countsOf(a);
+    const differences = countsOf(b).map((count, i) => count - (ofA[i] ?? 0));
+    return differences.find((difference) => difference !== 0) ?? 0;
+  };
 }

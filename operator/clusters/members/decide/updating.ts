@@ -1,25 +1,27 @@
-// Keeps each member's Pod in place and up to date: the rolling update, and the Pods that are missing or do not work.
+// Keeps each member's Pod up to date: the rolling update, and the outdated Pods that do not work.
 
-import { joinerOf, type Operation, type UpdateOperation } from "../../../model/operation.ts";
+import type { UpdateOperation } from "../../../model/operation.ts";
 import { jwtKeyRefOf } from "../../../model/secret-copies.ts";
-import { isUsable } from "../../../model/volumes.ts";
 import { act, begin, type Step, wait, waitForHealth } from "../../base/decision.ts";
 import { isStarting, waitForQuorum } from "../../base/outage.ts";
-import { lacksRoom, rejectionOfStep } from "../../base/rejected-steps.ts";
+import { rejectionOfStep } from "../../base/rejected-steps.ts";
 import {
   findMember,
   isLosingVolume,
   isVoter,
   type MemberView,
   mayRestart,
+  mayServe,
   mustTransferLeadership,
   type View,
 } from "../../base/view.ts";
 import { checkNewQuotaFits } from "../../storage/decide/quota.ts";
 import { reasonToReplace } from "./healing.ts";
+import { beginReplace } from "./joining.ts";
 import { stepToMoveLeader } from "./leaving.ts";
 import { podBlockerOf } from "./pod-preconditions.ts";
-import { mayHoldRoomOf } from "./room.ts";
+import { cannotReturn } from "./room.ts";
+import { hasRejectedUpdate, waitIfUpdateRejected } from "./undoing.ts";
 
 /** Members that all respond, but have had no leader for this long, are not in an ordinary election. */
 const electionMsMax = 30_000;
@@ -35,7 +37,7 @@ export function* stepsToReplaceBrokenPods(view: View): Generator<Step> {
       status?.clusterId === undefined ||
       (status.operation?.type === "Restore" && status.operation.member === name);
     if (spec.updateStrategy.type === "OnDelete" && !isFounder) continue;
-    if (isLosingVolume(one) || !isOutOfService(view, one)) continue;
+    if (isLosingVolume(one) || !isOutOfService(view, one) || hasRejectedUpdate(view, one)) continue;
     // A Pod that mounts the original JWT Secret instead of the cluster's copy cannot restart once the original is gone.
     const isCurrent =
       pod.templateHash === templateHash(name) &&
@@ -58,45 +60,9 @@ function isOutOfService({ members, hasQuorum, observation }: View, one: MemberVi
   return isLeaderless && observation.nowMs - sinceMs > electionMsMax;
 }
 
-/** Recreates missing or terminated Pods on the same volumes, which is enough to recover from most failures. */
-export function* stepsToRecreatePods(view: View, operation: Operation | undefined): Generator<Step> {
-  const { members, hasQuorum } = view;
-  const joiner = joinerOf(operation);
-  const isNew = ({ name, probe, pod }: MemberView) =>
-    probe?.isLearner ?? (name === joiner && pod?.role !== "voter");
-  // Without quorum a learner is of no use, so it gives its room to a voter, and gets a Pod again only after the voters.
-  const waiting = hasQuorum
-    ? undefined
-    : members.find((one) => !isNew(one) && isUsable(one.volume) && lacksRoom(view, one));
-  for (const one of members.toSorted((a, b) => Number(isNew(a)) - Number(isNew(b)))) {
-    const { name, member, pod, volume } = one;
-    // A member that is being removed also gets its Pod back, because it is a voter until it leaves the member list.
-    if (member === undefined || one.isFenced || !isUsable(volume)) continue;
-    // Without quorum the member list is unknown, so every member gets a Pod, which may restore the quorum.
-    const makesRoom =
-      operation?.type === "Replace" &&
-      operation.makesRoom === true &&
-      operation.isAbandoned !== true &&
-      name === operation.member;
-    const isManaged = hasQuorum && (name === joiner || one.entry === undefined || makesRoom);
-    if (waiting !== undefined && isNew(one)) {
-      const why = `${waiting.name} needs the room to restore quorum`;
-      if (pod !== undefined && mayHoldRoomOf(view, one, waiting))
-        yield act({ kind: "DeletePod", name, uid: pod.uid, why });
-    } else if (pod?.isTerminating === false && (pod.phase === "Failed" || pod.phase === "Succeeded")) {
-      yield act({ kind: "DeletePod", name, uid: pod.uid, why: `its Pod terminated with phase ${pod.phase}` });
-    } else if (pod === undefined && !isManaged && member.spec.initialCluster !== undefined) {
-      yield act({
-        kind: "CreatePod",
-        member: name,
-        initialClusterState: "existing",
-        why: "the member has no Pod",
-      });
-    }
-  }
-}
-
 export function stepToUpdate(view: View): Step | undefined {
+  const rejected = waitIfUpdateRejected(view);
+  if (rejected !== undefined) return rejected;
   const { spec } = view.observation.cluster;
   const outdated = view.members
     .filter((one) => one.pod?.isTerminating === false && one.pod.templateHash !== view.templateHash(one.name))
@@ -120,6 +86,12 @@ export function stepToUpdate(view: View): Step | undefined {
   }
   const tooLarge = checkNewQuotaFits(view.observation, outdated);
   if (tooLarge !== undefined) return tooLarge;
+  if (needsOtherNode(view, outdated))
+    return beginReplace(
+      view,
+      outdated,
+      "its Pod does not match the spec, and its node would not take it back",
+    );
   if (!mayRestart(view, outdated))
     return wait(`restarting ${outdated.name} would lose quorum`, "QuorumAtRisk");
   const { name, pod } = outdated;
@@ -139,15 +111,25 @@ export function stepOfUpdate(view: View, { member: name, reason: why }: UpdateOp
   const { pod } = updated;
   if (view.hasQuorum && isBeyondUpdate(view, updated)) return { kind: "Finish" };
   if (pod === undefined || pod.isTerminating) return wait(`the Pod of ${name} is being recreated`);
-  if (pod.templateHash !== view.templateHash(name)) {
+  const undone = { kind: "Finish", isUndone: true } as const;
+  const isRejected = hasRejectedUpdate(view, updated);
+  if (pod.templateHash !== view.templateHash(name) && !isRejected) {
     const replaced = act({ kind: "DeletePod", name, uid: pod.uid, isReplaced: true, why });
-    const undone = { kind: "Finish", isUndone: true } as const;
-    if (!mayRestart(view, updated) || podBlockerOf(view.observation, name) !== undefined) return undone;
+    const isBlocked = podBlockerOf(view.observation, name) !== undefined || needsOtherNode(view, updated);
+    if (!mayRestart(view, updated) || isBlocked) return undone;
     const transfer = stepToMoveLeader(view, updated, why);
     return transfer ?? (rejectionOfStep(view, replaced) === undefined ? replaced : undone);
   }
-  if (updated.health === "Healthy") return { kind: "Finish" };
+  if (updated.health === "Healthy") return isRejected ? undone : { kind: "Finish" };
   return wait(`${name} is not healthy yet: ${updated.reason}`);
+}
+
+/** Whether a serving member is due for an update, but could not return to its node. It is then replaced instead of restarted. */
+export function needsOtherNode(view: View, one: MemberView): boolean {
+  const isDue =
+    view.observation.cluster.spec.updateStrategy.type !== "OnDelete" &&
+    one.pod?.templateHash !== view.templateHash(one.name);
+  return isDue && mayServe(one) && cannotReturn(view, one);
 }
 
 /** Whether the member is down and a new Pod is not the remedy, for example because its old Pod is stuck terminating. */

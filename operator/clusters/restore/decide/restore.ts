@@ -60,7 +60,14 @@ export function stepToRestore(view: View, newName: string): Step | undefined {
   if (restore === undefined || isLastUnreported(view)) return undefined;
   const { name, uid, creationTimestamp } = restore.metadata;
   const record = {
-    ...({ type: "Restore", member: newName, run: name, runUid: uid, isPreparing: true } as const),
+    ...({
+      type: "Restore",
+      member: newName,
+      run: name,
+      runUid: uid,
+      isPreparing: true,
+      awaitsFirstPod: true,
+    } as const),
     // The time is recorded because the EtcdLikeRestore may be deleted before the restore ends.
     ...(creationTimestamp === undefined ? {} : { runCreatedAt: creationTimestamp }),
   };

@@ -1,6 +1,6 @@
 // The Restore operation, whose source a trial restore has verified (snapshots/decide/decide-restore.ts). A new founder forms a
-// cluster with another token, and so with IDs that the old members cannot join. Until then the old PVCs are untouched, so deleting
-// the EtcdLikeRestore brings the old members back. `restorePhaseOf` names the phase, and each phase has one function.
+// cluster with another token, and so with IDs that the old members cannot join. The old PVCs are untouched, so until the founder
+// runs, deleting the EtcdLikeRestore brings the old members back. `restorePhaseOf` names the phase, and each phase has one function.
 // docs/internals/operator.md has the diagram.
 
 import { must } from "../../../../node/common/lib.ts";
@@ -15,10 +15,11 @@ import { isUsable } from "../../../model/volumes.ts";
 import { originOfRestore } from "../../../render/restore-source.ts";
 import { stepToRootPassword } from "../../accounts/decide/auth.ts";
 import { act, type Step, wait } from "../../base/decision.ts";
-import { lockoutOf } from "../../base/outage.ts";
+import { isStarting, lockoutOf } from "../../base/outage.ts";
 import { findMember, type MemberView, type View } from "../../base/view.ts";
 import { stepToAdmitClients, stepToStartFounders } from "../../bootstrap/decide/forming.ts";
 import {
+  isDiscarded,
   isDiscardedSeedPod,
   replacedFounderOf,
   stepToDiscard,
@@ -53,7 +54,8 @@ export function restorePhaseOf(view: View, operation: RestoreOperation): keyof t
   const founder = findMember(view, operation.member);
   if (hasFormed(view, founder)) return "AdmittingClients";
   const restore = findRestore(view, operation);
-  if (restore === undefined || restore.metadata.deletionTimestamp !== undefined) return "RollingBack";
+  if (restore === undefined || restore.metadata.deletionTimestamp !== undefined)
+    return mayHaveClients(view, founder) ? "Forming" : "RollingBack";
   if (replacedFounderOf(view, operation) !== undefined) return "Discarding";
   if (founder?.member === undefined || founder.volume === undefined || hasOtherClass(view, founder))
     return "Preparing";
@@ -88,6 +90,11 @@ function whileStopping(view: View, operation: RestoreOperation): Step {
 /** The founder restores the data and starts, and its cluster ID is recorded. */
 function whileForming(view: View, operation: RestoreOperation): Step {
   const founder = founderOf(view, operation);
+  // The founder has started before the rollback could stop it.
+  if (operation.isAbandoned === true) {
+    const { isAbandoned: _, ...resumed } = operation;
+    return { kind: "UpdateOperation", operation: resumed };
+  }
   return (
     stepToStartOver(view, operation) ??
     (founder.pod === undefined ? stepToRootPassword(view) : undefined) ??
@@ -116,9 +123,18 @@ function whileRollingBack(view: View, operation: RestoreOperation): Step {
   // The founder gets a Pod only after all old Pods are gone. From then on it may have run without the operator seeing it.
   const hasOldPods = oldPodsOf(view, operation).length > 0;
   const isEmpty = founder.pod === undefined && (operation.isPreparing === true || hasOldPods);
-  if (!isEmpty && isUsable(founder.volume)) return stepToDiscard(founder, why);
+  if (!isEmpty && isUsable(founder.volume) && !isDiscarded(founder)) return stepToDiscard(founder, why);
   const fate = isUsable(founder.volume) ? "Delete" : "Quarantine";
   return stepToCleanUpMember(view, founder, fate, why) ?? { kind: "Finish" };
+}
+
+/** Whether the founder runs. A client can reach it through the headless Service, so it is too late for a rollback. */
+function mayHaveClients(view: View, founder: MemberView | undefined): boolean {
+  if (founder?.pod === undefined || founder.pod.isTerminating) return false;
+  const { isReady, isIdle, isRestoring } = founder.pod;
+  return (
+    founder.probe !== undefined || isReady || (isIdle === false && !isRestoring && isStarting(view, founder))
+  );
 }
 
 function findRestore({ observation }: View, { runUid }: RestoreOperation): Restore | undefined {
@@ -147,7 +163,8 @@ function stepIfSurvivorLost(view: View, operation: RestoreOperation): Step | und
   const { survivor, member } = operation;
   if (survivor === undefined || isUsable(findMember(view, survivor)?.volume)) return undefined;
   // A founder that runs has the volume mounted, or has copied the data.
-  if (findMember(view, member)?.pod?.isIdle === false) return undefined;
+  const founder = findMember(view, member);
+  if (founder?.pod?.isIdle === false || founder?.probe !== undefined) return undefined;
   return reject(restoreOf(view, operation), `the volume of ${survivor} was lost`);
 }
 

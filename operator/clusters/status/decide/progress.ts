@@ -11,7 +11,8 @@ import type { Step } from "../../base/decision.ts";
 import { isStopping } from "../../base/outage.ts";
 import { rejectionOfStep } from "../../base/rejected-steps.ts";
 import type { View } from "../../base/view.ts";
-import { roomAdviceOf } from "../../members/decide/room.ts";
+import { withOfferToStartOver } from "../../bootstrap/decide/lost-seed.ts";
+import { withOfferToMakeRoom } from "../../members/decide/room.ts";
 import { type Explained, reportOf } from "./findings.ts";
 
 const operationReasons = {
@@ -32,8 +33,8 @@ export function progressingOf(view: View, step: Step, { operation }: ClusterStat
   const type = "Progressing";
   const obstacle = obstacleOf(view, step);
   if (obstacle !== undefined) {
-    const { message, findings } = reportOf(obstacle);
-    return { type, isTrue: false, reason: obstacle.reason, message: message + roomAdviceOf(view), findings };
+    const cause = withOfferToStartOver(view, withOfferToMakeRoom(view, obstacle.cause));
+    return { type, isTrue: false, reason: obstacle.reason, ...reportOf({ ...obstacle, cause }) };
   }
   const waiting = step.kind === "Wait" ? step : undefined;
   if (operation !== undefined && !(step.kind === "Idle" && isStopping(view.observation))) {
@@ -87,7 +88,7 @@ export function obstacleOf(view: View, step: Step): (Finding & Pick<Progressing,
   }
   if (step.kind !== "Wait" || step.reason === "Paused") return undefined;
   const { reason, message, cause = { code: reason } } = step;
-  if (reason === "MigrationPaused") return { reason, message, cause };
+  if (reason === "MigrationPaused" || reason === "UpdateRejected") return { reason, message, cause };
   if (reason !== "Waiting") return { reason: "Blocked", message, cause };
   const { name, problem } = view.members.find((one) => one.problem !== undefined) ?? {};
   if (problem === undefined) return undefined;

@@ -3,14 +3,12 @@
 import { archiveConditionRevision } from "../../../api/group.ts";
 import type { Finding } from "../../../model/causes.ts";
 import { quorumOf } from "../../../model/quorum.ts";
-import { isVoter, type MemberView, type View } from "../../base/view.ts";
+import { isVoter, type MemberView, type View, zoneOf } from "../../base/view.ts";
 import { type Explained, reportOf } from "./findings.ts";
 
 export function spreadConditionsOf(view: View): readonly Explained[] {
-  const { cluster, zones, crdRevision = archiveConditionRevision } = view.observation;
+  const { cluster, crdRevision = archiveConditionRevision } = view.observation;
   const voters = view.members.filter((one) => (view.hasQuorum ? isVoter(one) : one.pod?.role === "voter"));
-  const zoneOf = ({ name, node }: MemberView) =>
-    (typeof node === "object" ? node.labels["topology.kubernetes.io/zone"] : zones?.[name]) || undefined;
   if (Math.max(view.voters.length, cluster.spec.replicas) === 1) {
     // The PodDisruptionBudget lets a sole member be evicted, so that drains never hang.
     const message =
@@ -19,14 +17,19 @@ export function spreadConditionsOf(view: View): readonly Explained[] {
     return [{ type: "SurvivesDrain", isTrue: false, reason: "OneMember", message }];
   }
   const inNode = concentrationOf(view, voters, "node", ({ nodeName }) => nodeName);
-  const inZone = concentrationOf(view, voters, "zone", zoneOf);
+  const inZone = concentrationOf(view, voters, "zone", (one) => zoneOf(view, one));
   const drain: Explained = {
     type: "SurvivesDrain",
     isTrue: inNode === undefined,
     reason: inNode === undefined ? "SeveralMembers" : "QuorumOnOneNode",
     ...reportOf(inNode ?? { message: "node drains evict one member at a time" }),
   };
-  if (voters.length < 3 || !voters.every(zoneOf) || crdRevision < archiveConditionRevision) return [drain];
+  if (
+    voters.length < 3 ||
+    !voters.every((one) => zoneOf(view, one)) ||
+    crdRevision < archiveConditionRevision
+  )
+    return [drain];
   const reason = inZone === undefined ? "SeveralZones" : "QuorumInOneZone";
   const report = reportOf(inZone ?? { message: "the loss of one zone leaves a quorum" });
   return [drain, { type: "SurvivesZoneLoss", isTrue: inZone === undefined, reason, ...report }];

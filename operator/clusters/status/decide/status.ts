@@ -16,7 +16,7 @@ import { revisionCeilingOf } from "../../../model/revisions.ts";
 import { hasTls } from "../../../model/tls-names.ts";
 import { accountsPlanOf } from "../../accounts/decide/accounts.ts";
 import { bindingStatusOf, withBindingRecords } from "../../accounts/decide/bindings.ts";
-import type { Decision, Step } from "../../base/decision.ts";
+import { actionsOf, type Decision, type Step } from "../../base/decision.ts";
 import { interruptionRecordOf, stageOf } from "../../base/outage.ts";
 import {
   displayNameOf,
@@ -31,6 +31,7 @@ import { bootstrapPhaseOf } from "../../bootstrap/decide/bootstrap.ts";
 import { lineageRecordOf } from "../../bootstrap/decide/lineage.ts";
 import { creationRecordOf } from "../../bootstrap/decide/record.ts";
 import { isRequested } from "../../members/decide/healing.ts";
+import { standingOf } from "../../members/decide/recreating.ts";
 import { replacementPhaseOf } from "../../members/decide/replacing.ts";
 import { retryRecordOf } from "../../members/decide/retries.ts";
 import { migrationRecordOf } from "../../migration/decide/migration-start.ts";
@@ -131,10 +132,10 @@ function asStored(
   if (crdRevision >= causesRevision) return status;
   const { stage: _stage, causes: _causes, members = [], operation, archive, ...rest } = status;
   const withoutCause = <T extends { readonly cause?: string }>({ cause: _, ...kept }: T) => kept;
-  const withoutPhase = ({ phase: _, ...kept }: OperationRecord) => kept;
+  const withoutPhase = ({ phase: _phase, awaitsFirstPod: _flag, ...kept }: OperationRecord) => kept;
   return {
     ...rest,
-    members: members.map(withoutCause),
+    members: members.map(({ standing: _, ...one }) => withoutCause(one)),
     ...(operation && { operation: withoutPhase(operation) }),
     ...(archive && { archive: withoutCause(archive) }),
   };
@@ -221,10 +222,14 @@ function lastRestoreOf({ observation }: View, step: Step): ClusterStatus["lastRe
 }
 
 function withMessage(operation: OperationRecord, step: Step) {
-  const { message: _, isPreparing, ...rest } = operation;
+  const { message: _, isPreparing, awaitsFirstPod, ...rest } = operation;
+  const createsPod = actionsOf(step).some(
+    (one) => one.kind === "CreatePod" && one.member === operation.member,
+  );
   return {
     ...rest,
     ...(isPreparing === true && !endsPreparation(operation, step) ? { isPreparing } : {}),
+    ...(awaitsFirstPod === true && !createsPod && { awaitsFirstPod }),
     ...(step.kind === "Wait" ? { message: plainLine(explain(step)).slice(0, 1_024) } : {}),
   };
 }
@@ -264,6 +269,7 @@ function memberStatusOf(view: View, one: MemberView): MemberStatus {
     probe?.revision === undefined ? before?.revision : debounced(before?.revision, probe.revision);
   return {
     name: one.name,
+    standing: standingOf(view, one),
     health: one.health,
     since: secondTime(one.sinceMs),
     ...definedOf({ id, nodeName, role, release, revision, cause: one.cause } as const),
