@@ -18,7 +18,7 @@ export interface Stage {
 export const stages: readonly Stage[] = [
   {
     addressing: "ipv4",
-    files: ["plugin-without-crds", "upgrade", "published", "local-install"],
+    files: ["plugin-without-crds", "upgrade", "upgrade-midway", "published", "local-install"],
     parallelFile: "kubeadm",
     installsCrds: true,
   },
@@ -58,7 +58,7 @@ export const stages: readonly Stage[] = [
 const nightlyFiles = [
   ...["migration", "archiver", "restores", "archive", "disaster", "manual-application", "operator-kills"],
   ...["day-two", "kube-apiserver", "cluster-chart", "release", "short", "timing", "dual-stack"],
-  ...["kamaji", "matrix-scoped", "matrix-ipv4", "matrix-ipv6", "platforms", "audit-log"],
+  ...["kamaji", "matrix-scoped", "matrix-ipv4", "matrix-ipv6", "platforms", "audit-log", "upgrade-midway"],
 ];
 
 /** Whether the name filters from the command line select this file. */
