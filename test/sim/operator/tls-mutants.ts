@@ -83,7 +83,7 @@ export const tlsMutants: readonly Mutant[] = [
     name: "a member that clients do not trust yet enters the client Service",
     breaks: "rule 1: the holder of",
     ...inDecision("standby"),
-    from: "if (hasPendingCa(observation, leaf)) return true;",
-    to: "",
+    from: 'pending.indexOf(leaf.fact?.signer ?? "") + 1;',
+    to: "0;",
   },
 ];

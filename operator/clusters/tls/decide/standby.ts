@@ -5,7 +5,7 @@ import { hasEarlyClientCa } from "../../../model/trust.ts";
 import type { Action } from "../../base/action.ts";
 import { act, type Step } from "../../base/decision.ts";
 import type { MemberView, View } from "../../base/view.ts";
-import { hasPendingCa, lacksCertificate, leavesOf } from "./leaves.ts";
+import { lacksCertificate, leavesOf } from "./leaves.ts";
 import { reloadMs, writtenMsOf } from "./loading.ts";
 
 /** Moves the Pods of voters out of and into the client Service. */
@@ -37,11 +37,12 @@ export function withStandby(view: View, step: Step): Step {
 
 /** A Service without endpoints would also fail the clients that have loaded the new CA, so some other voter must serve. */
 function needsStandby(view: View, one: MemberView): boolean {
-  if (!mayBeDistrusted(view, one)) return false;
+  const newness = newnessOf(view, one);
+  if (newness === 0) return false;
   const { type = "", member: leaving } = view.observation.cluster.status?.operation ?? {};
   return view.members.some((other) => {
     const { name, pod, entry } = other;
-    if (pod?.role !== "voter" || pod.isTerminating || mayBeDistrusted(view, other)) return false;
+    if (pod?.role !== "voter" || pod.isTerminating || newnessOf(view, other) >= newness) return false;
     if (name === leaving && ["Replace", "Remove", "Update", "Restore"].includes(type)) return false;
     // Without a quorum no Pod is Ready, and none is moved.
     return view.hasQuorum
@@ -50,15 +51,20 @@ function needsStandby(view: View, one: MemberView): boolean {
   });
 }
 
-function mayBeDistrusted({ observation }: View, { name, pod }: MemberView): boolean {
-  if (!hasEarlyClientCa(observation.trust, observation.secrets) || pod?.isPlaintext) return false;
+/**
+ * Returns 0 if all clients trust the member's certificate, and otherwise the position of its CA among the pending ones, from 1. There
+ * are several if a CA is lost again while it replaces a lost one. Clients load them in that order.
+ */
+function newnessOf({ observation }: View, { name, pod }: MemberView): number {
+  if (!hasEarlyClientCa(observation.trust, observation.secrets) || pod?.isPlaintext) return 0;
   const leaf = leavesOf(observation, "client").find(({ member }) => member === name);
-  if (leaf === undefined) return false;
-  if (hasPendingCa(observation, leaf)) return true;
-  if (pod === undefined || (pod.role === "voter" && !pod.isStandby)) return false;
+  if (leaf === undefined) return 0;
+  const pending = observation.trust?.client?.record?.pending ?? [];
+  const position = pending.indexOf(leaf.fact?.signer ?? "") + 1;
+  if (position > 0 || pod === undefined || (pod.role === "voter" && !pod.isStandby)) return position;
   // The member's certificate is unknown while its Secret is missing, or was written after the Pod had mounted it.
-  if (lacksCertificate(observation, leaf)) return true;
+  if (lacksCertificate(observation, leaf)) return 1;
   const writtenMs = writtenMsOf(leaf.fact);
   const isRewritten = pod.isStandby === true || writtenMs > (pod.createdMs ?? 0);
-  return isRewritten && observation.nowMs < writtenMs + reloadMs;
+  return isRewritten && observation.nowMs < writtenMs + reloadMs ? 1 : 0;
 }
