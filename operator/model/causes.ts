@@ -1,10 +1,11 @@
 // A cause says as a code why something does not work, with the details that its advice needs. Decisions, Events and the plugin
 // compare codes, never sentences. advice.ts builds the sentence last.
 
+import type { CauseStatus } from "../api/cluster-status.ts";
 import type { ProblemReason } from "../api/reasons.ts";
-import type { Rejection, RejectionReason } from "../kube/rejection.ts";
+import { type Rejection, type RejectionReason, rejectionOfPod } from "../kube/rejection.ts";
 import type { ExitReason } from "./exits.ts";
-import type { Problem } from "./observation.ts";
+import type { Cluster } from "./objects.ts";
 
 /** Why the operator waits. `Waiting` resolves by itself, and the other reasons need a user's attention. */
 export type WaitReason =
@@ -59,6 +60,9 @@ export type PlainCode =
   | HealthCode
   | WaitReason
   | RejectionReason
+  | "Restarting"
+  | "AlarmNoSpace"
+  | "AlarmCorrupt"
   | "QuotaUnknown"
   | "ResizeFailed"
   | "DeadlineExceeded"
@@ -109,6 +113,14 @@ export interface Finding {
   readonly member?: string;
 }
 
+/** A problem that Kubernetes reports about a Pod or a PVC. */
+export interface Problem {
+  readonly reason: ProblemReason;
+  readonly message: string;
+  /** Set if more is known than the reason says. */
+  readonly cause?: Cause;
+}
+
 export function causeOfProblem({ reason, cause }: Problem): Cause {
   return cause ?? { code: reason };
 }
@@ -121,3 +133,13 @@ export function causeOfRejection({ reason, quota }: Rejection): Cause {
 
 /** Why status.archive has a message. `ArchiverFailing` and `ArchiveBlocked` may be faults of the destination. */
 export type ArchiveCode = "ArchiverNotRunning" | "ArchiverFailing" | "ArchiveBlocked" | "RehearsalNotRunning";
+
+/** Returns the cause of a Pod's rejection, of which only the API server's message was kept. */
+export function causeOfRejectedPod(message: string): Cause {
+  return causeOfRejection(rejectionOfPod(message));
+}
+
+/** Returns the first cause behind the condition of this type. */
+export function causeOf({ status }: Cluster, type: string): CauseStatus | undefined {
+  return status?.causes?.find(({ condition }) => condition === type);
+}

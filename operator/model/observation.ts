@@ -1,13 +1,12 @@
 // The input of a decision: everything that was read about one cluster, as plain data.
 
 import type { ArchiveStatus } from "../api/backup-spec.ts";
-import type { ProblemReason } from "../api/reasons.ts";
 import type { OwnerReference } from "../kube/objects.ts";
 import type { Rejection } from "../kube/rejection.ts";
 import type * as k8s from "../lib/manifests.ts";
 import type { AuthState, PasswordFact } from "./accounts.ts";
 import type { Bindings } from "./bindings.ts";
-import type { Cause } from "./causes.ts";
+import type { Problem } from "./causes.ts";
 import type { CaCertificate, DisownedSecret, Overwrite, SecretFact } from "./certificates.ts";
 import type { ExitReason } from "./exits.ts";
 import type { Cluster, Defrag, Member, Role, User } from "./objects.ts";
@@ -249,14 +248,6 @@ export interface NodeFact {
   readonly labels: Readonly<Record<string, string>>;
   /** The taints that keep new Pods away. A node that is not ready has one too. */
   readonly taints: readonly { readonly key?: string; readonly value?: string; readonly effect?: string }[];
-}
-
-/** A problem that Kubernetes reports about a Pod or a PVC. */
-export interface Problem {
-  readonly reason: ProblemReason;
-  readonly message: string;
-  /** Set if more is known than the reason says. */
-  readonly cause?: Cause;
 }
 
 export interface PodExit {

@@ -53,8 +53,9 @@ function archiveCodeOf({ message }: ArchiveStatus): ArchiveCode | undefined {
   return isOperators ? "ArchiverNotRunning" : "ArchiverFailing";
 }
 
-function causesOf({ type: condition, reason, message: text }: Condition): readonly CauseStatus[] {
+function causesOf({ type: condition, status, reason, message: text }: Condition): readonly CauseStatus[] {
   if (!["Available", "Progressing", "SurvivesDrain", "SurvivesZoneLoss"].includes(condition)) return [];
+  if (condition === "Available" && status === "True") return [];
   const [sentence = "", advice] = text.split(adviceSeparator);
   const message = sentence.replace(/: if this lasts, check the NetworkPolicies.*/, "");
   const [, member] = / while (\S+) is not healthy/.exec(message) ?? [];

@@ -1,7 +1,7 @@
 // Finds out from a Pod's status why it does not run. The messages are Kubernetes' own, and tell the user what to correct.
 
 import type * as k8s from "../lib/manifests.ts";
-import type { Problem } from "./observation.ts";
+import type { Problem } from "./causes.ts";
 
 export type Pod = k8s.StoredPod;
 export type ContainerStatus = k8s.ContainerStatus;

@@ -5,6 +5,7 @@ import type { KubeObject, OwnerReference } from "../kube/objects.ts";
 import type * as k8s from "../lib/manifests.ts";
 import { damageReportsOf } from "../model/history.ts";
 import type { Cluster } from "../model/objects.ts";
+import { withCodes } from "../model/older-status.ts";
 import { containerOf, type Pod, problemOfPod, unschedulableText } from "../model/pod-problems.ts";
 import {
   type ArchiverFact,
@@ -50,7 +51,8 @@ export function clusterOf(
   caches: Caches,
   { metadata, spec }: Snapshot | Schedule | Restore,
 ): Cluster | undefined {
-  return findIn(caches.clusters(), { namespace: metadata.namespace, name: spec.clusterRef.name });
+  const cluster = findIn(caches.clusters(), { namespace: metadata.namespace, name: spec.clusterRef.name });
+  return cluster && withCodes(cluster);
 }
 
 export function snapshotsIn(caches: Caches, namespace: string): readonly Snapshot[] {

@@ -2,14 +2,13 @@
 
 import type { MemberStatus } from "../../api/cluster-status.ts";
 import { loginHealthRevision } from "../../api/group.ts";
-import type { HealthCode } from "../../model/causes.ts";
+import type { HealthCode, Problem } from "../../model/causes.ts";
 import type {
   MemberListEntry,
   NodeFact,
   Observation,
   PodFact,
   Probe,
-  Problem,
   VolumeFact,
 } from "../../model/observation.ts";
 

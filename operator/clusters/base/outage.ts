@@ -35,6 +35,7 @@ const readinessLagMs = 60_000;
 export interface Outage {
   readonly reason: "LoginRefused" | "MembersUnreachable" | "Restarting" | "QuorumLost";
   readonly message: string;
+  /** Set if more is known than the reason says. */
   readonly cause?: Cause;
 }
 

@@ -1,6 +1,7 @@
 // Groups an observation by member: each member with its Pod, PVC, member list entry and health.
 
 import { secondTime } from "../../lib/time.ts";
+import type { Problem } from "../../model/causes.ts";
 import { type ExitReason, remedies } from "../../model/exits.ts";
 import { migrationOf, migrationUrlOf, sourceEntriesOf } from "../../model/migration.ts";
 import { externalMemberNameOf, memberOfPeerUrl, peerUrlOf } from "../../model/names.ts";
@@ -11,7 +12,6 @@ import type {
   Observation,
   PodFact,
   Probe,
-  Problem,
   VolumeFact,
 } from "../../model/observation.ts";
 import { type Operation, parseOperation } from "../../model/operation.ts";

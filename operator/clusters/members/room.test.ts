@@ -105,6 +105,18 @@ test("a healthy member makes room in a full quota by itself", async () => {
   assert.deepEqual([...phases].filter(Boolean), ["Joining", "MakingRoom", "JoiningAlone", "CleaningUp"]);
 });
 
+test("a member that has made room in a quota gets it back before the next successor", async () => {
+  const { run, nodes, old } = await fullCluster();
+  const { sim } = run;
+  nodes.quota = { pods: 3 };
+  nodes.isStorageExhausted = true;
+  sim.api.delete("etcdlikemembers", old);
+  const successor = () => run.cluster().status?.operation?.replacement ?? "";
+  await run.until(() => sim.api.get("pods", successor()) !== undefined);
+  sim.api.delete("etcdlikemembers", successor());
+  await run.until(() => sim.api.get("pods", old) !== undefined, 20);
+});
+
 for (const hasSpareNode of [true, false])
   test(`an update ${hasSpareNode ? "replaces" : "does not stop"} a member whose node has lost its label`, async () => {
     const { run, nodes } = await fullCluster();

@@ -19,7 +19,7 @@ import type { ClusterState, Pvc } from "../state.ts";
 import { type Secret, textOf } from "../tls/secrets.ts";
 import { cachingPki } from "./caching-pki.ts";
 import type { CrashPoint } from "./crash-points.ts";
-import { checkFounderDeletion, checkPodDeletion } from "./deletions.ts";
+import { checkFounderDeletion, checkPodCreation, checkPodDeletion } from "./invariants.ts";
 import { hasMissingClass } from "./kubelet.ts";
 import type { StoredObject } from "./memory-api.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
@@ -119,7 +119,7 @@ export class Run {
         // With a stale cache, the operator cannot know of a deleted Secret. The Pod then waits for the new one.
         if (this.frozen.secrets === undefined)
           sim.certificates.checkPodCreation(request.body as StoredObject);
-        sim.checkPodCreation(request.body as StoredObject);
+        checkPodCreation(sim, request.body as StoredObject);
       }
       if (request.method === "DELETE" && request.path.includes("/pods/")) {
         const { metadata, spec, status } = this.cluster();

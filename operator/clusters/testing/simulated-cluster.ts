@@ -16,7 +16,7 @@ import { volumeNameOf } from "../../model/names.ts";
 import type { MemberList, MemberListEntry } from "../../model/observation.ts";
 import { Accounts } from "./accounts.ts";
 import { Certificates } from "./certificates.ts";
-import { checkOnlyFounders, checkStopped, FormerClusters } from "./former-clusters.ts";
+import { checkStopped, FormerClusters } from "./former-clusters.ts";
 import { containerOf, foundersOf, isFirst, peerUrlOf, variableOf } from "./kubelet.ts";
 import {
   catchUpTicks,
@@ -196,7 +196,7 @@ export class SimulatedCluster
     const isRestored = agent !== undefined;
     if (isRestored) this.restorations++;
     if (isRestored) this.accounts.restore(variableOf(this.api, agent, "ETCDLIKE_ROOT_PASSWORD"));
-    // Before a cluster ID is recorded, deletions.ts checks that the earlier founders could be discarded.
+    // Before a cluster ID is recorded, invariants.ts checks that the earlier founders could be discarded.
     const { clusterId, operation } = this.#status() ?? {};
     const areDiscarded = this.voters.every(({ name }) => this.api.get("etcdlikemembers", name) === undefined);
     if (this.#formations > 1 && !(clusterId === undefined && areDiscarded))
@@ -319,13 +319,7 @@ export class SimulatedCluster
     return this.#entries.find((entry) => entry.id === this.#leaderId)?.name;
   }
 
-  // ---- Safety invariants, checked before a change to Pods or PVCs ----
-
-  /** Checks that all old members have stopped before a Pod bootstraps another cluster. */
-  checkPodCreation(pod: StoredObject): void {
-    this.source?.checkPodCreation(pod);
-    if (isFirst(pod) && this.#formations > 0) checkOnlyFounders(this.pods, pod);
-  }
+  // ---- Safety invariants, checked before a change to PVCs ----
 
   checkVolumeDeletion(name: string): void {
     const pvc = must(this.api.get("persistentvolumeclaims", name), "what is deleted is there");

@@ -2,10 +2,9 @@
 
 import { alerts } from "../../../node/common/alerts.ts";
 import { labels, resources } from "../../api/group.ts";
-import { rejectionOfPod } from "../../kube/rejection.ts";
 import { isWithin } from "../../lib/time.ts";
 import { adviceOn, adviceOnReason } from "../../model/advice.ts";
-import { causeOfRejection } from "../../model/causes.ts";
+import { causeOfRejectedPod } from "../../model/causes.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
 import { durationText, sentenceOf, timeText } from "../text.ts";
@@ -86,7 +85,7 @@ export function* backupProblems(facts: StatusFacts): Generator<Problem> {
 function adviceOnSnapshot(snapshot: Snapshot): string | undefined {
   const { reason = "", message = "" } = conditionOf(snapshot, "Complete") ?? {};
   // The message of a rejection is the API server's own.
-  if (reason === "QuotaExceeded") return adviceOn(causeOfRejection({ ...rejectionOfPod(message), reason }));
+  if (reason === "QuotaExceeded") return adviceOn(causeOfRejectedPod(message));
   return adviceOnReason(reason);
 }
 

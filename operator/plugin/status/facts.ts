@@ -1,6 +1,5 @@
 // The types for the status page's inputs and for the problems that it reports.
 
-import type { CauseStatus } from "../../api/cluster-status.ts";
 import type { Condition } from "../../api/conditions.ts";
 import { etcdDefaultQuotaBytes } from "../../model/disk-space.ts";
 import type { Cluster } from "../../model/objects.ts";
@@ -41,11 +40,6 @@ export function conditionOf(
   type: string,
 ): Condition | undefined {
   return status?.conditions?.find((one) => one.type === type);
-}
-
-/** Returns the first cause behind the condition of this type. */
-export function causeOf({ status }: Cluster, type: string): CauseStatus | undefined {
-  return status?.causes?.find(({ condition }) => condition === type);
 }
 
 export function quotaBytesOf({ spec, status }: Cluster): number {

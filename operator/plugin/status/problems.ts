@@ -5,6 +5,7 @@ import { alarmEffects, alerts } from "../../../node/common/alerts.ts";
 import type { MemberStatus } from "../../api/cluster-status.ts";
 import { secondTime } from "../../lib/time.ts";
 import { adviceOn, adviceOnReason } from "../../model/advice.ts";
+import { causeOf } from "../../model/causes.ts";
 import { remedies } from "../../model/exits.ts";
 import { isInPhase, isJoined, migrationOf } from "../../model/migration.ts";
 import type { Cluster } from "../../model/objects.ts";
@@ -14,7 +15,6 @@ import { compactsNearQuota } from "../../render/member-env.ts";
 import { bytesText, countText, durationText, sentenceOf, timeText } from "../text.ts";
 import { backupProblems } from "./backup-problems.ts";
 import {
-  causeOf,
   commandText,
   conditionOf,
   notice,

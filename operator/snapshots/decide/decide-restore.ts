@@ -1,6 +1,7 @@
 import type { SnapshotReason } from "../../api/reasons.ts";
 import type { RestoreSpec, RestoreStatus } from "../../api/restore.ts";
 import { secondTime } from "../../lib/time.ts";
+import { causeOf } from "../../model/causes.ts";
 import { conditionOf } from "../../model/conditions.ts";
 import { fileNameOf } from "../../model/history.ts";
 import type { Cluster } from "../../model/objects.ts";
@@ -127,9 +128,9 @@ function decideProgress(observation: RestoreObservation): RestoreDecision {
       "a newer restore has already run, and this one would discard everything written since",
     );
   }
-  const available = conditionOf(cluster, "Available");
-  if (available?.reason === "LoginRefused" && needsCurrentLogin(cluster, restore)) {
-    return failed(observation, "LoginRefused", `no member was stopped, because ${available.message}`);
+  const outage = causeOf(cluster, "Available");
+  if (outage?.code === "LoginRefused" && needsCurrentLogin(cluster, restore)) {
+    return failed(observation, "LoginRefused", `no member was stopped, because ${outage.message}`);
   }
   if (conditionOf(restore, "Verified")?.status === "True")
     return cleanUp(observation) ?? polling(observation);
@@ -307,9 +308,13 @@ function decideSurvivor(
   const exists = member === undefined || present.some(({ name }) => name === member);
   if (!exists) return failed(observation, "MemberNotFound", `the cluster has no member ${member}`);
   // This restore has no trial run to test the image, so a healthy cluster must finish its rolling update first.
-  const updated = conditionOf(cluster, "AllMembersUpdated");
-  if (conditionOf(cluster, "Available")?.status === "True" && updated?.status === "False") {
-    const message = `waiting for all members to run the current spec, which the new member will use: ${updated.message}`;
+  const { stage, replicas = 0, updatedReplicas = 0 } = cluster?.status ?? {};
+  const isServing =
+    cluster !== undefined &&
+    (stage === "Running" || stage === "Restarting") &&
+    causeOf(cluster, "Available") === undefined;
+  if (isServing && updatedReplicas < replicas) {
+    const message = `waiting for all members to run the current spec, which the new member will use: ${updatedReplicas} of ${replicas} members are up to date`;
     return pending(observation, "ClusterNotReady", message);
   }
   const { members, awaited } = logPositionsOf({ ...observation, unreachableVolumes });

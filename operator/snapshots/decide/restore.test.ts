@@ -383,15 +383,10 @@ test("a point-in-time restore uses exactly the archive position that its trial r
   );
 });
 
-function clusterWith(
-  spec: object,
-  ...conditions: readonly (readonly [string, "True" | "False", string])[]
-): Situation {
-  const rest = { message: "the cause", lastTransitionTime: made };
-  return {
-    spec,
-    status: { conditions: conditions.map(([type, status, reason]) => ({ type, status, reason, ...rest })) },
-  };
+/** `outage` is the cause for which the cluster is not Available. One of its three members is outdated. */
+function clusterWith(spec: object, outage?: string): Situation {
+  const causes = outage === undefined ? [] : [{ condition: "Available", code: outage, message: "the cause" }];
+  return { spec, status: { stage: "Running", causes, replicas: 3, updatedReplicas: 2 } };
 }
 
 test("a restore fails while members reject the operator's credentials, unless it can reset root's password or test them first", () => {
@@ -405,7 +400,7 @@ test("a restore fails while members reject the operator's credentials, unless it
     ["0.2.0", true, "snapshot", false],
     ["0.1.0", true, "snapshot", true],
   ] as const) {
-    const cluster = clusterWith({ version, auth: { enabled } }, ["Available", "False", "LoginRefused"]);
+    const cluster = clusterWith({ version, auth: { enabled } }, "LoginRefused");
     const decision = decided({ spec: sources[from], cluster });
     assert.deepEqual(
       [decision.status.phase === "Failed", conditionOf(decision) === "False LoginRefused"],
@@ -426,22 +421,22 @@ test("a restore fails when the trial restore finds that the operator's credentia
 });
 
 test("a restore from a survivor waits for a pending rolling update, unless the cluster has lost its quorum", () => {
-  const outdated = ["AllMembersUpdated", "False", "Outdated"] as const;
   const spec = { survivor: {} };
   const serving = decided({
     spec,
-    cluster: clusterWith({}, ["Available", "True", "QuorumHealthy"], outdated),
+    cluster: clusterWith({}),
   });
   assert.deepEqual(
     [conditionOf(serving), conditionOf(serving, "Verified")],
     ["False ClusterNotReady", undefined],
   );
-  const down = decided({ spec, cluster: clusterWith({}, ["Available", "False", "QuorumLost"], outdated) });
+  const down = decided({ spec, cluster: clusterWith({}, "QuorumLost") });
   assert.equal(conditionOf(down, "Verified"), "Unknown Survivor");
 });
 
 test("a restore in progress names the problem that blocks the cluster", () => {
-  const { status } = clusterWith({}, ["Progressing", "False", "WebhookRefused"]);
+  const blocked = { type: "Progressing", status: "False", reason: "WebhookRefused" } as const;
+  const status = { conditions: [{ ...blocked, message: "the cause", lastTransitionTime: made }] };
   const operation = {
     type: "Restore",
     member: "c-9",

@@ -140,7 +140,10 @@ export class Capacity {
     return { ...pod, spec: { ...(pod["spec"] as object), nodeName: node.name } };
   }
 
-  /** Whether this many new members get PVCs and nodes. A member that does not vote gives up its PVC, unless that is quarantined. */
+  /**
+   * Whether this many new members get PVCs and nodes. A member that does not vote gives up its PVC, unless that is quarantined or
+   * held by a Pod on a lost node.
+   */
   #fitsNew(count: number, kept: Pods): boolean {
     const { sim } = this.#world;
     const { admission } = sim.pods.nodes;
@@ -148,8 +151,11 @@ export class Capacity {
     // A restore deletes no PVC of the old members.
     const isOld = (member = "") =>
       founders.length > 0 ? !founders.includes(member) : sim.voters.some(({ name }) => name === member);
+    const isHeld = (member = "") => this.#stuck().some(({ metadata }) => metadata.name === member);
     const isKept = ({ metadata: { labels: labelSet = {} } }: StoredObject) =>
-      labelSet[labels.quarantined] !== undefined || isOld(labelSet[labels.member]);
+      labelSet[labels.quarantined] !== undefined ||
+      isOld(labelSet[labels.member]) ||
+      isHeld(labelSet[labels.member]);
     const pvcCount = admission.counted("persistentvolumeclaims").filter(isKept).length;
     if (this.#world.spec.storage.storageClassName === "missing") return false;
     const others = [...kept];

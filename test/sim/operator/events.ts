@@ -4,6 +4,7 @@ import { nodeNameOf, sidecar } from "../../../operator/clusters/testing/kubelet.
 import { type SimulatedNode, tooManyCpus } from "../../../operator/clusters/testing/nodes.ts";
 import { tooLittleCpu, tooLittleMemory } from "../../../operator/clusters/testing/pods.ts";
 import { exitReasons } from "../../../operator/model/exits.ts";
+import { volumeNameOf } from "../../../operator/model/names.ts";
 import { constraintEventsOf } from "./constraints.ts";
 import { themes } from "./themes.ts";
 import { tlsFaults } from "./tls-events.ts";
@@ -265,6 +266,32 @@ const faults: Readonly<Record<string, Event>> = {
   "backups: go wrong": (world) => world.backups.disturb(),
 };
 
+/** Lets the members run for some seconds, in which they may form their cluster unseen, and then performs the event. */
+function whileOperatorIsDown(event: Event): Event {
+  return (world) => {
+    for (let seconds = world.pick([1, 4, 10]); seconds > 0; seconds--) world.sim.tick();
+    const details = event(world);
+    world.sim.tick();
+    world.run.restartOperator();
+    return details;
+  };
+}
+
+/** Only the theme `founders` draws these. */
+const unseenFaults: Readonly<Record<string, Event>> = {
+  "user: deletes most members' data while the operator is down": whileOperatorIsDown(({ sim }) => {
+    const names = sim.podNames().slice(0, Math.ceil((sim.podNames().length + 1) / 2));
+    for (const name of names) {
+      sim.api.delete("pods", name);
+      sim.api.delete("persistentvolumeclaims", volumeNameOf(name));
+    }
+    return names;
+  }),
+  "user: changes the storage and deletes the Pods while the operator is down": whileOperatorIsDown(
+    (world) => [change(world, { storage: { storageClassName: "fast" } }), remove(world, "pods", true)],
+  ),
+};
+
 /** These events start the operations in which the others do harm, so they are drawn more often. */
 const frequent = /scales|replaces members|mistake|deletes PVCs|drains|loses|exits/;
 
@@ -278,7 +305,7 @@ export function eventsOf(world: World): () => Promise<unknown> | undefined {
   if (world.isAboutBackups)
     kinds.splice(1, kinds.length, ...backups, ...Array(4).fill(backups.at(-1 - Number(world.isQuiet))));
   if (world.isAboutTls) kinds.splice(3, kinds.length, ...tlsFaults);
-  const themed = [...all, ...Object.entries(constraintEventsOf(change))].filter(
+  const themed = [...all, ...Object.entries({ ...constraintEventsOf(change), ...unseenFaults })].filter(
     ([name]) => world.theme !== undefined && themes[world.theme].events.test(name),
   );
   const isConstrained = world.theme === "nodes" || world.theme === "admission" || world.theme === "zones";

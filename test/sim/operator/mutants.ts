@@ -209,7 +209,7 @@ const stoppingMutants: readonly Mutant[] = [
   {
     name: "founders that are lost are replaced, although one has data",
     breaks: "rule 1: the founder",
-    seedStep: themes.bootstrap.step,
+    seedStep: themes.founders.step,
     ...edit("bootstrap/decide/lost-seed", "if (kept.some(mayHaveData))", "if (false)"),
   },
   {

@@ -15,7 +15,6 @@ test("the operator keeps its four rules in simulated runs that include replaceme
     "Event: VolumeDeleted",
     "Event: MembersUnreachable",
     "Event: CompleteStored",
-    "a healthy member makes room",
     "a serving cluster is restored from a survivor",
     "remedy: correct the spec",
   ])
@@ -34,6 +33,21 @@ test("no member trusts a foreign CA in simulated runs that overwrite Secrets", a
   for (const what of ["Event: Overwritten", "Event: AuthorityLost"])
     assert.ok(counted.has(what), `no seed has reached "${what}"`);
 });
+
+test("a voter gets the quota of a removed member and of a learner without a user (seed 36749434)", async () => {
+  const { failures, counts } = await runSeeds({ simulator: "operator", first: 36749434, seeds: 1 });
+  assert.deepEqual([failures, counts.has("remedy: raise the quota")], [[], false]);
+});
+
+for (const [seed, what] of [
+  [173, "a healthy member makes room"],
+  [207, "Event: UpdateRejected"],
+] as const) {
+  test(`keeps the rules in a run that reaches "${what}" (seed ${seed})`, async () => {
+    const { failures, counts } = await runSeeds({ simulator: "operator", first: seed, seeds: 1 });
+    assert.deepEqual([failures, counts.has(what)], [[], true]);
+  });
+}
 
 test("a seed produces the same trace on every run", async () => {
   const task = { simulator: "operator", first: 7, seeds: 1, isTraced: true } as const;
@@ -73,6 +87,9 @@ for (const [seed, what] of [
   [2904, "a new member's Secret is deleted before it is promoted, while the client CA is lost"],
   [5929, "the operator's Secret loses all its metadata after a Velero restore"],
   [12848, "the lost client CA is restored just before a new member is promoted"],
+  [700000576, "a member is promoted after the client CA was lost for the second time"],
+  [700000252, "a quota has room for one Pod, and both a voter and a learner need it"],
+  [700000603, "a Pod on a lost node holds a PVC that a quota counts"],
   [17039, "a CA is rotated while authentication cannot be enabled"],
 ] as const) {
   test(`keeps the rules when ${what} (seed ${seed})`, async () => {

@@ -54,8 +54,8 @@ async function disturb(world: World): Promise<void> {
   const { run } = world;
   const operation = () => run.cluster().status?.operation;
   await world.advance(
-    world.oneIn(12) || world.theme === "bootstrap"
-      ? world.random.below(world.theme === undefined ? 20 : 8)
+    world.oneIn(12) || world.theme === "bootstrap" || world.theme === "founders"
+      ? world.random.below(world.theme === undefined ? 20 : world.theme === "founders" ? 2 : 8)
       : 600,
     () => run.isReady(),
   );

@@ -7,7 +7,13 @@ import type { SecretFact } from "../../../model/certificates.ts";
 import type { ExitReason } from "../../../model/exits.ts";
 import { initialClusterOf, type Plane, peerUrlOf } from "../../../model/names.ts";
 import type { Cluster, Defrag, Member, Role, User } from "../../../model/objects.ts";
-import type { MemberListEntry, ObjectFact, Observation, Probe } from "../../../model/observation.ts";
+import type {
+  MemberListEntry,
+  ObjectFact,
+  Observation,
+  Probe,
+  VolumeFact,
+} from "../../../model/observation.ts";
 import type { Restore, Snapshot } from "../../../model/snapshot-objects.ts";
 import { isAuto, planes } from "../../../model/tls-names.ts";
 import type { ByPlane, Trust } from "../../../model/trust.ts";
@@ -177,7 +183,11 @@ export function observationOf(situation: Situation): Observation {
   const isRecorded = cluster.status?.clusterId !== undefined && cluster.status.operation?.type !== "Adopt";
   return {
     ...observation,
-    volumes: observation.volumes.map((one) => (isRecorded ? { ...one, record } : one)),
+    volumes: observation.volumes.map((one) => ({
+      ...one,
+      ...(isRecorded && { record }),
+      ...previousPodOf(observation, one.name),
+    })),
     objects: objectsOf({ ...observation, pods: [] }, voters),
     pods: running.map((name) => {
       const exit = situation.exits?.[name];
@@ -206,6 +216,20 @@ export function observationOf(situation: Situation): Observation {
         restarts: exit?.restarts ?? 0,
       };
     }),
+  };
+}
+
+function previousPodOf(observation: Observation, volume: string): Pick<VolumeFact, "previousPod"> {
+  const { metadata } = observation.members.find(({ spec }) => spec.volumeName === volume) ?? {};
+  if (metadata === undefined) return {};
+  const templateHash = templateHashOf(observation, metadata.name);
+  return {
+    previousPod: {
+      memberUid: metadata.uid ?? "",
+      templateHash,
+      resources: {},
+      spec: observation.cluster.spec,
+    },
   };
 }
 

@@ -13,8 +13,10 @@ import {
 import type { Observation } from "../../../model/observation.ts";
 import { quorumOf } from "../../../model/quorum.ts";
 import { supports } from "../../../model/releases.ts";
-import { act, begin, type Step, wait } from "../../base/decision.ts";
+import { isUsable } from "../../../model/volumes.ts";
+import { act, begin, type Step, wait, waitForHealth } from "../../base/decision.ts";
 import { causeOfFailure, waitForQuorum } from "../../base/outage.ts";
+import { exceededQuotaOf } from "../../base/rejected-steps.ts";
 import { hasLastingCopy, hasLeft, isVoter, type MemberView, type View } from "../../base/view.ts";
 import { releaseOf } from "../../status/decide/versions.ts";
 import { stepToWaitForRetry } from "./retries.ts";
@@ -64,6 +66,8 @@ export function stepToAddLearner(view: View, name: string, slot: number, why: st
     return act({ kind: "CreateVolume", member: name, why });
   }
   if (joiner.pod === undefined) {
+    const voter = voterWithoutQuota(view);
+    if (voter !== undefined) return waitForHealth(`not starting ${name}`, voter);
     return act({ kind: "CreatePod", member: name, initialClusterState: "existing", why });
   }
   if (!hasStarted && joiner.pod.initialCluster !== initialCluster && !joiner.pod.isTerminating) {
@@ -74,6 +78,21 @@ export function stepToAddLearner(view: View, name: string, slot: number, why: st
     return wait(`${name} is not responding yet: ${joiner.reason}`, reason, causeOfFailure(view, joiner));
   }
   return undefined;
+}
+
+/** Returns a voter whose Pod a quota rejects. It has the data already, so it goes before a new member. */
+function voterWithoutQuota(view: View): MemberView | undefined {
+  const { operation } = view;
+  const stopped =
+    operation?.type === "Replace" && operation.makesRoom === true ? operation.member : undefined;
+  return view.members.find(
+    (one) =>
+      isVoter(one) &&
+      isUsable(one.volume) &&
+      !one.isFenced &&
+      one.name !== stopped &&
+      exceededQuotaOf(view, one) !== undefined,
+  );
 }
 
 /**

@@ -2,9 +2,8 @@
 // until something has changed. model/previous-pod.ts has the records.
 
 import { annotations } from "../../../api/group.ts";
-import { rejectionOfPod } from "../../../kube/rejection.ts";
 import { canonical } from "../../../lib/canonical.ts";
-import { causeOfRejection } from "../../../model/causes.ts";
+import { causeOfRejectedPod } from "../../../model/causes.ts";
 import { definedOf } from "../../../model/defined.ts";
 import type { PodFact } from "../../../model/observation.ts";
 import type { PreviousPod, RejectedUpdate } from "../../../model/previous-pod.ts";
@@ -50,12 +49,12 @@ export function hasRejectedUpdate(view: View, { name, pod }: MemberView): boolea
 export function waitIfUpdateRejected(view: View): Step | undefined {
   const one = view.members.find((each) => hasRejectedUpdate(view, each));
   if (one?.pod?.rejectedUpdate === undefined) return undefined;
-  const rejection = rejectionOfPod(one.pod.rejectedUpdate.message);
+  const { message } = one.pod.rejectedUpdate;
   const { namespace } = view.observation.cluster.metadata;
   return wait(
-    `the rolling update is stopped, and ${one.name} runs as before, because its new Pod was rejected: ${one.pod.rejectedUpdate.message}`,
+    `the rolling update is stopped, and ${one.name} runs as before, because its new Pod was rejected: ${message}`,
     "UpdateRejected",
-    { code: "UpdateUndone", member: one.name, namespace, obstacle: causeOfRejection(rejection) },
+    { code: "UpdateUndone", member: one.name, namespace, obstacle: causeOfRejectedPod(message) },
   );
 }
 

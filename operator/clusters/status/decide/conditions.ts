@@ -163,12 +163,13 @@ function availableOf(
   for (const raised of view.observation.memberList?.alarms ?? []) {
     const reason = writeBlockingAlarms.get(raised.alarm);
     const message = `the cluster rejects writes: ${alarmSourceOf(raised)} raised the ${raised.alarm} alarm`;
-    if (reason !== undefined) return { type, isTrue: false, reason, message };
+    if (reason !== undefined)
+      return { type, isTrue: false, reason, ...reportOf({ message, cause: { code: reason } }) };
   }
   if (!view.hasQuorum) {
-    const outage = outageOf(view);
-    const isUnknown = outage.reason === "LoginRefused" || view.members.some(({ isCutOff }) => isCutOff);
-    return { type, isTrue: isUnknown ? undefined : false, reason: outage.reason, ...reportOf(outage) };
+    const { reason, message, cause = { code: reason } } = outageOf(view);
+    const isUnknown = reason === "LoginRefused" || view.members.some(({ isCutOff }) => isCutOff);
+    return { type, isTrue: isUnknown ? undefined : false, reason, ...reportOf({ message, cause }) };
   }
   // During a migration, the members of the source vote too.
   const wanted = migrationOf(cluster) === undefined ? cluster.spec.replicas : 0;

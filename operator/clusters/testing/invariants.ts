@@ -1,13 +1,21 @@
-// The safety invariants that are checked before the operator deletes a Pod or an EtcdLikeMember.
+// The safety invariants that are checked before the operator creates or deletes a Pod, or deletes an EtcdLikeMember.
 
 import { annotations } from "../../api/group.ts";
 import type { MemberSpec } from "../../api/member.ts";
 import { volumeNameOf } from "../../model/names.ts";
 import type { Cluster } from "../../model/objects.ts";
-import { pvcNameOf } from "./kubelet.ts";
+import { checkOnlyFounders } from "./former-clusters.ts";
+import { isFirst, pvcNameOf } from "./kubelet.ts";
 import { hasData } from "./member-model.ts";
+import type { StoredObject } from "./memory-api.ts";
 import type { SimulatedCluster } from "./simulated-cluster.ts";
 import { Violation } from "./violation.ts";
+
+/** Checks that all old members have stopped before a Pod bootstraps another cluster. */
+export function checkPodCreation(sim: SimulatedCluster, pod: StoredObject): void {
+  sim.source?.checkPodCreation(pod);
+  if (isFirst(pod) && sim.formations > 0) checkOnlyFounders(sim.pods, pod);
+}
 
 /** Checks that the Pod holds no needed data, and that the cluster stays writable without it unless it is meant to stop. */
 export function checkPodDeletion(
