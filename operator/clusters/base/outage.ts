@@ -52,11 +52,21 @@ export function outageOf(view: View): Outage {
     return { reason: "MembersUnreachable", message, ...(isNetwork && { cause: { code: "CutOff" } }) };
   }
   const silent = members.filter(({ probe }) => probe === undefined).map(nameWithNode);
+  const blocking = unformedRestoreOf(view);
   const message =
     `quorum is lost: ${silent.length === 0 ? "" : `no response from ${silent.join(", ")}. `}` +
     "If a change of the spec caused this, revert it. Bring the nodes and volumes back; if they are lost for good, " +
-    "create an EtcdLikeRestore";
+    (blocking === undefined
+      ? "create an EtcdLikeRestore"
+      : `delete EtcdLikeRestore ${blocking}, which quarantines the new PVC and starts the old members again`);
   return { reason: "QuorumLost", message };
+}
+
+/** Returns the name of an EtcdLikeRestore that has not formed its cluster yet. No other restore starts before it ends. */
+function unformedRestoreOf(view: View): string | undefined {
+  const { operation } = view;
+  if (operation?.type !== "Restore") return undefined;
+  return findMember(view, operation.member)?.member?.spec.clusterId === undefined ? operation.run : undefined;
 }
 
 /** Returns why the operator cannot authenticate, if the members respond but reject its login. */

@@ -239,6 +239,12 @@ const remedies: readonly Remedy[] = [
     apply: ({ run }, [, key = "", value = ""]) => run.annotate({ [key]: value }),
   },
   {
+    name: "end a restore",
+    advice: /delete EtcdLikeRestore ([\w-]+)/,
+    isNeeded: ({ sim }) => sim.podNames().some((name) => sim.pods.nodes.isOnDeletedNode(volumeNameOf(name))),
+    apply: ({ sim }, [, name = ""]) => sim.api.delete("etcdlikerestores", name),
+  },
+  {
     name: "restore",
     advice: /create an EtcdLikeRestore/,
     isNeeded: ({ sim }) => {
