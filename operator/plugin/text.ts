@@ -44,3 +44,8 @@ export function fieldsOf(line: string): Readonly<Record<string, unknown>> | unde
 export function sentenceOf(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
+
+/** Makes a sentence of a piece of advice. One that ends with a command gets no period, which would be copied with it. */
+export function adviceSentenceOf(advice: string): string {
+  return /: kubectl [^:]*$/.test(advice) ? sentenceOf(advice) : `${sentenceOf(advice)}.`;
+}

@@ -213,3 +213,12 @@ test("the status command warns about a missing Secret before any member fails", 
   assert.deepEqual(summary, ["Degraded", "Warning SecretMissing"]);
   assert.match(text, /Warning: Secret key does not exist.*restore it/);
 });
+
+test("the status command prints a command in the advice so that it can be copied", async () => {
+  const run = new Run({ spec: {} });
+  for (const node of run.sim.pods.nodes.all) node.slots = 1;
+  await run.until(() => run.isReady());
+  run.sim.api.delete("etcdlikemembers", run.sim.podNames()[0] ?? "");
+  await run.runFor(60);
+  assert.match(statusIn(run).text, /make-room-for=c-0-\w+$/m);
+});

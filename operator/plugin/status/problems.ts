@@ -12,7 +12,7 @@ import type { Cluster } from "../../model/objects.ts";
 import { withCodes } from "../../model/older-status.ts";
 import { quorumOf } from "../../model/quorum.ts";
 import { compactsNearQuota } from "../../render/member-env.ts";
-import { bytesText, countText, durationText, sentenceOf, timeText } from "../text.ts";
+import { adviceSentenceOf, bytesText, countText, durationText, sentenceOf, timeText } from "../text.ts";
 import { backupProblems } from "./backup-problems.ts";
 import {
   commandText,
@@ -268,7 +268,7 @@ function* progressProblems({ cluster }: StatusFacts): Generator<Problem> {
   const isStuck = status === "False" && reason !== "Idle";
   const remedy =
     known !== undefined
-      ? `${sentenceOf(known)}.`
+      ? adviceSentenceOf(known)
       : `${commandText(cluster, "logs", "--operator")} shows what the operator has tried.`;
   // A member without a Pod counts as outdated, although no update is due. A migration postpones updates.
   const running = members.filter(({ health }) => health !== "Stopped" && health !== "Fenced");
@@ -380,7 +380,7 @@ function* conditionProblems({ cluster }: StatusFacts): Generator<Problem> {
   for (const type of ["SurvivesDrain", "SurvivesZoneLoss"]) {
     const { reason = "" } = conditionOf(cluster, type) ?? {};
     const { message: cause = "", advice } = causeOf(cluster, type) ?? {};
-    if (advice !== undefined) yield notice(reason, sentenceOf(cause), `${sentenceOf(advice)}.`);
+    if (advice !== undefined) yield notice(reason, sentenceOf(cause), adviceSentenceOf(advice));
   }
   for (const [type, [advice, ...benign]] of Object.entries(otherConditions)) {
     const { status, reason = "", message = "" } = conditionOf(cluster, type) ?? {};
