@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { labels } from "../../api/group.ts";
 import { volumeNameOf } from "../../model/names.ts";
 import { containerOf, isFirst } from "../testing/kubelet.ts";
-import { Run } from "../testing/run.ts";
+import { Run, snapshotFile } from "../testing/run.ts";
 
 const quarantined = ({ sim }: Run) =>
   sim.api
@@ -128,6 +128,41 @@ test("founders that may have run and cannot start again are discarded only on re
   run.followAdvice();
   await run.until(() => run.isReady());
   assert.deepEqual([sim.formations, quarantined(run).length], [2, 5]);
+});
+
+const fromBackup = { bootstrap: { restoreFrom: { source: snapshotFile, bumpRevision: 0 } } };
+
+test("a backup that is added to the spec discards no founder that a kubelet may be starting, and is not ignored", async () => {
+  const run = new Run({ spec: {} });
+  const { sim } = run;
+  await run.reconcileUntilIdle();
+  const founders = sim.podNames();
+  // The Pods are scheduled, and their kubelets have not reported yet.
+  for (const [i, name] of founders.entries()) {
+    sim.api.edit("pods", name, { spec: { nodeName: sim.pods.nodes.all[i]?.name } });
+    sim.api.edit("persistentvolumeclaims", volumeNameOf(name), {
+      status: { phase: "Bound", capacity: { storage: "1Gi" } },
+    });
+  }
+  run.set(fromBackup);
+  await run.runFor(120);
+  assert.deepEqual([sim.podNames(), sim.restorations, run.isReady()], [founders, 0, false]);
+  assert.match(
+    run.condition("Progressing")?.message ?? "",
+    /restoreFrom has changed.*Revert.*discard-founders/,
+  );
+  run.followAdvice();
+  await run.until(() => run.isReady());
+  assert.deepEqual([sim.restorations, quarantined(run).length], [1, 3]);
+});
+
+test("one edit that corrects the image and adds a backup restores that backup", async () => {
+  const run = new Run({ spec: { image: { repository: "typo" } } });
+  run.sim.pods.missingImages.add(`typo:${run.cluster().spec.version}`);
+  await run.runFor(60);
+  run.set({ image: { repository: null }, ...fromBackup });
+  await run.until(() => run.isReady());
+  assert.deepEqual([run.sim.restorations, run.sim.formations], [1, 1]);
 });
 
 test("a corrected StorageClass leaves no PVC behind", async () => {

@@ -18,6 +18,7 @@ import { rejectionOfStep, StepRetryQueue } from "../base/rejected-steps.ts";
 import { type View, viewOf } from "../base/view.ts";
 import { stepBeforeAdopting } from "../bootstrap/decide/adopt.ts";
 import { stepToLatch } from "../bootstrap/decide/forming.ts";
+import { startsOver } from "../bootstrap/decide/lost-seed.ts";
 import { stepsToRecord, withRestoreHistory } from "../bootstrap/decide/record.ts";
 import { stepOnCorruptAlarm, stepToDisarm } from "../members/decide/corruption.ts";
 import { stepOnIgnoredFence, stepToFence } from "../members/decide/fence.ts";
@@ -125,7 +126,7 @@ function mainStep(view: View, postponed: StepRetryQueue): Step {
   const { status = {} } = observation.cluster;
   const phaseChange = stepToChangePhase(view);
   if (phaseChange !== undefined) return phaseChange;
-  const corrected = postponed.firstOf(stepsToReplaceBrokenPods(view));
+  const corrected = startsOver(view) ? undefined : postponed.firstOf(stepsToReplaceBrokenPods(view));
   if (corrected !== undefined) return corrected;
 
   const { operation } = view;

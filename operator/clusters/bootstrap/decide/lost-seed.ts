@@ -54,7 +54,9 @@ export function whileDiscarding(view: View, operation: Founding): Step {
 /** Before the cluster is formed, returns the next step towards other founders, or undefined while these should form it. */
 export function stepToStartOver(view: View, operation: Founding): Step | undefined {
   const founders = foundersIn(view, operation);
-  if (founders.length === 0 || founders.some(({ probe }) => probe?.isParticipating)) return undefined;
+  const hasOtherData = operation.type === "Bootstrap" && founders.some((one) => hasOtherOrigin(view, one));
+  const isFormed = founders.some(({ probe }) => probe?.isParticipating);
+  if (founders.length === 0 || (isFormed && !hasOtherData)) return undefined;
   const isOutdated = operation.type === "Bootstrap" && founders.some((one) => differsFromSpec(view, one));
   const changed = "the spec was changed";
   if (operation.isPreparing === true) return isOutdated ? beginAgain(view, operation, changed) : undefined;
@@ -70,14 +72,31 @@ export function stepToStartOver(view: View, operation: Founding): Step | undefin
   if (kept.length < quorum || given?.[annotations.discardFounders] === operation.member)
     return beginAgain(view, operation, cause);
 
-  const isInTheWay = (one: MemberView) => !canForm || !isStarting(view, one) || hasOtherOrigin(view, one);
-  const [first, ...others] = kept.filter((one) => hasNeverRun(one) && isInTheWay(one));
+  const isInTheWay = (one: MemberView) => !canForm || !isStarting(view, one) || hasOtherData;
+  const [first, ...others] = kept.filter(
+    (one) => (hasNeverRun(one) || isUnreported(view, one)) && isInTheWay(one),
+  );
   if (first !== undefined && kept.length - 1 - others.length < quorum) return stepToDiscard(first, cause);
-  if (canForm) return undefined;
+  if (canForm) return hasOtherData ? waitForChoiceOfData(kept) : undefined;
   const message = `the cluster may have acknowledged writes before ${lost.map(nameWithNode).join(", ")} failed`;
   if (kept.some(mayHaveData)) return wait(message, "FoundersLost");
   const warning = { reason: "FoundersLost", message: `${message}, and no member has data left` };
   return { ...beginAgain(view, operation, cause), warning };
+}
+
+/** No later operation applies another backup, so such a bootstrap is not finished. */
+function waitForChoiceOfData(founders: readonly MemberView[]): Step {
+  const names = founders.map(({ name }) => name).join(", ");
+  const message = `spec.bootstrap.restoreFrom has changed after ${names} may have started. Revert that change to keep their data`;
+  return wait(message, "RestoreRefused");
+}
+
+/** Whether the next step discards founders. Their Pods must not be replaced before, because only a first Pod shows that none has run. */
+export function startsOver(view: View): boolean {
+  const { operation, observation } = view;
+  if (operation?.type !== "Bootstrap" || observation.cluster.status?.clusterId !== undefined) return false;
+  const step = stepToStartOver(view, operation);
+  return step !== undefined && step.kind !== "Wait";
 }
 
 /** Adds to the obstacle of founders that may never form the cluster the command with which a user discards them. */
@@ -118,14 +137,20 @@ export function isDiscarded({ member }: MemberView): boolean {
 }
 
 /** Whether the founder's PVC or Pod shows that no member has served from its volume. */
-function hasNeverRun({ pod, volume }: MemberView): boolean {
+function hasNeverRun({ pod, volume, probe }: MemberView): boolean {
+  if (probe !== undefined) return false;
   if (volume !== undefined && volume.bound === undefined && !volume.isLost) return true;
   if (pod === undefined) return false;
   // A restore runs, or fails, only on a volume that has no data yet.
   if (pod.isRestoring === true || pod.restoreError !== undefined) return true;
-  // Neither a peer nor a client can find a Pod whose IP address is not published.
-  const isUnreached = pod.problem !== undefined || pod.address === undefined;
-  return pod.isFirst === true && isUnreached && pod.exit === undefined && pod.restarts === 0;
+  // A kubelet may already be starting a Pod that it has not reported on, and a deletion does not prevent that.
+  const cannotStart = pod.problem !== undefined || pod.nodeName === undefined;
+  return pod.isFirst === true && cannotStart && pod.exit === undefined && pod.restarts === 0;
+}
+
+/** Whether the founder's node was lost before it had published an IP address, without which no peer or client finds a Pod. */
+function isUnreported(view: View, one: MemberView): boolean {
+  return isStuck(view, one) && one.pod?.isFirst === true && one.pod.address === undefined;
 }
 
 function mayHaveData(one: MemberView): boolean {
@@ -142,7 +167,8 @@ function isLost(view: View, one: MemberView, founderCount: number): boolean {
 
 function hasOtherOrigin({ observation }: View, { member }: MemberView): boolean {
   const found = originOf(observation);
-  return found.ok && canonical(found.origin ?? {}) !== canonical(member?.spec.restoreFrom ?? {});
+  const own = member?.spec.restoreFrom;
+  return found.ok ? canonical(found.origin ?? {}) !== canonical(own ?? {}) : own === undefined;
 }
 
 function differsFromSpec(view: View, one: MemberView): boolean {
