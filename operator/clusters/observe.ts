@@ -14,7 +14,7 @@ import { readJwtKey } from "./accounts/jwt.ts";
 import { observeAuth, observePasswords } from "./accounts/observe.ts";
 import type { CrdRevision } from "./crds.ts";
 import { endpointOf } from "./endpoint.ts";
-import { listIfAllowed, readZones } from "./members/capacity.ts";
+import { hasUnscheduledPods, listIfAllowed, readZones } from "./members/capacity.ts";
 import { hashesOf, memberListOf, observeMembers, probeAll } from "./members/observe.ts";
 import type { ReconcileMemory } from "./memory.ts";
 import { observeSource, trialAddressesOf } from "./migration/observe.ts";
@@ -109,6 +109,8 @@ async function withFurtherFacts(ports: ObservePorts, observation: Observation): 
   const needsQuotas =
     rejections.some(({ reason }) => reason === "QuotaExceeded") ||
     pods.some(({ rejectedUpdate }) => rejectedUpdate?.quotaHash !== undefined);
+  const { type, makesRoom } = cluster.status?.operation ?? {};
+  const mayMakeRoom = needsQuotas && type === "Replace" && makesRoom !== true;
   return {
     ...observation,
     ...definedOf({
@@ -119,6 +121,7 @@ async function withFurtherFacts(ports: ObservePorts, observation: Observation): 
       quotas: needsQuotas
         ? await listIfAllowed<k8s.StoredQuota>(ports.client, kinds.quota, cluster)
         : undefined,
+      hasUnscheduledPods: mayMakeRoom ? await hasUnscheduledPods(ports.client) : undefined,
       unhealthyAtMs: ports.memory.unhealthyAtMsOf(cluster),
     }),
     objects: { ...observation.objects, ...(await unlabelledObjects(ports.client, observation)) },

@@ -63,6 +63,8 @@ interface MemberFacts {
   readonly nodes?: ReadonlyMap<string, NodeFact | "Gone">;
   /** The namespace's ResourceQuotas. They are read while one rejects a request or has stopped an update, if the operator may list them. */
   readonly quotas?: readonly k8s.StoredQuota[];
+  /** Whether any Pod waits for a node. It is read while a quota holds up a replacement, if the operator may list all Pods. */
+  readonly hasUnscheduledPods?: boolean;
 }
 
 interface TlsFacts {

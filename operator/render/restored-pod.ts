@@ -34,3 +34,13 @@ export function restoredPodOf(
 export function withSpecOf({ spec }: PreviousPod, observation: Observation): Observation {
   return { ...observation, cluster: { ...observation.cluster, spec } };
 }
+
+const referenceFields = ["secret", "secretRef", "secretKeyRef", "persistentVolumeClaim"];
+
+/** Returns the references to Secrets and PVCs at any depth of a Pod's spec, as canonical JSON. */
+export function referencesOf(value: unknown): readonly string[] {
+  if (typeof value !== "object" || value === null) return [];
+  return Object.entries(value).flatMap(([field, inner]) =>
+    referenceFields.includes(field) ? [canonical({ [field]: inner })] : referencesOf(inner),
+  );
+}

@@ -8,12 +8,11 @@ import { definedOf } from "../../model/defined.ts";
 import type { Member } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
 import { memberLabelsOf, ownerOf } from "../../model/owner.ts";
-import { restoredPodOf } from "../../render/restored-pod.ts";
 import type { Action } from "../base/action.ts";
 import type { ActionOn } from "../base/action-table.ts";
 import { endpointOf, quorumEndpoint } from "../endpoint.ts";
 import { create, done, inNamespaceOf, type MemberPorts, type Outcome, patch, remove } from "../requests.ts";
-import { createPod, dryRunPod } from "./pods.ts";
+import { createPod, dryRunPod, restorePod } from "./pods.ts";
 
 export async function actOnMembers(
   ports: MemberPorts,
@@ -41,7 +40,7 @@ export async function actOnMembers(
     case "CreatePod":
       return createPod(client, observation, action);
     case "RestorePod":
-      return create(client, kinds.pod, namespace, restoredPodOf(observation, action.member, action));
+      return restorePod(client, observation, action);
     case "UpdatePod": {
       const { role, clusterUid, initialCluster, initialClusterState } = action;
       const labelSet = definedOf({ [labels.role]: role, [labels.clusterUid]: clusterUid });

@@ -44,6 +44,11 @@ export class NodeReader {
     }
     return nodes;
   }
+
+  /** Makes the next read ask the API server for the Nodes of these Pods. */
+  forget(pods: Observation["pods"]): void {
+    for (const { nodeName = "" } of pods) this.#cache.delete(nodeName);
+  }
 }
 
 async function readNode(client: KubeClient, name: string): Promise<NodeFact | "Gone" | undefined> {
@@ -67,6 +72,15 @@ export function listIfAllowed<T>(
   selector = {},
 ) {
   return listObjects<T>(client, resource, { namespace, ...selector }).catch(() => undefined);
+}
+
+/** Whether any Pod in any namespace waits for a node. Resolves to undefined if the request fails. */
+export function hasUnscheduledPods(client: KubeClient): Promise<boolean | undefined> {
+  const query = { fieldSelector: "spec.nodeName=,status.phase=Pending", limit: "1" };
+  return client.request({ method: "GET", path: resourcePath(kinds.pod, {}), query }).then(
+    (list) => (list as { readonly items: readonly unknown[] }).items.length > 0,
+    () => undefined,
+  );
 }
 
 /** Returns the zones of the Pods by name, from the EndpointSlices of the peer Service, which needs no access to Nodes. */

@@ -12,6 +12,7 @@ import { ownerRefTo } from "../../model/owner.ts";
 import { fitsQuotas } from "../../model/quota-headroom.ts";
 import { createdByReleaseOf, firstRelease, supports } from "../../model/releases.ts";
 import { podLabels, podOf } from "../../render/pod.ts";
+import { restoredPodOf } from "../../render/restored-pod.ts";
 import type { ActionOf } from "../base/action-table.ts";
 import { create, findAndRelabel, type Outcome } from "../requests.ts";
 import { listIfAllowed } from "./capacity.ts";
@@ -36,6 +37,27 @@ export async function createPod(
     return outcome.kind === "Done"
       ? { ...outcome, warning: { reason: "UnknownField", message: error.message } }
       : outcome;
+  }
+}
+
+/** Creates the member's previous Pod, unless the obstacle of the new one has passed since the last attempt. */
+export async function restorePod(
+  client: KubeClient,
+  observation: Observation,
+  action: ActionOf<"RestorePod">,
+): Promise<Outcome> {
+  const { member, why } = action;
+  try {
+    return await createPod(client, observation, {
+      kind: "CreatePod",
+      member,
+      initialClusterState: "existing",
+      why,
+    });
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    const { namespace } = observation.cluster.metadata;
+    return create(client, kinds.pod, namespace, restoredPodOf(observation, member, action));
   }
 }
 

@@ -36,6 +36,15 @@ test("waits for a node, however long that takes, and keeps the same successor", 
   assert.doesNotMatch(run.warnings.join(), /HealthyMember|JoinFailed/);
 });
 
+test("stops no member for a full quota while another Pod waits for a node", async () => {
+  const { run, nodes, old } = await fullCluster();
+  nodes.pendingPods = 1;
+  nodes.quota = { pods: 3 };
+  run.sim.api.delete("etcdlikemembers", old);
+  assert.deepEqual(await lowestIn(run, 10), [1, 3]);
+  assert.match(run.condition("Progressing")?.message ?? "", /exceeded quota.*make-room-for/);
+});
+
 test("a member that has made room in vain starts again as a voter", async () => {
   const { run, nodes } = await fullCluster();
   const names = run.sim.podNames();

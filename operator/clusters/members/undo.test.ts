@@ -93,6 +93,34 @@ test("a quota that counts the deleted Pod for a few seconds longer does not stop
   assert.doesNotMatch(run.warnings.join(), /UpdateRejected/);
 });
 
+for (const seconds of [20, 25, 31, 45, 62, 90])
+  test(`an update continues after a webhook has rejected every Pod for ${seconds} s`, async () => {
+    const run = new Run({ spec: { template: templateWith("256Mi") } });
+    const { admission } = run.sim.pods.nodes;
+    await run.until(() => run.isReady());
+    run.set({ template: templateWith("512Mi") });
+    await run.until(() => run.sim.pods.all.some(({ metadata }) => metadata.deletionTimestamp !== undefined));
+    admission.deniedText = "etcdlike";
+    await run.runFor(seconds);
+    admission.deniedText = undefined;
+    await assertUpdated(run);
+  });
+
+for (const replicas of [1, 3])
+  test(`a move of ${replicas} to another node pool replaces the members, whose volumes are zonal`, async () => {
+    const inPool = (pool: string) => ({ ...templateWith("256Mi"), nodeSelector: { pool } });
+    const run = new Run({ spec: { replicas, template: inPool("old") } });
+    const { nodes } = run.sim.pods;
+    nodes.areVolumesZonal = true;
+    for (const node of nodes.all) node.pool = "old";
+    await run.until(() => run.isReady());
+    nodes.all.push(...["d", "e", "f"].map((name) => ({ name: `node-${name}`, pool: "new" })));
+    run.set({ template: inPool("new") });
+    await run.runFor(300);
+    const pools = run.sim.pods.all.map((pod) => nodes.nodeOf(pod)?.pool);
+    assert.deepEqual([run.isReady(), pools], [true, Array(replicas).fill("new")]);
+  });
+
 test("the member comes back with the CRDs of 0.5.0, and while the operator keeps crashing", async () => {
   let count = 0;
   const crash = () => (++count % 40 === 0 ? "after" : "no");
@@ -100,8 +128,12 @@ test("the member comes back with the CRDs of 0.5.0, and while the operator keeps
 });
 
 for (const [what, forge] of [
-  ["a Pod template that the operator does not allow", { pod: { serviceAccountName: "admin" } }],
-  ["no template", null],
+  [
+    "a Pod template that the operator does not allow",
+    { template: { ...templateWith("256Mi"), pod: { serviceAccountName: "admin" } } },
+  ],
+  ["no template", { template: null }],
+  ["a key of another Secret", { auth: { enabled: true, jwt: { secretName: "other", key: "password" } } }],
 ] as const)
   test(`a record on the PVC with ${what} gives no Pod`, async () => {
     const run = new Run({ spec: { template: templateWith("256Mi") } });
@@ -114,7 +146,7 @@ for (const [what, forge] of [
     const record = JSON.parse(
       api.get("persistentvolumeclaims", pvc)?.metadata.annotations?.[annotations.previousPod] ?? "",
     );
-    record.spec.template = forge && { ...record.spec.template, ...forge };
+    Object.assign(record.spec, forge);
     api.edit("persistentvolumeclaims", pvc, {
       metadata: { annotations: { [annotations.previousPod]: JSON.stringify(record) } },
     });

@@ -60,8 +60,16 @@ export class Nodes {
     );
   }
 
-  /** Responds to a GET of a Node, the ResourceQuotas or the LimitRanges. Returns undefined for other paths. */
+  get hasUnscheduledPods(): boolean {
+    return (
+      this.pendingPods > 0 ||
+      this.#api.all("pods").some((pod) => isMemberPod(pod) && nodeNameOf(pod) === undefined)
+    );
+  }
+
+  /** Responds to a GET of a Node, the ResourceQuotas, the LimitRanges or the unscheduled Pods. Returns undefined for other paths. */
   read(path: string): object | undefined {
+    if (path === "/api/v1/pods") return { items: this.hasUnscheduledPods ? [{}] : [] };
     const [, plural = "", name] = /\/(nodes|resourcequotas|limitranges)(?:\/(.+))?$/.exec(path) ?? [];
     if (this.forbidden.has(plural))
       throw new ApiError({ status: 403, reason: "Forbidden", message: `cannot get resource "${plural}"` });

@@ -233,15 +233,10 @@ export class Capacity {
     return isDeleted || (spec.updateStrategy.type !== "OnDelete" && (hasOtherClass || isMisplaced));
   }
 
-  /** Whether the Pod's node would take it back, as it is or updated, as far as its labels go. */
+  /** Whether the Pod's node would take its next Pod, as far as its labels go. */
   canReturn(pod: StoredObject): boolean {
     const node = this.#world.sim.pods.nodes.nodeOf(pod);
-    return (
-      node === undefined ||
-      node.isCordoned === true ||
-      isInPool(node, pod) ||
-      isInPool(node, this.wantedPod())
-    );
+    return node === undefined || node.isCordoned === true || isInPool(node, this.wantedPod());
   }
 
   #canReplace(old: StoredObject): boolean {
@@ -252,6 +247,7 @@ export class Capacity {
     return (
       isQuotaFull &&
       mayStop &&
+      !this.#world.sim.pods.nodes.hasUnscheduledPods &&
       this.#fitsNew(
         1,
         kept.filter((one) => one !== old),

@@ -166,7 +166,8 @@ const faults: Readonly<Record<string, Event>> = {
     // As in an upgrade of the node pool, the next node is cordoned once this one is gone.
     world.after(world.pick([40, 200]), () => {
       if (pods.all.some((one) => nodeNameOf(one) === node.name) || !nodes.all.includes(node)) return;
-      nodes.all = [...nodes.all.filter((one) => one !== node), { name: `${node.name}-new` }];
+      const added = { name: `${node.name}-new`, ...(node.pool !== undefined && { pool: "storage" }) };
+      nodes.all = [...nodes.all.filter((one) => one !== node), added];
       const [next] = nodes.usable;
       world.note(
         "Kubernetes: deletes a node",

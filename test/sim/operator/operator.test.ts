@@ -91,6 +91,7 @@ for (const [seed, what] of [
   [700000252, "a quota has room for one Pod, and both a voter and a learner need it"],
   [700000603, "a Pod on a lost node holds a PVC that a quota counts"],
   [408964682, "the node of a survivor and of the member that is restored from it is deleted"],
+  [408965253, "the cluster is scaled in while a successor waits for a node"],
   [17039, "a CA is rotated while authentication cannot be enabled"],
 ] as const) {
   test(`keeps the rules when ${what} (seed ${seed})`, async () => {

@@ -105,7 +105,14 @@ function whileRemovingFirst(replacement: Replacement): Step {
 
 /** The old member has left the member list, and the successor joins. */
 function whileJoiningAlone(replacement: Replacement): Step {
-  return withCleanUp(replacement, stepToJoin(replacement));
+  const { view, operation, successor: joiner } = replacement;
+  const { replicas } = view.observation.cluster.spec;
+  // spec.replicas was lowered meanwhile.
+  const isObsolete = replicas > 0 && view.voters.length >= replicas;
+  const step = isObsolete
+    ? stepToGiveUp({ view, operation, name: operation.replacement, joiner, isObsolete })
+    : undefined;
+  return withCleanUp(replacement, step ?? stepToJoin(replacement));
 }
 
 /** The successor votes. It is added to the client Service, and the old member is removed. */
@@ -258,5 +265,7 @@ function isSafeToMakeRoom(view: View, old: MemberView, successor: MemberView): b
   const isComplete = view.healthyVoters >= Math.max(view.voters.length, spec.replicas);
   const mayRetry = (status?.failedJoins ?? 0) < failuresMax.late;
   const canComeBack = isLosingVolume(old) || !cannotReturn(view, old);
-  return isComplete && mayRetry && canComeBack && holdsQuotaOf(view, old, successor);
+  // A quota's rejection hides that the nodes are full too, and a Pod that waits for one would take the old member's room.
+  const hasNoRival = view.observation.hasUnscheduledPods === false;
+  return isComplete && mayRetry && canComeBack && hasNoRival && holdsQuotaOf(view, old, successor);
 }

@@ -1,8 +1,9 @@
 // Decides whether one member gives up its Pod, so that another's fits on a node or in a ResourceQuota.
 //
 // A member without a vote to lose does so whenever that may help. A healthy one does so only for a quota, whose figures show that it
-// helps. The room on a full node cannot be reserved, because any Pending Pod may take it, so there a user must accept the risk.
+// helps, and only while no Pod waits for a node. The room on a full node cannot be reserved, so there a user must accept the risk.
 
+import { operationFlagsRevision } from "../../../api/group.ts";
 import type { Cause } from "../../../model/causes.ts";
 import { meetsConstraints } from "../../../model/node-constraints.ts";
 import { fitsQuotas } from "../../../model/quota-headroom.ts";
@@ -40,15 +41,12 @@ export function holdsQuotaOf(view: View, holder: MemberView, waiting: MemberView
 }
 
 /**
- * Whether the member's Node shows that neither its Pod nor an updated one would be scheduled there again. A cordoned node does not
- * count, because its members have to go anyway.
+ * Whether the member's Node shows that its next Pod would not be scheduled there. Its volume may be usable nowhere else. A cordoned
+ * node does not count, because its members have to go anyway.
  */
 export function cannotReturn({ observation }: View, { name, member, pod, node }: MemberView): boolean {
-  if (member === undefined || pod?.spec === undefined || typeof node !== "object" || node.isCordoned)
-    return false;
-  return (
-    !meetsConstraints(node, pod.spec) && !meetsConstraints(node, podOf(observation, name, "existing").spec)
-  );
+  if (member === undefined || pod === undefined || typeof node !== "object" || node.isCordoned) return false;
+  return !meetsConstraints(node, podOf(observation, name, "existing").spec);
 }
 
 /** Whether stopping the healthy `old` member may make room for its successor, and leaves a quorum to admit that. */
@@ -67,6 +65,7 @@ export function canStopForSuccessor(view: View, old: MemberView): boolean {
 export function withOfferToMakeRoom(view: View, obstacle: Cause): Cause {
   const { operation, observation } = view;
   if (operation?.type !== "Replace" || operation.makesRoom === true) return obstacle;
+  if ((observation.crdRevision ?? operationFlagsRevision) < operationFlagsRevision) return obstacle;
   const [old, successor] = [findMember(view, operation.member), findMember(view, operation.replacement)];
   if (old === undefined || successor === undefined || !mayMakeRoom(view, old, successor)) return obstacle;
   const { name: cluster, namespace } = observation.cluster.metadata;

@@ -9,8 +9,8 @@ import type { PodFact } from "../../../model/observation.ts";
 import type { PreviousPod, RejectedUpdate } from "../../../model/previous-pod.ts";
 import { isUsable } from "../../../model/volumes.ts";
 import { hashOf } from "../../../render/hash.ts";
-import { templateHashOf } from "../../../render/pod.ts";
-import { restoredPodOf, withSpecOf } from "../../../render/restored-pod.ts";
+import { podOf, templateHashOf } from "../../../render/pod.ts";
+import { referencesOf, restoredPodOf, withSpecOf } from "../../../render/restored-pod.ts";
 import { act, type Step, wait } from "../../base/decision.ts";
 import type { MemberView, View } from "../../base/view.ts";
 import { podBlockerOf } from "./pod-preconditions.ts";
@@ -97,12 +97,17 @@ function quotaHashOf({ observation: { quotas } }: View): string | undefined {
   );
 }
 
-/** Returns the member's record, if the operator would also create a Pod for a cluster with its spec. */
+/**
+ * Returns the member's record, if the operator would also create a Pod for a cluster with its spec. The CRD's rules on references
+ * have not checked that spec, so its Pod may use no Secret key and no PVC that the current one does not.
+ */
 function previousPodOf({ observation }: View, { name, member, volume }: MemberView): PreviousPod | undefined {
   const previous = volume?.previousPod;
   if (previous === undefined || previous.memberUid !== member?.metadata.uid) return undefined;
   try {
-    restoredPodOf(observation, name, { previous });
+    const allowed = referencesOf(podOf(observation, name, "existing").spec);
+    const referenced = referencesOf(restoredPodOf(observation, name, { previous }).spec);
+    if (!referenced.every((one) => allowed.includes(one))) return undefined;
     return podBlockerOf(withSpecOf(previous, observation), name) === undefined ? previous : undefined;
   } catch (error) {
     // The recorded spec lacks a field that every valid one has.
