@@ -2307,9 +2307,6 @@ spec:
                     isPreparing:
                       type: boolean
                       description: True until a restore stops the existing members, or a bootstrap creates its first Pod.
-                    awaitsFirstPod:
-                      type: boolean
-                      description: True until a restore creates the first Pod of its new member.
                     clusterId:
                       type: string
                       description: ID of the deleted cluster whose PVCs are being adopted.

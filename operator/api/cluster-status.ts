@@ -110,9 +110,6 @@ const operation = object(
         description: "True until a restore stops the existing members, or a bootstrap creates its first Pod.",
       }),
     ),
-    awaitsFirstPod: optional(
-      boolean({ description: "True until a restore creates the first Pod of its new member." }),
-    ),
     clusterId: optional(id("ID of the deleted cluster whose PVCs are being adopted.")),
     survivor: optional(name("Name of the surviving member whose data is being restored.")),
     isLossless: optional(

@@ -73,6 +73,8 @@ export const labels = {
 
 export const annotations = {
   templateHash: `${group}/template-hash`,
+  /** Marks the EtcdLikeMember of a founder that has never had a Pod. */
+  awaitsFirstPod: `${group}/awaits-first-pod`,
   /** Marks a Pod before which no other has used the PVC. */
   firstPod: `${group}/first-pod`,
   /** On PVCs: the spec and the resources with which the member was last healthy, as JSON. */

@@ -24,15 +24,7 @@ export type AdoptOperation = Of<"Adopt", "clusterId">;
 /** `member` is the founder of the new cluster. `runUid` is missing if the operation's first record was lost. */
 export type RestoreOperation = Of<
   "Restore",
-  | "run"
-  | "runUid"
-  | "runCreatedAt"
-  | "survivor"
-  | "isLossless"
-  | "isSecured"
-  | "isPreparing"
-  | "awaitsFirstPod"
-  | "isAbandoned"
+  "run" | "runUid" | "runCreatedAt" | "survivor" | "isLossless" | "isSecured" | "isPreparing" | "isAbandoned"
 >;
 
 export type JoinOperation = AddOperation | ReplaceOperation;
@@ -70,12 +62,12 @@ export function parseOperation(record: OperationRecord): Operation {
     case "Adopt":
       return { type, ...common, ...definedOf({ clusterId: record.clusterId }) };
     case "Restore": {
-      const { runUid, runCreatedAt, survivor, isLossless, isSecured, awaitsFirstPod } = record;
+      const { runUid, runCreatedAt, survivor, isLossless, isSecured } = record;
       const source = { run, runUid, runCreatedAt, survivor, isLossless };
       return {
         type,
         ...common,
-        ...definedOf({ ...source, isSecured, isPreparing, awaitsFirstPod, isAbandoned }),
+        ...definedOf({ ...source, isSecured, isPreparing, isAbandoned }),
       };
     }
     default:

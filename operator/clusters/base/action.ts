@@ -68,7 +68,6 @@ export type Action = { readonly why: string } & (
       readonly kind: "CreatePod";
       readonly member: string;
       readonly initialClusterState: "new" | "existing";
-      readonly isFirst?: boolean;
     }
   | {
       readonly kind: "UpdatePod";

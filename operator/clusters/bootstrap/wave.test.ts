@@ -165,6 +165,29 @@ test("one edit that corrects the image and adds a backup restores that backup", 
   assert.deepEqual([run.sim.restorations, run.sim.formations], [1, 1]);
 });
 
+test("a cluster whose quota admits one Pod starts over when it is scaled to one member", async () => {
+  const run = new Run({ spec: {} });
+  run.sim.pods.nodes.quota = { pods: 1 };
+  await run.runFor(60);
+  run.set({ replicas: 1 });
+  await run.until(() => run.isReady());
+  assert.deepEqual(
+    [run.sim.voters.length, quarantined(run).length],
+    [1, 1],
+    "only the PVC that was used is kept",
+  );
+});
+
+test("a backup that is added while a quota admits no Pod is restored", async () => {
+  const run = new Run({ spec: {} });
+  run.sim.pods.nodes.quota = { pods: 0 };
+  await run.runFor(60);
+  run.set(fromBackup);
+  run.sim.pods.nodes.quota = {};
+  await run.until(() => run.isReady());
+  assert.deepEqual([run.sim.restorations, quarantined(run)], [1, []]);
+});
+
 test("a corrected StorageClass leaves no PVC behind", async () => {
   const run = new Run({
     spec: { storage: { size: "1Gi", reclaimPolicy: "Retain", storageClassName: "missing" } },

@@ -85,6 +85,7 @@ function memberObject(
   { name, spec }: Action & { kind: "CreateMember" },
 ): Member & KubeObject {
   const { namespace } = cluster.metadata;
+  const isFounder = spec.role === "Seed" && spec.clusterId === undefined;
   return {
     apiVersion,
     kind: resources.member.kind,
@@ -92,6 +93,7 @@ function memberObject(
       name,
       namespace,
       labels: memberLabelsOf(spec),
+      ...(isFounder && { annotations: { [annotations.awaitsFirstPod]: "true" } }),
       finalizers: [memberFinalizer],
       ownerReferences: [ownerOf(cluster)],
     },

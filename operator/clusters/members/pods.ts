@@ -14,21 +14,50 @@ import { createdByReleaseOf, firstRelease, supports } from "../../model/releases
 import { podLabels, podOf } from "../../render/pod.ts";
 import { restoredPodOf } from "../../render/restored-pod.ts";
 import type { ActionOf } from "../base/action-table.ts";
-import { create, findAndRelabel, type Outcome } from "../requests.ts";
+import { create, findAndRelabel, inNamespaceOf, type Outcome, patch } from "../requests.ts";
 import { listIfAllowed } from "./capacity.ts";
 
-/** If spec.template has fields that Kubernetes does not know, the Pod is created without them and a warning is returned. */
 export async function createPod(
   client: KubeClient,
   observation: Observation,
-  { member: name, initialClusterState, isFirst }: ActionOf<"CreatePod">,
+  { member: name, initialClusterState }: ActionOf<"CreatePod">,
 ): Promise<Outcome> {
-  const { namespace } = observation.cluster.metadata;
-  const { metadata, ...rest } = await podWithRequestsOf(client, observation, name, initialClusterState);
-  const annotationSet = { ...metadata.annotations, ...(isFirst && { [annotations.firstPod]: "true" }) };
-  const pod = { ...rest, metadata: { ...metadata, annotations: annotationSet } };
+  const pod = await podWithRequestsOf(client, observation, name, initialClusterState);
   const other = initialClusterState === "new" ? await findOtherPod(client, observation, name) : undefined;
   if (other !== undefined) return { kind: "NotYet", message: `Pod ${other} already exists` };
+  const member = observation.members.find(({ metadata }) => metadata.name === name);
+  const isFirst = member?.metadata.annotations?.[annotations.awaitsFirstPod] === "true";
+  return isFirst ? createFirstPod(client, observation, pod) : createLeniently(client, observation, pod);
+}
+
+/** The founder loses its mark before the Pod can exist, and gets it back only if the API server has certainly created none. */
+async function createFirstPod(client: KubeClient, observation: Observation, pod: k8s.Pod): Promise<Outcome> {
+  const { metadata } = pod;
+  const { at } = inNamespaceOf(client, observation.cluster);
+  const mark = (value: "true" | null) =>
+    patch(client, at(kinds.member, metadata.name), {
+      metadata: { annotations: { [annotations.awaitsFirstPod]: value } },
+    });
+  // While the Pod keeps being rejected, a dry run saves the two writes.
+  const wasRejected = observation.rejections?.some(({ action }) => action === `CreatePod ${metadata.name}`);
+  const exceeded = wasRejected === true ? await exceededQuotaIn(client, pod) : undefined;
+  if (exceeded !== undefined) throw exceeded.error;
+  await mark(null);
+  const annotationSet = { ...metadata.annotations, [annotations.firstPod]: "true" };
+  try {
+    return await createLeniently(client, observation, {
+      ...pod,
+      metadata: { ...metadata, annotations: annotationSet },
+    });
+  } catch (error) {
+    if (isStatus(error, 400, 403, 422)) await mark("true");
+    throw error;
+  }
+}
+
+/** If spec.template has fields that Kubernetes does not know, the Pod is created without them and a warning is returned. */
+async function createLeniently(client: KubeClient, { cluster }: Observation, pod: k8s.Pod): Promise<Outcome> {
+  const { namespace } = cluster.metadata;
   try {
     return await create(client, kinds.pod, namespace, pod, { fieldValidation: "Strict" });
   } catch (error) {

@@ -26,7 +26,7 @@ export function stepToStartFounders(
   return (
     volumes ??
     stepToRecordClusterId(view, founders) ??
-    stepToPods(view, founders, { isFormed: false, why }) ??
+    stepToPods(founders, { isFormed: false, why }) ??
     stepToSkipDamage(view, founders) ??
     stepToWaitFor(view, founders)
   );
@@ -40,7 +40,7 @@ export function stepToAdmitClients(
 ): Step | undefined {
   if (!view.hasQuorum) {
     if (founders.some(({ pod }) => pod?.role === "voter")) return undefined;
-    return stepToPods(view, founders, { isFormed: true, why }) ?? waitForQuorum(view);
+    return stepToPods(founders, { isFormed: true, why }) ?? waitForQuorum(view);
   }
   const labels = forEach(
     founders,
@@ -63,17 +63,13 @@ function forEach(founders: readonly MemberView[], actionOf: (one: MemberView) =>
 
 /** Creates the missing Pods, and deletes those that have failed. */
 function stepToPods(
-  { operation }: View,
   founders: readonly MemberView[],
   { isFormed, why }: { readonly isFormed: boolean; readonly why: string },
 ): Step | undefined {
-  const isFirst =
-    (operation?.type === "Bootstrap" && operation.isPreparing === true) ||
-    (operation?.type === "Restore" && operation.awaitsFirstPod === true);
   const initialClusterState = isFormed ? "existing" : "new";
   return forEach(founders, ({ name, pod, volume }) => {
     if (pod === undefined)
-      return isUsable(volume) && { kind: "CreatePod", member: name, initialClusterState, isFirst, why };
+      return isUsable(volume) && { kind: "CreatePod", member: name, initialClusterState, why };
     const hasFailed = pod.phase === "Failed" && !pod.isTerminating && (!isFormed || isUsable(volume));
     return (
       hasFailed && { kind: "DeletePod", name, uid: pod.uid, why: "its Pod terminated with phase Failed" }

@@ -120,7 +120,7 @@ function beginAgain(view: View, operation: Founding, cause: string): Step {
     return begin(view.observation, { type: "Bootstrap", member, isPreparing: true, reason });
   const { run, runUid, runCreatedAt, survivor, isLossless, isSecured } = operation;
   const source = definedOf({ run, runUid, runCreatedAt, survivor, isLossless, isSecured });
-  return begin(view.observation, { type: "Restore", member, ...source, awaitsFirstPod: true, reason });
+  return begin(view.observation, { type: "Restore", member, ...source, reason });
 }
 
 /** Stops a founder for good, and then deletes it. Nothing waits for its Pod to terminate. */
@@ -136,11 +136,11 @@ export function isDiscarded({ member }: MemberView): boolean {
   return member?.metadata.annotations?.[annotations.discarded] === "true";
 }
 
-/** Whether the founder's PVC or Pod shows that no member has served from its volume. */
-function hasNeverRun({ pod, volume, probe }: MemberView): boolean {
+/** Whether the founder's object, PVC or Pod shows that no member has served from its volume. */
+function hasNeverRun({ member, pod, volume, probe }: MemberView): boolean {
   if (probe !== undefined) return false;
   if (volume !== undefined && volume.bound === undefined && !volume.isLost) return true;
-  if (pod === undefined) return false;
+  if (pod === undefined) return member?.metadata.annotations?.[annotations.awaitsFirstPod] === "true";
   // A restore runs, or fails, only on a volume that has no data yet.
   if (pod.isRestoring === true || pod.restoreError !== undefined) return true;
   // A kubelet may already be starting a Pod that it has not reported on, and a deletion does not prevent that.

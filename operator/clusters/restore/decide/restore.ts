@@ -66,7 +66,6 @@ export function stepToRestore(view: View, newName: string): Step | undefined {
       run: name,
       runUid: uid,
       isPreparing: true,
-      awaitsFirstPod: true,
     } as const),
     // The time is recorded because the EtcdLikeRestore may be deleted before the restore ends.
     ...(creationTimestamp === undefined ? {} : { runCreatedAt: creationTimestamp }),

@@ -16,7 +16,7 @@ import { revisionCeilingOf } from "../../../model/revisions.ts";
 import { hasTls } from "../../../model/tls-names.ts";
 import { accountsPlanOf } from "../../accounts/decide/accounts.ts";
 import { bindingStatusOf, withBindingRecords } from "../../accounts/decide/bindings.ts";
-import { actionsOf, type Decision, type Step } from "../../base/decision.ts";
+import type { Decision, Step } from "../../base/decision.ts";
 import { interruptionRecordOf, stageOf } from "../../base/outage.ts";
 import {
   displayNameOf,
@@ -132,7 +132,7 @@ function asStored(
   if (crdRevision >= causesRevision) return status;
   const { stage: _stage, causes: _causes, members = [], operation, archive, ...rest } = status;
   const withoutCause = <T extends { readonly cause?: string }>({ cause: _, ...kept }: T) => kept;
-  const withoutPhase = ({ phase: _phase, awaitsFirstPod: _flag, ...kept }: OperationRecord) => kept;
+  const withoutPhase = ({ phase: _phase, ...kept }: OperationRecord) => kept;
   return {
     ...rest,
     members: members.map(({ standing: _, ...one }) => withoutCause(one)),
@@ -222,14 +222,10 @@ function lastRestoreOf({ observation }: View, step: Step): ClusterStatus["lastRe
 }
 
 function withMessage(operation: OperationRecord, step: Step) {
-  const { message: _, isPreparing, awaitsFirstPod, ...rest } = operation;
-  const createsPod = actionsOf(step).some(
-    (one) => one.kind === "CreatePod" && one.member === operation.member,
-  );
+  const { message: _, isPreparing, ...rest } = operation;
   return {
     ...rest,
     ...(isPreparing === true && !endsPreparation(operation, step) ? { isPreparing } : {}),
-    ...(awaitsFirstPod === true && !createsPod && { awaitsFirstPod }),
     ...(step.kind === "Wait" ? { message: plainLine(explain(step)).slice(0, 1_024) } : {}),
   };
 }
