@@ -38,7 +38,7 @@ async function createFirstPod(client: KubeClient, observation: Observation, pod:
     patch(client, at(kinds.member, metadata.name), {
       metadata: { annotations: { [annotations.awaitsFirstPod]: value } },
     });
-  // While the Pod keeps being rejected, a dry run saves the two writes.
+  // While the Pod keeps being rejected, a dry run saves the two writes. If that misses the rejection, the mark stays lost.
   const wasRejected = observation.rejections?.some(({ action }) => action === `CreatePod ${metadata.name}`);
   const exceeded = wasRejected === true ? await exceededQuotaIn(client, pod) : undefined;
   if (exceeded !== undefined) throw exceeded.error;
@@ -50,7 +50,7 @@ async function createFirstPod(client: KubeClient, observation: Observation, pod:
       metadata: { ...metadata, annotations: annotationSet },
     });
   } catch (error) {
-    if (isStatus(error, 400, 403, 422)) await mark("true");
+    if (wasRejected !== true && isStatus(error, 400, 403, 422)) await mark("true");
     throw error;
   }
 }

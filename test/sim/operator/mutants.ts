@@ -14,8 +14,8 @@ const edit = (file: string, from: string, to: string): Edit => ({
 
 const removesFirst = edit(
   "members/decide/replacing",
-  "isPromotion && old !== undefined && !mayServe(old)",
-  "isPromotion && old !== undefined",
+  "old === undefined || mayServe(old)) return step;",
+  "old === undefined) return step;",
 );
 const handsOverToNoLeaver = edit(
   "members/decide/leaving",

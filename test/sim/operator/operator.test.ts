@@ -92,6 +92,8 @@ for (const [seed, what] of [
   [700000603, "a Pod on a lost node holds a PVC that a quota counts"],
   [408964682, "the node of a survivor and of the member that is restored from it is deleted"],
   [408965253, "the cluster is scaled in while a successor waits for a node"],
+  [902578041, "a webhook rejects all dry runs, and the first Pod of a restore"],
+  [902578127, "a cluster resumes with deleted members, of which one starts late"],
   [17039, "a CA is rotated while authentication cannot be enabled"],
 ] as const) {
   test(`keeps the rules when ${what} (seed ${seed})`, async () => {

@@ -165,9 +165,9 @@ function stepToJoinBesideOld(replacement: Replacement): Step {
   const { view, operation, old } = replacement;
   const step = stepToJoin(replacement);
   const isPromotion = step.kind === "Act" && step.action.kind === "PromoteMember";
-  return isPromotion && old !== undefined && !mayServe(old)
-    ? stepToRemove(view, old, operation.reason)
-    : step;
+  if (!isPromotion || old === undefined || mayServe(old)) return step;
+  const isComing = old.health === "Starting" && isStarting(view, old);
+  return isComing ? wait(`waiting for ${old.name} to start`) : stepToRemove(view, old, operation.reason);
 }
 
 /** Gives up if the old member has recovered, or can leave without a successor. */
