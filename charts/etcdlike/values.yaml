@@ -56,7 +56,7 @@ rbac:
   # -- Create the operator's RBAC roles and role bindings.
   create: true
   # -- Let the operator read the members' Nodes. Without that, it waits for a deleted node as long as for a cordoned one, and
-  # never stops a healthy member to make room for its successor.
+  # restarts a member even if its node would not take the new Pod.
   readNodes: true
 
 serviceAccount:
