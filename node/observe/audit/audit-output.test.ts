@@ -5,6 +5,7 @@ import { execFileSync } from "node:child_process";
 import fs, { constants } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { ManualClock } from "../../api/testing/member.ts";
 import { type LogFields, silentLogger } from "../../lib/log.ts";
 import { eventually } from "../../lib/testing/eventually.ts";
@@ -281,7 +282,12 @@ for (const writer of ["thread", "main thread"] as const) {
     for (let i = 0; i < 100; i++) {
       const before = pipe.read().length;
       write(400);
-      await eventually("more lines", () => pipe.read().length > before);
+      // The thread's results arrive through the event loop. Until then the queue counts as full, even if the pipe is empty.
+      await nextTurn();
+      await eventually(
+        "more lines",
+        () => pipe.read().length > before || output.destination.queuedBytes === 0,
+      );
     }
     await eventually("an empty queue", () => pipe.read() !== "" && output.destination.queuedBytes === 0);
     const revisions = revisionsIn(pipe.read());

@@ -133,6 +133,8 @@ for (const [kind, length] of [
     const collectGarbage: () => void = runInNewContext("gc");
     const retainedBytes = (): number => {
       collectGarbage();
+      // A V8 background thread sweeps the buffers, and the next GC waits for it.
+      collectGarbage();
       const { heapUsed, external } = process.memoryUsage();
       return heapUsed + external;
     };
