@@ -5,7 +5,7 @@ import { never } from "../../../node/common/lib.ts";
 import { migrationOf } from "../../model/migration.ts";
 import type { Operation } from "../../model/operation.ts";
 import type { Step } from "../base/decision.ts";
-import { findMember, hasLeft, type View } from "../base/view.ts";
+import { findMember, hasLeft, mayServe, type View } from "../base/view.ts";
 import { stepOfAdopt } from "../bootstrap/decide/adopt.ts";
 import { stepOfBootstrap } from "../bootstrap/decide/bootstrap.ts";
 import { stepOfAdd } from "../members/decide/adding.ts";
@@ -13,6 +13,7 @@ import { stepOfFence } from "../members/decide/fence.ts";
 import { stepToHeal, urgencies, urgencyOf } from "../members/decide/healing.ts";
 import { stepOfRemove } from "../members/decide/leaving.ts";
 import { stepOfReplace } from "../members/decide/replacing.ts";
+import { mayHoldRoomOf } from "../members/decide/room.ts";
 import { stepOfUpdate } from "../members/decide/updating.ts";
 import { stepOfRestore } from "../restore/decide/restoring.ts";
 import { stepOfDefragment } from "../storage/decide/defragment.ts";
@@ -43,7 +44,10 @@ export function stepOfOperation(view: View, operation: Operation): Step {
   }
 }
 
-/** Whether an operation that may take long ends, because another member has failed or left. Its new member is reused. */
+/**
+ * Whether an operation that may take long ends, because another member has failed or left, or is down and keeps out the new
+ * member's Pod. The new member is reused.
+ */
 function givesWay(view: View, operation: Operation): boolean {
   const { type, member } = operation;
   const mayTakeLong = type === "Update" || ((type === "Add" || type === "Replace") && !operation.isAbandoned);
@@ -56,9 +60,8 @@ function givesWay(view: View, operation: Operation): boolean {
   if (view.members.some((one) => hasLeft(one) && one.name !== successor)) return true;
   const next = stepToHeal(view);
   const other = next?.kind === "Begin" ? findMember(view, next.operation.member) : undefined;
-  return (
-    other !== undefined &&
-    other.name !== member &&
-    urgencyOf(other) > (old === undefined ? urgencies.losingVolume : urgencyOf(old))
-  );
+  if (other === undefined || other.name === member) return false;
+  const isMoreUrgent = urgencyOf(other) > (old === undefined ? urgencies.losingVolume : urgencyOf(old));
+  const joiner = successor === undefined ? undefined : findMember(view, successor);
+  return isMoreUrgent || (!mayServe(other) && joiner !== undefined && mayHoldRoomOf(view, other, joiner));
 }

@@ -73,6 +73,14 @@ export class Certificates {
     return secretsOf(pod).every(({ plane, name }) => this.#project(pod, plane, name, nowMs));
   }
 
+  /** Called while the Pod's node is down. A kubelet that starts again updates the Pod's volumes before it starts a container. */
+  unmount(pod: StoredObject): void {
+    for (const { plane } of secretsOf(pod)) {
+      const files = this.#files.get(`${pod.metadata.uid} ${plane}`);
+      if (files !== undefined) files.dueAtMs = 0;
+    }
+  }
+
   #project(pod: StoredObject, plane: string, name: string, nowMs: number): boolean {
     const key = `${pod.metadata.uid} ${plane}`;
     const secret = this.#api.get("secrets", name) as Secret | undefined;

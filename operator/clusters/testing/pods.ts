@@ -89,6 +89,7 @@ export class Pods {
       const { name, uid, deletionTimestamp } = pod.metadata;
       if (this.isLost(pod)) {
         this.#processes.stop(uid);
+        this.#certificates.unmount(pod);
         const isEvicted = api.wallMs() - (this.nodes.nodeOf(pod)?.lostAtMs ?? Number.NaN) >= evictionMs;
         if (isEvicted) api.delete("pods", name);
       } else if (api.wallMs() < (this.nodes.nodeOf(pod)?.lateUntilMs ?? 0)) continue;

@@ -94,6 +94,10 @@ for (const [seed, what] of [
   [408965253, "the cluster is scaled in while a successor waits for a node"],
   [902578041, "a webhook rejects all dry runs, and the first Pod of a restore"],
   [902578127, "a cluster resumes with deleted members, of which one starts late"],
+  [947410948, "a node returns after the peer CA was lost twice"],
+  [947411256, "another controller writes the same content to a Secret again during its correction"],
+  [947411470, "a snapshot is found damaged just after the trial restore of it"],
+  [947411747, "a damaged member's Pod keeps out the successor of a member on a lost node"],
   [17039, "a CA is rotated while authentication cannot be enabled"],
 ] as const) {
   test(`keeps the rules when ${what} (seed ${seed})`, async () => {

@@ -2,12 +2,14 @@
 // trust each other (operator/clusters/testing/certificates.ts).
 import { annotations, recordsRevision } from "../../../operator/api/group.ts";
 import { restoreSecret } from "../../../operator/clusters/testing/certificates.ts";
+import type { StoredObject } from "../../../operator/clusters/testing/memory-api.ts";
 import {
   overwriteContents,
   overwriteMetadata,
   overwriteSecret,
 } from "../../../operator/clusters/testing/overwriter.ts";
 import { backUpAndDelete } from "../../../operator/clusters/testing/velero.ts";
+import { canonical } from "../../../operator/lib/canonical.ts";
 import type { World } from "./world.ts";
 
 const someCa = (world: World) => `c-${world.pick(["peer", "client"])}-ca`;
@@ -37,6 +39,12 @@ function loseCa(world: World): readonly string[] {
   return lost.map(({ metadata }) => metadata.name);
 }
 
+/** Returns what a write can change in a Secret. Its field managers change even if it writes the same content again. */
+function contentOf(secret: StoredObject | undefined): string {
+  const { labels, annotations, ownerReferences } = secret?.metadata ?? {};
+  return canonical([secret?.["data"] ?? {}, labels ?? {}, annotations ?? {}, ownerReferences ?? []]);
+}
+
 /** Another controller overwrites a Secret of any kind, once or again and again. */
 function overwrite(world: World, pattern: RegExp): unknown {
   const { api } = world.sim;
@@ -46,9 +54,9 @@ function overwrite(world: World, pattern: RegExp): unknown {
   const [content, metadata] = [world.pick(overwriteContents), world.pick(overwriteMetadata)];
   const [count, intervalSeconds] = [world.pick([1, 1, 4, 12]), world.pick([1, 7, 100])];
   const write = () => {
-    const before = api.get("secrets", name);
+    const before = contentOf(api.get("secrets", name));
     overwriteSecret(api, name, content, metadata);
-    if (api.get("secrets", name) !== before) world.tlsRules.overwritten.add(name);
+    if (contentOf(api.get("secrets", name)) !== before) world.tlsRules.overwritten.add(name);
   };
   write();
   for (let round = 1; round < count; round++) world.after(round * intervalSeconds, write);

@@ -27,6 +27,7 @@ export function stepToHeal(view: View): Step | undefined {
       (a, b) =>
         urgencyOf(b) - urgencyOf(a) ||
         Number(needsReplacement(b)) - Number(needsReplacement(a)) ||
+        Number(occupiesNode(b)) - Number(occupiesNode(a)) ||
         Number(a.isLeader) - Number(b.isLeader),
     )
     .flatMap((one) => {
@@ -34,6 +35,11 @@ export function stepToHeal(view: View): Step | undefined {
       return reason === undefined ? [] : stepToReplace(view, one, reason);
     });
   return steps.find(({ kind }) => kind === "Begin") ?? steps[0];
+}
+
+/** Whether a member that is down has a Pod on a node. Its replacement frees capacity, which other successors may need. */
+function occupiesNode(one: MemberView): boolean {
+  return !mayServe(one) && one.pod?.nodeName !== undefined && !one.pod.isTerminating;
 }
 
 export const urgencies = { asked: 0, losingVolume: 1, down: 2 } as const;

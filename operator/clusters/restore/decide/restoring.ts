@@ -47,7 +47,10 @@ const phases = {
 export function stepOfRestore(view: View, operation: RestoreOperation): Step {
   const phase = restorePhaseOf(view, operation);
   const mayReject = phase !== "AdmittingClients" && phase !== "RollingBack";
-  return (mayReject ? stepIfSurvivorLost(view, operation) : undefined) ?? phases[phase](view, operation);
+  const rejection = mayReject
+    ? (stepIfSurvivorLost(view, operation) ?? stepIfSnapshotDamaged(view, operation))
+    : undefined;
+  return rejection ?? phases[phase](view, operation);
 }
 
 export function restorePhaseOf(view: View, operation: RestoreOperation): keyof typeof phases {
@@ -168,6 +171,18 @@ function stepIfSurvivorLost(view: View, operation: RestoreOperation): Step | und
   return reject(restoreOf(view, operation), `the volume of ${survivor} was lost`);
 }
 
+/** Another check may find the snapshot damaged after the trial restore. The old members are then not stopped for it. */
+function stepIfSnapshotDamaged(view: View, operation: RestoreOperation): Step | undefined {
+  const restore = findRestore(view, operation);
+  if (
+    restore?.spec.snapshotRef === undefined ||
+    !oldPodsOf(view, operation).some((pod) => !pod.isTerminating)
+  )
+    return undefined;
+  const found = originOfRestore(restore, view.observation);
+  return !found.ok && found.isFinal ? reject(restore, found.message) : undefined;
+}
+
 function stepToCheckSurvivor(view: View, operation: RestoreOperation): Step | undefined {
   if (founderOf(view, operation).pod !== undefined) return undefined;
   return stepToSecureSurvivor(view, operation, restoreOf(view, operation), oldPodsOf(view, operation));
@@ -178,9 +193,8 @@ function stepToCreateFounder(view: View, operation: RestoreOperation): Step {
   const { member: name, reason: why } = operation;
   const restore = restoreOf(view, operation);
   const found = originOfRestore(restore, observation, operation.survivor);
-  // The snapshot was deleted after its verification. Waiting for it would keep the members from being healed.
-  if (!found.ok && !found.isFinal && restore.spec.snapshotRef !== undefined)
-    return reject(restore, found.message);
+  // The snapshot was deleted or found damaged after its verification. Waiting for it would keep the members from being healed.
+  if (!found.ok && restore.spec.snapshotRef !== undefined) return reject(restore, found.message);
   if (!found.ok) return wait(found.message, found.isFinal ? "RestoreRefused" : "Waiting");
   const { clusterId: _, ...spec } = memberSpecOf(observation, name, 0, "Seed");
   const clusterToken = `${clusterTokenOf(observation.cluster)}-${restore.metadata.uid}`;
