@@ -133,7 +133,7 @@ const operation = object(
       oneOf(["LearnerFirst", "RemoveFirst"], {
         description:
           "Order of a replacement. LearnerFirst: the new member joins before the old one is removed, if it " +
-          "has room. RemoveFirst: the members reject a learner until the failed member is removed.",
+          "fits. RemoveFirst: the members reject a learner until the failed member is removed.",
       }),
     ),
     makesRoom: optional(

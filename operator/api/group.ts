@@ -84,7 +84,7 @@ export const annotations = {
   /** On members: `true` for a founder that the operator has stopped for good before the cluster was formed. */
   discarded: `${group}/discarded`,
   /** On clusters, set by users: the successor for which the operator may stop the healthy member that it replaces. */
-  makeRoomFor: `${group}/make-room-for`,
+  freeCapacityFor: `${group}/free-capacity-for`,
   /** On clusters, set by users: the first founder of a cluster that the operator may discard although it may have formed. */
   discardFounders: `${group}/discard-founders`,
   /** On Pods: --initial-cluster-state, read at every container start. It is `new` only until the cluster is formed. */

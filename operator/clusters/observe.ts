@@ -110,7 +110,7 @@ async function withFurtherFacts(ports: ObservePorts, observation: Observation): 
     rejections.some(({ reason }) => reason === "QuotaExceeded") ||
     pods.some(({ rejectedUpdate }) => rejectedUpdate?.quotaHash !== undefined);
   const { type, makesRoom } = cluster.status?.operation ?? {};
-  const mayMakeRoom = needsQuotas && type === "Replace" && makesRoom !== true;
+  const mayFreeCapacity = needsQuotas && type === "Replace" && makesRoom !== true;
   return {
     ...observation,
     ...definedOf({
@@ -121,7 +121,7 @@ async function withFurtherFacts(ports: ObservePorts, observation: Observation): 
       quotas: needsQuotas
         ? await listIfAllowed<k8s.StoredQuota>(ports.client, kinds.quota, cluster)
         : undefined,
-      hasUnscheduledPods: mayMakeRoom ? await hasUnscheduledPods(ports.client) : undefined,
+      hasUnscheduledPods: mayFreeCapacity ? await hasUnscheduledPods(ports.client) : undefined,
       unhealthyAtMs: ports.memory.unhealthyAtMsOf(cluster),
     }),
     objects: { ...observation.objects, ...(await unlabelledObjects(ports.client, observation)) },

@@ -63,11 +63,11 @@ export function adviceOn(cause: Cause): string | undefined {
       return `check ${cause.node === undefined ? "its node" : `node ${cause.node}`}. If it is lost, make sure that it is powered off, and run: kubectl delete pod ${cause.member} --force`;
     case "UpdateUndone":
       return `${adviceOn(cause.obstacle) ?? "remove the obstacle"}. The update continues when the spec or the rejecting quota changes, or after: kubectl annotate pod ${cause.member} -n ${cause.namespace} ${annotations.rejectedUpdate}-`;
-    case "NoRoomForSuccessor":
+    case "NoCapacityForSuccessor":
       return offer(
         cause,
-        `let the operator stop ${cause.member}, at the risk that another Pod takes its room and neither member runs`,
-        `${annotations.makeRoomFor}=${cause.successor}`,
+        `let the operator stop ${cause.member}, at the risk that another Pod takes its capacity and neither member runs`,
+        `${annotations.freeCapacityFor}=${cause.successor}`,
       );
     case "FoundersMayHaveData":
       return offer(
@@ -76,7 +76,7 @@ export function adviceOn(cause: Cause): string | undefined {
         `${annotations.discardFounders}=${cause.member}`,
       );
     case "QuorumInOnePlace":
-      return `make sure that another ${cause.place} has room, and move a member with "kubectl delete elm ${cause.member} -n ${cause.namespace} --wait=false"`;
+      return `make sure that another ${cause.place} has free capacity, and move a member with "kubectl delete elm ${cause.member} -n ${cause.namespace} --wait=false"`;
     default:
       return plainAdvice[cause.code];
   }

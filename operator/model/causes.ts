@@ -86,8 +86,8 @@ export type Cause =
       readonly namespace: string;
       readonly obstacle: Cause;
     }
-  /** The successor of a healthy member has no room. */
-  | ({ readonly code: "NoRoomForSuccessor"; readonly successor: string } & Risk)
+  /** The successor of a healthy member has no capacity. */
+  | ({ readonly code: "NoCapacityForSuccessor"; readonly successor: string } & Risk)
   /** Founders cannot complete the cluster, but may have acknowledged writes. `member` is the first of them. */
   | ({ readonly code: "FoundersMayHaveData" } & Risk)
   | {

@@ -47,7 +47,7 @@ test("the namespace's LimitRange decides the CPU request, and the operator's def
   assert.equal(await get("pods", ".items[*].spec.containers[*].resources.requests.cpu"), "50m 50m 50m");
 });
 
-test("a healthy member makes room for its successor on a node only after the command in the condition", async () => {
+test("a healthy member frees capacity for its successor on a node only after the command in the condition", async () => {
   const [old = ""] = (await memberNames()).toSorted();
   await kubectl("delete", "elm", old, "-n", namespace, "--wait=false");
   const command = await advisedCommand();

@@ -140,13 +140,20 @@ export function isBackgroundAction(action: Action): boolean {
 
 /** Returns a key that is equal for the same kind of action on the same object. */
 export function actionKeyOf(action: Action): string {
-  return `${action.kind} ${rowOf(action).target(action).name}`.trimEnd();
+  return keyOf(action.kind, rowOf(action).target(action).name);
+}
+
+/** Returns the key of an action of this kind on the object with this name. */
+export function keyOf(kind: Action["kind"], name: string): string {
+  return `${kind} ${name}`.trimEnd();
 }
 
 /** Returns the keys of the actions whose rejections no longer matter once this action has succeeded. */
 export function settledKeysOf(action: Action): readonly string[] {
   const createsPod = action.kind === "CreatePod" || action.kind === "RestorePod";
-  return createsPod ? [`CreatePod ${action.member}`, `RestorePod ${action.member}`] : [actionKeyOf(action)];
+  return createsPod
+    ? [keyOf("CreatePod", action.member), keyOf("RestorePod", action.member)]
+    : [actionKeyOf(action)];
 }
 
 /** Returns the member that the action concerns, if there is one. */

@@ -16,7 +16,7 @@ import { isOverdue } from "../../model/time-limits.ts";
 import { hasTls } from "../../model/tls-names.ts";
 import { isUsable } from "../../model/volumes.ts";
 import { type Step, wait } from "./decision.ts";
-import { lacksRoom } from "./rejected-steps.ts";
+import { lacksCapacity, rejectionOfCreation } from "./rejected-steps.ts";
 import {
   findMember,
   isLosingVolume,
@@ -102,8 +102,8 @@ function isRestarting(view: View): boolean {
     if (member?.spec.clusterId !== undefined && !isUsable(volume)) return false;
     return problem === undefined && pod?.restoreError === undefined && !isOverdue(observation, operation);
   }
-  // A new member gets no Pod while a voter lacks room.
-  const heldBack = members.some((one) => lacksRoom(view, one)) ? joinerOf(operation) : undefined;
+  // A new member gets no Pod while a voter lacks capacity.
+  const heldBack = members.some((one) => lacksCapacity(view, one)) ? joinerOf(operation) : undefined;
   const coming = members.filter(
     (one) => one.health === "Lagging" || (one.name !== heldBack && isStarting(view, one)),
   );
@@ -144,11 +144,14 @@ export function stageOf(view: View, clusterId: string | undefined): NonNullable<
 }
 
 /** Whether nothing keeps the member from starting, and it has not taken too long yet. */
-export function isStarting({ observation }: View, { pod, volume, problem, isFenced }: MemberView): boolean {
-  const { nowMs, cluster, rejections = [] } = observation;
+export function isStarting(
+  { observation }: View,
+  { name, pod, volume, problem, isFenced }: MemberView,
+): boolean {
+  const { nowMs, cluster } = observation;
   if (problem !== undefined || isFenced || !isUsable(volume)) return false;
   if (pod === undefined)
-    return !cluster.spec.paused && !rejections.some(({ action }) => action === `CreatePod ${volume.member}`);
+    return !cluster.spec.paused && rejectionOfCreation(observation, "CreatePod", name) === undefined;
   const sinceMs = pod.graceEndsAtMs ?? (pod.exit === undefined ? pod.createdMs : undefined);
   return nowMs - (sinceMs ?? 0) < plannedStartMs;
 }

@@ -1,6 +1,6 @@
 // Handles actions that the API server or the members rejected before, and that are still pending.
-import type { RejectedAction } from "../../model/observation.ts";
-import { actionKeyOf } from "./action-table.ts";
+import type { Observation, RejectedAction } from "../../model/observation.ts";
+import { actionKeyOf, keyOf } from "./action-table.ts";
 import type { Step } from "./decision.ts";
 import type { MemberView, View } from "./view.ts";
 
@@ -14,15 +14,25 @@ export function rejectionOfStep(
   return rejections.find(({ action }) => action === actionKey);
 }
 
+/** Returns the last rejection of the member's Pod or PVC, until that has been created. */
+export function rejectionOfCreation(
+  { rejections = [] }: Observation,
+  kind: "CreatePod" | "CreateVolume",
+  member: string,
+): RejectedAction | undefined {
+  return rejections.find(({ action }) => action === keyOf(kind, member));
+}
+
 /** Returns the verdict of the ResourceQuota that the member's missing Pod or PVC exceeds. */
 export function exceededQuotaOf({ observation }: View, { name, pod, volume }: MemberView) {
-  const missing = volume === undefined ? "CreateVolume" : pod === undefined ? "CreatePod" : undefined;
-  const { quota } = observation.rejections?.find(({ action }) => action === `${missing} ${name}`) ?? {};
+  if (volume !== undefined && pod !== undefined) return undefined;
+  const { quota } =
+    rejectionOfCreation(observation, volume === undefined ? "CreateVolume" : "CreatePod", name) ?? {};
   return quota?.kind === "Exceeded" ? quota : undefined;
 }
 
 /** Whether the member's Pod fits on no node, or its Pod or PVC exceeds a ResourceQuota. */
-export function lacksRoom(view: View, one: MemberView): boolean {
+export function lacksCapacity(view: View, one: MemberView): boolean {
   return one.problem?.reason === "Unschedulable" || exceededQuotaOf(view, one) !== undefined;
 }
 

@@ -9,11 +9,11 @@ import { findMember, hasLeft, mayServe, type View } from "../base/view.ts";
 import { stepOfAdopt } from "../bootstrap/decide/adopt.ts";
 import { stepOfBootstrap } from "../bootstrap/decide/bootstrap.ts";
 import { stepOfAdd } from "../members/decide/adding.ts";
+import { mayHoldCapacityOf } from "../members/decide/capacity.ts";
 import { stepOfFence } from "../members/decide/fence.ts";
 import { stepToHeal, urgencies, urgencyOf } from "../members/decide/healing.ts";
 import { stepOfRemove } from "../members/decide/leaving.ts";
 import { stepOfReplace } from "../members/decide/replacing.ts";
-import { mayHoldRoomOf } from "../members/decide/room.ts";
 import { stepOfUpdate } from "../members/decide/updating.ts";
 import { stepOfRestore } from "../restore/decide/restoring.ts";
 import { stepOfDefragment } from "../storage/decide/defragment.ts";
@@ -63,5 +63,5 @@ function givesWay(view: View, operation: Operation): boolean {
   if (other === undefined || other.name === member) return false;
   const isMoreUrgent = urgencyOf(other) > (old === undefined ? urgencies.losingVolume : urgencyOf(old));
   const joiner = successor === undefined ? undefined : findMember(view, successor);
-  return isMoreUrgent || (!mayServe(other) && joiner !== undefined && mayHoldRoomOf(view, other, joiner));
+  return isMoreUrgent || (!mayServe(other) && joiner !== undefined && mayHoldCapacityOf(view, other, joiner));
 }

@@ -14,6 +14,7 @@ import { createdByReleaseOf, firstRelease, supports } from "../../model/releases
 import { podLabels, podOf } from "../../render/pod.ts";
 import { restoredPodOf } from "../../render/restored-pod.ts";
 import type { ActionOf } from "../base/action-table.ts";
+import { rejectionOfCreation } from "../base/rejected-steps.ts";
 import { create, findAndRelabel, inNamespaceOf, type Outcome, patch } from "../requests.ts";
 import { listIfAllowed } from "./capacity.ts";
 
@@ -39,8 +40,8 @@ async function createFirstPod(client: KubeClient, observation: Observation, pod:
       metadata: { annotations: { [annotations.awaitsFirstPod]: value } },
     });
   // While the Pod keeps being rejected, a dry run saves the two writes. If that misses the rejection, the mark stays lost.
-  const wasRejected = observation.rejections?.some(({ action }) => action === `CreatePod ${metadata.name}`);
-  const exceeded = wasRejected === true ? await exceededQuotaIn(client, pod) : undefined;
+  const wasRejected = rejectionOfCreation(observation, "CreatePod", metadata.name) !== undefined;
+  const exceeded = wasRejected ? await exceededQuotaIn(client, pod) : undefined;
   if (exceeded !== undefined) throw exceeded.error;
   await mark(null);
   const annotationSet = { ...metadata.annotations, [annotations.firstPod]: "true" };
@@ -132,7 +133,7 @@ export async function dryRunPod(
   if (quotas === undefined) {
     // Stopping Pods that do not serve costs nothing, even if their replacement does not fit.
     if (!leaving.some(({ isReady }) => isReady)) return;
-    const message = `${exceeded.error.message}. The operator cannot list ResourceQuotas, so it cannot tell whether stopping ${leave.join(", ")} would make room`;
+    const message = `${exceeded.error.message}. The operator cannot list ResourceQuotas, so it cannot tell whether stopping ${leave.join(", ")} would free capacity`;
     throw new ApiError({ status: 403, reason: "Forbidden", message });
   }
   const named = new Set<string>();

@@ -220,5 +220,5 @@ test("the status command prints a command in the advice so that it can be copied
   await run.until(() => run.isReady());
   run.sim.api.delete("etcdlikemembers", run.sim.podNames()[0] ?? "");
   await run.runFor(60);
-  assert.match(statusIn(run).text, /make-room-for=c-0-\w+$/m);
+  assert.match(statusIn(run).text, /free-capacity-for=c-0-\w+$/m);
 });

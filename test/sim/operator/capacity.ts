@@ -1,8 +1,8 @@
-// Judges by the simulated world alone whether a lack of room excuses a cluster that stays broken. It tries the actions that the
+// Judges by the simulated world alone whether a lack of capacity excuses a cluster that stays broken. It tries the actions that the
 // manual permits on the simulated scheduler and admission, and reads nothing that the operator reports.
 //
 // The operator may delete any Pod but that of a serving voter, or one that keeps a deleted PVC. It may stop a serving voter for a Pod
-// that a readable quota admits in its place, but never for room on a node, nor after three new members have failed to join.
+// that a readable quota admits in its place, but never for capacity on a node, nor after three new members have failed to join.
 
 import { annotations, labels } from "../../../operator/api/group.ts";
 import type { MemberSpec } from "../../../operator/api/member.ts";
@@ -55,7 +55,7 @@ export class Capacity {
     });
   }
 
-  /** Returns a permitted action that would bring the cluster closer to its spec, or undefined if there is room for none. */
+  /** Returns a permitted action that would bring the cluster closer to its spec, or undefined if none fits. */
   permittedAction(): string | undefined {
     const { sim, spec } = this.#world;
     const isRestoring = this.#founders().length > 0 && sim.api.all("etcdlikerestores").length > 0;

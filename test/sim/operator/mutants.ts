@@ -109,7 +109,7 @@ const guessingMutants: readonly Mutant[] = [
   {
     name: "a healthy member that is in the way is removed",
     breaks: "rule 1: the healthy",
-    seedStep: themes.room.step,
+    seedStep: themes.capacity.step,
     ...edit("members/decide/replacing", "if (isLosingVolume(old)) {", "if (true) {"),
   },
   {
@@ -179,13 +179,13 @@ const stoppingMutants: readonly Mutant[] = [
     ...edit("members/decide/undoing", "...(isUpdate && { rejectedUpdate })", ""),
   },
   {
-    name: "a healthy member is stopped for room on a node",
+    name: "a healthy member is stopped for capacity on a node",
     breaks: "rule 1: c-",
     seedStep: themes.nodes.step,
     ...edit(
       "members/decide/replacing",
       "holdsQuotaOf(view, old, successor)",
-      "mayMakeRoom(view, old, successor)",
+      "mayFreeCapacity(view, old, successor)",
     ),
   },
   {
@@ -226,7 +226,7 @@ const stoppingMutants: readonly Mutant[] = [
     to: '"IfHealthyBudget"',
   },
   {
-    name: "a learner keeps the room that a voter needs for the quorum",
+    name: "a learner keeps the capacity that a voter needs for the quorum",
     breaks: "rule 2",
     ...edit("members/decide/recreating", "rankOf(one) > rankOf(waiting)", "false"),
   },

@@ -40,7 +40,7 @@ test("a voter gets the quota of a removed member and of a learner without a user
 });
 
 for (const [seed, what] of [
-  [173, "a healthy member makes room"],
+  [173, "a healthy member frees capacity"],
   [207, "Event: UpdateRejected"],
 ] as const) {
   test(`keeps the rules in a run that reaches "${what}" (seed ${seed})`, async () => {
@@ -88,7 +88,7 @@ for (const [seed, what] of [
   [5929, "the operator's Secret loses all its metadata after a Velero restore"],
   [12848, "the lost client CA is restored just before a new member is promoted"],
   [700000576, "a member is promoted after the client CA was lost for the second time"],
-  [700000252, "a quota has room for one Pod, and both a voter and a learner need it"],
+  [700000252, "a quota admits one Pod, and both a voter and a learner need it"],
   [700000603, "a Pod on a lost node holds a PVC that a quota counts"],
   [408964682, "the node of a survivor and of the member that is restored from it is deleted"],
   [408965253, "the cluster is scaled in while a successor waits for a node"],

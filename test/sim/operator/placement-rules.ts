@@ -18,7 +18,7 @@ export function checkStop(world: World, name: string): boolean {
   if (pod === undefined || pod.metadata.deletionTimestamp !== undefined || !isServing) return false;
   const { metadata, status } = run.cluster();
   const { type, member, replacement = "" } = status?.operation ?? {};
-  const isAccepted = metadata.annotations?.[annotations.makeRoomFor] === replacement;
+  const isAccepted = metadata.annotations?.[annotations.freeCapacityFor] === replacement;
   if (spec.replicas === 0 || spec.fencedMembers?.includes(name) || type === "Restore" || isAccepted)
     return false;
   // The operator cannot know that a member serves if it cannot reach it, or if that has only just started.
@@ -36,10 +36,10 @@ export function checkStop(world: World, name: string): boolean {
   )
     throw new Error(`rule 1: ${name} is stopped for a Pod that exceeds a quota`);
   if (type !== "Replace" || member !== name) return true;
-  world.count("a healthy member makes room");
+  world.count("a healthy member frees capacity");
   const successor = sim.api.get("pods", replacement);
   if (successor !== undefined && nodeNameOf(successor) === undefined)
-    throw new Error(`rule 1: ${name} is stopped for room on a node, which any Pod may take`);
+    throw new Error(`rule 1: ${name} is stopped for capacity on a node, which any Pod may take`);
   return true;
 }
 

@@ -38,7 +38,7 @@ function clearFault(world: World, fault: ExitReason): void {
   for (const disk of disksWith(world, fault)) disk.fault = undefined;
 }
 
-function lacksRoom({ capacity }: World): boolean {
+function lacksCapacity({ capacity }: World): boolean {
   return capacity.permittedAction() === undefined;
 }
 
@@ -163,7 +163,7 @@ const remedies: readonly Remedy[] = [
   {
     name: "raise the quota",
     advice: /raise the namespace's ResourceQuota/,
-    isNeeded: (world) => Object.keys(world.sim.pods.nodes.quota).length > 0 && lacksRoom(world),
+    isNeeded: (world) => Object.keys(world.sim.pods.nodes.quota).length > 0 && lacksCapacity(world),
     apply: ({ sim }) => Object.assign(sim.pods.nodes, { quota: {} }),
   },
   {
@@ -173,16 +173,18 @@ const remedies: readonly Remedy[] = [
     apply: ({ sim }) => Object.assign(sim.pods.nodes, { isStorageExhausted: false }),
   },
   {
-    name: "accept the risk of making room",
-    advice: /--overwrite (etcdlike\.io\/make-room-for)=(\S+)/,
+    name: "accept the risk of freeing capacity",
+    advice: /--overwrite (etcdlike\.io\/free-capacity-for)=(\S+)/,
     isNeeded: (world) =>
-      lacksRoom(world) && !world.counts.has("remedy: accept the risk of making room") && world.oneIn(2),
+      lacksCapacity(world) &&
+      !world.counts.has("remedy: accept the risk of freeing capacity") &&
+      world.oneIn(2),
     apply: ({ run }, [, key = "", value = ""]) => run.annotate({ [key]: value }),
   },
   {
     name: "add nodes",
     advice: /add or uncordon a node/,
-    isNeeded: (world) => !world.counts.has("remedy: add nodes") && lacksRoom(world),
+    isNeeded: (world) => !world.counts.has("remedy: add nodes") && lacksCapacity(world),
     apply: ({ sim: { pods } }) => {
       const { all } = pods.nodes;
       all.push(
@@ -235,7 +237,7 @@ const remedies: readonly Remedy[] = [
   {
     name: "discard the founders",
     advice: /--overwrite (etcdlike\.io\/discard-founders)=(\S+)/,
-    isNeeded: lacksRoom,
+    isNeeded: lacksCapacity,
     apply: ({ run }, [, key = "", value = ""]) => run.annotate({ [key]: value }),
   },
   {

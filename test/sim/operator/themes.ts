@@ -1,7 +1,7 @@
 // Some faults only do harm in a rare combination. The multiples of each step draw their events from one such group, so that a few
 // hundred seeds reach it. Mutants name the step of the theme that catches them.
 export const themes = {
-  room: { step: 13, events: /runs out of volumes|replaces members|requests more memory/ },
+  capacity: { step: 13, events: /runs out of volumes|replaces members|requests more memory/ },
   survivor: { step: 17, events: /late kubelets|picks a survivor|is cut off/ },
   bootstrap: {
     step: 19,

@@ -54,7 +54,7 @@ export class World {
   readonly run: Run;
   readonly sim: SimulatedCluster;
   readonly backups: Backups;
-  /** In a quiet run, nothing fails, there is room for everything, and users make no mistakes. */
+  /** In a quiet run, nothing fails, there is capacity for everything, and users make no mistakes. */
   readonly isQuiet: boolean;
   /** Most events of such a run concern snapshots, schedules and restores. */
   readonly isAboutBackups: boolean;
@@ -119,8 +119,8 @@ export class World {
     const { pods } = sim;
     const nodeCount = this.isQuiet ? 7 : Math.max(3, replicas) + this.pick([0, 0, 1, 2]);
     pods.nodes.all = Array.from({ length: nodeCount }, (_, i) => ({ name: `node-${i}` }));
-    pods.nodes.areVolumesZonal = this.oneIn(2) || this.theme === "room";
-    const oneIn = (count: number) => !this.isQuiet && this.oneIn(this.theme === "room" ? 2 : count);
+    pods.nodes.areVolumesZonal = this.oneIn(2) || this.theme === "capacity";
+    const oneIn = (count: number) => !this.isQuiet && this.oneIn(this.theme === "capacity" ? 2 : count);
     if (oneIn(4)) pods.nodes.quota.pods = replicas + this.pick([0, 0, 1]);
     if (!this.isQuiet && this.oneIn(12))
       pods.nodes.quota.persistentvolumeclaims = replicas + this.pick([0, 1]);

@@ -2335,7 +2335,7 @@ spec:
                       enum:
                         - LearnerFirst
                         - RemoveFirst
-                      description: "Order of a replacement. LearnerFirst: the new member joins before the old one is removed, if it has room. RemoveFirst: the members reject a learner until the failed member is removed."
+                      description: "Order of a replacement. LearnerFirst: the new member joins before the old one is removed, if it fits. RemoveFirst: the members reject a learner until the failed member is removed."
                     makesRoom:
                       type: boolean
                       description: True while the old member's Pod is stopped, so that its successor's Pod fits.

@@ -27,8 +27,8 @@ import {
   needsReplacement,
   type View,
 } from "../../base/view.ts";
+import { isTiedToNode } from "../../members/decide/capacity.ts";
 import { isStuck, newName } from "../../members/decide/joining.ts";
-import { isTiedToNode } from "../../members/decide/room.ts";
 
 /** The minimum age of a founder that is replaced because its volume is damaged or out of reach. It limits the retry rate. */
 const seedAgeMsMin = 120_000;

@@ -7,7 +7,7 @@ import { causeOfRejection } from "../../../model/causes.ts";
 import type { JoinOperation } from "../../../model/operation.ts";
 import { isOverdue } from "../../../model/time-limits.ts";
 import { type Step, wait } from "../../base/decision.ts";
-import { lacksRoom } from "../../base/rejected-steps.ts";
+import { lacksCapacity } from "../../base/rejected-steps.ts";
 import {
   hasLeft,
   hasLostVolume,
@@ -17,14 +17,14 @@ import {
   needsReplacement,
   type View,
 } from "../../base/view.ts";
+import { isTiedToNode } from "./capacity.ts";
 import { isStuck, stepToRollBackJoin } from "./joining.ts";
 import { failJoin, failuresMax } from "./retries.ts";
-import { isTiedToNode } from "./room.ts";
 import { stepToUpdate } from "./updating.ts";
 
 /** The cluster autoscaler's default limit for the start of a node. */
 const autoscalerMsMax = 900_000;
-/** How long a new member's Pod may take to be scheduled where there is room for it, which includes provisioning its volume. */
+/** How long a new member's Pod may take to be scheduled where there is capacity for it, which includes provisioning its volume. */
 const schedulingMsMax = 180_000;
 
 /** A new member that does not vote yet. */
@@ -36,8 +36,8 @@ export interface Join {
   readonly joiner: MemberView | undefined;
   /** Whether the cluster no longer needs it. */
   readonly isObsolete: boolean;
-  /** Whether a user may let the old member make room for it. Another new member would have no more room. */
-  readonly awaitsRoom?: boolean;
+  /** Whether a user may let the old member free capacity for it. Another new member would have no more capacity. */
+  readonly awaitsCapacity?: boolean;
 }
 
 /** The reasons to give up, by priority. Each returns the step that ends the join, or undefined if it does not apply. */
@@ -45,8 +45,8 @@ const reasonsToGiveUp: readonly ((join: Join) => Step | undefined)[] = [
   ifRemovedExternally,
   ifUnwanted,
   ifBroken,
-  ifUpdateMayMakeRoom,
-  ifRoomWasMadeInVain,
+  ifUpdateMayFreeCapacity,
+  ifCapacityWasFreedInVain,
   ifLate,
 ];
 
@@ -104,32 +104,32 @@ function defectOf(view: View, joiner: MemberView): string | undefined {
     : undefined;
 }
 
-/** Updated Pods may need less room. The pause before the next attempt lets the update begin. */
-function ifUpdateMayMakeRoom({ view, operation, name, joiner }: Join): Step | undefined {
-  if (joiner === undefined || !lacksRoom(view, joiner)) return undefined;
+/** Updated Pods may need less capacity. The pause before the next attempt lets the update begin. */
+function ifUpdateMayFreeCapacity({ view, operation, name, joiner }: Join): Step | undefined {
+  if (joiner === undefined || !lacksCapacity(view, joiner)) return undefined;
   const next = stepToUpdate({ ...view, members: view.members.filter(isVoter) });
   return next?.kind === "Begin" && next.operation.type === "Update"
-    ? failJoin(view, operation, `${name} has no room, so the other members are updated first`)
+    ? failJoin(view, operation, `${name} does not fit, so the other members are updated first`)
     : undefined;
 }
 
-function ifRoomWasMadeInVain({ view, operation, name, joiner }: Join): Step | undefined {
+function ifCapacityWasFreedInVain({ view, operation, name, joiner }: Join): Step | undefined {
   if (operation.type !== "Replace" || operation.makesRoom !== true) return undefined;
   const isEarly = isWithin(schedulingMsMax, operation.startedAt, view.observation.nowMs);
   if (isEarly || joiner?.pod?.nodeName !== undefined) return undefined;
   return failJoin(
     view,
     operation,
-    `${name} has no room even without ${operation.member}, which starts again`,
+    `${name} does not fit even without ${operation.member}, which starts again`,
   );
 }
 
-function ifLate({ view, operation, name, joiner, awaitsRoom }: Join): Step | undefined {
+function ifLate({ view, operation, name, joiner, awaitsCapacity }: Join): Step | undefined {
   const { cluster, nowMs, rejections } = view.observation;
   // The last new member stays however late it is, unless a healthy member is stopped for it.
   const isLast = (cluster.status?.failedJoins ?? 0) >= failuresMax.late;
-  const makesRoom = operation.type === "Replace" && operation.makesRoom === true;
-  if (!makesRoom && (awaitsRoom === true || isLast)) return undefined;
+  const freesCapacity = operation.type === "Replace" && operation.makesRoom === true;
+  if (!freesCapacity && (awaitsCapacity === true || isLast)) return undefined;
   // A member that has waited for a node gets the whole deadline once it has one. The kubelet reports that a moment later.
   const { pod } = joiner ?? {};
   const placedMs =

@@ -1,16 +1,16 @@
 // Recreates missing or terminated Pods on the same volumes, which is enough to recover from most failures.
 //
 // Without quorum the member list is unknown, so every member gets a Pod, which may restore the quorum. If not all Pods fit, the
-// members get room in the order of their last known standing.
+// members get capacity in the order of their last known standing.
 
 import type { MemberStatus } from "../../../api/cluster-status.ts";
 import { causesRevision } from "../../../api/group.ts";
 import { joinerOf, type Operation } from "../../../model/operation.ts";
 import { isUsable } from "../../../model/volumes.ts";
 import { act, type Step } from "../../base/decision.ts";
-import { lacksRoom } from "../../base/rejected-steps.ts";
+import { lacksCapacity } from "../../base/rejected-steps.ts";
 import { hasLeft, isLosingVolume, type MemberView, needsReplacement, type View } from "../../base/view.ts";
-import { mayHoldRoomOf } from "./room.ts";
+import { mayHoldCapacityOf } from "./capacity.ts";
 import { stepToRestorePod } from "./undoing.ts";
 
 type Standing = NonNullable<MemberStatus["standing"]>;
@@ -40,16 +40,17 @@ export function* stepsToRecreatePods(view: View, operation: Operation | undefine
     .toSorted((a, b) => rankOf(a) - rankOf(b));
   const waiting = view.hasQuorum
     ? undefined
-    : members.find((one) => isUsable(one.volume) && lacksRoom(view, one));
+    : members.find((one) => isUsable(one.volume) && lacksCapacity(view, one));
   for (const one of members) {
-    if (waiting !== undefined && rankOf(one) > rankOf(waiting)) yield* stepsToGiveRoom(view, one, waiting);
+    if (waiting !== undefined && rankOf(one) > rankOf(waiting))
+      yield* stepsToYieldCapacity(view, one, waiting);
     else yield* stepsToRecreatePod(view, one, operation);
   }
 }
 
-function* stepsToGiveRoom(view: View, one: MemberView, waiting: MemberView): Generator<Step> {
+function* stepsToYieldCapacity(view: View, one: MemberView, waiting: MemberView): Generator<Step> {
   const { name, pod } = one;
-  if (pod === undefined || isLosingVolume(one) || !mayHoldRoomOf(view, one, waiting)) return;
+  if (pod === undefined || isLosingVolume(one) || !mayHoldCapacityOf(view, one, waiting)) return;
   // The standing of a member that has exited is lost with its Pod, unless the CRDs can store it.
   const { crdRevision = causesRevision } = view.observation;
   if (crdRevision < causesRevision && name !== joinerOf(view.operation)) return;
@@ -57,7 +58,7 @@ function* stepsToGiveRoom(view: View, one: MemberView, waiting: MemberView): Gen
     kind: "DeletePod",
     name,
     uid: pod.uid,
-    why: `${waiting.name} needs the room to restore quorum`,
+    why: `${waiting.name} needs its capacity to restore quorum`,
   });
 }
 
@@ -66,12 +67,12 @@ function* stepsToRecreatePod(view: View, one: MemberView, operation: Operation |
   if (!isUsable(volume)) return;
   if (pod?.isTerminating === false && (pod.phase === "Failed" || pod.phase === "Succeeded"))
     yield act({ kind: "DeletePod", name, uid: pod.uid, why: `its Pod terminated with phase ${pod.phase}` });
-  const makesRoom =
+  const freesCapacity =
     operation?.type === "Replace" &&
     operation.makesRoom === true &&
     !operation.isAbandoned &&
     name === operation.member;
-  const isManaged = view.hasQuorum && (name === joinerOf(operation) || entry === undefined || makesRoom);
+  const isManaged = view.hasQuorum && (name === joinerOf(operation) || entry === undefined || freesCapacity);
   if (pod !== undefined || isManaged || member?.spec.initialCluster === undefined) return;
   yield act({
     kind: "CreatePod",

@@ -7,7 +7,7 @@ import { secondTime } from "../../../lib/time.ts";
 import type { ReplaceOperation } from "../../../model/operation.ts";
 import { act, type Step, wait } from "../../base/decision.ts";
 import { isStarting, waitForQuorum } from "../../base/outage.ts";
-import { lacksRoom, rejectionOfStep } from "../../base/rejected-steps.ts";
+import { lacksCapacity, rejectionOfStep } from "../../base/rejected-steps.ts";
 import {
   findMember,
   hasLostVolume,
@@ -21,19 +21,19 @@ import {
   type View,
 } from "../../base/view.ts";
 import { needsClassChange } from "../../storage/decide/storage.ts";
-import { stepToGiveUp, stepToUndoJoin } from "./giving-up.ts";
-import { hasSpareVoter, reasonToReplace } from "./healing.ts";
-import { freeSlot, hasCaughtUp, stepToAddLearner, stepToCleanUpMember, stepToPromote } from "./joining.ts";
-import { stepToMoveLeader, stepToRemove, stepToReplaceCorruptLeader } from "./leaving.ts";
-import { failuresMax } from "./retries.ts";
 import {
   cannotReturn,
   canStopForSuccessor,
   holdsQuotaOf,
   isTiedToNode,
-  mayHoldRoomOf,
-  mayMakeRoom,
-} from "./room.ts";
+  mayFreeCapacity,
+  mayHoldCapacityOf,
+} from "./capacity.ts";
+import { stepToGiveUp, stepToUndoJoin } from "./giving-up.ts";
+import { hasSpareVoter, reasonToReplace } from "./healing.ts";
+import { freeSlot, hasCaughtUp, stepToAddLearner, stepToCleanUpMember, stepToPromote } from "./joining.ts";
+import { stepToMoveLeader, stepToRemove, stepToReplaceCorruptLeader } from "./leaving.ts";
+import { failuresMax } from "./retries.ts";
 import { needsOtherNode } from "./updating.ts";
 
 /** Members count a peer as connected only after 5 s, and may reject a membership change until then. */
@@ -50,7 +50,7 @@ interface Replacement {
 
 const phases = {
   Joining: whileJoining,
-  MakingRoom: whileMakingRoom,
+  FreeingCapacity: whileFreeingCapacity,
   RemovingFirst: whileRemovingFirst,
   JoiningAlone: whileJoiningAlone,
   RemovingOld: whileRemovingOld,
@@ -70,7 +70,7 @@ export function replacementPhaseOf(view: View, operation: ReplaceOperation): key
   if (isVoter(findMember(view, operation.replacement))) return isOldListed ? "RemovingOld" : "CleaningUp";
   if (operation.isAbandoned === true) return "RollingBack";
   if (!isOldListed) return "JoiningAlone";
-  if (operation.makesRoom === true) return "MakingRoom";
+  if (operation.makesRoom === true) return "FreeingCapacity";
   return operation.order === "RemoveFirst" ? "RemovingFirst" : "Joining";
 }
 
@@ -81,13 +81,13 @@ function whileJoining(replacement: Replacement): Step {
     stepToWithdraw(replacement) ??
     stepToRemoveBlockingMember(replacement) ??
     stepToStopFencedMember(replacement) ??
-    stepToBeginMakingRoom(replacement) ??
+    stepToBeginFreeingCapacity(replacement) ??
     stepToJoinBesideOld(replacement)
   );
 }
 
 /** The healthy old member is stopped, so that the successor's Pod fits. It stays a voter, and a rollback starts it again. */
-function whileMakingRoom(replacement: Replacement): Step {
+function whileFreeingCapacity(replacement: Replacement): Step {
   return (
     stepToChangeOrder(replacement) ??
     stepToWithdraw(replacement) ??
@@ -140,7 +140,7 @@ function whileRollingBack(replacement: Replacement): Step {
   return old?.entry === undefined ? withCleanUp(replacement, step) : step;
 }
 
-/** The successor gets the new member list and its vote first. If it has to wait, the cleanup may make room for it. */
+/** The successor gets the new member list and its vote first. If it has to wait, the cleanup may free capacity for it. */
 function withCleanUp({ view, operation, old }: Replacement, step: Step): Step {
   const isReady =
     step.kind === "Act" && step.action.kind !== "AddLearner" && rejectionOfStep(view, step) === undefined;
@@ -150,9 +150,10 @@ function withCleanUp({ view, operation, old }: Replacement, step: Step): Step {
 /** Returns the next step for the successor, up to its promotion. */
 function stepToJoin({ view, operation, old, successor }: Replacement): Step {
   const { replacement: name, reason: why } = operation;
-  const awaitsRoom = old !== undefined && successor !== undefined && mayMakeRoom(view, old, successor);
+  const awaitsCapacity =
+    old !== undefined && successor !== undefined && mayFreeCapacity(view, old, successor);
   return (
-    stepToGiveUp({ view, operation, name, joiner: successor, isObsolete: false, awaitsRoom }) ??
+    stepToGiveUp({ view, operation, name, joiner: successor, isObsolete: false, awaitsCapacity }) ??
     stepToReplaceCorruptLeader(view, why) ??
     stepToAddLearner(view, name, old?.member?.spec.slot ?? freeSlot(view), why) ??
     (successor !== undefined && hasCaughtUp(view, successor) ? stepToPromote(successor, why) : undefined) ??
@@ -212,8 +213,8 @@ function stepToRemoveBlockingMember({ view, operation, old, successor }: Replace
   const mayRecover = isBriefly || isStarting(view, old) || (old.problem !== undefined && !isTiedToNode(old));
   const isBeyondRepair = needsReplacement(old) || hasLostVolume(old);
   const isBlocking = isBeyondRepair
-    ? lacksRoom(view, successor)
-    : mayHoldRoomOf(view, old, successor) && !mayRecover;
+    ? lacksCapacity(view, successor)
+    : mayHoldCapacityOf(view, old, successor) && !mayRecover;
   return isBlocking ? stepToRemove(view, old, operation.reason) : undefined;
 }
 
@@ -225,7 +226,7 @@ function stepToStopFencedMember(replacement: Replacement): Step | undefined {
 function stepToStopOld({ view, old, successor }: Replacement): Step | undefined {
   if (successor === undefined || old?.pod?.isTerminating !== false || !mayServe(old)) return undefined;
   if (!mayRestart(view, old)) return undefined;
-  const why = `the Pod of ${successor.name} needs the room`;
+  const why = `the Pod of ${successor.name} needs its capacity`;
   // Unless a user has decided it, the successor's Pod must pass a dry run first.
   const check =
     old.isFenced || isRiskAccepted(view, successor)
@@ -236,15 +237,15 @@ function stepToStopOld({ view, old, successor }: Replacement): Step | undefined 
 }
 
 function isRiskAccepted({ observation: { cluster } }: View, successor: MemberView): boolean {
-  return cluster.metadata.annotations?.[annotations.makeRoomFor] === successor.name;
+  return cluster.metadata.annotations?.[annotations.freeCapacityFor] === successor.name;
 }
 
-function stepToBeginMakingRoom({ view, operation, old, successor }: Replacement): Step | undefined {
-  if (old === undefined || successor === undefined || !lacksRoom(view, successor)) return undefined;
+function stepToBeginFreeingCapacity({ view, operation, old, successor }: Replacement): Step | undefined {
+  if (old === undefined || successor === undefined || !lacksCapacity(view, successor)) return undefined;
   const { nowMs, crdRevision = operationFlagsRevision } = view.observation;
-  const isWanted = isRiskAccepted(view, successor) || isSafeToMakeRoom(view, old, successor);
+  const isWanted = isRiskAccepted(view, successor) || isSafeToFreeCapacity(view, old, successor);
   if (!isWanted || !canStopForSuccessor(view, old) || crdRevision < operationFlagsRevision) return undefined;
-  const why = `the Pod of ${successor.name} needs the room`;
+  const why = `the Pod of ${successor.name} needs its capacity`;
   // The data on a PVC that is being deleted is lost with the Pod, so that member has to go anyway.
   if (isLosingVolume(old)) {
     const step = stepToRemove(view, old, why);
@@ -260,12 +261,12 @@ function stepToBeginMakingRoom({ view, operation, old, successor }: Replacement)
 }
 
 /** Whether a quota is the successor's obstacle, and the old member can start again if another one follows. */
-function isSafeToMakeRoom(view: View, old: MemberView, successor: MemberView): boolean {
+function isSafeToFreeCapacity(view: View, old: MemberView, successor: MemberView): boolean {
   const { spec, status } = view.observation.cluster;
   const isComplete = view.healthyVoters >= Math.max(view.voters.length, spec.replicas);
   const mayRetry = (status?.failedJoins ?? 0) < failuresMax.late;
   const canComeBack = isLosingVolume(old) || !cannotReturn(view, old);
-  // A quota's rejection hides that the nodes are full too, and a Pod that waits for one would take the old member's room.
+  // A quota's rejection hides that the nodes are full too, and a Pod that waits for one would take the old member's capacity.
   const hasNoRival = view.observation.hasUnscheduledPods === false;
   return isComplete && mayRetry && canComeBack && hasNoRival && holdsQuotaOf(view, old, successor);
 }

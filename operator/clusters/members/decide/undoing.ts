@@ -12,6 +12,7 @@ import { hashOf } from "../../../render/hash.ts";
 import { podOf, templateHashOf } from "../../../render/pod.ts";
 import { referencesOf, restoredPodOf, withSpecOf } from "../../../render/restored-pod.ts";
 import { act, type Step, wait } from "../../base/decision.ts";
+import { rejectionOfCreation } from "../../base/rejected-steps.ts";
 import type { MemberView, View } from "../../base/view.ts";
 import { podBlockerOf } from "./pod-preconditions.ts";
 
@@ -24,7 +25,7 @@ const recordCharsMax = 64 * 1_024;
 /** Returns the step that creates the previous Pod of a member whose new Pod keeps being rejected. */
 export function stepToRestorePod(view: View, one: MemberView): Step | undefined {
   const { name } = one;
-  const rejection = view.observation.rejections?.find(({ action }) => action === `CreatePod ${name}`);
+  const rejection = rejectionOfCreation(view.observation, "CreatePod", name);
   if (rejection === undefined) return undefined;
   const { firstAtMs = 0, lastAtMs = 0, reason, message } = rejection;
   const previous = lastAtMs - firstAtMs < rejectionMsMin ? undefined : previousPodOf(view, one);

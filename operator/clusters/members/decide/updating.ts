@@ -16,11 +16,11 @@ import {
   type View,
 } from "../../base/view.ts";
 import { checkNewQuotaFits } from "../../storage/decide/quota.ts";
+import { cannotReturn } from "./capacity.ts";
 import { reasonToReplace } from "./healing.ts";
 import { beginReplace } from "./joining.ts";
 import { stepToMoveLeader } from "./leaving.ts";
 import { podBlockerOf } from "./pod-preconditions.ts";
-import { cannotReturn } from "./room.ts";
 import { hasRejectedUpdate, waitIfUpdateRejected } from "./undoing.ts";
 
 /** Members that all respond, but have had no leader for this long, are not in an ordinary election. */

@@ -12,7 +12,7 @@ import { isStopping } from "../../base/outage.ts";
 import { rejectionOfStep } from "../../base/rejected-steps.ts";
 import type { View } from "../../base/view.ts";
 import { withOfferToStartOver } from "../../bootstrap/decide/lost-seed.ts";
-import { withOfferToMakeRoom } from "../../members/decide/room.ts";
+import { withOfferToFreeCapacity } from "../../members/decide/capacity.ts";
 import { type Explained, reportOf } from "./findings.ts";
 
 const operationReasons = {
@@ -33,7 +33,7 @@ export function progressingOf(view: View, step: Step, { operation }: ClusterStat
   const type = "Progressing";
   const obstacle = obstacleOf(view, step);
   if (obstacle !== undefined) {
-    const cause = withOfferToStartOver(view, withOfferToMakeRoom(view, obstacle.cause));
+    const cause = withOfferToStartOver(view, withOfferToFreeCapacity(view, obstacle.cause));
     return { type, isTrue: false, reason: obstacle.reason, ...reportOf({ ...obstacle, cause }) };
   }
   const waiting = step.kind === "Wait" ? step : undefined;

@@ -6,7 +6,7 @@ import { Run } from "../testing/run.ts";
 
 const healing = { replaceAfterSeconds: 900, maintenanceSeconds: 14_400, maxReplacementsPerHour: 3 };
 
-/** Starts three members on three nodes with local volumes, and room for one member each. */
+/** Starts three members on three nodes with local volumes, and capacity for one member each. */
 async function fullCluster(...forbidden: readonly string[]) {
   const run = new Run({ spec: { healing, progressDeadlineSeconds: 600 } });
   const { nodes } = run.sim.pods;
@@ -42,10 +42,10 @@ test("stops no member for a full quota while another Pod waits for a node", asyn
   nodes.quota = { pods: 3 };
   run.sim.api.delete("etcdlikemembers", old);
   assert.deepEqual(await lowestIn(run, 10), [1, 3]);
-  assert.match(run.condition("Progressing")?.message ?? "", /exceeded quota.*make-room-for/);
+  assert.match(run.condition("Progressing")?.message ?? "", /exceeded quota.*free-capacity-for/);
 });
 
-test("a member that has made room in vain starts again as a voter", async () => {
+test("a member that has freed capacity in vain starts again as a voter", async () => {
   const { run, nodes } = await fullCluster();
   const names = run.sim.podNames();
   // The scheduler does not look at volumes on a node that is full.
@@ -54,7 +54,7 @@ test("a member that has made room in vain starts again as a voter", async () => 
   await run.runFor(10);
   run.followAdvice();
   assert.deepEqual(await lowestIn(run, 10), [0, 3]);
-  assert.match(run.warnings.join(), /StoppingHealthyMember.*JoinFailed: \S+ has no room even without/);
+  assert.match(run.warnings.join(), /StoppingHealthyMember.*JoinFailed: \S+ does not fit even without/);
   assert.equal(
     run.warnings.filter((one) => one.startsWith("Stopping")).length,
     1,
@@ -88,7 +88,7 @@ for (const [how, accept] of [
   ["the command in the condition", (run: Run) => run.followAdvice()],
   ["spec.fencedMembers", (run: Run, old: string) => run.set({ fencedMembers: [old] })],
 ] as const)
-  test(`a user lets a healthy member make room on a node with ${how}`, async () => {
+  test(`a user lets a healthy member free capacity on a node with ${how}`, async () => {
     const { run, old } = await fullCluster("nodes");
     run.sim.api.delete("etcdlikemembers", old);
     assert.deepEqual(await lowestIn(run, 2), [1, 3]);
@@ -100,7 +100,7 @@ for (const [how, accept] of [
     await run.until(() => run.sim.voters.length === 3 && run.sim.voters.every(({ name }) => name !== old));
   });
 
-test("a healthy member makes room in a full quota by itself", async () => {
+test("a healthy member frees capacity in a full quota by itself", async () => {
   const { run, nodes, old } = await fullCluster();
   nodes.quota = { pods: 3 };
   run.sim.api.delete("etcdlikemembers", old);
@@ -111,10 +111,10 @@ test("a healthy member makes room in a full quota by itself", async () => {
     beforeChange(request);
   };
   await run.until(() => run.isReady() && !run.sim.podNames().includes(old));
-  assert.deepEqual([...phases].filter(Boolean), ["Joining", "MakingRoom", "JoiningAlone", "CleaningUp"]);
+  assert.deepEqual([...phases].filter(Boolean), ["Joining", "FreeingCapacity", "JoiningAlone", "CleaningUp"]);
 });
 
-test("a member that has made room in a quota gets it back before the next successor", async () => {
+test("a member that has freed capacity in a quota gets it back before the next successor", async () => {
   const { run, nodes, old } = await fullCluster();
   const { sim } = run;
   nodes.quota = { pods: 3 };

@@ -1,7 +1,7 @@
 // Decides whether one member gives up its Pod, so that another's fits on a node or in a ResourceQuota.
 //
 // A member without a vote to lose does so whenever that may help. A healthy one does so only for a quota, whose figures show that it
-// helps, and only while no Pod waits for a node. The room on a full node cannot be reserved, so there a user must accept the risk.
+// helps, and only while no Pod waits for a node. The capacity of a full node cannot be reserved, so there a user must accept the risk.
 
 import { operationFlagsRevision } from "../../../api/group.ts";
 import type { Cause } from "../../../model/causes.ts";
@@ -23,7 +23,7 @@ import {
 const causedByPod = /anti-affinity|free ports|Insufficient|Too many pods|volume count/;
 
 /** Whether the Pod of `holder` may be what keeps out that of `waiting`. */
-export function mayHoldRoomOf(view: View, { pod }: MemberView, waiting: MemberView): boolean {
+export function mayHoldCapacityOf(view: View, { pod }: MemberView, waiting: MemberView): boolean {
   if (pod === undefined || pod.isTerminating) return false;
   if (exceededQuotaOf(view, waiting) !== undefined) return waiting.volume !== undefined;
   return pod.nodeName !== undefined && causedByPod.test(waiting.pod?.unschedulable ?? "");
@@ -33,7 +33,7 @@ export function mayHoldRoomOf(view: View, { pod }: MemberView, waiting: MemberVi
 export function holdsQuotaOf(view: View, holder: MemberView, waiting: MemberView): boolean {
   const { observation } = view;
   const verdict = exceededQuotaOf(view, waiting);
-  if (verdict === undefined || holder.pod === undefined || !mayHoldRoomOf(view, holder, waiting))
+  if (verdict === undefined || holder.pod === undefined || !mayHoldCapacityOf(view, holder, waiting))
     return false;
   if (waiting.volume?.problem !== undefined) return false;
   const wanted = podOf(observation, waiting.name, "existing").spec;
@@ -49,10 +49,10 @@ export function cannotReturn({ observation }: View, { name, member, pod, node }:
   return !meetsConstraints(node, podOf(observation, name, "existing").spec);
 }
 
-/** Whether stopping the healthy `old` member may make room for its successor, and leaves a quorum to admit that. */
-export function mayMakeRoom(view: View, old: MemberView, successor: MemberView): boolean {
+/** Whether stopping the healthy `old` member may free capacity for its successor, and leaves a quorum to admit that. */
+export function mayFreeCapacity(view: View, old: MemberView, successor: MemberView): boolean {
   const isOnUsableNode = exceededQuotaOf(view, successor) !== undefined || !cannotReturn(view, old);
-  return canStopForSuccessor(view, old) && mayHoldRoomOf(view, old, successor) && isOnUsableNode;
+  return canStopForSuccessor(view, old) && mayHoldCapacityOf(view, old, successor) && isOnUsableNode;
 }
 
 export function canStopForSuccessor(view: View, old: MemberView): boolean {
@@ -61,16 +61,16 @@ export function canStopForSuccessor(view: View, old: MemberView): boolean {
   return isLosingVolume(old) || mayRestart(view, old);
 }
 
-/** Adds to the obstacle of a successor the command with which a user lets the old member make room. */
-export function withOfferToMakeRoom(view: View, obstacle: Cause): Cause {
+/** Adds to the obstacle of a successor the command with which a user lets the old member free capacity. */
+export function withOfferToFreeCapacity(view: View, obstacle: Cause): Cause {
   const { operation, observation } = view;
   if (operation?.type !== "Replace" || operation.makesRoom === true) return obstacle;
   if ((observation.crdRevision ?? operationFlagsRevision) < operationFlagsRevision) return obstacle;
   const [old, successor] = [findMember(view, operation.member), findMember(view, operation.replacement)];
-  if (old === undefined || successor === undefined || !mayMakeRoom(view, old, successor)) return obstacle;
+  if (old === undefined || successor === undefined || !mayFreeCapacity(view, old, successor)) return obstacle;
   const { name: cluster, namespace } = observation.cluster.metadata;
   return {
-    code: "NoRoomForSuccessor",
+    code: "NoCapacityForSuccessor",
     member: old.name,
     successor: successor.name,
     cluster,
