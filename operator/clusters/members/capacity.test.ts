@@ -143,6 +143,24 @@ for (const hasSpareNode of [true, false])
     assert.equal(uid, hasSpareNode ? undefined : misplaced?.metadata.uid);
   });
 
+test("an update does not stop a member whose node has lost its label since the operator last read it", async () => {
+  const { run, nodes } = await fullCluster();
+  for (const node of nodes.all) node.pool = "storage";
+  run.set({ template: { nodeSelector: { pool: "storage" } } });
+  await run.until(() => run.isReady());
+  const uids = () => run.sim.pods.all.map(({ metadata }) => metadata.uid);
+  const before = uids();
+  const { beforeChange } = run.sim.api;
+  run.sim.api.beforeChange = (request) => {
+    beforeChange(request);
+    const beginsUpdate = JSON.stringify(request.body ?? {}).includes('"type":"Update"');
+    if (beginsUpdate) for (const node of nodes.all) node.pool = "other";
+  };
+  run.set({ restartedAt: "now" });
+  await run.runFor(120);
+  assert.deepEqual([nodes.all[0]?.pool, uids()], ["other", before]);
+});
+
 for (const fault of ["REMOVED", "STORE_DAMAGED"] as const)
   test(`a voter that the quorum needs gets the quota of a member that exits with ${fault}`, async () => {
     const { run, nodes } = await fullCluster();

@@ -1,6 +1,7 @@
 // Tests in-place restores: their order, and what must exist before the members are stopped.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { labels } from "../../api/group.ts";
 import { ApiError, type ApiRequest } from "../../kube/client.ts";
 import { Run, snapshotFile } from "../testing/run.ts";
 
@@ -41,6 +42,27 @@ test("a queued restore still runs if the preceding EtcdLikeRestore is deleted ju
   await run.until(() => run.cluster().status?.lastRestore?.name === "wrong");
   assert.equal(api.get("etcdlikerestores", "wrong"), undefined);
   await run.until(() => run.cluster().status?.lastRestore?.name === "right" && run.isReady());
+});
+
+test("a rollback warns if the restored member may have served, and quarantines its PVC", async () => {
+  const run = new Run({ spec: { replicas: 1 } });
+  const { api, pods } = run.sim;
+  await run.until(() => run.isReady());
+  const old = run.sim.podNames();
+  await run.restore("back");
+  const founder = () => run.cluster().status?.operation?.member ?? "";
+  await run.until(() => api.get("pods", founder()) !== undefined);
+  const name = founder();
+  // The member runs and is evicted while the operator is away.
+  for (let second = 0; second < 10; second++) run.sim.tick();
+  pods.fail(api.get("pods", name) ?? assert.fail("the founder has no Pod"));
+  api.delete("etcdlikerestores", "back");
+  await run.until(() => run.isReady() && run.sim.podNames().join() === old.join());
+  assert.match(
+    run.warnings.join(),
+    new RegExp(`RestoredMemberDiscarded: ${name} may have acknowledged writes`),
+  );
+  assert.ok(api.get("persistentvolumeclaims", `data-${name}`)?.metadata.labels?.[labels.quarantined]);
 });
 
 for (const plural of ["secrets", "persistentvolumeclaims"]) {

@@ -6,7 +6,7 @@
 import { must } from "../../../../node/common/lib.ts";
 import { isWithin } from "../../../lib/time.ts";
 import { causeOfProblem } from "../../../model/causes.ts";
-import { clusterTokenOf } from "../../../model/names.ts";
+import { clusterTokenOf, volumeNameOf } from "../../../model/names.ts";
 import type { PodFact } from "../../../model/observation.ts";
 import type { RestoreOperation } from "../../../model/operation.ts";
 import { needsCurrentLogin } from "../../../model/restore-login.ts";
@@ -126,9 +126,18 @@ function whileRollingBack(view: View, operation: RestoreOperation): Step {
   // The founder gets a Pod only after all old Pods are gone. From then on it may have run without the operator seeing it.
   const hasOldPods = oldPodsOf(view, operation).length > 0;
   const isEmpty = founder.pod === undefined && (operation.isPreparing === true || hasOldPods);
-  if (!isEmpty && isUsable(founder.volume) && !isDiscarded(founder)) return stepToDiscard(founder, why);
+  if (!isEmpty && isUsable(founder.volume) && !isDiscarded(founder))
+    return withWarningOfLoss(founder, stepToDiscard(founder, why));
   const fate = isUsable(founder.volume) ? "Delete" : "Quarantine";
   return stepToCleanUpMember(view, founder, fate, why) ?? { kind: "Finish" };
+}
+
+/** A founder's PVC is quarantined if it may have served, and the old members do not have what it has acknowledged. */
+function withWarningOfLoss({ name }: MemberView, step: Step): Step {
+  if (step.kind !== "Act" || step.action.kind !== "DiscardFounder" || step.action.volumeFate === "Delete")
+    return step;
+  const message = `${name} may have acknowledged writes before its restore was abandoned. The old members start again without them, and the PVC ${volumeNameOf(name)} is quarantined`;
+  return { ...step, warning: { reason: "RestoredMemberDiscarded", message } };
 }
 
 /** Whether the founder runs. A client can reach it through the headless Service, so it is too late for a rollback. */
