@@ -158,7 +158,8 @@ test("an update does not stop a member whose node has lost its label since the o
   };
   run.set({ restartedAt: "now" });
   await run.runFor(120);
-  assert.deepEqual([nodes.all[0]?.pool, uids()], ["other", before]);
+  // A successor may wait for a node beside them.
+  assert.deepEqual([nodes.all[0]?.pool, uids().filter((uid) => before.includes(uid))], ["other", before]);
 });
 
 for (const fault of ["REMOVED", "STORE_DAMAGED"] as const)
