@@ -34,6 +34,15 @@ test("a node meets a required node affinity if it matches all requirements of on
     assert.equal(meetsConstraints(node, requiring(...terms)), expected, JSON.stringify(terms));
 });
 
+test("a cordoned node takes only a Pod that tolerates the cordon", () => {
+  const cordoned = { ...node, isCordoned: true };
+  const tolerations = [{ key: "node.kubernetes.io/unschedulable", operator: "Exists" }];
+  assert.deepEqual(
+    [meetsConstraints(cordoned, {}), meetsConstraints(cordoned, { tolerations })],
+    [false, true],
+  );
+});
+
 test("a node must have the selector's labels, and no taint that the Pod does not tolerate", () => {
   assert.equal(meetsConstraints(node, { nodeSelector: { pool: "web" } }), false);
   const tainted = { ...node, taints: [{ key: "old", value: "true", effect: "NoSchedule" }] };

@@ -12,11 +12,15 @@ interface Requirement {
   readonly values?: readonly string[];
 }
 
+/** The scheduler treats a cordon as this taint, even before a controller has added it. */
+const cordonTaint = { key: "node.kubernetes.io/unschedulable", effect: "NoSchedule" };
+
 export function meetsConstraints(
   node: NodeFact,
   { nodeSelector = {}, tolerations = [], affinity }: PodSpec,
 ): boolean {
-  const { name, labels, taints } = node;
+  const { name, labels } = node;
+  const taints = node.isCordoned ? [...node.taints, cordonTaint] : node.taints;
   const isTolerated = (taint: NodeFact["taints"][number]) =>
     tolerations.some(
       ({ key, effect, operator, value = "" }) =>

@@ -143,6 +143,20 @@ for (const hasSpareNode of [true, false])
     assert.equal(uid, hasSpareNode ? undefined : misplaced?.metadata.uid);
   });
 
+test("an update does not stop a member on a cordoned node, and restarts it once the node is uncordoned", async () => {
+  const { run, nodes } = await fullCluster();
+  const names = run.sim.podNames();
+  const node = nodes.all[2] ?? assert.fail("there are three nodes");
+  node.isCordoned = true;
+  run.set({ restartedAt: "now" });
+  await run.runFor(120);
+  assert.deepEqual(await lowestIn(run, 10), [1, 3]);
+  assert.match(run.condition("Progressing")?.message ?? "", /add or uncordon a node/);
+  node.isCordoned = false;
+  await run.until(() => run.isReady());
+  assert.deepEqual([run.sim.podNames(), run.cluster().status?.updatedReplicas], [names, 3]);
+});
+
 test("an update does not stop a member whose node has lost its label since the operator last read it", async () => {
   const { run, nodes } = await fullCluster();
   for (const node of nodes.all) node.pool = "storage";

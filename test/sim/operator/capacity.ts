@@ -233,10 +233,10 @@ export class Capacity {
     return isDeleted || (spec.updateStrategy.type !== "OnDelete" && (hasOtherClass || isMisplaced));
   }
 
-  /** Whether the Pod's node would take its next Pod, as far as its labels go. */
+  /** Whether the Pod's node would take its next Pod, as far as its labels and a cordon go. */
   canReturn(pod: StoredObject): boolean {
     const node = this.#world.sim.pods.nodes.nodeOf(pod);
-    return node === undefined || node.isCordoned === true || isInPool(node, this.wantedPod());
+    return node === undefined || (node.isCordoned !== true && isInPool(node, this.wantedPod()));
   }
 
   #canReplace(old: StoredObject): boolean {

@@ -62,7 +62,7 @@ export function constraintEventsOf(change: Change): Readonly<Record<string, (wor
       const node = pod && world.sim.pods.nodes.nodeOf(pod);
       if (pod === undefined || node?.pool === undefined) return undefined;
       node.pool = "other";
-      world.relabeledAtMs = world.sim.nowMs;
+      world.nodeChangedAtMs = world.sim.nowMs;
       if (world.oneIn(2)) world.sim.api.delete("etcdlikemembers", pod.metadata.name);
       return node.name;
     },

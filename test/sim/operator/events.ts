@@ -116,9 +116,15 @@ function pickSurvivor(world: World): object {
   return survivor;
 }
 
-/** Cordons the node, and evicts the members on it as far as the PodDisruptionBudget allows. */
-function drain({ sim: { pods } }: World, node: SimulatedNode): readonly boolean[] {
+function cordon(world: World, node: SimulatedNode): void {
   node.isCordoned = true;
+  world.nodeChangedAtMs = world.sim.nowMs;
+}
+
+/** Cordons the node, and evicts the members on it as far as the PodDisruptionBudget allows. */
+function drain(world: World, node: SimulatedNode): readonly boolean[] {
+  const { pods } = world.sim;
+  cordon(world, node);
   return pods.all.filter((one) => nodeNameOf(one) === node.name).map((one) => pods.evict(one));
 }
 
@@ -154,7 +160,7 @@ const faults: Readonly<Record<string, Event>> = {
     const { pods } = world.sim;
     const node = pods.nodes.nodeOf(pod);
     if (node === undefined) return undefined;
-    node.isCordoned = true;
+    cordon(world, node);
     if (world.oneIn(2)) world.after(world.pick(durations), () => Object.assign(node, { isCordoned: false }));
     return [node.name, world.oneIn(4) ? [] : drain(world, node)];
   }),

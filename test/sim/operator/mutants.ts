@@ -189,6 +189,13 @@ const stoppingMutants: readonly Mutant[] = [
     ),
   },
   {
+    name: "a member on a cordoned node is restarted",
+    breaks: "rule 1: c-",
+    file: "model/node-constraints.ts",
+    from: "node.isCordoned ?",
+    to: "false ?",
+  },
+  {
     name: "a required node affinity is overlooked",
     breaks: "rule 1: c-",
     seedStep: themes.nodes.step,

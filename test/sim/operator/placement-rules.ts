@@ -6,9 +6,6 @@ import { isReady, nodeNameOf, pvcNameOf } from "../../../operator/clusters/testi
 import type { StoredObject } from "../../../operator/clusters/testing/memory-api.ts";
 import type { World } from "./world.ts";
 
-/** The operator may act on a Node's labels that are this old. */
-const labelAgeMsMax = 6_000;
-
 /** Called before the operator deletes a Pod. Returns whether it stops a serving voter without being told to. */
 export function checkStop(world: World, name: string): boolean {
   const { sim, run, spec, capacity } = world;
@@ -24,8 +21,9 @@ export function checkStop(world: World, name: string): boolean {
   // The operator cannot know that a member serves if it cannot reach it, or if that has only just started.
   if (!sim.isReachable(name) || !isReady(pod) || status?.clusterId === undefined) return false;
 
-  const isLabelKnown = !nodes.forbidden.has("nodes") && sim.nowMs - world.relabeledAtMs > labelAgeMsMax;
-  if (isLabelKnown && !capacity.canReturn(pod))
+  // A Node may change between the operator's read and its request.
+  const isNodeKnown = !nodes.forbidden.has("nodes") && sim.nowMs > world.nodeChangedAtMs;
+  if (isNodeKnown && !capacity.canReturn(pod))
     throw new Error(`rule 1: ${name} is stopped, and cannot return to its node`);
   const { admission } = nodes;
   const others = admission.counted("pods").filter((one) => one !== pod);

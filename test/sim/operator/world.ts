@@ -75,8 +75,8 @@ export class World {
   readonly cutOff = new Set<string>();
   /** The password Secrets that a user has deleted, as a backup has them. */
   readonly deletedLogins = new Map<string, StoredObject>();
-  /** When a node last lost its label. */
-  relabeledAtMs = 0;
+  /** When a node last lost its label or was cordoned. */
+  nodeChangedAtMs = 0;
   readonly capacity = new Capacity(this);
   /** The ends of temporary faults. */
   #timers: { readonly atMs: number; readonly end: () => void }[] = [];

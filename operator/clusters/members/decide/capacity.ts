@@ -40,12 +40,9 @@ export function holdsQuotaOf(view: View, holder: MemberView, waiting: MemberView
   return fitsQuotas(observation.quotas ?? [], { wanted, leaving: [holder.pod], verdict });
 }
 
-/**
- * Whether the member's Node shows that its next Pod would not be scheduled there. Its volume may be usable nowhere else. A cordoned
- * node does not count, because its members have to go anyway.
- */
+/** Whether the member's Node shows that its next Pod would not be scheduled there. Its volume may be usable nowhere else. */
 export function cannotReturn({ observation }: View, { name, member, pod, node }: MemberView): boolean {
-  if (member === undefined || pod === undefined || typeof node !== "object" || node.isCordoned) return false;
+  if (member === undefined || pod === undefined || typeof node !== "object") return false;
   return !meetsConstraints(node, podOf(observation, name, "existing").spec);
 }
 
