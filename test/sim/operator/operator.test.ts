@@ -98,6 +98,8 @@ for (const [seed, what] of [
   [947411256, "another controller writes the same content to a Secret again during its correction"],
   [947411470, "a snapshot is found damaged just after the trial restore of it"],
   [947411747, "a damaged member's Pod keeps out the successor of a member on a lost node"],
+  [617102374, "a node loses its label just before its member would free capacity in a quota"],
+  [617102378, "the spec requests too many CPUs while a member waits for its cordoned node"],
   [17039, "a CA is rotated while authentication cannot be enabled"],
 ] as const) {
   test(`keeps the rules when ${what} (seed ${seed})`, async () => {

@@ -103,3 +103,12 @@ export function checkWaitForNode({ sim, run, spec }: World): void {
       throw new Error(`rule 2: ${name} waits for node ${nodeName}, which is deleted`);
   }
 }
+
+/** Whether the Pod waits for the node of its volume, which would not take it even if it requested nothing. */
+export function isTiedToUnusableNode({ sim }: World, pod: StoredObject): boolean {
+  const { nodes, all: others } = sim.pods;
+  const pvc = sim.api.get("persistentvolumeclaims", pvcNameOf(pod));
+  if (nodeNameOf(pod) !== undefined || !nodes.zones.has(pvc?.metadata.uid ?? "")) return false;
+  const modest = { ...pod, spec: { ...(pod["spec"] as object), containers: [{ name: "etcdlike" }] } };
+  return nodes.all.every((node) => nodes.obstacleOn(node, { pod: modest, pvc, others }) !== undefined);
+}

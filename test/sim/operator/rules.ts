@@ -6,7 +6,13 @@ import { tooLittleCpu } from "../../../operator/clusters/testing/pods.ts";
 import type { ObjectMeta } from "../../../operator/kube/objects.ts";
 import { volumeNameOf } from "../../../operator/model/names.ts";
 import { problemsOf } from "../../../operator/plugin/status/problems.ts";
-import { checkDrain, checkScaleIn, checkStop, checkWaitForNode } from "./placement-rules.ts";
+import {
+  checkDrain,
+  checkScaleIn,
+  checkStop,
+  checkWaitForNode,
+  isTiedToUnusableNode,
+} from "./placement-rules.ts";
 import { isBadPod } from "./remedies.ts";
 import { Truth } from "./truth.ts";
 import { isHeartbeat, type Observer, type World } from "./world.ts";
@@ -150,9 +156,8 @@ export class Rules implements Observer {
     const isSpecAtFault =
       pod !== undefined &&
       isBadPod(pod) &&
-      ![`"${tooLittleCpu}"`, "PersistentVolume's node affinity"].some((text) =>
-        JSON.stringify(pod).includes(text),
-      );
+      !JSON.stringify(pod).includes(`"${tooLittleCpu}"`) &&
+      !isTiedToUnusableNode(this.#world, pod);
     const isStarted = successor !== undefined && sim.runs(successor.id);
     if (
       isSpecAtFault &&

@@ -93,6 +93,7 @@ function whileFreeingCapacity(replacement: Replacement): Step {
     stepToWithdraw(replacement) ??
     stepToRemoveForLearner(replacement) ??
     stepToRemoveBlockingMember(replacement) ??
+    stepToKeepOld(replacement) ??
     stepToStopOld(replacement) ??
     stepToJoinBesideOld(replacement)
   );
@@ -221,6 +222,14 @@ function stepToRemoveBlockingMember({ view, operation, old, successor }: Replace
 /** No other operation runs meanwhile, so the replacement itself stops an old member that a user has fenced. */
 function stepToStopFencedMember(replacement: Replacement): Step | undefined {
   return replacement.old?.isFenced === true ? stepToStopOld(replacement) : undefined;
+}
+
+/** Returns to the phase Joining if the old member's node has changed before the stop, and would not take it back. */
+function stepToKeepOld({ view, operation, old, successor }: Replacement): Step | undefined {
+  if (successor === undefined || old?.pod?.isTerminating !== false || !mayServe(old)) return undefined;
+  if (isRiskAccepted(view, successor) || !cannotReturn(view, old)) return undefined;
+  const { makesRoom: _, ...joining } = operation;
+  return { kind: "UpdateOperation", operation: joining };
 }
 
 function stepToStopOld({ view, old, successor }: Replacement): Step | undefined {
