@@ -90,8 +90,8 @@ export async function reconcile(
   if (needsUncachedRead(decision) || changesTrust(observation)) {
     const fresh = await ports.readFresh(namespace, name);
     if (isGone(fresh)) return 0;
-    if (decision.step.kind === "Act" && decision.step.action.kind === "DeletePod")
-      ports.memory.nodes.forget(observation.pods);
+    // The second decision may delete a Pod even if the first did not.
+    ports.memory.nodes.forget(observation.pods);
     const isSame = fresh.cluster?.metadata.resourceVersion === stored.metadata.resourceVersion;
     observation = {
       ...(await observe(ports, { ...fresh, deliveries: cached.deliveries ?? [] })),

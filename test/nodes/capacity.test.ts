@@ -9,7 +9,6 @@ import {
   get,
   kubectl,
   memberNames,
-  nodeOf,
   patchSpec,
   pods,
   status,
@@ -59,27 +58,6 @@ test("a healthy member frees capacity for its successor on a node only after the
   await first.ready();
   assert.equal(await status("votingMembers"), "3");
   assert.match(await events(), /StoppingHealthyMember/);
-});
-
-test("an update leaves a member on a cordoned node running, and restarts it once the node is uncordoned", async () => {
-  const [names, [pod]] = [await memberNames(), await pods()];
-  assert.ok(pod);
-  await kubectl("cordon", nodeOf(pod).name);
-  await patchSpec({ restartedAt: "now" });
-  await first.until("the cordon is reported", async () =>
-    (await first.condition("Progressing")).includes("uncordon a node"),
-  );
-  assert.deepEqual(
-    [(await first.podUids()).includes(pod.metadata.uid), await status("quorum")],
-    [true, "3/2 (+1)"],
-  );
-  await kubectl("uncordon", nodeOf(pod).name);
-  await first.until(
-    "the member is restarted",
-    async () => !(await first.podUids()).includes(pod.metadata.uid),
-  );
-  await first.ready();
-  assert.deepEqual(await memberNames(), names);
 });
 
 test("with two full ResourceQuotas, a larger Pod stops no member, and a smaller one is rolled out", async () => {

@@ -7,7 +7,9 @@ import {
   applyObjects,
   firstCluster,
   kubectl,
+  memberIds,
   nodeOf,
+  patchSpec,
   pods,
   startLoad,
   status,
@@ -86,5 +88,27 @@ test("blocks the eviction of a second member while one is down, and the drain su
   await kubectl("uncordon", node);
   await untilReady(t, "both evicted and back", sinceMs);
   assert.notEqual((await podOf(other.metadata.name))?.metadata.uid, other.metadata.uid);
+  assert.equal(await verifyLoad(t, load), 0);
+});
+
+test("an update replaces the member on a cordoned node instead of stopping it", async (t) => {
+  const ids = await memberIds();
+  const all = await pods();
+  const alone = all.find((one) => all.every((other) => other === one || nodeOf(other) !== nodeOf(one)));
+  assert.ok(alone);
+  const load = await startLoad(t);
+  const sinceMs = performance.now();
+  await kubectl("cordon", nodeOf(alone).name);
+  t.after(() => kubectl("uncordon", nodeOf(alone).name));
+  await patchSpec({ restartedAt: "cordoned" });
+  await untilReady(
+    t,
+    "an update beside a cordoned node",
+    sinceMs,
+    async () => (await podOf(alone.metadata.name)) === undefined,
+  );
+  assert.equal((await memberIds()).filter((id) => ids.includes(id)).length, 2);
+  const reasons = await kubectl("get", "events", "-n", namespace, "--field-selector=reason=ReplaceStarted");
+  assert.match(reasons, new RegExp(`${alone.metadata.name}: .*its node would not take it back`));
   assert.equal(await verifyLoad(t, load), 0);
 });

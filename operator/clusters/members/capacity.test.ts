@@ -157,24 +157,26 @@ test("an update does not stop a member on a cordoned node, and restarts it once 
   assert.deepEqual([run.sim.podNames(), run.cluster().status?.updatedReplicas], [names, 3]);
 });
 
-test("an update does not stop a member whose node has lost its label since the operator last read it", async () => {
-  const { run, nodes } = await fullCluster();
-  for (const node of nodes.all) node.pool = "storage";
-  run.set({ template: { nodeSelector: { pool: "storage" } } });
-  await run.until(() => run.isReady());
-  const uids = () => run.sim.pods.all.map(({ metadata }) => metadata.uid);
-  const before = uids();
-  const { beforeChange } = run.sim.api;
-  run.sim.api.beforeChange = (request) => {
-    beforeChange(request);
-    const beginsUpdate = JSON.stringify(request.body ?? {}).includes('"type":"Update"');
-    if (beginsUpdate) for (const node of nodes.all) node.pool = "other";
-  };
-  run.set({ restartedAt: "now" });
-  await run.runFor(120);
-  // A successor may wait for a node beside them.
-  assert.deepEqual([nodes.all[0]?.pool, uids().filter((uid) => before.includes(uid))], ["other", before]);
-});
+for (const cache of ["current", "stale"])
+  test(`an update does not stop a member whose node has just lost its label, with a ${cache} cache`, async () => {
+    const { run, nodes } = await fullCluster();
+    for (const node of nodes.all) node.pool = "storage";
+    run.set({ template: { nodeSelector: { pool: "storage" } } });
+    await run.until(() => run.isReady());
+    const uids = () => run.sim.pods.all.map(({ metadata }) => metadata.uid);
+    const before = uids();
+    const { beforeChange } = run.sim.api;
+    run.sim.api.beforeChange = (request) => {
+      beforeChange(request);
+      const beginsUpdate = JSON.stringify(request.body ?? {}).includes('"type":"Update"');
+      run.frozen = beginsUpdate && cache === "stale" ? { cluster: run.state().cluster } : {};
+      if (beginsUpdate) for (const node of nodes.all) node.pool = "other";
+    };
+    run.set({ restartedAt: "now" });
+    await run.runFor(120);
+    // A successor may wait for a node beside them.
+    assert.deepEqual([nodes.all[0]?.pool, uids().filter((uid) => before.includes(uid))], ["other", before]);
+  });
 
 for (const fault of ["REMOVED", "STORE_DAMAGED"] as const)
   test(`a voter that the quorum needs gets the quota of a member that exits with ${fault}`, async () => {

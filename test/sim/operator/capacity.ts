@@ -15,8 +15,10 @@ import type { World } from "./world.ts";
 type Pods = readonly StoredObject[];
 
 export class Capacity {
-  /** How many learners have been removed instead of promoted. */
-  removedLearners = 0;
+  /** The names of the members that have ever voted. */
+  readonly #voters = new Set<string>();
+  /** The names of the members that the operator has deleted before they voted. */
+  readonly #failedJoiners = new Set<string>();
   readonly #world: World;
   /** By template hash, the spec with which the operator first requested such a Pod. */
   readonly #specs = new Map<string, string>();
@@ -29,6 +31,16 @@ export class Capacity {
   noteRequest({ metadata }: StoredObject): void {
     const hash = metadata.annotations?.[annotations.templateHash] ?? "";
     if (!this.#specs.has(hash)) this.#specs.set(hash, this.#podSettings());
+  }
+
+  /** Called before each step of time. */
+  noteVoters(): void {
+    for (const { name } of this.#world.sim.voters) this.#voters.add(name);
+  }
+
+  /** Called for each EtcdLikeMember that the operator deletes. */
+  noteDeletion(name: string): void {
+    if (!this.#voters.has(name)) this.#failedJoiners.add(name);
   }
 
   /** Whether the user has changed the Pods' settings since this one was requested. */
@@ -243,7 +255,7 @@ export class Capacity {
     const kept = this.#kept();
     if (this.#fitsNew(1, kept)) return true;
     const isQuotaFull = !this.#isAdmitted(kept) && this.#canReadQuotas();
-    const mayStop = this.#world.sim.voters.length >= 3 && this.canReturn(old) && this.removedLearners < 3;
+    const mayStop = this.#world.sim.voters.length >= 3 && this.canReturn(old) && this.#failedJoiners.size < 3;
     return (
       isQuotaFull &&
       mayStop &&

@@ -47,6 +47,7 @@ export class Rules implements Observer {
       if (method === "POST" && path.endsWith("/pods")) world.capacity.noteRequest(body as StoredObject);
       if (query?.["dryRun"] !== undefined) return;
       const last = path.split("/").at(-1) ?? "";
+      if (method === "DELETE" && path.includes("/etcdlikemembers/")) world.capacity.noteDeletion(last);
       if (method === "DELETE" && path.includes("/pods/") && checkStop(world, last))
         this.#stopped.set(last, {
           pod: sim.api.get("pods", last) as StoredObject,
@@ -93,7 +94,8 @@ export class Rules implements Observer {
   }
 
   beforeTick(ms: number): void {
-    const { sim, cutOff } = this.#world;
+    const { sim, cutOff, capacity } = this.#world;
+    capacity.noteVoters();
     if (!sim.hasQuorum) return;
     for (const { id, name } of sim.voters) {
       // The operator cannot know of a recovery that it does not see.
@@ -141,7 +143,6 @@ export class Rules implements Observer {
     const { sim, run, spec } = this.#world;
     const leaving = sim.voters.find((one) => one.id === id);
     const { type, replacement = "" } = run.cluster().status?.operation ?? {};
-    if (leaving === undefined && !sim.rejectsChanges) this.#world.capacity.removedLearners++;
     if (leaving === undefined || sim.rejectsChanges) return;
     const { name } = leaving;
     const isDeleted = (plural: string, name: string) => sim.api.get(plural, name)?.metadata.deletionTimestamp;
