@@ -47,6 +47,8 @@ export interface Observer {
   whenStuck(): void;
 }
 
+const laggingSeedStep = 3;
+
 export class World {
   readonly random: SeededRandom;
   readonly oneIn: Choices["oneIn"];
@@ -81,6 +83,8 @@ export class World {
   /** The ends of temporary faults. */
   #timers: { readonly atMs: number; readonly end: () => void }[] = [];
   #stepSeconds = 1;
+  /** Whether the reconcile after a write runs before the caches have that write, as is usual on a real API server. */
+  readonly #hasLaggingCache: boolean;
   #steps = 0;
 
   constructor(seed: number, print?: (line: string) => void) {
@@ -90,6 +94,7 @@ export class World {
     this.isAboutBackups = seed % backupSeedStep === 0;
     this.isAboutTls = seed % tlsSeedStep === 0 && !this.isAboutBackups && !this.isQuiet;
     this.theme = this.isQuiet || this.isAboutBackups || this.isAboutTls ? undefined : themeOf(seed);
+    this.#hasLaggingCache = seed % laggingSeedStep === 0;
     const replicas = this.pick(this.isAboutBackups ? [1, 1, 3] : [1, 3, 3, 3, 3, 5]);
     const spec = {
       replicas,
@@ -231,8 +236,13 @@ export class World {
     const isStale = Object.keys(run.frozen).length > 0;
     const limit = isStale || (this.isInterleaved && this.oneIn(2)) ? 1 + this.random.below(3) : reconcilesMax;
     for (let count = 0; count < limit; count++) {
+      const before = this.#hasLaggingCache ? run.state() : undefined;
       const requeueMs = await this.#attempt(() => reconcile(run.ports(), "default", "c"));
       if (requeueMs === "failed") return;
+      if (requeueMs === 0 && before !== undefined) {
+        const early = { ...run.ports(), readCached: () => before };
+        if ((await this.#attempt(() => reconcile(early, "default", "c"))) === "failed") return;
+      }
       if (requeueMs === 0) continue;
       if (!isStale) this.observer?.afterReconciles();
       return;
