@@ -118,7 +118,8 @@ test("Prometheus' parser accepts the alert rules, and rejects a broken expressio
 });
 
 test("the alerts and the dashboard query only metrics that members and the operator serve", async (t) => {
-  const member = await start({ kind: "etcdlike" });
+  // Only a member with an audit log serves the metric of its alert.
+  const member = await start({ kind: "etcdlike", flags: ["--audit-log-output=stdout"] });
   t.after(() => member.stop());
   await installCrds(kubectl);
   const operator = await startOperator(plane);
