@@ -184,7 +184,7 @@ const stoppingMutants: readonly Mutant[] = [
     seedStep: themes.nodes.step,
     ...edit(
       "members/decide/replacing",
-      "holdsQuotaOf(view, old, successor)",
+      "hasNoRival && holdsQuotaOf(view, old, successor)",
       "mayFreeCapacity(view, old, successor)",
     ),
   },
