@@ -1,5 +1,6 @@
-// The records with which the operator undoes an update. Each member's PVC has the spec with which the member was last healthy. If
-// its new Pod is rejected, the operator renders one from that spec, with the rejection in an annotation that stops the rolling update.
+// The records with which the operator undoes an update. Each member's PVC has the spec with which the member was last healthy, or
+// with which a new member starts. If its next Pod is rejected, the operator renders one from that spec, with the rejection in an
+// annotation that stops the rolling update.
 //
 // The record is no Pod manifest, because whoever can annotate a PVC could then have the operator create any Pod.
 

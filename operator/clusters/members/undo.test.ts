@@ -43,6 +43,27 @@ async function assertUpdated(run: Run, memory = "512Mi"): Promise<void> {
 const byQuota = ({ sim }: Run) => Object.assign(sim.pods.nodes.quota, { memory: 256 * sim.voters.length });
 const byWebhook = ({ sim }: Run) => Object.assign(sim.pods.nodes.admission, { deniedText: "512Mi" });
 
+for (const starting of ["the founders", "a successor"])
+  test(`an update is undone although the spec changed during the start of ${starting}`, async () => {
+    const run = new Run({ spec: { replicas: 1, template: templateWith("256Mi") } });
+    const { sim } = run;
+    sim.pods.startMs = 5_000;
+    if (starting === "a successor") await run.until(() => run.isReady());
+    const old = sim.podNames();
+    for (const name of old) sim.api.delete("etcdlikemembers", name);
+    const newPod = () => sim.pods.all.find(({ metadata }) => !old.includes(metadata.name));
+    await run.until(() => newPod() !== undefined);
+    const { name = "" } = newPod()?.metadata ?? {};
+    // The operator is away when the member starts to serve.
+    await run.runFor(3);
+    for (let second = 0; second < 10; second++) sim.tick();
+    run.set({ template: templateWith("512Mi") });
+    await run.until(() => sim.api.get("pods", name)?.metadata.deletionTimestamp !== undefined);
+    byWebhook(run);
+    await run.until(() => run.condition("Progressing")?.reason === "UpdateRejected", 100);
+    assert.deepEqual([sim.podNames(), memoryOf(run)], [[name], ["256Mi"]]);
+  });
+
 for (const replicas of [1, 3])
   test(`an update of ${replicas} that a quota rejects continues when the quota is raised`, async () => {
     const run = await updateUntilStopped(byQuota, { spec: { replicas } });

@@ -59,7 +59,7 @@ export function waitIfUpdateRejected(view: View): Step | undefined {
   );
 }
 
-/** Records the Pod of each healthy member that is up to date, and lets an update continue once its obstacle may be gone. */
+/** Records the up-to-date Pod of each healthy or new member, and lets an update continue once its obstacle may be gone. */
 export function* stepsToRecordPods(view: View): Generator<Step> {
   for (const one of view.members) {
     const { name, pod } = one;
@@ -68,9 +68,15 @@ export function* stepsToRecordPods(view: View): Generator<Step> {
       const why = "the spec or a ResourceQuota has changed since its update was rejected";
       yield act({ kind: "UpdatePod", name, liveSettings: { [annotations.rejectedUpdate]: null }, why });
     }
-    const step = one.health === "Healthy" ? stepToRecordPod(view, one, pod) : undefined;
+    const step = one.health === "Healthy" || isNew(one) ? stepToRecordPod(view, one, pod) : undefined;
     if (step !== undefined) yield step;
   }
+}
+
+/** A founder or a learner is recorded before it is healthy. It has no earlier record, and the spec may change while it starts. */
+function isNew({ member, entry, volume }: MemberView): boolean {
+  const isFounder = member?.spec.role === "Seed" && member.spec.clusterId === undefined;
+  return (isFounder || entry?.isLearner === true) && volume?.bound !== undefined;
 }
 
 function stepToRecordPod(view: View, { name, member, volume }: MemberView, pod: PodFact): Step | undefined {
@@ -82,7 +88,7 @@ function stepToRecordPod(view: View, { name, member, volume }: MemberView, pod: 
   const { spec: _, ...recorded } = volume.previousPod ?? {};
   if (canonical(recorded) === canonical(record)) return undefined;
   const text = canonical({ ...record, spec: view.observation.cluster.spec });
-  const why = "recording the Pod with which the member is healthy";
+  const why = "recording the Pod with which the member runs";
   return text.length > recordCharsMax ? undefined : act({ kind: "RecordPod", name: volume.name, text, why });
 }
 
