@@ -77,7 +77,7 @@ export const annotations = {
   awaitsFirstPod: `${group}/awaits-first-pod`,
   /** Marks a Pod before which no other has used the PVC. */
   firstPod: `${group}/first-pod`,
-  /** On PVCs: the spec and the resources with which the member was last healthy, as JSON. */
+  /** On PVCs: the spec and the resources with which the member was last healthy or first started, as JSON. */
   previousPod: `${group}/previous-pod`,
   /** On a Pod that was started again as it was: why its update was rejected, as JSON. It stops the rolling update. */
   rejectedUpdate: `${group}/rejected-update`,
