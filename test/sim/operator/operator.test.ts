@@ -102,6 +102,7 @@ for (const [seed, what] of [
   [617102378, "the spec requests too many CPUs while a member waits for its cordoned node"],
   [617102854, "the members reject three successors in a full quota"],
   [1341, "the spec changes while a successor starts, and a quota rejects its update"],
+  [331510968, "a LimitRange's default is lowered after an update was undone"],
   [17039, "a CA is rotated while authentication cannot be enabled"],
 ] as const) {
   test(`keeps the rules when ${what} (seed ${seed})`, async () => {

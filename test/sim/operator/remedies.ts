@@ -204,8 +204,11 @@ const remedies: readonly Remedy[] = [
   {
     name: "continue the update",
     advice: /kubectl annotate pod (\S+) -n default (etcdlike\.io\/rejected-update)-/,
+    // The manual leaves it to the user to say that a webhook or a LimitRange no longer rejects the Pod.
     isNeeded: ({ counts }) =>
-      counts.has("remedy: exempt the namespace") || counts.has("remedy: raise the quota"),
+      ["remedy: exempt the namespace", "remedy: raise the quota", "Kubernetes: changes the LimitRange"].some(
+        (one) => counts.has(one),
+      ),
     apply: ({ sim }, [, name = "", key = ""]) =>
       sim.api.edit("pods", name, { metadata: { annotations: { [key]: null } } }),
   },
