@@ -5,7 +5,7 @@
 #     --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://localhost:2379
 
 # test/dockerfile.test.ts keeps these two versions equal to those that the tests run with.
-FROM gcr.io/etcd-development/etcd:v3.6.17 AS etcd
+FROM gcr.io/etcd-development/etcd:v3.6.18 AS etcd
 
 FROM docker.io/library/node:24.24.0-bookworm-slim AS build
 WORKDIR /opt/etcdlike

@@ -390,12 +390,12 @@ test("--initial-cluster must list this member with its advertised peer URLs", as
 
 test('--version prints the "etcd Version" line first, and --help lists the flags', () => {
   const version = decideOn(["--version"]);
-  assert.ok(version.kind === "print" && version.text.startsWith("etcd Version: 3.6.17\nGit SHA: "));
+  assert.ok(version.kind === "print" && version.text.startsWith("etcd Version: 3.6.18\nGit SHA: "));
   for (const raised of [
     decideOn(["--compatible-version=3.7", "--version"]),
     decideOn(["--version"], { env: { ETCD_COMPATIBLE_VERSION: "3.7" } }),
   ]) {
-    assert.ok(raised.kind === "print" && raised.text.startsWith("etcd Version: 3.7.4\n"));
+    assert.ok(raised.kind === "print" && raised.text.startsWith("etcd Version: 3.7.5\n"));
   }
   const help = decideOn(["--help"]);
   assert.ok(help.kind === "print" && help.text.includes("--listen-client-urls 'http://localhost:2379'"));

@@ -2,7 +2,7 @@
 // etcdlike's own, and changes independently.
 
 /** Maps each cluster version to the etcd release that a member then reports (core/membership/cluster-version.ts). */
-export const compatibleVersions = { "3.6.0": "3.6.17", "3.7.0": "3.7.4" } as const;
+export const compatibleVersions = { "3.6.0": "3.6.18", "3.7.0": "3.7.5" } as const;
 
 /** The cluster version, which also determines the layout of the members' stores. */
 export type DataVersion = keyof typeof compatibleVersions;

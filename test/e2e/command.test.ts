@@ -23,7 +23,7 @@ test("--version prints the same four fields as etcd, then the etcdlike version, 
   const { code, stdout } = await runCommand(["--version"]);
   assert.equal(code, 0);
   const lines = stdout.trimEnd().split("\n");
-  assert.equal(lines[0], "etcd Version: 3.6.17");
+  assert.equal(lines[0], "etcd Version: 3.6.18");
   assert.match(lines[1] ?? "", /^Git SHA: /);
   assert.match(lines[2] ?? "", /^Go Version: /);
   assert.match(lines[3] ?? "", /^Go OS\/Arch: linux\/(amd64|arm64)$/);

@@ -64,7 +64,7 @@ test("/version reports etcd's version fields first", async () => {
   assert.deepEqual(Object.keys(versions).slice(0, 3), ["etcdserver", "etcdcluster", "storage"]);
   assert.deepEqual(
     [versions["etcdserver"], versions["etcdcluster"], versions["storage"]],
-    ["3.6.17", "3.6.0", "3.6.0"],
+    ["3.6.18", "3.6.0", "3.6.0"],
   );
 });
 

@@ -28,7 +28,7 @@ export const images = {
   member: `localhost/etcdlike:${buildVersion}`,
   operator: `localhost/etcdlike-operator:${buildVersion}`,
   /** etcd 3.7 as /bin/etcd, 3.5 to 3.7 as /bin/etcd-VERSION, etcdctl, and the application of `go/`. kubeadm reads the tag. */
-  etcd: "localhost/etcdlike-bed/etcd:3.7.4",
+  etcd: "localhost/etcdlike-bed/etcd:3.7.5",
   /** The member image, patched to report a different version. */
   nextMember: `localhost/etcdlike:${nextPatchVersion}`,
 } as const;

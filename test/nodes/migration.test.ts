@@ -271,6 +271,6 @@ describe("migrations", () => {
       await migration.verify();
       await migration.target.kubectl("scale", `statefulset/${migration.target.name}`, "--replicas=1");
       await migration.expectNoRejoin();
-      assert.equal((await migration.target.cluster()).status?.currentVersion, "3.7.4");
+      assert.equal((await migration.target.cluster()).status?.currentVersion, "3.7.5");
     });
 });

@@ -46,24 +46,24 @@ test("the cluster version rises to 3.7 when all members opt in, and returns to 3
   const cluster = await TestCluster.start(t, { kinds: ["etcdlike", "etcdlike", "etcdlike"] });
   const [first, second, third] = [cluster.member(0), cluster.member(1), cluster.member(2)];
   await put(first.client, "a", "1");
-  await allReport(cluster, "3.6.17 with data of 3.6.0");
+  await allReport(cluster, "3.6.18 with data of 3.6.0");
   for (const member of [first, second]) await restart(member, optInto37);
   await cluster.moveLeader(first);
   await delay(twoDecisionsMs);
-  assert.equal(await versionsOf(first), "3.7.4 with data of 3.6.0");
-  assert.equal(await versionsOf(third), "3.6.17 with data of 3.6.0");
+  assert.equal(await versionsOf(first), "3.7.5 with data of 3.6.0");
+  assert.equal(await versionsOf(third), "3.6.18 with data of 3.6.0");
 
   await restart(third, optInto37);
-  await allReport(cluster, "3.7.4 with data of 3.7.0");
+  await allReport(cluster, "3.7.5 with data of 3.7.0");
   for (const member of [second, third]) await restart(member, []);
-  await allReport(cluster, "3.7.4 with data of 3.7.0");
+  await allReport(cluster, "3.7.5 with data of 3.7.0");
 
   await etcdctl(await cluster.leader(), "downgrade", "enable", "3.6");
   await clusterVersionIs(first.process, "3.6.0");
   await delay(twoDecisionsMs);
-  assert.equal(await versionsOf(first), "3.7.4 with data of 3.6.0, downgrading");
+  assert.equal(await versionsOf(first), "3.7.5 with data of 3.6.0, downgrading");
   await restart(first, []);
-  await allReport(cluster, "3.6.17 with data of 3.6.0");
+  await allReport(cluster, "3.6.18 with data of 3.6.0");
   const joined = await cluster.join("etcd", first, { isLearner: true });
   await cluster.promote(joined, first);
   await expectAgreement(cluster);
@@ -124,7 +124,7 @@ test("an etcd 3.7 snapshot keeps its version and KV hash when it is restored to 
     assert.equal(await hashKv(member), hash);
   }
   const stream = await fetch(`http://127.0.0.1:${member.ports.peer}/raft/stream/message/1`);
-  assert.equal(stream.headers.get("x-server-version"), "3.7.4");
+  assert.equal(stream.headers.get("x-server-version"), "3.7.5");
   const dataDir = join(dir, "back");
   await tool("etcdutl-3.7", "snapshot", "restore", join(dir, "second.db"), "--data-dir", dataDir);
   assert.equal(await hashKv(await startMember(t, { kind: "etcd", tool: "etcd-3.7", dataDir })), hash);

@@ -181,7 +181,7 @@ test("a real etcd responds to our non-Raft peer requests", { timeout: 90_000 }, 
   const { clusterId, membersJson } = await calls.members(url);
   assert.equal(clusterId, stub.transport.settings.local.clusterId);
   assert.match(membersJson, new RegExp(`"id":${stub.id},"peerURLs":`));
-  assert.equal((await calls.versions(url)).server, "3.6.17");
+  assert.equal((await calls.versions(url)).server, "3.6.18");
   assert.equal(await calls.isDowngradeEnabled(url), false);
   assert.deepEqual(await calls.promote(url, stub.id, undefined), { ok: false, reason: "notLearner" });
   assert.deepEqual(await calls.promote(url, nodeId(1), undefined), { ok: false, reason: "notFound" });

@@ -2,6 +2,6 @@ module etcdlike.io/test/robustness
 
 go 1.26
 
-require go.etcd.io/etcd/tests/v3 v3.6.17
+require go.etcd.io/etcd/tests/v3 v3.6.18
 
 replace go.etcd.io/etcd/tests/v3 => ./tests
