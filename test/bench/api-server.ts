@@ -43,7 +43,10 @@ export async function loadThroughApiServer(
   callsDivisor: number,
 ): Promise<readonly Figure[]> {
   const servers = members.map(({ clientUrl }) => clientUrl).join(",");
-  const plane = await startControlPlane({ storage: { flags: [`--etcd-servers=${servers}`, uncached] } });
+  const plane = await startControlPlane({
+    release: "newest",
+    storage: { flags: [`--etcd-servers=${servers}`, uncached] },
+  });
   const [client, watcher] = [new ApiClient(plane), new ApiClient(plane)];
   try {
     for (const path of await watcher.watchablePaths()) await watcher.watch(path);

@@ -70,7 +70,10 @@ async function readStoredObjects(): Promise<string> {
   process.once("exit", () => rmSync(dir, { recursive: true, force: true }));
   const etcdctl = await toolPath("etcdctl");
   const member = await start({ kind: "etcd" });
-  const plane = await startControlPlane({ storage: { flags: [`--etcd-servers=${member.clientUrl}`] } });
+  const plane = await startControlPlane({
+    release: "newest",
+    storage: { flags: [`--etcd-servers=${member.clientUrl}`] },
+  });
   const client = new ApiClient(plane);
   try {
     await createServiceAccount(client);

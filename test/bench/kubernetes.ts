@@ -115,10 +115,24 @@ export async function measureLargeValues(contender: Contender, divisor: number):
       const endpoint = members.map((member) => member.endpoint).join(",");
       const before = await cpuSecondsOfAll(members);
       const concurrency = { connections: 4, streams: 8 };
-      const { callsPerSecond, p99Ms } = await benchmark({ endpoint }, [...put, ...flags], count, concurrency);
+      const { callsPerSecond, p50Ms, p99Ms } = await benchmark(
+        { endpoint },
+        [...put, ...flags],
+        count,
+        concurrency,
+      );
+      const { anonymousMib } = await largestMemoryOf(members);
       await watchers?.end();
       const cpuUs = (((await cpuSecondsOfAll(members)) - before) * 1e6) / count;
-      figures.push(...figuresOf(name, { "calls/s": callsPerSecond, "CPU us/call": cpuUs, "p99 ms": p99Ms }));
+      figures.push(
+        ...figuresOf(name, {
+          "calls/s": callsPerSecond,
+          "CPU us/call": cpuUs,
+          "median ms": p50Ms,
+          "p99 ms": p99Ms,
+          "private MiB": anonymousMib,
+        }),
+      );
     } finally {
       await cluster.stop();
     }

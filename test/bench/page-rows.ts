@@ -1,5 +1,7 @@
 // Selects the results that go into docs/benchmarks.md and the README, and their labels.
 
+import { kubernetesVersions } from "../tools/toolchain.ts";
+
 export interface Row {
   /** The name under which the benchmark reports the workload. */
   readonly workload: string;
@@ -66,7 +68,7 @@ system's journal. From 30 s after the last put, both programs are idle side by s
     title: "The load of Kubernetes",
     text: `A synthetic client sends kube-apiserver's requests to three new members with mTLS as fast as they respond, 32 writes at a time. Six of ten writes are
 compare-and-swap transactions on 10,000 Pods of 15 kB, as a real kube-apiserver encodes them. Three update Leases, and one creates
-an Event with a lease. Each member has a \`prev_kv\` watcher. Every 20 s, the client compacts, and lists all Pods in pages. Only writes count
+an Event with a lease. Each member has a \`prev_kv\` watcher, as up to Kubernetes 1.37. Every 20 s, the client compacts, and lists all Pods in pages. Only writes count
 as requests. There is no warm-up. The steady state is the second minute.`,
     rows: [
       row("Kubernetes load, first minute", "First minute", ...usual, "p99 ms"),
@@ -82,20 +84,25 @@ as requests. There is no warm-up. The steady state is the second minute.`,
   },
   {
     title: "Pods through a real kube-apiserver",
-    text: `A real kube-apiserver creates and updates Pods of 15 kB on three members with mTLS, and compacts every 20 s. It shares the CPUs with
+    text: `A real kube-apiserver ${kubernetesVersions.newest} creates and updates Pods of 15 kB on three members with mTLS, and compacts every 20 s. It shares the CPUs with
 the members, so they get far fewer requests than from the synthetic client. The two programs take turns of 200 requests, with the other one
-suspended. Each of the eight rounds has new members.`,
+suspended. Each of the eight rounds has new members. In the last row, a request is both calls, and the get waits for a watch's progress response.`,
     rows: [
       row(realPods, "Create the first 2,000 Pods", ...usual),
       row("kube-apiserver, 3 members: create as many more", "Create the next 2,000", ...usual),
       row("kube-apiserver, 3 members: update Pods of 15 kB", "Update 1,000", ...usual),
+      row(
+        "kube-apiserver, 3 members: write a ConfigMap, then get a Pod",
+        "Write a ConfigMap, then get a Pod",
+        ...usual,
+      ),
     ],
   },
   {
     title: "Values of 15 kB from a cold start",
     text: "Each row sends 30,000 puts over 10,000 keys to three new members, 32 at a time, without TLS or a warm-up.",
     rows: [
-      row("puts of 15 kB", "Puts alone", ...usual, "p99 ms"),
+      row("puts of 15 kB", "Puts alone", ...usual, "median ms", "p99 ms", "private MiB"),
       row("puts of 15 kB, compactions", "With a compaction every 10 s", ...usual, "p99 ms"),
       row(
         "puts of 15 kB, compactions, watchers",
@@ -109,10 +116,19 @@ suspended. Each of the eight rounds has new members.`,
     title: "Three members with mTLS",
     text: `This is how most clusters run: mTLS for clients and peers, and 16 requests in flight, spread over all members. The members are
 new and not warmed up. Memory is that of the largest member after 40,000 puts. For the slow disk, a seccomp filter delays every
-sync of either program by 2 ms, and there are 20,000 puts. kube-apiserver has 40 requests in flight and a watch on every resource type,
+sync of either program by 2 ms, and there are 20,000 puts. kube-apiserver ${kubernetesVersions.newest} has 40 requests in flight and a watch on every resource type,
 and its members have no TLS. It uses most of the CPU, so the members' CPU time says more than the throughput.`,
     rows: [
-      row(productionPut, "Put of 2 kB", ...usual, "p99 ms", "slowest ms", "resident MiB", "private MiB"),
+      row(
+        productionPut,
+        "Put of 2 kB",
+        ...usual,
+        "median ms",
+        "p99 ms",
+        "slowest ms",
+        "resident MiB",
+        "private MiB",
+      ),
       row(productionRange, "Linearizable get", ...usual, "p99 ms"),
       row(
         "3 members, mTLS, syncs delayed by 2 ms, put of 2 kB, 4 x 4",

@@ -36,11 +36,12 @@ export async function measureProduction(
 async function measure({ processes: members }: Cluster, args: readonly string[], count: number) {
   const endpoint = members.map(({ clientUrl }) => clientUrl).join(",");
   const before = await cpuSecondsOfAll(members);
-  const { callsPerSecond, p99Ms, slowestMs } = await benchmark({ endpoint }, args, count, concurrency);
+  const { callsPerSecond, p50Ms, p99Ms, slowestMs } = await benchmark({ endpoint }, args, count, concurrency);
   const spent = (await cpuSecondsOfAll(members)) - before;
   const { residentMib, anonymousMib } = await largestMemoryOf(members);
   return {
     "calls/s": callsPerSecond,
+    "median ms": p50Ms,
     "p99 ms": p99Ms,
     "slowest ms": slowestMs,
     "CPU us/call": (spent * 1e6) / count,

@@ -13,6 +13,7 @@ import { largeQuotaFlags } from "./workloads.ts";
 
 const podCount = 2_000;
 const updateCount = 1_000;
+const getCount = 1_000;
 /** A turn then lasts one or two seconds. Members drop a peer stream that has been silent for 5 s. */
 const turnRequests = 200;
 /** In the time during which a cluster is not suspended. */
@@ -45,6 +46,11 @@ export async function measureRealPods(
     await measure(players, "update Pods of 15 kB", updateCount / divisor, (client, i) =>
       client.call("PATCH", `${pods}/pod-${i}`, { metadata: { labels: { updated: "true" } } }),
     );
+    // The write leaves the cache of Pods behind the store's revision, so the get waits for a progress response.
+    await measure(players, "write a ConfigMap, then get a Pod", getCount / divisor, async (client, i) => {
+      await client.call("POST", "/api/v1/namespaces/default/configmaps", { metadata: { name: `map-${i}` } });
+      await client.call("GET", `${pods}/pod-${i}`);
+    });
   }
   return entries.map(({ figures }) => figures);
 }
@@ -58,7 +64,7 @@ async function start(contender: Contender, playerCount: number, stops: AsyncDisp
     ...[`--etcd-cafile=${caFile}`, `--etcd-certfile=${certFile}`, `--etcd-keyfile=${keyFile}`],
     `--etcd-compaction-interval=${compactionSeconds * playerCount}s`,
   ];
-  const plane = await startControlPlane({ storage: { flags } });
+  const plane = await startControlPlane({ release: "newest", storage: { flags } });
   stops.defer(() => plane.stop());
   const client = new ApiClient(plane);
   stops.defer(() => client.close());

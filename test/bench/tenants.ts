@@ -130,7 +130,7 @@ async function measure(
       "--etcd-compaction-interval=0",
     ];
     const prefix = planes.length === 0 ? idlePriority : [];
-    planes.push(await startControlPlane({ storage: { flags, prefix } }));
+    planes.push(await startControlPlane({ release: "newest", storage: { flags, prefix } }));
   }
   const [flooded, quiet] = planes as [ControlPlane, ControlPlane];
   const routines = [

@@ -3,10 +3,9 @@
 //
 // Field numbers and types come from the generated.proto files of the API modules, and JSON names from the Go struct tags.
 
-import { execFileSync } from "node:child_process";
 import { globSync, readFileSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { downloadModule } from "./go-modules.ts";
 import { kubernetesVersions } from "./toolchain.ts";
 
 const version = kubernetesVersions.newest.replace(/^v?1\./, "v0.");
@@ -17,12 +16,9 @@ const shortName = (name: string): string =>
   name.replace(/^\.?k8s\.io\.(api\.|apimachinery\.pkg\.(apis\.)?)/, "");
 
 for (const module of ["k8s.io/api", "k8s.io/apimachinery"]) {
-  const download = execFileSync("go", ["mod", "download", "-json", `${module}@${version}`], {
-    cwd: tmpdir(),
-  });
-  const { Dir } = JSON.parse(download.toString()) as { Dir: string };
-  for (const file of globSync("**/generated.proto", { cwd: Dir }).sort())
-    readPackage(join(Dir, dirname(file)));
+  const directory = downloadModule(join(import.meta.dirname, "go", "kubernetes-newest"), module);
+  for (const file of globSync("**/generated.proto", { cwd: directory }).sort())
+    readPackage(join(directory, dirname(file)));
 }
 
 function readPackage(directory: string): void {

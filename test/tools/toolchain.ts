@@ -7,6 +7,7 @@ import { access, mkdtemp, readdir, readFile, rename, rm } from "node:fs/promises
 import { join } from "node:path";
 import { must } from "../../node/lib/assert.ts";
 import { condaTool } from "./conda.ts";
+import { goEnvironment } from "./go-modules.ts";
 import { exclusively, toolCache } from "./lock.ts";
 
 interface Family {
@@ -26,7 +27,7 @@ interface Family {
 }
 
 /** The nodes run 1.34, because later kubelets reject cgroup v1. `oldest` is the lowest release that the charts accept. */
-export const kubernetesVersions = { usual: "1.34.4", newest: "1.37.2", oldest: "1.29.6" } as const;
+export const kubernetesVersions = { usual: "1.34.4", newest: "1.38.0-rc.0", oldest: "1.29.6" } as const;
 
 function kubernetesLinkerFlagsOf(version: string): string {
   const settings = [`gitVersion=v${version}`, "gitMajor=1", `gitMinor=${version.split(".")[1]}`];
@@ -331,7 +332,7 @@ function capture(command: string, args: readonly string[]): Promise<string> {
 }
 
 function run(command: string, args: readonly string[], cwd: string): Promise<void> {
-  const env = { ...process.env, CGO_ENABLED: "0", GOFLAGS: "-mod=mod -buildvcs=false" };
+  const env = goEnvironment(cwd);
   return new Promise((resolve, reject) => {
     const child = spawn(command, args, { cwd, env, stdio: ["ignore", "inherit", "inherit"] });
     child.on("error", reject);
