@@ -206,6 +206,15 @@ export class TestStream {
     this.#call.write(encode(this.#requestType, request));
   }
 
+  /** Stops reading, so that flow control holds the server's messages back. */
+  pause(): void {
+    this.#call.pause();
+  }
+
+  resume(): void {
+    this.#call.resume();
+  }
+
   /** Waits until `enough` holds for the received messages. Returns false on a timeout or if the stream ends. */
   async until(enough: (received: readonly Message[]) => boolean, timeoutMs: number): Promise<boolean> {
     const end = performance.now() + timeoutMs;

@@ -170,7 +170,7 @@ export class CatchUp {
     watcher.nextRevision = nextRevision;
     if (watcher.isSynced) return;
     watcher.isSynced = true;
-    watcher.stream.laggingCount--;
+    watcher.stream.onSynced();
     this.#lagging.delete(watcher);
     if (this.#lagging.size === 0) this.largeRevisions.forget();
   }

@@ -118,8 +118,30 @@ test("a stream is congested when its client sends requests faster than it reads 
   assert.ok(stream.queuedBytes < 1_100);
   drain(stream);
   stream.create(createRequest("a"));
-  for (let i = 0; i < 1_000; i++) stream.requestProgress();
-  assert.ok(stream.queuedBytes < 1_100, "progress is dropped instead of piled up");
+  for (let i = 0; i < 1_000 && !stream.isCongested; i++) stream.requestProgress();
+  assert.ok(stream.isCongested && stream.queuedBytes < 1_100);
+});
+
+test("a progress request on a congested stream gets its response after the events before it", () => {
+  // The first event fills the queue, and any further one makes the watcher lag.
+  for (const eventCount of [1, 2, 30]) {
+    const harness = watchHarness({ streamBudgetBytes: 1_000 });
+    const stream = open(harness);
+    stream.create(createRequest("a"));
+    drain(stream);
+    for (let i = 0; i < eventCount; i++) harness.commit(["a", "v".repeat(1_000)]);
+    const revision = harness.commit(["other", "1"]);
+    assert.ok(stream.isCongested);
+    stream.requestProgress();
+    const seen: string[] = [];
+    while (harness.hub.laggingCount > 0 || stream.queuedBytes > 0) {
+      seen.push(...drain(stream));
+      harness.sync();
+    }
+    seen.push(...drain(stream));
+    assert.equal(seen.pop(), `-1@${revision}`);
+    assert.equal(seen.join().match(/PUT/g)?.length, eventCount);
+  }
 });
 
 test("a stuck consumer does not slow down sync rounds, however many of its watchers are unsynced", () => {

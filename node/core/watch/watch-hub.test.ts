@@ -372,7 +372,7 @@ test("an idle, synced watcher with progress_notify gets one progress notificatio
   assert.deepEqual(drain(stream), ["0@2", "1@2"]);
 });
 
-test("a progress request gets one response for the stream, and only if all its watchers are synced", () => {
+test("a progress request gets one response for the stream, once all its watchers are synced", () => {
   const harness = harnessWithHistory();
   const stream = open(harness);
   stream.requestProgress();
@@ -381,10 +381,23 @@ test("a progress request gets one response for the stream, and only if all its w
   stream.create(createRequest("b", { startRevision: 2 }));
   drain(stream);
   stream.requestProgress();
+  stream.requestProgress();
   assert.deepEqual(drain(stream), [], "one watcher lags");
   harness.sync();
-  stream.requestProgress();
   assert.deepEqual(drain(stream), ["1@5: PUT b=1", "-1@5"]);
+  stream.requestProgress();
+  assert.deepEqual(drain(stream), ["-1@5"]);
+});
+
+test("a consumer is notified of a progress response when its watcher catches up without an event", () => {
+  const harness = harnessWithHistory();
+  const seen: string[] = [];
+  const stream = open(harness, () => seen.push(...drain(stream)));
+  stream.create(createRequest("never written", { startRevision: 2 }));
+  stream.requestProgress();
+  assert.deepEqual(seen, ["0@5 created"]);
+  harness.sync();
+  assert.deepEqual(seen, ["0@5 created", "-1@5"]);
 });
 
 test("a compaction does not cancel synced watchers or watchers that start at the compact revision", () => {

@@ -273,7 +273,8 @@ export class WatchHub {
   }
 
   #requestProgress(stream: WatchStream): void {
-    if (stream.watchers.size === 0 || stream.isCongested || !stream.isCurrentAt(this.#revision)) return;
+    stream.isProgressOwed = stream.laggingCount > 0;
+    if (stream.watchers.size === 0 || !stream.isCurrentAt(this.#revision)) return;
     stream.push(progressResponse(this.#revision, noWatchId));
     this.#notifyConsumers();
   }

@@ -145,6 +145,8 @@ export class WatchStream {
   watcherBytes = 0;
   /** For the hub: the number of watchers that are not synced. */
   laggingCount = 0;
+  /** For the hub: true while the response to a progress request waits for lagging watchers. */
+  isProgressOwed = false;
   /** For the hub: the time of the next periodic progress response. */
   nextProgressMs: number;
   /** For the hub: the total size of the event batches that a catch-up round is building and has not queued yet. */
@@ -192,12 +194,21 @@ export class WatchStream {
     if (!this.#isClosed) this.#host.cancel(this, watchId);
   }
 
+  /**
+   * Queues a progress response after the events so far. While watchers lag, one response for all such requests follows
+   * when they have caught up. As in etcd, there is none without watches, or with a compacted or future one.
+   */
   requestProgress(): void {
     if (!this.#isClosed) this.#host.requestProgress(this);
   }
 
   /** Returns the next response to send, or undefined when none is ready. */
   next(): WatchResponse | undefined {
+    if (this.isProgressOwed && this.laggingCount === 0) {
+      // The consumer is reading, so it needs no notification.
+      this.#isNotified = true;
+      this.requestProgress();
+    }
     const next = this.#queue[this.#head];
     if (next === undefined) {
       this.#isNotified = false;
@@ -272,6 +283,7 @@ export class WatchStream {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    this.isProgressOwed = false;
     this.#queue = [];
     this.#head = 0;
     this.#addQueuedBytes(-this.#queuedBytes + this.#readerBytes);
@@ -428,6 +440,16 @@ export class WatchStream {
   #push(queued: Queued, cost: number): void {
     this.#queue.push(queued);
     this.#addQueuedBytes(cost);
+    this.#notify();
+  }
+
+  /** For the hub: counts a watcher that no longer lags. It may lag again before the consumer calls `next`. */
+  onSynced(): void {
+    this.laggingCount--;
+    if (this.laggingCount === 0 && this.isProgressOwed) this.#notify();
+  }
+
+  #notify(): void {
     if (this.#isNotified) return;
     this.#isNotified = true;
     this.#host.becameReadable(this);
