@@ -3,6 +3,7 @@
 import type { Store } from "../../core/mvcc/store.ts";
 import { equalBytes } from "../../lib/bytes.ts";
 import { KeyValueScan } from "../../wire/hot-kv.ts";
+import { readCompressionFrame } from "../kubernetes/compression.ts";
 import type { Archive } from "./archive.ts";
 import { ArchiveError, type BaseRecord } from "./format.ts";
 import { type Fate, fatesOf, lineageOf, provenLineageOf } from "./lineage.ts";
@@ -23,7 +24,10 @@ export interface Change {
   /** "revoke" is the deletion of a key whose lease expired or was revoked. */
   readonly type: "put" | "delete" | "revoke";
   readonly key: Uint8Array;
+  /** The size of the value as it is stored. */
   readonly valueBytes: number;
+  /** The size of the content of a value that kube-apiserver has compressed. Absent for other values. */
+  readonly uncompressedBytes?: number;
 }
 
 export interface ChangeFilter {
@@ -69,8 +73,8 @@ export async function listChanges(
       };
       for (const { type, key, kv } of lastEventsOf(store)) {
         if (!equalBytes(key.subarray(0, prefix.length), prefix)) continue;
-        const valueBytes = new KeyValueScan(kv).value.length;
-        onChange({ ...about, type: request.leaseRevoke === undefined ? type : "revoke", key, valueBytes });
+        const sizes = sizesOf(new KeyValueScan(kv).value);
+        onChange({ ...about, type: request.leaseRevoke === undefined ? type : "revoke", key, ...sizes });
       }
       return false;
     };
@@ -81,6 +85,11 @@ export async function listChanges(
   if (lost.length > 0)
     throw new ArchiveError(`changes may be missing: ${lost.map(({ text }) => text).join("; ")}`);
   return doubtOf(overview.ranges);
+}
+
+function sizesOf(value: Uint8Array): Pick<Change, "valueBytes" | "uncompressedBytes"> {
+  const frame = readCompressionFrame(value);
+  return { valueBytes: value.length, ...(frame?.ok && { uncompressedBytes: frame.content.length }) };
 }
 
 function doubtOf(ranges: readonly RangeState[]): string | undefined {

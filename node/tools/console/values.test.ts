@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { SeededRandom } from "../../lib/random.ts";
 import { keyOfText, keyText } from "../../lib/text/key-text.ts";
 import { codecs } from "../../wire/codecs.ts";
+import { compressed, frameOf } from "../kubernetes/testing/frames.ts";
 import type { Format, MemberRow } from "./calls.ts";
 import { bytesOfEdited, editableOf } from "./editable.ts";
 import { problemsOf } from "./problems.ts";
@@ -131,11 +132,13 @@ test("the problem list says that a CORRUPT alarm still allows reads, and does no
   );
 });
 
-test("a Secret stored as protobuf, JSON or YAML is masked in every format, even if it is truncated", () => {
+test("a Secret stored as protobuf, JSON or YAML is masked in every format, even if it is truncated or compressed", () => {
   const json =
     '{"apiVersion":"v1","kind":"Secret","metadata":{"annotations":{"a":"hunter2"}},"data":{"p":"aHVudGVyMg=="}}';
   const yaml = "apiVersion: v1\nkind: Secret\nstringData:\n  p: hunter2\n";
-  for (const value of [secret, secret.subarray(0, -1), json, yaml]) {
+  const plain = [secret, secret.subarray(0, -1), json, yaml];
+  const unreadable = [frameOf(0, secret).subarray(0, -1), frameOf(2, secret)];
+  for (const value of [...plain, ...plain.map((one) => compressed(one)), frameOf(0, secret), ...unreadable]) {
     for (const format of formats) {
       const { text, secret } = shown(value, format, "/registry/secrets/default/login");
       assert.equal(secret, "masked");
@@ -143,6 +146,20 @@ test("a Secret stored as protobuf, JSON or YAML is masked in every format, even 
     }
   }
   assert.match(shown(secret).text, /name: login\ndata:\n {2}password: \(masked\)/);
+});
+
+test("a compressed object is decoded, and its description says so or why it cannot be read", () => {
+  const resource = compressed('{"apiVersion":"shop.example/v1","kind":"Order"}');
+  const { text, description, editFormat } = shown(resource);
+  assert.deepEqual(
+    [text, description, editFormat],
+    ["apiVersion: shop.example/v1\nkind: Order\n", "shop.example/v1 Order, compressed", "hex"],
+  );
+  assert.equal(shown(compressed(secret)).secret, "masked");
+  assert.equal(
+    shown(resource.subarray(0, -1)).description,
+    "Compressed by kube-apiserver, but its checksum is wrong",
+  );
 });
 
 test("arbitrary bytes are displayed without control characters, and keys and edited values round-trip", () => {

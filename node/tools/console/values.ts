@@ -6,6 +6,7 @@ import { stringOfBytes } from "../../lib/text/go-string.ts";
 import { withBytesEscaped } from "../../lib/text/key-text.ts";
 import { plainText } from "../../lib/text/plain-text.ts";
 import type { KeyValue } from "../../wire/rpc.ts";
+import { readCompressionFrame } from "../kubernetes/compression.ts";
 import type { Format, Value } from "./calls.ts";
 import { editFormatOf } from "./editable.ts";
 import { jsonOfYaml, parseExact, yamlOfJson } from "./exact-json.ts";
@@ -81,6 +82,24 @@ export function isSecret(kv: KeyValue): boolean {
 }
 
 function contentOf({ key, value }: KeyValue): Content {
+  const frame = readCompressionFrame(value);
+  if (frame === undefined) return plainContentOf(key, value);
+  // The text is what the editor saves, so it stays the stored value.
+  const text = stringOfBytes(value);
+  if (!frame.ok) {
+    const description = `Compressed by kube-apiserver, but ${frame.problem}`;
+    return { text, json: undefined, origin: "other", description, isSecret: isKeyOfSecret(key) };
+  }
+  const content = plainContentOf(key, frame.content);
+  return {
+    ...content,
+    text,
+    origin: content.origin === "yaml" ? "json" : content.origin,
+    description: content.description === "" ? "Compressed" : `${content.description}, compressed`,
+  };
+}
+
+function plainContentOf(key: Uint8Array, value: Uint8Array): Content {
   const text = stringOfBytes(value);
   const object = decodeKubernetes(value);
   const asJson = indentJson(object?.json ?? text);
@@ -89,7 +108,7 @@ function contentOf({ key, value }: KeyValue): Content {
   const { apiVersion, kind } = object ?? JSON.parse(json ?? "{}");
   const hasKind = typeof apiVersion === "string" && typeof kind === "string";
   const isEncrypted = text.startsWith("k8s:enc:");
-  const isUnreadableSecret = text.startsWith("k8s\0") && stringOfBytes(key).includes("/secrets/");
+  const isUnreadableSecret = text.startsWith("k8s\0") && isKeyOfSecret(key);
   return {
     text,
     json,
@@ -101,6 +120,10 @@ function contentOf({ key, value }: KeyValue): Content {
         : "",
     isSecret: (apiVersion === "v1" && kind === "Secret") || isUnreadableSecret,
   };
+}
+
+function isKeyOfSecret(key: Uint8Array): boolean {
+  return stringOfBytes(key).includes("/secrets/");
 }
 
 /** Indents a JSON object or array, and keeps its numbers and the order of its members. Returns undefined for other text. */

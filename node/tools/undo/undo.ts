@@ -23,6 +23,7 @@ import {
 } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
 import { clockToleranceMs } from "../archive/time.ts";
+import { haveEqualContent } from "../kubernetes/compression.ts";
 
 const requestTimeoutMs = 60_000;
 const pageBytes = 4 << 20;
@@ -153,7 +154,7 @@ export async function* planUndo(
       onPair(same, old);
       now = await advance();
     }
-    if (same?.lease === old.lease && compareBytes(same.value, old.value) === 0) continue;
+    if (same?.lease === old.lease && haveEqualContent(same.value, old.value)) continue;
     const action = !(await isAlive(old.lease)) ? "leaseGone" : same === undefined ? "create" : "change";
     yield { action, kv: { ...old, modRevision: same?.modRevision ?? 0 } };
   }

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../../lib/random.ts";
-import { visibleDamageOf } from "./values.ts";
+import { codecs } from "../../../wire/codecs.ts";
+import { compressed } from "../../kubernetes/testing/frames.ts";
+import { damageOf, visibleDamageOf } from "./values.ts";
 
 /** The value's first unchecked block begins here. */
 const edge = 1000;
@@ -35,3 +37,10 @@ for (const [what, parts, reason] of table) {
     else assert.match(found ?? "", reason);
   });
 }
+
+test("a block of noise in a value that kube-apiserver has compressed is a sign of damage", () => {
+  const record = codecs.KeyValue.encode(codecs.KeyValue.create({ value: compressed(noise(20_000)) }));
+  assert.equal(damageOf(record, edge), undefined);
+  record.set(noise(block), edge);
+  assert.match(damageOf(record, edge) ?? "", /wrong checksum/);
+});

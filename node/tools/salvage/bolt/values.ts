@@ -4,6 +4,7 @@
 import { must } from "../../../lib/assert.ts";
 import { equalBytes } from "../../../lib/bytes.ts";
 import { KeyValueScan } from "../../../wire/hot-kv.ts";
+import { hasDamagedFrame } from "../../kubernetes/compression.ts";
 import type { Place } from "../record-table.ts";
 import { hashOf, type WalWrites } from "../wal/writes.ts";
 import type { Catalog, Copy } from "./catalog.ts";
@@ -21,7 +22,7 @@ export function bestPlaceOf(preferred: Copy, catalog: Catalog, writes: WalWrites
   for (const copy of [preferred, ...others.filter(({ bytes }) => bytes === preferred.bytes)]) {
     const value = catalog.valueOf(copy);
     if (isInWal(value, writes)) return { ...copy, checkedBytes: copy.bytes };
-    if (visibleDamageOf(value, copy.checkedBytes) !== undefined) continue;
+    if (damageOf(value, copy.checkedBytes) !== undefined) continue;
     // The remains of a leaf may be partly overwritten, so they do not contradict a whole one.
     const contradicts = best !== undefined && (copy.leaf !== null || best.copy.leaf === null);
     if (contradicts && !equalBytes(value, must(best, "there is a first copy").value)) hasRival = true;
@@ -30,7 +31,7 @@ export function bestPlaceOf(preferred: Copy, catalog: Catalog, writes: WalWrites
   if (best === undefined)
     return {
       ...preferred,
-      damage: visibleDamageOf(catalog.valueOf(preferred), preferred.checkedBytes) ?? null,
+      damage: damageOf(catalog.valueOf(preferred), preferred.checkedBytes) ?? null,
     };
   return { ...best.copy, damage: hasRival ? "the file has another copy of it that differs" : null };
 }
@@ -38,6 +39,12 @@ export function bestPlaceOf(preferred: Copy, catalog: Catalog, writes: WalWrites
 function isInWal(record: Uint8Array, writes: WalWrites): boolean {
   const { key, value } = new KeyValueScan(record);
   return writes.find(key, hashOf(value)).length > 0;
+}
+
+/** Returns a reason to believe that a record is damaged. Compressed data looks like noise, but has a checksum. */
+export function damageOf(record: Uint8Array, checkedBytes: number): string | undefined {
+  if (hasDamagedFrame(new KeyValueScan(record).value)) return "its compressed value has a wrong checksum";
+  return visibleDamageOf(record, checkedBytes);
 }
 
 /**
