@@ -1,5 +1,6 @@
-# Node's version is in both node/runtime/package.json and the Dockerfile, and the gate fails until they agree. Combine those two pull
-# requests. docs/internals/dependencies.md has the reason for each package that is held back.
+# Node's version is in node/runtime/package.json, the Dockerfile and package-lock.json, and the gate fails until they agree. Combine
+# the two pull requests, and run `npm install`.
+# docs/internals/dependencies.md has the reason for each package that is held back.
 version: 2
 updates:
   - package-ecosystem: npm
@@ -8,20 +9,28 @@ updates:
       interval: weekly
     versioning-strategy: increase
     groups:
-      node:
-        patterns: ["node-linux-*"]
       packages:
         patterns: ["*"]
-        exclude-patterns: ["node-linux-*"]
         update-types: [minor, patch]
     ignore:
       - dependency-name: lmdb
       - dependency-name: "@bufbuild/protoc-gen-es"
       - dependency-name: light-my-request
         update-types: ["version-update:semver-major", "version-update:semver-minor"]
-      - dependency-name: "node-linux-*"
-        update-types: ["version-update:semver-major"]
       - dependency-name: "@types/node"
+        update-types: ["version-update:semver-major"]
+
+  # The entry above skips the dependencies of a `file:` package.
+  - package-ecosystem: npm
+    directory: /node/runtime
+    schedule:
+      interval: weekly
+    versioning-strategy: increase
+    groups:
+      node:
+        patterns: ["node-linux-*"]
+    ignore:
+      - dependency-name: "node-linux-*"
         update-types: ["version-update:semver-major"]
 
   - package-ecosystem: docker

@@ -16,10 +16,10 @@ jobs:
     outputs:
       suites: ${{ steps.list.outputs.suites }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with:
           node-version: 24
       - id: list
@@ -35,22 +35,22 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ matrix.suite.limitMinutes }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with:
           node-version: 24
           cache: npm
       - if: contains(matrix.suite.needs, 'Go')
-        uses: actions/setup-go@v5
+        uses: actions/setup-go@v7
         with:
           go-version: "1.26"
           cache: false
       - if: contains(matrix.suite.needs, 'micromamba')
-        uses: mamba-org/setup-micromamba@v2
-      - uses: actions/cache@v4
+        uses: mamba-org/setup-micromamba@v3
+      - uses: actions/cache@v5
         with:
           path: ~/.cache/etcdlike-tools
           key: tools-${{ runner.arch }}-${{ matrix.suite.name }}-${{ hashFiles('**/go.sum', 'test/tools/*.ts') }}
@@ -62,7 +62,7 @@ jobs:
       - if: always()
         run: sudo chown -R "$USER" . ~/.cache
       - if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.suite.name }}
           path: .tmp/results

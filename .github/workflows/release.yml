@@ -20,10 +20,10 @@ jobs:
       packages: write # the images and the chart
       id-token: write # keyless signing
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with:
           node-version: 24
       # A prerelease has the final version inside, so it gets a registry path of its own.
@@ -39,9 +39,9 @@ jobs:
             echo "the tag is $GITHUB_REF_NAME, but package.json needs v$version or a prerelease such as v$version-rc.1" >&2
             exit 1
           fi
-      - uses: docker/setup-qemu-action@v3
-      - uses: docker/setup-buildx-action@v3
-      - uses: azure/setup-helm@v4
+      - uses: docker/setup-qemu-action@v4
+      - uses: docker/setup-buildx-action@v4
+      - uses: azure/setup-helm@v5
       - uses: anchore/sbom-action/download-syft@v0
       - uses: sigstore/cosign-installer@v3
       - run: npm ci

@@ -8,7 +8,7 @@ import { before, test } from "node:test";
 import { packNpmPackages } from "../../.ci/release/npm-package.ts";
 import manifest from "../../package.json" with { type: "json" };
 import { checkout } from "../e2e/support/command.ts";
-import { emptyProject, npm, olderNode, scratch, startAsUser } from "./npm.ts";
+import { emptyProject, installNode, npm, scratch, startAsUser } from "./npm.ts";
 
 const { version } = manifest;
 const nodeVersion = "20.20.2";
@@ -38,7 +38,7 @@ before(async () => {
     platforms: ["linux/amd64", "linux/arm64"],
   });
   packed = join(out, `etcdlike-${version}.tgz`);
-  nodeDir = await olderNode(nodeVersion);
+  nodeDir = await installNode(nodeVersion);
   const registry = (await npm(checkout, "config", "get", "registry")).stdout.trim();
   env = {
     YARN_ENABLE_TELEMETRY: "0",

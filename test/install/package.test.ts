@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import manifest from "../../package.json" with { type: "json" };
 import { checkout, logLines, nodePath } from "../e2e/support/command.ts";
 import { etcdctl } from "../tools/etcdctl.ts";
-import { emptyProject, npm, olderNode, scratch, startAsUser } from "./npm.ts";
+import { emptyProject, installNode, npm, scratch, startAsUser } from "./npm.ts";
 import { assertServes, memberFlags, type Packed, pack, ready } from "./package.ts";
 
 /** The oldest supported Node. It cannot exec another program by itself. */
@@ -23,7 +23,7 @@ before(async () => {
   packed = await pack();
   project = await emptyProject();
   await npm(project, "install", packed.path, `etcd3@${manifest.devDependencies.etcd3}`, "--omit=dev");
-  nodeDir = await olderNode(olderVersion);
+  nodeDir = await installNode(olderVersion);
 });
 
 test("the package has compiled code, declarations, the license, the README and a systemd unit, but no test files", () => {

@@ -1,5 +1,6 @@
 // Every suite of the project. `.ci/run`, `npm run test:release`, the nightly workflow, `--changed`, the keys of cached
 // results and docs/reference/test-suites.md all come from this table.
+// Long: it is one table, with a row for each suite.
 
 /** Each tier also runs the suites of the tiers before it. The nightly tier runs them in the full form. */
 export const tiers = ["gate", "release", "nightly"] as const;
@@ -466,6 +467,14 @@ const nightly: readonly Omit<Suite, "tier">[] = [
     command: "node test/install/main.ts package-managers platforms",
     minutes: 5,
     covers: [...operator, ".ci/release/", "test/install/"],
+    needs: ["root"],
+  },
+  {
+    name: "next-node",
+    checks: "The tests of `npm test`, and three members with TLS and authentication, on the newest Node 26.",
+    command: "node test/install/next-node.ts",
+    minutes: 6,
+    covers: everything,
     needs: ["root"],
   },
   {
