@@ -302,3 +302,22 @@ function fatal(reason: string, message = /./): (error: unknown) => true {
     return true;
   };
 }
+
+test("zeros are written ahead of small batches but not of large ones, and never over a record", (t) => {
+  const { disk, options, wal } = newLog(64 << 20);
+  const writes = t.mock.method(disk, "pwrite");
+  const zeroBytesOf = (count: number, dataBytes: number): number => {
+    writes.mock.resetCalls();
+    for (let i = 0; i < count; i++) appendSynced(wal, [entry(wal.lastIndex + 1, dataBytes)]);
+    const written = writes.mock.calls.map(({ arguments: [, bytes] }) => bytes);
+    return written.reduce(
+      (sum, bytes) => sum + (bytes[0] === 0 && bytes.length > 200_000 ? bytes.length : 0),
+      0,
+    );
+  };
+  assert.ok(zeroBytesOf(100, 10_000) >= 1_000_000);
+  zeroBytesOf(5, 100_000);
+  assert.equal(zeroBytesOf(20, 100_000), 0);
+  assert.ok(zeroBytesOf(100, 10_000) >= 700_000);
+  assert.equal(openLog(options).contents.entries.length, 225);
+});

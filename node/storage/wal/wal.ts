@@ -43,6 +43,11 @@ export interface WalPosition {
  */
 const zeros = new Uint8Array(256 << 10);
 
+/** The mean batch size from which no zeros are written. They double a batch's bytes, which then costs more than the journal. */
+const unpreparedBatchBytesMin = 32 << 10;
+/** The window of the moving average of batch sizes: the newest batch has the weight 1 / this value. */
+const batchesInAverage = 8;
+
 /** The name of the next segment's file until it is in use. etcd treats files with this suffix as leftovers. */
 const nextSegmentName = "next.tmp";
 
@@ -90,6 +95,7 @@ export class Wal {
   #lastIndex: number;
   #hardState: HardState;
   #hasFailed = false;
+  #meanBatchBytes = 0;
 
   constructor(options: WalOptions, position: WalPosition) {
     this.#directory = options.directory;
@@ -157,6 +163,7 @@ export class Wal {
     if (bytes.length === 0) return;
     yield* this.#guard(call("pwrite", this.#file, bytes, this.#offset));
     this.#offset += bytes.length;
+    this.#meanBatchBytes += (bytes.length - this.#meanBatchBytes) / batchesInAverage;
     this.#pending.clear();
   }
 
@@ -164,6 +171,7 @@ export class Wal {
   *prepare(): DiskSteps {
     assert(this.#pending.length === 0, "the log was prepared within a batch");
     if (this.#offset >= this.#segmentBytes) return yield* this.#guard(this.#rotateSegment());
+    if (this.#meanBatchBytes >= unpreparedBatchBytesMin) return;
     const start = Math.max(this.#preallocatedEnd, this.#offset);
     if (start >= Math.min(this.#offset + zeros.length, this.#segmentBytes)) return;
     const end = Math.min(this.#segmentBytes, start - (start % zeros.length) + zeros.length);
