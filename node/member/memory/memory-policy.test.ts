@@ -16,6 +16,8 @@ const idle = {
   buffers: 0,
   /** The utilization of the main thread in each second. */
   busy: (_second: number) => 0,
+  /** The second at which allocation ends. */
+  loadSeconds: Infinity,
   arePagesUrgent: (_second: number) => false,
   startsThread: false,
 };
@@ -71,7 +73,7 @@ function run(changes: Partial<typeof idle>) {
     busyMs += timer.delayMs * load.busy(nowMs / 1000);
     nowMs += timer.delayMs;
     for (const part of ["dropped", "kept", "objects"] as const)
-      heap[part] += (load[part] * timer.delayMs) / 1000;
+      heap[part] += nowMs > load.loadSeconds * 1000 ? 0 : (load[part] * timer.delayMs) / 1000;
     if (seen.check.length > 0) mostDropped = Math.max(mostDropped, heap.dropped);
     note("check");
     timer.fn();
@@ -119,9 +121,26 @@ test("returns freed memory to the OS only while the member is not busy, and ever
 test("a flood of buffers lets the heap grow further and keeps freed memory, except under a low memory limit", () => {
   const flood = run({ dropped: 100 });
   assert.deepEqual([flood.growths.has("flood"), flood.trim], [true, []]);
-  for (const changes of [{ dropped: 10 }, { dropped: 100, limit: 128 }]) {
+  const { growths, trim } = run({ dropped: 100, limit: 128 });
+  assert.deepEqual([growths.has("flood"), trim.length], [false, 3]);
+});
+
+test("a steady load of buffers lets the heap grow, and has a trim only every 48 s and soon after its end", () => {
+  // With many objects, minor GCs run before the buffers would ask for one.
+  for (const objects of [0, 20]) {
+    const { growths, trim } = run({ dropped: 6, objects, seconds: 110, loadSeconds: 100 });
+    assert.deepEqual([...growths].sort(), ["buffers", "light"]);
+    assert.deepEqual(trim.slice(0, 3).map(Math.floor), [48, 96, 103]);
+  }
+});
+
+test("a light load of buffers, or any load under a memory limit, keeps the small heap and the early trims", () => {
+  for (const changes of [
+    { dropped: 2, objects: 5 },
+    { dropped: 6, limit: 512 },
+  ]) {
     const { growths, trim } = run(changes);
-    assert.deepEqual([growths.has("flood"), trim.length], [false, 3]);
+    assert.deepEqual([[...growths], Math.floor(trim[0] ?? 0)], [["light"], 3]);
   }
 });
 

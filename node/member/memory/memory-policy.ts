@@ -48,11 +48,14 @@ const garbageCap = { idleBytesMax: 128 * 1024, checkMs: { busy: 10, idle: 50 } }
 const growthCheckMs = 500;
 /** The number of minor GCs for buffers between two growth checks that counts as a flood: about 50 MB a second. */
 const floodGcsMin = 3;
+/** The new buffers between two growth checks that count as a steady load, such as a megabyte of writes a second. */
+const steadyBytesMin = 2 * mebibyte;
 /** The intervals of dropping store pages from the RSS. `urgent` applies while random writes map pages very fast. */
 const pageDropMs = { usual: 1_000, urgent: 20 } as const;
 /**
  * The intervals of malloc_trim. The allocator would otherwise keep tens of megabytes from JIT compilation and peak load.
- * One call makes hundreds of system calls, so without a low limit, the interval doubles until the member is busy again.
+ * One call makes hundreds of system calls, so without a low limit, the interval doubles until the next load. A steady load
+ * would take the memory again at once, so it has the last interval.
  */
 const trimIntervalMs = { first: 3_000, last: 48_000 } as const;
 
@@ -82,6 +85,9 @@ export class MemoryPolicy {
   #bufferGcCount = 0;
   /** The time until which freed memory is kept, because a flood of buffers needs it again at once. */
   #floodUntilMs = 0;
+  /** The size of the buffers that were allocated since V8's heap growth factor was last set. */
+  #newBufferBytes = 0;
+  #steadyUntilMs = 0;
   #pageDropMs: number = pageDropMs.usual;
   #trimIntervalMs: number = trimIntervalMs.first;
   #idleChecks = 0;
@@ -110,6 +116,10 @@ export class MemoryPolicy {
     return this.#clock.nowMs() < this.#floodUntilMs;
   }
 
+  get #hasSteadyLoad(): boolean {
+    return this.#clock.nowMs() < this.#steadyUntilMs;
+  }
+
   get #hasLowLimit(): boolean {
     return this.#memory.limitBytes < lowMemoryLimitBytes;
   }
@@ -131,7 +141,8 @@ export class MemoryPolicy {
       const isUrgent = this.#memory.dropStorePages(pages.end() >= busyUtilization ? "busy" : "idle");
       this.#pageDropMs = isUrgent ? pageDropMs.urgent : Math.min(2 * this.#pageDropMs, pageDropMs.usual);
     }
-    if (trim.hasElapsed(this.#trimIntervalMs) && trim.end() < busyUtilization && !this.#isFlooded) {
+    const trimMs = this.#hasSteadyLoad ? trimIntervalMs.last : this.#trimIntervalMs;
+    if (trim.hasElapsed(trimMs) && trim.end() < busyUtilization && !this.#isFlooded) {
       this.#memory.returnFreedMemory();
       if (!this.#hasLowLimit) this.#trimIntervalMs = Math.min(2 * this.#trimIntervalMs, trimIntervalMs.last);
     }
@@ -156,6 +167,7 @@ export class MemoryPolicy {
     const isBusy = this.#periods.check.end() >= busyUtilization;
     this.#lastBufferBytes = bytes;
     this.#lastYoungBytes = youngBytes;
+    this.#newBufferBytes += Math.max(0, grownBytes);
     this.#minBufferBytes = Math.min(this.#minBufferBytes, bytes);
     // If objects are allocated faster than buffers, V8's own minor GC runs soon enough, and finds more dead objects.
     const hasBufferGrowth = bytes - this.#minBufferBytes > Math.max(earlyGc.newBufferBytesMax, youngBytes);
@@ -175,11 +187,13 @@ export class MemoryPolicy {
       if (memory.limitBytes >= heapGrowthLimitBytes) memory.setHeapGrowth("light");
       return;
     }
-    const load = isBusy ? "full" : "light";
-    if (isBusy || this.#bufferGcCount > 0) this.#trimIntervalMs = trimIntervalMs.first;
-    if (this.#bufferGcCount >= floodGcsMin) this.#floodUntilMs = this.#clock.nowMs() + trimIntervalMs.first;
+    const untilMs = this.#clock.nowMs() + trimIntervalMs.first;
+    if (this.#newBufferBytes >= steadyBytesMin) this.#steadyUntilMs = untilMs;
+    if (this.#bufferGcCount >= floodGcsMin) this.#floodUntilMs = untilMs;
+    if (isBusy || this.#hasSteadyLoad) this.#trimIntervalMs = trimIntervalMs.first;
+    const load = isBusy ? "full" : this.#hasSteadyLoad ? "buffers" : "light";
     memory.setHeapGrowth(this.#isFlooded ? "flood" : this.#bufferGcCount > 0 ? "buffers" : load);
-    this.#bufferGcCount = 0;
+    this.#bufferGcCount = this.#newBufferBytes = 0;
     memory.limitYoungGeneration();
   }
 
