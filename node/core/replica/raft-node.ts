@@ -21,6 +21,8 @@ const inflightMessagesMax = 512;
 const inflightBytesMax = 32 * 1024 * 1024;
 /** The limit on uncommitted bytes, above which Raft drops proposals. It is well below the size of the WAL's queue. */
 const uncommittedBytesMax = 256 * 1024 * 1024;
+/** How long a commit index may wait for a WAL write under load, before it is passed to `hintCommit`. */
+const hintDelayMs = 10;
 
 export class RaftNode {
   /** Code that changes its state must call `Loop.driveSoon` afterwards. */
@@ -43,6 +45,7 @@ export class RaftNode {
   #syncedCount = 0;
   /** The highest commit index that was passed to the port `hintCommit`. */
   #hintedCommit = 0;
+  #isHintScheduled = false;
   /** The WAL's responses since `holdResponses`. Raft's inflight limit bounds their number. */
   #held: Message[] | undefined;
 
@@ -130,7 +133,7 @@ export class RaftNode {
     const ready = this.rawNode.ready();
     if (ready.hardState !== undefined) this.#hardState = ready.hardState;
     // A single entry waits for the next tick, so that a sequential writer causes no second system call for each write.
-    if (this.committedIndex > this.#syncedCommit + 1) this.#hintCommit();
+    if (this.committedIndex > this.#syncedCommit + 1) this.#hintCommitSoon();
     if (ready.softState !== undefined) this.#onSoftState(ready.softState);
     return ready;
   }
@@ -227,6 +230,24 @@ export class RaftNode {
     const { term, vote, commit } = this.#hardState;
     this.#writtenCommit = Math.max(this.#writtenCommit, commit, committed);
     return { term, vote, commit: this.#writtenCommit };
+  }
+
+  /**
+   * While later entries are uncommitted, the load goes on, and the next WAL write usually brings the commit index. A hint
+   * for each batch would cost 8% of the CPU time.
+   */
+  #hintCommitSoon(): void {
+    const index = this.committedIndex;
+    if (index >= this.rawNode.lastIndex()) this.#hintCommit();
+    else if (!this.#isHintScheduled) {
+      this.#isHintScheduled = true;
+      this.#options.clock.after(hintDelayMs, () => {
+        this.#isHintScheduled = false;
+        if (!this.#loop.isRunning) return;
+        if (!this.hasSynced(index)) this.#hintCommit();
+        else if (!this.hasSynced(this.committedIndex)) this.#hintCommitSoon();
+      });
+    }
   }
 
   /** Reports a commit index that the WAL lacks. A WAL write for it alone would delay the next entries by a sync. */

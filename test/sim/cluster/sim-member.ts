@@ -117,6 +117,8 @@ export class SimMember {
   #clockAtRateMs = 0;
   /** The member's events are delayed until this time. */
   pausedUntilUs = 0;
+  /** The last index that the replica has written to member/commit, and the number of such writes. */
+  hint = { index: 0, count: 0 };
   /** The number of messages that arrived during the pause, and the time to read each of them afterwards. */
   backlogCount = 0;
   backlogReadMs = 0;
@@ -181,6 +183,9 @@ export class SimMember {
       log: defect?.wrapLog?.(log, clock) ?? log,
       engine: defect?.wrapEngine?.(engine) ?? engine,
       network: { ...noNetwork, send: (messages) => this.#send(messages), activeSinceMs: () => 0 },
+      hintCommit: ({ index }) => {
+        this.hint = { index, count: this.hint.count + 1 };
+      },
       onRemoved: () => this.#ports.onRemoved(this),
       clock,
       wallMs: () => wallClockStartMs + scheduler.nowMs,
