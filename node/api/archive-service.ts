@@ -67,10 +67,12 @@ export class ArchiveService {
     if (this.#streamCount >= streamsMax) throw apiError("tooManyRequests");
     const start = startIndex || Math.max(replica.appliedIndex, replica.appliedLog.firstIndex);
     const feed = new EntryFeed(() => replica.appliedLog, readWal, start);
+    const removeReader = replica.addLogReader(feed);
     this.#streamCount++;
     try {
       yield* this.#follow(feed, { watermark, origin }, call);
     } finally {
+      removeReader();
       feed.close();
       this.#streamCount--;
     }

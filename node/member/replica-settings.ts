@@ -25,11 +25,14 @@ export function replicaSettings(
     snapshotCatchupEntries: config.snapshotCatchupEntries,
     // The entries that are kept for slow followers may use a quarter of Raft's limit for uncommitted entries.
     catchupBytesMax: fit(64 * mebibyte),
+    catchupBytesMin: 4 * mebibyte,
     // This covers the writes while a few gigabytes are sent.
     pinnedBytesMax: fit(512 * mebibyte),
 
     flushIntervalMs: config.backendBatchIntervalMs ?? 100,
     defersFlushes: config.backendBatchIntervalMs === undefined,
+    // A smaller flush rewrites more index pages for each write, and a larger one delays the WAL's syncs for longer.
+    flushBytesMean: config.backendBatchIntervalMs === undefined ? mebibyte : undefined,
     // Passing twice as much to the writer would block the main thread for 200 ms.
     flushBytesMax: fit(16 * mebibyte),
     // One merge round of the key index writes 16 MiB of buffered updates, or about 200,000 short keys: dozens per index

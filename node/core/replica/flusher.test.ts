@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { utf8 } from "../../lib/bytes.ts";
 import { noLease } from "../../lib/ids.ts";
+import { SeededRandom } from "../../lib/random.ts";
 import { silentMetrics } from "../../lib/silent-metrics.ts";
 import { shippedSettings } from "../../member/testing/local-replica.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
@@ -22,10 +23,16 @@ const usual = {
   removalsPerInterval: 0,
   layerBytesMax: Infinity,
   snapshotCount: Infinity,
+  seed: 1,
 };
 
-/** Applies puts for 20 intervals, and returns the numbers of the intervals that had a flush. */
+/** Returns the number of the interval of each flush. */
 function flushesOf(changes: Partial<typeof usual>): number[] {
+  return run(changes).map(({ interval }) => interval);
+}
+
+/** Applies puts for 20 intervals, and returns the interval and the applied index of each flush. */
+function run(changes: Partial<typeof usual>): { interval: number; index: number }[] {
   const {
     hasExplicitInterval,
     isBusy,
@@ -35,13 +42,14 @@ function flushesOf(changes: Partial<typeof usual>): number[] {
     removalsPerInterval,
     layerBytesMax,
     snapshotCount,
+    seed,
   } = {
     ...usual,
     ...changes,
   };
   const overlay = new Overlay(new MemoryEngine());
   const store = new Store(overlay);
-  const flushes: number[] = [];
+  const flushes: { interval: number; index: number }[] = [];
   let [interval, flushedIndex] = [0, 0];
   let endInterval = () => {};
   const applied = new AppliedPosition({ index: 0, term: 1, confState: emptyConfState }, new Members(overlay));
@@ -59,6 +67,7 @@ function flushesOf(changes: Partial<typeof usual>): number[] {
       },
       wasBusy: () => isBusy,
       metrics: silentMetrics,
+      random: new SeededRandom(seed),
     },
     {
       overlay,
@@ -69,7 +78,7 @@ function flushesOf(changes: Partial<typeof usual>): number[] {
         isDue: (at) => at - flushedIndex > snapshotCount,
         onFlushed(state) {
           flushedIndex = state.index;
-          flushes.push(interval);
+          flushes.push({ interval, index: state.index });
         },
       },
       loop: { apply() {} },
@@ -82,6 +91,7 @@ function flushesOf(changes: Partial<typeof usual>): number[] {
       txn.put({ key: utf8(`key-${applied.index}`), value: new Uint8Array(valueBytes), lease: noLease });
       txn.end();
       applied.startedIndex = ++applied.index;
+      flusher.onApplied();
     }
     for (let i = 0; i < removalsPerInterval; i++) overlay.delete("key", recordKey(1, i, false));
     flusher.onApplied();
@@ -113,7 +123,7 @@ test("a busy member with few changes flushes after every tenth interval", () => 
 });
 
 test("a busy member flushes after 1,000 writes, or when a compaction has removed 5,000 records", () => {
-  assert.deepEqual(flushesOf({ putsPerInterval: 200 }), [5, 10, 15, 20]);
+  assert.deepEqual(flushesOf({ putsPerInterval: 200, valueBytes: 10 }), [5, 10, 15, 20]);
   assert.deepEqual(flushesOf({ removalsPerInterval: 800 }), [7, 14]);
 });
 
@@ -123,4 +133,19 @@ test("a busy member does not defer the flush that a due Raft snapshot waits for"
 
 test("a busy member flushes when its write buffer is full", () => {
   assert.ok(flushesOf({ putsPerInterval: 100, layerBytesMax: 200_000 }).length >= 10);
+});
+
+test("a busy member flushes about every MiB, and at other entries than a member with another seed", () => {
+  const indexesOf = (seed: number) =>
+    run({ putsPerInterval: 100, valueBytes: 15_000, seed }).map(({ index }) => index);
+  const [one, other] = [indexesOf(1), indexesOf(2)];
+  for (const indexes of [one, other]) {
+    const sizes = indexes.map((index, i) => (index - (indexes[i - 1] ?? 0)) * 15_000);
+    assert.ok(sizes.length >= 22 && sizes.every((bytes) => bytes > 500_000 && bytes < 1_600_000), `${sizes}`);
+  }
+  assert.ok(one.filter((index) => other.includes(index)).length <= 2);
+});
+
+test("with an explicit interval, a flush waits for its end", () => {
+  assert.equal(flushesOf({ hasExplicitInterval: true, putsPerInterval: 20, valueBytes: 100_000 }).length, 20);
 });

@@ -13,7 +13,7 @@ import type { Loop, ReplicaPorts, ReplicaSettings } from "./options.ts";
 import type { RaftNode } from "./raft-node.ts";
 import type { Snapshotter } from "./snapshot/snapshotter.ts";
 
-type Options = ReplicaSettings & Pick<ReplicaPorts, "clock" | "wasBusy" | "metrics">;
+type Options = ReplicaSettings & Pick<ReplicaPorts, "clock" | "wasBusy" | "metrics" | "random">;
 
 interface Parts {
   readonly overlay: Overlay;
@@ -27,7 +27,7 @@ interface Parts {
 /**
  * A flush of few changes rewrites two index pages for each of them, and the WAL has already made them durable. So a flush
  * waits for more, up to these limits. A larger flush delays the WAL's syncs, which is worth it only on a busy member, where
- * it saves a fifth of the CPU time. The records include those that a compaction has removed.
+ * it saves CPU time, and only up to about `flushBytesMean`. The records include those that a compaction has removed.
  */
 const deferrals = {
   light: { intervals: 5, writes: 64, records: 64, bytes: 256 * 1024 },
@@ -48,6 +48,8 @@ export class Flusher {
   #isSuspended = false;
   #timer: Timer | undefined;
   #intervalsSinceFlush = 0;
+  /** The size of the write buffer at which the next flush starts. */
+  #dueBytes: number;
   #indexAtLastInterval = 0;
   #idleCallbacks: (() => void)[] = [];
 
@@ -55,6 +57,17 @@ export class Flusher {
     this.#options = options;
     this.#parts = parts;
     this.#durableIndex = parts.applied.index;
+    this.#dueBytes = this.#drawDueBytes();
+  }
+
+  /**
+   * A flush slows down its member's WAL and main thread. All members apply the same entries, so with a fixed size they
+   * would flush together, and every quorum would be slow.
+   */
+  #drawDueBytes(): number {
+    const { flushBytesMean, flushBytesMax, random } = this.#options;
+    if (flushBytesMean === undefined) return flushBytesMax;
+    return Math.min(flushBytesMax, flushBytesMean / 2 + random.below(flushBytesMean));
   }
 
   start(): void {
@@ -105,7 +118,7 @@ export class Flusher {
 
   /** Called after every entry, and after every slice of a long one. */
   onApplied(): void {
-    if (this.#parts.overlay.activeBytes >= this.#options.flushBytesMax) this.flushIfIdle();
+    if (this.#parts.overlay.activeBytes >= this.#dueBytes) this.flushIfIdle();
   }
 
   /**
@@ -162,6 +175,7 @@ export class Flusher {
     const state = applied.state();
     this.#isIdle = false;
     this.#intervalsSinceFlush = 0;
+    this.#dueBytes = this.#drawDueBytes();
     writeDurableState(overlay, state);
     store.beforeFlush();
     overlay.seal();

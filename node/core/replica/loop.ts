@@ -91,7 +91,7 @@ export class ReplicaLoop implements Loop {
     this.proposer = new Proposer(options, state);
     this.reads = new ReadBarrier(options, state);
     this.renewals = new LeaseRenewals(options, { ...state, reads: this.reads });
-    this.snapshotter = new Snapshotter(options, raft, options.contents.snapshot.index);
+    this.snapshotter = new Snapshotter(options, state, options.contents.snapshot.index);
     this.flusher = new Flusher(options, { ...state, snapshotter: this.snapshotter });
     this.#confChanges = new ConfChanges(options, state);
 
@@ -165,6 +165,7 @@ export class ReplicaLoop implements Loop {
     this.proposer.expire();
     const priority = this.#options.leaderPriority();
     if (this.isRunning) this.reports.onTick({ ...this.maintenance.onTick(), priority });
+    if (this.raft.isLeader) this.reports.replicatedIndex = Math.min(...this.raft.matchIndexes);
     this.#placement.onTick();
     this.reads.onTick();
     this.drive();

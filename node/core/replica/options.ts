@@ -102,6 +102,8 @@ export interface ReplicaSettings {
    * next snapshot. A follower that needs older entries gets a snapshot.
    */
   readonly catchupBytesMax: number;
+  /** The size to which those entries shrink while every member has them. */
+  readonly catchupBytesMin: number;
   /**
    * The maximum size of the retained entries while a snapshot is being sent. Above it the oldest entries are dropped
    * anyway, and the follower that needs them is sent another snapshot.
@@ -112,7 +114,9 @@ export interface ReplicaSettings {
   readonly flushIntervalMs: number;
   /** Whether a flush of few changes waits for more intervals. It does not if the user has set the interval. */
   readonly defersFlushes: boolean;
-  /** The write buffer size that triggers an early flush. Applying pauses if the buffer gets this large during a flush. */
+  /** The write buffer size around which a flush starts early. Undefined if the user has set the interval. */
+  readonly flushBytesMean: number | undefined;
+  /** The write buffer size that always triggers a flush. Applying pauses if the buffer gets this large during a flush. */
   readonly flushBytesMax: number;
   /** When flushes store scattered key index updates as sequential batches, to be merged later. */
   readonly postponing: PostponingOptions;

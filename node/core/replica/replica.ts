@@ -33,6 +33,7 @@ import type { Proposer } from "./proposals/proposer.ts";
 import type { ReadDone } from "./read-barrier.ts";
 import type { Scheduler } from "./scheduler.ts";
 import { SnapshotSource } from "./snapshot/snapshot-source.ts";
+import type { LogReader } from "./snapshot/snapshotter.ts";
 import type { StallMonitor } from "./stall-monitor.ts";
 import type { TimeMarks } from "./time-marks.ts";
 
@@ -180,6 +181,11 @@ export class Replica {
       term: (index) => log.term(index),
       slice: (start, end, bytesMax) => log.slice(start, end, bytesMax),
     };
+  }
+
+  /** See `Snapshotter.addReader`. */
+  addLogReader(reader: LogReader): () => void {
+    return this.#loop.snapshotter.addReader(reader);
   }
 
   /** The last entry in the WAL, committed or not. */

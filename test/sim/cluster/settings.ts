@@ -71,6 +71,8 @@ function drawOverrides(pick: Pick, { keys, valueBytesMax }: LoadSettings): Repli
     ...choose({}, { snapshotCatchupEntries: 1 }, { snapshotCatchupEntries: 20 }),
     ...choose({}, {}, {}, {}, { flushIntervalMs: pick(10, 100, 1_000) }),
     ...choose({}, {}, { flushBytesMax: pick(1_000, 20_000) }),
+    ...choose({}, { flushBytesMean: pick(500, 5_000) }),
+    ...choose({}, { catchupBytesMin: pick(0, 2_000) }, { catchupBytesMin: 0, catchupBytesMax: 20_000 }),
     ...choose({}, { postponing: { changesMin: 2, filterMissesMin: 2, roundBytes: 2_000 } }),
     ...choose({}, { turnRecordsMax: pick(1, 3) }),
     ...choose({}, { passRecordsMax: 25 }),

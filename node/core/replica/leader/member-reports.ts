@@ -1,5 +1,6 @@
 // Tells the leader what Raft does not: each member's leader priority, the history that its watchers need, and whether it
-// wants to defragment. The values travel in fields that Raft leaves unused in heartbeats and their responses. So they need no
+// wants to defragment. It tells the followers who may defragment, and how much of the log every member has.
+// The values travel in fields that Raft leaves unused in heartbeats and their responses. So they need no
 // requests of their own, and members that do not know them, such as etcd, ignore them and report zeros.
 
 import type { NodeId } from "../../../lib/ids.ts";
@@ -30,6 +31,8 @@ export class MemberReports {
   permitHolder: NodeId | undefined;
   /** On a follower, the one of `permitStates` that a heartbeat has brought since the last tick, if any. */
   heardPermit: number | undefined;
+  /** An index up to which every member has the log: on the leader from Raft, and elsewhere from a heartbeat's `rejectHint`. */
+  replicatedIndex = 0;
   /** The last term in which this member campaigned because of a leadership transfer. */
   transferTerm = 0;
   readonly #others = new Map<NodeId, MemberReport & { ageTicks: number; ackAgeTicks: number }>();
@@ -63,8 +66,10 @@ export class MemberReports {
       const report = this.#others.get(from);
       if (report !== undefined) report.ackAgeTicks = reject ? Infinity : 0;
     } else if (type === "MsgTimeoutNow") this.transferTerm = term + 1;
-    else if (type === "MsgHeartbeat") this.heardPermit = index;
-    else if (type !== "MsgHeartbeatResp") return;
+    else if (type === "MsgHeartbeat") {
+      this.heardPermit = index;
+      this.replicatedIndex = rejectHint;
+    } else if (type !== "MsgHeartbeatResp") return;
     else if (this.#members.get(from) === undefined) this.#others.delete(from);
     else {
       const report = { priority: rejectHint, watchedRevision: index, defragmentation: logTerm };
@@ -80,17 +85,18 @@ export class MemberReports {
   annotate(all: readonly Message[]): readonly Message[] {
     const messages = all.some(this.#isNeedless) ? all.filter((one) => !this.#isNeedless(one)) : all;
     const { priority, watchedRevision, defragmentation } = this.own;
-    if (priority + watchedRevision + defragmentation === 0 && this.permitHolder === undefined)
-      return messages;
+    if (!messages.some(isHeartbeatOrResponse)) return messages;
     return messages.map((message) => {
       if (message.type === "MsgHeartbeatResp")
         return { ...message, rejectHint: priority, index: watchedRevision, logTerm: defragmentation };
-      if (message.type !== "MsgHeartbeat" || this.permitHolder === undefined) return message;
-      return {
-        ...message,
-        index: message.to === this.permitHolder ? permitStates.yours : permitStates.taken,
-      };
+      if (message.type !== "MsgHeartbeat") return message;
+      return { ...message, rejectHint: this.replicatedIndex, index: this.#permitFor(message.to) };
     });
+  }
+
+  #permitFor(id: NodeId): number {
+    if (this.permitHolder === undefined) return permitStates.unused;
+    return id === this.permitHolder ? permitStates.yours : permitStates.taken;
   }
 
   /**
@@ -107,4 +113,8 @@ export class MemberReports {
       report.ageTicks < Math.min(heartbeatTicksMax, this.#ageTicksMax / 2)
     );
   };
+}
+
+function isHeartbeatOrResponse({ type }: Message): boolean {
+  return type === "MsgHeartbeat" || type === "MsgHeartbeatResp";
 }

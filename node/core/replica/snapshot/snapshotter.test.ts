@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nodeId } from "../../../lib/ids.ts";
 import { silentLogger } from "../../../lib/log.ts";
+import { SeededRandom } from "../../../lib/random.ts";
 import { shippedSettings } from "../../../member/testing/local-replica.ts";
-import type { Member } from "../../membership/member.ts";
 import { emptyConfState } from "../../raft/conf-state.ts";
 import { MemoryStorage } from "../../raft/memory-storage.ts";
 import type { LogSnapshot, LogStore } from "../log-store.ts";
@@ -15,9 +15,10 @@ const kilobyte = 1000;
 class Fixture {
   readonly storage: MemoryStorage;
   readonly saved: LogSnapshot[] = [];
+  readonly releaseIndexes: number[] = [];
+  readonly reports = { replicatedIndex: 0 };
   readonly saving: (() => void)[] = [];
   readonly snapshotter: Snapshotter;
-  members: readonly Member[] = [];
   raftAppliedIndex = Number.MAX_SAFE_INTEGER;
 
   constructor(options: Partial<ReplicaOptions & { storage: MemoryStorage; matchIndexes: number[] }> = {}) {
@@ -27,7 +28,8 @@ class Fixture {
       append: unused,
       installSnapshot: unused,
       close: unused,
-      saveSnapshot: (snapshot, _releaseIndex, done) => {
+      saveSnapshot: (snapshot, releaseIndex, done) => {
+        this.releaseIndexes.push(releaseIndex);
         this.saved.push(snapshot);
         this.saving.push(done);
       },
@@ -39,6 +41,7 @@ class Fixture {
         nodeId: nodeId(1),
         log,
         logger: silentLogger,
+        random: { below: () => 0, bits32: () => 0 },
         snapshotCount: 1000,
         snapshotCatchupEntries: 500,
         catchupBytesMax: 100 * kilobyte,
@@ -46,12 +49,15 @@ class Fixture {
         ...options,
       },
       {
-        storage: this.storage,
-        get appliedIndex() {
-          return fixture.raftAppliedIndex;
+        reports: this.reports,
+        raft: {
+          storage: this.storage,
+          get appliedIndex() {
+            return fixture.raftAppliedIndex;
+          },
+          // A follower lacks everything, so only snapshots release entries.
+          matchIndexes: options.matchIndexes ?? [0],
         },
-        // A follower lacks everything, so only snapshots release entries.
-        matchIndexes: options.matchIndexes ?? [0],
       },
       0,
     );
@@ -63,7 +69,7 @@ class Fixture {
       this.storage.append([{ type: "EntryNormal", term: 1, index, data: new Uint8Array(entryBytes) }]);
     }
     const state = { index: lastIndex, term: 1, confState: emptyConfState };
-    this.snapshotter.onFlushed({ ...state, members: this.members, clusterVersion: undefined });
+    this.snapshotter.onFlushed({ ...state, members: [], clusterVersion: undefined });
   }
 
   finishSaving(): void {
@@ -196,11 +202,58 @@ test("entries dropped from memory still count towards the next snapshot's thresh
   assert.equal(fixture.saved.length, 10);
 });
 
-test("a single-member cluster retains 4 MiB of Raft log entries", () => {
-  const fixture = new Fixture({ matchIndexes: [], catchupBytesMax: 64 << 20 });
-  fixture.members = [{ id: nodeId(1), name: "a", peerUrls: [], clientUrls: [], isLearner: false }];
-  fixture.grow(10, 1 << 20);
-  assert.equal(fixture.storage.firstIndex(), 7);
+test("4 MiB of entries are retained if every member has them, and the whole window for one that lags", () => {
+  for (const [replicatedIndex, firstIndex] of [
+    [30, 27],
+    [20, 21],
+    [0, 15],
+  ] as const) {
+    const fixture = new Fixture({ matchIndexes: [], catchupBytesMax: 16 << 20 });
+    fixture.reports.replicatedIndex = replicatedIndex;
+    fixture.grow(30, 1 << 20);
+    fixture.finishSaving();
+    assert.equal(fixture.storage.firstIndex(), firstIndex);
+  }
+});
+
+test("a reader's entries are retained like a follower's, and no longer than the window", () => {
+  const fixture = new Fixture({ matchIndexes: [], catchupBytesMax: 16 << 20 });
+  const firstIndexAt = (lastIndex: number) => {
+    fixture.reports.replicatedIndex = lastIndex;
+    fixture.grow(lastIndex, 1 << 20);
+    fixture.finishSaving();
+    return fixture.storage.firstIndex();
+  };
+  const remove = fixture.snapshotter.addReader({ nextIndex: 3 });
+  assert.deepEqual([firstIndexAt(10), firstIndexAt(30)], [3, 15]);
+  remove();
+  assert.equal(firstIndexAt(31), 28);
+});
+
+test("the WAL keeps the window before a snapshot, back to the previous snapshot at most", () => {
+  const releaseIndexesOf = (entryBytes: number, lastIndexes: readonly number[]) => {
+    const fixture = new Fixture();
+    for (const index of lastIndexes) {
+      fixture.grow(index, entryBytes);
+      fixture.finishSaving();
+    }
+    return fixture.releaseIndexes;
+  };
+  assert.deepEqual(releaseIndexesOf(10, [1001, 2002]), [501, 1502]);
+  assert.deepEqual(releaseIndexesOf(10 * kilobyte, [11, 22, 33]), [0, 11, 22]);
+});
+
+test("members with different seeds take the snapshots for large entries at different indexes", () => {
+  const [one = [], other = []] = [1, 2].map((seed) => {
+    const fixture = new Fixture({ random: new SeededRandom(seed) });
+    for (let index = 1; index <= 1000; index++) {
+      fixture.grow(index, kilobyte);
+      fixture.finishSaving();
+    }
+    return fixture.saved.map(({ index }) => index);
+  });
+  assert.ok(one.length >= 9 && one.length <= 13, `${one}`);
+  assert.ok(one.filter((index) => other.includes(index)).length <= 2, `${one} and ${other}`);
 });
 
 test("a WAL that was too large to load at startup triggers one snapshot at the first flush", () => {

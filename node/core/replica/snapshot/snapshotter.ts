@@ -2,19 +2,29 @@
 // for an index that the store holds durably. Older WAL segments are released, and the Raft log in memory keeps only
 // what slow followers may still need. Between snapshots, every flush releases the in-memory entries beyond that window
 // that no follower lacks; etcd 3.6 also compacts its in-memory log between snapshots.
+//
+// The window shrinks to `catchupBytesMin` while every member and every reader has its entries. Followers learn that from
+// the leader, so whichever of them leads next has the whole window for a member that lags.
 
 import { utf8 } from "../../../lib/bytes.ts";
 import { hexId } from "../../../lib/ids.ts";
 import { encodeV2Document } from "../../membership/v2-document.ts";
 import type { AppliedState } from "../applied.ts";
+import type { MemberReports } from "../leader/member-reports.ts";
 import type { ReplicaOptions, ReplicaSettings } from "../options.ts";
 import type { RaftNode } from "../raft-node.ts";
 
-type Options = ReplicaSettings & Pick<ReplicaOptions, "nodeId" | "log" | "logger">;
+type Options = ReplicaSettings & Pick<ReplicaOptions, "nodeId" | "log" | "logger" | "random">;
 type Raft = Pick<RaftNode, "storage" | "appliedIndex" | "matchIndexes">;
 
-/** The most bytes of Raft entries that a single-member cluster retains. A new member that needs more gets a snapshot. */
-const singleMemberLogBytesMax = 4 * 1024 * 1024;
+export interface LogReader {
+  readonly nextIndex: number;
+}
+
+interface Parts {
+  readonly raft: Raft;
+  readonly reports: Pick<MemberReports, "replicatedIndex">;
+}
 
 /** The log message for a saved snapshot. Administrators and tests search for this text. */
 export const savedSnapshot = "saved snapshot to disk";
@@ -22,21 +32,27 @@ export const savedSnapshot = "saved snapshot to disk";
 export class Snapshotter {
   readonly #options: Options;
   readonly #raft: Raft;
+  readonly #reports: Parts["reports"];
   #snapshotIndex: number;
   /**
    * The bytes of the entries that stayed in memory at the last snapshot, minus the bytes released since. So
    * `storage.bytes - #preSnapshotBytes` is the size of the entries after that snapshot, which a restart must read.
    */
   #preSnapshotBytes = 0;
+  /** The size of the entries after the last snapshot at which the next one is due. */
+  #dueBytes: number;
   #isSaving = false;
   #savedDowngradeCount = 0;
   /** The indexes of the snapshots that are being sent. The entries after each index must stay in memory. */
   readonly #pins = new Set<{ readonly index: number }>();
+  readonly #readers = new Set<LogReader>();
 
-  constructor(options: Options, raft: Raft, snapshotIndex: number) {
+  constructor(options: Options, { raft, reports }: Parts, snapshotIndex: number) {
     this.#options = options;
     this.#raft = raft;
+    this.#reports = reports;
     this.#snapshotIndex = snapshotIndex;
+    this.#dueBytes = this.#drawDueBytes();
     // Entries after the snapshot that are not in memory were too large to load, so the next snapshot is due
     // immediately.
     if (raft.storage.firstIndex() > snapshotIndex + 1) this.#preSnapshotBytes = Number.NEGATIVE_INFINITY;
@@ -54,6 +70,12 @@ export class Snapshotter {
     return () => this.#pins.delete(pin);
   }
 
+  /** Keeps a reader's next entries in memory as for a follower, within the window, until the returned function is called. */
+  addReader(reader: LogReader): () => void {
+    this.#readers.add(reader);
+    return () => this.#readers.delete(reader);
+  }
+
   /** Resets the state after a snapshot at `index` was received. The Raft log now begins after that index. */
   restart(index: number): void {
     this.#snapshotIndex = index;
@@ -62,7 +84,7 @@ export class Snapshotter {
 
   /** Called when the store holds `state` durably. Saves a snapshot if enough entries have accumulated. */
   onFlushed(state: AppliedState): void {
-    const { nodeId, log, logger, snapshotCount } = this.#options;
+    const { nodeId, log, logger, snapshotCount, snapshotCatchupEntries } = this.#options;
     if (this.#isSaving) return;
     // A downgrade forces a snapshot: an older release exits if it replays the entry that set the higher version.
     const { downgradeCount = 0 } = state;
@@ -81,9 +103,12 @@ export class Snapshotter {
       "snapshot-forced": isForced,
     });
     this.#isSaving = true;
+    this.#dueBytes = this.#drawDueBytes();
     const { index, term, confState } = state;
     const data = snapshotDataOf(state);
-    log.saveSnapshot({ index, term, confState, data }, index, () => {
+    // A reader that reconnects finds the window in the WAL. The previous snapshot bounds its size.
+    const releaseIndex = Math.max(index - snapshotCatchupEntries, this.#snapshotIndex);
+    log.saveSnapshot({ index, term, confState, data }, releaseIndex, () => {
       this.#isSaving = false;
       this.#snapshotIndex = index;
       logger.info(savedSnapshot, { "snapshot-index": index });
@@ -95,18 +120,32 @@ export class Snapshotter {
 
   /** Returns true if a flush up to `index` is followed by a snapshot. */
   isDue(index: number): boolean {
-    const { snapshotCount, catchupBytesMax } = this.#options;
-    if (index - this.#snapshotIndex > snapshotCount) return true;
-    return index > this.#snapshotIndex && this.#raft.storage.bytes - this.#preSnapshotBytes > catchupBytesMax;
+    if (index - this.#snapshotIndex > this.#options.snapshotCount) return true;
+    return index > this.#snapshotIndex && this.#raft.storage.bytes - this.#preSnapshotBytes > this.#dueBytes;
+  }
+
+  /** A snapshot stops the WAL while it deletes a segment, so the members should not take theirs at the same entry. */
+  #drawDueBytes(): number {
+    const { catchupBytesMax, random } = this.#options;
+    return catchupBytesMax - random.below(Math.ceil(catchupBytesMax / 4));
   }
 
   /** Returns the highest index up to which the Raft log in memory may be compacted once `state` is durable. */
-  #compactableIndex({ index, members }: AppliedState): number {
-    const { snapshotCatchupEntries, catchupBytesMax } = this.#options;
+  #compactableIndex({ index }: AppliedState): number {
+    const { snapshotCatchupEntries, catchupBytesMin, catchupBytesMax } = this.#options;
+    const { storage } = this.#raft;
     const pinned = [...this.#pins].map((pin) => pin.index);
-    const bytesMax =
-      members.length === 1 ? Math.min(catchupBytesMax, singleMemberLogBytesMax) : catchupBytesMax;
-    const wanted = Math.max(index - snapshotCatchupEntries, this.#raft.storage.compactIndexFor(bytesMax));
+    const read = [...this.#readers].map(({ nextIndex }) => nextIndex - 1);
+    const needless = Math.min(
+      this.#reports.replicatedIndex,
+      ...read,
+      storage.compactIndexFor(catchupBytesMin),
+    );
+    const wanted = Math.max(
+      index - snapshotCatchupEntries,
+      storage.compactIndexFor(catchupBytesMax),
+      needless,
+    );
     // Never release entries beyond the flushed index, even if more were appended meanwhile.
     return Math.min(wanted, index, this.#raft.appliedIndex, ...pinned);
   }

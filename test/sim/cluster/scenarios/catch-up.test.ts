@@ -47,6 +47,31 @@ test("after a leader has sent a snapshot, a follower catches up from its log unt
   assert.equal(needsSnapshot(cluster, leader, lagging), true);
 });
 
+test("members drop the entries that all have, and keep those of a member that is down, also for the next leader", () => {
+  const cluster = new ScriptedCluster({ voters: 3, settings: { catchupBytesMin: 0 } });
+  const [leader, lagging] = [cluster.awaitLeader().nodeId, followerOf(cluster)];
+  const writeAndCountRetained = (through: NodeId) => {
+    for (let i = 0; i < 50; i++) {
+      cluster.write(through, "k", `v${i}`);
+      cluster.runFor(100);
+    }
+    return cluster.running.map(({ appliedIndex, appliedLog }) => appliedIndex + 1 - appliedLog.firstIndex);
+  };
+  for (const count of writeAndCountRetained(leader)) assert.ok(count < 20, `${count} entries`);
+  cluster.member(lagging).crash(false);
+  for (const count of writeAndCountRetained(leader)) assert.ok(count >= 50, `${count} entries`);
+
+  cluster.member(leader).crash(false);
+  cluster.sent.length = 0;
+  cluster.member(lagging).start();
+  const successor = cluster.awaitLeader().nodeId;
+  for (const count of writeAndCountRetained(successor)) assert.ok(count >= 50, `${count} entries`);
+  cluster.member(leader).start();
+  cluster.awaitAgreement();
+  assert.ok(cluster.sent.every(({ type }) => type !== "MsgSnap"));
+  for (const count of writeAndCountRetained(successor)) assert.ok(count < 20, `${count} entries`);
+});
+
 test("a restarted follower is ready only when it has the snapshot with the writes that it has missed", () => {
   const cluster = new ScriptedCluster({
     voters: 3,
