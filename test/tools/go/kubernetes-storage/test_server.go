@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"syscall"
-	"testing"
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/transport"
@@ -33,8 +32,20 @@ type Config struct {
 	peerURL                     url.URL
 }
 
-// NewTestConfig returns a configuration with free loopback ports.
-func NewTestConfig(t testing.TB) *Config {
+// T has the methods that testing.T and Kubernetes' own test contexts share.
+type T interface {
+	Cleanup(func())
+	Errorf(format string, args ...any)
+	FailNow()
+	Failed() bool
+	Fatal(args ...any)
+	Helper()
+	Logf(format string, args ...any)
+	TempDir() string
+}
+
+// newConfig returns a configuration with free loopback ports.
+func newConfig(t T) *Config {
 	var urls [2]url.URL
 	for i := range urls {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -45,11 +56,12 @@ func NewTestConfig(t testing.TB) *Config {
 	return &Config{ListenClientUrls: []url.URL{urls[0]}, AdvertiseClientUrls: []url.URL{urls[0]}, peerURL: urls[1]}
 }
 
-// RunEtcd starts a server that lives until the test ends, and returns a client of it. The configuration may be nil.
-func RunEtcd(t testing.TB, config *Config) *kubernetes.Client {
+// RunEtcd starts a server that lives until the test ends, and returns a client of it.
+func RunEtcd(t T, changes ...func(*Config)) *kubernetes.Client {
 	t.Helper()
-	if config == nil {
-		config = NewTestConfig(t)
+	config := newConfig(t)
+	for _, change := range changes {
+		change(config)
 	}
 	startServer(t, config)
 	tlsConfig, err := config.ClientTLSInfo.ClientConfig()
@@ -70,7 +82,7 @@ func RunEtcd(t testing.TB, config *Config) *kubernetes.Client {
 }
 
 // startServer returns when the client port accepts connections. A gRPC client would back off for a second instead.
-func startServer(t testing.TB, config *Config) {
+func startServer(t T, config *Config) {
 	folder := t.TempDir()
 	log, err := os.Create(filepath.Join(folder, "log"))
 	check(t, err)
@@ -106,7 +118,7 @@ func startServer(t testing.TB, config *Config) {
 		case <-exited:
 			t.FailNow()
 		case <-deadline:
-			t.Fatalf("the server did not listen within %v", startTimeout)
+			t.Fatal("the server did not listen within", startTimeout)
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
@@ -136,7 +148,7 @@ func flagsOf(config *Config, dataDir string) []string {
 	return flags
 }
 
-func check(t testing.TB, err error) {
+func check(t T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
