@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { hasDamagedFrame, haveEqualContent, readCompressionFrame } from "./compression.ts";
+import { hasDamagedFrame, isFrameOf, readCompressionFrame } from "./compression.ts";
 import { compressed, frameOf } from "./testing/frames.ts";
 
 const content = Buffer.from("k8s\0".padEnd(3000, "an object "));
@@ -40,11 +40,12 @@ test("a frame with a correct checksum is rejected if it is malformed, unknown or
   assert.equal(outcomeOf(frameOf(2, content)), "its algorithm 2 is unknown");
 });
 
-test("values have equal content only if they differ in nothing but their frames", () => {
-  const forms = [content, compressed(content), frameOf(0, content)];
-  for (const one of forms) {
-    for (const other of forms) assert.ok(haveEqualContent(one, other));
+test("a frame is that of every form of its content, and a value without a frame is nobody's", () => {
+  const frames = [compressed(content), frameOf(0, content)];
+  for (const frame of frames) {
+    for (const other of [content, ...frames]) assert.ok(isFrameOf(frame, other));
     for (const other of [compressed(`${content}.`), frameOf(2, content), compressed(content).subarray(0, -1)])
-      assert.ok(!haveEqualContent(one, other));
+      assert.ok(!isFrameOf(frame, other));
+    assert.ok(!isFrameOf(content, frame));
   }
 });

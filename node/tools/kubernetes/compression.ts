@@ -43,9 +43,10 @@ export function hasDamagedFrame(value: Uint8Array): boolean {
   return checksum !== new DataView(value.buffer, value.byteOffset).getUint32(offsets.checksum, true);
 }
 
-/** Says whether two values are equal, or differ only in whether or how kube-apiserver has compressed them. */
-export function haveEqualContent(one: Uint8Array, other: Uint8Array): boolean {
-  return equalBytes(one, other) || equalBytes(contentOf(one), contentOf(other));
+/** Says whether `framed` is a frame around the content that `other` has, with or without a frame of its own. */
+export function isFrameOf(framed: Uint8Array, other: Uint8Array): boolean {
+  const frame = readCompressionFrame(framed);
+  return frame?.ok === true && equalBytes(frame.content, contentOf(other));
 }
 
 function contentOf(value: Uint8Array): Uint8Array {

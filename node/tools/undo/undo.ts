@@ -23,7 +23,7 @@ import {
 } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
 import { clockToleranceMs } from "../archive/time.ts";
-import { haveEqualContent } from "../kubernetes/compression.ts";
+import { isFrameOf } from "../kubernetes/compression.ts";
 
 const requestTimeoutMs = 60_000;
 const pageBytes = 4 << 20;
@@ -154,7 +154,10 @@ export async function* planUndo(
       onPair(same, old);
       now = await advance();
     }
-    if (same?.lease === old.lease && haveEqualContent(same.value, old.value)) continue;
+    // kube-apiserver before 1.38 reads no compressed value, so an undo takes compression back, but does not add it.
+    const isUnchanged =
+      same?.lease === old.lease && (equalBytes(old.value, same.value) || isFrameOf(old.value, same.value));
+    if (isUnchanged) continue;
     const action = !(await isAlive(old.lease)) ? "leaseGone" : same === undefined ? "create" : "change";
     yield { action, kv: { ...old, modRevision: same?.modRevision ?? 0 } };
   }

@@ -80,6 +80,10 @@ test("a Secret that kube-apiserver has compressed is masked, listed with both si
 
   const undo = ["undo", `--prefix=${prefix}`, `--to-revision=${target.revision}`, "--yes"];
   const output = await mustRun([...undo, "--endpoints", member.endpoint]);
-  assert.match(output, /^1 to create, 0 to change, 0 to delete, 0 to skip\.$/m);
+  assert.match(output, /^1 to create, 1 to change, 0 to delete, 0 to skip\.$/m);
+  assert.deepEqual((await stored(member, "kept")).value, plain.value);
   assert.equal(atob(kubectl(["get", "secret", "deleted", "-o", "jsonpath={.data.password}"])), password);
+
+  const again = ["undo", `--key=${key}`, `--to-revision=${packed.revision}`, "--dry-run"];
+  assert.match(await mustRun([...again, "--endpoints", member.endpoint]), /^0 to create, 0 to change/m);
 });
