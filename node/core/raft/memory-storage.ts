@@ -26,6 +26,7 @@ export class MemoryStorage implements Storage {
   #entries: Entry[] = [];
   /** The total data size of all retained entries. */
   #bytes = 0;
+  #removedBytes = 0;
 
   initialState(): { hardState: HardState | undefined; confState: ConfState } {
     return { hardState: this.#hardState, confState: this.#snapshot.metadata.confState };
@@ -61,6 +62,11 @@ export class MemoryStorage implements Storage {
   /** The total data size of all retained entries, in bytes. */
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** The data size of all entries so far, also those that were compacted or replaced by a snapshot. */
+  get totalBytes(): number {
+    return this.#removedBytes + this.#bytes;
   }
 
   /** Returns the lowest index after which the entries hold at most `bytesMax` bytes of data. */
@@ -106,7 +112,9 @@ export class MemoryStorage implements Storage {
       last: this.lastIndex(),
     });
     this.#compactedTerm = this.term(index) as number;
+    const { totalBytes } = this;
     for (let one = this.firstIndex(); one <= index; one++) this.#bytes -= this.#dataBytesAt(one);
+    this.#removedBytes = totalBytes - this.#bytes;
     if (index > this.#packedIndex) this.#entries = this.#entries.slice(index - this.#packedIndex);
     this.#packed.drop(Math.min(index, this.#packedIndex) - this.#compactedIndex);
     this.#compactedIndex = index;
@@ -145,6 +153,7 @@ export class MemoryStorage implements Storage {
     this.#snapshot = snapshot;
     this.#packed = new PackedEntries();
     this.#entries = [];
+    this.#removedBytes += this.#bytes;
     this.#bytes = 0;
     this.#compactedIndex = index;
     this.#compactedTerm = term;

@@ -230,17 +230,25 @@ test("a reader's entries are retained like a follower's, and no longer than the 
   assert.equal(firstIndexAt(31), 28);
 });
 
-test("the WAL keeps the window before a snapshot, back to the previous snapshot at most", () => {
-  const releaseIndexesOf = (entryBytes: number, lastIndexes: readonly number[]) => {
-    const fixture = new Fixture();
-    for (const index of lastIndexes) {
-      fixture.grow(index, entryBytes);
-      fixture.finishSaving();
+test("the WAL keeps the catch-up window before a snapshot, however often snapshots are taken", () => {
+  for (const snapshotCount of [20, 1000]) {
+    for (const [entryBytes, windowEntries] of [
+      [10, 500],
+      [kilobyte, 100],
+    ] as const) {
+      const fixture = new Fixture({ snapshotCount, matchIndexes: [], random: new SeededRandom(1) });
+      for (let index = 5; index <= 3000; index += 5) {
+        fixture.reports.replicatedIndex = index;
+        fixture.grow(index, entryBytes);
+        fixture.finishSaving();
+      }
+      assert.ok(fixture.saved.length >= 2);
+      assert.deepEqual(
+        fixture.releaseIndexes,
+        fixture.saved.map(({ index }) => Math.max(0, index - windowEntries)),
+      );
     }
-    return fixture.releaseIndexes;
-  };
-  assert.deepEqual(releaseIndexesOf(10, [1001, 2002]), [501, 1502]);
-  assert.deepEqual(releaseIndexesOf(10 * kilobyte, [11, 22, 33]), [0, 11, 22]);
+  }
 });
 
 test("members with different seeds take the snapshots for large entries at different indexes", () => {

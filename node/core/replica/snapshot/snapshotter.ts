@@ -34,11 +34,10 @@ export class Snapshotter {
   readonly #raft: Raft;
   readonly #reports: Parts["reports"];
   #snapshotIndex: number;
-  /**
-   * The bytes of the entries that stayed in memory at the last snapshot, minus the bytes released since. So
-   * `storage.bytes - #preSnapshotBytes` is the size of the entries after that snapshot, which a restart must read.
-   */
-  #preSnapshotBytes = 0;
+  /** `storage.totalBytes` at the last snapshot. A restart must read the entries after it. */
+  #snapshotBytes = 0;
+  /** The flushes of the catch-up window with `storage.totalBytes` at their time, and first the last one before it. */
+  #window: { readonly index: number; readonly bytes: number }[];
   /** The size of the entries after the last snapshot at which the next one is due. */
   #dueBytes: number;
   #isSaving = false;
@@ -52,10 +51,11 @@ export class Snapshotter {
     this.#raft = raft;
     this.#reports = reports;
     this.#snapshotIndex = snapshotIndex;
+    this.#window = [{ index: snapshotIndex, bytes: 0 }];
     this.#dueBytes = this.#drawDueBytes();
     // Entries after the snapshot that are not in memory were too large to load, so the next snapshot is due
     // immediately.
-    if (raft.storage.firstIndex() > snapshotIndex + 1) this.#preSnapshotBytes = Number.NEGATIVE_INFINITY;
+    if (raft.storage.firstIndex() > snapshotIndex + 1) this.#snapshotBytes = Number.NEGATIVE_INFINITY;
   }
 
   /** The index of the newest snapshot. */
@@ -79,12 +79,14 @@ export class Snapshotter {
   /** Resets the state after a snapshot at `index` was received. The Raft log now begins after that index. */
   restart(index: number): void {
     this.#snapshotIndex = index;
-    this.#preSnapshotBytes = this.#raft.storage.bytes;
+    this.#snapshotBytes = this.#raft.storage.totalBytes;
+    this.#window = [{ index, bytes: this.#snapshotBytes }];
   }
 
   /** Called when the store holds `state` durably. Saves a snapshot if enough entries have accumulated. */
   onFlushed(state: AppliedState): void {
-    const { nodeId, log, logger, snapshotCount, snapshotCatchupEntries } = this.#options;
+    const { nodeId, log, logger, snapshotCount } = this.#options;
+    const releaseIndex = this.#advanceWindow(state.index);
     if (this.#isSaving) return;
     // A downgrade forces a snapshot: an older release exits if it replays the entry that set the higher version.
     const { downgradeCount = 0 } = state;
@@ -106,8 +108,6 @@ export class Snapshotter {
     this.#dueBytes = this.#drawDueBytes();
     const { index, term, confState } = state;
     const data = snapshotDataOf(state);
-    // A reader that reconnects finds the window in the WAL. The previous snapshot bounds its size.
-    const releaseIndex = Math.max(index - snapshotCatchupEntries, this.#snapshotIndex);
     log.saveSnapshot({ index, term, confState, data }, releaseIndex, () => {
       this.#isSaving = false;
       this.#snapshotIndex = index;
@@ -121,7 +121,24 @@ export class Snapshotter {
   /** Returns true if a flush up to `index` is followed by a snapshot. */
   isDue(index: number): boolean {
     if (index - this.#snapshotIndex > this.#options.snapshotCount) return true;
-    return index > this.#snapshotIndex && this.#raft.storage.bytes - this.#preSnapshotBytes > this.#dueBytes;
+    return (
+      index > this.#snapshotIndex && this.#raft.storage.totalBytes - this.#snapshotBytes > this.#dueBytes
+    );
+  }
+
+  /**
+   * Records a flush, and returns an index at or just before the start of the catch-up window. The WAL keeps the entries
+   * from there on for a reader that reconnects, because they may have left the memory.
+   */
+  #advanceWindow(index: number): number {
+    const { snapshotCatchupEntries, catchupBytesMax } = this.#options;
+    const window = this.#window;
+    const bytes = this.#raft.storage.totalBytes;
+    const oldest = { index: index - snapshotCatchupEntries, bytes: bytes - catchupBytesMax };
+    if (index !== window.at(-1)?.index) window.push({ index, bytes });
+    while (window[1] !== undefined && (window[1].index <= oldest.index || window[1].bytes <= oldest.bytes))
+      window.shift();
+    return Math.max(oldest.index, window[0]?.index ?? 0);
   }
 
   /** A snapshot stops the WAL while it deletes a segment, so the members should not take theirs at the same entry. */
@@ -154,10 +171,8 @@ export class Snapshotter {
     const { storage, matchIndexes } = this.#raft;
     const lastIndex = Math.min(this.#compactableIndex(state), ...matchIndexes);
     if (lastIndex < storage.firstIndex()) return;
-    const bytesBefore = storage.bytes;
     storage.createSnapshot(state.index, { confState: state.confState, data: snapshotDataOf(state) });
     storage.compact(lastIndex);
-    this.#preSnapshotBytes -= bytesBefore - storage.bytes;
   }
 
   #compact(state: AppliedState): void {
@@ -169,7 +184,7 @@ export class Snapshotter {
       storage.compact(compactIndex);
       this.#options.logger.debug("compacted Raft logs", { "compact-index": compactIndex });
     }
-    this.#preSnapshotBytes = storage.bytes;
+    this.#snapshotBytes = storage.totalBytes;
   }
 
   /** Packs the retained applied entries into byte blocks, since only a lagging follower needs them again. */
