@@ -60,6 +60,7 @@ export async function createFixture(dir: string, format: 1 | 2): Promise<Fixture
     engine: new LmdbEngine({ memberPath: dataDir.member, onFatal, syncs: false }),
     clock: realClock,
     snapshotCount: 20,
+    snapshotCatchupEntries: 1,
     // Only the flushes below write the store, so that a seed damages the same pages in every run.
     flushIntervalMs: 3_600_000,
     ...(format === 2 && { postponing: { changesMin: 6, filterMissesMin: 6, roundBytes: 64 * 1024 } }),

@@ -136,7 +136,9 @@ export async function createSources(dir: string, hasSnapshots: boolean): Promise
     const dataDir = join(dir, name);
     if (from !== undefined) cpSync(join(dir, from), dataDir, { recursive: true });
     const snapFiles = (): number => readdirSync(`${dataDir}/member/snap`).length;
-    const count = hasSnapshots ? ["--snapshot-count=7", "--backend-batch-interval=1ms"] : [];
+    const count = hasSnapshots
+      ? ["--snapshot-count=7", "--snapshot-catchup-entries=1", "--backend-batch-interval=1ms"]
+      : [];
     const keys = await withMember(dataDir, { flags: [...flags, ...count] }, async (call) => {
       const before = snapFiles();
       for (let i = 0; i < 8; i++) await put(call, `key${i % 5}`, `${tag}${i}`);
