@@ -11,7 +11,7 @@ import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";
 import { startMember } from "../tools/member.ts";
 import { toolPath } from "../tools/toolchain.ts";
-import { startControlPlane } from "./support/control-plane.ts";
+import { chosenRelease, startControlPlane } from "./support/control-plane.ts";
 import { kubectlFor } from "./support/kubectl.ts";
 
 const page = readFileSync(join(import.meta.dirname, "../../docs/operations/rescuing-etcd.md"), "utf8");
@@ -19,6 +19,8 @@ const section = /^## `kubectl get` fails.*?^## /ms.exec(page)?.[0] ?? "";
 const [find = "", remove = "", recreate = ""] = [...section.matchAll(/```sh\n(.*?)```/gs)].map(
   ([, block]) => block,
 );
+/** The text that the page gives for the newest kube-apiserver, whose errors go on with the object's key. */
+const beforeKey = /names the object after `(.+?)`/.exec(section)?.[1];
 
 const textOf = (name: string) => `text of ${name}`.padEnd(6000, ".");
 
@@ -60,15 +62,17 @@ test("the page's commands find, save, delete and recreate the objects that kube-
   const etcd = await startMember(t, { kind: "etcd", dataDir, ports: first.ports });
   await plane.startApiServer();
 
-  for (const command of [
-    "get configmaps",
-    "get configmap api",
-    "get configmap web",
-    "delete configmap web",
-  ]) {
+  for (const [command, key] of [
+    ["get configmaps", "/registry/configmaps/shop/api"],
+    ["get configmap api", "/configmaps/shop/api"],
+    ["get configmap web", "/configmaps/shop/web"],
+    ["delete configmap web", "/configmaps/shop/web"],
+  ] as const) {
     const { code, stderr } = await kubectl.attempt(...command.split(" "), "--namespace=shop");
     assert.equal(code, 1, command);
-    assert.ok(section.includes(`\n${stderr}`), `the page lacks the error of ${command}: ${stderr}`);
+    const isOnPage =
+      chosenRelease() === "newest" ? stderr.includes(`${beforeKey}${key},`) : section.includes(`\n${stderr}`);
+    assert.ok(isOnPage, `the page lacks the error of ${command}: ${stderr}`);
   }
 
   const tools = [await toolPath("etcdctl"), await kubernetesTool("kubectl")].map((path) => dirname(path));
