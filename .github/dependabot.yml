@@ -14,6 +14,7 @@ updates:
         update-types: [minor, patch]
     ignore:
       - dependency-name: lmdb
+      - dependency-name: "@lmdb/*"
       - dependency-name: "@bufbuild/protoc-gen-es"
       - dependency-name: light-my-request
         update-types: ["version-update:semver-major", "version-update:semver-minor"]

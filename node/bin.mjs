@@ -7,14 +7,12 @@ import { accessSync, existsSync, constants as fileModes, readFileSync, realpathS
 // Imported as a whole, because a named import that an older Node lacks would fail before the re-exec.
 import module from "node:module";
 import { constants } from "node:os";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 
 const required = [24, 18, 1];
 
-const poolThreads = 44;
-
-const supported = "Linux on x64 or arm64 with glibc 2.34 or newer (Debian 12, Ubuntu 22.04, RHEL 9)";
+const supported = "Linux on x64 or arm64 with glibc 2.28 or newer (Debian 10, Ubuntu 20.04, RHEL 8)";
 
 /** kubectl-bin.mjs imports this file with a query. */
 const isPlugin = import.meta.url.endsWith("?kubectl");
@@ -54,6 +52,7 @@ function exitWith(message) {
 }
 
 const self = realpathSync(fileURLToPath(import.meta.url));
+const invokedName = basename(process.argv[1] ?? "");
 
 // The program also ignores these signals, but takes a while to load. On SIGUSR1 Node would open its inspector.
 for (const signal of ["SIGUSR1", "SIGUSR2"]) process.on(signal, () => {});
@@ -72,8 +71,6 @@ if (isAtLeast(process.versions.node, required)) {
         `a git URL, unless scripts are switched off (--ignore-scripts). Allow them, or install a packed file (npm pack).`,
     );
   }
-  // libuv reads this at the first use of its pool. lib/thread-pool.ts divides the threads, and keeps one for the WAL.
-  if (!(Number(process.env.UV_THREADPOOL_SIZE) > poolThreads)) process.env.UV_THREADPOOL_SIZE = poolThreads;
   disableHugePages();
   if (program.endsWith(".ts")) confineTypeStripping();
   if (process.env.ETCDLIKE_NODE_FOUND !== undefined && process.channel !== undefined) {
@@ -85,8 +82,12 @@ if (isAtLeast(process.versions.node, required)) {
   // Worker threads find the cache through the variable; without it, each would strip and compile its modules again.
   process.env.NODE_COMPILE_CACHE ??= join(dirname(dirname(self)), "node_modules", ".cache", "etcdlike");
   module.enableCompileCache(process.env.NODE_COMPILE_CACHE);
-  const { main } = await import(pathToFileURL(program).href).catch(explainNativeFailure);
-  await main(process.argv.slice(2), process.env);
+  try {
+    const { main } = await import(pathToFileURL(program).href);
+    await main(process.argv.slice(2), process.env, invokedName);
+  } catch (error) {
+    explainLoadFailure(error);
+  }
 } else if (pinned !== undefined && runsPinnedNode()) {
   reExec(pinned.path);
 } else {
@@ -120,12 +121,19 @@ function runsPinnedNode() {
   return isPackaged && isAtLeast(glibcVersion() ?? "0", [2, 28]);
 }
 
-/** Exits with a one-line explanation if LMDB's native binary is missing or cannot be loaded. */
-function explainNativeFailure(error) {
-  const isMissing = /^No native build was found|^Cannot find package 'lmdb'/.test(error.message);
+/** Exits with a one-line explanation if the sources cannot be run, or LMDB's native binary is missing or cannot be loaded. */
+function explainLoadFailure(error) {
+  if (error.code === "ERR_WEBASSEMBLY_NOT_SUPPORTED") {
+    exitWith(
+      "A checkout of etcdlike does not run with --jitless. Under MemoryDenyWriteExecute, use the single executable.",
+    );
+  }
+  const isMissing = /^No native build was found|^Cannot find (package 'lmdb'|module '@lmdb\/)/.test(
+    error.message,
+  );
   if (!isMissing && error.code !== "ERR_DLOPEN_FAILED") throw error;
   const cause = isMissing
-    ? "the optional package lmdb or its binary is not installed"
+    ? "the optional package with LMDB's binary is not installed"
     : error.message.split("\n")[0];
   exitWith(`etcdlike needs ${supported}, and cannot load its storage engine on ${platformName()}: ${cause}.`);
 }
@@ -161,7 +169,9 @@ function restartNode(options, node = process.execPath, environment = process.env
 /** Replaces this process with the other Node, so that the member keeps this PID. Falls back to a child process. */
 function reExec(node) {
   const environment = { ...process.env, ETCDLIKE_NODE_FOUND: "1" };
-  const argv = [isPlugin ? join(dirname(self), "kubectl-bin.mjs") : self, ...process.argv.slice(2)];
+  // A link with this name selects another program.
+  const launcher = invokedName === "etcdutl" ? process.argv[1] : self;
+  const argv = [isPlugin ? join(dirname(self), "kubectl-bin.mjs") : launcher, ...process.argv.slice(2)];
   const execve = process.execve ?? executeByLibrary;
   execve.call(process, node, [node, ...argv], environment);
   // The IPC channel closes if this process is killed, so that the member does not become an orphan.

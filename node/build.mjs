@@ -1,4 +1,5 @@
 // Builds the distributable programs: dist/node (a member), dist/operator and dist/plugin, each bundled with its packages.
+// dist/executable has the scripts with which the single executable loads dist/node.
 // The package and the images contain this output; a checkout runs from source and needs no build.
 //
 //   node node/build.mjs             builds; with --into=DIR it writes DIR/dist
@@ -23,7 +24,28 @@ const root = fileURLToPath(new URL("..", import.meta.url));
 const dist = join(process.argv.find((word) => word.startsWith("--into="))?.slice(7) ?? root, "dist");
 
 /** Packages with native binaries, which they load from their own directory. */
-const external = [/^lmdb$/, /^@koromix\//, /^@node-rs\//];
+const external = [/^@koromix\//, /^@node-rs\//];
+/** Bundles lmdb's JavaScript without the two packages that have install scripts. */
+const lmdbPlugin = {
+  name: "lmdb",
+  resolveId(id) {
+    if (id === "node-gyp-build-optional-packages") return "\0lmdb-loader";
+    // This entry point has no native part. The store does not use MessagePack.
+    return id === "msgpackr" ? join(root, "node_modules", "msgpackr", "index.js") : null;
+  },
+  load(id) {
+    const loader = JSON.stringify(join(root, "node", "storage", "lmdb", "load-addon.ts"));
+    return id === "\0lmdb-loader" ? `export { loadLmdbAddon as default } from ${loader};` : null;
+  },
+  // A direct eval would keep V8 from treating any variable of the chunk as constant. The package's code for Bun has none.
+  transform(code, id) {
+    if (!id.endsWith("/ordered-binary/index.js")) return null;
+    const withoutEval = code
+      .replace("process.isBun ?", "true ?")
+      .replace("eval(makeStringBuilder())", "null");
+    return { code: withoutEval, map: null };
+  },
+};
 /** The entry modules of worker threads and child processes. They are started by name, which a bundler does not follow. */
 const startedByName = "node/**/*-{worker,process}.ts";
 
@@ -63,8 +85,14 @@ async function build() {
   async function bundle(input, dir, format = "es") {
     const isCommonJs = format === "cjs";
     // `run` loads the member as an ES module, from the bundle beside it.
-    const kept = isCommonJs ? [/main\.ts$/] : external;
-    const bundled = await rolldown({ cwd: root, input, external: kept, platform: "node" });
+    const kept = input === "node/index.ts" ? [/main\.ts$/] : external;
+    const bundled = await rolldown({
+      cwd: root,
+      input,
+      external: kept,
+      platform: "node",
+      plugins: [lmdbPlugin],
+    });
     const { output } = await bundled.generate({
       format,
       paths: (id) => (id.endsWith("main.ts") ? "./main.js" : id),
@@ -84,6 +112,7 @@ async function build() {
   await bundle("node/index.ts", "node", "cjs");
   const workerEntries = fs.globSync(startedByName, { cwd: root, exclude: ["**/testing"] });
   for (const file of workerEntries.sort()) member.push(...(await bundle(file, "node")));
+  for (const file of ["main", "loader"]) await bundle(`node/executable/${file}.ts`, "executable", "cjs");
   const operator = await bundle("operator/main.ts", "operator");
   const plugin = await bundle("operator/plugin/main.ts", "plugin");
 

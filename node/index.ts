@@ -1,7 +1,6 @@
 // A program that imports the package gets these exports. It may run on Node 20, so this file loads the member's code
 // only for `run`. The build derives the package's types from this file and local/types.ts alone.
 
-import { sizeThreadPool } from "./lib/thread-pool.ts";
 import { launchCluster } from "./local/cluster.ts";
 import { launchMember } from "./local/single-member.ts";
 import type { Cluster, ClusterOptions, Member, MemberOptions } from "./local/types.ts";
@@ -16,7 +15,6 @@ export async function run(
   argv: readonly string[],
   environment: Readonly<Record<string, string | undefined>> = process.env,
 ): Promise<void> {
-  sizeThreadPool();
   const { main } = await import("./main.ts");
   await main(argv, environment);
 }

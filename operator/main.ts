@@ -1,6 +1,12 @@
 // The operator's entry point: flags, logging, signals and the exit code.
 import { destination, pino } from "pino";
-import { exitProcess, installLookup, plainLine, sizeThreadPool } from "../node/common/lib.ts";
+import {
+  exitProcess,
+  installLookup,
+  memberPoolThreads,
+  plainLine,
+  startThreadPool,
+} from "../node/common/lib.ts";
 import { defaultAccess } from "./kube/access.ts";
 import { createTransport } from "./kube/transport.ts";
 import { describeError, type LogFields, type Logger } from "./lib/log.ts";
@@ -9,7 +15,12 @@ import { runOperator } from "./operator.ts";
 import { removeAll } from "./remove-all.ts";
 import { settingsOf, usage } from "./settings.ts";
 
-sizeThreadPool();
+// The operator dials the members of every cluster, so it needs as many lookup threads as a member.
+const pool = startThreadPool(memberPoolThreads);
+if (!pool.ok) {
+  console.error(`the operator cannot start: ${pool.error}`);
+  exitProcess(1);
+}
 installLookup();
 
 // Go programs ignore these signals. Node would exit, or on SIGUSR1 open its inspector, which asks for no password.

@@ -6,7 +6,6 @@ import { globSync, readFileSync } from "node:fs";
 import { dirname, join, normalize, relative } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { poolShares } from "../node/lib/thread-pool.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 
@@ -109,6 +108,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     ...tools("datadir", "snapshot", "archive", "salvage", "undo", "usage", "kv", "audit", "console", "demo"),
     "node/member",
   ],
+  "node/executable": ["node/lib", "node"],
   node: ["node/lib", "node/config", "node/observe", "node/member", "node/tools", "node/local"],
 
   "operator/lib": [],
@@ -329,8 +329,6 @@ test("only the users with a share of libuv's pool make asynchronous file or zlib
     "node/storage/lmdb/pages/read-ahead.ts",
     "node/storage/snapshots/store-file.ts",
   ]);
-  const threads = Object.values(poolShares).reduce((sum, share) => sum + share, 0);
-  assert.ok(readFileSync(join(root, "node/bin.mjs"), "utf8").includes(`const poolThreads = ${threads};`));
 });
 
 test("the operator imports only common/ from node/, and no member code transitively", () => {
@@ -354,7 +352,7 @@ test("every package that the product imports is declared, and the npm package de
   const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
   const installed = { ...manifest.dependencies, ...manifest.optionalDependencies };
   assert.deepEqual(
-    Object.keys(installed).filter((name) => !/^(lmdb$|@koromix\/|@node-rs\/)/.test(name)),
+    Object.keys(installed).filter((name) => !/^(@lmdb\/|@koromix\/|@node-rs\/)/.test(name)),
     [],
   );
   const declared = { ...installed, ...manifest.devDependencies };

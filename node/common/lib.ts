@@ -5,4 +5,4 @@ export { exitProcess } from "../lib/exit-process.ts";
 export { installLookup } from "../lib/net/lookup.ts";
 export { plainLine } from "../lib/text/plain-text.ts";
 export { decodeText, readTextFile } from "../lib/text/text-file.ts";
-export { sizeThreadPool } from "../lib/thread-pool.ts";
+export { memberPoolThreads, startThreadPool } from "../lib/thread-pool.ts";

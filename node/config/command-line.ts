@@ -3,6 +3,13 @@
 
 import { describeSystemError } from "../lib/text/system-errors.ts";
 import { buildVersion, compatibleVersion, compatibleVersions } from "../lib/version.ts";
+import {
+  bitnamiEnvironment,
+  isBitnamiImage,
+  readRootPassword,
+  rejectIgnoredVariables,
+  withBitnamiDefaults,
+} from "./bitnami.ts";
 import { readConfigFile } from "./config-file.ts";
 import { environmentName } from "./flags.ts";
 import { buildLogConfig, type LogConfig } from "./log-config.ts";
@@ -17,6 +24,7 @@ import {
   UsageError,
 } from "./sources.ts";
 import { briefUsage, usage } from "./usage.ts";
+import { type ListDir, rejectBitnamiConfigFile, rejectEmptyStoreBesideData } from "./usual-places.ts";
 
 export type Decision =
   /** The caller prints the text to stdout and exits with 0. */
@@ -38,6 +46,8 @@ export interface CommandLineInput {
   readonly environment: Environment;
   /** Returns the content of a file. Throws Node's error when the file cannot be read. */
   readonly readFile: (path: string) => Uint8Array;
+  /** Lists the directories in which etcd's images and packages keep their files. By default, they are empty. */
+  readonly listDir?: ListDir;
 }
 
 /** The log settings that apply until the user's settings are parsed, or when the user's settings are invalid. */
@@ -48,7 +58,7 @@ export const defaultLog: LogConfig = {
   rotation: undefined,
 };
 
-export function decide({ argv, environment, readFile }: CommandLineInput): Decision {
+export function decide({ argv, environment, readFile, listDir = () => [] }: CommandLineInput): Decision {
   const notices: Notice[] = [];
   let log = defaultLog;
   try {
@@ -57,12 +67,24 @@ export function decide({ argv, environment, readFile }: CommandLineInput): Decis
     if (given.positional !== undefined) throw new ConfigError(`"${given.positional}" is not a valid flag`);
     if (given.wantsVersion) return { kind: "print", text: versionText(given.values, environment) };
     const path = configFile(given.values, environment);
-    const settings =
-      path === ""
-        ? new Map([...readEnvironment(environment, given.values, notices), ...given.values])
-        : readFileAt(path, readFile, notices);
+    const [isFile, isBitnami] = [path !== "", isBitnamiImage(environment)];
+    rejectIgnoredVariables(environment);
+    if (!isFile) rejectBitnamiConfigFile(listDir);
+    const rootPassword = isBitnami ? readRootPassword(environment, readFile) : undefined;
+    const chosen = isFile
+      ? readFileAt(path, readFile, notices)
+      : readSettings(given.values, environment, notices);
+    const settings = isBitnami && !isFile ? withBitnamiDefaults(chosen) : chosen;
     log = buildLogConfig(settings);
-    return { kind: "run", config: buildConfig(settings, { notices, isFile: path !== "" }), notices };
+    const config = buildConfig(settings, { notices, isFile, rootPassword });
+    if (!chosen.get("data-dir")) {
+      const ignoredDataDir = environment[environmentName("data-dir")];
+      rejectEmptyStoreBesideData(
+        { dataDir: config.dataDir, memberName: config.name, ignoredDataDir },
+        listDir,
+      );
+    }
+    return { kind: "run", config, notices };
   } catch (error) {
     if (error instanceof UsageError) return { kind: "usage", text: briefUsage(error.message) };
     if (error instanceof ConfigError) return { kind: "invalid", error: error.message, notices, log };
@@ -73,6 +95,11 @@ export function decide({ argv, environment, readFile }: CommandLineInput): Decis
 /** Returns the path of the configuration file, or an empty string when none was named. */
 function configFile(given: Settings, environment: Environment): string {
   return String(given.get("config-file") || environment[environmentName("config-file")] || "");
+}
+
+function readSettings(given: Settings, environment: Environment, notices: Notice[]): Settings {
+  const variables = isBitnamiImage(environment) ? bitnamiEnvironment(environment, notices) : environment;
+  return new Map([...readEnvironment(variables, given, notices), ...given]);
 }
 
 function readFileAt(path: string, readFile: CommandLineInput["readFile"], notices: Notice[]): Settings {

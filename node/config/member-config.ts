@@ -113,6 +113,8 @@ export interface MemberConfig {
   /** The time after which an unused simple token expires; zero selects the default. */
   readonly authTokenTtlMs: number;
   readonly bcryptCost: number;
+  /** If set, the member turns on authentication before it serves clients, and creates root with this password. */
+  readonly rootPassword: string | undefined;
 
   readonly clientTls: TlsConfig;
   readonly peerTls: TlsConfig;
@@ -153,10 +155,14 @@ export interface ConfigSource {
   /** `buildConfig` adds its warnings about the settings here; the caller logs them. */
   readonly notices: Notice[];
   readonly isFile: boolean;
+  readonly rootPassword?: string | undefined;
 }
 
 /** Builds and checks the whole configuration. Throws ConfigError with the text that etcd would log. */
-export function buildConfig(settings: Settings, { notices, isFile }: ConfigSource): MemberConfig {
+export function buildConfig(
+  settings: Settings,
+  { notices, isFile, rootPassword }: ConfigSource,
+): MemberConfig {
   const get = reader(settings);
   checkSupport(settings, notices);
   const featureGates = buildGates(settings, notices);
@@ -300,6 +306,7 @@ export function buildConfig(settings: Settings, { notices, isFile }: ConfigSourc
     authToken: get("auth-token"),
     authTokenTtlMs: get<number>("auth-token-ttl") * 1000,
     bcryptCost: get("bcrypt-cost"),
+    rootPassword,
     clientTls: buildClientTls(settings),
     peerTls: buildPeerTls(settings),
     secondaryPeers: buildSecondaryPeers(settings),

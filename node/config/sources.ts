@@ -4,6 +4,7 @@
 import { parseGates } from "./feature-gates.ts";
 import type { FlagSpec } from "./flag-spec.ts";
 import { environmentName, flagTable } from "./flags.ts";
+import { loggedFlagValue, loggedUnknownValue } from "./secrets.ts";
 import { intendedVariable } from "./unknown-name.ts";
 import {
   int64,
@@ -163,7 +164,7 @@ export function readEnvironment(
     notices.push({
       level: "info",
       message: "recognized and used environment variable",
-      fields: { "variable-name": variable, "variable-value": text },
+      fields: { "variable-name": variable, "variable-value": loggedFlagValue(spec.name, text) },
     });
   }
   for (const [variable, text] of Object.entries(environment)) {
@@ -176,7 +177,7 @@ export function readEnvironment(
     notices.push({
       level: "warn",
       message: "unrecognized environment variable",
-      fields: { "environment-variable": `${variable}=${text ?? ""}` },
+      fields: { "environment-variable": `${variable}=${loggedUnknownValue(variable, text ?? "")}` },
     });
   }
   return values;

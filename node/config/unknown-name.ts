@@ -36,7 +36,7 @@ export function unknownKeyError(key: string, value: YamlValue): string | undefin
 }
 
 /** Matches the variables that Kubernetes sets in every container for each Service, regardless of its name. */
-const serviceVariable = /_(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT(_\d+_(TCP|UDP|SCTP).*)?)$/;
+export const serviceVariable = /_(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT(_\d+_(TCP|UDP|SCTP).*)?)$/;
 
 /** Returns the variable that the user probably meant, or undefined when the unknown one may be ignored. */
 export function intendedVariable(variable: string): string | undefined {

@@ -19,6 +19,9 @@ export const compatibleVersion = compatibleVersions[defaultDataVersion];
 /** The version of this program. `npm version` copies it here from package.json. */
 export const buildVersion = "0.6.0";
 
+/** The file that contains `buildVersion`: this one, or the chunk of the bundle that it is a part of. */
+export const versionModuleUrl = import.meta.url;
+
 /** Returns the body of GET /version, which is the same on the client port and the peer port. */
 export function versionsJson(member: {
   serverVersion(): string;

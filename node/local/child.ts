@@ -76,12 +76,8 @@ export class Child {
 
 /** Returns Node's arguments for a member that listens on these URLs. */
 export function memberArgv(member: { name: string; dataDir: string; clientUrl: string; peerUrl: string }) {
-  // The first is the launcher of a checkout or the npm package, which finds the pinned Node. An image has the second.
-  const launchers = ["../../node/bin.mjs", "bin.mjs"].map((path) =>
-    fileURLToPath(new URL(path, import.meta.url).href),
-  );
   return [
-    launchers.find((path) => existsSync(path)) as string,
+    launcherPath(),
     `--name=${member.name}`,
     `--data-dir=${member.dataDir}`,
     ...["listen", "advertise"].map((verb) => `--${verb}-client-urls=${member.clientUrl}`),
@@ -89,6 +85,15 @@ export function memberArgv(member: { name: string; dataDir: string; clientUrl: s
     // In a Pod, the termination message belongs to the caller.
     "--termination-log=/dev/null",
   ];
+}
+
+function launcherPath(): string {
+  const pathOf = (path: string) => fileURLToPath(new URL(path, import.meta.url).href);
+  // The launcher of a checkout or of the npm package finds the pinned Node. An image has its own beside the bundle.
+  const [installed, bundled] = [pathOf("../../node/bin.mjs"), pathOf("bin.mjs")];
+  // The modules of the single executable lie below its own path.
+  const isExecutable = bundled.startsWith(`${process.execPath}/`);
+  return !isExecutable && existsSync(installed) ? installed : bundled;
 }
 
 /** Calls `start` with free ports of 127.0.0.1, and again with others if it fails because one has been taken. */

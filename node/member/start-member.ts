@@ -28,6 +28,7 @@ import { StoreFiles } from "../storage/snapshots/store-file.ts";
 import { WalWriter } from "../storage/wal/wal-writer.ts";
 import { openTokens } from "./auth/open-tokens.ts";
 import { BcryptPasswords } from "./auth/passwords.ts";
+import { requireAuthentication } from "./auth/root-user.ts";
 import { openClientServers } from "./clients/client-servers.ts";
 import { ConnectionLimit } from "./clients/connection-limit.ts";
 import { HashMonitor } from "./corruption/hash-monitor.ts";
@@ -260,6 +261,7 @@ async function joinPeers(startup: Startup, storage: Storage, core: Core) {
     usesCertificates: config.clientTls.requiresClientCert,
   });
   audit?.attach(api);
+  const passwords = new BcryptPasswords(config.bcryptCost, log);
   const services = createServices({
     api,
     audit,
@@ -268,7 +270,7 @@ async function joinPeers(startup: Startup, storage: Storage, core: Core) {
     config,
     log,
     snapshotFiles: storage.snapshotFiles,
-    passwords: new BcryptPasswords(config.bcryptCost, log),
+    passwords,
     walPath: config.walDir ?? storage.dataDir.wal,
   });
   const areFilesValid = (): boolean => Object.values(files).every((file) => file?.isValid !== false);
@@ -286,7 +288,7 @@ async function joinPeers(startup: Startup, storage: Storage, core: Core) {
   const ready = new Promise<void>((resolve) => replica.start(resolve));
   stops.defer(() => new Promise((resolve) => replica.stop(resolve)));
   stops.defer(() => memory.stop());
-  return { api, services, hashes, ready };
+  return { api, services, passwords, hashes, ready };
 }
 
 /**
@@ -296,7 +298,7 @@ async function joinPeers(startup: Startup, storage: Storage, core: Core) {
 async function serveClients(startup: Startup, storage: Storage, core: Core, joined: Joined): Promise<void> {
   const { config, log, stops } = startup;
   const { replica, peers, checker } = core;
-  const { api, services, hashes } = joined;
+  const { api, services, passwords, hashes } = joined;
   const clientServers = await openClientServers({
     ...startup,
     api,
@@ -309,6 +311,8 @@ async function serveClients(startup: Startup, storage: Storage, core: Core, join
   const versions = new VersionMonitor({ replica, calls: peers.calls, log });
   const promoter = new AutoPromoter(services.cluster, log);
   const running = [versions.run(), hashes.run(), config.autoPromote ? promoter.run() : undefined];
+  if (config.rootPassword !== undefined)
+    await requireAuthentication({ api, passwords, password: config.rootPassword, log });
   await clientServers.listen();
   stops.defer(async () => {
     for (const monitor of [versions, hashes, checker, promoter]) monitor.stop();

@@ -1,11 +1,12 @@
 // Implements the Logger interface with pino, with the keys and formats of etcd's log lines. Writes are synchronous, so
 // a line is written even if the process exits right after it. Only this directory uses pino and prom-client.
 
-import { openSync, readFileSync } from "node:fs";
+import { openSync } from "node:fs";
 import { basename } from "node:path";
 import { type Level, pino } from "pino";
 import { hexId } from "../lib/ids.ts";
 import type { LogFields, Logger } from "../lib/log.ts";
+import { readProgramFile } from "../lib/program-files.ts";
 import { plainLine, plainText } from "../lib/text/plain-text.ts";
 import { JournalOutput } from "./journal.ts";
 import { LogLimiter } from "./log-limiter.ts";
@@ -130,7 +131,7 @@ function printableValue(value: unknown): unknown {
 /** Maps a bundle's file and line to the source location. The build generates it; it is empty when run from source. */
 const bundleSourceLines: Readonly<Record<string, Readonly<Record<string, string>>>> =
   import.meta.url.endsWith(".js")
-    ? JSON.parse(readFileSync(new URL("callers.json", import.meta.url), "utf8"))
+    ? JSON.parse(readProgramFile(new URL("callers.json", import.meta.url)))
     : {};
 
 /** Returns "directory/file.ts:line" for the code that called the log method. */

@@ -97,6 +97,18 @@ export async function runTool(
   }
 }
 
+/** Runs the command line of `etcdutl`, which has the same commands, and no member. */
+export async function runEtcdutl(argv: readonly string[], terminal: Terminal): Promise<CommandResult> {
+  const [first = "--help"] = argv;
+  if (first === "--help" || first === "-h") return printed(`${await commandsText(program, "")}\n`);
+  const result = await runTool(argv, terminal);
+  if (result === undefined)
+    return failureOf(new Error('etcdutl needs a command; "etcdutl --help" lists them'), undefined, first);
+  // Scripts look for the program's name in the version line.
+  const isVersion = (await findCommand(program, argv))?.name === "version";
+  return isVersion ? { ...result, stdout: result.stdout.replace(/^etcd /, "etcdutl ") } : result;
+}
+
 /** Returns a warning for each of etcdctl's variables that a command which connects to a cluster does not read. */
 function unusedVariables({ name, flags }: Match, { environment }: Terminal): readonly string[] {
   const known = Object.values(flags).map(({ variable }) => variable);

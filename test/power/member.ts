@@ -1,12 +1,16 @@
 // The member process to record: the real member, or a mutant that is injected through the hooks of `startMember`. The
 // mutants that omit syncs are injected by without-syncs.ts.
 
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { decide } from "../../node/config/command-line.ts";
 import type { LogStore } from "../../node/core/replica/log-store.ts";
 import type { Engine, EngineOperation } from "../../node/lib/backend.ts";
 import { textOf } from "../../node/lib/bytes.ts";
-import { start } from "../../node/main.ts";
+import { memberPoolThreads, startThreadPool } from "../../node/lib/thread-pool.ts";
 import { startMember } from "../../node/member/start-member.ts";
 import { exitWith } from "../../node/observe/fatal-exit.ts";
+import { prepareProcess } from "../../node/run-member.ts";
 
 /** Acknowledges an append without waiting for the WAL sync. */
 function ackingBeforeSync(log: LogStore): LogStore {
@@ -48,7 +52,12 @@ function storingIndexFirst(engine: Engine): Engine {
 }
 
 const mutant = process.env["POWER_MUTANT"];
-const { config, log, fatalExit } = start(process.argv.slice(2), process.env);
+const input = { argv: process.argv.slice(2), environment: process.env };
+const decision = decide({ ...input, readFile: (path) => readFileSync(path) });
+const pool = startThreadPool(memberPoolThreads);
+assert.ok(decision.kind === "run" && pool.ok);
+const { config } = decision;
+const { log, fatalExit } = prepareProcess({ ...input, ...decision, pool });
 const end = (error: unknown): never => exitWith(error, fatalExit);
 const member = await startMember({
   config,

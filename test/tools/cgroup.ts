@@ -8,7 +8,7 @@ export const cgroupRoot = "/sys/fs/cgroup";
 /** A hybrid system counts as v1, because its controllers are in the v1 hierarchies. */
 export const isCgroupV2 = existsSync(join(cgroupRoot, "cgroup.controllers"));
 
-const v1Names = { memory: "memory", io: "blkio", cpu: "cpu" } as const;
+const v1Names = { memory: "memory", io: "blkio", cpu: "cpu", pids: "pids" } as const;
 
 /**
  * Creates an empty cgroup that has the controller, and returns its directory. In v1 it is a child of this process's

@@ -8,15 +8,13 @@ import { ApiError, apiError } from "../../api/errors.ts";
 import { Slots } from "../../api/limits/slots.ts";
 import type { Logger } from "../../lib/log.ts";
 import { bytesOfString } from "../../lib/text/go-string.ts";
-import { poolShares } from "../../lib/thread-pool.ts";
+import { passwordThreadsMax } from "../../lib/thread-pool.ts";
 
 /** The maximum password length. bcrypt ignores further bytes, so longer passwords could have the same hash. */
 const passwordBytesMax = 72;
 const costDefault = 10;
 const costMin = 4;
 const costMax = 31;
-/** The limit on concurrent hashes. One CPU stays free for the main thread. */
-const runningMax = Math.max(1, Math.min(poolShares.passwords, availableParallelism() - 1));
 /**
  * The limit of queued requests; further requests are rejected. At the default bcrypt cost, a full queue is about a
  * minute of work, which is longer than any client waits.
@@ -27,7 +25,11 @@ type Client = Pick<Call, "isCancelled" | "onCancel">;
 
 export class BcryptPasswords implements Passwords {
   readonly #cost: number;
-  readonly #slots = new Slots({ runningMax, waitingMax });
+  /** One CPU stays free for the main thread. */
+  readonly #slots = new Slots({
+    runningMax: Math.max(1, Math.min(passwordThreadsMax(), availableParallelism() - 1)),
+    waitingMax,
+  });
   /** The hash that is compared when the user is unknown or has no password, so that the check takes the usual time. */
   #dummyHash: Promise<string> | undefined;
 

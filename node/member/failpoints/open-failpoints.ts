@@ -2,11 +2,10 @@
 // lists the failpoints that are active at startup. Without these variables, no thread is started and no port is opened.
 
 import { isIPv4 } from "node:net";
-import { Worker } from "node:worker_threads";
 import type { Environment } from "../../config/sources.ts";
 import { activateFailpoints, FailpointMemory } from "../../lib/failpoints.ts";
 import type { Logger } from "../../lib/log.ts";
-import { siblingModule } from "../../lib/sibling-module.ts";
+import { startWorker } from "../../lib/sibling-module.ts";
 import type { FailpointWorkerData, FromFailpointWorker } from "./failpoint-worker.ts";
 import { isFailpoint, parseFailpoints } from "./registry.ts";
 
@@ -23,7 +22,7 @@ export async function openFailpoints(environment: Environment, log: Logger): Pro
     failpoints: text,
   });
   const memory = new FailpointMemory();
-  await startWorker({ memory: memory.buffer, address, terms });
+  await startServer({ memory: memory.buffer, address, terms });
   activateFailpoints(memory);
 }
 
@@ -39,9 +38,8 @@ export function parseAddress(text: string): { readonly host: string; readonly po
   );
 }
 
-function startWorker(workerData: FailpointWorkerData): Promise<void> {
-  const module = siblingModule(import.meta.url, "failpoint-worker");
-  const worker = new Worker(module, { name: "failpoints", workerData });
+function startServer(workerData: FailpointWorkerData): Promise<void> {
+  const worker = startWorker(import.meta.url, "failpoint", workerData);
   // Only a bug can cause this. Without the worker, threads that reach a failpoint would wait forever.
   worker.on("error", (error) => {
     throw error;

@@ -275,9 +275,20 @@ export class LmdbEngine implements Engine {
     const due = this.#pendingDefragmentation;
     if (due?.target === undefined || this.#onFlushed !== undefined) return;
     this.#pendingDefragmentation = undefined;
-    this.#defragmentation = new Defragmentation({
+    try {
+      this.#defragmentation = this.#startDefragmentation(due.target, due.done);
+    } catch (error) {
+      const text = (error as Error).message;
+      this.#worker().send({ kind: "discard", dir: due.target }, () =>
+        due.done({ ok: false, reason: "failed", text }),
+      );
+    }
+  }
+
+  #startDefragmentation(target: string, done: (outcome: DefragmentOutcome) => void): Defragmentation {
+    return new Defragmentation({
       source: this.#store.dir,
-      target: due.target,
+      target,
       pin: this.pages.pin,
       usedBytes: this.#usedBytes,
       onResume: () => {
@@ -285,7 +296,7 @@ export class LmdbEngine implements Engine {
         this.#pausedFlush = undefined;
         if (flush !== undefined) this.#write(flush);
       },
-      onEnded: (end) => this.#endDefragmentation(end, due.done),
+      onEnded: (end) => this.#endDefragmentation(end, done),
     });
   }
 

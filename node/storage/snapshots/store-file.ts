@@ -7,7 +7,7 @@ import type { Worker } from "node:worker_threads";
 import type { SnapshotFile, SnapshotFiles, SpoolableFile } from "../../api/snapshot-port.ts";
 import { must } from "../../lib/assert.ts";
 import { FatalError } from "../../lib/fatal.ts";
-import { startWorker } from "../../lib/sibling-module.ts";
+import { onStartFailure, startWorker } from "../../lib/sibling-module.ts";
 import { inFileShare } from "../../lib/thread-pool.ts";
 import { type DiskFile, nodeDisk } from "../disk.ts";
 import type { StorePages } from "../lmdb/engine.ts";
@@ -138,15 +138,17 @@ class StoreFileThread {
   constructor(pages: StorePages, content: StoreFileWorkerData["content"]) {
     this.#pages = pages;
     const file = nodeDisk.open(pages.path, "readOnly");
-    this.#worker = startWorker<StoreFileWorkerData>(import.meta.url, "store-file", {
-      file,
-      path: pages.path,
-      content,
-    });
-    this.#worker.on("message", (response: FromStoreFileWorker) => this.#onResponse(response));
-    // The worker emits "error" only for a bug, since it reports all other errors as responses.
-    this.#worker.on("error", (error) => {
+    try {
+      const data: StoreFileWorkerData = { file, path: pages.path, content };
+      this.#worker = startWorker(import.meta.url, "store-file", data);
+    } catch (error) {
+      nodeDisk.close(file);
       throw error;
+    }
+    this.#worker.on("message", (response: FromStoreFileWorker) => this.#onResponse(response));
+    onStartFailure(this.#worker, "store-file", (error) => {
+      this.#hasEnded = true;
+      this.#reject(error);
     });
     this.#worker.on("exit", () => this.#onExit(file));
   }

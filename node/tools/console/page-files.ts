@@ -1,12 +1,12 @@
 // The web UI's static files: prebuilt in the npm package and the container image, bundled at startup in a checkout.
 
-import { readFile } from "node:fs/promises";
+import { readProgramFile } from "../../lib/program-files.ts";
 import type { PageFile } from "./bundle-page.ts";
 
 /** Returns the files by their URL paths. */
 export async function pageFiles(): Promise<ReadonlyMap<string, PageFile>> {
   if (!import.meta.url.endsWith(".ts"))
-    return new Map(JSON.parse(await readFile(new URL("console-page.json", import.meta.url), "utf8")));
+    return new Map(JSON.parse(readProgramFile(new URL("console-page.json", import.meta.url))));
   // Imported by URL, so that the build does not include the bundler in the package.
   const bundler: typeof import("./bundle-page.ts") = await import(
     new URL("./bundle-page.ts", import.meta.url).href

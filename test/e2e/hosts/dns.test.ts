@@ -241,9 +241,9 @@ test("the operator probes a member and resolves a name while other names are dea
   const dns = await startDns(t);
   const { ports } = await startMember(t, { kind: "etcdlike" });
   const script = `
-    import { exitProcess, installLookup, sizeThreadPool } from ${JSON.stringify(join(checkout, "node/common/lib.ts"))};
+    import { exitProcess, installLookup, memberPoolThreads, startThreadPool } from ${JSON.stringify(join(checkout, "node/common/lib.ts"))};
     import { GrpcMembers } from ${JSON.stringify(join(checkout, "operator/member/grpc-members.ts"))};
-    sizeThreadPool();
+    startThreadPool(memberPoolThreads);
     installLookup();
     const members = new GrpcMembers();
     for (const name of ${JSON.stringify(deadNames)}) members.probeMember({ address: name + ":1" });

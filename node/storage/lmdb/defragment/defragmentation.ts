@@ -5,7 +5,7 @@
 // equal while the engine switches CURRENT. The replica and the state machines are unaware of this.
 
 import type { Worker } from "node:worker_threads";
-import { startWorker } from "../../../lib/sibling-module.ts";
+import { onStartFailure, startWorker } from "../../../lib/sibling-module.ts";
 import { ExitLock } from "../exit-lock.ts";
 import type { PinnedView } from "../reader.ts";
 import type { DefragmentWorkerData, FromDefragmentWorker, ToDefragmentWorker } from "./defragment-worker.ts";
@@ -54,7 +54,10 @@ export class Defragmentation {
   /** Why the defragmentation failed or was canceled. It is kept here until the thread has closed its files. */
   #failure: DefragmentResult | undefined;
 
-  /** Starts the thread. No flush may be in progress, and later flushes must call `onFlushBegins` and `onFlushEnds`. */
+  /**
+   * Starts the thread, or throws an Error. No flush may be in progress, and later flushes must call `onFlushBegins` and
+   * `onFlushEnds`.
+   */
   constructor(options: DefragmentationOptions) {
     this.#options = options;
     this.target = options.target;
@@ -71,10 +74,7 @@ export class Defragmentation {
     });
     process.on("exit", this.#onExit);
     this.#worker.on("message", (message: FromDefragmentWorker) => this.#onMessage(message));
-    // The worker emits "error" only for a bug, since it reports LMDB and disk failures as messages.
-    this.#worker.on("error", (error) => {
-      throw error;
-    });
+    onStartFailure(this.#worker, "defragment", ({ message }) => this.#end({ kind: "failed", text: message }));
   }
 
   /** True while flushes are paused for the last replay round. */

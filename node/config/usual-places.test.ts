@@ -1,0 +1,79 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { decide } from "./command-line.ts";
+import type { Environment } from "./sources.ts";
+
+interface Host {
+  /** Paths of files. A path that ends with "!" is a directory that cannot be read. */
+  readonly paths: readonly string[];
+  readonly argv?: readonly string[];
+  readonly environment?: Environment;
+}
+
+/** Returns the error, or undefined if a member starts. */
+function errorOn({ paths, argv = [], environment = {} }: Host): string | undefined {
+  const listDir = (dir: string) => {
+    const prefix = dir.replace(/\/?$/, "/");
+    const isClosed = paths.some((path) => path.endsWith("!") && prefix.startsWith(`${path.slice(0, -1)}/`));
+    const below = paths.filter((path) => path.startsWith(prefix));
+    if (isClosed || below.length === 0)
+      throw Object.assign(new Error(), { code: isClosed ? "EACCES" : "ENOENT" });
+    return below.map((path) => path.slice(prefix.length).split("/")[0] ?? "");
+  };
+  const decision = decide({ argv, environment, listDir, readFile: () => Buffer.from("name: default") });
+  return decision.kind === "invalid" ? decision.error : undefined;
+}
+
+const bitnami = { ETCDLIKE_IMAGE: "bitnami", ALLOW_NONE_AUTHENTICATION: "yes" };
+
+test("a member does not create a store in its default directory while a usual directory holds one", () => {
+  for (const dir of [
+    "/bitnami/etcd/data",
+    "/var/lib/etcd/m1.etcd",
+    "/var/lib/etcd",
+    "/var/lib/etcd/default",
+  ]) {
+    for (const file of ["snap/db", "wal/0-0.wal", "CURRENT"]) {
+      const error = errorOn({ paths: [`${dir}/member/${file}`], argv: ["--name=m1"] });
+      assert.match(error ?? "", new RegExp(`m1.etcd, while ${dir} holds a store: set --data-dir`));
+    }
+  }
+});
+
+test("the error lists every directory with a store, and counts an unreadable one", () => {
+  const error = errorOn({ paths: ["/bitnami!", "/var/lib/etcd/member/snap/db"] });
+  assert.match(
+    error ?? "",
+    /data may hold a store \(permission denied\), and \/var\/lib\/etcd holds a store/,
+  );
+});
+
+test("a member starts if its directory was chosen, holds a store, or has no rival", () => {
+  const rival = "/bitnami/etcd/data/member/snap/db";
+  for (const host of [
+    { paths: [rival], argv: ["--data-dir=default.etcd"] },
+    { paths: [rival], environment: { ETCD_DATA_DIR: "/data" } },
+    { paths: [rival, "default.etcd/member/CURRENT"] },
+    { paths: [rival], environment: bitnami },
+    { paths: ["/var/lib/etcd/lost+found/a", "/var/lib/etcd/other.etcd/member/CURRENT"] },
+  ])
+    assert.equal(errorOn(host), undefined, JSON.stringify(host));
+});
+
+test("a store in an ETCD_DATA_DIR that has no effect keeps a member from creating an empty one", () => {
+  const paths = ["/data/member/snap/db"];
+  const environment = { ETCD_DATA_DIR: "/data" };
+  assert.match(errorOn({ paths, environment: { ...environment, ...bitnami } }) ?? "", /while \/data holds/);
+  assert.match(
+    errorOn({ paths, environment, argv: ["--config-file=/etcd.yaml"] }) ?? "",
+    /while \/data holds/,
+  );
+});
+
+test("Bitnami's configuration file is rejected unless the member reads a file", () => {
+  const paths = ["/opt/bitnami/etcd/conf/etcd.yaml"];
+  for (const environment of [{}, bitnami]) {
+    assert.match(errorOn({ paths, environment }) ?? "", /etcd.yaml exists.*set ETCD_CONFIG_FILE/);
+    assert.equal(errorOn({ paths, environment: { ...environment, ETCD_CONFIG_FILE: paths[0] } }), undefined);
+  }
+});

@@ -1,0 +1,88 @@
+// Looks where images and packages of etcd keep their files, before a member starts without having been told about them.
+// A member that overlooked a store there would serve an empty one beside it, and pass every health check.
+
+import { basename, dirname, resolve } from "node:path";
+import { describeSystemError } from "../lib/text/system-errors.ts";
+import { bitnamiConfigFile, bitnamiDataDir } from "./bitnami.ts";
+import { ConfigError } from "./sources.ts";
+
+/** Returns the names in a directory. Throws Node's error when it cannot be read. */
+export type ListDir = (path: string) => readonly string[];
+
+export interface DefaultDataDir {
+  /** The directory that the member is about to use, which the user did not choose. */
+  readonly dataDir: string;
+  readonly memberName: string;
+  /** A directory that the user has named in a setting that has no effect. */
+  readonly ignoredDataDir: string | undefined;
+}
+
+/** Throws a ConfigError if `dataDir` has no store, while another usual directory has one or cannot be read. */
+export function rejectEmptyStoreBesideData(
+  { dataDir, memberName, ignoredDataDir }: DefaultDataDir,
+  listDir: ListDir,
+): void {
+  if (findStore(dataDir, listDir) !== undefined) return;
+  const usual = [
+    ...(ignoredDataDir ? [ignoredDataDir] : []),
+    bitnamiDataDir,
+    // The default of etcd's image, that of kubeadm and Ansible roles, and that of Debian's package.
+    `/var/lib/etcd/${memberName}.etcd`,
+    "/var/lib/etcd",
+    "/var/lib/etcd/default",
+  ];
+  const found = usual.flatMap((dir) => {
+    const store = findStore(dir, listDir);
+    return store === undefined ? [] : [{ dir, store }];
+  });
+  const [first] = found;
+  if (first === undefined) return;
+  const own = resolve(dataDir);
+  const places = found.map(({ dir, store }) =>
+    store === "present" ? `${dir} holds a store` : `${dir} may hold a store (${store.error})`,
+  );
+  const image = first.dir === bitnamiDataDir ? "etcdlike-bitnami" : "etcdlike-etcd";
+  throw new ConfigError(
+    `the member would create an empty store in ${own}, while ${places.join(", and ")}: ` +
+      `set --data-dir to the directory with the data, or to ${own} for an empty store. ` +
+      `In a container, the image ${image} has the defaults of the image that usually writes ${first.dir}`,
+  );
+}
+
+/** Returns undefined if the directory is known to have no store. */
+function findStore(dataDir: string, listDir: ListDir): "present" | { readonly error: string } | undefined {
+  try {
+    const names = (path: string) => namesIn(`${dataDir}/member/${path}`, listDir);
+    const hasStore =
+      names("").includes("CURRENT") ||
+      names("snap").includes("db") ||
+      names("wal").some((name) => name.endsWith(".wal"));
+    return hasStore ? "present" : undefined;
+  } catch (error) {
+    return { error: describeSystemError(error) };
+  }
+}
+
+/** Throws a ConfigError if the file from which Bitnami's image reads its settings exists. */
+export function rejectBitnamiConfigFile(listDir: ListDir): void {
+  let state = "exists";
+  try {
+    if (!namesIn(dirname(bitnamiConfigFile), listDir).includes(basename(bitnamiConfigFile))) return;
+  } catch (error) {
+    state = `may exist (${describeSystemError(error)})`;
+  }
+  throw new ConfigError(
+    `${bitnamiConfigFile} ${state}, but would be ignored: set ETCD_CONFIG_FILE to that path, or remove the file`,
+  );
+}
+
+/** A directory that does not exist is empty. */
+function namesIn(path: string, listDir: ListDir): readonly string[] {
+  try {
+    return listDir(path);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === "ENOENT" || code === "ENOTDIR") return [];
+    throw error;
+  }
+}
