@@ -39,6 +39,11 @@ jobs:
             echo "the tag is $GITHUB_REF_NAME, but package.json needs v$version or a prerelease such as v$version-rc.1" >&2
             exit 1
           fi
+      # It builds the tarball's etcdctl, and runs nfpm for the deb and the rpm.
+      - uses: actions/setup-go@v7
+        with:
+          go-version: "1.26"
+          cache: false
       - uses: docker/setup-qemu-action@v4
       - uses: docker/setup-buildx-action@v4
       - uses: azure/setup-helm@v5

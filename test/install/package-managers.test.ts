@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { readdir, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { before, test } from "node:test";
 import { packNpmPackages } from "../../.ci/release/npm-package.ts";
 import manifest from "../../package.json" with { type: "json" };
@@ -93,6 +93,45 @@ for (const [name, [specifier, program]] of Object.entries(managers)) {
     for (const script of ["esm", "cjs"]) await mustRun(project, ...manager, "run", script);
   });
 }
+
+// These are not pinned, because it is the defaults of new releases that break an install.
+for (const [name, add] of [
+  ["pnpm", "add"],
+  ["npm", "install"],
+] as const) {
+  test(`the newest ${name} installs the package with its defaults, without a warning about scripts`, async () => {
+    const [tools, project] = [await emptyProject(), await emptyProject()];
+    await npm(tools, "install", `${name}@latest`);
+    const command = [join(tools, "node_modules", ".bin", name), add, packed];
+    const options = { cwd: project, nodeDir: dirname(process.execPath), env };
+    const { code, stdout, stderr } = await startAsUser(command, options).finished;
+    assert.equal(code, 0, stdout + stderr);
+    assert.doesNotMatch(stdout + stderr, /scripts/i);
+    await writeFile(
+      join(project, "a.mjs"),
+      `import { startCluster, startMember } from "etcdlike";${useCluster}`,
+    );
+    await mustRun(project, "node", "a.mjs");
+  });
+}
+
+test("the newest npm installs the package from a git URL with the guide's flag", async () => {
+  const [tools, project] = [await emptyProject(), await emptyProject()];
+  await npm(tools, "install", "npm@latest");
+  const command = [
+    join(tools, "node_modules/.bin/npm"),
+    "install",
+    "--allow-git=all",
+    `git+file://${checkout}`,
+  ];
+  const { code, stderr } = await startAsUser(command, {
+    cwd: project,
+    nodeDir: dirname(process.execPath),
+    env,
+  }).finished;
+  assert.equal(code, 0, stderr);
+  await mustRun(project, "node", "-e", 'require("etcdlike").startMember().then((member) => member.stop())');
+});
 
 test("pnpm installs the package from a git URL, with the Node that it needs", async () => {
   const [tools, project] = [await emptyProject(), await emptyProject()];

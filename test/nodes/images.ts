@@ -29,6 +29,8 @@ export const images = {
   operator: `localhost/etcdlike-operator:${buildVersion}`,
   /** etcd 3.7 as /bin/etcd, 3.5 to 3.7 as /bin/etcd-VERSION, etcdctl, and the application of `go/`. kubeadm reads the tag. */
   etcd: "localhost/etcdlike-bed/etcd:3.7.5",
+  /** The image that replaces etcd's, under the name that kubeadm needs. */
+  likeEtcd: `localhost/etcdlike-kubeadm/etcd:${compatibleVersion}-${buildVersion}`,
   /** The member image, patched to report a different version. */
   nextMember: `localhost/etcdlike:${nextPatchVersion}`,
 } as const;
@@ -132,10 +134,17 @@ export async function buildEtcdImage(file: string): Promise<void> {
   await archive(images.etcd, file);
 }
 
+/** Builds `images.likeEtcd` into a docker-archive file. */
+export async function buildLikeEtcdImage(file: string): Promise<void> {
+  await prepareBases();
+  await buildTarget({ context: root, target: "like-etcd", image: images.likeEtcd });
+  await archive(images.likeEtcd, file);
+}
+
 interface Target {
   /** The checkout. */
   readonly context: string;
-  readonly target: "node" | "operator";
+  readonly target: "node" | "like-etcd" | "like-bitnami" | "operator";
   readonly image: string;
 }
 

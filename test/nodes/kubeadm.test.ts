@@ -16,8 +16,8 @@ import { kubernetesVersions, toolPath } from "../tools/toolchain.ts";
 import { families } from "./addresses.ts";
 import { read, select } from "./api.ts";
 import { kubectl, type Pod } from "./first-cluster.ts";
-import { inNodeNetwork, type KubeNode, nodes } from "./harness.ts";
-import { images } from "./images.ts";
+import { harnessDir, importImage, inNodeNetwork, type KubeNode, nodes } from "./harness.ts";
+import { buildLikeEtcdImage, images } from "./images.ts";
 import { importEtcdImage } from "./install.ts";
 import { poll } from "./poll.ts";
 import { attempt, run } from "./shell.ts";
@@ -37,6 +37,10 @@ let plane: ControlPlane | undefined;
 
 before(async () => {
   await importEtcdImage();
+  const archive = join(harnessDir, "like-etcd.tar");
+  await rm(archive, { force: true });
+  await buildLikeEtcdImage(archive);
+  for (const node of nodes) await importImage(node, archive);
   for (const node of nodes) await runKubeadm(node);
 });
 after(async () => {
@@ -128,7 +132,7 @@ async function untilRunning(node: KubeNode, program: "etcd" | "etcdlike"): Promi
     const { spec, status } = await read<Pod>("kube-system", `pod/etcd-${node.name}`);
     return `${spec.containers[0]?.image} ${select(status, ".containerStatuses[*].ready")}`;
   };
-  const wanted = `${program === "etcd" ? images.etcd : images.member} true`;
+  const wanted = `${program === "etcd" ? images.etcd : images.likeEtcd} true`;
   const isRunning = async () =>
     (await podState().catch(String)) === wanted &&
     (await programOn(node)) === program &&
@@ -149,7 +153,7 @@ async function untilRunning(node: KubeNode, program: "etcd" | "etcdlike"): Promi
 async function switchToEtcdlike(node: KubeNode): Promise<void> {
   const patch = /^ {3}spec:\n[^`]*/m
     .exec(await readFile(guide, "utf8"))?.[0]
-    .replace(/REGISTRY\S+/, images.member);
+    .replace(/REGISTRY\S+/, images.likeEtcd);
   const patched = join(node.directory, "etcd-patched.yaml");
   await writeFile(
     patched,

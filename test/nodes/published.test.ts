@@ -5,6 +5,7 @@ import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, type TestContext, test } from "node:test";
+import { compatibleVersion } from "../../node/lib/version.ts";
 import { helmFor } from "../k8s/support/kubectl.ts";
 import { checkout, packageVersion } from "../release/version.ts";
 import {
@@ -23,6 +24,7 @@ import { run } from "./shell.ts";
 
 const version = packageVersion();
 const architecture = process.arch === "arm64" ? "arm64" : "amd64";
+const imageNames = ["etcdlike", "etcdlike-operator", "etcdlike-etcd", "etcdlike-bitnami"];
 const directory = await mkdtemp(join(tmpdir(), "published-"));
 const out = join(directory, "out");
 
@@ -58,13 +60,16 @@ async function packagesOf(name: string): Promise<readonly string[]> {
 }
 
 test("the files are complete, match their checksums, and the SBOMs list what is bundled", async () => {
-  const [member = "", operator = ""] = ["etcdlike", "etcdlike-operator"].map(
+  const [member = "", operator = "", ...variants] = imageNames.map(
     (name) => `${name}-image-${version}-linux-${architecture}.spdx.json`,
   );
   const npm = `etcdlike-npm-${version}.spdx.json`;
   const files = [
     ...["digests.txt", `etcdlike-${version}.tgz`, `etcdlike-chart-${version}.tgz`, "install.yaml"],
-    ...[member, operator, npm, `etcdlike-cluster-${version}.tgz`],
+    ...[member, operator, ...variants, npm, `etcdlike-cluster-${version}.tgz`],
+    ...[`etcdlike-${version}-linux-${architecture}`, `etcdlike-${version}-LICENSES.txt`],
+    ...[`etcd-v${compatibleVersion}-linux-${architecture}.tar.gz`, `etcdlike_${version}_${architecture}.deb`],
+    `etcdlike-${version}-1.${architecture === "arm64" ? "aarch64" : "x86_64"}.rpm`,
   ].sort();
   assert.deepEqual((await readdir(out)).sort(), ["SHA256SUMS", ...files]);
   const checked = await run("env", "-C", out, "sha256sum", "--check", "--strict", "SHA256SUMS");
@@ -87,8 +92,10 @@ test("the files are complete, match their checksums, and the SBOMs list what is 
 test("the digests to sign are those of the pushed tags", async () => {
   const accept = ["manifest", "index"].map((kind) => `application/vnd.oci.image.${kind}.v1+json`).join();
   let expected = "";
-  for (const name of ["etcdlike", "etcdlike-operator", "charts/etcdlike", "charts/etcdlike-cluster"]) {
-    const url = `http://${registry.address}/v2/team/${name}/manifests/${version}`;
+  const kubeadm = "etcdlike-kubeadm/etcd";
+  for (const name of [...imageNames.toSpliced(3, 0, kubeadm), "charts/etcdlike", "charts/etcdlike-cluster"]) {
+    const tag = name === kubeadm ? `${compatibleVersion}-${version}` : version;
+    const url = `http://${registry.address}/v2/team/${name}/manifests/${tag}`;
     const { headers } = await fetch(url, { method: "HEAD", headers: { accept } });
     expected += `${prefix}/${name}@${headers.get("docker-content-digest")}\n`;
   }

@@ -30,6 +30,8 @@ const programs: Readonly<Record<string, Program>> = {
     debianPackage: "debian-archive-keyring",
   },
   "qemu-arm64": { path: "/usr/bin/qemu-system-aarch64", debianPackage: "qemu-system-arm" },
+  "qemu-arm64-user": { path: "/usr/bin/qemu-aarch64-static", debianPackage: "qemu-user-static" },
+  "systemd-nspawn": { path: "/usr/bin/systemd-nspawn", debianPackage: "systemd-container" },
   mke2fs: { path: "/sbin/mke2fs", debianPackage: "e2fsprogs" },
   debugfs: { path: "/sbin/debugfs", debianPackage: "e2fsprogs" },
   containerd: { path: "/usr/bin/containerd", debianPackage: "containerd" },

@@ -61,11 +61,14 @@ export interface Wire {
 export class Link implements Host {
   readonly address: string;
   readonly prefix: readonly string[];
+  /** The path of the host's network namespace. */
+  readonly namespace: string;
   readonly #outside: string;
 
   constructor(address: string, holder: number, outside: string) {
     this.address = address;
-    this.prefix = [...diesWithParent, "nsenter", `--net=/proc/${holder}/ns/net`];
+    this.namespace = `/proc/${holder}/ns/net`;
+    this.prefix = [...diesWithParent, "nsenter", `--net=${this.namespace}`];
     this.#outside = outside;
   }
 
