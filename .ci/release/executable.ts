@@ -24,9 +24,9 @@ export function buildExecutable({ dist, platform, scratch }: ExecutableOptions, 
     output: join(scratch, `${arch}.blob`),
     disableExperimentalSEAWarning: true,
     // A code cache belongs to one architecture and one set of V8 flags, so there is none.
-    // node/executable/restart.ts cancels --jitless with --node-options.
+    // node/executable/restart.ts cancels --jitless.
     execArgv: ["--disable-sigusr1", "--jitless"],
-    execArgvExtension: "cli",
+    execArgvExtension: "env",
     assets: {
       ...Object.fromEntries(modules.map((name) => [name, join(dist, "node", name)])),
       "loader.cjs": join(dist, "executable", "loader.cjs"),

@@ -7,13 +7,13 @@ import { basename, dirname } from "node:path";
 import type { Koffi } from "../lib/system-library.ts";
 import { AddonError, loadAddon, writeAddons } from "./addons.ts";
 import { assetPath, importAsset, serveAssets } from "./loader.ts";
-import { hasRestarted, restart } from "./restart.ts";
+import { restartWithJit } from "./restart.ts";
 
 // The program also ignores this signal, but takes a while to load.
 process.on("SIGUSR2", () => {});
 
-const argv = process.argv.slice(2);
-const programName = basename(process.argv0);
+const [, invokedPath = "", ...argv] = process.argv;
+const programName = basename(invokedPath);
 
 try {
   writeAddons(argv);
@@ -22,7 +22,7 @@ try {
   console.error(error.message);
   process.exit(1);
 }
-if (!hasRestarted()) restart(loadAddon("koffi") as Koffi);
+restartWithJit(loadAddon("koffi") as Koffi);
 nameProcess();
 serveAssets();
 void run();
@@ -39,8 +39,9 @@ async function run(): Promise<void> {
   await (isChild ? main(rest, process.env) : main(argv, process.env, programName));
 }
 
-/** Node calls its main thread "MainThread", under which `pgrep etcd` would not find it. */
+/** Lets `ps` and `pgrep` find the program as it was invoked. Node calls it "MainThread", and the restart changed argv[0]. */
 function nameProcess(): void {
+  if (process.argv0 !== invokedPath) process.title = [invokedPath, ...argv].join(" ");
   try {
     writeFileSync("/proc/self/comm", programName);
   } catch {

@@ -4,21 +4,24 @@
 
 import type { Koffi } from "../lib/system-library.ts";
 
-/** It cancels the --jitless that is built into the executable. */
+/**
+ * It cancels the --jitless that is built into the executable, which NODE_OPTIONS cannot. Node appends argv[0] to the
+ * built-in options, so it is passed there. Node's own --node-options is no alternative: it is also recognized among a
+ * command's arguments, where it would turn a user's value into code.
+ */
 const withJit = "--no-jitless";
 
-export function hasRestarted(): boolean {
-  return process.execArgv.includes(withJit);
-}
-
-/** Returns only if the system rejects the exec, as QEMU's user mode does. The program then continues without a JIT. */
-export function restart(koffi: Koffi): void {
+/**
+ * Restarts the process with a JIT compiler, unless it has one, or may not have one. It also returns if the system
+ * rejects the exec, as QEMU's user mode does.
+ */
+export function restartWithJit(koffi: Koffi): void {
+  if (process.argv0 === withJit) return;
   const library = koffi.load(null);
   const setThpDisable = 41;
   library.func("int prctl(int, long, long, long, long)")(setThpDisable, 1, 0, 0, 0);
-  // An executable that takes --node-options does not read the variable itself.
-  const options = [withJit, ...(allowsJit(library) ? [] : ["--jitless"]), process.env["NODE_OPTIONS"] ?? ""];
-  const argv = [process.argv0, `--node-options=${options.join(" ").trim()}`, ...process.argv.slice(2)];
+  if (process.env["NODE_OPTIONS"]?.includes("--jitless") || !allowsJit(library)) return;
+  const argv = [withJit, ...process.argv.slice(1)];
   const setDescriptorFlags = 2;
   const control = library.func("int fcntl(int, int, int)");
   for (const descriptor of inheritedDescriptors(argv)) control(descriptor, setDescriptorFlags, 0);

@@ -94,7 +94,7 @@ test("every command loads, and the demo runs its members and its console", async
   const get = String.raw`exec 3<>/dev/tcp/127.0.0.1/2390; printf 'GET / HTTP/1.0\r\nHost: 127.0.0.1:2390\r\n\r\n' >&3; cat <&3`;
   // Without the token from the printed URL, the page comes with this status.
   assert.match(await demo.exec("bash", "-c", get), /^HTTP\/1.1 401 [\s\S]*<script/);
-  assert.equal(await demo.exec("pgrep", "--count", "--full", "^/etcdlike .* --name=m"), "3\n");
+  assert.equal(await demo.exec("pgrep", "--count", "--full", "^/etcdlike .*--name=m"), "3\n");
   assert.equal((await demo.stop()).code, 0, demo.log);
 });
 
@@ -117,6 +117,7 @@ test("a member keeps its name and signals, loads all four addons, and outlives i
   await etcdctl(endpoint, "put", "old", "data");
   await useMember(t, endpoint);
   assert.equal(await run("cat", `/proc/${pid}/comm`), "etcd\n");
+  assert.ok((await run("cat", `/proc/${pid}/cmdline`)).startsWith(`${dir}/etcd --listen-client-urls=`));
   assert.match(await run("cat", `/proc/${pid}/status`), /^THP_enabled:\s0$/m);
   const addons = new Set((await run("cat", `/proc/${pid}/maps`)).match(/\.etcdlike-\S+ \(deleted\)/g));
   assert.equal(addons.size, 4);
@@ -135,6 +136,14 @@ test("the executable takes NODE_OPTIONS, and a configuration file from a pipe", 
     executablePath(),
   ]).finished;
   assert.match(piped.stderr, /--heartbeat-interval\[777ms\]/);
+});
+
+test("a value that looks like an option of Node stays a value", async (t) => {
+  const { endpoint } = await startCopy(t, "etcdlike");
+  for (const value of ["--node-options=--require=/missing", "--require=/missing", "--no-jitless"]) {
+    await run(executablePath(), "put", `--endpoints=${endpoint}`, "--", "key", value);
+    assert.equal(await etcdctl(endpoint, "get", "key"), `key\n${value}\n`);
+  }
 });
 
 test("the executable loads no package from a directory above it", async (t) => {
