@@ -165,7 +165,9 @@ export class ReplicaLoop implements Loop {
     this.proposer.expire();
     const priority = this.#options.leaderPriority();
     if (this.isRunning) this.reports.onTick({ ...this.maintenance.onTick(), priority });
-    if (this.raft.isLeader) this.reports.replicatedIndex = Math.min(...this.raft.matchIndexes);
+    // `isLeader` is still true if this tick has made the leader step down.
+    const { matchIndexes } = this.raft;
+    if (matchIndexes.length > 0) this.reports.replicatedIndex = Math.min(...matchIndexes);
     this.#placement.onTick();
     this.reads.onTick();
     this.drive();

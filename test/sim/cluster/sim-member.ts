@@ -30,6 +30,7 @@ import { Frame, readFrame, recordTypes } from "../../../node/storage/wal/frame.t
 import { createLog, logExists, openLog } from "../../../node/storage/wal/open-log.ts";
 import { WalWriter } from "../../../node/storage/wal/wal-writer.ts";
 import type { Entry, HardState, Message } from "../../../node/wire/raft.ts";
+import { writeMessage } from "../../../node/wire/raft-write.ts";
 import { delayedDisk } from "../delayed-disk.ts";
 import { type DiskCall, type DiskLosses, SimDisk } from "../disk.ts";
 import type { Scheduler } from "../scheduler.ts";
@@ -38,6 +39,9 @@ import { ChecksumEngine, withFlippedBit } from "./checksum-engine.ts";
 import type { CoveragePoint } from "./coverage.ts";
 import { LogWrapper } from "./defects.ts";
 import { SnapshotRecords } from "./snapshot-records.ts";
+
+/** Holds any message without its entries and its snapshot. */
+const encodingBuffer = new Uint8Array(4_096);
 
 export const memberDir = "/data/member";
 const clusterId = 0x14f7c3a90bd2e681n;
@@ -351,6 +355,8 @@ export class SimMember {
 
   #send(messages: readonly Message[]): void {
     for (const message of messages) {
+      // Messages travel as objects here, but a real member exits if it cannot encode a field.
+      writeMessage(encodingBuffer, 0, { ...message, entries: [], snapshot: undefined });
       const sent = this.#ports.defect?.outgoing?.(message) ?? message;
       if (sent.type !== "MsgSnap") this.#ports.send(sent, undefined);
       else this.#sendStore(sent);

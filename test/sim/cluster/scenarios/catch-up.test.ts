@@ -72,6 +72,25 @@ test("members drop the entries that all have, and keep those of a member that is
   for (const count of writeAndCountRetained(successor)) assert.ok(count < 20, `${count} entries`);
 });
 
+test("a leader that has lost its quorum keeps the entries of the others, and serves reads when it is elected again", () => {
+  const cluster = new ScriptedCluster({ voters: 3, settings: { catchupBytesMin: 0 } });
+  const leader = cluster.awaitLeader();
+  const [first, second] = cluster.running.filter((one) => one !== leader).map(({ nodeId }) => nodeId);
+  assert.ok(first !== undefined && second !== undefined);
+  cluster.member(second).crash(false);
+  for (let i = 0; i < 20; i++) cluster.write(leader.nodeId, "k", `v${i}`);
+  cluster.member(first).crash(false);
+  // With this entry, only the old leader can win the election.
+  cluster.put(leader.nodeId, "last", "v");
+  cluster.runUntil(() => !leader.isLeader, "the leader steps down");
+  cluster.member(first).start();
+  cluster.runUntil(() => leader.isLeader, "the leader is elected again");
+  assert.equal(cluster.readServed(leader.nodeId, "k"), "v19");
+  cluster.member(second).start();
+  cluster.awaitAgreement();
+  assert.ok(cluster.sent.every(({ type }) => type !== "MsgSnap"));
+});
+
 test("a restarted follower is ready only when it has the snapshot with the writes that it has missed", () => {
   const cluster = new ScriptedCluster({
     voters: 3,
