@@ -136,7 +136,8 @@ test("a Secret stored as protobuf, JSON or YAML is masked in every format, even 
   const json =
     '{"apiVersion":"v1","kind":"Secret","metadata":{"annotations":{"a":"hunter2"}},"data":{"p":"aHVudGVyMg=="}}';
   const yaml = "apiVersion: v1\nkind: Secret\nstringData:\n  p: hunter2\n";
-  const plain = [secret, secret.subarray(0, -1), json, yaml];
+  const tooLargeToParse = `${yaml}  padding: ${"x".repeat(300_000)}\n`;
+  const plain = [secret, secret.subarray(0, -1), json, json.slice(0, -1), yaml, tooLargeToParse];
   const unreadable = [frameOf(0, secret).subarray(0, -1), frameOf(2, secret)];
   for (const value of [...plain, ...plain.map((one) => compressed(one)), frameOf(0, secret), ...unreadable]) {
     for (const format of formats) {

@@ -108,7 +108,9 @@ function plainContentOf(key: Uint8Array, value: Uint8Array): Content {
   const { apiVersion, kind } = object ?? JSON.parse(json ?? "{}");
   const hasKind = typeof apiVersion === "string" && typeof kind === "string";
   const isEncrypted = text.startsWith("k8s:enc:");
-  const isUnreadableSecret = text.startsWith("k8s\0") && isKeyOfSecret(key);
+  // A damaged Secret cannot be parsed, and a large one in YAML is not.
+  const isUnreadableSecret =
+    isKeyOfSecret(key) && (text.startsWith("k8s\0") || (json === undefined && !isEncrypted));
   return {
     text,
     json,
