@@ -26,6 +26,7 @@ export function replicaSettings(
     // The entries that are kept for slow followers may use a quarter of Raft's limit for uncommitted entries.
     catchupBytesMax: fit(64 * mebibyte),
     catchupBytesMin: 4 * mebibyte,
+    keepsWindowInWal: true,
     // This covers the writes while a few gigabytes are sent.
     pinnedBytesMax: fit(512 * mebibyte),
 

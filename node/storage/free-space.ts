@@ -1,9 +1,19 @@
 // Checks the free disk space for snapshot files. They may fill the disk except for a reserve for the WAL.
 
+import { statfsSync } from "node:fs";
 import { statfs } from "../lib/thread-pool.ts";
 
 /** The disk space that must stay free. It covers a store file's page overhead, and WAL growth during the write. */
 export const diskReserveBytes = 64 * 1024 * 1024;
+
+/** A volume of 1 GiB has a little less in its file system. */
+const smallVolumeBytes = 900 * 1024 * 1024;
+
+/** True if a quarter of the volume, which the operator reserves for the WAL, is too little for three of its segments. */
+export function isSmallVolume(dir: string): boolean {
+  const { blocks, bsize } = statfsSync(dir);
+  return blocks * bsize < smallVolumeBytes;
+}
 
 export type GetFreeBytes = (dir: string) => Promise<number>;
 

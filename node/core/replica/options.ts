@@ -104,6 +104,8 @@ export interface ReplicaSettings {
   readonly catchupBytesMax: number;
   /** The size to which those entries shrink while every member has them. */
   readonly catchupBytesMin: number;
+  /** Whether the WAL keeps those entries too, which takes one more segment. Otherwise only a single member shrinks them. */
+  readonly keepsWindowInWal: boolean;
   /**
    * The maximum size of the retained entries while a snapshot is being sent. Above it the oldest entries are dropped
    * anyway, and the follower that needs them is sent another snapshot.

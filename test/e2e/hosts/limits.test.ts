@@ -5,6 +5,7 @@ import { execFileSync } from "node:child_process";
 import {
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   rmdirSync,
   rmSync,
@@ -100,6 +101,19 @@ test("opening LMDB fails with ENOSPC on a disk that is too small for the lock fi
   for (const size of ["4k", "16k", "24k"]) {
     assert.throws(() => new Environment(smallDisk(t, size)), { code: "ENOSPC" }, size);
   }
+});
+
+test("on a small volume, the WAL stays within two segments under large puts", async (t) => {
+  const dataDir = join(smallDisk(t, "256m"), "data");
+  const { client } = await serve(t, { dataDir });
+  let segmentsMax = 0;
+  for (let i = 1; i <= 3_000; i++) {
+    const revision = await put(client, "a", "v".repeat(100_000));
+    if (i % 50 === 0) await succeed(client, "Compact", { revision });
+    const segments = readdirSync(join(dataDir, "member", "wal")).filter((name) => name.endsWith(".wal"));
+    segmentsMax = Math.max(segmentsMax, segments.length);
+  }
+  assert.equal(segmentsMax, 2);
 });
 
 test("a member that starts on a full disk exits with DISK_FULL, and starts once there is space", async (t) => {

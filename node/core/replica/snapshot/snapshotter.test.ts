@@ -251,6 +251,14 @@ test("the WAL keeps the catch-up window before a snapshot, however often snapsho
   }
 });
 
+test("if the WAL does not keep the window, the memory does, although every member has the entries", () => {
+  const fixture = new Fixture({ matchIndexes: [], catchupBytesMax: 16 << 20, keepsWindowInWal: false });
+  fixture.reports.replicatedIndex = 30;
+  fixture.grow(30, 1 << 20);
+  fixture.finishSaving();
+  assert.deepEqual([fixture.storage.firstIndex(), fixture.releaseIndexes], [15, [30]]);
+});
+
 test("members with different seeds take the snapshots for large entries at different indexes", () => {
   const [one = [], other = []] = [1, 2].map((seed) => {
     const fixture = new Fixture({ random: new SeededRandom(seed) });

@@ -86,7 +86,7 @@ export class Snapshotter {
   /** Called when the store holds `state` durably. Saves a snapshot if enough entries have accumulated. */
   onFlushed(state: AppliedState): void {
     const { nodeId, log, logger, snapshotCount } = this.#options;
-    const releaseIndex = this.#advanceWindow(state.index);
+    const releaseIndex = this.#options.keepsWindowInWal ? this.#advanceWindow(state.index) : state.index;
     if (this.#isSaving) return;
     // A downgrade forces a snapshot: an older release exits if it replays the entry that set the higher version.
     const { downgradeCount = 0 } = state;
@@ -148,8 +148,10 @@ export class Snapshotter {
   }
 
   /** Returns the highest index up to which the Raft log in memory may be compacted once `state` is durable. */
-  #compactableIndex({ index }: AppliedState): number {
-    const { snapshotCatchupEntries, catchupBytesMin, catchupBytesMax } = this.#options;
+  #compactableIndex({ index, members }: AppliedState): number {
+    const { snapshotCatchupEntries, catchupBytesMin, catchupBytesMax, keepsWindowInWal } = this.#options;
+    // A reader that reconnects needs the window in one of the two places.
+    const mayShrink = keepsWindowInWal || members.length === 1;
     const { storage } = this.#raft;
     const pinned = [...this.#pins].map((pin) => pin.index);
     const read = [...this.#readers].map(({ nextIndex }) => nextIndex - 1);
@@ -161,7 +163,7 @@ export class Snapshotter {
     const wanted = Math.max(
       index - snapshotCatchupEntries,
       storage.compactIndexFor(catchupBytesMax),
-      needless,
+      mayShrink ? needless : 0,
     );
     // Never release entries beyond the flushed index, even if more were appended meanwhile.
     return Math.min(wanted, index, this.#raft.appliedIndex, ...pinned);
