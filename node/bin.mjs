@@ -95,8 +95,8 @@ if (isAtLeast(process.versions.node, required)) {
     process.platform === "win32"
       ? "Members do not run on Windows: use WSL (wsl --install)."
       : runsPinnedNode()
-        ? "Install Node 24, or let etcdlike bring it: run npm ci or npm pack on this kind of machine, without --omit=optional."
-        : `Install Node 24. etcdlike brings its own only on ${supported}.`;
+        ? "Install Node 26, or let etcdlike bring it: run npm ci or npm pack on this kind of machine, without --omit=optional."
+        : `Install Node 26. etcdlike brings its own only on ${supported}.`;
   exitWith(
     `etcdlike needs Node ${required.join(".")} or newer; this is ${process.versions.node} on ${platformName()}. ${advice}`,
   );

@@ -16,7 +16,7 @@ const found = process.versions.node.split(".").map(Number);
 const difference = found.map((part, i) => part - needed[i]).find((d) => d !== 0) ?? 0;
 if (difference < 0) {
   console.error(
-    `Node ${process.versions.node} found, ${needed.join(".")} or newer needed: run "npm ci" on Linux x64 or arm64, or install Node 24.`,
+    `Node ${process.versions.node} found, ${needed.join(".")} or newer needed: run "npm ci" on Linux x64 or arm64, or install Node 26.`,
   );
   process.exit(1);
 }

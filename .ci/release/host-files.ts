@@ -98,5 +98,5 @@ function writePackage(
 /** Runs Go in one of the modules that pin the versions and checksums of our Go tools. */
 function go(module: "etcd" | "nfpm", args: readonly string[], env: NodeJS.ProcessEnv = {}): void {
   const dir = join(checkout, "test", "tools", "go", module);
-  run(["go", "-C", dir, ...args], { ...goEnvironment(dir), ...env });
+  run(["go", "-C", dir, ...args], { ...goEnvironment(), ...env });
 }

@@ -19,7 +19,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v7
         with:
-          node-version: 24
+          node-version: 26
       - run: npm audit --package-lock-only
       - if: ${{ !cancelled() }}
         run: node test/tools/check-runtime.ts

@@ -21,7 +21,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v7
         with:
-          node-version: 24
+          node-version: 26
       - id: list
         run: echo "suites=$(node test/tiers/main.ts --tier nightly --list)" >>"$GITHUB_OUTPUT"
 
@@ -41,12 +41,12 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v7
         with:
-          node-version: 24
+          node-version: 26
           cache: npm
       - if: contains(matrix.suite.needs, 'Go')
         uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - if: contains(matrix.suite.needs, 'micromamba')
         uses: mamba-org/setup-micromamba@v3

@@ -25,7 +25,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v7
         with:
-          node-version: 24
+          node-version: 26
       # A prerelease has the final version inside, so it gets a registry path of its own.
       - name: Check the tag, and choose the registry
         run: |
@@ -42,7 +42,7 @@ jobs:
       # It builds the tarball's etcdctl, and runs nfpm for the deb and the rpm.
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - uses: docker/setup-qemu-action@v4
       - uses: docker/setup-buildx-action@v4

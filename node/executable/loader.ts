@@ -22,7 +22,8 @@ const glue: Readonly<Record<string, string>> = {
   "koffi.cjs": `module.exports = ${loadAddonCode}("koffi");`,
   "lmdb.cjs": `module.exports = ${loadAddonCode}("lmdb");`,
   "crc32.cjs": `module.exports = ${loadAddonCode}("crc32");`,
-  "bcrypt.mjs": `export const { hash, verify } = ${loadAddonCode}("bcrypt");`,
+  "bcrypt.mjs": `import wrap from "./bcrypt-api.cjs";
+    export const { hash, verify } = wrap(${loadAddonCode}("bcrypt"));`,
   // In the main script itself, import() finds only Node's own modules.
   "import.mjs": "export const importModule = (url) => import(url);",
 };

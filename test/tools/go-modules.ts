@@ -1,31 +1,20 @@
 // Runs Go for the test suites of other projects, which are built from changed copies of their modules.
 import { execFileSync } from "node:child_process";
-import { chmodSync, cpSync, existsSync, globSync, readFileSync } from "node:fs";
+import { chmodSync, cpSync, globSync } from "node:fs";
 import { join } from "node:path";
 
-/**
- * Returns the environment for `go` in the directory `cwd`. If its go.mod names a toolchain, Go downloads that one as a
- * module and uses it, so the installed Go may be older.
- */
-export function goEnvironment(cwd: string): NodeJS.ProcessEnv {
-  const moduleFile = join(cwd, "go.mod");
-  const text = existsSync(moduleFile) ? readFileSync(moduleFile, "utf8") : "";
-  const toolchain = /^toolchain (\S+)$/m.exec(text)?.[1];
-  return {
-    ...process.env,
-    CGO_ENABLED: "0",
-    GOFLAGS: "-mod=mod -buildvcs=false",
-    ...(toolchain === undefined ? {} : { GOTOOLCHAIN: toolchain }),
-  };
+/** Returns the environment for `go`, in which it builds static programs. */
+export function goEnvironment(): NodeJS.ProcessEnv {
+  return { ...process.env, CGO_ENABLED: "0", GOFLAGS: "-mod=mod -buildvcs=false" };
 }
 
 /** Runs `go` and returns its output. */
 export function go(cwd: string, args: readonly string[]): string {
-  const env = goEnvironment(cwd);
+  const env = goEnvironment();
   try {
     return execFileSync("go", args, { cwd, env, encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] });
   } catch (cause) {
-    throw new Error(`these tests need Go 1.26 or newer on PATH; go ${args.join(" ")} failed`, { cause });
+    throw new Error(`these tests need Go 1.27 or newer on PATH; go ${args.join(" ")} failed`, { cause });
   }
 }
 

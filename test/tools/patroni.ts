@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import { debianTool } from "./debian.ts";
 import { exclusively, toolCache } from "./lock.ts";
 
-const version = "4.1.5";
+const version = "4.1.6";
 
 /** Installs Patroni if it is missing. Returns the directory of its Python packages, which has the programs in `bin`. */
 export async function patroniPackages(): Promise<string> {

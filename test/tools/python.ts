@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { exclusively, toolCache } from "./lock.ts";
 
-const grpcioVersion = "1.85.3";
+const grpcioVersion = "1.86.1";
 const run = promisify(execFile);
 
 /** Returns the interpreter's path, and first creates the environment if it is missing. */

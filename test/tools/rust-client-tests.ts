@@ -41,7 +41,7 @@ function download(directory: string): string {
   const manifest = [
     "[package]",
     'name = "download"',
-    'edition = "2021"',
+    'edition = "2024"',
     "[dependencies]",
     `${crate} = "=${version}"`,
   ];

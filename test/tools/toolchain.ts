@@ -305,15 +305,15 @@ async function familyKey(source: string, family: Family): Promise<string> {
 async function requireGo(family: string): Promise<void> {
   const output = await capture("go", ["version"]).catch((cause: unknown) => {
     throw new Error(
-      `building the tool family "${family}" needs Go 1.26 or newer on PATH: https://go.dev/dl, ` +
+      `building the tool family "${family}" needs Go 1.27 or newer on PATH: https://go.dev/dl, ` +
         "or Debian's golang-go from backports",
       { cause },
     );
   });
   const version = /go(\d+)\.(\d+)/.exec(output);
   const [major, minor] = [Number(version?.[1]), Number(version?.[2])];
-  if (major > 1 || minor >= 26) return;
-  throw new Error(`building the tool family "${family}" needs Go 1.26 or newer; found ${output.trim()}`);
+  if (major > 1 || minor >= 27) return;
+  throw new Error(`building the tool family "${family}" needs Go 1.27 or newer; found ${output.trim()}`);
 }
 
 function capture(command: string, args: readonly string[]): Promise<string> {
@@ -332,7 +332,7 @@ function capture(command: string, args: readonly string[]): Promise<string> {
 }
 
 function run(command: string, args: readonly string[], cwd: string): Promise<void> {
-  const env = goEnvironment(cwd);
+  const env = goEnvironment();
   return new Promise((resolve, reject) => {
     const child = spawn(command, args, { cwd, env, stdio: ["ignore", "inherit", "inherit"] });
     child.on("error", reject);

@@ -114,7 +114,7 @@ test("etcdlike exits with a one-line explanation on macOS with an unsupported No
   );
   const { code, stderr } = await runCommand(["--version"], { env });
   assert.equal(code, 1);
-  assert.match(stderr, /^etcdlike needs Node 24.* on darwin.* Install Node 24\..*\n$/);
+  assert.match(stderr, /^etcdlike needs Node 24.* on darwin.* Install Node 26\..*\n$/);
 });
 
 test("on Windows, a member points to WSL with any Node version, and creates no data", async (t) => {

@@ -1,6 +1,6 @@
 module etcdlike.io/test/tools/actionlint
 
-go 1.26
+go 1.27.0
 
 require github.com/rhysd/actionlint v1.7.12
 

@@ -1,6 +1,6 @@
 module etcdlike.io/test/tools/buildkit
 
-go 1.26.8
+go 1.27.0
 
 require (
 	cyphar.com/go-pathrs v0.2.5 // indirect

@@ -1,6 +1,6 @@
 module etcdlike.io/test/tools/etcd-tools
 
-go 1.26
+go 1.27.0
 
 require (
 	go.etcd.io/bbolt v1.4.3

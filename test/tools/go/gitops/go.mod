@@ -1,6 +1,6 @@
 module etcdlike.io/test/tools/gitops
 
-go 1.26.7
+go 1.27.0
 
 require (
 	github.com/argoproj/gitops-engine v0.7.3

@@ -1,6 +1,6 @@
 module etcdlike.io/test/tools/kamaji
 
-go 1.26
+go 1.27.0
 
 require github.com/clastix/kamaji v1.0.0
 

@@ -2,8 +2,6 @@ module etcdlike.io/test/tools/kubernetes-newest
 
 go 1.27.0
 
-toolchain go1.27.3
-
 require k8s.io/kubernetes v1.38.0-rc.0
 
 require k8s.io/apiserver v0.0.0 // indirect

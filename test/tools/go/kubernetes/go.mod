@@ -1,6 +1,6 @@
 module etcdlike.io/test/tools/kubernetes
 
-go 1.26
+go 1.27.0
 
 require k8s.io/kubernetes v1.34.4
 

@@ -1,6 +1,6 @@
 module etcdlike.io/test/tools/minio
 
-go 1.26
+go 1.27.0
 
 require github.com/minio/minio v0.0.0-20260212201848-7aac2a2c5b7c
 

@@ -1,6 +1,6 @@
 module etcdlike.io/test/tools/network-policies
 
-go 1.26
+go 1.27.0
 
 require (
 	k8s.io/client-go v0.34.4

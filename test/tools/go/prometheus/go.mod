@@ -1,6 +1,6 @@
 module etcdlike.io/test/tools/prometheus
 
-go 1.26.7
+go 1.27.0
 
 require (
 	github.com/prometheus/common v0.72.1
