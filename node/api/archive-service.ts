@@ -237,7 +237,7 @@ function withoutToken(entry: Entry): Entry {
 /** Says whether an entry is an Authenticate request. This runs for every entry, so it decodes only the field tags. */
 function hasAuthenticate(data: Uint8Array): boolean {
   try {
-    for (const reader = new Reader(data); reader.position < reader.end; ) {
+    for (const reader = new Reader(data); reader.position < reader.end;) {
       const tag = reader.tag();
       if (tag >>> 3 === authenticateField) return true;
       reader.skip(tag);

@@ -38,7 +38,7 @@ function hasPeers({ dataDir, walDir, name, initialCluster }: MemberConfig): bool
   const inStore = () =>
     readStoreFile(nodeDisk, `${findLiveStore(member, 0)}/${dataFileName}`, (reader) => {
       const members = [];
-      for (const cursor = reader.cursor("members", { start: emptyBytes }); cursor.next(); )
+      for (const cursor = reader.cursor("members", { start: emptyBytes }); cursor.next();)
         members.push(decodeMember(textOf(cursor.value)));
       if (members.length < 2) return members.length === 0 ? undefined : false;
       return members.some((one) => one.name !== name && !one.isLearner);

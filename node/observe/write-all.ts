@@ -25,7 +25,7 @@ export function writeAll(
     if (waitedMs >= timeoutMs) return false;
     Atomics.wait(pause, 0, 0, retryMs);
   }
-  for (let written = 0; written < bytes.length; ) {
+  for (let written = 0; written < bytes.length;) {
     try {
       written += writeSync(descriptor, bytes, written);
       waitedMs = 0;

@@ -31,7 +31,7 @@ export function runCall(disk: Disk, { name, args }: DiskCall): unknown {
 
 /** Runs all steps synchronously, and returns their result. */
 export function runSteps<T>(disk: Disk, steps: DiskSteps<T>): T {
-  for (let step = steps.next(); ; ) {
+  for (let step = steps.next(); ;) {
     if (step.done) return step.value;
     let result: unknown;
     try {

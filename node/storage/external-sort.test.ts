@@ -12,7 +12,7 @@ const memoryBytes = 48 * 1024;
 function drain(sort: ExternalSort): string[] {
   const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
   const lines: string[] = [];
-  for (const entries = sort.sorted(); entries.next(); )
+  for (const entries = sort.sorted(); entries.next();)
     lines.push(`${hex(entries.key)} ${hex(entries.value)}`);
   return lines;
 }

@@ -101,7 +101,7 @@ export class JsonText {
       this.#begin(field.message, outerEnd);
     } else if ((tag & 7) === wireBytes && field.kind !== "string" && field.kind !== "bytes") {
       const length = reader.length();
-      for (const end = reader.position + length; reader.position < end; ) this.#scalar(frame, field);
+      for (const end = reader.position + length; reader.position < end;) this.#scalar(frame, field);
     } else this.#scalar(frame, field);
   }
 

@@ -83,7 +83,7 @@ test("finds values regardless of how the input is split", () => {
     let text = "";
     for (let start = 0; start < bytes.length; start += size) {
       const piece = bytes.subarray(start, start + size);
-      for (let at = 0; at < piece.length; ) {
+      for (let at = 0; at < piece.length;) {
         const end = scanner.scan(piece, at);
         text += Buffer.from(piece.subarray(at, end)).toString("latin1");
         if (end === undefined) break;

@@ -31,7 +31,7 @@ export function* unpackEntries(packed: Uint8Array): Generator<Entry> {
   const view = new DataView(packed.buffer, packed.byteOffset, packed.length);
   // Use a plain Uint8Array, because `subarray` is several times slower on a Buffer.
   const bytes = new Uint8Array(packed.buffer, packed.byteOffset, packed.length);
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const start = at + lengthBytes;
     const end = start > bytes.length ? start : start + view.getUint32(at, true);
     if (end > bytes.length) throw new WireError(at, "a whole entry");

@@ -156,7 +156,7 @@ export class Reader {
 
   /** Skips a protobuf group, nested to any depth. Only its wire types are checked, not its field numbers. */
   #skipGroup(): void {
-    for (let depth = 1; depth > 0; ) {
+    for (let depth = 1; depth > 0;) {
       this.#varint();
       const wireType = this.low & 7;
       if (wireType === wireGroup) depth++;

@@ -156,7 +156,7 @@ function decodeFields(message: JsonMessage, bytes: Uint8Array): readonly Decoded
       );
     } else if ((tag & 7) === wireBytes) {
       const length = reader.length();
-      for (const end = reader.position + length; reader.position < end; ) {
+      for (const end = reader.position + length; reader.position < end;) {
         parts.push({ field, value: scalarText(reader, field) });
       }
     } else parts.push({ field, value: scalarText(reader, field) });

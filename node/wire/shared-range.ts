@@ -35,7 +35,7 @@ export class PackedKvs {
 
   /** Copies the encoded KeyValues. */
   add(kvs: readonly Uint8Array[]): void {
-    for (let start = 0; start < kvs.length; ) {
+    for (let start = 0; start < kvs.length;) {
       let end = start;
       let bytes = 0;
       while (end < kvs.length && bytes < pieceBytes)

@@ -86,7 +86,7 @@ export async function* logOf(
   const chunks = response.setEncoding("utf8")[Symbol.asyncIterator]();
   const stall = () => response.destroy(new Error(`no data arrived within ${api.timeoutMs} ms`));
   try {
-    for (let rest = "", isDone = false; !isDone; ) {
+    for (let rest = "", isDone = false; !isDone;) {
       const timer = query["follow"] === "true" ? undefined : setTimeout(stall, api.timeoutMs);
       const { done = false, value = "" } = await chunks.next().finally(() => clearTimeout(timer));
       const lines = `${rest}${value}`.split("\n");

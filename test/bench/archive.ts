@@ -103,7 +103,7 @@ async function measureArchiving(): Promise<number> {
   const write = async (count: number) => {
     const cpu = () => Promise.all([preciseCpuSecondsOf(source.pid), preciseCpuSecondsOf(other.pid)]);
     const [before, startedMs] = [await cpu(), performance.now()];
-    for (let done = 0; done < count; ) {
+    for (let done = 0; done < count;) {
       const due = Math.min(count, Math.ceil(((performance.now() - startedMs) * rate) / 1000)) - done;
       await Promise.all([sleep(tickMs), due > 0 && client.run(due, 256, request)]);
       done += due;

@@ -69,7 +69,7 @@ export async function measureChurn(contender: Contender, rate: number, divisor: 
 async function peakBytesInUse(member: Member, end: Promise<unknown>): Promise<number> {
   const ended = Promise.allSettled([end]).then(() => true);
   let peakBytes = 0;
-  for (let hasEnded = false; !hasEnded; ) {
+  for (let hasEnded = false; !hasEnded;) {
     hasEnded = await Promise.race([ended, sleep(sampleMs, false)]);
     const status: Message = await mustCall(member, "Status", {});
     peakBytes = Math.max(peakBytes, Number(status["dbSizeInUse"]));

@@ -61,7 +61,7 @@ export async function killUnderLoad(contender: Contender, loadMs: number): Promi
 /** Reads every key with its mod revision, with pagination. */
 async function readAll(client: TestClient): Promise<Map<string, number>> {
   const stored = new Map<string, number>();
-  for (let key = "crash/"; ; ) {
+  for (let key = "crash/"; ;) {
     const outcome = await client.call("Range", { key, range_end: "crash0", limit: pageKeys });
     if (!outcome.ok) throw new Error(`reading back: ${outcome.text}`);
     const kvs = (outcome.response["kvs"] ?? []) as unknown as readonly Message[];

@@ -29,7 +29,7 @@ const self = members.findIndex(([name]) => name === flag("name"));
 
 const fileBytes = 64 << 20;
 const file = openSync(`${flag("data-dir")}/log`, constants.O_CREAT | constants.O_WRONLY | constants.O_DSYNC);
-for (let at = 0; at < fileBytes; ) at += writeSync(file, Buffer.alloc(64 << 10));
+for (let at = 0; at < fileBytes;) at += writeSync(file, Buffer.alloc(64 << 10));
 let offset = 0;
 
 function watchMessage(fields: InputMessage): Buffer {

@@ -96,7 +96,7 @@ export async function peakDuring(cluster: Cluster, work: Promise<unknown>): Prom
     () => true,
   );
   let peakMib = 0;
-  for (let isLast = false; !isLast; ) {
+  for (let isLast = false; !isLast;) {
     isLast = await Promise.race([isDone, delay(pollIntervalMs, false)]);
     for (const member of cluster.members) {
       if (member.process === undefined) continue;

@@ -32,7 +32,7 @@ export async function readIntact(dataDir: string): Promise<Intact> {
   assert.deepEqual(losses, []);
   const spans = new Map<string, Span[]>();
   withTreeFile(nodeDisk, join(dataDir, storeFile), (file) => {
-    for (const walk = new BucketTree(file, "key").walk(emptyBytes, undefined); walk.next(); ) {
+    for (const walk = new BucketTree(file, "key").walk(emptyBytes, undefined); walk.next();) {
       const { page, node } = walk;
       const [start, first] = [page.number * pageBytes, page.overflowPageOf(node)];
       const own: Span[] = [

@@ -144,7 +144,7 @@ function recordsOfCopy(path: string): unknown {
     return readStoreFile(nodeDisk, path, (reader) => {
       const records: Uint8Array[] = [];
       for (const bucket of buckets) {
-        for (const cursor = reader.cursor(bucket, { start: emptyBytes }); cursor.next(); )
+        for (const cursor = reader.cursor(bucket, { start: emptyBytes }); cursor.next();)
           records.push(cursor.key, cursor.value);
       }
       return records;

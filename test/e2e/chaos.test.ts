@@ -52,7 +52,7 @@ function descendantsOf(pid: number): readonly number[] {
     children.set(Number(parent), [...(children.get(Number(parent)) ?? []), Number(name)]);
   }
   const found: number[] = [];
-  for (let level = [pid]; level.length > 0; ) {
+  for (let level = [pid]; level.length > 0;) {
     level = level.flatMap((one) => children.get(one) ?? []);
     found.push(...level);
   }

@@ -36,7 +36,7 @@ export function markAcknowledged(traceFile: string, revision: number): void {
 export function readTrace(traceFile: string): TraceEvent[] {
   const trace = readFileSync(traceFile);
   const events: TraceEvent[] = [];
-  for (let at = 0; at < trace.length; ) {
+  for (let at = 0; at < trace.length;) {
     const kind = trace.toString("latin1", at, at + 1);
     const isSynchronous = trace[at + 1] === 1;
     const pathStart = at + headBytes;

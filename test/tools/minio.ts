@@ -163,7 +163,7 @@ async function versionsIn(
   below: { readonly Bucket: string; readonly Prefix: string },
 ): Promise<readonly ObjectVersion[]> {
   const found: ObjectVersion[] = [];
-  for (let markers = {}; ; ) {
+  for (let markers = {}; ;) {
     const page = await client.send(new ListObjectVersionsCommand({ ...below, ...markers }));
     const { Versions = [], DeleteMarkers = [] } = page;
     for (const entry of [...Versions, ...DeleteMarkers]) {

@@ -66,7 +66,7 @@ export class ResponseSizeEstimator {
   /** Runs one bounded batch: many short ranges, or a part of a long range. Returns true after the last batch. */
   step(limits: SliceLimits): boolean {
     const bytesEnd = this.#bytes + limits.bytesMax;
-    for (let records = 0; records < limits.recordsMax && this.#bytes < bytesEnd; ) {
+    for (let records = 0; records < limits.recordsMax && this.#bytes < bytesEnd;) {
       const job = this.#job;
       if (job === undefined) {
         const op = this.#ops[this.#next++];

@@ -85,7 +85,7 @@ class Harness {
   async receive({ outcome: { pieces } }: PendingRange, between = () => {}): Promise<RangeResponse> {
     assert.ok(pieces?.readMore !== undefined);
     const parts: Uint8Array[] = [];
-    for (let bytes = 0; bytes < pieces.size; ) {
+    for (let bytes = 0; bytes < pieces.size;) {
       const piece = pieces.next();
       bytes += piece?.length ?? 0;
       if (piece !== undefined) parts.push(piece);

@@ -61,7 +61,7 @@ export async function* streamRange(
   const deadline = new ReadDeadline(api.options.clock, { onStalled });
   try {
     let garbageBytes = 0;
-    for (let isDone = false; !isDone && !call.isCancelled; ) {
+    for (let isDone = false; !isDone && !call.isCancelled;) {
       isDone = await nextSlice(task).catch((error: unknown) => {
         throw task.interruption() === "gaveWay" ? apiError("compacted") : error;
       });

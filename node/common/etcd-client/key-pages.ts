@@ -37,7 +37,7 @@ export async function* pagesOf(
   options: Partial<Pick<RangeRequest, "revision" | "keysOnly">>,
 ): AsyncGenerator<KeyPage> {
   let start = span.start;
-  for (let limit = 16; ; ) {
+  for (let limit = 16; ;) {
     const page = await read(
       codecs.RangeRequest.create({ ...rangeOf({ start, end: span.end }), limit, ...options }),
     );

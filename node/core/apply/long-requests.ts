@@ -199,7 +199,7 @@ export class LongRequests {
   /** Returns the number of deleted keys. */
   *#deleteKeysOf(txn: WriteTxn, id: LeaseId): Steps<number> {
     const { lessor, budget } = this.#deps;
-    for (let deleted = 0; ; ) {
+    for (let deleted = 0; ;) {
       const lowest = yield* this.#lowestKeysOf(txn, id);
       const keys = lowest.keys();
       if (lowest.count > sortBatchesMax * keys.length) {

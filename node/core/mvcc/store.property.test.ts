@@ -250,7 +250,7 @@ function streamInChunks(harness: Harness): void {
   const expected = harness.model.range(request, endOf(request.key, request.rangeEnd), newest);
   const kvs: Uint8Array[] = [];
   const unpin = pin(harness.store, started.job);
-  for (let isDone = false; !isDone; ) {
+  for (let isDone = false; !isDone;) {
     isDone = started.job.step({
       recordsMax: 1 + harness.random.below(9),
       bytesMax: 1 + harness.random.below(4000),
@@ -376,7 +376,7 @@ function checkHistory(harness: Harness): void {
   const first = Math.max(model.compactRevision, 1);
   const from = first + harness.random.below(model.currentRevision - first + 1);
   const events: WatchEvent[] = [];
-  for (let next = from; next <= model.currentRevision; ) {
+  for (let next = from; next <= model.currentRevision;) {
     const read = store.history.readEvents(next, {
       revisionsMax: 1 + harness.random.below(3),
       bytesMax: 3000,

@@ -99,7 +99,7 @@ class Harness {
 
   finishCompaction(): void {
     const { compaction } = this.store;
-    for (let at = compaction.runBatch(limits); at === "reading" || at === "removing"; )
+    for (let at = compaction.runBatch(limits); at === "reading" || at === "removing";)
       at = compaction.runBatch(limits);
   }
 
@@ -282,7 +282,7 @@ test("ranges, hashes and compactions read a bounded number of records in each ba
     () => harness.store.compaction.runBatch(limits) === "idle",
   ];
   harness.store.compact(300);
-  for (let open = jobs; open.length > 0; ) {
+  for (let open = jobs; open.length > 0;) {
     open = open.filter((step) => {
       harness.backend.take();
       const isDone = step();

@@ -95,7 +95,7 @@ export class Sweep {
   *#run(): Steps {
     const { from, target } = this.#options;
     const end = recordKey(target + 1, 0, false);
-    for (let start = recordKey(from, 0, false); ; ) {
+    for (let start = recordKey(from, 0, false); ;) {
       const { cutAt, hasTombstone } = yield* this.#planPass({ start, end });
       const last = cutAt ?? { main: target, sub: subMax, isTombstone: false };
       yield* this.#forEachSuperseded(last, (_, { main, sub, isTombstone }) =>
@@ -220,7 +220,7 @@ export class Sweep {
 
   /** The items of a slice are collected first, because nothing may be written while a cursor is open. */
   *#scan<T>({ bucket, range, read, use, resumeAfter }: Scan<T>): Steps {
-    for (let start: Uint8Array | undefined = range.start; start !== undefined; ) {
+    for (let start: Uint8Array | undefined = range.start; start !== undefined;) {
       if (this.#budget <= 0) yield;
       const cursor = this.#options.backend.cursor(bucket, { ...range, start });
       const items: T[] = [];

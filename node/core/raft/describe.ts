@@ -38,7 +38,7 @@ const printable = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u;
 /** Returns the bytes as a double-quoted string. Bytes that are not printable UTF-8 are escaped. */
 export function quote(bytes: Uint8Array): string {
   let text = '"';
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = sequenceLength(bytes, at);
     if (length === 0) {
       text += `\\x${hex(bytes[at] as number, 2)}`;

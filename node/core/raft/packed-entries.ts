@@ -42,7 +42,7 @@ export class PackedEntries {
     const unpacked = this.#unpacked[i];
     if (unpacked !== undefined) return unpacked;
     const data = dataSlab.take(this.dataBytesAt(i));
-    for (let done = 0; done < data.length; ) {
+    for (let done = 0; done < data.length;) {
       const at = this.#offsetAt(i) + done - this.#blocksStart;
       const start = at % blockBytes;
       const block = this.#blocks[Math.floor(at / blockBytes)] as Uint8Array;
@@ -78,7 +78,7 @@ export class PackedEntries {
 
   /** Copies `data` into the blocks at `offset`, and returns the offset after it. */
   #write(offset: number, data: Uint8Array): number {
-    for (let done = 0; done < data.length; ) {
+    for (let done = 0; done < data.length;) {
       const start = (offset + done) % blockBytes;
       if (start === 0) this.#blocks.push(this.#spareBlocks.pop() ?? new Uint8Array(blockBytes));
       const length = Math.min(blockBytes - start, data.length - done);

@@ -29,7 +29,7 @@ export async function requireAuthentication({
   log,
 }: RootUserOptions): Promise<void> {
   const client = { isCancelled: false, onCancel() {} };
-  for (let failures = 0; ; ) {
+  for (let failures = 0; ;) {
     try {
       await api.readBarrier();
       if (api.replica.applier.auth.isEnabled) break;

@@ -205,7 +205,7 @@ export class HashCheck {
   async parts(last: number): Promise<boolean> {
     const { localPartHash, peerHashes } = this.#ports;
     const skipped = new Set<NodeId>();
-    for (let first = 0, attempt = 1; ; ) {
+    for (let first = 0, attempt = 1; ;) {
       const own = await localPartHash({ first, last }, attempt === 1 ? 0 : partRetryPauseMs);
       const peers = await peerHashes(own.hashRevision, { first, skipped });
       if (peers.some(({ result }) => result?.ok === false && result.reason === "compacted")) return false;

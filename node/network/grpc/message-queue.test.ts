@@ -21,7 +21,7 @@ test("messages are returned unchanged, regardless of how the input is split and 
     const bytes = Buffer.concat(sent.map(framed));
     const queue = new MessageQueue(bytesMax);
     const taken: Message[] = [];
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const end = Math.min(bytes.length, at + 1 + random.below(random.below(4) === 0 ? 16_384 : 50));
       queue.push(bytes, at, end);
       at = end;

@@ -325,7 +325,7 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
     const connection = this.#connection;
     connection.sendBody(stream, lengthPrefix(pieces.size));
     try {
-      for (let leftBytes = pieces.size; leftBytes > 0 && stream.isLocalOpen; ) {
+      for (let leftBytes = pieces.size; leftBytes > 0 && stream.isLocalOpen;) {
         const piece = pieces.next();
         leftBytes -= piece?.length ?? 0;
         if (piece !== undefined) connection.sendBody(stream, piece);

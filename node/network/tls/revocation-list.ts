@@ -46,7 +46,7 @@ function* entriesOf(list: Element): Generator<Element> {
   const [, , issuer, utcTime, generalizedTime, , , entries] = optionalFields(childrenOf(body), listTags);
   if (signature?.tag !== tags.bitString || more.length > 0 || !issuer || !(utcTime ?? generalizedTime))
     throw new Error("expected an issuer, a time and a signature");
-  for (let at = 0; entries !== undefined && at < entries.content.length; ) {
+  for (let at = 0; entries !== undefined && at < entries.content.length;) {
     const entry = elementAt(entries.content, at);
     at += entry.whole.length;
     yield entry;

@@ -96,7 +96,7 @@ export class LineFile {
   }
 
   #writeFully(descriptor: number, bytes: Uint8Array): void {
-    for (this.#writtenBytes = 0; this.#writtenBytes < bytes.length; ) {
+    for (this.#writtenBytes = 0; this.#writtenBytes < bytes.length;) {
       try {
         this.#writtenBytes += writeSync(descriptor, bytes, this.#writtenBytes);
       } catch (error) {

@@ -51,7 +51,7 @@ export class StoredSnapshot implements ByteSource {
   verifyDigest(): void {
     const sha = createHash("sha256");
     const block = new Uint8Array(blockBytes);
-    for (let position = 0; position < this.bytes; ) {
+    for (let position = 0; position < this.bytes;) {
       const read = this.read(block, position);
       if (read === 0) throw new Error(`the file ends at byte ${position}, expected ${this.bytes} bytes`);
       sha.update(block.subarray(0, read));

@@ -205,7 +205,7 @@ export class LmdbEngine implements Engine {
 
   /** Checks the pages of the live store in steps. It starts over when another store becomes live. Damage is fatal. */
   *checkPages(): Generator<void, void> {
-    for (let store: OpenStore | undefined; store !== this.#store; ) {
+    for (let store: OpenStore | undefined; store !== this.#store;) {
       store = this.#store;
       const steps = store.reader.check();
       while (store === this.#store && steps.next().done !== true) yield;

@@ -44,7 +44,7 @@ export class ReceivedFile {
 
   /** Appends bytes. Rejects on a system error, and when free disk space drops below the reserve for the WAL. */
   async write(bytes: Uint8Array): Promise<void> {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const part = bytes.subarray(at, at + bufferBytes - this.#bufferedBytes);
       this.#buffer.set(part, this.#bufferedBytes);
       this.#bufferedBytes += part.length;

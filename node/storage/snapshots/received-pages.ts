@@ -99,7 +99,7 @@ export class ReceivedPages {
   /** Splits the received chunks into whole pages. Only pages that span several chunks are copied. */
   *#wholePages(chunks: readonly Uint8Array[]): Generator<Uint8Array> {
     for (const chunk of chunks) {
-      for (let at = 0; at < chunk.length; ) {
+      for (let at = 0; at < chunk.length;) {
         const part = chunk.subarray(at, at + pageBytes - this.#partialBytes);
         at += part.length;
         if (part.length === pageBytes) {

@@ -69,7 +69,7 @@ function* blocksOf(disk: Disk, segments: readonly OpenSegment[]): Generator<read
   const frame = new Frame();
   let crc: number | undefined;
   for (const { file, bytes } of segments) {
-    for (let position = 0, wantedBytes = blockBytes; ; ) {
+    for (let position = 0, wantedBytes = blockBytes; ;) {
       const buffer = new Uint8Array(wantedBytes);
       const block = buffer.subarray(0, disk.pread(file, buffer, position));
       const records: WalItem[] = [];

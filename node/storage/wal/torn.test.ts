@@ -252,7 +252,7 @@ function withoutMarks(bytes: Uint8Array): Uint8Array {
   const result = new Uint8Array(bytes.length);
   const view = new DataView(bytes.buffer, bytes.byteOffset);
   let target = 0;
-  for (let at = 0; view.getUint32(at, true) !== 0; ) {
+  for (let at = 0; view.getUint32(at, true) !== 0;) {
     const length = view.getUint32(at, true);
     const end = at + 8 + Math.ceil(length / 8) * 8;
     const isSyncMark = bytes[at + 9] === 4 && length > 12;

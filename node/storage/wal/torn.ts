@@ -70,7 +70,7 @@ export function hasLostSector(bytes: Uint8Array, offset: number): boolean {
   const end = frameEnd(bytes, offset);
   // The length field is within one sector, so a torn write leaves it complete or zero, but never invalid.
   if (end === undefined) return false;
-  for (let start = offset; start < end; ) {
+  for (let start = offset; start < end;) {
     const sectorEnd = Math.min(end, (Math.floor(start / sectorBytes) + 1) * sectorBytes);
     if (lastNonZero(bytes.subarray(0, sectorEnd), start) === start) return true;
     start = sectorEnd;

@@ -100,7 +100,7 @@ function doubtOf(ranges: readonly RangeState[]): string | undefined {
 }
 
 function* lastEventsOf({ history, currentRevision: revision }: Store) {
-  for (let sub: number | undefined = 0; sub !== undefined; ) {
+  for (let sub: number | undefined = 0; sub !== undefined;) {
     const { events, nextSub } = history.readPart({ revision, sub }, sliceLimits);
     for (const { event } of events) yield event;
     sub = nextSub;

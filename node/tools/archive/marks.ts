@@ -54,7 +54,7 @@ async function bisect(
   { first, last }: { readonly first: number; readonly last: number },
   isBefore: (header: SegmentHeader) => boolean,
 ): Promise<undefined> {
-  for (let [low, high] = [first, last]; low <= high; ) {
+  for (let [low, high] = [first, last]; low <= high;) {
     const middle = Math.floor((low + high) / 2);
     let header: SegmentHeader | undefined;
     for (let sequence = middle; header === undefined; sequence--) {

@@ -181,7 +181,7 @@ async function takeBases(context: Context): Promise<never> {
     `${base.recipients}` === `${packing.recipients}`;
   // Compare the settings only at startup, or two archivers with different settings would take snapshots forever.
   needs.base ||= !hasSettings(state()?.bases.at(-1));
-  for (let failures = 0; ; ) {
+  for (let failures = 0; ;) {
     // Reread the overview when a new clock period starts, because the archiver's lag is computed from it.
     if ((state()?.tail ?? writer.tail).period?.sequence !== writer.tail.period?.sequence)
       await context.withRetry(() => context.refresh("end"));

@@ -91,7 +91,7 @@ export async function stateOf(archive: Archive, range: Range, scope: ListScope):
     tails.set(lastSequence, tail);
   }
   const spans: Span[] = [];
-  for (let rest = bases; rest[0] !== undefined; ) {
+  for (let rest = bases; rest[0] !== undefined;) {
     const [base] = rest;
     const hole = holes.find(([, last]) => last >= base.sequence);
     const end = hole === undefined ? lastSequence : hole[0] - 1;

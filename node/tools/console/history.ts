@@ -25,7 +25,7 @@ function ignoreCompacted(error: unknown): undefined {
 /** Lists the versions from a revision back to the key's creation, with one Range request per version. */
 export async function versions(key: Uint8Array, revision: number, task: Task): Promise<Versions> {
   const items: Version[] = [];
-  for (let at = revision; items.length < versionsPerPage; ) {
+  for (let at = revision; items.length < versionsPerPage;) {
     const found = await keyAt(key, at, task).catch(ignoreCompacted);
     if (found === undefined) return { items, end: "compacted" };
     const { kv, readableAt } = found;

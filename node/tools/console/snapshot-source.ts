@@ -114,7 +114,7 @@ export class SnapshotSource implements Source {
 
   async *changesOf({ start, end }: Span, startRevision: number, stop: AbortSignal): AsyncGenerator<KeyValue> {
     const { history, compactRevision, currentRevision } = this.#replay.store;
-    for (let next = Math.max(startRevision, compactRevision); next <= currentRevision; ) {
+    for (let next = Math.max(startRevision, compactRevision); next <= currentRevision;) {
       await nextTurn(undefined, { signal: stop });
       const { revisions, nextRevision } = history.readEvents(next, historySlice);
       for (const { key, kv } of revisions.flatMap(({ events }) => events))

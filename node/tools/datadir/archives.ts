@@ -56,7 +56,7 @@ export function* blocksOf(range: FileRange): Generator<Uint8Array> {
 
 /** Splits zstd data into frames (RFC 8878, 3.1). Node's decoder stops after one, but parallel compressors write many. */
 function* zstdFrames(range: FileRange): Generator<FileRange> {
-  for (let start = 0; start < range.bytes; ) {
+  for (let start = 0; start < range.bytes;) {
     const header = readAll(range, start, 8);
     const isSkippable = header.readUInt32LE(0) >>> 4 === 0x184d2a5;
     if (isSkippable) {
@@ -68,7 +68,7 @@ function* zstdFrames(range: FileRange): Generator<FileRange> {
     const sizeBytes = flags >> 6 === 0 ? Number(isSingleSegment) : 1 << (flags >> 6);
     const dictionaryBytes = (1 << (flags & 3)) >> 1;
     let end = start + 5 + Number(!isSingleSegment) + dictionaryBytes + sizeBytes;
-    for (let isLast = false; !isLast; ) {
+    for (let isLast = false; !isLast;) {
       const block = readAll(range, end, 3).readUIntLE(0, 3);
       const isRunOfOneByte = (block & 6) === 2;
       end += 3 + (isRunOfOneByte ? 1 : block >> 3);
@@ -85,7 +85,7 @@ export function tarFiles(range: FileRange): readonly ArchivedFile[] {
   const files: ArchivedFile[] = [];
   // A GNU or pax extended header before a file holds the values that do not fit into the file's header.
   let extended: { name?: string | undefined; bytes?: string | undefined } = {};
-  for (let at = 0; at < range.bytes; ) {
+  for (let at = 0; at < range.bytes;) {
     const header = readAll(range, at, 512);
     if (header[0] === 0) break;
     const type = header.toString("latin1", 156, 157);
@@ -120,7 +120,7 @@ const zip64Marker = 0xffff_ffff;
 /** Returns the files of a zip archive, from its central directory. Throws as `tarFiles` does. */
 export function zipFiles(range: FileRange): readonly ArchivedFile[] {
   const files: ArchivedFile[] = [];
-  for (let at = centralDirectoryOf(range); readAll(range, at, 4).toString("latin1") === "PK\x01\x02"; ) {
+  for (let at = centralDirectoryOf(range); readAll(range, at, 4).toString("latin1") === "PK\x01\x02";) {
     const header = readAll(range, at, 46);
     const [nameBytes, extraBytes] = [header.readUInt16LE(28), header.readUInt16LE(30)];
     const name = readAll(range, at + 46, nameBytes).toString();

@@ -32,7 +32,7 @@ export class UndoPlan {
 
   *steps(): Generator<Step> {
     const head = Buffer.alloc(headerBytes);
-    for (let at = 0; at < this.#bytes; ) {
+    for (let at = 0; at < this.#bytes;) {
       at += nodeDisk.pread(this.#file, head, at);
       const record = new Uint8Array(head.readUInt32LE(1));
       at += nodeDisk.pread(this.#file, record, at);

@@ -111,7 +111,7 @@ export function* keysInStore(reader: BackendReader, span: Span, revision: number
   const walk = new VersionWalk(reader, ofClientKeys({ ...span, revision }));
   while (!walk.isDone) {
     const page: Uint8Array[] = [];
-    for (let bytes = 0; bytes < pageBytes && page.length < pageKeysMax && walk.next(); ) {
+    for (let bytes = 0; bytes < pageBytes && page.length < pageKeysMax && walk.next();) {
       const record = recordAt(reader, walk.version);
       page.push(record);
       bytes += record.length;

@@ -283,7 +283,7 @@ export const watchCases: readonly Case[] = [
       watch.create({ key: "h", range_end: "i", start_revision: t.base + 1 });
       await watch.next({ created: true });
       const counts: number[] = [];
-      for (let seen = 0; seen < 2_240; ) {
+      for (let seen = 0; seen < 2_240;) {
         const { events } = await watch.next({ created: undefined, canceled: undefined }, undefined, {
           isQuiet: true,
         });

@@ -73,7 +73,7 @@ test("Kubernetes objects are decoded as kube-apiserver returns them, and Secrets
     served.set(object.metadata.uid, object);
   const kinds = new Set<string>();
   let compared = 0;
-  for (let start: string | undefined = ""; start !== undefined; ) {
+  for (let start: string | undefined = ""; start !== undefined;) {
     const { items, next }: { items: readonly string[]; next: string } = await api(console, "search", {
       pattern: "/registry/*",
       start,

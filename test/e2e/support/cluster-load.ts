@@ -91,7 +91,7 @@ export class ClusterLoad {
 /** Reads the mod revision of every key, with pagination. */
 async function readAll({ client }: TestMember): Promise<Map<string, number>> {
   const stored = new Map<string, number>();
-  for (let key = prefix; ; ) {
+  for (let key = prefix; ;) {
     const response = await succeed(client, "Range", { key, range_end: prefixEnd, limit: pageKeys });
     const kvs = (response["kvs"] ?? []) as readonly Message[];
     for (const kv of kvs) stored.set(textOf(kv), Number(kv["mod_revision"]));

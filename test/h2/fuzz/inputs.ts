@@ -162,7 +162,7 @@ export function mutate(random: Random, input: Uint8Array, other: Uint8Array): Bu
 export function split(random: Random, bytes: Uint8Array): Uint8Array[] {
   const chunks: Uint8Array[] = [];
   const sizeMax = pick(random, [1, 3, 10, 100, 1000]);
-  for (let offset = 0; offset < bytes.length; ) {
+  for (let offset = 0; offset < bytes.length;) {
     const size = 1 + random.below(sizeMax);
     chunks.push(bytes.subarray(offset, offset + size));
     offset += size;

@@ -158,7 +158,7 @@ export class Changes {
 
   #newFilter(): BloomFilter {
     const filter = new BloomFilter(bloomFilterBytes);
-    for (const cursor = this.#sorted.cursor(fullRange); cursor.next(); ) filter.add(cursor.key);
+    for (const cursor = this.#sorted.cursor(fullRange); cursor.next();) filter.add(cursor.key);
     return filter;
   }
 
@@ -210,7 +210,7 @@ export class Changes {
     this.#sortPending();
     if (this.#cachedOrder.count === this.count) return this.#cachedOrder.positions;
     const positions: number[] = [];
-    for (const cursor = this.#sorted.cursor(fullRange); cursor.next(); ) {
+    for (const cursor = this.#sorted.cursor(fullRange); cursor.next();) {
       positions.push(decodePosition(cursor.value));
     }
     this.#cachedOrder = { count: this.count, positions };

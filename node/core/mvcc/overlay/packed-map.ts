@@ -66,7 +66,7 @@ export class PackedMap {
     count: number,
     visit: (key: Uint8Array, value: Uint8Array | null) => void,
   ): Uint8Array | undefined {
-    for (let left = count; ; ) {
+    for (let left = count; ;) {
       const { p, i } = this.#lowerBound(start);
       const page = this.#pages[p];
       if (page === undefined || left === 0) return page?.keyAt(i);

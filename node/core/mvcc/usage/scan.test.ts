@@ -187,7 +187,7 @@ test("the pages of a key listing or search add up to the full result, and nextKe
       start: (options: ScanOptions & { readonly batchVersionsMax: number }) => Scan<Page<Item>>,
     ): Item[] => {
       const items: Item[] = [];
-      for (let key: Uint8Array | undefined = parent.prefix; key !== undefined; ) {
+      for (let key: Uint8Array | undefined = parent.prefix; key !== undefined;) {
         const spans = readable.within(key, prefixEnd(parent.prefix));
         const page: Page<Item> = harness.run({ spans, limit, hasWrites: false }, start);
         assert.ok(page.items.length <= limit);

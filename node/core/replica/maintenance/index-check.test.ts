@@ -31,7 +31,7 @@ function filled() {
 }
 
 function check(backend: Overlay): readonly string[] {
-  for (const steps = checkIndex(backend); ; ) {
+  for (const steps = checkIndex(backend); ;) {
     const step = steps.next();
     if (step.done === true) return step.value;
   }

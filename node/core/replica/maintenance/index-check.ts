@@ -44,7 +44,7 @@ function* scan(
   bucket: Bucket,
   check: (key: Uint8Array, value: Uint8Array) => void,
 ): Generator<void> {
-  for (let start: Uint8Array | undefined = emptyBytes; start !== undefined; ) {
+  for (let start: Uint8Array | undefined = emptyBytes; start !== undefined;) {
     const cursor = reader.cursor(bucket, { start });
     start = undefined;
     for (let count = 1; start === undefined && cursor.next(); count++) {

@@ -69,7 +69,7 @@ class Link {
     this.roundTrips += 1;
     for (const arrive of this.#down.splice(0)) arrive();
     // The streams send one frame each in round-robin order, as real clients do.
-    for (let isSending = true; isSending; ) {
+    for (let isSending = true; isSending;) {
       isSending = false;
       for (const upload of this.uploads) if (this.send(upload)) isSending = true;
     }

@@ -22,7 +22,7 @@ function dataIn(sender: Sender): Buffer[] {
   sender.pump();
   const bytes = Buffer.concat(sender.output.take());
   const bodies: Buffer[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = uint32At(bytes, at) >>> 8;
     const body = bytes.subarray(at + frameHeadBytes, at + frameHeadBytes + length);
     if (bytes[at + 3] === FrameType.data) bodies.push(body);

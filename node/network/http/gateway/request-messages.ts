@@ -40,7 +40,7 @@ export async function* messagesOf(
       });
       if (next.done === true) break;
       const chunk = next.value;
-      for (let at = 0; at < chunk.length; ) {
+      for (let at = 0; at < chunk.length;) {
         const end = scanner.scan(chunk, at);
         if (end === undefined) {
           if (!scanner.isBegun) break;

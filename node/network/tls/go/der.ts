@@ -22,7 +22,7 @@ export const tags = {
 /** Returns the consecutive elements in these bytes. Throws when the bytes are not DER. */
 function elementsIn(bytes: Uint8Array): readonly Element[] {
   const elements: Element[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const element = elementAt(bytes, at);
     elements.push(element);
     at += element.whole.length;

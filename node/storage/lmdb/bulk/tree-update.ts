@@ -173,7 +173,7 @@ export class TreeUpdate {
   /** Spreads nodes evenly over new pages of this height, and adds those to `#subtrees`. */
   #writePages(height: number, nodes: readonly Uint8Array[]): void {
     const isBranch = height > 1;
-    for (let start = 0, bytesLeft = bytesOf(nodes); start < nodes.length; ) {
+    for (let start = 0, bytesLeft = bytesOf(nodes); start < nodes.length;) {
       const group = nodes.slice(start, endOfPage(nodes, { start, bytesLeft, isBranch }));
       const first = group[0] as Uint8Array;
       const key = keyOf(first);

@@ -71,7 +71,7 @@ export class PageCopy {
     let from: Uint8Array = emptyBytes;
     const firstTxnId = file.transactionId;
     this.#recordCount = 0;
-    for (let isRenewed = true; isRenewed; ) {
+    for (let isRenewed = true; isRenewed;) {
       isRenewed = false;
       const { transactionId } = file;
       const root = file.root(bucket)?.page;

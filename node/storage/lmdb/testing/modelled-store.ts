@@ -33,7 +33,7 @@ export function keysOf(records: Records, bucket: Bucket): Uint8Array[] {
 export function assertHolds(reader: BackendReader, expected: Records, label: string): void {
   const found: Records = new Map();
   for (const bucket of buckets) {
-    for (const cursor = reader.cursor(bucket, { start: emptyBytes }); cursor.next(); ) {
+    for (const cursor = reader.cursor(bucket, { start: emptyBytes }); cursor.next();) {
       applyTo(found, [{ bucket, key: cursor.key, value: cursor.value }]);
       assert.ok(reader.get(bucket, cursor.key) !== undefined, `${label}: a search misses a key`);
     }

@@ -58,7 +58,7 @@ async function post<Result>(
     throw new Error(body.error);
   }
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
-  for (let rest = ""; ; ) {
+  for (let rest = ""; ;) {
     const { done, value = "\n" } = await reader.read().catch(throwOffline);
     const texts = value.split("\n");
     texts[0] = rest + texts[0];

@@ -158,7 +158,7 @@ export class Catalog {
     let readableCount = firstDataPage;
     // bbolt grows its file ahead of need, so zeros after the last page in use are no damage.
     let usedCount = file.metas[0]?.pages ?? firstDataPage;
-    for (let number = firstDataPage; number < file.pageCount; ) {
+    for (let number = firstDataPage; number < file.pageCount;) {
       const page = file.page(number);
       const bytes =
         page?.bytes ?? file.read(number * file.pageBytes, file.pagesToNextHeader(number) * file.pageBytes);

@@ -109,7 +109,7 @@ export class StoreFile {
   recordsIn(bytes: Buffer, start: number, bucket?: Bucket): { records: LeafRecord[]; isWhole: boolean } {
     const records: LeafRecord[] = [];
     let isWhole = true;
-    for (let node = start; node < pageBytes; ) {
+    for (let node = start; node < pageBytes;) {
       const known = bucket ?? records[0]?.bucket;
       const found = this.recordAt(bytes, node, known === undefined ? buckets : [known]);
       if (found === undefined) isWhole = false;
