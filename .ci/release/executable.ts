@@ -8,8 +8,6 @@ import { capture, checkout } from "./run.ts";
 /** Node looks for this marker in its own file, which postject changes. */
 const fuse = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";
 
-const bcryptPackage = join(checkout, "node_modules", "@node-rs", "bcrypt");
-
 export interface ExecutableOptions {
   /** The `dist` directory of node/build.mjs. */
   readonly dist: string;
@@ -35,7 +33,6 @@ export function buildExecutable({ dist, platform, scratch }: ExecutableOptions, 
       "koffi.node": download(`@koromix/koffi-linux-${arch}`, `linux_${arch}/koffi.node`),
       "lmdb.node": download(`@lmdb/lmdb-linux-${arch}`, "node.napi.glibc.node"),
       "bcrypt.node": download(`@node-rs/bcrypt-linux-${arch}-gnu`, `bcrypt.linux-${arch}-gnu.node`),
-      "bcrypt-api.cjs": join(bcryptPackage, "api.cjs"),
       "crc32.node": download(`@node-rs/crc32-linux-${arch}-gnu`, `crc32.linux-${arch}-gnu.node`),
     },
   };
@@ -52,11 +49,12 @@ export function buildExecutable({ dist, platform, scratch }: ExecutableOptions, 
 
 /** Returns the license of etcdlike, and those of everything that the executable contains. */
 export function licensesOfExecutable({ dist, platform, scratch }: ExecutableOptions): string {
+  const bcrypt = join(checkout, "node_modules", "@node-rs", "bcrypt");
   const files = {
     etcdlike: join(checkout, "LICENSE"),
     Node: join(downloadLocked(`node-linux-${nodeArchOf(platform)}`, scratch), "LICENSE"),
-    "@node-rs/bcrypt and @node-rs/crc32": join(bcryptPackage, "LICENSE"),
-    "rust-bcrypt": join(bcryptPackage, "LICENSE.rust-bcrypt"),
+    "@node-rs/bcrypt and @node-rs/crc32": join(bcrypt, "LICENSE"),
+    "rust-bcrypt": join(bcrypt, "LICENSE.rust-bcrypt"),
     LMDB: join(checkout, "node_modules/lmdb/dependencies/lmdb/libraries/liblmdb/LICENSE"),
     "Bundled packages": join(dist, "node", "LICENSES"),
   };

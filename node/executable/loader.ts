@@ -22,8 +22,7 @@ const glue: Readonly<Record<string, string>> = {
   "koffi.cjs": `module.exports = ${loadAddonCode}("koffi");`,
   "lmdb.cjs": `module.exports = ${loadAddonCode}("lmdb");`,
   "crc32.cjs": `module.exports = ${loadAddonCode}("crc32");`,
-  "bcrypt.mjs": `import wrap from "./bcrypt-api.cjs";
-    export const { hash, verify } = wrap(${loadAddonCode}("bcrypt"));`,
+  "bcrypt.mjs": `export const { hash, verify } = ${loadAddonCode}("bcrypt");`,
   // In the main script itself, import() finds only Node's own modules.
   "import.mjs": "export const importModule = (url) => import(url);",
 };
