@@ -137,7 +137,9 @@ test("a Secret stored as protobuf, JSON or YAML is masked in every format, even 
     '{"apiVersion":"v1","kind":"Secret","metadata":{"annotations":{"a":"hunter2"}},"data":{"p":"aHVudGVyMg=="}}';
   const yaml = "apiVersion: v1\nkind: Secret\nstringData:\n  p: hunter2\n";
   const tooLargeToParse = `${yaml}  padding: ${"x".repeat(300_000)}\n`;
-  const plain = [secret, secret.subarray(0, -1), json, json.slice(0, -1), yaml, tooLargeToParse];
+  const withoutKind = ["apiVersion: v1\ndata:\n  p: aHVudGVyMg==\n", json.replace("Secret", "Secrxt")];
+  const damaged = [secret.subarray(0, -1), json.slice(0, -1), ...withoutKind];
+  const plain = [secret, json, yaml, tooLargeToParse, ...damaged];
   const unreadable = [frameOf(0, secret).subarray(0, -1), frameOf(2, secret)];
   for (const value of [...plain, ...plain.map((one) => compressed(one)), frameOf(0, secret), ...unreadable]) {
     for (const format of formats) {
@@ -147,6 +149,12 @@ test("a Secret stored as protobuf, JSON or YAML is masked in every format, even 
     }
   }
   assert.match(shown(secret).text, /name: login\ndata:\n {2}password: \(masked\)/);
+});
+
+test("below /secrets/, a value that is no Kubernetes object is masked as a whole, and an encrypted one is not", () => {
+  for (const value of ["hunter2", '{"metadata":"hunter2"}', '["hunter2"]', "type: hunter2\nb: c\n"])
+    assert.equal(shown(value, "json", "/app/secrets/db").text, '"(masked)"');
+  assert.equal(shown("k8s:enc:aescbc:v1:key:x", "text", "/registry/secrets/default/login").secret, "none");
 });
 
 test("a compressed object is decoded, and its description says so or why it cannot be read", () => {

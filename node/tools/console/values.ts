@@ -108,9 +108,6 @@ function plainContentOf(key: Uint8Array, value: Uint8Array): Content {
   const { apiVersion, kind } = object ?? JSON.parse(json ?? "{}");
   const hasKind = typeof apiVersion === "string" && typeof kind === "string";
   const isEncrypted = text.startsWith("k8s:enc:");
-  // A damaged Secret cannot be parsed, and a large one in YAML is not.
-  const isUnreadableSecret =
-    isKeyOfSecret(key) && (text.startsWith("k8s\0") || (json === undefined && !isEncrypted));
   return {
     text,
     json,
@@ -120,7 +117,8 @@ function plainContentOf(key: Uint8Array, value: Uint8Array): Content {
       : hasKind
         ? `${apiVersion} ${kind}`.slice(0, 200)
         : "",
-    isSecret: (apiVersion === "v1" && kind === "Secret") || isUnreadableSecret,
+    // The key decides too, because a damaged Secret may have lost its kind, and a large one in YAML is not parsed.
+    isSecret: (apiVersion === "v1" && kind === "Secret") || (isKeyOfSecret(key) && !isEncrypted),
   };
 }
 
@@ -169,6 +167,7 @@ function looksLikeYaml(text: string): boolean {
 /** Masks a Secret's data, and also its annotations, where `kubectl apply` keeps a copy of the data. */
 function maskedJson(json: string | undefined): string {
   const { apiVersion, kind, metadata, type, data, stringData } = parseExact(json ?? "{}");
+  if (typeof apiVersion !== "string") return JSON.stringify(mask);
   const masked = (fields: unknown) =>
     typeof fields === "object" && fields !== null
       ? Object.fromEntries(Object.keys(fields).map((name) => [name, mask]))
