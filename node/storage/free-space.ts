@@ -6,13 +6,17 @@ import { statfs } from "../lib/thread-pool.ts";
 /** The disk space that must stay free. It covers a store file's page overhead, and WAL growth during the write. */
 export const diskReserveBytes = 64 * 1024 * 1024;
 
-/** A volume of 1 GiB has a little less in its file system. */
-const smallVolumeBytes = 900 * 1024 * 1024;
+const threeSegmentsBytes = 3 * 64 * 1024 * 1024;
 
-/** True if a quarter of the volume, which the operator reserves for the WAL, is too little for three of its segments. */
-export function isSmallVolume(dir: string): boolean {
-  const { blocks, bsize } = statfsSync(dir);
-  return blocks * bsize < smallVolumeBytes;
+/** Returns the size of the file system that holds `dir`, without the blocks that only root may use. */
+export function capacityBytesOf(dir: string): number {
+  const { blocks, bfree, bavail, bsize } = statfsSync(dir);
+  return (blocks - (bfree - bavail)) * bsize;
+}
+
+/** True if three WAL segments fit beside a store at its quota and the copy that a defragmentation writes. */
+export function hasRoomForThirdSegment(capacityBytes: number, quotaBytes: number | undefined): boolean {
+  return quotaBytes !== undefined && 2 * quotaBytes + diskReserveBytes + threeSegmentsBytes <= capacityBytes;
 }
 
 export type GetFreeBytes = (dir: string) => Promise<number>;
