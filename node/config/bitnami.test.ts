@@ -7,6 +7,7 @@ const files: Readonly<Record<string, string>> = {
   "/password": "hunter2\r\n\n",
   "/empty": "\n",
   "/etcd.yaml": "name: from-file\n",
+  "/password.yaml": "root-password: hunter2\n",
 };
 const bitnami = { ETCDLIKE_IMAGE: "bitnami" };
 const open = { ...bitnami, ALLOW_NONE_AUTHENTICATION: "yes" };
@@ -37,6 +38,8 @@ test("a variable of Bitnami's image that would be ignored is rejected with its r
   for (const [variable, value, remedy] of [
     ["ETCD_ROOT_PASSWORD", "hunter2", /etcdlike-bitnami.*auth enable/],
     ["ETCD_ROOT_PASSWORD_FILE", "/password", /etcdlike-bitnami/],
+    ["ETCD_ROOT_PASSWD", "hunter2", /did you mean ETCD_ROOT_PASSWORD\?/],
+    ["ETCD_ROOT_PW", "hunter2", /did you mean ETCD_ROOT_PASSWORD\?/],
     ["ETCD_CFG_CLIENT_CERT_AUTH", "true", /rename it to ETCD_CLIENT_CERT_AUTH,/],
     ["ETCD_START_FROM_SNAPSHOT", "yes", /snapshot restore/],
     ["ETCD_DISASTER_RECOVERY", "TRUE", /snapshot restore/],
@@ -51,12 +54,18 @@ test("a variable of Bitnami's image that would be ignored is rejected with its r
   }
 });
 
-test("variables that are empty, off, or set by Kubernetes for a Service do not keep a member from starting", () => {
+test("a root password in the configuration file is rejected", () => {
+  assert.match(errorOf({}, ["--config-file=/password.yaml"]), /root-password.*auth enable/);
+});
+
+test("variables that are empty, off, paths of a wrapper or set by Kubernetes do not keep a member from starting", () => {
   const config = configOf({
     ALLOW_NONE_AUTHENTICATION: "yes",
     ETCD_ROOT_PASSWORD: "",
     ETCD_START_FROM_SNAPSHOT: "no",
     ETCD_DISASTER_RECOVERY: "false",
+    ETCD_CFG_DIR: "/etc/etcd",
+    ETCD_CFG_FILE: "/etc/etcd.conf",
     ETCD_CFG_SERVICE_HOST: "10.0.0.1",
     ETCD_CFG_PORT_2379_TCP_ADDR: "10.0.0.1",
   });

@@ -38,7 +38,10 @@ function remedyFor(variable: string, value: string, isBitnami: boolean): string 
       ? undefined
       : 'use the image etcdlike-bitnami, or remove the variable and turn on authentication with "etcdctl auth enable"';
   }
-  if (variable.startsWith("ETCD_CFG_"))
+  if (/^ETCD_ROOT_(PASS|PW)/.test(variable))
+    return `did you mean ${passwordVariable}? Only the image etcdlike-bitnami reads that variable`;
+  // These three name no setting, and start scripts use them for their own paths.
+  if (/^ETCD_CFG_(?!(DIR|FILE|PATH)$)/.test(variable))
     return `rename it to ${variable.replace("_CFG", "")}, or put the setting into the file of --config-file`;
   if (variable === "ETCD_START_FROM_SNAPSHOT" || variable === "ETCD_DISASTER_RECOVERY") {
     return isOn(value)

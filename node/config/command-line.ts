@@ -2,6 +2,7 @@
 // report an error. This module has no side effects: the caller prints, logs and exits.
 
 import { describeSystemError } from "../lib/text/system-errors.ts";
+import { withoutUrlLogins } from "../lib/text/url-logins.ts";
 import { buildVersion, compatibleVersion, compatibleVersions } from "../lib/version.ts";
 import {
   bitnamiEnvironment,
@@ -79,15 +80,18 @@ export function decide({ argv, environment, readFile, listDir = () => [] }: Comm
     const config = buildConfig(settings, { notices, isFile, rootPassword });
     if (!chosen.get("data-dir")) {
       const ignoredDataDir = environment[environmentName("data-dir")];
+      const setting = isFile ? `data-dir in ${path}` : "--data-dir";
       rejectEmptyStoreBesideData(
-        { dataDir: config.dataDir, memberName: config.name, ignoredDataDir },
+        { dataDir: config.dataDir, memberName: config.name, ignoredDataDir, setting },
         listDir,
       );
     }
     return { kind: "run", config, notices };
   } catch (error) {
-    if (error instanceof UsageError) return { kind: "usage", text: briefUsage(error.message) };
-    if (error instanceof ConfigError) return { kind: "invalid", error: error.message, notices, log };
+    if (error instanceof UsageError)
+      return { kind: "usage", text: briefUsage(withoutUrlLogins(error.message)) };
+    if (error instanceof ConfigError)
+      return { kind: "invalid", error: withoutUrlLogins(error.message), notices, log };
     throw error;
   }
 }

@@ -27,6 +27,7 @@ test("the notices about environment variables have no secret", () => {
     ETCD_DISCOVERY_USER: "root:hunter2",
     ETCD_DISCOVERY_PASSWORD: "hunter2",
     ETCD_PASSWORD: "hunter2",
+    ETCD_ADMIN_PW: "hunter2",
     ETCD_USERNAME: "root:hunter2",
     ETCD_EXTRA_AUTH_FLAGS: "--user root:hunter2",
     ETCD_BACKUP_SECRET: "hunter2",
@@ -37,4 +38,16 @@ test("the notices about environment variables have no secret", () => {
   const text = JSON.stringify(decision.notices);
   assert.doesNotMatch(text, /hunter2/);
   for (const name of Object.keys(environment)) assert.ok(text.includes(name), name);
+});
+
+test("the error about a rejected URL has no login", () => {
+  const url = "http://me:hunter2@127.0.0.1";
+  for (const input of [
+    { argv: [`--advertise-client-urls=${url}`], environment: {} },
+    { argv: [], environment: { ETCD_ADVERTISE_CLIENT_URLS: url } },
+  ]) {
+    const text = JSON.stringify(decide({ ...input, readFile: () => assert.fail("there is no file") }));
+    assert.match(text, /invalid value/);
+    assert.doesNotMatch(text, /hunter2/);
+  }
 });

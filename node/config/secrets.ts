@@ -1,20 +1,20 @@
 // Removes secrets from the arguments and the environment variables that a member logs at startup.
 
-const hidden = "<redacted>";
+import { redacted, withoutUrlLogins } from "../lib/text/url-logins.ts";
 
 const secretFlags = ["discovery-password", "discovery-user"];
 
 /** Nothing is known about an unrecognized variable, so a name that only suggests a secret hides its value. */
-const secretName = /PASS|PWD|SECRET|TOKEN|KEY|CRED|AUTH|USER|LOGIN/i;
+const secretName = /PASS|PWD|_PW|SECRET|TOKEN|KEY|CRED|AUTH|USER|LOGIN/i;
 
 /** Returns the value of a flag, or of its variable, as it may be logged. */
 export function loggedFlagValue(flag: string, value: string): string {
-  return secretFlags.includes(flag) ? hidden : withoutUrlLogins(value);
+  return secretFlags.includes(flag) ? redacted : withoutUrlLogins(value);
 }
 
 /** Returns the value of a variable that belongs to no flag, as it may be logged. */
 export function loggedUnknownValue(variable: string, value: string): string {
-  return value !== "" && secretName.test(variable) ? hidden : withoutUrlLogins(value);
+  return value !== "" && secretName.test(variable) ? redacted : withoutUrlLogins(value);
 }
 
 /** Returns the command line as it may be logged. */
@@ -25,8 +25,4 @@ export function loggedArguments(argv: readonly string[]): readonly string[] {
     if (start === undefined || secretFlags.includes(flagBefore)) return loggedFlagValue(flagBefore, word);
     return `${start}${loggedFlagValue(flag, value)}`;
   });
-}
-
-function withoutUrlLogins(text: string): string {
-  return text.replace(/(?<=:\/\/)[^/\s]*@/g, `${hidden}@`);
 }

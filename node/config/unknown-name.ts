@@ -25,6 +25,7 @@ export function unknownKeyError(key: string, value: YamlValue): string | undefin
     .toLowerCase();
   const path = sectionKeyPaths.get(name);
   if (path !== undefined) return `use ${path} instead`;
+  if (/^root-(pass|pw)/.test(name)) return 'turn on authentication with "etcdctl auth enable" instead';
   const suggestion = closest(name, sensitiveNames);
   if (suggestion !== undefined) return `did you mean "${suggestion}"?`;
   // A value with a YAML anchor only exists to be referenced elsewhere in the file.

@@ -32,6 +32,10 @@ test("a member does not create a store in its default directory while a usual di
     "/var/lib/etcd/m1.etcd",
     "/var/lib/etcd",
     "/var/lib/etcd/default",
+    "/var/lib/etcd/default.etcd",
+    "/var/lib/etcdlike",
+    "/var/lib/etcdlike/m1.etcd",
+    "/var/lib/etcdlike/default.etcd",
   ]) {
     for (const file of ["snap/db", "wal/0-0.wal", "CURRENT"]) {
       const error = errorOn({ paths: [`${dir}/member/${file}`], argv: ["--name=m1"] });
@@ -45,6 +49,18 @@ test("the error lists every directory with a store, and counts an unreadable one
   assert.match(
     error ?? "",
     /data may hold a store \(permission denied\), and \/var\/lib\/etcd holds a store/,
+  );
+});
+
+test("the error names a directory once, the image that writes it, and a setting that has an effect", () => {
+  const paths = ["/var/lib/etcdlike/default.etcd/member/CURRENT"];
+  assert.match(
+    errorOn({ paths }) ?? "",
+    /while [^ ]+ holds a store: set --data-dir .* the image etcdlike has/,
+  );
+  assert.match(
+    errorOn({ paths, argv: ["--config-file=/etcd.yaml"] }) ?? "",
+    /set data-dir in \/etcd.yaml to/,
   );
 });
 

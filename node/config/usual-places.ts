@@ -6,6 +6,9 @@ import { describeSystemError } from "../lib/text/system-errors.ts";
 import { bitnamiConfigFile, bitnamiDataDir } from "./bitnami.ts";
 import { ConfigError } from "./sources.ts";
 
+/** The working directory of etcdlike's own image and systemd unit. */
+const ownParentDir = "/var/lib/etcdlike";
+
 /** Returns the names in a directory. Throws Node's error when it cannot be read. */
 export type ListDir = (path: string) => readonly string[];
 
@@ -15,23 +18,29 @@ export interface DefaultDataDir {
   readonly memberName: string;
   /** A directory that the user has named in a setting that has no effect. */
   readonly ignoredDataDir: string | undefined;
+  /** The flag or the file key with which the user can choose a directory. */
+  readonly setting: string;
 }
 
 /** Throws a ConfigError if `dataDir` has no store, while another usual directory has one or cannot be read. */
 export function rejectEmptyStoreBesideData(
-  { dataDir, memberName, ignoredDataDir }: DefaultDataDir,
+  { dataDir, memberName, ignoredDataDir, setting }: DefaultDataDir,
   listDir: ListDir,
 ): void {
   if (findStore(dataDir, listDir) !== undefined) return;
-  const usual = [
+  const usual = new Set([
     ...(ignoredDataDir ? [ignoredDataDir] : []),
     bitnamiDataDir,
-    // The default of etcd's image, that of kubeadm and Ansible roles, and that of Debian's package.
-    `/var/lib/etcd/${memberName}.etcd`,
-    "/var/lib/etcd",
+    // Images use NAME.etcd, rpms default.etcd, and kubeadm and Ansible roles the directory itself.
+    ...["/var/lib/etcd", ownParentDir].flatMap((dir) => [
+      `${dir}/${memberName}.etcd`,
+      `${dir}/default.etcd`,
+      dir,
+    ]),
+    // Debian's package uses this one.
     "/var/lib/etcd/default",
-  ];
-  const found = usual.flatMap((dir) => {
+  ]);
+  const found = [...usual].flatMap((dir) => {
     const store = findStore(dir, listDir);
     return store === undefined ? [] : [{ dir, store }];
   });
@@ -41,12 +50,16 @@ export function rejectEmptyStoreBesideData(
   const places = found.map(({ dir, store }) =>
     store === "present" ? `${dir} holds a store` : `${dir} may hold a store (${store.error})`,
   );
-  const image = first.dir === bitnamiDataDir ? "etcdlike-bitnami" : "etcdlike-etcd";
   throw new ConfigError(
     `the member would create an empty store in ${own}, while ${places.join(", and ")}: ` +
-      `set --data-dir to the directory with the data, or to ${own} for an empty store. ` +
-      `In a container, the image ${image} has the defaults of the image that usually writes ${first.dir}`,
+      `set ${setting} to the directory with the data, or to ${own} for an empty store. ` +
+      `In a container, the image ${imageFor(first.dir)} has the defaults of the image that usually writes ${first.dir}`,
   );
+}
+
+function imageFor(dataDir: string): string {
+  if (dataDir === bitnamiDataDir) return "etcdlike-bitnami";
+  return dataDir.startsWith(ownParentDir) ? "etcdlike" : "etcdlike-etcd";
 }
 
 /** Returns undefined if the directory is known to have no store. */

@@ -157,19 +157,38 @@ test("no member of a static cluster with a root password takes a request without
   for (const response of responses) assert.match(response, /^400 .*user name is empty/);
 });
 
-test("a root password never changes that of an existing root, whether authentication was on or off", async (t) => {
-  for (const commands of [["user add root:first"], ["user add root:first", "auth enable"]]) {
+test("a root password never changes that of an existing root", async (t) => {
+  const commands = ["user add root:first", "auth enable"];
+  const volumes = { "/bitnami/etcd": await volumeOfEtcd(t, { dataDir: "data", owner: "1001:0", commands }) };
+  const member = await (
+    await Container.start(t, bitnami, { volumes, env: { ETCD_ROOT_PASSWORD: "second" } })
+  ).ready();
+  assert.equal(await etcdctl(member, "--user=root:first", "get", "old"), "old\ndata\n");
+  await assert.rejects(etcdctl(member, "--user=root:second", "get", "old"), /authentication failed/);
+  await assert.rejects(etcdctl(member, "get", "old"), /user name is empty/);
+  assert.match(member.log, /ETCD_ROOT_PASSWORD is not the password of root/);
+  await assert.rejects(member.exec("/opt/bitnami/scripts/etcd/healthcheck.sh"));
+});
+
+test("authentication is not turned on for a root with another password, and both remedies work", async (t) => {
+  for (const password of ["first", "second"]) {
+    const commands = ["user add root:first"];
     const volumes = {
       "/bitnami/etcd": await volumeOfEtcd(t, { dataDir: "data", owner: "1001:0", commands }),
     };
-    const member = await (
-      await Container.start(t, bitnami, { volumes, env: { ETCD_ROOT_PASSWORD: "second" } })
-    ).ready();
-    assert.equal(await etcdctl(member, "--user=root:first", "get", "old"), "old\ndata\n");
-    await assert.rejects(etcdctl(member, "--user=root:second", "get", "old"), /authentication failed/);
+    const start = (env: Readonly<Record<string, string>>) => Container.start(t, bitnami, { volumes, env });
+    const rejected = await start({ ETCD_ROOT_PASSWORD: "second" });
+    assert.equal((await rejected.process.finished).code, 1);
+    assert.match(rejected.log, /not the password of the existing root.*user delete root/);
+    assert.doesNotMatch(rejected.log, /ready to serve client requests/);
+    if (password === "second") {
+      const open = await (await start({ ALLOW_NONE_AUTHENTICATION: "yes" })).ready();
+      await etcdctl(open, "user", "delete", "root");
+      await open.stop();
+    }
+    const member = await (await start({ ETCD_ROOT_PASSWORD: password })).ready();
+    assert.equal(await etcdctl(member, `--user=root:${password}`, "get", "old"), "old\ndata\n");
     await assert.rejects(etcdctl(member, "get", "old"), /user name is empty/);
-    assert.match(member.log, /ETCD_ROOT_PASSWORD is not the password of root/);
-    await assert.rejects(member.exec("/opt/bitnami/scripts/etcd/healthcheck.sh"));
   }
 });
 

@@ -14,6 +14,10 @@ const retryMs = 200;
 /** Each attempt without a quorum lasts one request timeout. The member then exits, and its supervisor starts it again. */
 const failuresMax = 50;
 
+const otherPasswordError =
+  "authentication is off, and ETCD_ROOT_PASSWORD is not the password of the existing root: set it to that password, or " +
+  'start once with ALLOW_NONE_AUTHENTICATION=yes in its place, and run "etcdctl user delete root"';
+
 export interface RootUserOptions {
   readonly api: MemberApi;
   readonly passwords: Passwords;
@@ -21,7 +25,10 @@ export interface RootUserOptions {
   readonly log: Logger;
 }
 
-/** Resolves when authentication is on. It never changes a password. Rejects if the cluster keeps failing the changes. */
+/**
+ * Resolves when authentication is on. It never changes a password.
+ * Rejects if the cluster keeps failing the changes, or if authentication is off and root has another password.
+ */
 export async function requireAuthentication({
   api,
   passwords,
@@ -29,10 +36,14 @@ export async function requireAuthentication({
   log,
 }: RootUserOptions): Promise<void> {
   const client = { isCancelled: false, onCancel() {} };
+  const rootUser = () => api.replica.applier.auth.records.user(root);
+  const isRootPassword = () => passwords.matches(password, rootUser()?.password, client);
   for (let failures = 0; ;) {
     try {
       await api.readBarrier();
       if (api.replica.applier.auth.isEnabled) break;
+      // Turning authentication on could lock everybody out, and only root could undo that.
+      if (rootUser() !== undefined && !(await isRootPassword())) throw new Error(otherPasswordError);
       const step = await nextStep(api.replica.applier.auth, () => passwords.hash(password));
       await api.propose(step, "authChange", anonymous);
     } catch (error) {
@@ -42,7 +53,7 @@ export async function requireAuthentication({
       await delay(retryMs);
     }
   }
-  if (!(await passwords.matches(password, api.replica.applier.auth.records.user(root)?.password, client)))
+  if (!(await isRootPassword()))
     log.warn('ETCD_ROOT_PASSWORD is not the password of root, which only "etcdctl user passwd root" changes');
 }
 
