@@ -1,6 +1,6 @@
 // Builds what is installed on a host: the single executable, a tarball in the layout of etcd's, a deb and an rpm.
 // Tested in test/packages.
-import { copyFileSync, linkSync, mkdirSync, writeFileSync } from "node:fs";
+import { copyFileSync, linkSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { compatibleVersion } from "../../node/lib/version.ts";
 import { goEnvironment } from "../../test/tools/go-modules.ts";
@@ -68,6 +68,10 @@ function writePackage(
   kind: "deb" | "rpm",
   { version, arch, executable, licenses, out, scratch }: Parts,
 ): void {
+  // A search of the PATH would first find an npm installation in /usr/local/bin.
+  const unit = join(scratch, "etcdlike.service");
+  const unitText = readFileSync(join(checkout, "node/systemd/etcdlike.service"), "utf8");
+  writeFileSync(unit, unitText.replace("/usr/bin/env etcdlike", "/usr/bin/etcdlike"));
   const file = (src: string, dst: string, mode: number) => ({ src, dst, file_info: { mode } });
   const config = {
     name: "etcdlike",
@@ -80,11 +84,7 @@ function writePackage(
     description: "A distributed key-value store that replaces etcd.",
     contents: [
       file(executable, "/usr/bin/etcdlike", 0o755),
-      file(
-        join(checkout, "node/systemd/etcdlike.service"),
-        "/usr/lib/systemd/system/etcdlike.service",
-        0o644,
-      ),
+      file(unit, "/usr/lib/systemd/system/etcdlike.service", 0o644),
       file(licenses, "/usr/share/doc/etcdlike/copyright", 0o644),
     ],
     depends: kind === "deb" ? ["libc6 (>= 2.28)", "libstdc++6"] : ["glibc >= 2.28", "libstdc++"],

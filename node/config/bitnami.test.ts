@@ -39,6 +39,8 @@ test("a variable of Bitnami's image that would be ignored is rejected with its r
     ["ETCD_ROOT_PASSWORD", "hunter2", /etcdlike-bitnami.*auth enable/],
     ["ETCD_ROOT_PASSWORD_FILE", "/password", /etcdlike-bitnami/],
     ["ETCD_ROOT_PASSWD", "hunter2", /did you mean ETCD_ROOT_PASSWORD\?/],
+    ["ETCD_ROOT_PASWORD", "hunter2", /did you mean ETCD_ROOT_PASSWORD\?/],
+    ["ETCD_ROT_PASSWORD_FILE", "/password", /did you mean ETCD_ROOT_PASSWORD\?/],
     ["ETCD_ROOT_PW", "hunter2", /did you mean ETCD_ROOT_PASSWORD\?/],
     ["ETCD_CFG_CLIENT_CERT_AUTH", "true", /rename it to ETCD_CLIENT_CERT_AUTH,/],
     ["ETCD_START_FROM_SNAPSHOT", "yes", /snapshot restore/],
@@ -54,6 +56,10 @@ test("a variable of Bitnami's image that would be ignored is rejected with its r
   }
 });
 
+test("a root password that is not UTF-8 is rejected", () => {
+  assert.match(errorOf({ ...bitnami, ETCD_ROOT_PASSWORD: "hunter2\ufffd" }), /is not valid UTF-8/);
+});
+
 test("a root password in the configuration file is rejected", () => {
   assert.match(errorOf({}, ["--config-file=/password.yaml"]), /root-password.*auth enable/);
 });
@@ -64,6 +70,9 @@ test("variables that are empty, off, paths of a wrapper or set by Kubernetes do 
     ETCD_ROOT_PASSWORD: "",
     ETCD_START_FROM_SNAPSHOT: "no",
     ETCD_DISASTER_RECOVERY: "false",
+    ETCD_INITIAL_CLUSTER_TOKEN_FILE: "/token",
+    ETCD_INITIAL_CLUSTER_TOKEN: "token",
+    ETCD_CFG_FILE_PATH: "/etc/etcd.conf",
     ETCD_CFG_DIR: "/etc/etcd",
     ETCD_CFG_FILE: "/etc/etcd.conf",
     ETCD_CFG_SERVICE_HOST: "10.0.0.1",

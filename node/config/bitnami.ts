@@ -2,6 +2,7 @@
 // honors them. Everywhere else they are rejected, because a member that ignored them would look healthy, and be open to
 // all or empty. The checks are in the member and not in an entrypoint, which a Pod's `command` skips.
 
+import { closest } from "../lib/text/closest.ts";
 import { describeSystemError } from "../lib/text/system-errors.ts";
 import { decodeText, EncodingError } from "../lib/text/text-file.ts";
 import { defaultOf } from "./flag-reader.ts";
@@ -26,22 +27,23 @@ export function isBitnamiImage(environment: Environment): boolean {
 /** Throws a ConfigError, which names the remedy, if a variable of Bitnami's image is set and would have no effect. */
 export function rejectIgnoredVariables(environment: Environment): void {
   for (const [variable, value] of Object.entries(environment)) {
-    const remedy = value ? remedyFor(variable, value, isBitnamiImage(environment)) : undefined;
+    const remedy = value ? remedyFor(variable, value, environment) : undefined;
     if (remedy !== undefined) throw new ConfigError(`${variable} is set, but would be ignored: ${remedy}`);
   }
 }
 
-function remedyFor(variable: string, value: string, isBitnami: boolean): string | undefined {
+function remedyFor(variable: string, value: string, environment: Environment): string | undefined {
+  const isBitnami = isBitnamiImage(environment);
   if (serviceVariable.test(variable)) return undefined;
   if (variable === passwordVariable || variable === passwordFileVariable) {
     return isBitnami
       ? undefined
       : 'use the image etcdlike-bitnami, or remove the variable and turn on authentication with "etcdctl auth enable"';
   }
-  if (/^ETCD_ROOT_(PASS|PW)/.test(variable))
+  if (/^ETCD_ROOT_?(PASS|PW)/.test(variable) || closest(variable, [passwordVariable, passwordFileVariable]))
     return `did you mean ${passwordVariable}? Only the image etcdlike-bitnami reads that variable`;
-  // These three name no setting, and start scripts use them for their own paths.
-  if (/^ETCD_CFG_(?!(DIR|FILE|PATH)$)/.test(variable))
+  // These name no setting, and start scripts use them for their own paths.
+  if (/^ETCD_CFG_(?!(DIR|FILE|PATH)(_|$))/.test(variable))
     return `rename it to ${variable.replace("_CFG", "")}, or put the setting into the file of --config-file`;
   if (variable === "ETCD_START_FROM_SNAPSHOT" || variable === "ETCD_DISASTER_RECOVERY") {
     return isOn(value)
@@ -51,8 +53,10 @@ function remedyFor(variable: string, value: string, isBitnami: boolean): string 
   if (variable === "ETCD_ON_K8S" && isBitnami && isOn(value))
     return "this image does not manage members. The chart etcdlike-cluster takes the values of Bitnami's chart";
   const plain = variable.replace(/_FILE$/, "");
+  // A start script has probably read the file into the plain variable.
+  if (!isBitnami && environment[plain]) return undefined;
   if (plain !== variable && isFlagVariable(plain) && !isFlagVariable(variable))
-    return `put the content of that file into ${plain}`;
+    return `remove it, and put the content of that file into ${plain}`;
   return undefined;
 }
 
@@ -80,6 +84,8 @@ export function readRootPassword(
       `${passwordVariable} is not set: set it, or set ALLOW_NONE_AUTHENTICATION=yes for a store that is open to all`,
     );
   }
+  // Node replaces the invalid bytes of a variable with this character.
+  if (!path && password.includes("\ufffd")) throw new ConfigError(`${passwordVariable} is not valid UTF-8`);
   const bytes = Buffer.byteLength(password);
   if (bytes > 0 && bytes <= passwordBytesMax) return password;
   const source = path ? `${passwordFileVariable} (${path})` : passwordVariable;

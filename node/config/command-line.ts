@@ -2,7 +2,6 @@
 // report an error. This module has no side effects: the caller prints, logs and exits.
 
 import { describeSystemError } from "../lib/text/system-errors.ts";
-import { withoutUrlLogins } from "../lib/text/url-logins.ts";
 import { buildVersion, compatibleVersion, compatibleVersions } from "../lib/version.ts";
 import {
   bitnamiEnvironment,
@@ -15,6 +14,8 @@ import { readConfigFile } from "./config-file.ts";
 import { environmentName } from "./flags.ts";
 import { buildLogConfig, type LogConfig } from "./log-config.ts";
 import { buildConfig, type MemberConfig } from "./member-config.ts";
+import { rejectOverriddenSecurity } from "./overridden-security.ts";
+import { withoutUrlLogins } from "./secrets.ts";
 import {
   ConfigError,
   type Environment,
@@ -67,7 +68,7 @@ export function decide({ argv, environment, readFile, listDir = () => [] }: Comm
     if (given.wantsHelp) return { kind: "print", text: usage() };
     if (given.positional !== undefined) throw new ConfigError(`"${given.positional}" is not a valid flag`);
     if (given.wantsVersion) return { kind: "print", text: versionText(given.values, environment) };
-    const path = configFile(given.values, environment);
+    const path = textOf("config-file", given.values, environment);
     const [isFile, isBitnami] = [path !== "", isBitnamiImage(environment)];
     rejectIgnoredVariables(environment);
     if (!isFile) rejectBitnamiConfigFile(listDir);
@@ -75,11 +76,12 @@ export function decide({ argv, environment, readFile, listDir = () => [] }: Comm
     const chosen = isFile
       ? readFileAt(path, readFile, notices)
       : readSettings(given.values, environment, notices);
+    if (isFile) rejectOverriddenSecurity({ flags: given.values, environment, file: chosen, path });
     const settings = isBitnami && !isFile ? withBitnamiDefaults(chosen) : chosen;
     log = buildLogConfig(settings);
     const config = buildConfig(settings, { notices, isFile, rootPassword });
     if (!chosen.get("data-dir")) {
-      const ignoredDataDir = environment[environmentName("data-dir")];
+      const ignoredDataDir = textOf("data-dir", given.values, environment);
       const setting = isFile ? `data-dir in ${path}` : "--data-dir";
       rejectEmptyStoreBesideData(
         { dataDir: config.dataDir, memberName: config.name, ignoredDataDir, setting },
@@ -96,9 +98,9 @@ export function decide({ argv, environment, readFile, listDir = () => [] }: Comm
   }
 }
 
-/** Returns the path of the configuration file, or an empty string when none was named. */
-function configFile(given: Settings, environment: Environment): string {
-  return String(given.get("config-file") || environment[environmentName("config-file")] || "");
+/** Returns the value of a flag or its variable, or an empty string when neither is set. */
+function textOf(flag: string, given: Settings, environment: Environment): string {
+  return String(given.get(flag) || environment[environmentName(flag)] || "");
 }
 
 function readSettings(given: Settings, environment: Environment, notices: Notice[]): Settings {

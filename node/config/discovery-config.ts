@@ -40,6 +40,8 @@ export function buildDiscovery(settings: Settings): Discovery | undefined {
   const get = reader(settings);
   const domain = get<string>("discovery-srv");
   const endpoints = get<readonly string[]>("discovery-endpoints");
+  if (endpoints.some((endpoint) => endpoint.includes("@")))
+    throw new ConfigError("--discovery-endpoints has a login: use --discovery-user and --discovery-password");
   const hasCluster = settings.has("initial-cluster") && get<string>("initial-cluster") !== "";
   if ([hasCluster, domain !== "", endpoints.length > 0].filter((isSet) => isSet).length > 1) {
     throw new ConfigError(

@@ -51,3 +51,14 @@ test("the error about a rejected URL has no login", () => {
     assert.doesNotMatch(text, /hunter2/);
   }
 });
+
+test("a login in a discovery endpoint is rejected, and not logged", () => {
+  for (const endpoint of ["me:hunter2@registry:2379", "http://me:hunter2/x@registry:2379"]) {
+    const environment = { ETCD_DISCOVERY_ENDPOINTS: endpoint, ETCD_DISCOVERY_TOKEN: "cluster" };
+    const text = JSON.stringify(
+      decide({ argv: [], environment, readFile: () => assert.fail("there is no file") }),
+    );
+    assert.match(text, /use --discovery-user/);
+    assert.doesNotMatch(text + loggedArguments(["--discovery-endpoints", endpoint]), /hunter2/);
+  }
+});

@@ -1,6 +1,6 @@
 // Removes secrets from the arguments and the environment variables that a member logs at startup.
 
-import { redacted, withoutUrlLogins } from "../lib/text/url-logins.ts";
+const redacted = "<redacted>";
 
 const secretFlags = ["discovery-password", "discovery-user"];
 
@@ -9,7 +9,9 @@ const secretName = /PASS|PWD|_PW|SECRET|TOKEN|KEY|CRED|AUTH|USER|LOGIN/i;
 
 /** Returns the value of a flag, or of its variable, as it may be logged. */
 export function loggedFlagValue(flag: string, value: string): string {
-  return secretFlags.includes(flag) ? redacted : withoutUrlLogins(value);
+  // An endpoint needs no scheme, so its login has no reliable form.
+  const hasLogin = flag === "discovery-endpoints" && value.includes("@");
+  return hasLogin || secretFlags.includes(flag) ? redacted : withoutUrlLogins(value);
 }
 
 /** Returns the value of a variable that belongs to no flag, as it may be logged. */
@@ -25,4 +27,8 @@ export function loggedArguments(argv: readonly string[]): readonly string[] {
     if (start === undefined || secretFlags.includes(flagBefore)) return loggedFlagValue(flagBefore, word);
     return `${start}${loggedFlagValue(flag, value)}`;
   });
+}
+
+export function withoutUrlLogins(text: string): string {
+  return text.replace(/(?<=:\/\/)[^/\s]*@/g, `${redacted}@`);
 }

@@ -18,7 +18,7 @@ function errorOn({ paths, argv = [], environment = {} }: Host): string | undefin
     const below = paths.filter((path) => path.startsWith(prefix));
     if (isClosed || below.length === 0)
       throw Object.assign(new Error(), { code: isClosed ? "EACCES" : "ENOENT" });
-    return below.map((path) => path.slice(prefix.length).split("/")[0] ?? "");
+    return below.map((path) => path.slice(prefix.length).split(/[/!]/)[0] ?? "");
   };
   const decision = decide({ argv, environment, listDir, readFile: () => Buffer.from("name: default") });
   return decision.kind === "invalid" ? decision.error : undefined;
@@ -64,6 +64,20 @@ test("the error names a directory once, the image that writes it, and a setting 
   );
 });
 
+test("the store of a member with another name counts, unless named members share a working directory", (t) => {
+  const paths = ["/var/lib/etcd/m1.etcd/member/CURRENT"];
+  assert.match(errorOn({ paths, argv: ["--name=m2"] }) ?? "", /m1.etcd holds a store/);
+  assert.match(errorOn({ paths: ["/var/lib/etcdlike/m1.etcd!"] }) ?? "", /m1.etcd may hold a store/);
+  t.mock.method(process, "cwd", () => "/var/lib/etcd");
+  assert.match(errorOn({ paths }) ?? "", /m1.etcd holds a store/);
+  assert.equal(errorOn({ paths, argv: ["--name=m2"] }), undefined);
+});
+
+test("a store in a --data-dir that a file overrides keeps a member from creating an empty one", () => {
+  const argv = ["--config-file=/etcd.yaml", "--data-dir=/data"];
+  assert.match(errorOn({ paths: ["/data/member/snap/db"], argv }) ?? "", /while \/data holds/);
+});
+
 test("a member starts if its directory was chosen, holds a store, or has no rival", () => {
   const rival = "/bitnami/etcd/data/member/snap/db";
   for (const host of [
@@ -71,7 +85,8 @@ test("a member starts if its directory was chosen, holds a store, or has no riva
     { paths: [rival], environment: { ETCD_DATA_DIR: "/data" } },
     { paths: [rival, "default.etcd/member/CURRENT"] },
     { paths: [rival], environment: bitnami },
-    { paths: ["/var/lib/etcd/lost+found/a", "/var/lib/etcd/other.etcd/member/CURRENT"] },
+    { paths: ["/var/lib/etcd/lost+found/a"] },
+    { paths: ["/var/lib/etcdlike!"] },
   ])
     assert.equal(errorOn(host), undefined, JSON.stringify(host));
 });

@@ -16,8 +16,8 @@ export interface DefaultDataDir {
   /** The directory that the member is about to use, which the user did not choose. */
   readonly dataDir: string;
   readonly memberName: string;
-  /** A directory that the user has named in a setting that has no effect. */
-  readonly ignoredDataDir: string | undefined;
+  /** A directory that the user has named in a setting that has no effect, or an empty string. */
+  readonly ignoredDataDir: string;
   /** The flag or the file key with which the user can choose a directory. */
   readonly setting: string;
 }
@@ -28,17 +28,19 @@ export function rejectEmptyStoreBesideData(
   listDir: ListDir,
 ): void {
   if (findStore(dataDir, listDir) !== undefined) return;
+  const own = resolve(dataDir);
+  // Members with their own names may share a working directory.
+  const isNamedSibling = (dir: string) =>
+    dirname(dir) === dirname(own) && memberName !== "default" && basename(dir) !== "default.etcd";
   const usual = new Set([
     ...(ignoredDataDir ? [ignoredDataDir] : []),
     bitnamiDataDir,
-    // Images use NAME.etcd, rpms default.etcd, and kubeadm and Ansible roles the directory itself.
-    ...["/var/lib/etcd", ownParentDir].flatMap((dir) => [
-      `${dir}/${memberName}.etcd`,
-      `${dir}/default.etcd`,
-      dir,
-    ]),
-    // Debian's package uses this one.
+    // kubeadm and Ansible roles use this directory itself, and Debian's package the next one.
+    "/var/lib/etcd",
     "/var/lib/etcd/default",
+    ...["/var/lib/etcd", ownParentDir]
+      .flatMap((dir) => dataDirsIn(dir, listDir))
+      .filter((dir) => !isNamedSibling(dir)),
   ]);
   const found = [...usual].flatMap((dir) => {
     const store = findStore(dir, listDir);
@@ -46,7 +48,6 @@ export function rejectEmptyStoreBesideData(
   });
   const [first] = found;
   if (first === undefined) return;
-  const own = resolve(dataDir);
   const places = found.map(({ dir, store }) =>
     store === "present" ? `${dir} holds a store` : `${dir} may hold a store (${store.error})`,
   );
@@ -55,6 +56,20 @@ export function rejectEmptyStoreBesideData(
       `set ${setting} to the directory with the data, or to ${own} for an empty store. ` +
       `In a container, the image ${imageFor(first.dir)} has the defaults of the image that usually writes ${first.dir}`,
   );
+}
+
+/**
+ * Returns each NAME.etcd in `parent`, and `parent` itself if it is a data directory. A parent that cannot be read has none:
+ * our systemd unit closes its directory to all users, whose own members must still start.
+ */
+function dataDirsIn(parent: string, listDir: ListDir): readonly string[] {
+  try {
+    const names = listDir(parent);
+    const named = names.filter((name) => name.endsWith(".etcd")).map((name) => `${parent}/${name}`);
+    return names.includes("member") ? [parent, ...named] : named;
+  } catch {
+    return [];
+  }
 }
 
 function imageFor(dataDir: string): string {

@@ -1,10 +1,11 @@
 // Installs and removes the deb and the rpm on a host that has etcd's data. rpm runs on Debian here, so it cannot check
 // the package's dependencies.
 import assert from "node:assert/strict";
-import { cpSync } from "node:fs";
+import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { packageVersion } from "../release/version.ts";
+import { must } from "../../node/lib/assert.ts";
+import { checkout, packageVersion } from "../release/version.ts";
 import { hostArch } from "./inputs.ts";
 import { bootHost, script } from "./systemd-host.ts";
 import { volumeOfEtcd } from "./volumes.ts";
@@ -58,5 +59,18 @@ for (const [kind, { install, remove }] of Object.entries(managers)) {
       await script(host, `${install}; systemctl start etcdlike; etcdlike get greeting`),
       /greeting\nhello\n$/,
     );
+
+    const manual = readFileSync(join(checkout, "docs/hosts/install.md"), "utf8");
+    const giveFilesBack = must(/^chown .*/m.exec(manual)?.[0], "the manual has the command");
+    const afterDefrag = await script(
+      host,
+      `systemctl stop etcdlike
+      etcdlike defrag --data-dir /var/lib/etcdlike/default.etcd
+      ${giveFilesBack}
+      ln -s /bin/false /usr/local/bin/etcdlike
+      systemctl start etcdlike
+      /usr/bin/etcdlike get greeting`,
+    );
+    assert.match(afterDefrag, /greeting\nhello\n$/);
   });
 }

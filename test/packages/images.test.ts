@@ -114,7 +114,7 @@ test("no member of a static cluster with a root password takes a request without
   const hosts = Object.fromEntries(links.map(({ address }, i) => [`etcd${i}`, address]));
   const initialCluster = Object.keys(hosts).map((name) => `${name}=http://${name}:2380`);
   const secret = join(emptyVolume(t), "password");
-  writeFileSync(secret, "hunter2\n", { mode: 0o644 });
+  writeFileSync(secret, "\ufeffhunter2\r\n", { mode: 0o644 });
   const responses = new Set<string>();
   let isProbing = true;
   const probes = links.map(async ({ address }) => {

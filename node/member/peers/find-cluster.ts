@@ -6,7 +6,6 @@ import { bootstrapMemberId } from "../../core/membership/identity.ts";
 import { hexId } from "../../lib/ids.ts";
 import type { LogFields, Logger } from "../../lib/log.ts";
 import { sha1 } from "../../lib/sha1.ts";
-import { withoutUrlLogins } from "../../lib/text/url-logins.ts";
 
 /**
  * Returns the configuration with the discovered members. Rejects if there are none, or if the cluster is already full.
@@ -36,7 +35,7 @@ export async function findCluster(config: MemberConfig, log: Logger): Promise<Me
         .map((url) => `${name}=${url}`)
         .join(),
     };
-    const fields = { "discovery-token": token, "discovery-endpoints": withoutUrlLogins(endpoints.join()) };
+    const fields = { "discovery-token": token, "discovery-endpoints": endpoints.join() };
     const found = await findServiceMembers(registry, registration, withFields(log, fields), sleep);
     return { ...config, initialCluster: parseInitialCluster(found), initialClusterToken: token };
   } finally {

@@ -11,7 +11,6 @@ import {
 import type { ServiceDiscovery } from "../../config/discovery-config.ts";
 import { emptyBytes, prefixEnd, textOf, utf8 } from "../../lib/bytes.ts";
 import { resolvableFirst } from "../../lib/net/lookup.ts";
-import { withoutUrlLogins } from "../../lib/text/url-logins.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { services } from "../../wire/services.ts";
 import { DiscoveryError, type Registry, type RegistryEntry } from "./service-members.ts";
@@ -37,8 +36,7 @@ export class RegistryClient implements Registry {
     for (const endpoint of config.endpoints) {
       const [, scheme = config.usesTls ? "https" : "http", address] =
         /^(?:(https?):\/\/)?([^/]+)/.exec(endpoint) ?? [];
-      if (address === undefined)
-        throw new Error(`--discovery-endpoints: "${withoutUrlLogins(endpoint)}" is no endpoint`);
+      if (address === undefined) throw new Error(`--discovery-endpoints: "${endpoint}" is no endpoint`);
       // The default port of gRPC is 443 for both schemes.
       const url = `${scheme}://${address}${/:\d+$/.test(address) ? "" : ":443"}`;
       const tls = scheme === "https" ? tlsOptionsOf(config) : undefined;

@@ -4,7 +4,6 @@
 
 import { posix } from "node:path";
 import type { Logger } from "../../lib/log.ts";
-import { withoutUrlLogins } from "../../lib/text/url-logins.ts";
 
 export interface RegistryEntry {
   readonly key: string;
@@ -63,11 +62,7 @@ export async function findServiceMembers(
       } catch (error) {
         if (error instanceof DiscoveryError) throw error;
         const backoffMs = 1000 * 2 ** Math.min(failures, backoffDoublingsMax);
-        log.warn("retry connecting to discovery service", {
-          reason,
-          backoff: `${backoffMs / 1000}s`,
-          error: withoutUrlLogins((error as Error).message),
-        });
+        log.warn("retry connecting to discovery service", { reason, backoff: `${backoffMs / 1000}s`, error });
         await sleep(backoffMs);
       }
     }
