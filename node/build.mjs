@@ -34,7 +34,7 @@ const lmdbPlugin = {
     return id === "msgpackr" ? join(root, "node_modules", "msgpackr", "index.js") : null;
   },
   load(id) {
-    const loader = JSON.stringify(join(root, "node", "storage", "lmdb", "load-addon.ts"));
+    const loader = JSON.stringify(fileURLToPath(new URL("./storage/lmdb/load-addon.ts", import.meta.url)));
     return id === "\0lmdb-loader" ? `export { loadLmdbAddon as default } from ${loader};` : null;
   },
   // A direct eval would keep V8 from treating any variable of the chunk as constant. The package's code for Bun has none.
@@ -112,7 +112,7 @@ async function build() {
   await bundle("node/index.ts", "node", "cjs");
   const workerEntries = fs.globSync(startedByName, { cwd: root, exclude: ["**/testing"] });
   for (const file of workerEntries.sort()) member.push(...(await bundle(file, "node")));
-  for (const file of ["main", "loader"]) await bundle(`node/executable/${file}.ts`, "executable", "cjs");
+  for (const file of ["main", "thread"]) await bundle(`node/executable/${file}.ts`, "executable", "cjs");
   const operator = await bundle("operator/main.ts", "operator");
   const plugin = await bundle("operator/plugin/main.ts", "plugin");
 

@@ -92,9 +92,11 @@ function codeRunBy({ name, command }: Suite): ReadonlySet<string> {
 
 test("the gate neither declares root nor changes owners, users, mounts or cgroups", () => {
   const needsRoot = /"chown"|\bchown(Sync)?\(|--reuid|\("mount"|"netns"|cgroup\.procs/;
+  // The second file is a part of every member, and changes an owner only if it already runs as root.
+  const harmless = ["test/tiers.test.ts", "node/member/drop-root.ts"];
   const usersOfRoot = (suite: Suite) =>
     [...codeRunBy(suite)].filter(
-      (file) => file !== "test/tiers.test.ts" && needsRoot.test(readFileSync(join(checkout, file), "utf8")),
+      (file) => !harmless.includes(file) && needsRoot.test(readFileSync(join(checkout, file), "utf8")),
     );
   for (const suite of suitesOf("gate")) {
     assert.ok(!suite.needs?.includes("root"), suite.name);

@@ -29,7 +29,7 @@ export function buildExecutable({ dist, platform, scratch }: ExecutableOptions, 
     execArgvExtension: "env",
     assets: {
       ...Object.fromEntries(modules.map((name) => [name, join(dist, "node", name)])),
-      "loader.cjs": join(dist, "executable", "loader.cjs"),
+      "thread.cjs": join(dist, "executable", "thread.cjs"),
       "koffi.node": download(`@koromix/koffi-linux-${arch}`, `linux_${arch}/koffi.node`),
       "lmdb.node": download(`@lmdb/lmdb-linux-${arch}`, "node.napi.glibc.node"),
       "bcrypt.node": download(`@node-rs/bcrypt-linux-${arch}-gnu`, `bcrypt.linux-${arch}-gnu.node`),

@@ -1,5 +1,5 @@
 // Serves the bundle's modules from the executable's assets. They appear to lie in a directory that has the path of the
-// executable, where no real file can be. A worker thread evaluates the built text of this module, and calls `runThread`.
+// executable, where no real file can be.
 
 import { createRequire, isBuiltin, registerHooks } from "node:module";
 import { basename, join } from "node:path";
@@ -62,9 +62,4 @@ function assetNameOf(specifier: string, root: string): string {
 /** Returns the exports of one of the bundle's modules. */
 export function importAsset(name: string): Promise<unknown> {
   return createRequire(assetPath("main.js"))("./import.mjs").importModule(urlOf(name));
-}
-
-export function runThread(name: string): void {
-  serveAssets();
-  void importAsset(name);
 }

@@ -12,6 +12,6 @@ export function readProgramFile(url: URL): string {
 /** Returns the first argument and the options of a Worker that runs this module. */
 export function threadEntry(url: URL): { readonly entry: URL | string; readonly eval: boolean } {
   if (!isSea()) return { entry: url, eval: false };
-  const loader = `(() => { const exports = {}; ${getAsset("loader.cjs", "utf8")}\nreturn exports; })()`;
-  return { entry: `${loader}.runThread(${JSON.stringify(basename(url.pathname))});`, eval: true };
+  const start = `(entryName) => { ${getAsset("thread.cjs", "utf8")}\n}`;
+  return { entry: `(${start})(${JSON.stringify(basename(url.pathname))});`, eval: true };
 }

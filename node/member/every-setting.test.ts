@@ -69,8 +69,8 @@ test("every configuration field is read during a member's first start or its res
     });
     await member.stop();
   }
-  // These fields are read by main.ts instead of the member.
-  for (const [, name = ""] of readFileSync(`${root}/main.ts`, "utf8").matchAll(/\bconfig\.(\w+)/g))
+  // These fields are read by run-member.ts instead of the member.
+  for (const [, name = ""] of readFileSync(`${root}/run-member.ts`, "utf8").matchAll(/\bconfig\.(\w+)/g))
     read.add(name);
   assert.deepEqual(
     Object.keys(config).filter((name) => !read.has(name)),

@@ -345,15 +345,6 @@ const release: readonly Omit<Suite, "tier">[] = [
     needs: ["Go", "root"],
   },
   {
-    name: "packages",
-    checks:
-      "The single executable, the tarball, the deb and the rpm, also under systemd, and the images with the settings of twelve set-ups.",
-    command: "node test/packages/main.ts",
-    minutes: 8,
-    covers: [...member, "Dockerfile", ".dockerignore", ".ci/release/", "test/packages/", "docs/hosts/"],
-    needs: ["Go", "root", "micromamba"],
-  },
-  {
     name: "nodes",
     checks: "The images, the charts and the manual's procedures on a Kubernetes cluster of three nodes.",
     command: "node test/nodes/main.ts test",
@@ -468,6 +459,15 @@ const nightly: readonly Omit<Suite, "tier">[] = [
     minutes: 10,
     covers: member,
     needs: ["Go", "root"],
+  },
+  {
+    name: "packages",
+    checks:
+      "The single executable, the tarball, the deb and the rpm, also under systemd, and the images with the settings of twelve set-ups.",
+    command: "node test/packages/main.ts",
+    minutes: 8,
+    covers: [...member, "Dockerfile", ".dockerignore", ".ci/release/", "test/packages/", "docs/hosts/"],
+    needs: ["Go", "root", "micromamba"],
   },
   {
     name: "package-elsewhere",
