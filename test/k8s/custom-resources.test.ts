@@ -462,11 +462,13 @@ test("kubectl get etcdlike lists both clusters and members", async () => {
 test("the manifests in the documentation pass strict validation", async () => {
   const blocks = globSync("{README.md,docs/**/*.md}", { cwd: root }).flatMap((page) => {
     const text = readFileSync(join(root, page), "utf8");
-    // A block that begins with "services:" is a Compose file.
-    return [...text.matchAll(/^```yaml\n(?!services:)([\s\S]*?)^```$/gm)].map(([, yaml = ""]) => ({
-      page,
-      yaml,
-    }));
+    // A block that begins with "services:" is a Compose file, and one in group_vars has Ansible's variables.
+    return [...text.matchAll(/^```yaml\n(?!services:|# group_vars)([\s\S]*?)^```$/gm)].map(
+      ([, yaml = ""]) => ({
+        page,
+        yaml,
+      }),
+    );
   });
   assert.ok(blocks.length > 5);
   const namespaces = new Set(blocks.flatMap(({ yaml }) => yaml.match(/(?<=^ {2}namespace: )\S+/gm) ?? []));

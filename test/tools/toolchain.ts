@@ -24,7 +24,12 @@ interface Family {
   readonly linkerFlags?: string;
   /** Go's build tags. */
   readonly tags?: string;
+  /** The Go release that builds the family, if not the installed one. Go downloads it as a module. */
+  readonly toolchain?: string;
 }
+
+/** etcd's releases are built with this one. With Go 1.27, the gateway has other JSON errors and redirects than users see. */
+const etcdToolchain = "go1.26.12";
 
 /** The nodes run 1.34, because later kubelets reject cgroup v1. `oldest` is the lowest release that the charts accept. */
 export const kubernetesVersions = { usual: "1.34.4", newest: "1.38.0-rc.0", oldest: "1.29.6" } as const;
@@ -52,6 +57,7 @@ const families: Readonly<Record<string, Family>> = {
     packages: ["go.etcd.io/etcd/server/v3", "go.etcd.io/etcd/etcdctl/v3", "go.etcd.io/etcd/etcdutl/v3"],
     renames: { server: "etcd" },
     tools: ["etcd", "etcdctl", "etcdutl"],
+    toolchain: etcdToolchain,
   },
   // The previous and the next etcd release, for tests that take over their data directories.
   "etcd-3.5": {
@@ -59,12 +65,14 @@ const families: Readonly<Record<string, Family>> = {
     packages: ["go.etcd.io/etcd/server/v3"],
     renames: { server: "etcd-3.5" },
     tools: ["etcd-3.5"],
+    toolchain: etcdToolchain,
   },
   "etcd-3.7": {
     source: "go/etcd-3.7",
     packages: ["go.etcd.io/etcd/server/v3"],
     renames: { server: "etcd-3.7" },
     tools: ["etcd-3.7"],
+    toolchain: etcdToolchain,
   },
   "etcd-3.7-clients": {
     source: "go/etcd-3.7-clients",
@@ -285,7 +293,8 @@ async function buildInto(target: string, name: string, family: Family, source: s
       ...(family.linkerFlags ? ["-ldflags", family.linkerFlags] : []),
       ...(family.tags ? ["-tags", family.tags] : []),
     ];
-    await run("nice", ["go", "build", ...flags, "-o", `${directory}/`, ...family.packages], source);
+    const env = { ...goEnvironment(), ...(family.toolchain ? { GOTOOLCHAIN: family.toolchain } : {}) };
+    await run("nice", ["go", "build", ...flags, "-o", `${directory}/`, ...family.packages], source, env);
     for (const [from, to] of Object.entries(family.renames))
       await rename(join(directory, from), join(directory, to));
     await rename(directory, target);
@@ -331,8 +340,7 @@ function capture(command: string, args: readonly string[]): Promise<string> {
   });
 }
 
-function run(command: string, args: readonly string[], cwd: string): Promise<void> {
-  const env = goEnvironment();
+function run(command: string, args: readonly string[], cwd: string, env: NodeJS.ProcessEnv): Promise<void> {
   return new Promise((resolve, reject) => {
     const child = spawn(command, args, { cwd, env, stdio: ["ignore", "inherit", "inherit"] });
     child.on("error", reject);
