@@ -26,6 +26,8 @@ export async function main(
   const decision = isEtcdutl ? undefined : decisionOf(argv, environment);
   // A command's name is not a valid argument of a member, so a member that starts never loads the tools.
   if (decision?.kind === "run") {
+    if (process.platform === "win32")
+      printToAndExit(2, "etcdlike members do not run on Windows: use WSL (wsl --install).\n", 1);
     // LMDB's addon uses the pool while it loads, and libuv cannot resize it afterwards.
     const pool = startPoolOrExit(memberPoolThreads);
     const { runMember } = await import("./run-member.ts");

@@ -23,7 +23,7 @@ import { notifySystemd } from "./observe/service-manager.ts";
 import { limitShutdown } from "./observe/shutdown-limit.ts";
 import { printTerminalHint } from "./observe/terminal-hint.ts";
 import { writeAll } from "./observe/write-all.ts";
-import { logStart, openLog, printToAndExit } from "./startup-output.ts";
+import { logStart, openLog } from "./startup-output.ts";
 
 /** Go's signal names, which etcd logs. */
 const signalNames: Partial<Record<NodeJS.Signals, string>> = { SIGTERM: "terminated", SIGINT: "interrupt" };
@@ -92,8 +92,6 @@ export interface Prepared {
 
 /** Opens the log, and makes an uncaught error end the process with a termination message. */
 export function prepareProcess({ argv, environment, config, notices, pool }: Launch): Prepared {
-  if (process.platform === "win32")
-    printToAndExit(2, "etcdlike members do not run on Windows: use WSL (wsl --install).\n", 1);
   const fatalExit: FatalExitOptions = { terminationLog: config.terminationLog };
   installFatalExit((error) => exitWith(withNextStep(error, config), fatalExit));
   if (isBitnamiImage(environment)) dropRoot(config.dataDir);

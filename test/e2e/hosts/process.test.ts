@@ -98,12 +98,12 @@ test("etcdlike exits with a one-line explanation when glibc is too old for LMDB"
   const env = preloading(
     t,
     `process.dlopen = () => {
-      throw Object.assign(new Error("libc.so.6: version 'GLIBC_2.34' not found"), { code: "ERR_DLOPEN_FAILED" });
+      throw Object.assign(new Error("libc.so.6: version 'GLIBC_2.28' not found"), { code: "ERR_DLOPEN_FAILED" });
     };`,
   );
-  const { code, stderr } = await runCommand(["--version"], { env });
+  const { code, stderr } = await runCommand([`--data-dir=${scratchDir(t)}`], { env });
   assert.equal(code, 1);
-  assert.match(stderr, /^etcdlike needs Linux .* glibc 2\.34 or newer .*GLIBC_2\.34' not found\.\n$/);
+  assert.match(stderr, /^etcdlike needs Linux .* glibc 2\.28 or newer .*GLIBC_2\.28' not found\.\n$/);
 });
 
 test("etcdlike exits with a one-line explanation on macOS with an unsupported Node version", async (t) => {
