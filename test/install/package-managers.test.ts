@@ -99,14 +99,17 @@ for (const [name, add] of [
   ["pnpm", "add"],
   ["npm", "install"],
 ] as const) {
-  test(`the newest ${name} installs the package with its defaults, without a warning about scripts`, async () => {
+  test(`the newest ${name} installs the package with its defaults, and no dependency has a script`, async () => {
     const [tools, project] = [await emptyProject(), await emptyProject()];
     await npm(tools, "install", `${name}@latest`);
     const command = [join(tools, "node_modules", ".bin", name), add, packed];
     const options = { cwd: project, nodeDir: dirname(process.execPath), env };
     const { code, stdout, stderr } = await startAsUser(command, options).finished;
     assert.equal(code, 0, stdout + stderr);
-    assert.doesNotMatch(stdout + stderr, /scripts/i);
+    // npm reports the "prepare" script, which only builds the package for a git URL.
+    const ownPrepare =
+      /^.* 1 package had install scripts blocked.*\n.* etcdlike@\S+ \(prepare: [^,]*\)\n.*\n.*/m;
+    assert.doesNotMatch((stdout + stderr).replace(ownPrepare, ""), /scripts/i);
     await writeFile(
       join(project, "a.mjs"),
       `import { startCluster, startMember } from "etcdlike";${useCluster}`,

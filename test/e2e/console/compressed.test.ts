@@ -10,6 +10,7 @@ import { startControlPlane } from "../../k8s/support/control-plane.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import { kubernetesTool } from "../../tools/kubectl-helm.ts";
 import { type Member, startMember } from "../../tools/member.ts";
+import { toolPath } from "../../tools/toolchain.ts";
 import { connect, mustRun, put, startArchiver, untilArchived } from "../archive/support.ts";
 import { api, startConsole } from "./support.ts";
 
@@ -20,6 +21,9 @@ apiVersion: apiserver.config.k8s.io/v1alpha1
 kind: StorageCompressionConfiguration
 compressionResources: [{ resources: [secrets], algorithm: Deflate }]
 `;
+
+// The first build takes longer than the archiver may run.
+await toolPath("kube-apiserver-newest");
 
 async function startApiServer(t: TestContext, member: Member, flags: readonly string[]) {
   const storage = { flags: [`--etcd-servers=${member.clientUrl}`] };
