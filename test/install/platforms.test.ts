@@ -2,7 +2,7 @@
 // needs root.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { chmod, readdir, rename, rm, symlink, writeFile } from "node:fs/promises";
+import { chmod, mkdir, readdir, rm, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { before, test } from "node:test";
 import { promisify } from "node:util";
@@ -63,10 +63,10 @@ test("members, clusters and the demo run without /proc, FFI and the native check
     `etcdlike/dist/node-linux-${process.arch}`,
   ])
     await rm(join(project, "node_modules", name), { recursive: true });
-  // The bundle chooses LMDB's binary itself, so the one for Linux takes the name of the one for macOS.
+  // The bundle chooses LMDB's binary itself, and its worker threads still see Linux. A link makes both load one copy.
   const lmdb = (platform: string) => join(project, `node_modules/@lmdb/lmdb-${platform}-${process.arch}`);
-  await rename(lmdb("linux"), lmdb("darwin"));
-  await rename(join(lmdb("darwin"), "node.napi.glibc.node"), join(lmdb("darwin"), "node.napi.node"));
+  await mkdir(lmdb("darwin"));
+  await symlink(join(lmdb("linux"), "node.napi.glibc.node"), join(lmdb("darwin"), "node.napi.node"));
   // Members inherit no options, so the launcher gets the line. Only the packages that load a binary still see Linux.
   const launcher = join(project, "node_modules/etcdlike/node/bin.mjs");
   const pretend = `Object.defineProperty(process, "platform", {
