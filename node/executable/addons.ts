@@ -3,7 +3,7 @@
 // no other process can replace a file. The descriptors stay open, so that all threads load the same copy: two copies
 // of LMDB must not open one store.
 
-import { closeSync, openSync, readFileSync, unlinkSync, writeFileSync } from "node:fs";
+import { closeSync, fchmodSync, openSync, readFileSync, unlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { getRawAsset } from "node:sea";
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
@@ -62,6 +62,8 @@ function writeNameless(directory: string, name: AddonName): number {
   const descriptor = openSync(path, "wx", 0o700);
   try {
     unlinkSync(path);
+    // A member that gives up root opens the file again as another user. Without a name, nobody else can reach it.
+    fchmodSync(descriptor, 0o555);
     writeFileSync(descriptor, new Uint8Array(getRawAsset(`${name}.node`) as ArrayBuffer));
     return descriptor;
   } catch (error) {

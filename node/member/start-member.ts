@@ -23,7 +23,7 @@ import { nodeAsyncDisk } from "../storage/async-disk.ts";
 import { CommitHintWriter } from "../storage/commit-hint.ts";
 import { openDataDir } from "../storage/data-dir.ts";
 import { nodeDisk, withoutSyncs } from "../storage/disk.ts";
-import { capacityBytesOf, hasRoomForThirdSegment } from "../storage/free-space.ts";
+import { capacityBytesOf, hasSpaceForThirdSegment } from "../storage/free-space.ts";
 import { LmdbEngine } from "../storage/lmdb/engine.ts";
 import { StoreFiles } from "../storage/snapshots/store-file.ts";
 import { WalWriter } from "../storage/wal/wal-writer.ts";
@@ -202,7 +202,7 @@ function createReplica(startup: Startup, storage: Storage) {
   const login = openTokens(config, log);
   const replica: Replica = new Replica({
     ...replicaSettings(config),
-    keepsWindowInWal: hasRoomForThirdSegment(
+    keepsWindowInWal: hasSpaceForThirdSegment(
       capacityBytesOf(config.walDir ?? dataDir.wal),
       config.quotaBackendBytes,
     ),

@@ -15,7 +15,7 @@ export function capacityBytesOf(dir: string): number {
 }
 
 /** True if three WAL segments fit beside a store at its quota and the copy that a defragmentation writes. */
-export function hasRoomForThirdSegment(capacityBytes: number, quotaBytes: number | undefined): boolean {
+export function hasSpaceForThirdSegment(capacityBytes: number, quotaBytes: number | undefined): boolean {
   return quotaBytes !== undefined && 2 * quotaBytes + diskReserveBytes + threeSegmentsBytes <= capacityBytes;
 }
 

@@ -52,6 +52,15 @@ test("a member runs on glibc 2.28 as a user without a home, where only its data 
   assert.deepEqual(readdirSync(volume), ["member"]);
 });
 
+test("a member that gives up root still loads its addons", async (t) => {
+  const member = await startIn(t, await debianRoot(), {
+    command: ["/etcdlike"],
+    env: { ETCDLIKE_IMAGE: "bitnami", ETCD_ROOT_PASSWORD: "secret" },
+    volumes: { "/bitnami/etcd": emptyVolume(t) },
+  });
+  await etcdctl(await member.ready(), "--user=root:secret", "defrag");
+});
+
 test("a salvage of an etcd whose store is gone runs on glibc 2.28, and etcd's data is in the result", async (t) => {
   const [volume, out] = [await volumeOfEtcd(t), emptyVolume(t)];
   writeFileSync(join(volume, "member/snap/db"), "");

@@ -11,6 +11,7 @@ import { run } from "../nodes/shell.ts";
 import { checkout } from "../release/version.ts";
 import { etcdctl } from "../tools/etcdctl.ts";
 import { startMember } from "../tools/member.ts";
+import type { Link } from "../tools/network.ts";
 import { builtImage, Container, network } from "./container.ts";
 import { setUps } from "./set-ups.ts";
 import { emptyVolume, volumeOfEtcd } from "./volumes.ts";
@@ -109,10 +110,51 @@ for (const [page, name] of [
   });
 }
 
-test("no member of a static cluster with a root password takes a request without it", async (t) => {
-  const links = [await network.addLink(), await network.addLink(), await network.addLink()];
+function startStaticCluster(
+  t: TestContext,
+  links: readonly Link[],
+  passwordFileOf: (index: number) => string,
+) {
   const hosts = Object.fromEntries(links.map(({ address }, i) => [`etcd${i}`, address]));
   const initialCluster = Object.keys(hosts).map((name) => `${name}=http://${name}:2380`);
+  return Promise.all(
+    links.map((link, i) =>
+      Container.start(t, bitnami, {
+        link,
+        hosts,
+        volumes: { "/run/secrets/password": passwordFileOf(i) },
+        env: {
+          ETCD_ROOT_PASSWORD_FILE: "/run/secrets/password",
+          ETCD_NAME: `etcd${i}`,
+          ETCD_LISTEN_PEER_URLS: "http://0.0.0.0:2380",
+          ETCD_INITIAL_ADVERTISE_PEER_URLS: `http://etcd${i}:2380`,
+          ETCD_ADVERTISE_CLIENT_URLS: `http://etcd${i}:2379`,
+          ETCD_INITIAL_CLUSTER: initialCluster.join(),
+          ETCD_INITIAL_CLUSTER_STATE: "new",
+        },
+      }),
+    ),
+  );
+}
+
+test("a new cluster with different root passwords starts with one of them, and the other members warn", async (t) => {
+  const links = [await network.addLink(), await network.addLink(), await network.addLink()];
+  const members = await startStaticCluster(t, links, (i) => {
+    const file = join(emptyVolume(t), "password");
+    writeFileSync(file, `password${i}`, { mode: 0o644 });
+    return file;
+  });
+  await Promise.all(members.map((member) => member.ready()));
+  const hasWarned = members.map(({ log }) => log.includes("is not the password of root"));
+  assert.deepEqual(hasWarned.toSorted(), [false, true, true]);
+  for (const member of members) {
+    assert.equal(await etcdctl(member, `--user=root:password${hasWarned.indexOf(false)}`, "get", "a"), "");
+    await assert.rejects(etcdctl(member, "get", "a"), /user name is empty/);
+  }
+});
+
+test("no member of a static cluster with a root password takes a request without it", async (t) => {
+  const links = [await network.addLink(), await network.addLink(), await network.addLink()];
   const secret = join(emptyVolume(t), "password");
   writeFileSync(secret, "\ufeffhunter2\r\n", { mode: 0o644 });
   const responses = new Set<string>();
@@ -129,24 +171,7 @@ test("no member of a static cluster with a root password takes a request without
   t.after(() => {
     isProbing = false;
   });
-  const members = await Promise.all(
-    links.map((link, i) =>
-      Container.start(t, bitnami, {
-        link,
-        hosts,
-        volumes: { "/run/secrets/password": secret },
-        env: {
-          ETCD_ROOT_PASSWORD_FILE: "/run/secrets/password",
-          ETCD_NAME: `etcd${i}`,
-          ETCD_LISTEN_PEER_URLS: "http://0.0.0.0:2380",
-          ETCD_INITIAL_ADVERTISE_PEER_URLS: `http://etcd${i}:2380`,
-          ETCD_ADVERTISE_CLIENT_URLS: `http://etcd${i}:2379`,
-          ETCD_INITIAL_CLUSTER: initialCluster.join(),
-          ETCD_INITIAL_CLUSTER_STATE: "new",
-        },
-      }),
-    ),
-  );
+  const members = await startStaticCluster(t, links, () => secret);
   for (const member of members) {
     await (await member.ready()).exec("/opt/bitnami/scripts/etcd/healthcheck.sh");
     assert.equal(await etcdctl(member, "--user=root:hunter2", "get", "open"), "");

@@ -14,6 +14,9 @@ const retryMs = 200;
 /** Each attempt without a quorum lasts one request timeout. The member then exits, and its supervisor starts it again. */
 const failuresMax = 50;
 
+/** A peer that has just added root with another password gets this many retries to turn authentication on. */
+const mismatchesMax = 25;
+
 const otherPasswordError =
   "authentication is off, and ETCD_ROOT_PASSWORD is not the password of the existing root: set it to that password, or " +
   'start once with ALLOW_NONE_AUTHENTICATION=yes in its place, and run "etcdctl user delete root"';
@@ -38,12 +41,16 @@ export async function requireAuthentication({
   const client = { isCancelled: false, onCancel() {} };
   const rootUser = () => api.replica.applier.auth.records.user(root);
   const isRootPassword = () => passwords.matches(password, rootUser()?.password, client);
-  for (let failures = 0; ;) {
+  for (let failures = 0, mismatches = 0; ;) {
     try {
       await api.readBarrier();
       if (api.replica.applier.auth.isEnabled) break;
       // Turning authentication on could lock everybody out, and only root could undo that.
-      if (rootUser() !== undefined && !(await isRootPassword())) throw new Error(otherPasswordError);
+      if (rootUser() !== undefined && !(await isRootPassword())) {
+        if (++mismatches === mismatchesMax) throw new Error(otherPasswordError);
+        await delay(retryMs);
+        continue;
+      }
       const step = await nextStep(api.replica.applier.auth, () => passwords.hash(password));
       await api.propose(step, "authChange", anonymous);
     } catch (error) {
