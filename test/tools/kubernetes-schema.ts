@@ -1,4 +1,4 @@
-// Writes node/tools/console/kubernetes/schema.json, with which the console decodes Kubernetes objects. Run it with
+// Writes node/tools/kubernetes/schema.json, with which the tools decode Kubernetes objects. Run it with
 // `node test/tools/kubernetes-schema.ts` after a change of the newest tested Kubernetes release. It needs Go.
 //
 // Field numbers and types come from the generated.proto files of the API modules, and JSON names from the Go struct tags.
@@ -39,7 +39,7 @@ function readPackage(directory: string): void {
   }
 }
 
-/** Returns the fields by number, in the notation that node/tools/console/kubernetes/decode.ts describes. */
+/** Returns the fields by number, in the notation that node/tools/kubernetes/decode.ts describes. */
 function fieldsOf({ body, struct, packageName }: Record<"body" | "struct" | "packageName", string>) {
   const fields: Record<string, string> = {};
   const declared = /^\s*(?:optional |(repeated) |(map)<string, )([\w.]+)>? (\w+) = (\d+);/gm;
@@ -67,6 +67,6 @@ for (const type of used) {
 const lines = (entries: Iterable<readonly [string, unknown]>): string =>
   [...entries].map(([name, value]) => `${JSON.stringify(name)}:${JSON.stringify(value)}`).join(",\n");
 writeFileSync(
-  join(import.meta.dirname, "../../node/tools/console/kubernetes/schema.json"),
+  join(import.meta.dirname, "../../node/tools/kubernetes/schema.json"),
   `{"version":"${version}",\n"kinds":{\n${lines(kinds)}},\n"messages":{\n${lines([...messages].filter(([type]) => used.has(type)))}}}\n`,
 );

@@ -4,10 +4,10 @@
 // schema.json is generated (test/tools/kubernetes-schema.ts). A field there is "NAME:TYPE". An empty name is an embedded struct.
 // "[]" before the type is a list, "{}" a map with string keys, and "?" a field that JSON leaves out when it is zero.
 
-import { formatDuration } from "../../../lib/text/duration.ts";
-import { stringOfBytes } from "../../../lib/text/go-string.ts";
-import { Reader, wireBytes, wireVarint } from "../../../wire/reader.ts";
-import { exactNumber, parseExact } from "../exact-json.ts";
+import { formatDuration } from "../../lib/text/duration.ts";
+import { stringOfBytes } from "../../lib/text/go-string.ts";
+import { Reader, wireBytes, wireVarint } from "../../wire/reader.ts";
+import { exactNumber, parseExact } from "./exact-json.ts";
 import schema from "./schema.json" with { type: "json" };
 
 type Fields = Record<string, unknown>;
