@@ -5,42 +5,54 @@ import type { Arguments } from "../../common/cli/flags.ts";
 import { spanOfPrefix } from "../../common/etcd-client/key-pages.ts";
 import { firstResponding } from "../../common/etcd-client/member-client.ts";
 import { successor } from "../../lib/bytes.ts";
+import { bytesOfString } from "../../lib/text/go-string.ts";
 import { keyOfText, keyText } from "../../lib/text/key-text.ts";
 import { plainLine } from "../../lib/text/plain-text.ts";
 import { Archive } from "../archive/archive.ts";
 import { targetFlags, targetOf } from "../archive/flags.ts";
 import { timeText } from "../archive/overview.ts";
 import type { Target } from "../archive/points.ts";
+import { selectorFlags, selectorOf } from "../archive/selector-flags.ts";
 import { withWorkspace, workspaceFlags } from "../archive/workspace.ts";
 import { type Command, type CommandResult, type Context, fail, type Terminal } from "../command.ts";
 import { connectionFlags, connectionOf, rejectSeparateClusters, withMembers } from "../connection.ts";
+import type { Selector } from "../kubernetes/keys.ts";
 import { serverOf, storageFlags } from "../object-store/flags.ts";
 import { openStore, parseDir } from "../object-store/location.ts";
-import { applyUndo, keysInCluster, type Outcome, planUndo, tryReadAt } from "./undo.ts";
+import { planObjects } from "./kubernetes/plan.ts";
+import { planSpan } from "./span-plan.ts";
+import { StepFile } from "./step-file.ts";
+import { type Outcome, tryReadAt } from "./undo.ts";
 import { type OldState, type OldStateOptions, withOldState } from "./undo-past.ts";
-import { UndoPlan } from "./undo-plan.ts";
+import { leaseGoneText, type UndoPlan } from "./undo-plan.ts";
 
 const exitCodes = { done: 0, notConfirmed: 1, keysSkipped: 3 } as const;
 const keyFlagText =
-  "beside --prefix, --key is the private key for --cert; without --prefix, it is the key to put back, and the private key is --key-file";
-const leaseGoneText = "its lease no longer exists";
+  "beside --prefix, --namespace or --object, --key is the private key for --cert; without them, it is the key to put back, and the private key is --key-file";
 
 interface Undo extends OldStateOptions {
   readonly given: Arguments;
   readonly terminal: Terminal;
+  readonly selector: Selector | undefined;
 }
 
 export const undoCommand: Command = {
-  synopsis: "(--prefix PREFIX | --key KEY) (--to-time TIME | --to-revision N) --endpoints URL,... [flags]",
-  summary: "Puts keys back as they were, with ordinary writes to a running cluster of etcdlike or etcd.",
+  synopsis:
+    "(--prefix PREFIX | --key KEY | --namespace NAME | --object KIND/NAME) (--to-time TIME | --to-revision N) --endpoints URL,... [flags]",
+  summary:
+    "Puts keys or Kubernetes objects back as they were, with ordinary writes to a running cluster of etcdlike or etcd.",
   details: `Prints what it would create, change and delete, and asks for confirmation. Keys that change in the meantime, whose lease no
 longer exists, or that cannot be written are reported and left alone; the exit code is then 3. An interrupted run can be repeated.
 
 The old values come from the cluster's own history. If that is compacted, they come from --archive or --snapshot.
-In KEY and PREFIX, \\xff stands for a byte, and two backslashes for one.`,
+In KEY and PREFIX, \\xff stands for a byte, and two backslashes for one.
+
+--namespace puts back a Kubernetes namespace with its objects, and --object one object. Controllers create their Pods and
+endpoints again. Volumes, and anything else outside the cluster, do not come back.`,
   wordCount: [0, 0],
   flags: {
     prefix: { value: "PREFIX", help: 'the keys to put back; --prefix "" means all keys' },
+    ...selectorFlags,
     ...targetFlags,
     archive: { value: "LOCATION", help: "a continuous archive of the cluster" },
     snapshot: { value: "FILE", help: "a snapshot file of the cluster; its revision is the default target" },
@@ -51,7 +63,7 @@ In KEY and PREFIX, \\xff stands for a byte, and two backslashes for one.`,
     key: {
       ...connectionFlags["key"],
       value: "KEY|FILE",
-      help: "without --prefix, one key to put back; otherwise, and as a variable, the same as --key-file",
+      help: "without --prefix, --namespace and --object, one key to put back; otherwise, and as a variable, the same as --key-file",
     },
   },
   run,
@@ -59,14 +71,22 @@ In KEY and PREFIX, \\xff stands for a byte, and two backslashes for one.`,
 
 async function run(context: Context): Promise<CommandResult> {
   const { given } = context;
+  const selector = selectorOf(given);
+  const prefixText = given.text("prefix");
+  const prefix = selector
+    ? bytesOfString(selector.root)
+    : prefixText === undefined
+      ? undefined
+      : keyOfText(prefixText);
+  if (prefix === undefined && !given.list("key").at(-1))
+    fail("--prefix is required, or --key with a key, --namespace or --object");
   const target = checkedTarget(given);
-  // With --prefix, --key is the private key of the client certificate, as in etcdctl.
-  const prefix = given.text("prefix");
+  // If another flag selects the keys, --key is the private key of the client certificate, as in etcdctl.
   const connection = connectionOf(prefix === undefined ? given.without(["key"]) : given);
   const { certFile, keyFile } = connection.access.tls ?? {};
   if (given.has("key") && (certFile === undefined) !== (keyFile === undefined)) fail(keyFlagText);
   const key = keyOfText(given.list("key").at(-1) ?? "");
-  const span = prefix === undefined ? { start: key, end: successor(key) } : spanOfPrefix(keyOfText(prefix));
+  const span = prefix === undefined ? { start: key, end: successor(key) } : spanOfPrefix(prefix);
   const dir = given.text("archive");
   const sources = {
     archive: dir === undefined ? undefined : new Archive(await openStore(parseDir(dir, serverOf(given)))),
@@ -77,12 +97,11 @@ async function run(context: Context): Promise<CommandResult> {
   const cluster = await withMembers(context, connection);
   const { client } = await firstResponding(cluster, (one) => tryReadAt(one, span, 0));
   return withWorkspace(context, (workspace) =>
-    undo({ given, terminal: context, cluster, client, span, target, workspace, ...sources }),
+    undo({ given, terminal: context, selector, cluster, client, span, target, workspace, ...sources }),
   ).finally(() => client.close());
 }
 
 function checkedTarget(given: Arguments): Target {
-  if (!given.has("prefix") && !given.list("key").at(-1)) fail("--prefix is required, or --key with a key");
   given.oneOf("archive", "snapshot");
   const target = targetOf(given);
   if (target.kind === "latest" && !given.has("snapshot")) fail("--to-time or --to-revision is required");
@@ -93,69 +112,84 @@ function checkedTarget(given: Arguments): Target {
 }
 
 async function undo(context: Undo): Promise<CommandResult> {
-  const { given, terminal, client, workspace } = context;
-  const plan = new UndoPlan(workspace.directory);
+  const { given, terminal, workspace } = context;
+  const file = new StepFile(workspace.directory);
   try {
-    await withOldState(context, (past) => fillPlan(plan, past, context));
-    const { create, change, delete: deletions, leaseGone } = plan.counts;
-    const total = create + change + deletions;
-    for (const { action, kv } of plan.steps()) {
-      const line =
-        action === "leaseGone"
-          ? `skip    ${keyText(kv.key)} (${leaseGoneText})`
-          : `${action}  ${keyText(kv.key)}`;
-      terminal.write(1, `${line}\n`);
-    }
-    terminal.write(
-      1,
-      `${create} to create, ${change} to change, ${deletions} to delete, ${leaseGone} to skip.\n`,
-    );
+    const plan = await withOldState(context, (past) => makePlan(past, file, context));
+    const counts = preview(plan, terminal);
     if (given.isSet("dry-run")) return { exitCode: exitCodes.done, stdout: "", stderr: "" };
-    if (total > 0 && !given.isSet("yes") && !(await isConfirmed(terminal))) {
+    if (counts.total > 0 && !given.isSet("yes") && !(await isConfirmed(terminal))) {
       const stderr = "Nothing was changed. Answer yes, or pass --yes, to apply the changes.\n";
       return { exitCode: exitCodes.notConfirmed, stdout: "", stderr };
     }
-    let [done, skipped] = [0, leaseGone];
-    await applyUndo(plan.steps(), client, ({ kv }, outcome) => {
-      if (outcome === "done") workspace.onProgress(`put back ${++done} of ${total} keys`);
-      else {
-        skipped++;
-        terminal.write(1, `skip    ${keyText(kv.key)} (${reasonOf(outcome)})\n`);
-      }
-    }).catch((error: Error) => {
-      throw new Error(
-        `${error.message}. At least ${done} of ${total} keys were put back: run the command again for the rest`,
-      );
-    });
-    const exitCode = skipped === 0 ? exitCodes.done : exitCodes.keysSkipped;
-    return { exitCode, stdout: `Put back ${done} keys, and left ${skipped} alone.\n`, stderr: "" };
+    return await apply(plan, counts, context);
   } finally {
-    plan.close();
+    file.close();
   }
 }
 
-function reasonOf(outcome: Exclude<Outcome, "done">): string {
-  if (typeof outcome !== "string") return `it cannot be written: ${plainLine(outcome.details)}`;
-  return outcome === "leaseGone" ? leaseGoneText : "it has changed since the preview";
-}
-
-async function fillPlan(
-  plan: UndoPlan,
-  past: OldState,
-  { client, span, terminal, workspace }: Undo,
-): Promise<void> {
+async function makePlan(past: OldState, file: StepFile, context: Undo): Promise<UndoPlan> {
+  const { client, span, selector, terminal, workspace } = context;
   const revision = (await tryReadAt(client, span, 0)) ?? 0;
   const time = past.timeMs === undefined ? "an unknown time" : `or before ${timeText(past.timeMs)}`;
   terminal.write(
     1,
-    `Comparing revision ${past.revision}, from ${past.source}, with the current revision ${revision}.\n` +
-      `Revision ${past.revision} was written at ${time}.\n`,
+    `Comparing revision ${past.reader.revision}, from ${past.source}, with the current revision ${revision}.\n` +
+      `Revision ${past.reader.revision} was written at ${time}.\n`,
   );
-  const present = keysInCluster(client, span, revision);
-  for await (const step of planUndo({ past: past.keys, present }, client, past.checkHistory)) {
-    plan.add(step);
-    workspace.onProgress(`compared the keys up to ${keyText(step.kv.key)}`);
+  const input = { client, past, revision, file, onProgress: workspace.onProgress };
+  return selector === undefined ? planSpan(span, input) : planObjects(selector, input);
+}
+
+/** The numbers of keys that a plan writes and skips. */
+interface Counts {
+  readonly total: number;
+  readonly skip: number;
+}
+
+function preview(plan: UndoPlan, { write }: Terminal): Counts {
+  const counts = { create: 0, change: 0, replace: 0, delete: 0, skip: 0 };
+  for (const { action, key, reason } of plan.entries()) {
+    counts[action]++;
+    write(1, keyLine(action, key, reason));
   }
+  const { create, delete: deletions, skip } = counts;
+  const change = counts.change + counts.replace;
+  write(1, `${create} to create, ${change} to change, ${deletions} to delete, ${skip} to skip.\n`);
+  for (const note of plan.notes) write(1, `${plainLine(note)}\n`);
+  return { total: create + change + deletions, skip };
+}
+
+async function apply(plan: UndoPlan, { total, skip }: Counts, context: Undo): Promise<CommandResult> {
+  const { terminal, workspace } = context;
+  let [done, skipped] = [0, skip];
+  await plan.recheck();
+  const lost = await plan
+    .apply(({ kv }, outcome) => {
+      if (outcome === "done") workspace.onProgress(`put back ${++done} of ${total} keys`);
+      else {
+        skipped++;
+        terminal.write(1, keyLine("skip", kv.key, reasonOf(outcome)));
+      }
+    })
+    .then(() => plan.findDeletedAgain())
+    .catch((error: Error) => {
+      throw new Error(
+        `${error.message}. At least ${done} of ${total} keys were put back: run the command again for the rest`,
+      );
+    });
+  for (const key of lost) terminal.write(1, keyLine("gone", key, "it was put back, and deleted again"));
+  const exitCode = skipped + lost.length === 0 ? exitCodes.done : exitCodes.keysSkipped;
+  return { exitCode, stdout: `Put back ${done} keys, and left ${skipped} alone.\n`, stderr: "" };
+}
+
+function keyLine(action: string, key: Uint8Array, reason: string | undefined): string {
+  return `${action.padEnd(7)} ${keyText(key)}${reason === undefined ? "" : ` (${plainLine(reason)})`}\n`;
+}
+
+function reasonOf(outcome: Exclude<Outcome, "done">): string {
+  if (typeof outcome !== "string") return `it cannot be written: ${outcome.details}`;
+  return outcome === "leaseGone" ? leaseGoneText : "it has changed since the preview";
 }
 
 async function isConfirmed({ write }: Terminal): Promise<boolean> {

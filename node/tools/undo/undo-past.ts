@@ -1,7 +1,11 @@
 // Finds the old state for an undo: in the cluster's MVCC history, or in an archive or a snapshot of this cluster.
 
 import type { Span } from "../../common/etcd-client/key-pages.ts";
-import type { ClusterAccess, MemberClient } from "../../common/etcd-client/member-client.ts";
+import {
+  type ClusterAccess,
+  type MemberClient,
+  RequestError,
+} from "../../common/etcd-client/member-client.ts";
 import { Members } from "../../core/membership/members.ts";
 import { equalBytes } from "../../lib/bytes.ts";
 import { hexId } from "../../lib/ids.ts";
@@ -14,11 +18,13 @@ import { overviewOf, parentTimelineOf, timeText } from "../archive/overview.ts";
 import { findPoint, type Target } from "../archive/points.ts";
 import { type Workspace, withReplay, withSnapshotStore } from "../archive/replay.ts";
 import { mismatchOf } from "../archive/source.ts";
-import { type KeyValues, keysInCluster, keysInStore, queryTimes, revisionAt, tryReadAt } from "./undo.ts";
+import { clusterSource, type KeySource, storeSource } from "./key-source.ts";
+import { queryTimes, revisionAt, tryReadAt } from "./undo.ts";
 
 export interface OldStateOptions {
   readonly cluster: ClusterAccess;
   readonly client: MemberClient;
+  /** Contains all keys that the undo reads. */
   readonly span: Span;
   readonly target: Target;
   readonly archive: Archive | undefined;
@@ -28,8 +34,7 @@ export interface OldStateOptions {
 }
 
 export interface OldState {
-  readonly keys: KeyValues;
-  readonly revision: number;
+  readonly reader: KeySource;
   /** An upper bound on the time when the revision was written, if known. */
   readonly timeMs: number | undefined;
   readonly source: string;
@@ -37,10 +42,10 @@ export interface OldState {
   readonly checkHistory?: ((now: KeyValue, old: KeyValue | undefined) => void) | undefined;
 }
 
-type OnOldState = (past: OldState) => Promise<void>;
+type OnOldState<T> = (past: OldState) => Promise<T>;
 
 /** Calls `use` with the old keys. Reads them from the cluster's MVCC history if possible, unless a timeline is named. */
-export async function withOldState(options: OldStateOptions, use: OnOldState): Promise<void> {
+export async function withOldState<T>(options: OldStateOptions, use: OnOldState<T>): Promise<T> {
   const { cluster, client, span, target, archive, snapshotPath } = options;
   const revision =
     target.kind === "time"
@@ -54,15 +59,14 @@ export async function withOldState(options: OldStateOptions, use: OnOldState): P
     (await tryReadAt(client, span, revision)) !== undefined
   ) {
     const timeMs = await timeInCluster(options, revision);
-    return use({
-      keys: keysInCluster(client, span, revision),
-      revision,
-      timeMs,
-      source: "the cluster's history",
-    });
+    return use({ reader: clusterSource(client, revision), timeMs, source: "the cluster's history" });
   }
   if (archive !== undefined) return fromArchive(archive, options, use);
   if (revision === undefined && target.kind === "time") {
+    if (await isEtcd(client))
+      throw new Error(
+        "etcd does not record the times of its revisions: pass --archive with an archive of this cluster, or --to-revision instead",
+      );
     throw new Error(
       `no member knows its revision at ${timeText(target.timeMs)}. Members forget the times at a restart or a jump of their ` +
         "clock, which must also agree with this machine's: pass --archive, or --to-revision instead",
@@ -74,13 +78,21 @@ export async function withOldState(options: OldStateOptions, use: OnOldState): P
   );
 }
 
+/** Only etcdlike has the service that maps times to revisions. */
+function isEtcd(client: MemberClient): Promise<boolean> {
+  return client.call(services.archive.revisionAt, { timeMs: 0, revision: 1 }).then(
+    () => false,
+    (error: unknown) => error instanceof RequestError && error.status === "UNIMPLEMENTED",
+  );
+}
+
 async function timeInCluster({ cluster }: OldStateOptions, revision: number): Promise<number | undefined> {
   return (await queryTimes(cluster, { revision })).find(({ revisionMs }) => revisionMs > 0)?.revisionMs;
 }
 
 /** The target must be on the cluster's timeline, or on a timeline that the cluster was restored from. */
-async function fromArchive(archive: Archive, options: OldStateOptions, use: OnOldState): Promise<void> {
-  const { cluster, client, span, target, workspace } = options;
+async function fromArchive<T>(archive: Archive, options: OldStateOptions, use: OnOldState<T>): Promise<T> {
+  const { cluster, client, target, workspace } = options;
   const overview = await overviewOf(archive);
   const { ranges } = overview;
   const point = await findPoint(archive, target, { overview });
@@ -105,40 +117,38 @@ async function fromArchive(archive: Archive, options: OldStateOptions, use: OnOl
     const revision = store.currentRevision;
     const timeMs = await timeOfRevision(archive, point, revision);
     const checkHistory = own?.timeline === timeline ? checkerOf(options, source, revision) : undefined;
-    return use({ keys: keysInStore(backend, span, revision), revision, timeMs, source, checkHistory });
+    return use({ reader: storeSource({ backend, store }, revision), timeMs, source, checkHistory });
   });
 }
 
 /** Reads the old keys from a snapshot. A snapshot has no cluster ID, so it must share a member ID with this cluster. */
-function fromSnapshot(
+function fromSnapshot<T>(
   { path, revision: wanted }: { readonly path: string; readonly revision: number | undefined },
   options: OldStateOptions,
-  use: OnOldState,
-): Promise<void> {
-  const { client, span, workspace } = options;
-  return withSnapshotStore(
-    { path, workspace },
-    async ({ backend, store: { currentRevision, compactRevision } }) => {
-      const revision = wanted ?? currentRevision;
-      if (revision < compactRevision || revision > currentRevision)
-        throw new Error(
-          `the snapshot has the revisions ${Math.max(1, compactRevision)} to ${currentRevision}, not ${revision}`,
-        );
-      const sourceIds = new Members(backend).list().map(({ id }) => id);
-      const { members } = await client.call(services.cluster.memberList, { linearizable: false });
-      if (!members.some(({ ID }) => sourceIds.some((id) => hexId(id) === hexId(ID))))
-        rejectForeign(
-          options,
-          `the snapshot comes from another cluster: none of its members (${sourceIds.map(hexId).join(", ")}) is in this one`,
-        );
-      const source = "the snapshot";
-      const [timeMs, checkHistory] = [
-        await timeInCluster(options, revision),
-        checkerOf(options, source, revision),
-      ];
-      return use({ keys: keysInStore(backend, span, revision), revision, timeMs, source, checkHistory });
-    },
-  );
+  use: OnOldState<T>,
+): Promise<T> {
+  const { client, workspace } = options;
+  return withSnapshotStore({ path, workspace }, async ({ backend, store }) => {
+    const { currentRevision, compactRevision } = store;
+    const revision = wanted ?? currentRevision;
+    if (revision < compactRevision || revision > currentRevision)
+      throw new Error(
+        `the snapshot has the revisions ${Math.max(1, compactRevision)} to ${currentRevision}, not ${revision}`,
+      );
+    const sourceIds = new Members(backend).list().map(({ id }) => id);
+    const { members } = await client.call(services.cluster.memberList, { linearizable: false });
+    if (!members.some(({ ID }) => sourceIds.some((id) => hexId(id) === hexId(ID))))
+      rejectForeign(
+        options,
+        `the snapshot comes from another cluster: none of its members (${sourceIds.map(hexId).join(", ")}) is in this one`,
+      );
+    const source = "the snapshot";
+    const [timeMs, checkHistory] = [
+      await timeInCluster(options, revision),
+      checkerOf(options, source, revision),
+    ];
+    return use({ reader: storeSource({ backend, store }, revision), timeMs, source, checkHistory });
+  });
 }
 
 /** Clusters created with the same flags have the same IDs, so also check each key's create and mod revisions. */

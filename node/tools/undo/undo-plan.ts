@@ -1,46 +1,25 @@
-// Stores the steps of an undo between the preview and the confirmation. They hold the old values and may not fit into
-// memory, so they are kept in an unlinked file, which disappears with the process.
+// The plan of an undo: what the preview shows, and the writes that follow the confirmation.
 
-import { join } from "node:path";
-import { type DiskFile, nodeDisk } from "../../storage/disk.ts";
-import { decodeKeyValue, encodeKeyValue } from "../../wire/hot-kv.ts";
-import type { Step } from "./undo.ts";
+import type { Outcome, Step } from "./undo.ts";
 
-const actions = ["create", "change", "delete", "leaseGone"] as const;
-/** The size of a step's header: 1 byte for the action, and 4 for the length of the KeyValue that follows. */
-const headerBytes = 5;
-
-export class UndoPlan {
-  readonly counts: Record<Step["action"], number> = { create: 0, change: 0, delete: 0, leaseGone: 0 };
-  readonly #file: DiskFile;
-  #bytes = 0;
-
-  constructor(directory: string) {
-    const path = join(directory, "plan");
-    this.#file = nodeDisk.create(path);
-    nodeDisk.unlink(path);
-  }
-
-  add({ action, kv }: Step): void {
-    const record = Buffer.concat([Buffer.alloc(headerBytes), encodeKeyValue(kv)]);
-    record.writeUInt8(actions.indexOf(action), 0);
-    record.writeUInt32LE(record.length - headerBytes, 1);
-    nodeDisk.pwrite(this.#file, record, this.#bytes);
-    this.#bytes += record.length;
-    this.counts[action]++;
-  }
-
-  *steps(): Generator<Step> {
-    const head = Buffer.alloc(headerBytes);
-    for (let at = 0; at < this.#bytes;) {
-      at += nodeDisk.pread(this.#file, head, at);
-      const record = new Uint8Array(head.readUInt32LE(1));
-      at += nodeDisk.pread(this.#file, record, at);
-      yield { action: actions[head.readUInt8(0)] as Step["action"], kv: decodeKeyValue(record) };
-    }
-  }
-
-  close(): void {
-    nodeDisk.close(this.#file);
-  }
+export interface PlanEntry {
+  /** "replace" is a change of a Kubernetes object into another one with the same name. */
+  readonly action: "create" | "change" | "replace" | "delete" | "skip";
+  readonly key: Uint8Array;
+  /** Why the key is skipped. */
+  readonly reason?: string;
 }
+
+export interface UndoPlan {
+  entries(): Iterable<PlanEntry>;
+  /** The lines that the preview shows after the entries. */
+  readonly notes: readonly string[];
+  /** Throws an Error if the cluster has changed since the preview in a way that conditional writes do not detect. */
+  recheck(): Promise<void>;
+  /** Reports one outcome for each entry that is not skipped. Rejects as `applyUndo` does. */
+  apply(onOutcome: (step: Step, outcome: Outcome) => void): Promise<void>;
+  /** Returns the keys that `apply` wrote, and that a Kubernetes controller has deleted right away. */
+  findDeletedAgain(): Promise<readonly Uint8Array[]>;
+}
+
+export const leaseGoneText = "its lease no longer exists";

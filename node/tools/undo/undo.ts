@@ -25,12 +25,12 @@ import { services } from "../../wire/services.ts";
 import { clockToleranceMs } from "../archive/time.ts";
 import { isFrameOf } from "../kubernetes/compression.ts";
 
-const requestTimeoutMs = 60_000;
+export const requestTimeoutMs = 60_000;
 const pageBytes = 4 << 20;
 const pageKeysMax = 2_000;
 const leaseCacheMax = 100_000;
 /** The size limits of one transaction, within etcd's defaults of 128 operations (including nested ones) and 1.5 MiB. */
-const batchLimits = { stepsMax: 32, bytesMax: 512 * 1024 };
+export const batchLimits = { stepsMax: 32, bytesMax: 512 * 1024 };
 
 export interface Step {
   /** "leaseGone": the key's lease no longer exists. Without the lease the key would never expire, so it is skipped. */
@@ -131,15 +131,7 @@ export async function* planUndo(
   client: MemberClient,
   onPair: (now: KeyValue, old: KeyValue | undefined) => void = () => {},
 ): AsyncGenerator<Step> {
-  const leases = new Map<LeaseId, boolean>();
-  const isAlive = async (ID: LeaseId): Promise<boolean> => {
-    if (ID === noLease) return true;
-    if (leases.size >= leaseCacheMax) leases.clear();
-    const known =
-      leases.get(ID) ?? (await client.call(services.lease.leaseTimeToLive, { ID, keys: false })).TTL >= 0;
-    leases.set(ID, known);
-    return known;
-  };
+  const isAlive = leaseChecker(client);
   const advance = async (): Promise<KeyValue | undefined> => (await present.next()).value;
   const deletion = (kv: KeyValue): Step => {
     onPair(kv, undefined);
@@ -162,6 +154,19 @@ export async function* planUndo(
     yield { action, kv: { ...old, modRevision: same?.modRevision ?? 0 } };
   }
   for (; now !== undefined; now = await advance()) yield deletion(now);
+}
+
+/** Returns a function that says whether a key can be attached to a lease. It asks the cluster once for each lease. */
+export function leaseChecker(client: MemberClient): (id: LeaseId) => Promise<boolean> {
+  const leases = new Map<LeaseId, boolean>();
+  return async (ID) => {
+    if (ID === noLease) return true;
+    if (leases.size >= leaseCacheMax) leases.clear();
+    const known =
+      leases.get(ID) ?? (await client.call(services.lease.leaseTimeToLive, { ID, keys: false })).TTL >= 0;
+    leases.set(ID, known);
+    return known;
+  };
 }
 
 /** Applies the steps, and reports each outcome. On a RequestError, the steps in that request may have been applied. */

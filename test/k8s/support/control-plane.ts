@@ -62,7 +62,7 @@ export function chosenRelease(): KubernetesRelease {
 
 /** The controller manager always has the default version. These controllers need no API that the other versions lack. */
 const commonControllers =
-  "garbagecollector,namespace,serviceaccount,serviceaccount-token,root-ca-cert-publisher,disruption,deployment,replicaset,job," +
+  "garbagecollector,namespace,serviceaccount,serviceaccount-token,root-ca-cert-publisher,disruption,deployment,replicaset,statefulset,job," +
   "endpointslice,persistentvolume-binder,pvc-protection,pv-protection,resourcequota,clusterrole-aggregation";
 
 /** Features that the tests use, and that are off by default in the oldest release. */
@@ -79,8 +79,11 @@ export function policyApiVersion(): string {
 export interface ControlPlaneOptions {
   /** The release of kube-apiserver. */
   readonly release?: KubernetesRelease;
-  /** Installs the CRDs. The controllers start afterwards, because they look for new kinds only every 30 s. */
-  readonly withCrds?: boolean;
+  /**
+   * Installs the checkout's CRDs, or those at this path. The controllers start afterwards, because they look for new
+   * kinds only every 30 s.
+   */
+  readonly withCrds?: boolean | string;
   readonly withControllers?: boolean;
   readonly withAudit?: boolean;
   /** With this, the control plane is only a client of the storage, and does not enforce the rules of strictness.ts. */
@@ -180,7 +183,9 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
   try {
     await startApiServer();
     const adminKubeconfig = await kubeconfig("admin");
-    if (options.withCrds === true) await installCrds(await kubectlFor(adminKubeconfig));
+    const { withCrds = false } = options;
+    if (withCrds !== false)
+      await installCrds(await kubectlFor(adminKubeconfig), withCrds === true ? undefined : withCrds);
     if (own !== undefined) await enforcePlatformRules(await kubectlFor(adminKubeconfig), policyApiVersion());
     if (options.withControllers === true) {
       controllers = startInBackground(

@@ -1,0 +1,133 @@
+// Decides what an undo does with each selected Kubernetes object. This file is pure.
+
+import { nameOf, type Pair, type Pairs } from "./selection.ts";
+import type { OwnerReference, Summary } from "./summary.ts";
+import type { Surroundings } from "./surroundings.ts";
+
+export type Decision =
+  | { readonly action: "create" | "change" | "replace" | "delete" }
+  /** The object differs, but cannot be put back. */
+  | { readonly action: "skip"; readonly reason: string }
+  /** The object is missing, and is left to the controller that generates it. */
+  | { readonly action: "regenerate" }
+  | { readonly action: "keep" };
+
+/** Ownership is three or four levels deep in practice. The limit also ends a cycle. */
+export const ownerDepthMax = 16;
+
+/** These objects stand for something that goes on: a process, a binding or a lock. Their past is wrong while they exist. */
+const livePaths = ["pods", "jobs", "persistentvolumeclaims", "leases"];
+
+const keep = { action: "keep" } as const;
+const skip = (reason: string) => ({ action: "skip", reason }) as const;
+const finalizerText =
+  "a newer object with finalizers has this name: delete it with kubectl, and run the undo again";
+
+/** `isExplicit` says that the user has named the one object, which is then put back even if a controller maintains it. */
+export function decide(
+  pairs: Pairs,
+  surroundings: Surroundings,
+  { isExplicit }: { readonly isExplicit: boolean },
+): ReadonlyMap<string, Decision> {
+  const generated = isExplicit ? new Set<string>() : generatedObjects(pairs, surroundings);
+  const decisions = new Map<string, Decision>();
+  for (const [name, pair] of pairs) {
+    const regenerated = pair.now === undefined ? { action: "regenerate" as const } : keep;
+    const decision = generated.has(name) ? regenerated : compare(pair, isExplicit);
+    const obstacle = writesOld(decision) ? surroundings.obstacles.get(name) : undefined;
+    decisions.set(name, obstacle === undefined ? decision : skip(obstacle));
+  }
+  // An object that is skipped is a missing owner of the next level.
+  for (let depth = 0; depth < ownerDepthMax; depth++) {
+    if (!skipOrphans(decisions, pairs, surroundings)) break;
+  }
+  return decisions;
+}
+
+export function writesOld(decision: Decision | undefined): boolean {
+  return decision?.action === "create" || decision?.action === "change" || decision?.action === "replace";
+}
+
+function compare({ id, old, now }: Pair, isExplicit: boolean): Decision {
+  if (old?.isTerminating) return keep;
+  if (now === undefined) return { action: "create" };
+  if (old === undefined) return decideNewer(now);
+  if (old.isReadable && now.isReadable && old.uid !== now.uid) {
+    if (!isExplicit && (id.path === "leases" || isSameRevisionOfOwner(old, now))) return keep;
+    return needsFinalizing(now) ? skip(finalizerText) : { action: "replace" };
+  }
+  if (old.valueHash === now.valueHash) return keep;
+  if (now.isTerminating) {
+    // A terminating PVC only waits for its Pods. For other objects, a controller has begun to clean up.
+    if (id.path === "persistentvolumeclaims") return { action: "change" };
+    return skip("it is being deleted: wait until it is gone, and run the undo again");
+  }
+  if (isExplicit) return { action: "change" };
+  return livePaths.includes(id.path) || old.intentHash === now.intentHash ? keep : { action: "change" };
+}
+
+/** These names end in a hash of the Pod template, so the owner has created an equal copy. Replacing it would restart Pods. */
+function isSameRevisionOfOwner(old: Summary, now: Summary): boolean {
+  const hasSameOwner = old.owners.some(({ uid }) => uid === now.owners[0]?.uid);
+  return hasSameOwner && ["replicasets", "controllerrevisions"].includes(old.id.path);
+}
+
+/** Decides about an object that was created after the target. An encrypted Pod probably has a controller. */
+function decideNewer(now: Summary): Decision {
+  const { path } = now.id;
+  if (now.isTerminating || path === "leases" || (path === "pods" && !now.isReadable)) return keep;
+  if (needsFinalizing(now))
+    return skip("it is newer than the target, but has finalizers: delete it with kubectl");
+  return { action: "delete" };
+}
+
+/** Removing the key of such an object would bypass the cleanup of a volume, a load balancer or the like. */
+function needsFinalizing({ id, hasFinalizers, isTerminating }: Summary): boolean {
+  return hasFinalizers || isTerminating || id.path === "persistentvolumeclaims";
+}
+
+/**
+ * Returns the Pods and endpoints that Kubernetes generates, and the objects that only those own. Their old versions would
+ * report containers as ready that no longer run, at IP addresses that other Pods may have by now.
+ */
+function generatedObjects(pairs: Pairs, { idOfOwner }: Surroundings): ReadonlySet<string> {
+  const generated = new Set<string>();
+  const isGenerated = ({ id, old, now }: Pair): boolean => {
+    if (id.path === "services/endpoints") {
+      const service = pairs.get(nameOf({ ...id, path: "services/specs" }));
+      if ((service?.old ?? service?.now)?.hasSelector) return true;
+    }
+    const { isGenerated, owners = [] } = old ?? now ?? {};
+    const ownerIds = owners.map((owner) => idOfOwner(owner, id));
+    return isGenerated || (owners.length > 0 && ownerIds.every((one) => one && generated.has(nameOf(one))));
+  };
+  for (let depth = 0, size = -1; depth < ownerDepthMax && size < generated.size; depth++) {
+    size = generated.size;
+    for (const [name, pair] of pairs) if (isGenerated(pair)) generated.add(name);
+  }
+  return generated;
+}
+
+/** Skips the objects that the garbage collector would delete, because none of their owners will exist. Says if there were any. */
+function skipOrphans(decisions: Map<string, Decision>, pairs: Pairs, surroundings: Surroundings): boolean {
+  const willExist = (owner: OwnerReference, dependent: Summary): boolean => {
+    const id = surroundings.idOfOwner(owner, dependent.id);
+    if (id === undefined) return true;
+    const [pair, decision] = [pairs.get(nameOf(id)), decisions.get(nameOf(id))];
+    if (decision?.action === "delete") return false;
+    const result = writesOld(decision) ? pair?.old : (pair?.now ?? surroundings.owners.get(nameOf(id)));
+    return result !== undefined && !result.isTerminating && (!result.isReadable || result.uid === owner.uid);
+  };
+  let hasSkipped = false;
+  for (const [name, { old }] of pairs) {
+    const first = old?.owners[0];
+    if (old === undefined || first === undefined || !writesOld(decisions.get(name))) continue;
+    if (old.owners.some((owner) => willExist(owner, old))) continue;
+    decisions.set(
+      name,
+      skip(`its owner ${first.kind}/${first.name} is gone, so the garbage collector would delete it again`),
+    );
+    hasSkipped = true;
+  }
+  return hasSkipped;
+}

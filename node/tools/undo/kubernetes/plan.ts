@@ -1,0 +1,147 @@
+// Plans and applies the undo of a Kubernetes namespace or object. It writes the stored bytes directly to etcd, so objects
+// keep their UIDs, and it needs neither kube-apiserver nor its encryption keys. It writes no key outside the selection.
+//
+// selection.ts and surroundings.ts read, decide.ts and order.ts are pure, and notes.ts explains. The tests with the real
+// controller manager are in test/k8s/undo.test.ts.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import type { MemberClient } from "../../../common/etcd-client/member-client.ts";
+import { assert } from "../../../lib/assert.ts";
+import { codecs } from "../../../wire/codecs.ts";
+import { idOfNamespace, keyOfObject, type Selector } from "../../kubernetes/keys.ts";
+import type { Resource } from "../../kubernetes/resources.ts";
+import { isTerminating, objectOf } from "../../kubernetes/stored-object.ts";
+import { clusterSource, type KeySource } from "../key-source.ts";
+import type { PlanInput } from "../span-plan.ts";
+import { applyUndo, type Outcome, type Step } from "../undo.ts";
+import type { PlanEntry, UndoPlan } from "../undo-plan.ts";
+import { decide, writesOld } from "./decide.ts";
+import { allResources } from "./find-objects.ts";
+import { type Decided, notesOf } from "./notes.ts";
+import { type Wave, wavesOf } from "./order.ts";
+import { nameOf, type Pair, readSelection } from "./selection.ts";
+import { addressConflicts, readSurroundings } from "./surroundings.ts";
+
+/** The time for controllers to see a write. Their watches usually lag by milliseconds. */
+const settleMs = 1_000;
+
+/** Kubernetes creates some of these again as soon as they are deleted, and they rarely own objects. */
+const replacedInPlace = ["namespaces", "serviceaccounts", "configmaps", "secrets"];
+
+export async function planObjects(selector: Selector, input: PlanInput): Promise<UndoPlan> {
+  const present = clusterSource(input.client, input.revision);
+  let cached: Promise<readonly Resource[]> | undefined;
+  const resources = () => {
+    cached ??= allResources(input.past.reader, selector.root);
+    return cached;
+  };
+  const reading = { ...input, present, resources };
+  const pairs = await readSelection(selector, reading);
+  const surroundings = await readSurroundings(pairs, selector.root, reading);
+  const decisions = decide(pairs, surroundings, { isExplicit: selector.object !== undefined });
+  const decided = { selector, pairs, decisions };
+  rejectIfSkipped(decided);
+  const olds = [...pairs].flatMap(([name, { old }]) => (old && writesOld(decisions.get(name)) ? [old] : []));
+  const waves = wavesOf(olds, surroundings);
+  const written: Uint8Array[] = [];
+  return {
+    entries: () => entriesOf(decided),
+    notes: await notesOf(decided, present),
+    recheck: () => recheck(decided, clusterSource(input.client, 0)),
+    apply: (onOutcome) =>
+      applyWaves(waves, decided, input, (step, outcome) => {
+        if (outcome === "done" && step.action !== "delete") written.push(step.kv.key);
+        onOutcome(step, outcome);
+      }),
+    findDeletedAgain: () => findDeleted(written, input.client),
+  };
+}
+
+/** Throws an Error if the one selected object, or the missing Namespace that the others need, cannot be put back. */
+function rejectIfSkipped({ selector, pairs, decisions }: Decided): void {
+  for (const [name, { id, now }] of pairs) {
+    const decision = decisions.get(name);
+    const isNeeded = selector.object !== undefined || (id.path === "namespaces" && now === undefined);
+    if (isNeeded && decision?.action === "skip")
+      throw new Error(`${selector.root}${name} cannot be put back: ${decision.reason}`);
+  }
+}
+
+function* entriesOf({ selector, pairs, decisions }: Decided): Generator<PlanEntry> {
+  for (const [name, { id }] of [...pairs].sort(([a], [b]) => (a < b ? -1 : 1))) {
+    const decision = decisions.get(name);
+    if (decision !== undefined && decision.action !== "keep" && decision.action !== "regenerate")
+      yield { ...decision, key: keyOfObject(selector.root, id) };
+  }
+}
+
+/** The confirmation can take minutes, in which the namespace may be deleted or created, and addresses given away. */
+async function recheck({ selector, pairs, decisions }: Decided, current: KeySource): Promise<void> {
+  const reject = (change: string) => {
+    throw new Error(`${change} since the preview. Nothing was changed: run the command again`);
+  };
+  const { root, namespace } = selector;
+  if (namespace !== undefined) {
+    const id = idOfNamespace(namespace);
+    const kv = await current.get(keyOfObject(root, id));
+    const existed = selector.object !== undefined || pairs.get(nameOf(id))?.now !== undefined;
+    if (!existed && kv !== undefined) reject(`the namespace ${namespace} was created`);
+    if (existed && (kv === undefined || isTerminating(objectOf(kv.value))))
+      reject(`the namespace ${namespace} was deleted`);
+  }
+  for (const name of (await addressConflicts(pairs, root, current)).keys())
+    if (writesOld(decisions.get(name))) reject(`an address of ${root}${name} was given to another Service`);
+}
+
+async function applyWaves(
+  waves: readonly Wave[],
+  { selector, pairs, decisions }: Decided,
+  { client, file }: PlanInput,
+  onOutcome: (step: Step, outcome: Outcome) => void,
+): Promise<void> {
+  const deletionOf = ({ id, now }: Pair): Step => ({
+    action: "delete",
+    kv: codecs.KeyValue.create({ key: keyOfObject(selector.root, id), modRevision: now?.modRevision ?? 0 }),
+  });
+  // The garbage collector removes the dependents of a replaced object only if it sees that object's deletion.
+  const isDeletedFirst = ({ id }: Pair) =>
+    decisions.get(nameOf(id))?.action === "replace" && !replacedInPlace.includes(id.path);
+  const writeOf = (pair: Pair): Step => {
+    assert(pair.position !== undefined, "an object that is put back has an old value");
+    const modRevision = isDeletedFirst(pair) ? 0 : (pair.now?.modRevision ?? 0);
+    return {
+      action: modRevision === 0 ? "create" : "change",
+      kv: { ...file.stepAt(pair.position).kv, modRevision },
+    };
+  };
+  for (const [i, wave] of waves.entries()) {
+    if (i > 0) await sleep(settleMs);
+    for (const batch of wave) {
+      const members = batch.flatMap(({ id }) => pairs.get(nameOf(id)) ?? []);
+      // If a deletion fails, so does the write that follows it, which reports the outcome.
+      await applyUndo(members.filter(isDeletedFirst).map(deletionOf), client, () => {});
+      await applyUndo(members.map(writeOf), client, onOutcome);
+    }
+  }
+  // Deletions come last, because an owner that is not yet reverted would create its dependents again.
+  const deleted = [...pairs].filter(([name]) => decisions.get(name)?.action === "delete");
+  await applyUndo(
+    deleted.map(([, pair]) => deletionOf(pair)),
+    client,
+    onOutcome,
+  );
+}
+
+async function findDeleted(
+  keys: readonly Uint8Array[],
+  client: MemberClient,
+): Promise<readonly Uint8Array[]> {
+  if (keys.length > 0) await sleep(settleMs);
+  const current = clusterSource(client, 0);
+  const deleted: Uint8Array[] = [];
+  for (const key of keys) {
+    const kv = await current.get(key);
+    if (kv === undefined || isTerminating(objectOf(kv.value))) deleted.push(key);
+  }
+  return deleted;
+}

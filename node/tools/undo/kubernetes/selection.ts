@@ -1,0 +1,131 @@
+// Reads the old and the current version of the selected objects. Throws an Error if the undo cannot work at all.
+
+import { stringOfBytes } from "../../../lib/text/go-string.ts";
+import { idOfSelected } from "../../archive/selector-flags.ts";
+import {
+  idOfNamespace,
+  keyOfObject,
+  type ObjectId,
+  type ObjectSelector,
+  type Selector,
+  selectorText,
+} from "../../kubernetes/keys.ts";
+import { type Resource, resourceNamed } from "../../kubernetes/resources.ts";
+import { isTerminating, objectOf } from "../../kubernetes/stored-object.ts";
+import type { KeySource } from "../key-source.ts";
+import type { PlanInput } from "../span-plan.ts";
+import { objectsInNamespace, type StoredObject } from "./find-objects.ts";
+import { type Summary, summaryOf } from "./summary.ts";
+
+/** The summaries of this many objects take about 200 MB. */
+const objectsMax = 200_000;
+/** A terminating object gets a few more updates of its status and finalizers. */
+const terminatingVersionsMax = 100;
+
+/** One key at the target revision and now. At least one of the versions exists. */
+export interface Pair {
+  readonly id: ObjectId;
+  readonly old: Summary | undefined;
+  readonly now: Summary | undefined;
+  /** The position of the old value in the step file. */
+  readonly position: number | undefined;
+}
+
+/** The pairs by `nameOf` their IDs. */
+export type Pairs = ReadonlyMap<string, Pair>;
+
+export interface SelectionInput extends PlanInput {
+  readonly present: KeySource;
+  /** Returns the resources at the target revision. */
+  readonly resources: () => Promise<readonly Resource[]>;
+}
+
+/** Returns the key of an object without the storage prefix. */
+export function nameOf(id: ObjectId): string {
+  return stringOfBytes(keyOfObject("", id));
+}
+
+export async function readSelection(selector: Selector, input: SelectionInput): Promise<Pairs> {
+  const { past, present, file, onProgress } = input;
+  const id =
+    selector.object === undefined
+      ? idOfNamespace(selector.namespace)
+      : idOfSelected(selector, await resourceOf(selector, input));
+  await checkSameCluster(selector, input);
+  await checkTarget(id, selector, past.reader);
+  await checkNamespace(selector, present);
+  async function* objectsIn(source: KeySource): AsyncGenerator<StoredObject> {
+    const kv = await source.get(keyOfObject(selector.root, id));
+    if (kv !== undefined) yield { id, kv };
+    if (selector.object === undefined) yield* objectsInNamespace(source, selector);
+  }
+  const pairs = new Map<string, Pair>();
+  const add = (pair: Pair) => {
+    pairs.set(nameOf(pair.id), pair);
+    onProgress(`read ${pairs.size} objects`);
+    if (pairs.size > objectsMax)
+      throw new Error(
+        `the namespace has more than ${objectsMax} objects: use --prefix for each resource type`,
+      );
+  };
+  for await (const { id, kv } of objectsIn(past.reader))
+    add({ id, old: summaryOf(id, kv), now: undefined, position: file.add({ action: "create", kv }) });
+  for await (const { id, kv } of objectsIn(present)) {
+    const { old, position } = pairs.get(nameOf(id)) ?? {};
+    past.checkHistory?.(kv, position === undefined ? undefined : file.stepAt(position).kv);
+    add({ id, old, now: summaryOf(id, kv), position });
+  }
+  return pairs;
+}
+
+async function resourceOf({ object }: ObjectSelector, input: SelectionInput): Promise<Resource> {
+  const resource = resourceNamed(object.kind, await input.resources());
+  if (resource !== undefined) return resource;
+  throw new Error(
+    `the kind "${object.kind}" is not built in, and no CRD defined it at revision ${input.past.reader.revision}`,
+  );
+}
+
+/** A deleted namespace has no keys that could contradict a foreign backup, so compare one that every cluster has. */
+async function checkSameCluster({ root }: Selector, { past, present }: SelectionInput): Promise<void> {
+  const key = keyOfObject(root, idOfNamespace("kube-system"));
+  const now = await present.get(key);
+  if (now !== undefined) past.checkHistory?.(now, await past.reader.get(key));
+}
+
+/** The selected object must have existed at the target revision, and its deletion must not have begun. */
+async function checkTarget(id: ObjectId, selector: Selector, past: KeySource): Promise<void> {
+  const key = keyOfObject(selector.root, id);
+  const what =
+    selector.object === undefined ? `the namespace ${id.name}` : Object.values(selector.object).join("/");
+  const advice = `"etcdlike archive log LOCATION ${selectorText(selector)} --deletions" shows the revision before its deletion`;
+  let kv = await past.get(key);
+  if (kv === undefined)
+    throw new Error(
+      `${what} did not exist at revision ${past.revision}: there was no key ${stringOfBytes(key)}. ${advice}`,
+    );
+  if (!isTerminating(objectOf(kv.value))) return;
+  const problem = `${what} was already being deleted at revision ${past.revision}`;
+  for (let left = terminatingVersionsMax; kv !== undefined && left > 0; left--) {
+    const before: number = kv.modRevision - 1;
+    kv = await past.getAt(key, before);
+    if (kv !== undefined && !isTerminating(objectOf(kv.value)))
+      throw new Error(`${problem}. For the state before the deletion began, pass --to-revision ${before}`);
+  }
+  throw new Error(`${problem}. ${advice}`);
+}
+
+/** The namespace controller deletes whatever appears in a terminating namespace, and does not stop in the middle. */
+async function checkNamespace({ root, namespace, object }: Selector, present: KeySource): Promise<void> {
+  if (namespace === undefined) return;
+  const kv = await present.get(keyOfObject(root, idOfNamespace(namespace)));
+  if (kv === undefined && object !== undefined)
+    throw new Error(
+      `the namespace ${namespace} does not exist: put it back with --namespace alone, or create it`,
+    );
+  if (kv !== undefined && isTerminating(objectOf(kv.value)))
+    throw new Error(
+      `the namespace ${namespace} is still terminating, so Kubernetes would delete its objects again. Nothing was changed: ` +
+        `run "kubectl wait --for=delete namespace/${namespace} --timeout=10m", and then put back the namespace`,
+    );
+}

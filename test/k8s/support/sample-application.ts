@@ -1,0 +1,87 @@
+// The manifests of a small application, for the tests that delete objects and put them back.
+
+const podTemplate = (app: string) => ({
+  metadata: { labels: { app } },
+  spec: { containers: [{ name: "main", image: "example.com/app" }] },
+});
+
+/** Has two Pods. */
+export function deployment(namespace: string, name: string, ownerReferences: readonly object[] = []): object {
+  return {
+    apiVersion: "apps/v1",
+    kind: "Deployment",
+    metadata: { namespace, name, ownerReferences },
+    spec: { replicas: 2, selector: { matchLabels: { app: name } }, template: podTemplate(name) },
+  };
+}
+
+export function service(namespace: string, name: string, spec: object = {}): object {
+  return {
+    apiVersion: "v1",
+    kind: "Service",
+    metadata: { namespace, name },
+    spec: { selector: { app: "web" }, ports: [{ port: 80 }], ...spec },
+  };
+}
+
+const storage = { accessModes: ["ReadWriteOnce"], storageClassName: "" };
+
+/** A PersistentVolume that is retained when its PVC is deleted. No kubelet ever mounts it. */
+export function volume(name: string): object {
+  return {
+    apiVersion: "v1",
+    kind: "PersistentVolume",
+    metadata: { name },
+    spec: {
+      ...storage,
+      capacity: { storage: "1Gi" },
+      persistentVolumeReclaimPolicy: "Retain",
+      csi: { driver: "example.com", volumeHandle: name },
+    },
+  };
+}
+
+export function crdOf(kind: string, scope: "Namespaced" | "Cluster"): object {
+  const plural = `${kind.toLowerCase()}s`;
+  const schema = { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } };
+  return {
+    apiVersion: "apiextensions.k8s.io/v1",
+    kind: "CustomResourceDefinition",
+    metadata: { name: `${plural}.example.com` },
+    spec: {
+      group: "example.com",
+      scope,
+      names: { kind, plural, shortNames: [plural.slice(0, 3)] },
+      versions: [{ name: "v1", served: true, storage: true, schema }],
+    },
+  };
+}
+
+/** Has three Pods, and needs the CRD of the kind Widget. */
+export function application(
+  namespace: string,
+  { volumeName }: { readonly volumeName: string },
+): readonly object[] {
+  const object = (apiVersion: string, kind: string, name: string, fields: object = {}) => ({
+    apiVersion,
+    kind,
+    metadata: { namespace, name },
+    ...fields,
+  });
+  return [
+    deployment(namespace, "web"),
+    service(namespace, "web"),
+    object("apps/v1", "StatefulSet", "db", {
+      spec: { serviceName: "db", selector: { matchLabels: { app: "db" } }, template: podTemplate("db") },
+    }),
+    object("v1", "PersistentVolumeClaim", "data", {
+      spec: { ...storage, volumeName, resources: { requests: { storage: "1Gi" } } },
+    }),
+    object("networking.k8s.io/v1", "Ingress", "web", {
+      spec: { defaultBackend: { service: { name: "web", port: { number: 80 } } } },
+    }),
+    object("rbac.authorization.k8s.io/v1", "Role", "reader"),
+    object("v1", "ConfigMap", "settings", { data: { color: "green" } }),
+    object("example.com/v1", "Widget", "one", { spec: { size: 1 } }),
+  ];
+}
