@@ -6,10 +6,9 @@ import type { WalEntries, WalSpan } from "../core/replica/log-store.ts";
 import { emptyBytes } from "../lib/bytes.ts";
 import { hexId } from "../lib/ids.ts";
 import { codecs } from "../wire/codecs.ts";
-import { WireError } from "../wire/error.ts";
+import { withoutToken } from "../wire/login-token.ts";
 import { packEntries } from "../wire/packed-entries.ts";
 import type { Entry } from "../wire/raft.ts";
-import { Reader } from "../wire/reader.ts";
 import type {
   BaseResponse,
   EntriesResponse,
@@ -221,29 +220,4 @@ export class ArchiveService {
     await api.readBarrier();
     return { timeMs, resetCount, index: api.replica.appliedIndex };
   }
-}
-
-/** The protobuf field number of `authenticate` in InternalRaftRequest. */
-const authenticateField = 1012;
-
-/** Strips the simple token from an Authenticate entry: it may still be valid, and a replay does not need it. */
-function withoutToken(entry: Entry): Entry {
-  if (entry.type !== "EntryNormal" || !hasAuthenticate(entry.data)) return entry;
-  const request = codecs.InternalRaftRequest.decode(entry.data);
-  const authenticate = { name: request.authenticate?.name ?? "", password: "", simpleToken: "" };
-  return { ...entry, data: codecs.InternalRaftRequest.encode({ ...request, authenticate }) };
-}
-
-/** Says whether an entry is an Authenticate request. This runs for every entry, so it decodes only the field tags. */
-function hasAuthenticate(data: Uint8Array): boolean {
-  try {
-    for (const reader = new Reader(data); reader.position < reader.end;) {
-      const tag = reader.tag();
-      if (tag >>> 3 === authenticateField) return true;
-      reader.skip(tag);
-    }
-  } catch (error) {
-    if (!(error instanceof WireError)) throw error;
-  }
-  return false;
 }

@@ -27,6 +27,12 @@ export function readDurableState(backend: Pick<Backend, "get">): DurableState | 
   return { index: counterOf(index), term: counterOf(term), confState: decodeConfState(textOf(confState)) };
 }
 
+/** Returns the applied index, or 0. A store that etcd 3.4 has created can have it without a term and a configuration. */
+export function readAppliedIndex(backend: Pick<Backend, "get">): number {
+  const index = backend.get("meta", appliedIndexKey);
+  return index === undefined ? 0 : counterOf(index);
+}
+
 export function writeDurableState(backend: Pick<Backend, "put">, state: DurableState): void {
   backend.put("meta", appliedIndexKey, encodeUint64(state.index));
   backend.put("meta", termKey, encodeUint64(state.term));

@@ -5,6 +5,7 @@
 import type { Logger } from "../../lib/log.ts";
 import { isRejectedCredentials, type ProbeResult } from "../object-store/store.ts";
 import { type Candidate, newRangeOf, survey } from "./choose-cluster.ts";
+import { UnknownEntryError } from "./etcd/errors.ts";
 import { encodeRecord, names, type RangeRecord } from "./format.ts";
 import { lastRangesOf } from "./lineage.ts";
 import { OtherWriters, type Writers } from "./other-writers.ts";
@@ -13,16 +14,19 @@ import { writeSettleMs } from "./range-writer.ts";
 import { type ArchiveSettings, type Component, runSession, type Session } from "./session.ts";
 import { EntrySource, isRejectedLogin, membersOf, type SourceOptions } from "./source.ts";
 import type { ListScope } from "./spans.ts";
-import { type ClockOffset, clockToleranceMs, offsetOf, sleep } from "./time.ts";
+import { type ClockOffset, clockLeadMs, clockToleranceMs, offsetOf, sleep } from "./time.ts";
+import { type Handicap, handicapOf, handicapTexts, Standstill } from "./turns.ts";
 
 const backoffMs = { first: 250, max: 5_000 };
 /** The wait before archiving another cluster while an endpoint, possibly of the archived cluster, does not respond. */
 const takeoverDelayMs = 30_000;
+/** How often an archiver that leaves the archive to others looks whether they still write it. */
+const yieldingIntervalMs = 3_000;
 const warningIntervalMs = 60_000;
 
 export interface ArchiverOptions
   extends ArchiveSettings,
-    Pick<SourceOptions, "endpoints" | "ranked" | "connect"> {
+    Pick<SourceOptions, "endpoints" | "ranked" | "connect" | "local"> {
   /** The cluster ID from --adopt-cluster. That cluster is archived even if the location belongs to another cluster. */
   readonly adoptedCluster: string | undefined;
   /** Returns 32 random hexadecimal digits. */
@@ -47,6 +51,8 @@ export interface ArchiverState {
   readonly lastDamageMs: number | undefined;
   /** Set to the connected cluster's ID while the archiver rejects it, because another cluster owns the location. */
   readonly foreignCluster: string | undefined;
+  /** Whether the archiver has stopped at an entry that it does not understand. */
+  readonly hasUnknownEntry: boolean;
   /** The error messages of the failures that are being retried. */
   readonly problems: readonly string[];
 }
@@ -57,6 +63,10 @@ export class Archiver {
   readonly #problems = new Map<Component, { readonly text: string; readonly loggedMs: number }>();
   readonly #startedMs: number;
   readonly #needs = { base: false };
+  #unknownEntry: UnknownEntryError | undefined;
+  /** The ID of the last range that this process has created. */
+  #ownRangeId: string | undefined;
+  #yieldsFor: Handicap | undefined;
   #overview: Overview = { ranges: [], unreadable: [], lastNumber: 0 };
   #lastRefresh: Promise<unknown> = Promise.resolve();
   #storageProbe: (ProbeResult & { readonly clock: ClockOffset }) | undefined;
@@ -101,6 +111,7 @@ export class Archiver {
           ? this.#options.time.nowMs() - this.#startedMs
           : Math.max(0, lagMs),
       foreignCluster: this.#foreignCluster,
+      hasUnknownEntry: this.#unknownEntry !== undefined,
       problems: [...this.#problems.values()].map(({ text }) => text),
     };
   }
@@ -129,6 +140,8 @@ export class Archiver {
             isConnected: () => !this.#problems.has("member"),
             withRetry: (request) => this.#withRetry(request, undefined),
             needs: this.#needs,
+            isOwnRange: range.record.id === this.#ownRangeId,
+            hasOddClock: () => this.#hasOddClock(),
             onFork: (text) => {
               this.#needs.base = true;
               this.#reportDamage([text]);
@@ -155,6 +168,7 @@ export class Archiver {
     const { time, onRejected, endpoints } = this.#options;
     let waitingSinceMs: number | undefined;
     let awaitedId: string | undefined;
+    const standstill = new Standstill(this.#options.segmentIntervalMs);
     this.#watched = undefined;
     for (let attempts = 0; ; attempts++) {
       await this.#withRetry(() => this.#refresh("base"), stop);
@@ -168,8 +182,13 @@ export class Archiver {
       const verdict = best && this.#decide(best, mayWait, writers);
       this.#foreignCluster = verdict === "reject" ? best?.member.clusterId : undefined;
       this.#report("cluster", verdict === "reject" ? best && this.#foreignError(best) : undefined);
+      const isYielding = verdict === "archive" && best !== undefined && this.#yields(best, standstill);
       this.#report("timeline", verdict === "wait" ? waitErrorOf(writers) : undefined);
       this.#report("member", verdict === "archive" ? undefined : (rejections[0] ?? failures[0]));
+      if (isYielding) {
+        await sleep(time, Math.min(backoffMs.first * 1.5 ** attempts, yieldingIntervalMs), stop);
+        continue;
+      }
       if (best !== undefined && verdict === "archive") {
         if (best.range !== undefined && best.blocker === undefined) {
           const { range, member } = best;
@@ -204,6 +223,28 @@ export class Archiver {
     return undecidedOf(writers).length > 0 || (mayWait && !isAdopted) ? "wait" : "archive";
   }
 
+  /** Whether an archiver beside another member may still continue the range, and do so better than this one can. */
+  #yields(option: Candidate, standstill: Standstill): boolean {
+    const { local, time, log } = this.#options;
+    const hasPeers = local !== undefined && (option.member.greeting?.members.length ?? 0) > 1;
+    const isSameTimeline = ["continued", "gap", "returned"].includes(option.kind);
+    const handicap = hasPeers && isSameTimeline ? handicapOf(option, this.#hasOddClock()) : undefined;
+    const yieldsFor =
+      handicap && !standstill.isReached(option, handicap, time.nowMs()) ? handicap : undefined;
+    if (yieldsFor !== undefined && yieldsFor !== this.#yieldsFor)
+      log.info("waiting while another archiver may continue", {
+        reason: option.blocker ?? handicapTexts[yieldsFor],
+      });
+    this.#yieldsFor = yieldsFor;
+    return yieldsFor !== undefined;
+  }
+
+  #hasOddClock(): boolean {
+    const { time } = this.#options;
+    const own = offsetOf(time, time.wallMs());
+    return Math.abs(clockLeadMs(own, this.#storageProbe?.clock ?? own)) > clockToleranceMs;
+  }
+
   /** Looks at the timelines that a restored cluster could replace. Any other candidate replaces none. */
   #writersBeside(option: Candidate | undefined): Writers {
     if (option?.kind !== "restored") return { active: [], concurrent: [] };
@@ -234,7 +275,7 @@ export class Archiver {
     const owner = this.#newestRange?.clusterId;
     const other =
       owner === clusterId
-        ? `cluster ${clusterId} has started again empty`
+        ? `cluster ${clusterId} has started again empty, or has lost archived writes`
         : `the location belongs to cluster ${owner}`;
     const what = kind === "restored" ? "it is a copy of a cluster that is still being archived here" : other;
     return new Error(
@@ -261,6 +302,7 @@ export class Archiver {
       .write([encodeRecord(record)])
       .catch((error: Error) => this.#report("storage", error));
     if (isWritten !== true) return;
+    this.#ownRangeId = record.id;
     const fields = {
       range: record.number,
       timeline: record.timeline,
@@ -324,7 +366,11 @@ export class Archiver {
     // Object Lock may reject deletions and overwrites even with valid credentials.
     if (part !== "retention" && isRejectedCredentials(error)) onRejected(error);
     const isLogged = known !== undefined && time.nowMs() - known.loggedMs < warningIntervalMs;
-    if (!isLogged) log.warn("failed; retrying", { part, error: error.message });
+    if (error instanceof UnknownEntryError) {
+      if (this.#unknownEntry === undefined)
+        log.error("stopped at an unknown entry", { error: error.message });
+      this.#unknownEntry = error;
+    } else if (!isLogged) log.warn("failed; retrying", { part, error: error.message });
     this.#problems.set(part, { text: error.message, loggedMs: isLogged ? known.loggedMs : time.nowMs() });
   }
 }

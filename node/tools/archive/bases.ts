@@ -2,7 +2,6 @@
 
 import { clockJumpMsMin } from "../../core/replica/time-marks.ts";
 import { GarbageLimit } from "../../lib/memory/garbage.ts";
-import { services } from "../../wire/services.ts";
 import { Digester } from "../snapshot/digest.ts";
 import { type Packing, pack, packedBy } from "../snapshot/packing.ts";
 import type { Archive, Tail } from "./archive.ts";
@@ -43,7 +42,7 @@ export async function takeBase(options: BaseOptions): Promise<BaseRecord> {
   const { archive, range, previous, writer, source, packing, windowMs, stop } = options;
   const before = await writer.flush();
   const { client, member } = await source.connect({ ...range, ...before }, stop);
-  const responses = client.stream(services.archive.base, {}, stop);
+  const responses = client.base(stop);
   try {
     const first = await responses.next();
     if (first.done === true || first.value.mark === undefined)
@@ -91,6 +90,7 @@ export async function takeBase(options: BaseOptions): Promise<BaseRecord> {
       ...{ period, coveredMs, windowMs, recipients: packing.recipients },
       previousBase: previous === undefined ? null : names.base(range.number, previous),
       range: { ...range, members: [...new Set([...known, ...membersOf(member)])] },
+      isFromWal: source.local && true,
     };
     await archive.at(names.base(range.number, base)).write([encodeRecord(base)]);
     return base;

@@ -3,10 +3,11 @@
 import type { Backup } from "../../wire/rpc.ts";
 import { directoriesOf, fitsTimeline, hasOtherDirectory, isConsistentWith } from "../snapshot/descent.ts";
 import { unknownCluster } from "./catalog.ts";
-import type { RangeRecord } from "./format.ts";
+import { MismatchError } from "./connection.ts";
+import type { Mark, RangeRecord } from "./format.ts";
 import { abandonedByRestoreOf, endOf, lastRangesOf, looksRestored } from "./lineage.ts";
 import type { Overview } from "./overview.ts";
-import { type EntrySource, type MemberInfo, MismatchError, mismatchOf } from "./source.ts";
+import { type EntrySource, type MemberInfo, mismatchOf } from "./source.ts";
 import type { RangeState } from "./spans.ts";
 
 /** The number of probes per member, so that an endpoint that is a load balancer most likely reaches every member. */
@@ -27,7 +28,7 @@ export interface Candidate {
   /** The reason why archiving from this member cannot append to `range`; undefined if it can. */
   readonly blocker?: string;
   /** The revision of `range`'s timeline that the member was restored to, if that is known. */
-  readonly fork?: { readonly revision: number } | undefined;
+  readonly fork?: { readonly revision: number; readonly restoreId?: string } | undefined;
   /** Whether a restored member's backup only fits `range`'s timeline, and names none of its data directories. */
   readonly isUnproven?: boolean;
   /** The last range of each timeline that a restored member leaves behind. */
@@ -75,7 +76,7 @@ export async function survey(
         options.push(option);
         const unseen = (member.greeting?.members.length ?? 3) - seen.length - 1;
         rounds =
-          endpoints.length === 1 && unseen > 0
+          endpoints.length === 1 && unseen > 0 && source.local === undefined
             ? requestsPerMember * Math.min(7, unseen + seen.length + 1)
             : 1;
       } catch (error) {
@@ -104,11 +105,15 @@ async function candidateOf(
 ): Promise<Candidate> {
   const lastRanges = lastRangesOf(ranges).toSorted((a, b) => b.record.number - a.record.number);
   const sameIds = lastRanges.filter(({ record }) => mismatchOf(member, record) === undefined);
+  const sourceRange = ranges.find(({ record }) => record.id === member.greeting?.origin?.restoredFrom?.range);
   let afterGap: Candidate | undefined;
   for (const range of sameIds) {
     const isNewest = range === lastRanges[0];
     const blocker = await blockerOf(range, member, source, stop);
+    if (blocker === undefined && !fitsRevisions(member, range)) throw staleWalError(member, range);
     if (blocker === undefined) return { kind: isNewest ? "continued" : "returned", member, range };
+    // A timeline of etcd names no data directories, so its IDs also fit the cluster that was restored from it.
+    if (range.record.timeline === sourceRange?.record.timeline || !fitsRevisions(member, range)) continue;
     const { lastIndex = 0, lastRevision = 0 } = range.spans.at(-1) ?? {};
     const isAhead =
       member.lastIndex >= Math.max(lastIndex, range.record.lastIndex) && member.revision >= lastRevision;
@@ -116,14 +121,17 @@ async function candidateOf(
       afterGap ??= { kind: isNewest ? "gap" : "returned", member, range, blocker: blocker.message };
   }
   if (afterGap !== undefined) return afterGap;
-  const restoredFrom = member.greeting?.origin?.restoredFrom;
+  const { restoredFrom, restoreId } = await restoreOf(member, ranges, source, stop);
   // An old copy of a data directory, as from a volume snapshot, keeps the directory's ID.
   const copied = sameIds.find(({ record }) =>
     record.members.includes(`${member.memberId}:${member.directory}`),
   );
   const timeline = copied?.record.timeline ?? (restoredFrom && timelineOf(restoredFrom, ranges));
   const range = lastRanges.find(({ record }) => record.timeline === timeline);
-  const fork = copied === undefined && restoredFrom ? { revision: restoredFrom.revision } : undefined;
+  const fork =
+    copied === undefined && restoredFrom
+      ? { revision: restoredFrom.revision, ...(restoreId && { restoreId }) }
+      : undefined;
   if (range !== undefined) {
     const own = ranges.filter(({ record }) => record.timeline === timeline);
     const isProven = copied !== undefined || (restoredFrom !== undefined && isProvenBy(restoredFrom, own));
@@ -136,6 +144,40 @@ async function candidateOf(
   const isRestored =
     restoredFrom !== undefined || looksRestored({ index: member.lastIndex, revision: member.revision });
   return { kind: isOwnMember || (isOwnId && isRestored) ? "unproven" : "foreign", member };
+}
+
+/** Returns the backup that the member was restored from, as its data directory or else its store records it. */
+async function restoreOf(
+  { greeting }: MemberInfo,
+  ranges: readonly RangeState[],
+  { local }: EntrySource,
+  stop: AbortSignal,
+): Promise<{ readonly restoredFrom?: Backup | undefined; readonly restoreId?: string }> {
+  const restoredFrom = greeting?.origin?.restoredFrom;
+  if (restoredFrom !== undefined || local === undefined || ranges.length === 0) return { restoredFrom };
+  const stored = await local.storedOrigin(stop);
+  // Every later snapshot of the restored cluster has the record too, so it is true only of the first timeline with it.
+  const isUsed = ({ record: { parent } }: RangeState) =>
+    typeof parent === "object" && parent?.restoreId === stored?.directory;
+  if (stored === undefined || ranges.some(isUsed)) return {};
+  return { restoredFrom: stored.restoredFrom, restoreId: stored.directory };
+}
+
+/**
+ * Whether the revision of a member whose WAL is read can follow the range's states. The WAL alone cannot show that: after a
+ * restore into another directory, the old WAL has the IDs of the running member, and by chance its index and term.
+ */
+function fitsRevisions({ revision, commitIndex }: MemberInfo, range: RangeState): boolean {
+  if (commitIndex === undefined) return true;
+  const fits = (mark: Mark) =>
+    revision >= mark.revision && (mark.isLowerBound || revision - mark.revision <= commitIndex - mark.index);
+  return marksOf([range]).every(fits);
+}
+
+function staleWalError({ endpoint, revision }: MemberInfo, { record }: RangeState): Error {
+  return new Error(
+    `the WAL continues timeline ${record.timeline}, but revision ${revision} of ${endpoint} cannot: is --etcd-data-dir the directory of the running member?`,
+  );
 }
 
 async function blockerOf(
@@ -162,11 +204,11 @@ function timelineOf(backup: Backup, ranges: readonly RangeState[]): number | und
     ([, own]) => !own.some(({ record }) => hasOtherDirectory(backup.members, record.members)),
   );
   const fitting = timelines.filter(
-    ([, own]) => hasMemberOf(backup, own) && fitsTimeline(backup, marksOf(own)),
+    ([, own]) => hasMemberOf(backup, own) && fitsTimeline(backup, exactMarksOf(own)),
   );
   // A manifest also places a snapshot that is older than the archive, or than its window.
   const named = timelines.filter(
-    ([, own]) => isNamedBy(backup, own) && isConsistentWith(backup, marksOf(own)),
+    ([, own]) => isNamedBy(backup, own) && isConsistentWith(backup, exactMarksOf(own)),
   );
   const [only, another] = fitting.length > 0 ? fitting : named;
   return another === undefined ? only?.[0] : undefined;
@@ -177,11 +219,15 @@ function isProvenBy(backup: Backup, timeline: readonly RangeState[]): boolean {
   return backup.range !== "" || isNamedBy(backup, timeline);
 }
 
-function marksOf(ranges: readonly RangeState[]) {
+function marksOf(ranges: readonly RangeState[]): readonly Mark[] {
   return ranges.flatMap(({ bases, tail }) => [
     ...bases.map(({ mark }) => mark),
     ...(tail?.lastMark ? [tail.lastMark] : []),
   ]);
+}
+
+function exactMarksOf(ranges: readonly RangeState[]): readonly Mark[] {
+  return marksOf(ranges).filter(({ isLowerBound }) => !isLowerBound);
 }
 
 function hasMemberOf({ members }: Backup, ranges: readonly RangeState[]): boolean {

@@ -7,6 +7,8 @@ import type { TimeMark } from "../../wire/rpc.ts";
 import { compressions, type Packed } from "../snapshot/packing.ts";
 
 const format = 1;
+/** The format of a segment from a WAL. Releases before 0.6.0 would take its marks for exact, and the segment for damaged. */
+const walSegmentFormat = 2;
 const checksumBytes = 32;
 /** The number of segment files per directory, chosen so that a directory fits into one page of an S3 listing. */
 export const segmentsPerFolder = 1_000;
@@ -18,6 +20,14 @@ export interface Anchor {
   /** The ID of the entry's request, in hexadecimal. */
   readonly requestId: string;
 }
+
+export interface Mark extends TimeMark {
+  /** The entries up to the index may give a higher revision. Only marks from a WAL have this. */
+  readonly isLowerBound?: true;
+}
+
+/** A mark in a segment's header. The last element is 1 if the revision is a lower bound. */
+export type StoredMark = readonly [timeMs: number, index: number, revision: number, isLowerBound?: 1];
 
 /** The position up to which the Raft log is archived. */
 export interface LogPosition {
@@ -45,6 +55,8 @@ export interface ParentTimeline extends TimelineEnd {
   readonly isUnproven?: true;
   /** The revision that was restored, before any bump. Absent if it is unknown, as in files from before release 0.4.0. */
   readonly revision?: number;
+  /** The ID of the restore, if it was found in the member's store. Absent before 0.6.0. */
+  readonly restoreId?: string;
 }
 
 /** A contiguous sequence of archived Raft entries, which begins after `lastIndex`. */
@@ -88,9 +100,9 @@ export interface SegmentHeader extends LogPosition, Packed {
   readonly entryBytes: number;
   readonly totalBytes: number;
   /** The time marks of the segment's entries. Each says which index and revision were applied at a time. */
-  readonly marks: readonly (readonly [number, number, number])[];
-  /** The latest TimeMark (time, index and revision) in this or an earlier segment of the range. */
-  readonly lastMark: TimeMark | null;
+  readonly marks: readonly StoredMark[];
+  /** The latest mark in this or an earlier segment of the range. */
+  readonly lastMark: Mark | null;
   /** The Unix time up to which the range can be restored. It never decreases within a clock period. */
   readonly completeMs: number;
   readonly period: Period;
@@ -98,6 +110,8 @@ export interface SegmentHeader extends LogPosition, Packed {
   readonly coveredMs: number;
   /** The number of keys after `lastIndex` is applied, if known. */
   readonly keyCount: number | null;
+  /** Present if the archiver has read the entries from the WAL of an etcd member. */
+  readonly isFromWal?: true | undefined;
 }
 
 export interface Segment {
@@ -133,6 +147,8 @@ export interface BaseRecord extends Packed {
   /** The archiver's recovery window and age public keys when it took the snapshot. */
   readonly windowMs: number | null;
   readonly recipients: readonly string[];
+  /** As in a segment. */
+  readonly isFromWal?: true | undefined;
 }
 
 /** Points to a range's last segment, and records how long the cluster has been idle since. */
@@ -202,8 +218,14 @@ export function sequenceOf(name: string): number | undefined {
   return digits === undefined ? undefined : Number(digits);
 }
 
-export function marksOf({ marks }: SegmentHeader): readonly TimeMark[] {
-  return marks.map(([timeMs, index, revision]) => ({ timeMs, index, revision }));
+export function marksOf({ marks }: SegmentHeader): readonly Mark[] {
+  return marks.map(([timeMs, index, revision, isLowerBound]) =>
+    isLowerBound ? { timeMs, index, revision, isLowerBound: true } : { timeMs, index, revision },
+  );
+}
+
+export function storedMarkOf({ timeMs, index, revision, isLowerBound }: Mark): StoredMark {
+  return isLowerBound ? [timeMs, index, revision, 1] : [timeMs, index, revision];
 }
 
 type Check = (value: unknown) => boolean;
@@ -230,14 +252,16 @@ const listOf =
   (pattern: RegExp): Check =>
   (value) =>
     Array.isArray(value) && value.every((one) => typeof one === "string" && pattern.test(one));
+const isFlag = oneOf([undefined, true]);
 const isBaseName: Check = (value) => listOf(/^bases\/[\d.-]+\.json$/)([value]);
 const endChecks: Checks<TimelineEnd> = { timeline: isCount, rangeId: isHex, coveredMs: isCount };
 const isParent = hasFields<ParentTimeline>({
   ...endChecks,
   abandoned: (value) => value === undefined || (Array.isArray(value) && value.every(hasFields(endChecks))),
   concurrent: (value) => value === undefined || (Array.isArray(value) && value.every(isCount)),
-  isUnproven: (value) => value === undefined || value === true,
+  isUnproven: isFlag,
   revision: (value) => value === undefined || isCount(value),
+  restoreId: (value) => value === undefined || isHex(value),
 });
 const isPeriod = hasFields<Period>({
   ...{ sequence: isCount, index: isCount, sinceMs: isTime, revision: isCount },
@@ -267,17 +291,17 @@ const baseChecks: Checks<BaseRecord> = {
   ...{ minLeaseTtlSeconds: isCount, sha256: isHex, snapshotBytes: isCount },
   ...{ storedBytes: orNull(isCount), copy: isCount, range: orNull(hasFields(rangeChecks)) },
   ...{ period: isPeriod, coveredMs: isCount, previousBase: orNull(isBaseName) },
-  ...{ windowMs: orNull(isCount), recipients: listOf(/^age1/i) },
+  ...{ windowMs: orNull(isCount), recipients: listOf(/^age1/i), isFromWal: isFlag },
 };
 const segmentChecks: Checks<SegmentHeader> = {
   ...positionChecks,
   ...packedChecks,
   ...{ rangeId: isHex, sequence: isCount, previous: isHex, firstIndex: isCount },
   ...{ entryBytes: isCount, totalBytes: isCount, lastMark: orNull(isMark), completeMs: isTime },
-  ...{ period: isPeriod, coveredMs: isCount, keyCount: orNull(isCount) },
+  ...{ period: isPeriod, coveredMs: isCount, keyCount: orNull(isCount), isFromWal: isFlag },
   marks: (marks) =>
     Array.isArray(marks) &&
-    marks.every((mark) => Array.isArray(mark) && mark.length === 3 && mark.every(isTime)),
+    marks.every((mark) => Array.isArray(mark) && [3, 4].includes(mark.length) && mark.every(isTime)),
 };
 
 /** Defaults for the fields that earlier releases did not write. */
@@ -298,7 +322,8 @@ export const legacyDefaults = {
 
 /** Encodes a metadata record as one line of JSON. */
 export function encodeRecord(record: RangeRecord | HeadRecord | BaseRecord | SegmentHeader): Uint8Array {
-  return utf8(`${JSON.stringify({ format, ...record })}\n`);
+  const isWalSegment = "marks" in record && record.isFromWal === true;
+  return utf8(`${JSON.stringify({ format: isWalSegment ? walSegmentFormat : format, ...record })}\n`);
 }
 
 // Each decoder throws an ArchiveError whose message begins with the file's name.
@@ -323,12 +348,15 @@ export function decodeSegment(bytes: Uint8Array, name: string): Segment {
     throw new ArchiveError(`${name} is truncated or damaged: its checksum does not match`);
   }
   const bodyStart = content.indexOf(0x0a) + 1;
-  const header = decodeRecord(content.subarray(0, bodyStart), name, segmentChecks);
+  const header = decodeRecord(content.subarray(0, bodyStart), name, segmentChecks, [
+    format,
+    walSegmentFormat,
+  ]);
   return { header, body: content.subarray(bodyStart), checksum: checksum.toString("hex") };
 }
 
 /** Parses and validates a JSON record. Ignores unknown fields, which later releases may add. */
-function decodeRecord<T>(bytes: Uint8Array, name: string, checks: Checks<T>): T {
+function decodeRecord<T>(bytes: Uint8Array, name: string, checks: Checks<T>, formats = [format]): T {
   let fields: Record<string, unknown>;
   try {
     fields = Object(JSON.parse(textOf(bytes)));
@@ -336,15 +364,15 @@ function decodeRecord<T>(bytes: Uint8Array, name: string, checks: Checks<T>): T 
     throw new ArchiveError(`${name} is damaged: it is not JSON`, { cause });
   }
   const shown = (field: string) => String(JSON.stringify(fields[field])).slice(0, 100);
-  if (fields["format"] !== format) {
-    const kind = Number(fields["format"]) > format ? NewerFormatError : ArchiveError;
-    throw new kind(`${name} has format ${shown("format")}, expected ${format}`);
+  if (!formats.includes(fields["format"] as number)) {
+    const kind = Number(fields["format"]) > Math.max(...formats) ? NewerFormatError : ArchiveError;
+    throw new kind(`${name} has format ${shown("format")}, expected ${formats.join(" or ")}`);
   }
   for (const field in checks) if (!(field in fields)) fields[field] = Object(legacyDefaults)[field];
   const invalid = invalidField(fields, checks);
   if (invalid !== undefined) throw new ArchiveError(`${name} has an invalid ${invalid}: ${shown(invalid)}`);
   const record: Record<string, unknown> = {};
-  for (const field in checks) record[field] = fields[field];
+  for (const field in checks) if (fields[field] !== undefined) record[field] = fields[field];
   return record as T;
 }
 

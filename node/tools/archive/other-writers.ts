@@ -5,7 +5,7 @@ import type { RangeState } from "./spans.ts";
 import { clockToleranceMs } from "./time.ts";
 
 /** An archiver is assumed to be still writing its timeline until its next write is this late. */
-const writeSlackMs = 10_000;
+export const writeSlackMs = 10_000;
 
 export interface Clocks {
   /** The Unix time by the clock of the restored cluster's member. */
@@ -54,6 +54,6 @@ export class OtherWriters {
 }
 
 /** Returns the longest time between the writes of the range's archiver, unless that has stopped cleanly or is older than 0.6.0. */
-function writeIntervalMsOf({ head }: RangeState): number | undefined {
+export function writeIntervalMsOf({ head }: RangeState): number | undefined {
   return head instanceof Error ? undefined : (head?.intervalMs ?? undefined);
 }

@@ -20,6 +20,8 @@ import {
   type RangeRecord,
   type Segment,
   type SegmentHeader,
+  type StoredMark,
+  storedMarkOf,
 } from "./format.ts";
 import type { Batch } from "./source.ts";
 import { clockToleranceMs, sleep, type Time } from "./time.ts";
@@ -86,6 +88,11 @@ export class RangeWriter {
 
   get isIdle(): boolean {
     return this.#queue.length === 0;
+  }
+
+  /** Whether another archiver is writing the range too, as of the last head. */
+  get isShared(): boolean {
+    return this.#isShared;
   }
 
   /** Queues a batch, and resolves when the queue has space for the next batch. Rejects after `end` is called. */
@@ -230,7 +237,7 @@ export class RangeWriter {
     const before = this.tail;
     const period = periodOf(before, this.#queue[0] as Batch, this.#isOwnTail);
     let tail = { ...before, period, completeMs: period === before.period ? before.completeMs : 0 };
-    const marks: SegmentHeader["marks"][number][] = [];
+    const marks: StoredMark[] = [];
     let count = 0;
     for (const batch of this.#queue) {
       if (
@@ -239,7 +246,7 @@ export class RangeWriter {
       )
         break;
       count++;
-      for (const { timeMs, index, revision } of batch.marks) marks.push([timeMs, index, revision]);
+      for (const mark of batch.marks) marks.push(storedMarkOf(mark));
       tail = {
         ...{ ...tail, lastIndex: batch.lastIndex, anchor: batch.anchor, keyCount: batch.keyCount },
         totalBytes: tail.totalBytes + batch.entries.length,
@@ -264,6 +271,7 @@ export class RangeWriter {
       firstIndex: before.lastIndex + 1,
       ...{ lastIndex, anchor, ...packedBy(packing), entryBytes: totalBytes - before.totalBytes, totalBytes },
       ...{ completeMs, period, coveredMs, keyCount, lastMark, marks },
+      isFromWal: this.#queue[0]?.isFromWal,
     };
     return { header, count };
   }
@@ -322,15 +330,18 @@ function capDuration({ coveredMs }: Tail, countedMs: number, elapsedMs: number):
  * Returns the clock period for a batch: the tail's period if the clock has not jumped, or else a new period. If another
  * process wrote the tail, ruling out a jump needs a member whose time marks go back to the tail.
  */
-function periodOf(tail: Tail, { sent, skewMs, isAfterJump, oldestMark }: Batch, isOwnTail: boolean): Period {
+function periodOf(tail: Tail, batch: Batch, isOwnTail: boolean): Period {
+  const { sent, skewMs, isAfterJump, oldestMark, isFromWal } = batch;
   const { period, lastIndex, lastMark } = tail;
   const isUntimed =
     oldestMark !== undefined &&
     oldestMark.index > lastIndex &&
     oldestMark.revision > (lastMark?.revision ?? period?.revision ?? 0) &&
     oldestMark.timeMs > (period?.sinceMs ?? 0);
+  // The marks from a WAL begin when the archiver starts. If the cluster was idle until then, no time is missing.
+  const wasIdle = isFromWal === true && (oldestMark?.index ?? 0) <= lastIndex;
   const marksCoverTail =
-    (oldestMark?.timeMs ?? 0) - clockToleranceMs <= tail.completeMs &&
+    (wasIdle || (oldestMark?.timeMs ?? 0) - clockToleranceMs <= tail.completeMs) &&
     tail.completeMs <= sent.timeMs + clockToleranceMs;
   const isSameClock =
     (isOwnTail || marksCoverTail) &&

@@ -30,7 +30,8 @@ export async function rehearse(
     one.call(services.maintenance.hashKV, { revision: 0 }, wholeStoreTimeoutMs),
   );
   client.close();
-  const revision = live.hashRevision;
+  // etcd 3.5 has no hash_revision. It hashes the revision in the header.
+  const revision = live.hashRevision || (live.header?.revision ?? 0);
   const timeline = await waitForRevision(
     archive,
     { clusterId: hexId(live.header?.clusterId ?? 0n), revision },

@@ -12,7 +12,12 @@ import { Lessor } from "../../core/lease/lessor.ts";
 import { Members } from "../../core/membership/members.ts";
 import { Overlay } from "../../core/mvcc/overlay/overlay.ts";
 import { Store } from "../../core/mvcc/store.ts";
-import { type DurableState, readDurableState, writeDurableState } from "../../core/replica/durable-state.ts";
+import {
+  type DurableState,
+  readAppliedIndex,
+  readDurableState,
+  writeDurableState,
+} from "../../core/replica/durable-state.ts";
 import { WatchHub } from "../../core/watch/watch-hub.ts";
 import { loadStore } from "../../datadir/load/load-store.ts";
 import type { Engine } from "../../lib/backend.ts";
@@ -28,7 +33,7 @@ import type { Entry } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import { rejectStale, withSnapshot } from "../datadir/open-snapshot.ts";
 import { type Archive, entriesOf } from "./archive.ts";
-import { ArchiveError, marksOf, names, type Segment } from "./format.ts";
+import { ArchiveError, type Mark, marksOf, names, type Segment } from "./format.ts";
 import type { Point } from "./points.ts";
 
 const flushBytes = fitToMemory(16 * mebibyte);
@@ -177,7 +182,7 @@ export class Replay {
     this.backend = backend;
     this.store = store;
     this.#base = readDurableState(backend);
-    this.#index = this.#base?.index ?? 0;
+    this.#index = readAppliedIndex(backend);
     this.#term = this.#base?.term ?? 0;
   }
 
@@ -224,8 +229,9 @@ export class Replay {
       this.noteMembers(entry);
       while ((marks[next]?.index ?? index) < index) next++;
       const mark = marks[next];
-      if (mark?.index === index && mark.revision !== store.currentRevision) {
-        const revisions = `revision ${store.currentRevision}, but the cluster had ${mark.revision}`;
+      if (mark?.index === index && !fitsMark(store.currentRevision, mark)) {
+        const had = mark.isLowerBound ? `at least ${mark.revision}` : mark.revision;
+        const revisions = `revision ${store.currentRevision}, but the cluster had ${had}`;
         throw new ArchiveError(`${name} does not fit the base snapshot: entry ${index} gives ${revisions}`);
       }
       const isNew = request !== undefined && store.currentRevision > before;
@@ -278,6 +284,10 @@ export class Replay {
     this.#flushed = new Promise((done) => this.backend.flush(done));
     this.#garbage.check();
   }
+}
+
+function fitsMark(revision: number, mark: Mark): boolean {
+  return mark.isLowerBound ? revision >= mark.revision : revision === mark.revision;
 }
 
 const isNeverAwaited = () => false;

@@ -2,15 +2,16 @@
 
 import { createReadStream, existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import type { Flags } from "../../common/cli/flags.ts";
+import type { Arguments, Flags } from "../../common/cli/flags.ts";
 import { joinLineages, type Lineage } from "../../common/lineage.ts";
 import { plainLine } from "../../lib/text/plain-text.ts";
-import { type CommandResult, fail, printed } from "../command.ts";
+import { type CommandResult, fail, printed, uintOf } from "../command.ts";
 import { connectionFlags, loginOf, withMembers } from "../connection.ts";
 import {
   checkRestore,
   fewerMembersWarning,
   nearestDirectory,
+  type RestoreOptions,
   restoreSnapshot,
 } from "../datadir/snapshot-restore.ts";
 import { FileStore } from "../object-store/file-store.ts";
@@ -28,9 +29,19 @@ import { ancestryOf } from "./lineage.ts";
 import { damageOf, highestRevisionOf, type Overview, overviewOf } from "./overview.ts";
 import { findPoint, type Target } from "./points.ts";
 import { rehearse } from "./rehearse.ts";
-import type { Workspace } from "./replay.ts";
-import { countKeys, type RestoredState, restoreToSnapshot, trialRestore } from "./restore.ts";
+import type { RestoreJob, Workspace } from "./replay.ts";
+import {
+  type Ancestry,
+  countKeys,
+  type RestoredState,
+  type RestoreResult,
+  restoreToSnapshot,
+  trialRestore,
+} from "./restore.ts";
+import { hasEtcdSource, restoreForEtcd } from "./restore-for-etcd.ts";
 import { progressReporter, withWorkspace, workspaceFlags } from "./workspace.ts";
+
+const layouts = ["etcd", "etcdlike"] as const;
 
 const pointFlags: Flags = {
   ...targetFlags,
@@ -44,6 +55,10 @@ export const restore = withArchive({
   flags: {
     ...pointFlags,
     out: { value: "FILE", help: "write an etcd snapshot file instead of a data directory" },
+    layout: {
+      value: "etcd|etcdlike",
+      help: "the program that the data directory is for (default: etcd if the archive has entries from etcd)",
+    },
     ...{ ...shared.restoreFlags, ...workspaceFlags },
     "scratch-dir": { value: "DIR", help: "directory for temporary files (default: next to the output)" },
   },
@@ -95,10 +110,11 @@ async function runRestore(context: ArchiveContext): Promise<CommandResult> {
   const target = targetOf(given);
   const out = given.text("out") ?? "";
   if (out !== "")
-    for (const name of ["data-dir", "wal-dir", "bump-revision", "root-password-file"])
-      given.oneOf("out", name);
+    for (const name of ["data-dir", "wal-dir", "layout", "root-password-file"]) given.oneOf("out", name);
   const options = out === "" ? shared.restoreOptionsOf(context) : undefined;
   if (options !== undefined) await checkRestore(options);
+  const bumpRevision = options?.bumpRevision ?? snapshotBumpOf(given);
+  const layout = given.parsed("layout", "etcd or etcdlike", (text) => layouts.find((one) => one === text));
   // With a relative time or the latest state as the target, members restored one by one would get different data.
   if (new Set(options?.initialCluster.map(({ name }) => name)).size > 1) {
     const advice = "every member must be restored to the same revision, so name it with --to-revision";
@@ -111,20 +127,49 @@ async function runRestore(context: ArchiveContext): Promise<CommandResult> {
   const output = options?.dataDir ?? out;
   const restoreIn = async (workspace: Workspace) => {
     const job = await restoreJobOf({ archive, overview, workspace }, target);
-    const { path, revision, timeline, memberCount } = await restoreToSnapshot(job);
+    const ancestry = { range: job.point.range.id, lineage: lineageOfRange(overview, job.point.range) };
+    const isForEtcd = layout === undefined ? hasEtcdSource(overview) : layout === "etcd";
+    const restoreDataDir = isForEtcd ? restoreForEtcd : restoreForEtcdlike;
+    const { revision, timeline, memberCount } =
+      options === undefined
+        ? await restoreToFile(job, out, { ancestry, bumpRevision })
+        : await restoreDataDir(job, options, ancestry);
     const missing = highestRevisionOf(overview) - revision;
-    if (options !== undefined && options.bumpRevision > 0 && options.bumpRevision <= missing) {
+    if (bumpRevision > 0 && bumpRevision <= missing) {
       const advice = `Clients that have seen it will miss changes; restore again with a --bump-revision well above ${missing}`;
       write(2, `Warning: the cluster has already been at revision ${revision + missing}. ${advice}\n`);
     }
     if (options !== undefined) write(2, fewerMembersWarning(options, memberCount));
-    const origin = { range: job.point.range.id, lineage: lineageOfRange(overview, job.point.range) };
-    if (options !== undefined) await restoreSnapshot({ ...options, path, ...origin });
-    else if (!(await new FileStore(out).write(createReadStream(path, { highWaterMark: 1 << 20 }))))
-      throw new Error(`${out} exists`);
     return printed(`Restored revision ${revision} of timeline ${timeline} to ${plainLine(output)}\n`);
   };
   return withWorkspace(context, restoreIn, nearestDirectory(dirname(resolve(output))));
+}
+
+/** Earlier releases ignore --mark-compacted beside --out, so it is not rejected without a bump. */
+function snapshotBumpOf(given: Arguments): number {
+  const bumpRevision = uintOf(given, "bump-revision");
+  if (bumpRevision > 0 && !given.isSet("mark-compacted")) fail("--bump-revision needs --mark-compacted");
+  return bumpRevision;
+}
+
+async function restoreToFile(
+  job: RestoreJob,
+  out: string,
+  standalone: { readonly ancestry: Ancestry; readonly bumpRevision: number },
+): Promise<RestoreResult> {
+  const { path, ...result } = await restoreToSnapshot(job, standalone);
+  if (await new FileStore(out).write(createReadStream(path, { highWaterMark: 1 << 20 }))) return result;
+  throw new Error(`${out} exists`);
+}
+
+async function restoreForEtcdlike(
+  job: RestoreJob,
+  options: Omit<RestoreOptions, "path">,
+  ancestry: Ancestry,
+): Promise<RestoreResult> {
+  const { path, ...result } = await restoreToSnapshot(job);
+  await restoreSnapshot({ ...options, path, ...ancestry });
+  return result;
 }
 
 async function restoreJobOf(

@@ -5,10 +5,14 @@ import { createReadStream } from "node:fs";
 import { appendFile, mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { HashKv } from "../../core/mvcc/hash-kv.ts";
+import { writeBump } from "../../core/mvcc/record-import.ts";
 import type { Store } from "../../core/mvcc/store.ts";
 import { assert, must } from "../../lib/assert.ts";
+import { hexId } from "../../lib/ids.ts";
 import { nodeDisk, withoutSyncs } from "../../storage/disk.ts";
+import type { Backup } from "../../wire/rpc.ts";
 import { writeBuckets, writeNewFile } from "../datadir/export-data-dir.ts";
+import { storeOrigin } from "../datadir/stored-origin.ts";
 import { loginProblemOf } from "../snapshot/login-check.ts";
 import type { StoreSummary, VerifyOptions } from "../snapshot/verify.ts";
 import { asArchiveError } from "./archive.ts";
@@ -25,17 +29,33 @@ export interface RestoredState {
   readonly position: string;
 }
 
-/** Writes the snapshot into the workspace, with etcd's checksum at its end. Rejects as `withReplay` does. */
+export interface RestoreResult extends RestoredState {
+  /** The number of members that the archived cluster had. */
+  readonly memberCount: number;
+}
+
+/** The range that is restored, and its lineage. The restored cluster keeps them, so that its timeline gets a parent. */
+export type Ancestry = Pick<Backup, "range" | "lineage">;
+
+/**
+ * Writes the snapshot into the workspace, with etcd's checksum at its end. `standalone` is for a file that another program
+ * may restore. Rejects as `withReplay` does.
+ */
 export async function restoreToSnapshot(
   job: RestoreJob,
-): Promise<RestoredState & { readonly path: string; readonly memberCount: number }> {
+  standalone?: { readonly ancestry: Ancestry; readonly bumpRevision: number },
+): Promise<RestoreResult & { readonly path: string }> {
   const { directory, onProgress } = job.workspace;
   const path = join(directory, "snapshot.db");
   const reached = await withReplay(job, async (replay) => {
     await replay.complete();
     onProgress("writing the snapshot");
+    if (standalone !== undefined) {
+      storeOrigin(replay.backend, backupOf(replay, standalone.ancestry));
+      bumpRevisionOf(replay, standalone.bumpRevision);
+    }
     writeNewFile(withoutSyncs(nodeDisk), path, (file) => writeBuckets(replay.backend, file));
-    return { ...restoredStateOf(replay, job.point), memberCount: replay.memberIds.size };
+    return resultOf(replay, job.point);
   });
   const sha = createHash("sha256");
   for await (const block of createReadStream(path, { highWaterMark: 1 << 20 })) sha.update(block);
@@ -83,6 +103,19 @@ export async function countKeys({ archive, point, workspace }: RestoreJob): Prom
   } finally {
     await rm(directory, { recursive: true, force: true });
   }
+}
+
+export function resultOf(replay: Replay, point: Point): RestoreResult {
+  return { ...restoredStateOf(replay, point), memberCount: replay.memberIds.size };
+}
+
+export function backupOf({ memberIds, index, store }: Replay, ancestry: Ancestry): Backup {
+  return { members: [...memberIds].map(hexId), index, revision: store.currentRevision, ...ancestry };
+}
+
+/** Raises the revision in the replay's backend, and marks it as compacted. Its store must not be used afterwards. */
+export function bumpRevisionOf({ backend, store }: Replay, amount: number): void {
+  if (amount > 0) writeBump(backend, store.currentRevision, amount);
 }
 
 function restoredStateOf({ store, index }: Replay, { range }: Point): RestoredState {

@@ -11,6 +11,9 @@ import { connectionFlags, connectionOf, warnOfSeparateClusters } from "../connec
 import { packingFlags, packingOf } from "../snapshot/flags.ts";
 import { withJsonResult } from "../snapshot/result.ts";
 import { Archiver } from "./archiver.ts";
+import { serviceConnection } from "./connection.ts";
+import { etcdFlags, etcdMemberOf } from "./etcd/flags.ts";
+import { WalSource } from "./etcd/wal-source.ts";
 import { withArchive } from "./flags.ts";
 import { serveStatus } from "./status-server.ts";
 
@@ -21,9 +24,9 @@ const shutdownMs = 20_000;
 const { cluster: _, ...fixedConnectionFlags } = connectionFlags;
 
 export const run = withArchive({
-  synopsis: "LOCATION --endpoints URL,... [flags]",
+  synopsis: "LOCATION --endpoints URL,... [--etcd-data-dir DIR] [flags]",
   summary: "Archives base snapshots and all committed Raft entries, until SIGTERM or SIGINT.",
-  details: "Requires the root role.",
+  details: `Requires the root role. For etcd, run one archiver beside each member, with its --etcd-data-dir and its endpoint.`,
   flags: {
     window: { value: "DURATION", default: "7d", help: "recovery window; older data is deleted" },
     "base-interval": { value: "DURATION", default: "24h", help: "time between base snapshots" },
@@ -38,6 +41,7 @@ export const run = withArchive({
       variable: "ETCDLIKE_ADOPT_CLUSTER",
       help: "archive this cluster although the location belongs to another",
     },
+    ...etcdFlags,
     ...packingFlags,
     ...fixedConnectionFlags,
   },
@@ -49,15 +53,19 @@ export const run = withArchive({
     for (const endpoint of endpoints) new MemberClient(endpoint, access).close();
     void warnOfSeparateClusters(context, connection);
     const ending = Promise.withResolvers<Error | undefined>();
+    const time = { ...realClock, wallMs: Date.now };
+    const etcd = etcdMemberOf(given, connection, time);
+    const local = etcd && new WalSource(etcd);
     const archiver = new Archiver({
       archive,
       endpoints,
       ranked: resolvableFirst,
-      connect: (endpoint) => new MemberClient(endpoint, access),
+      connect: (endpoint) => local?.connect() ?? serviceConnection(new MemberClient(endpoint, access)),
+      local,
       adoptedCluster: given.parsed("adopt-cluster", "a cluster ID in hexadecimal", (text) =>
         /^[0-9a-f]{1,16}$/i.test(text) ? hexId(BigInt(`0x${text}`)) : undefined,
       ),
-      time: { ...realClock, wallMs: Date.now },
+      time,
       newId: () => randomBytes(16).toString("hex"),
       packing: await packingOf(context),
       windowMs: given.durationMs("window", "1s"),
@@ -76,7 +84,11 @@ export const run = withArchive({
       await sleep(shutdownMs);
       return new Error(`the remaining entries were not stored within ${shutdownMs / 1000} s`);
     });
+    // The polls go on while the archiver stores its last entries.
+    const polling = new AbortController();
+    etcd?.run(polling.signal).catch(ending.resolve);
     const unfinished = await Promise.race([archiver.run(stopping.signal), timedOut]);
+    polling.abort();
     const error = (await ending.promise) ?? unfinished;
     return error === undefined ? printed() : withJsonResult(() => Promise.reject(error))(context);
   },

@@ -25,6 +25,8 @@ import { sleep, type Time } from "./time.ts";
 
 /** The retry backoff for base snapshots. It is long, because even a failed snapshot is expensive for the member. */
 const baseBackoffMs = { first: 1_000, max: 300_000 };
+/** How often an archiver that waits for its turn looks for another archiver's base snapshot. */
+const turnCheckMs = 5_000;
 const minuteMs = 60_000;
 const pruneIntervalMs = 60 * minuteMs;
 /** With the default segment interval, the archive is checked once a minute, and every fifth check lists a day's segments. */
@@ -65,6 +67,10 @@ export interface SessionOptions extends ArchiveSettings {
   readonly withRetry: <T>(request: () => Promise<T>) => Promise<T>;
   /** `base` is set to request a base snapshot immediately. The archiver shares this object across sessions. */
   readonly needs: { base: boolean };
+  /** Whether this process has created the range. */
+  readonly isOwnRange: boolean;
+  /** Whether this host's clock differs from the storage's. */
+  readonly hasOddClock: () => boolean;
   readonly onFork: (text: string) => void;
   readonly onStart: (session: Session) => void;
 }
@@ -143,6 +149,8 @@ async function checkRegularly(context: Context): Promise<void> {
     if (range === undefined) continue;
     if (writer.isIdle && range.lastSequence > writer.tail.sequence) return;
     if (range.bases.length > 0 && range.lastSequence < sequence) return;
+    // Two archivers whose clocks differ would start a new clock period with each segment.
+    if (context.source.local !== undefined && writer.isShared && context.hasOddClock()) return;
     const isOld = record.timeline !== ranges.at(-1)?.record.timeline;
     if (isOld && (await context.isSuperseded(ending.signal))) return;
   }
@@ -185,8 +193,14 @@ async function takeBases(context: Context): Promise<never> {
     // Reread the overview when a new clock period starts, because the archiver's lag is computed from it.
     if ((state()?.tail ?? writer.tail).period?.sequence !== writer.tail.period?.sequence)
       await context.withRetry(() => context.refresh("end"));
+    const isDue = (range = state()) =>
+      range === undefined || needs.base || isBaseDue(range, writer.tail, intervalMs);
+    if (failures === 0 && isDue()) {
+      const newer = await waitForTurn(context, intervalMs);
+      if (hasSettings(newer)) needs.base = false;
+    }
     const range = state();
-    if (range === undefined || needs.base || isBaseDue(range, writer.tail, intervalMs)) {
+    if (isDue()) {
       try {
         const members = [...new Set([...record.members, ...(range?.record.members ?? [])])];
         const base = await takeBase({
@@ -212,6 +226,29 @@ async function takeBases(context: Context): Promise<never> {
       Math.min(baseBackoffMs.first * 2 ** failures, baseBackoffMs.max, Math.max(1_000, intervalMs / 4)),
       stop,
     );
+  }
+}
+
+/**
+ * Staggers the base snapshots of the archivers beside the members of one cluster, which are all due at once. Returns the
+ * base snapshot that another archiver has stored meanwhile, if any.
+ */
+async function waitForTurn(context: Context, intervalMs: number): Promise<BaseRecord | undefined> {
+  const { source, state, time, isOwnRange, ending } = context;
+  if (source.local === undefined) return undefined;
+  const { position, durationMs } = source.local.baseTurn;
+  const before = state()?.bases.at(-1);
+  // The first base snapshot of a range is urgent, so the archiver that has created the range takes it at once.
+  const waitMs =
+    before === undefined
+      ? (isOwnRange ? 0 : position + 1) * durationMs
+      : position * Math.min(durationMs, intervalMs / 4);
+  for (const endMs = time.nowMs() + waitMs; ;) {
+    await sleep(time, Math.max(0, Math.min(endMs - time.nowMs(), turnCheckMs)), ending.signal);
+    await context.withRetry(() => context.refresh("end"));
+    const newest = state()?.bases.at(-1);
+    if (newest !== undefined && newest.sequence !== before?.sequence) return newest;
+    if (time.nowMs() >= endMs) return undefined;
   }
 }
 

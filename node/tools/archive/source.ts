@@ -1,18 +1,18 @@
 // Streams a cluster's committed entries from any member that can send them. It fails over when a member fails or times
 // out, and checks that the new member continues the same history, and whether its clock can be trusted.
 
-import { type MemberClient, RequestError } from "../../common/etcd-client/member-client.ts";
+import { RequestError } from "../../common/etcd-client/member-client.ts";
 import { clockJumpMsMin } from "../../core/replica/time-marks.ts";
 import { hexId } from "../../lib/ids.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { WireError } from "../../wire/error.ts";
 import { packedBytesOf, unpackEntries } from "../../wire/packed-entries.ts";
 import type { Entry } from "../../wire/raft.ts";
-import type { EntriesResponse, Greeting, TimeMark } from "../../wire/rpc.ts";
-import { services } from "../../wire/services.ts";
+import type { Greeting, TimeMark } from "../../wire/rpc.ts";
 import { hasOtherDirectory } from "../snapshot/descent.ts";
 import { unknownCluster } from "./catalog.ts";
-import type { Anchor, LogPosition, RangeRecord } from "./format.ts";
+import { type Connection, type EntriesUpdate, type LocalMember, MismatchError } from "./connection.ts";
+import type { Anchor, LogPosition, Mark, RangeRecord } from "./format.ts";
 import { type ClockOffset, clockLeadMs, clockToleranceMs, offsetOf, sleep, type Time } from "./time.ts";
 
 /** The stream's idle timeout. A member with a quorum responds every second. Failures raise it, to allow for slow links. */
@@ -25,14 +25,14 @@ const memberSkipsMax = 3;
 /** The longest gap between two progress reports that counts as archived time. The rest of a gap is an outage. */
 const progressGapMsMax = 5_000;
 
-export type Connection = Pick<MemberClient, "endpoint" | "stream" | "close">;
-
 /** A member's identity, and the end of its Raft log. */
 export interface MemberInfo extends LogPosition {
   readonly endpoint: string;
   readonly clusterId: string;
   readonly memberId: string;
   readonly revision: number;
+  /** See EntriesUpdate. */
+  readonly commitIndex: number | undefined;
   /** The data directory's ID, and the details in the member's first response. Release 0.2.0 sends neither. */
   readonly directory: string | undefined;
   readonly greeting: Greeting | undefined;
@@ -45,7 +45,7 @@ export type ArchiveEnd = LogPosition & Pick<RangeRecord, "clusterId" | "members"
 export interface Batch extends LogPosition {
   /** The Raft entries, encoded as in wire/packed-entries.ts. */
   readonly entries: Uint8Array;
-  readonly marks: readonly TimeMark[];
+  readonly marks: readonly Mark[];
   /** The Unix time up to which all committed entries have been sent, or 0. See EntriesResponse.completeMs. */
   readonly completeMs: number;
   /** The total duration archived in this range so far. See SegmentHeader.coveredMs. */
@@ -59,16 +59,7 @@ export interface Batch extends LogPosition {
   readonly isAfterJump: boolean;
   /** The oldest TimeMark (time, index and revision) that the member still has. */
   readonly oldestMark: TimeMark | undefined;
-}
-
-/** A member cannot supply the archive's next entry. "gap": it no longer has that entry. "history": its Raft log differs. */
-export class MismatchError extends Error {
-  readonly reason: "gap" | "history";
-
-  constructor(reason: MismatchError["reason"], endpoint: string, text: string) {
-    super(`${endpoint} does not continue the archive: ${text}`);
-    this.reason = reason;
-  }
+  readonly isFromWal?: true | undefined;
 }
 
 export interface SourceOptions {
@@ -77,6 +68,8 @@ export interface SourceOptions {
   readonly ranked?: (endpoints: readonly string[]) => Promise<readonly string[]>;
   /** Returns a new client, which may reach another member behind the same endpoint. Throws for unusable TLS files. */
   readonly connect: (endpoint: string) => Connection;
+  /** Set if the only endpoint is a member whose WAL the archiver reads. */
+  readonly local?: LocalMember | undefined;
   readonly time: Time;
   /** Returns the offset of the storage server's clock from the local monotonic clock. */
   readonly storageClock: () => ClockOffset | undefined;
@@ -92,6 +85,10 @@ export class EntrySource {
 
   constructor(options: SourceOptions) {
     this.#options = options;
+  }
+
+  get local(): LocalMember | undefined {
+    return this.#options.local;
   }
 
   /** The current time by the member's clock, which is the clock that the archive's timestamps come from. */
@@ -142,15 +139,15 @@ export class EntrySource {
 
   /**
    * Passes each batch of entries after `from` to `onBatch`, and awaits it. Resolves when members respond, but none
-   * continues the range. Rejects when `stop` is aborted.
+   * continues the range, or when a local member has lost its time marks. Rejects when `stop` is aborted.
    */
   async follow(
     from: ArchiveEnd & Pick<Batch, "completeMs" | "coveredMs"> & { readonly endpoint: string },
     onBatch: (batch: Batch) => Promise<void>,
     stop: AbortSignal,
   ): Promise<void> {
-    const { endpoints, connect, time, onFailure } = this.#options;
-    const progress = { ...from, lastMs: from.completeMs, skips: 0 };
+    const { endpoints, connect, local, time, onFailure } = this.#options;
+    const progress = { ...from, lastMs: from.completeMs, skips: 0, hasStarted: false };
     this.#endpointIndex = endpoints.indexOf(from.endpoint);
     for (let failures = 0, rejections = 0; rejections < Math.max(3, endpoints.length); failures++) {
       let client: Connection | undefined;
@@ -160,7 +157,10 @@ export class EntrySource {
           [failures, rejections] = [0, 0];
           onFailure(undefined);
           await onBatch(batch);
+          progress.hasStarted = true;
         }
+        // Another member's archiver may have the times that this one lacks.
+        if (local !== undefined) return;
         rejections = 0;
       } catch (error) {
         stop.throwIfAborted();
@@ -190,11 +190,12 @@ export class EntrySource {
       coveredMs: number;
       lastMs: number;
       skips: number;
+      hasStarted: boolean;
     },
     failures: number,
     stop: AbortSignal,
   ): AsyncGenerator<Batch> {
-    const { time } = this.#options;
+    const { time, local } = this.#options;
     const wallClock = () => offsetOf(time, time.wallMs());
     let stream: { readonly clock: ClockOffset; readonly leadMs: number; readonly skewMs: number } | undefined;
     let confirmedMs: number | undefined;
@@ -214,7 +215,11 @@ export class EntrySource {
           (oldestMark?.index ?? 0) > progress.lastIndex ||
           (progress.lastMs > 0 && (oldestMark?.timeMs ?? 0) > progress.lastMs + clockToleranceMs);
         const shouldSkip = !isTrusted || lacksMarks;
-        if (shouldSkip && members.length > 1 && progress.skips++ < memberSkipsMax) return;
+        const maySkip = local === undefined ? progress.skips < memberSkipsMax : progress.hasStarted;
+        if (shouldSkip && members.length > 1 && maySkip) {
+          progress.skips++;
+          return;
+        }
         isAfterJump =
           Math.abs(clockLeadMs(clock, this.#clock ?? clock)) >= clockJumpMsMin ||
           time.nowMs() + clock[1] <= progress.lastMs - clockJumpMsMin;
@@ -251,6 +256,7 @@ export class EntrySource {
         skewMs: stream.skewMs,
         isAfterJump,
         oldestMark,
+        isFromWal: local && true,
       };
     }
   }
@@ -282,7 +288,7 @@ export class EntrySource {
     client: Connection,
     { startIndex, failures }: { readonly startIndex: number; readonly failures: number },
     stop: AbortSignal,
-  ): AsyncGenerator<EntriesResponse> {
+  ): AsyncGenerator<EntriesUpdate> {
     const timeoutMs = Math.min(idleTimeoutMs.first + 1_000 * Math.floor(failures / 3), idleTimeoutMs.max);
     const ending = new AbortController();
     const end = () => ending.abort(stop.reason);
@@ -294,21 +300,12 @@ export class EntrySource {
     stop.addEventListener("abort", end);
     let timer = arm();
     try {
-      for await (const response of client.stream(services.archive.entries, { startIndex }, ending.signal)) {
+      for await (const response of client.entries(startIndex, ending.signal)) {
         timer.cancel();
         yield response;
         timer = arm();
       }
       throw new Error(`${client.endpoint} ended the stream of entries`);
-    } catch (error) {
-      if (!(error instanceof RequestError)) throw error;
-      const { status, details, message } = error;
-      if (status === "OUT_OF_RANGE") throw new MismatchError("gap", client.endpoint, details);
-      if (status === "FAILED_PRECONDITION" && details.includes("start_index"))
-        throw new MismatchError("history", client.endpoint, details);
-      throw status === "UNIMPLEMENTED"
-        ? new Error(`${message}: an archive needs members of etcdlike 0.2.0 or newer`)
-        : error;
     } finally {
       timer.cancel();
       stop.removeEventListener("abort", end);
@@ -344,19 +341,20 @@ export function mismatchOf(
   return isOther ? `member ${memberId} has a new data directory` : undefined;
 }
 
-function identityOf({ header, greeting }: EntriesResponse) {
+function identityOf({ header, greeting, commitIndex }: EntriesUpdate) {
   const { clusterId = 0n, memberId = 0n, revision = 0 } = header ?? {};
   return {
     clusterId: hexId(clusterId),
     memberId: hexId(memberId),
     directory: greeting?.origin?.directory,
     revision,
+    commitIndex,
     greeting,
   };
 }
 
 /** Returns the response's entries after `position`. Throws if an entry that is sent again differs from the archive. */
-function newEntriesOf(response: EntriesResponse, position: LogPosition, endpoint: string) {
+function newEntriesOf(response: EntriesUpdate, position: LogPosition, endpoint: string) {
   const { entries, marks, completeMs } = response;
   let next = Math.min(response.startIndex, position.lastIndex + 1);
   let newStart = 0;

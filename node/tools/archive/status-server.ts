@@ -25,6 +25,11 @@ const gauges: readonly (readonly [name: string, help: string, value: (state: Arc
     (state) => Number(state.isRestorable),
   ],
   [
+    "unknown_entry",
+    "1 if the archiver has stopped at an entry of etcd that it does not understand, otherwise 0.",
+    (state) => Number(state.hasUnknownEntry),
+  ],
+  [
     "first_recoverable_timestamp_seconds",
     "First recoverable time, or 0.",
     ({ rows }) => (rows[0]?.first.timeMs ?? 0) / 1000,

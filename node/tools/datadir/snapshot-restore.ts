@@ -16,7 +16,7 @@ import { Members } from "../../core/membership/members.ts";
 import { encodeV2Document } from "../../core/membership/v2-document.ts";
 import type { RecordImport } from "../../core/mvcc/record-import.ts";
 import { emptyConfState } from "../../core/raft/conf-state.ts";
-import { writeDurableState } from "../../core/replica/durable-state.ts";
+import { type DurableState, writeDurableState } from "../../core/replica/durable-state.ts";
 import { loadStore } from "../../datadir/load/load-store.ts";
 import { contentsOfBolt, summaryOf } from "../../datadir/store-summary.ts";
 import type { Bucket } from "../../lib/backend.ts";
@@ -36,8 +36,10 @@ import { createLog, saveSnapshot, walOptions } from "../../storage/wal/open-log.
 import { Wal } from "../../storage/wal/wal.ts";
 import type { ConfState, Entry } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
+import type { Backup } from "../../wire/rpc.ts";
 import { rejectStale, withSnapshot } from "./open-snapshot.ts";
 import { hashRootPassword, setRootPassword } from "./root-password.ts";
+import { storedOriginKey } from "./stored-origin.ts";
 
 export interface RestoreOptions {
   readonly path: string;
@@ -73,9 +75,9 @@ export const lostAndFoundName = "lost+found";
 const firstTerm = 1;
 /** These buckets and keys are not copied, because the restore writes new values for the new cluster. */
 const replacedBuckets: readonly Bucket[] = ["members", "members_removed"];
-const replacedMetaKeys = ["consistent_index", "term", "confState"];
+const replacedMetaKeys = ["consistent_index", "term", "confState", storedOriginKey];
 
-interface NewCluster {
+export interface NewCluster {
   readonly id: bigint;
   /** The members, sorted by id. */
   readonly members: readonly Member[];
@@ -86,8 +88,7 @@ interface NewCluster {
 /** Returns the number of members in the snapshot. On failure, leaves no files and rejects with an Error or FatalError. */
 export async function restoreSnapshot(options: RestoreOptions): Promise<number> {
   const { path, dataDir, walDir, identities, log } = options;
-  const cluster = await newCluster(options);
-  checkTarget(options);
+  await checkRestore(options);
   const fields = {
     path,
     "wal-dir": walDir ?? `${dataDir}/member/wal`,
@@ -101,7 +102,12 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<number> 
     const reader = checkedReader(snapshot.file, options);
     checkContent(reader);
     if (snapshot.warning !== undefined) log.warn("the file may be stale", { path, reason: snapshot.warning });
-    await build(reader, cluster, options);
+    await createDataDir(options, async (memberDir, cluster) => {
+      const revision = await buildStore(reader, memberDir, cluster, options);
+      const { index, memberIds } = summaryOf(contentsOfBolt(reader));
+      const { range = "", lineage = [], directories = [] } = options;
+      return { members: [...memberIds, ...directories], index, revision, range, lineage };
+    });
     return [...reader.records("members")].length;
   });
   log.info("restored snapshot", fields);
@@ -195,8 +201,16 @@ function textAt(reader: BoltReader, bucket: Bucket, name: string): string | unde
   return undefined;
 }
 
-async function build(reader: BoltReader, cluster: NewCluster, options: RestoreOptions): Promise<void> {
+/**
+ * Creates a member's data directory. `writeStore` puts the store into the directory that becomes `member`, and returns the
+ * backup that it holds. On failure, leaves no files.
+ */
+export async function createDataDir(
+  options: Omit<RestoreOptions, "path">,
+  writeStore: (memberDir: string, cluster: NewCluster) => Promise<Backup>,
+): Promise<void> {
   const { dataDir, walDir } = options;
+  const cluster = await newCluster(options);
   const tempDir = restoringPath(dataDir);
   // Only directories that this restore has created may be removed, so creating one that exists must fail.
   const created: string[] = [];
@@ -208,11 +222,7 @@ async function build(reader: BoltReader, cluster: NewCluster, options: RestoreOp
   };
   try {
     create(tempDir);
-    const revision = await buildStore(reader, tempDir, cluster, options);
-    const { index, memberIds } = summaryOf(contentsOfBolt(reader));
-    const { range = "", lineage = [], directories = [] } = options;
-    const members = [...memberIds, ...directories];
-    await writeOrigin(tempDir, { members, index, revision, range, lineage });
+    await writeOrigin(tempDir, await writeStore(tempDir, cluster));
     if (walDir !== undefined && resolve(walDir) !== resolve(dataDir)) create(walDir);
     buildWal({ disk: nodeDisk, memberDir: tempDir, walDir }, cluster);
     nodeDisk.rename(tempDir, `${dataDir}/member`);
@@ -252,12 +262,16 @@ async function buildStore(
         const members = new Members(backend);
         for (const member of cluster.members) members.add(member);
         backend.put("meta", utf8("storageVersion"), utf8(dataVersion));
-        const { confState } = cluster;
-        writeDurableState(backend, { index: cluster.members.length, term: firstTerm, confState });
+        writeDurableState(backend, firstStateOf(cluster));
       },
     }),
   );
   return revision;
+}
+
+/** Returns the state of a new member's store, which has applied the entries that add the members. */
+export function firstStateOf({ members, confState }: NewCluster): DurableState {
+  return { index: members.length, term: firstTerm, confState };
 }
 
 function bump(records: RecordImport, { bumpRevision, log }: RestoreOptions): void {

@@ -1,12 +1,12 @@
 // A model of clusters and of their members' Archive service. It records the true time of every write. The members' time
 // marks use the production implementation.
 
-import { RequestError } from "../../../node/common/etcd-client/member-client.ts";
+import { type MemberClient, RequestError } from "../../../node/common/etcd-client/member-client.ts";
 import { TimeMarks } from "../../../node/core/replica/time-marks.ts";
 import { emptyBytes, utf8 } from "../../../node/lib/bytes.ts";
 import { hexId, nodeId } from "../../../node/lib/ids.ts";
 import type { Random } from "../../../node/lib/random.ts";
-import type { Connection } from "../../../node/tools/archive/source.ts";
+import { type Connection, serviceConnection } from "../../../node/tools/archive/connection.ts";
 import { sleep, type Time } from "../../../node/tools/archive/time.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
 import { packEntries } from "../../../node/wire/packed-entries.ts";
@@ -186,5 +186,5 @@ export function connectionTo(
     request: { readonly startIndex: number },
     stop: AbortSignal,
   ) => (method.path === services.archive.base.path ? base(stop) : entries(request.startIndex, stop));
-  return { endpoint, stream: stream as unknown as Connection["stream"], close() {} };
+  return serviceConnection({ endpoint, stream: stream as unknown as MemberClient["stream"], close() {} });
 }

@@ -1,0 +1,194 @@
+// Provides what the archiver expects of a member, from the WAL and the polls of an etcd member (etcd-member.ts).
+
+import { readEntry } from "../../../core/apply/entry.ts";
+import { must } from "../../../lib/assert.ts";
+import { FatalError } from "../../../lib/fatal.ts";
+import { hexId } from "../../../lib/ids.ts";
+import { withoutToken } from "../../../wire/login-token.ts";
+import { packEntries } from "../../../wire/packed-entries.ts";
+import type { Entry } from "../../../wire/raft.ts";
+import type { BaseResponse, Greeting, Origin } from "../../../wire/rpc.ts";
+import { type Connection, type EntriesUpdate, type LocalMember, MismatchError } from "../connection.ts";
+import { sleep } from "../time.ts";
+import { UnknownEntryError } from "./errors.ts";
+import type { EtcdSnapshot } from "./etcd-client.ts";
+import type { EtcdMember, Watermark } from "./etcd-member.ts";
+import type { PolledMarks } from "./polled-marks.ts";
+import { RewrittenError, type WalCursor } from "./wal-cursor.ts";
+import { LostRecordsError } from "./wal-records.ts";
+
+const batchBytesMax = 1 << 20;
+/** etcd does not report its minimum lease TTL. This is the default, and a restored member raises shorter TTLs itself. */
+const minLeaseTtlSeconds = 2;
+/** The pause after a snapshot that was not used to its end. Even that costs the member a read of its whole store. */
+const snapshotPauseMs = { first: 2_000, max: 300_000 };
+/** The time that one archiver gets for a base snapshot before the next one starts its own. */
+const baseTurn = { minMs: 15_000, bytesPerMs: 10_000 };
+
+export class WalSource implements LocalMember {
+  readonly #member: EtcdMember;
+  #memberIds: readonly string[] = [];
+  #storedOrigin: { readonly value: Origin | undefined } | undefined;
+  #unusedSnapshotCount = 0;
+  #lastSnapshotMs = Number.NEGATIVE_INFINITY;
+
+  constructor(member: EtcdMember) {
+    this.#member = member;
+  }
+
+  get baseTurn(): LocalMember["baseTurn"] {
+    const { header, storeBytes = 0 } = this.#member.status ?? {};
+    const position = this.#memberIds.toSorted().indexOf(hexId(header?.memberId ?? 0n));
+    return { position: Math.max(0, position), durationMs: baseTurn.minMs + storeBytes / baseTurn.bytesPerMs };
+  }
+
+  connect(): Connection {
+    return {
+      endpoint: this.#member.options.endpoint,
+      entries: (startIndex, stop) => this.#entries(startIndex, stop),
+      base: (stop) => this.#base(stop),
+      close() {},
+    };
+  }
+
+  async storedOrigin(stop: AbortSignal): Promise<Origin | undefined> {
+    if (this.#storedOrigin === undefined) {
+      (await this.#snapshot(stop)).close();
+      this.#unusedSnapshotCount = 0;
+    }
+    return this.#storedOrigin?.value;
+  }
+
+  async *#entries(startIndex: number, stop: AbortSignal): AsyncGenerator<EntriesUpdate> {
+    const member = this.#member;
+    const { endpoint, readOrigin, time } = member.options;
+    const origin = await readOrigin();
+    // The archive can be ahead of this member, but not of what was committed before the stream began.
+    const watermark = await member.nextWatermark(stop);
+    const marks = must(member.marks, "a watermark has marks");
+    if (startIndex > watermark.index + 1)
+      throw new MismatchError(
+        "history",
+        endpoint,
+        `its Raft log ends at ${watermark.index}, before the archive`,
+      );
+    this.#memberIds = await member.client.members(stop);
+    const greeting = { nowMs: time.wallMs(), oldestMark: marks.oldest, members: this.#memberIds, origin };
+    try {
+      // A new range starts after a request, because only a request's ID tells two histories apart.
+      const { lastRequestIndex = watermark.index + 1 } = member.wal;
+      const cursor = member.wal.cursorAt(startIndex || lastRequestIndex);
+      yield* this.#follow({ cursor, marks, greeting, watermark, isProbe: startIndex === 0 }, stop);
+    } catch (error) {
+      if (error instanceof LostRecordsError) throw new MismatchError("gap", endpoint, error.message);
+      if (error instanceof RewrittenError) throw new MismatchError("history", endpoint, error.message);
+      if (error instanceof UnknownEntryError) member.fail(error);
+      throw error;
+    }
+  }
+
+  async *#follow(stream: Stream, stop: AbortSignal): AsyncGenerator<EntriesUpdate> {
+    const member = this.#member;
+    const { cursor, marks, isProbe } = stream;
+    let greeting: Greeting | undefined = stream.greeting;
+    let unsent: Watermark | undefined = stream.watermark;
+    let sent: Watermark | undefined;
+    for (;;) {
+      const { status, applied } = member;
+      if (member.marks !== marks || status === undefined)
+        throw new Error("the member was out of touch with its cluster, or the clock has jumped");
+      // The cursor reads no further while it has committed entries, so that its memory stays bounded.
+      const isAtEnd = cursor.committedIndex < cursor.nextIndex && !cursor.read();
+      if (isAtEnd && applied !== undefined) cursor.noteApplied(applied);
+      const startIndex = cursor.nextIndex;
+      const taken = cursor.take({ lastIndex: marks.finalIndex, bytesMax: batchBytesMax });
+      const { entries, error } = isProbe ? { entries: taken, error: undefined } : knownPartOf(taken);
+      const endIndex = startIndex + entries.length;
+      if (unsent === undefined && member.watermark !== sent) unsent = member.watermark;
+      const completeMs = unsent !== undefined && unsent.index < endIndex ? unsent.timeMs : 0;
+      if (completeMs > 0) [sent, unsent] = [unsent, undefined];
+      const isWaiting = entries.length === 0 && (isAtEnd || endIndex > marks.finalIndex);
+      // While the cursor searches for the start, empty responses show that the stream is alive.
+      if (entries.length > 0 || completeMs > 0 || !(isWaiting || isProbe)) {
+        const packed = packEntries(entries.map(withoutToken));
+        const { header, commitIndex } = status;
+        const fields = { header, commitIndex, startIndex, completeMs, greeting, totals: undefined };
+        yield { ...fields, entries: packed, marks: marks.within(startIndex, endIndex) };
+        greeting = undefined;
+      }
+      if (error !== undefined) throw error;
+      if (isWaiting || endIndex > marks.finalIndex) await member.nextPoll(stop);
+      else await sleep(member.options.time, 0, stop);
+    }
+  }
+
+  async *#base(stop: AbortSignal): AsyncGenerator<BaseResponse> {
+    const member = this.#member;
+    const snapshot = await this.#snapshot(stop);
+    try {
+      const { index, revision, marks, requestedMs } = snapshot;
+      // This also shows that the WAL is still that of the member which has sent the snapshot.
+      while (member.marks === marks && (member.watermark?.index ?? 0) < index)
+        await member.nextWatermark(stop);
+      const committedMs = member.marks === marks ? marks?.timeOf(index) : undefined;
+      if (committedMs === undefined) throw new Error("the member was out of touch during its snapshot");
+      const mark = { timeMs: Math.max(requestedMs, committedMs), index, revision };
+      for await (const blob of snapshot.read()) yield { header: undefined, mark, minLeaseTtlSeconds, blob };
+      this.#unusedSnapshotCount = 0;
+    } finally {
+      snapshot.close();
+    }
+  }
+
+  async #snapshot(stop: AbortSignal) {
+    const member = this.#member;
+    const { time } = member.options;
+    const count = this.#unusedSnapshotCount;
+    const pauseMs = count === 0 ? 0 : Math.min(snapshotPauseMs.first * 2 ** (count - 1), snapshotPauseMs.max);
+    await sleep(time, Math.max(0, this.#lastSnapshotMs + pauseMs - time.nowMs()), stop);
+    const { client, marks, status } = member;
+    const requestedMs = time.wallMs();
+    this.#unusedSnapshotCount++;
+    try {
+      const snapshot: EtcdSnapshot = await client.snapshot(status?.storeBytes ?? 0, stop);
+      this.#storedOrigin = { value: snapshot.origin };
+      return { ...snapshot, marks, requestedMs };
+    } catch (error) {
+      if (error instanceof UnknownEntryError) member.fail(error);
+      throw error;
+    } finally {
+      this.#lastSnapshotMs = time.nowMs();
+    }
+  }
+}
+
+interface Stream {
+  readonly cursor: WalCursor;
+  readonly marks: PolledMarks;
+  readonly greeting: Greeting;
+  readonly watermark: Watermark;
+  /** Whether the stream only finds the end of the log. Its entries are not archived. */
+  readonly isProbe: boolean;
+}
+
+/** Returns the entries before the first one that a replay would not understand, and the error for that one. */
+function knownPartOf(entries: Entry[]): { entries: Entry[]; error: UnknownEntryError | undefined } {
+  for (const [i, entry] of entries.entries()) {
+    const what = unknownPartOf(entry);
+    if (what !== undefined) return { entries: entries.slice(0, i), error: new UnknownEntryError(what) };
+  }
+  return { entries, error: undefined };
+}
+
+function unknownPartOf(entry: Entry): string | undefined {
+  const { type, index, data } = entry;
+  if (type !== "EntryNormal")
+    return type === "EntryConfChange" ? undefined : `entry ${index} has type ${type}`;
+  try {
+    if (data.length > 0) readEntry(entry);
+    return undefined;
+  } catch (error) {
+    if (error instanceof FatalError) return error.message;
+    throw error;
+  }
+}

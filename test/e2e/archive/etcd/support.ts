@@ -1,0 +1,114 @@
+// Real etcd members with an archiver beside each. etcd and etcdctl are the judges of what a restore contains.
+
+import assert from "node:assert/strict";
+import { mkdtempSync } from "node:fs";
+import { join } from "node:path";
+import type { TestContext } from "node:test";
+import { eventually } from "../../../../node/lib/testing/eventually.ts";
+import { scratchDir } from "../../../../node/lib/testing/scratch.ts";
+import { Cluster, type ClusterMember, type ClusterOptions } from "../../../tools/cluster.ts";
+import { etcdctl } from "../../../tools/etcdctl.ts";
+import { type Member, start } from "../../../tools/member.ts";
+import { freePorts } from "../../../tools/ports.ts";
+import type { Running } from "../../support/command.ts";
+import { mustRun, startArchiver } from "../support.ts";
+
+export const etcdTools = ["etcd-3.5", "etcd", "etcd-3.7"] as const;
+
+export interface Setup {
+  readonly cluster: Cluster;
+  readonly first: ClusterMember;
+  /** A directory for the test's files, and the archive's location in it. */
+  readonly dir: string;
+  readonly location: string;
+}
+
+export async function startEtcd(
+  t: TestContext,
+  { count = 1, ...options }: Omit<ClusterOptions, "kinds"> & { readonly count?: number } = {},
+): Promise<Setup> {
+  const cluster = await Cluster.start({ kinds: Array.from({ length: count }, () => "etcd"), ...options });
+  t.after(() => cluster.stop());
+  const dir = scratchDir(t);
+  return { cluster, first: cluster.member(0), dir, location: join(dir, "archive") };
+}
+
+export function urlOf({ peerUrl, ports }: ClusterMember): string {
+  return peerUrl.replace(/\d+$/, String(ports.client));
+}
+
+export function archiveBeside(
+  t: TestContext,
+  member: ClusterMember,
+  location: string,
+  flags: readonly string[] = [],
+): Running {
+  return startArchiver(t, [
+    location,
+    "--etcd-data-dir",
+    member.dataDir,
+    "--endpoints",
+    urlOf(member),
+    ...flags,
+  ]);
+}
+
+/** Returns the new revision. */
+export async function write(url: string, key: string, value: string, ...flags: string[]): Promise<number> {
+  return JSON.parse(await etcdctl(url, "put", key, value, "-w", "json", ...flags)).header.revision;
+}
+
+/** Returns all keys with their values, revisions and leases, as etcdctl prints them. */
+export async function keysOf(url: string, ...flags: string[]): Promise<readonly string[]> {
+  const lines = (await etcdctl(url, "get", "", "--prefix", "-w", "fields", ...flags)).split("\n");
+  return lines.filter((line) => /^"(Key|Value|CreateRevision|ModRevision|Version|Lease)"/.test(line));
+}
+
+export async function hashOf(url: string, ...flags: string[]): Promise<number> {
+  return JSON.parse(await etcdctl(url, "endpoint", "hashkv", "-w", "json", ...flags))[0].HashKV.hash;
+}
+
+/** Restores an archive into a new directory, and starts a single etcd on it, which checks its data strictly. */
+export async function restoredEtcd(
+  t: TestContext,
+  { dir, location }: Pick<Setup, "dir" | "location">,
+  { tool = "etcd", flags = [] }: { readonly tool?: string; readonly flags?: readonly string[] } = {},
+): Promise<Member> {
+  const ports = await freePorts();
+  const [dataDir, peerUrl] = [mkdtempSync(join(dir, "restored-")), `http://127.0.0.1:${ports.peer}`];
+  const memberFlags = ["--initial-cluster", `default=${peerUrl}`, "--initial-advertise-peer-urls", peerUrl];
+  await mustRun(["archive", "restore", location, "--data-dir", dataDir, ...memberFlags, ...flags]);
+  const member = await start({ kind: "etcd", tool, dataDir, ports, env: { ETCD_VERIFY: "all" } });
+  t.after(() => member.stop());
+  return member;
+}
+
+/** Restores a revision on etcd, and compares it with the same revision of the running cluster. */
+export async function expectRevision(
+  t: TestContext,
+  setup: Setup,
+  url: string,
+  revision: number,
+): Promise<void> {
+  const restored = await restoredEtcd(t, setup, { flags: [`--to-revision=${revision}`] });
+  assert.deepEqual(await keysOf(restored.clientUrl), await keysOf(url, `--rev=${revision}`));
+  await restored.stop();
+}
+
+/** The flags with which `archive restore` and etcdutl create a directory for a member of the cluster. */
+export function restoreFlagsOf(cluster: Cluster, member: ClusterMember, dataDir = member.dataDir): string[] {
+  const initialCluster = cluster.members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
+  return [
+    ...["--data-dir", dataDir, "--name", member.name],
+    ...["--initial-cluster", initialCluster, "--initial-advertise-peer-urls", member.peerUrl],
+  ];
+}
+
+export const bumpFlags = ["--bump-revision=1000000000", "--mark-compacted"];
+
+/** Returns the value of one of an archiver's gauges. */
+export async function gaugeOf(port: number, name: string): Promise<number> {
+  const read = () => fetch(`http://127.0.0.1:${port}/metrics`).then((response) => response.text());
+  const text = await eventually("the archiver serves its metrics", () => read().catch(() => undefined));
+  return Number(new RegExp(`^etcdlike_archive_${name} (.*)$`, "m").exec(text)?.[1]);
+}
