@@ -6,17 +6,20 @@ import { Overlay } from "../../core/mvcc/overlay/overlay.ts";
 import type { DefragmentOutcome } from "../../lib/backend.ts";
 import type { Logger } from "../../lib/log.ts";
 import { dataDirPaths, openDataDir } from "../../storage/data-dir.ts";
+import { nodeDisk } from "../../storage/disk.ts";
+import { rejectIfEtcdRuns } from "../../storage/etcd-lock.ts";
 import { LmdbEngine } from "../../storage/lmdb/engine.ts";
 
 /** Defragments the store in a data directory. On failure, rejects with an Error and leaves the records unchanged. */
 export async function defragmentDataDir(dataDir: string, log: Logger): Promise<void> {
-  const { member } = dataDirPaths(dataDir);
+  const { member, wal } = dataDirPaths(dataDir);
   if (!existsSync(`${member}/CURRENT`)) throw new Error(`${member} holds no store of etcdlike`);
   if (existsSync(`${member}/INSTALL`)) {
     throw new Error(
       `${member} contains a snapshot that is only partly installed: start the member once, stop it, and defragment then`,
     );
   }
+  rejectIfEtcdRuns(nodeDisk, wal);
   const { unlock } = openDataDir(dataDir, log);
   try {
     await defragment(member, log);
