@@ -35,7 +35,13 @@ export async function main(
   }
   startPoolOrExit(commandPoolThreads([...argv, environment["ETCDCTL_ENDPOINTS"] ?? ""]));
   const { runEtcdutl, runTool } = await import("./tools/commands.ts");
-  const terminal = { log: createLogger(defaultLog), environment, isTerminal: isatty(1), write: writeAll };
+  const terminal = {
+    log: createLogger(defaultLog),
+    environment,
+    isTerminal: isatty(1),
+    stdoutDescriptor: 1,
+    write: writeAll,
+  };
   const result = await (isEtcdutl ? runEtcdutl : runTool)(argv, terminal);
   if (result !== undefined) {
     writeAll(1, result.stdout);

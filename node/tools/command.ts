@@ -10,6 +10,8 @@ export interface Terminal {
   readonly environment: Environment;
   /** True if standard output is a terminal, so that a person reads it. */
   readonly isTerminal?: boolean;
+  /** The descriptor to which `write` sends standard output, for a command that must not block. Tests have none. */
+  readonly stdoutDescriptor?: number;
   /** Writes immediately to standard output (1) or standard error (2). Returns false if the reader has gone. */
   readonly write: (descriptor: 1 | 2, data: string | Uint8Array) => boolean;
 }

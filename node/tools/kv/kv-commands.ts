@@ -18,6 +18,7 @@ import {
   withVariable,
 } from "../connection.ts";
 import { countFields, eventLines, goJson, joinLines, kvLines, type Line, watchJson } from "./kv-output.ts";
+import { OutputQueue } from "./output-queue.ts";
 import { resumingWatch } from "./resuming-watch.ts";
 
 const writeOut = { value: "simple|json", short: "w", default: "simple", help: "output format" };
@@ -190,14 +191,21 @@ export const watch: Command = {
       prevKv: given.isSet("prev-kv"),
     });
     const warn = ({ message }: Error) => write(2, `Warning: ${message}; reconnecting\n`);
-    for await (const response of resumingWatch(await withMembers(context), request, warn)) {
-      const hasReader = write(1, joinLines([linesOf(response)].flat(), isHex));
-      if (!hasReader) break;
-      if (response.compactRevision > 0)
-        throw new Error(
-          `the watch was canceled: revisions before ${response.compactRevision} have been compacted`,
-        );
-      if (response.canceled) throw new Error(`the watch was canceled: ${response.cancelReason}`);
+    const output = new OutputQueue(context);
+    try {
+      for await (const response of resumingWatch(await withMembers(context), request, {
+        output,
+        onLost: warn,
+      })) {
+        output.push(joinLines([linesOf(response)].flat(), isHex));
+        if (response.compactRevision > 0)
+          throw new Error(
+            `the watch was canceled: revisions before ${response.compactRevision} have been compacted`,
+          );
+        if (response.canceled) throw new Error(`the watch was canceled: ${response.cancelReason}`);
+      }
+    } finally {
+      await output.finish();
     }
     return printed();
   },

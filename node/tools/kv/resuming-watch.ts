@@ -1,4 +1,5 @@
-// A watch that continues on the next endpoint when its member stops or has no leader.
+// A watch that continues on the next endpoint when its member stops or has no leader. It also closes its stream while
+// its output is behind, because etcd keeps the unsent responses of a slow watcher in memory.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { MemberClient, RequestError } from "../../common/etcd-client/member-client.ts";
@@ -6,19 +7,31 @@ import { resolvableFirst } from "../../lib/net/lookup.ts";
 import type { WatchCreateRequest, WatchRequest, WatchResponse } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
 import { type Connection, shortTimeoutMs } from "../connection.ts";
+import type { OutputQueue } from "./output-queue.ts";
 
 const retryIntervalMs = 500;
+/** A reader that empties the full queue in this time keeps its stream, since a new watch makes etcd read its history again. */
+const drainTimeoutMs = 1_000;
 /** Without this header, a partitioned member would keep the watch open and send nothing. */
 const requireLeader = { hasleader: "true" };
 
+type Output = Pick<OutputQueue, "ended" | "isFull" | "drained">;
+
+interface WatchOptions {
+  /** The queue into which the caller puts the responses. */
+  readonly output: Output;
+  /** Called once for each outage. */
+  readonly onLost: (error: RequestError) => void;
+}
+
 /**
  * Yields every event once, and the cancellation if a member cancels the watch. Rejects if no endpoint creates the
- * watch at first. After that, it reconnects until the caller stops, and calls `onLost` once for each outage.
+ * watch at first. After that, it reconnects until the caller stops or the output ends.
  */
 export async function* resumingWatch(
   connection: Connection,
   request: WatchCreateRequest,
-  onLost: (error: RequestError) => void,
+  { output, onLost }: WatchOptions,
 ): AsyncGenerator<WatchResponse> {
   const timeoutMs = shortTimeoutMs(connection);
   let { startRevision } = request;
@@ -26,6 +39,8 @@ export async function* resumingWatch(
   for (;;) {
     const reasons: string[] = [];
     for (const endpoint of await resolvableFirst(connection.endpoints)) {
+      if (output.isFull) await output.drained();
+      if (output.ended.aborted) return;
       const client = new MemberClient(endpoint, connection.access);
       const stop = new AbortController();
       const timer = setTimeout(
@@ -35,23 +50,20 @@ export async function* resumingWatch(
       const create: WatchRequest = {
         requestUnion: { case: "createRequest", value: { ...request, startRevision } },
       };
+      const signal = AbortSignal.any([stop.signal, output.ended]);
       try {
-        for await (const response of client.stream(
-          services.watch.watch,
-          create,
-          stop.signal,
-          [],
-          requireLeader,
-        )) {
+        for await (const response of client.stream(services.watch.watch, create, signal, [], requireLeader)) {
           clearTimeout(timer);
           state = "watching";
           startRevision ||= (response.header?.revision ?? 0) + 1;
           const last = response.events.at(-1)?.kv;
           if (last !== undefined) startRevision = last.modRevision + 1;
           if (last !== undefined || response.canceled) yield response;
+          if (output.isFull && !(await drainsSoon(output))) break;
         }
       } catch (error) {
         if (!(error instanceof RequestError)) throw error;
+        if (output.ended.aborted) return;
         // A member that shuts down cancels its streams.
         const isOutage = ["UNAVAILABLE", "CANCELLED", "DEADLINE_EXCEEDED"].includes(error.status);
         if (!isOutage && !stop.signal.aborted) throw error;
@@ -68,4 +80,8 @@ export async function* resumingWatch(
     if (state === "new") throw new Error(reasons.join("; "));
     await sleep(retryIntervalMs);
   }
+}
+
+function drainsSoon(output: Output): Promise<boolean> {
+  return Promise.race([output.drained().then(() => true), sleep(drainTimeoutMs, false)]);
 }
