@@ -1,6 +1,5 @@
-// The commands `snapshot list|fetch|bootstrap|delete`, and helpers that they share with verify-commands.ts.
+// The commands `snapshot list|bootstrap|delete`, and helpers that they share with the other snapshot commands.
 
-import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { Flags } from "../../common/cli/flags.ts";
 import {
@@ -16,7 +15,7 @@ import { serverOf, storageFlags, storageHelp } from "../object-store/flags.ts";
 import { isEmptyDir, openStore, parseDir, parseLocation } from "../object-store/location.ts";
 import { type ArtifactStore, uriOf } from "../object-store/store.ts";
 import { type DescribedSnapshot, describedOf, isOfCluster, listSnapshots } from "./catalog.ts";
-import { type Digest, endsWithOwnDigest } from "./digest.ts";
+import type { Digest } from "./digest.ts";
 import { bootstrapMember, type SnapshotFile } from "./first-member.ts";
 import {
   allowEmptyFlag,
@@ -74,36 +73,6 @@ export const list: Command = {
     const listed = await listSnapshots(await openStore(parseDir(dir, serverOf(given))));
     return printed(format(listed, { isWide: given.isSet("wide") }));
   },
-};
-
-export const fetchCommand: Command = {
-  synopsis: "LOCATION --out FILE [flags]",
-  summary: "Downloads a snapshot as it is stored.",
-  details: `If the file is damaged according to --sha256 or its manifest, the command fails and keeps the file.\n${locationHelp}`,
-  wordCount: [1, 1],
-  flags: {
-    out: { value: "FILE", help: "path to write the snapshot to" },
-    ...selectionFlags,
-    "scratch-dir": {
-      value: "DIR",
-      help: "with --latest, directory for older files without a manifest (default: the system's)",
-    },
-    "age-identity": { value: "FILE", help: "with --latest, private key for older files without a manifest" },
-    ...resultFlag,
-    ...storageFlags,
-  },
-  ignores: legacyFlags,
-  run: withJsonResult(async (context) => {
-    const chosen = await selectSnapshot(context, () => context.given.value("scratch-dir") || tmpdir());
-    const out = context.given.required("out");
-    const digest = await fetchTo(chosen.store, out).catch(rethrowAsDamage(chosen));
-    const artifact = { ...chosen.artifact, ...digest };
-    const fault = digestFault(digest, chosen.sha256 ?? chosen.manifest?.sha256);
-    if (fault === undefined || (chosen.sha256 === undefined && (await endsWithOwnDigest(out, digest))))
-      return { artifact, ...chosen.skipped, ...(await warningOfReplacedFile(context, chosen, digest)) };
-    const isDamaged = await recordDamage(chosen.store, { digest }, context.log);
-    return { artifact, error: fault.message, ...(isDamaged && damageOf(chosen)) };
-  }),
 };
 
 export const bootstrapCommand: Command = {

@@ -1,0 +1,97 @@
+// The command `snapshot fetch`.
+
+import { createReadStream, existsSync } from "node:fs";
+import { mkdir, mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { fileKindOf, sniffBytes } from "../../lib/file-kind.ts";
+import type { Command, Context } from "../command.ts";
+import { storageFlags } from "../object-store/flags.ts";
+import { endsWithOwnDigest } from "./digest.ts";
+import { identitiesOf } from "./flags.ts";
+import { writePlainCopy } from "./plain-copy.ts";
+import { recordDamage } from "./record.ts";
+import { type Result, resultFlag, withJsonResult } from "./result.ts";
+import {
+  type ChosenSnapshot,
+  damageOf,
+  rethrowAsDamage,
+  selectionFlags,
+  selectSnapshot,
+  warningOfReplacedFile,
+} from "./selection.ts";
+import { legacyFlags, locationHelp } from "./stored-commands.ts";
+import { digestFault, fetchTo } from "./verify.ts";
+
+export const fetchCommand: Command = {
+  synopsis: "LOCATION --out FILE [flags]",
+  summary: "Downloads a snapshot as it is stored, or unpacked for etcdutl.",
+  details: `If the file is damaged according to --sha256 or its manifest, the command fails. It keeps the file, except with --unpack.\n${locationHelp}`,
+  wordCount: [1, 1],
+  flags: {
+    out: { value: "FILE", help: "path to write the snapshot to" },
+    unpack: { help: "decrypt and decompress the file, so that etcdutl can read it" },
+    ...selectionFlags,
+    "scratch-dir": {
+      value: "DIR",
+      help: "directory for temporary files (default: that of --out for --unpack, and the system's for --latest)",
+    },
+    "age-identity": {
+      value: "FILE",
+      help: "private key for --unpack, and with --latest for older files without a manifest",
+    },
+    ...resultFlag,
+    ...storageFlags,
+  },
+  ignores: legacyFlags,
+  run: withJsonResult(async (context) => {
+    const { given } = context;
+    const chosen = await selectSnapshot(context, () => given.value("scratch-dir") || tmpdir());
+    const fetchFile = given.isSet("unpack") ? fetchUnpacked : fetchAsStored;
+    return fetchFile(context, chosen, given.required("out"));
+  }),
+};
+
+async function fetchAsStored(context: Context, chosen: ChosenSnapshot, out: string): Promise<Result> {
+  const result = await download(context, chosen, out);
+  const kind = fileKindOf(await buffer(createReadStream(out, { end: sniffBytes - 1 })));
+  if (kind?.packing !== undefined)
+    context.log.info(`the file is ${kind.name}; pass --unpack for a file that etcdutl can read`, { out });
+  return result;
+}
+
+async function fetchUnpacked(context: Context, chosen: ChosenSnapshot, out: string): Promise<Result> {
+  if (existsSync(out)) throw new Error(`--out ${out} exists`);
+  const identities = identitiesOf(context);
+  const parent = context.given.value("scratch-dir") || dirname(out);
+  await mkdir(parent, { recursive: true });
+  const scratchDir = await mkdtemp(join(parent, "fetch-"));
+  try {
+    const path = join(scratchDir, "snapshot");
+    const result = await download(context, chosen, path);
+    if ("error" in result) return result;
+    const { hasChecksum } = await writePlainCopy({ path, scratchDir, identities }, out).catch(
+      (cause: Error) => {
+        // The temporary file is gone when the message is read.
+        throw new Error(cause.message.replaceAll(path, chosen.artifact.uri), { cause });
+      },
+    );
+    if (!hasChecksum)
+      context.log.warn("the file has no checksum, so etcdutl needs --skip-hash-check", { out });
+    return result;
+  } finally {
+    await rm(scratchDir, { recursive: true, force: true });
+  }
+}
+
+/** The result describes the stored file, and has an error if that is damaged. */
+async function download(context: Context, chosen: ChosenSnapshot, path: string): Promise<Result> {
+  const digest = await fetchTo(chosen.store, path).catch(rethrowAsDamage(chosen));
+  const artifact = { ...chosen.artifact, ...digest };
+  const fault = digestFault(digest, chosen.sha256 ?? chosen.manifest?.sha256);
+  if (fault === undefined || (chosen.sha256 === undefined && (await endsWithOwnDigest(path, digest))))
+    return { artifact, ...chosen.skipped, ...(await warningOfReplacedFile(context, chosen, digest)) };
+  const isDamaged = await recordDamage(chosen.store, { digest }, context.log);
+  return { artifact, error: fault.message, ...(isDamaged && damageOf(chosen)) };
+}
