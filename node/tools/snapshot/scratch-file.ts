@@ -37,6 +37,17 @@ export async function createScratchFile(dir: string): Promise<ScratchFile> {
   return file;
 }
 
+/** Rejects with the code ENOSPC unless `bytes` and a reserve for etcd are free on the file system of `dir`. */
+export async function checkSpaceIn(dir: string, bytes: number): Promise<void> {
+  const { blocks, bavail, bsize } = await statfs(dir);
+  const freeBytes = bavail * bsize;
+  const reserveBytes = Math.min(reserveBytesMax, Math.floor(blocks * bsize * reserveShareMax));
+  // Some network and FUSE file systems report no size at all.
+  if (blocks === 0 || freeBytes >= bytes + reserveBytes) return;
+  const text = `${bytes} more bytes and a reserve of ${reserveBytes} are needed, but only ${freeBytes} are free`;
+  throw Object.assign(new Error(text), { code: "ENOSPC", syscall: "statfs" });
+}
+
 class UnlinkedFile implements ScratchFile {
   readonly #handle: FileHandle;
   readonly #dir: string;
@@ -49,14 +60,8 @@ class UnlinkedFile implements ScratchFile {
     this.#dir = dir;
   }
 
-  async checkSpace(bytes: number): Promise<void> {
-    const { blocks, bavail, bsize } = await statfs(this.#dir);
-    const freeBytes = bavail * bsize;
-    const reserveBytes = Math.min(reserveBytesMax, Math.floor(blocks * bsize * reserveShareMax));
-    // Some network and FUSE file systems report no size at all.
-    if (blocks === 0 || freeBytes >= bytes + reserveBytes) return;
-    const text = `${bytes} more bytes and a reserve of ${reserveBytes} are needed, but only ${freeBytes} are free`;
-    throw Object.assign(new Error(text), { code: "ENOSPC", syscall: "statfs" });
+  checkSpace(bytes: number): Promise<void> {
+    return checkSpaceIn(this.#dir, bytes);
   }
 
   async append(bytes: Uint8Array): Promise<void> {

@@ -5,6 +5,7 @@
 // scratch disk, and a timer cancels it if that disk or the stream is too slow.
 
 import { createHash } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
 import { type MemberClient, RequestError } from "../../common/etcd-client/member-client.ts";
 import { emptyBytes, equalBytes } from "../../lib/bytes.ts";
 import { GarbageLimit } from "../../lib/memory/garbage.ts";
@@ -17,6 +18,8 @@ import { createScratchFile, type ScratchFile } from "./scratch-file.ts";
 const checksumBytes = 32;
 /** etcd sends 32 KiB at a time. Larger writes need fewer system calls. */
 const writeBytes = mebibyte;
+/** A process cannot exit while a write hangs, but its event loop stops. So the cancellation gets time to be sent. */
+const cancellationMs = 100;
 const garbageBytesMax = 16 * mebibyte;
 
 type SnapshotClient = Pick<MemberClient, "endpoint" | "stream">;
@@ -44,15 +47,25 @@ export interface SpooledSnapshot {
 }
 
 /** The scratch directory cannot hold the snapshot. */
-export class ScratchError extends Error {}
+export class ScratchError extends Error {
+  /** For each directory, its name and what is wrong with it. */
+  readonly reasons: readonly string[];
+
+  constructor(reasons: readonly string[], options?: ErrorOptions) {
+    const advice = "Pass a writable directory with enough free space in --scratch-dir";
+    super(`cannot keep the snapshot in ${reasons.join("; nor in ")}. ${advice}`, options);
+    this.reasons = reasons;
+  }
+}
 
 /** Returns the verified snapshot. On failure, cancels the request, frees the disk space and rejects with an Error. */
 export async function spoolSnapshot(client: SnapshotClient, options: SpoolOptions): Promise<SpooledSnapshot> {
   const { scratchDir, signal, expectedBytes = 0, timeoutMs, createFile = createScratchFile } = options;
   signal.throwIfAborted();
   const deadline = new DownloadDeadline({ endpoint: client.endpoint, scratchDir, signal, timeoutMs });
-  const onDisk = <T>(work: Promise<T>) =>
-    deadline.waitForDisk(work.catch((cause: Error) => Promise.reject(scratchError(scratchDir, cause))));
+  const rejectDir = (cause: Error) =>
+    Promise.reject(new ScratchError([`${scratchDir}: ${cause.message}`], { cause }));
+  const onDisk = <T>(work: Promise<T>) => deadline.waitForDisk(work.catch(rejectDir));
   const creating = createFile(scratchDir);
   try {
     const file = await onDisk(creating);
@@ -61,6 +74,7 @@ export async function spoolSnapshot(client: SnapshotClient, options: SpoolOption
   } catch (error) {
     // The file may still be opening. If that fails, there is nothing to close.
     creating.then((file) => file.close()).catch(() => {});
+    if (deadline.signal.aborted) await sleep(cancellationMs);
     deadline.signal.throwIfAborted();
     if (!(error instanceof RequestError)) throw error;
     throw new Error(`the snapshot from ${client.endpoint} ended before it was complete: ${error.details}`, {
@@ -123,11 +137,6 @@ function spooled(file: ScratchFile, sizeBytes: number): SpooledSnapshot {
     },
     close: () => file.close(),
   };
-}
-
-function scratchError(dir: string, cause: Error): ScratchError {
-  const advice = "Pass a writable directory with enough free space in --scratch-dir";
-  return new ScratchError(`cannot keep the snapshot in ${dir}: ${cause.message}. ${advice}`, { cause });
 }
 
 /** Checks that a stream ends with the SHA-256 of its other bytes. */

@@ -1,17 +1,35 @@
-// Takes a snapshot from a member and streams it directly to storage, without a copy on the local disk.
+// Takes a snapshot from a member and stores it. An etcdlike member protects itself from a slow reader, so its snapshot is
+// streamed to the storage. That of any other server goes through a temporary file (see spool.ts).
 
-import { type ClusterAccess, type MemberStatus, withClient } from "../../common/etcd-client/member-client.ts";
+import {
+  type ClusterAccess,
+  type MemberClient,
+  type MemberStatus,
+  withClient,
+} from "../../common/etcd-client/member-client.ts";
 import type { Logger } from "../../lib/log.ts";
+import { services } from "../../wire/services.ts";
 import type { ArtifactStore } from "../object-store/store.ts";
 import { chooseMember } from "./choose-member.ts";
 import { type Digest, Digester, digestOf } from "./digest.ts";
 import { type Packing, pack } from "./packing.ts";
+import { checkSpaceIn } from "./scratch-file.ts";
+import { defaultScratchPlaces, spoolInFirstUsable } from "./scratch-places.ts";
+import { isEtcdlike } from "./server-kind.ts";
+import { spoolSnapshot } from "./spool.ts";
 
 export interface UploadResult extends Digest {
   /** The member that sent the snapshot. Undefined if an earlier attempt had already written the file. */
   readonly member: MemberStatus | undefined;
   /** When the snapshot was requested from that member, in Unix time. */
   readonly takenMs?: number;
+  /** Set for a snapshot of etcd. */
+  readonly etcdSize?: EtcdSize;
+}
+
+export interface EtcdSize {
+  readonly snapshotBytes: number;
+  readonly inUseBytes: number;
 }
 
 export interface UploadOptions extends ClusterAccess {
@@ -19,6 +37,13 @@ export interface UploadOptions extends ClusterAccess {
   readonly packing: Packing;
   /** Whether a member without a leader may be used if there is no other. */
   readonly allowsNoLeader?: boolean;
+  /** The directory for etcd's snapshot. If it is undefined, the default places are tried. */
+  readonly scratchDir: string | undefined;
+  /** The directory of `store`, if that is a file. */
+  readonly destinationDir: string | undefined;
+  /** The time for the download from etcd. The default depends on the snapshot's size. */
+  readonly timeoutMs: number | undefined;
+  readonly signal: AbortSignal;
   readonly log: Logger;
 }
 
@@ -32,10 +57,45 @@ export async function upload(options: UploadOptions): Promise<UploadResult> {
   return withClient(member.endpoint, access, async (client) => {
     const digest = new Digester();
     const takenMs = Date.now();
-    const isWritten = await store.write(digest.through(pack(client.snapshot(), packing)));
+    const write = (packed: AsyncIterable<Uint8Array>) => store.write(digest.through(packed));
+    const { isWritten, ...size } = (await isEtcdlike(client))
+      ? { isWritten: await write(pack(client.snapshot(), packing)) }
+      : await copyFromEtcd(client, options, write);
     if (!isWritten) return { ...(await digestOf(store.read())), member: undefined };
-    return { ...digest.result(), member, takenMs };
+    return { ...digest.result(), member, takenMs, ...size };
   });
+}
+
+async function copyFromEtcd(
+  client: MemberClient,
+  { scratchDir, destinationDir, timeoutMs, signal, packing, log }: UploadOptions,
+  write: (packed: AsyncIterable<Uint8Array>) => Promise<boolean>,
+): Promise<{ readonly isWritten: boolean; readonly etcdSize: EtcdSize }> {
+  const { dbSize, dbSizeInUse } = await client.call(services.maintenance.status, {});
+  const places = scratchDir === undefined ? defaultScratchPlaces(destinationDir, dbSize) : [{ scratchDir }];
+  const snapshot = await spoolInFirstUsable(places, (place) =>
+    spoolSnapshot(client, { ...place, signal, timeoutMs, expectedBytes: dbSize }),
+  );
+  try {
+    log.info("downloaded the snapshot", { "size-bytes": snapshot.sizeBytes });
+    const packed = pack(snapshot.read(), packing);
+    const isWritten = await write(
+      destinationDir === undefined ? packed : keepingReserve(packed, destinationDir),
+    );
+    return { isWritten, etcdSize: { snapshotBytes: snapshot.sizeBytes, inUseBytes: dbSizeInUse } };
+  } finally {
+    snapshot.close();
+  }
+}
+
+/** Rejects before the chunks fill the file system of `dir`, which may be etcd's. */
+async function* keepingReserve(chunks: AsyncIterable<Uint8Array>, dir: string): AsyncGenerator<Uint8Array> {
+  for await (const chunk of chunks) {
+    await checkSpaceIn(dir, chunk.length).catch((cause: Error) => {
+      throw new Error(`cannot write the snapshot to ${dir}: ${cause.message}`, { cause });
+    });
+    yield chunk;
+  }
 }
 
 async function sourceMember({

@@ -1,5 +1,6 @@
 // The commands `snapshot upload` and `snapshot verify`, which verify a stored snapshot and record the result in its manifest.
 
+import { dirname } from "node:path";
 import type { Flags } from "../../common/cli/flags.ts";
 import { type ClusterAccess, type KvHash, MemberClient } from "../../common/etcd-client/member-client.ts";
 import { isLineage, type Lineage, lineageMax } from "../../common/lineage.ts";
@@ -19,9 +20,11 @@ import { type ArtifactLocation, type ArtifactStore, isUnlistable, uriOf } from "
 import { findEarlierUpload, listSnapshots, takenMsOf } from "./catalog.ts";
 import { identitiesOf, identityFlag, loginCheckFlag, packingFlags, packingOf } from "./flags.ts";
 import { lineageOf } from "./histories.ts";
+import type { Packing } from "./packing.ts";
 import { askMembers, type MemberReport, type Provenance, provenanceOf } from "./provenance.ts";
 import { type ManifestInput, manifestIfReadable, recordDamage, updateManifest } from "./record.ts";
 import { type Result, resultFlag, withJsonResult } from "./result.ts";
+import { checkSpaceIn } from "./scratch-file.ts";
 import {
   type ChosenSnapshot,
   damageOf,
@@ -30,9 +33,10 @@ import {
   selectSnapshot,
   warningOfReplacedFile,
 } from "./selection.ts";
+import { isEtcdlike } from "./server-kind.ts";
 import { legacyFlags, locationHelp } from "./stored-commands.ts";
 import { type Survey, surveyOf } from "./survey.ts";
-import { upload } from "./upload.ts";
+import { type EtcdSize, upload } from "./upload.ts";
 import { type Verdict, verify } from "./verify.ts";
 
 const warningCharsMax = 500;
@@ -52,7 +56,8 @@ const verifyFlags: Flags = {
 export const uploadCommand: Command = {
   synopsis: "LOCATION --endpoints URL,... [flags]",
   summary: "Takes a snapshot from a member, preferably a follower, and stores it with a manifest.",
-  details: `An existing file is never overwritten. With --scratch-dir, the stored file is also verified. Requires the root role.\n${locationHelp}`,
+  details: `An existing file is never overwritten. With --scratch-dir, the stored file is also verified. Requires the root role.
+A snapshot of etcd is first downloaded to --scratch-dir or $TMPDIR, so that slow storage cannot harm that etcd.\n${locationHelp}`,
   wordCount: [1, 1],
   flags: {
     ...packingFlags,
@@ -68,6 +73,10 @@ export const uploadCommand: Command = {
     },
     "without-quorum": {
       help: "if no member has a leader, use the one with the highest commit index, which may lack acknowledged writes",
+    },
+    "snapshot-timeout": {
+      value: "DURATION",
+      help: "time limit for the download from etcd (default: 1m, and 1s for each MiB)",
     },
     ...verifyFlags,
   },
@@ -100,7 +109,7 @@ export const verifyCommand: Command = {
         2,
         "Warning: the snapshot is compared with a cluster only if --endpoints is on the command line\n",
       );
-    const target = { store, sha256, cluster, identities: identitiesOf(context) };
+    const target = { store, sha256, cluster, mayBlockEtcd: true, identities: identitiesOf(context) };
     const verdict = await runVerify(context, target).catch(rethrowAsDamage(chosen));
     const isDamaged = await recordFailure(context, chosen, verdict);
     const digest = verdict.isSound ? verdict.digest : undefined;
@@ -124,7 +133,9 @@ async function runUpload(context: Context): Promise<Result> {
   const connection = connectionOf(given);
   const declared = declaredLineageOf(context);
   const { compression, recipients } = await packingOf(context);
-  const isVerified = given.value("scratch-dir") !== undefined;
+  const scratchDir = given.value("scratch-dir");
+  const isVerified = scratchDir !== undefined;
+  const timeoutMs = given.has("snapshot-timeout") ? given.durationMs("snapshot-timeout", "1s") : undefined;
   const known = identitiesOf(context);
   // Without a private key, the file is also encrypted to an ephemeral key, so that this process can verify it.
   const own =
@@ -145,13 +156,20 @@ async function runUpload(context: Context): Promise<Result> {
     packing,
     log,
     allowsNoLeader: given.isSet("without-quorum"),
+    scratchDir,
+    destinationDir: location.scheme === "file" ? dirname(location.key) : undefined,
+    timeoutMs,
+    signal: stopping.signal,
   });
-  const { member, takenMs, ...digest } = await taking.finally(() => process.off("SIGTERM", stop));
+  const { member, takenMs, etcdSize, ...digest } = await taking.finally(() => process.off("SIGTERM", stop));
   // The running cluster may have different data than a reused file, so their hashes are not compared.
   const cluster = earlier === undefined ? connection : undefined;
   const sha256 = earlier?.manifest?.sha256 ?? digest.sha256;
   const identities = [...known, ...own.map(({ identity }) => identity)];
-  const verdict = isVerified ? await runVerify(context, { store, sha256, cluster, identities }) : undefined;
+  if (isVerified && etcdSize !== undefined)
+    await checkSpaceToVerify(scratchDir, { ...etcdSize, storedBytes: digest.sizeBytes }, packing);
+  const target = { store, sha256, cluster, mayBlockEtcd: false, identities };
+  const verdict = isVerified ? await runVerify(context, target) : undefined;
   const provenance =
     member === undefined
       ? provenanceOfExistingFile(verdict, reports, declared)
@@ -166,6 +184,19 @@ async function runUpload(context: Context): Promise<Result> {
     ...(declared && (await reportOnHistory(context, location, provenance))),
     ...warning,
   };
+}
+
+/** The directory may be on etcd's disk. A verification keeps the stored file, each unpacked layer and the restored store. */
+async function checkSpaceToVerify(
+  dir: string,
+  { storedBytes, snapshotBytes, inUseBytes }: EtcdSize & { readonly storedBytes: number },
+  { compression, recipients }: Packing,
+): Promise<void> {
+  const layerBytes = (recipients.length > 0 ? storedBytes : 0) + (compression === "none" ? 0 : snapshotBytes);
+  await checkSpaceIn(dir, storedBytes + layerBytes + inUseBytes).catch((cause: Error) => {
+    const text = `the snapshot is stored, but cannot be verified in --scratch-dir ${dir}: ${cause.message}`;
+    throw new Error(text, { cause });
+  });
 }
 
 function declaredLineageOf({ given }: Context): Lineage | undefined {
@@ -238,9 +269,12 @@ interface VerifyTarget {
   readonly identities: readonly string[];
   /** The cluster whose KV hash is compared with the snapshot's. */
   readonly cluster: ClusterAccess | undefined;
+  /** etcd applies no writes while it hashes its store, so it is asked only if the user wants the comparison. */
+  readonly mayBlockEtcd: boolean;
 }
 
-function runVerify(context: Context, { store, sha256, identities, cluster }: VerifyTarget): Promise<Verdict> {
+function runVerify(context: Context, target: VerifyTarget): Promise<Verdict> {
+  const { store, sha256, identities, cluster, mayBlockEtcd } = target;
   const { given, log } = context;
   return verify({
     store,
@@ -248,7 +282,7 @@ function runVerify(context: Context, { store, sha256, identities, cluster }: Ver
     identities,
     scratchDir: given.required("scratch-dir"),
     loginCheck: given.isSet("check-login") ? { login: loginOf(given) } : undefined,
-    hashOfCluster: async (revision) => cluster && hashOfCluster(context, cluster, revision),
+    hashOfCluster: async (revision) => cluster && hashOfCluster(context, cluster, { revision, mayBlockEtcd }),
     log,
   });
 }
@@ -262,12 +296,15 @@ function resultOf(verdict: Verdict): Result {
 async function hashOfCluster(
   { log }: Context,
   { endpoints, access }: ClusterAccess,
-  revision: number,
+  { revision, mayBlockEtcd }: { readonly revision: number; readonly mayBlockEtcd: boolean },
 ): Promise<KvHash | undefined> {
   for (const endpoint of await resolvableFirst(endpoints)) {
     const client = new MemberClient(endpoint, access);
     try {
-      return await client.hashKv(revision);
+      if (mayBlockEtcd || (await isEtcdlike(client))) return await client.hashKv(revision);
+      log.info("not comparing the KV hash with a member that may be etcd, which would block its writes", {
+        endpoint,
+      });
     } catch (error) {
       const fields = { endpoint, revision, error: (error as Error).message };
       log.warn("failed to get the KV hash at the snapshot's revision from a member", fields);

@@ -3,6 +3,7 @@
  *
  * HUNG_DISK_FOLDER is a directory that the test controls. While it contains a file "hang-PID", these calls block in
  * that process. Once the process listens, each such call on its main thread is appended to the file "main-thread".
+ * If HUNG_DISK_CALL is set, only the call with that name is affected.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -24,6 +25,8 @@ static int is_listening;
 static void before_path(const char *call, const char *path) {
   const char *dir = getenv("HUNG_DISK_FOLDER");
   if (dir == NULL || strstr(path, "/member") == NULL) return;
+  const char *only = getenv("HUNG_DISK_CALL");
+  if (only != NULL && strcmp(only, call) != 0) return;
   int saved = errno;
   char name[PATH_MAX];
   if (gettid() == getpid() && is_listening) {
