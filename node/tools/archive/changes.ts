@@ -1,7 +1,7 @@
 // Lists the key changes in an archive. An entry's effect depends on the preceding state, so this replays the entries.
 
 import type { Store } from "../../core/mvcc/store.ts";
-import { equalBytes } from "../../lib/bytes.ts";
+import { emptyBytes, equalBytes } from "../../lib/bytes.ts";
 import { KeyValueScan } from "../../wire/hot-kv.ts";
 import { readCompressionFrame } from "../kubernetes/compression.ts";
 import type { Archive } from "./archive.ts";
@@ -30,6 +30,16 @@ export interface Change {
   readonly uncompressedBytes?: number;
 }
 
+/** Reads what a change has changed. It is valid only until `onChange` returns. */
+export interface ChangeValues {
+  /** The store right after the change. */
+  readonly store: Store;
+  /** Returns the value that a put wrote, or that a deletion removed. */
+  last(): Uint8Array;
+  /** Returns the key's value at the revision before the change, if the key existed. */
+  previous(): Uint8Array | undefined;
+}
+
 export interface ChangeFilter {
   readonly prefix: Uint8Array;
   /** The time interval to list, in Unix time. */
@@ -44,7 +54,7 @@ const sliceLimits = { recordsMax: 1_000, bytesMax: 4 << 20 };
 export async function listChanges(
   { archive, workspace }: { readonly archive: Archive; readonly workspace: Workspace },
   { prefix, sinceMs, untilMs, timeline }: ChangeFilter,
-  onChange: (change: Change) => void,
+  onChange: (change: Change, values: ChangeValues) => void,
 ): Promise<string | undefined> {
   const overview = await overviewOf(archive);
   const ranges = overview.ranges.filter(({ record }) => (timeline ?? record.timeline) === record.timeline);
@@ -73,8 +83,12 @@ export async function listChanges(
       };
       for (const { type, key, kv } of lastEventsOf(store)) {
         if (!equalBytes(key.subarray(0, prefix.length), prefix)) continue;
-        const sizes = sizesOf(new KeyValueScan(kv).value);
-        onChange({ ...about, type: request.leaseRevoke === undefined ? type : "revoke", key, ...sizes });
+        const { value } = new KeyValueScan(kv);
+        const previous = () => previousValueOf(key, store);
+        onChange(
+          { ...about, type: request.leaseRevoke === undefined ? type : "revoke", key, ...sizesOf(value) },
+          { store, previous, last: () => (type === "put" ? value : (previous() ?? emptyBytes)) },
+        );
       }
       return false;
     };
@@ -85,6 +99,11 @@ export async function listChanges(
   if (lost.length > 0)
     throw new ArchiveError(`changes may be missing: ${lost.map(({ text }) => text).join("; ")}`);
   return doubtOf(overview.ranges);
+}
+
+function previousValueOf(key: Uint8Array, { history, currentRevision }: Store): Uint8Array | undefined {
+  const record = history.keyValueAt(key, currentRevision - 1);
+  return record && new KeyValueScan(record).value;
 }
 
 function sizesOf(value: Uint8Array): Pick<Change, "valueBytes" | "uncompressedBytes"> {

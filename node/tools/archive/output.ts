@@ -2,7 +2,7 @@
 
 import { tableText } from "../../common/cli/table.ts";
 import { keyText } from "../../lib/text/key-text.ts";
-import { plainLine } from "../../lib/text/plain-text.ts";
+import { plainLine, plainText } from "../../lib/text/plain-text.ts";
 import type { Change } from "./changes.ts";
 import { abandonedTimelinesOf, lineageOf, provenLineageOf } from "./lineage.ts";
 import { type Overview, parentTimelineOf, type Row, rowsOf, timeText } from "./overview.ts";
@@ -123,8 +123,8 @@ export function changeLine({ timeMs, timeline, fate, revision, user, type, key }
   return changeRow(cells, keyText(key));
 }
 
-/** Returns one line of JSON. The key is in base64, as in etcdctl's output. */
-export function changeJson({ timeMs, key, ...rest }: Change): string {
+/** Returns one line of JSON, with the fields of `more` at its end. The key is in base64, as in etcdctl's output. */
+export function changeJson({ timeMs, key, ...rest }: Change, more: object): string {
   const time = timeMs === undefined ? undefined : timeText(timeMs);
-  return `${JSON.stringify({ time, ...rest, key: Buffer.from(key).toString("base64") })}\n`;
+  return `${plainText(JSON.stringify({ time, ...rest, key: Buffer.from(key).toString("base64"), ...more }))}\n`;
 }

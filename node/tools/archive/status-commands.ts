@@ -1,17 +1,15 @@
-// The commands `archive status|log|verify|delete`.
+// The commands `archive status|verify|delete`.
 
-import { keyOfText } from "../../lib/text/key-text.ts";
 import { plainLine } from "../../lib/text/plain-text.ts";
 import { type CommandResult, fail, formatFlag, printed, wantsJson } from "../command.ts";
 import { identitiesOf, identityFlag } from "../snapshot/flags.ts";
-import { listChanges } from "./changes.ts";
-import { checkFlags, stalenessOf, timeHelp, timelineFlag, withArchive } from "./flags.ts";
-import { changeHeading, changeJson, changeLine, statusJson, statusText } from "./output.ts";
+import { checkFlags, stalenessOf, withArchive } from "./flags.ts";
+import { statusJson, statusText } from "./output.ts";
 import { damageOf, isBlocking, overviewOf, rowsOf } from "./overview.ts";
 import { ambiguityOf, notFoundError } from "./points.ts";
 import { deleteRanges } from "./retention.ts";
 import { checkKeys, verifyArchive } from "./verify.ts";
-import { progressReporter, withWorkspace, workspaceFlags } from "./workspace.ts";
+import { progressReporter } from "./workspace.ts";
 
 export const status = withArchive({
   synopsis: "LOCATION [flags]",
@@ -52,38 +50,6 @@ export const status = withArchive({
       ...result,
       stderr: oldDamage.map((text) => `Warning: ${plainLine(text)}\n`).join("") + result.stderr,
     };
-  },
-});
-
-export const log = withArchive({
-  synopsis: "LOCATION [flags]",
-  summary: "Lists the changes of keys, with time, revision and user.",
-  details: 'If there are several timelines, a change that a restore has undone is marked as "abandoned".',
-  flags: {
-    prefix: { value: "PREFIX", help: "only the keys with this prefix" },
-    since: { value: "TIME", help: `from this time: ${timeHelp}` },
-    until: { value: "TIME", help: "up to this time" },
-    ...{ ...timelineFlag, ...formatFlag, ...workspaceFlags },
-  },
-  async run(context) {
-    const { given, archive, write } = context;
-    const isJson = wantsJson(given);
-    const filter = {
-      prefix: keyOfText(given.text("prefix") ?? ""),
-      sinceMs: given.timeMs("since") ?? 0,
-      untilMs: given.timeMs("until") ?? Number.POSITIVE_INFINITY,
-      timeline: given.integer("timeline", 0),
-    };
-    let needsHeading = !isJson;
-    const warning = await withWorkspace(context, (workspace) =>
-      listChanges({ archive, workspace }, filter, (change) => {
-        if (needsHeading) write(1, changeHeading(change));
-        needsHeading = false;
-        write(1, isJson ? changeJson(change) : changeLine(change));
-      }),
-    );
-    if (warning !== undefined) write(2, `Warning: ${warning}\n`);
-    return printed(needsHeading ? changeHeading() : "");
   },
 });
 
