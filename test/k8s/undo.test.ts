@@ -6,8 +6,10 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
+import { parse } from "yaml";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { runInProcess } from "../../node/tools/testing/run.ts";
+import { mustRun, startArchiver, untilArchived } from "../e2e/archive/support.ts";
 import { runCommand } from "../e2e/support/command.ts";
 import { etcdctl } from "../tools/etcdctl.ts";
 import { type Member, start } from "../tools/member.ts";
@@ -260,6 +262,33 @@ for (const kind of ["etcd", "etcdlike"] as const) {
       await untilPods("single", 4);
       await untilCollected("single");
       assert.deepEqual(await uidsOf("single", "deploy,rs"), { ...uids, ...running });
+    });
+
+    test("archive log shows a deleted Deployment, and the revision from which its namespace comes back", {
+      skip: kind === "etcd",
+    }, async (t) => {
+      const location = join(dir, "archive");
+      startArchiver(t, [location, `--endpoints=${member.clientUrl}`]);
+      await untilArchived([location], 1);
+      await kubectl("create", "namespace", "logged");
+      await create(deployment("logged", "web"));
+      await untilPods("logged", 2);
+      await untilDefaults("logged");
+      const uids = await uidsOf("logged");
+      await kubectl("delete", "namespace", "logged");
+      await untilArchived([location], await revision());
+
+      const log = (...flags: readonly string[]) =>
+        mustRun(["archive", "log", location, "--namespace=logged", "--deletions", ...prefixFlags, ...flags]);
+      const shown = await log("--object=deployment/web", "--values");
+      const { metadata, spec } = parse(shown.match(/^ {4}.*\n/gm)?.join("") ?? "");
+      assert.deepEqual([metadata.uid, spec.replicas], [uids["Deployment/web"], 2]);
+      const command = /^ {2}etcdlike (undo .*)/m.exec(await log())?.[1]?.split(" ") ?? [];
+      // With a timeline, undo reads the archive although the cluster still has the revision.
+      const preview = await mustRun([...command, "--timeline=1", "--yes", `--endpoints=${member.endpoint}`]);
+      assert.match(preview, /from timeline 1 of the archive/);
+      await untilPods("logged", 2);
+      assert.deepEqual(await uidsOf("logged"), uids);
     });
 
     test("every kind that the API server stores is known by the names that kubectl accepts", async () => {

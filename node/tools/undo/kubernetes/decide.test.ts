@@ -1,0 +1,137 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { decide } from "./decide.ts";
+import { nameOf, type Pair } from "./selection.ts";
+import type { Summary } from "./summary.ts";
+import { encrypted, noSurroundings, object } from "./testing/objects.ts";
+
+interface Situation {
+  readonly old?: readonly Summary[];
+  readonly now?: readonly Summary[];
+  readonly obstacles?: Readonly<Record<string, string>>;
+  readonly isExplicit?: boolean;
+}
+
+/** Returns the actions for the old objects, and then for those that exist only now. */
+function actionsOf({ old = [], now = [], obstacles = {}, isExplicit = false }: Situation): string {
+  const pairs = new Map<string, Pair>();
+  for (const { id } of [...old, ...now]) {
+    const isSame = (one: Summary) => nameOf(one.id) === nameOf(id);
+    pairs.set(nameOf(id), { id, old: old.find(isSame), now: now.find(isSame), position: 0 });
+  }
+  const surroundings = { ...noSurroundings, obstacles: new Map(Object.entries(obstacles)) };
+  return [...decide(pairs, surroundings, { isExplicit }).values()].map(({ action }) => action).join(" ");
+}
+
+const terminating = { metadata: { deletionTimestamp: "2026-01-01T00:00:00Z" } };
+const finalized = { metadata: { finalizers: ["example.com/cleanup"] } };
+const newer = { metadata: { uid: "newer" } };
+const replicaSet = object("replicasets/web", { owners: ["deployments/web"] });
+const pod = object("pods/web", { owners: ["replicasets/web"] });
+
+const cases: readonly (readonly [string, Situation, string])[] = [
+  [
+    "leaves a controller's Pods, and what they own, to the controller",
+    {
+      old: [
+        object("deployments/web"),
+        replicaSet,
+        pod,
+        object("cilium.io/endpoints/web", { owners: ["pods/web"] }),
+      ],
+    },
+    "create create regenerate regenerate",
+  ],
+  [
+    "puts back a Pod without a controller, and an operator's Pod",
+    {
+      old: [
+        object("pods/a"),
+        object("example.com/dbs/a"),
+        object("pods/b", { owners: ["example.com/dbs/a"] }),
+      ],
+    },
+    "create create create",
+  ],
+  [
+    "puts back Endpoints only for a Service without a selector",
+    {
+      old: [
+        ...[object("services/specs/a", { spec: { selector: { app: "a" } } }), object("services/endpoints/a")],
+        ...[object("services/specs/b"), object("services/endpoints/b")],
+      ],
+    },
+    "create regenerate create create",
+  ],
+  ["does not delete a controller's new Pod", { now: [pod] }, "keep"],
+  [
+    "does not revive an object that was being deleted",
+    { old: [object("configmaps/a", terminating)] },
+    "keep",
+  ],
+  [
+    "ignores a change of the status alone",
+    { old: [object("deployments/a", { status: { replicas: 1 } })], now: [object("deployments/a")] },
+    "keep",
+  ],
+  [
+    "reverts the status of an object that the user has named",
+    {
+      old: [object("deployments/a", { status: { replicas: 1 } })],
+      now: [object("deployments/a")],
+      isExplicit: true,
+    },
+    "change",
+  ],
+  [
+    "does not revert a lock, a running Job or a bound PVC",
+    {
+      old: ["leases/a", "jobs/a", "persistentvolumeclaims/a"].map((name) => object(name)),
+      now: ["leases/a", "jobs/a", "persistentvolumeclaims/a"].map((name) => object(name, { spec: { a: 1 } })),
+    },
+    "keep keep keep",
+  ],
+  [
+    "stops the deletion of a PVC, but of no other object",
+    {
+      old: [object("persistentvolumeclaims/a"), object("services/specs/a")],
+      now: [object("persistentvolumeclaims/a", terminating), object("services/specs/a", terminating)],
+    },
+    "change skip",
+  ],
+  [
+    "never removes a newer object that has finalizers, or an encrypted PVC",
+    {
+      old: [object("configmaps/a", newer), object("configmaps/b", newer)],
+      now: [
+        ...[object("configmaps/a"), object("configmaps/b", finalized)],
+        ...[object("configmaps/c"), object("configmaps/d", finalized), encrypted("persistentvolumeclaims/a")],
+      ],
+    },
+    "replace skip delete skip skip",
+  ],
+  [
+    "keeps the ReplicaSet that its Deployment has created again",
+    {
+      old: [object("deployments/web"), replicaSet],
+      now: [object("deployments/web"), object("replicasets/web", { owners: ["deployments/web"], ...newer })],
+    },
+    "keep keep",
+  ],
+  [
+    "skips everything below an object that cannot be written",
+    {
+      old: [object("secrets/a", { owners: ["replicasets/web"] }), replicaSet, object("deployments/web")],
+      obstacles: { "deployments/shop/web": "an obstacle" },
+    },
+    "skip skip skip",
+  ],
+  [
+    "puts back an object that has one of its owners",
+    { old: [object("secrets/a", { owners: ["jobs/gone", "jobs/a"] }), encrypted("jobs/a")] },
+    "create create",
+  ],
+];
+
+for (const [name, situation, expected] of cases)
+  test(`undo ${name}`, () => assert.equal(actionsOf(situation), expected));
