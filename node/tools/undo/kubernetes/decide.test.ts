@@ -111,6 +111,18 @@ const cases: readonly (readonly [string, Situation, string])[] = [
     "replace skip delete skip skip",
   ],
   [
+    "does not remove a newer object that owns a PVC, directly or not",
+    {
+      old: [object("statefulsets/db", newer)],
+      now: [
+        object("statefulsets/db", { owners: ["example.com/dbs/db"] }),
+        object("example.com/dbs/db"),
+        object("persistentvolumeclaims/data", { owners: ["statefulsets/db"] }),
+      ],
+    },
+    "skip skip skip",
+  ],
+  [
     "keeps the ReplicaSet that its Deployment has created again",
     {
       old: [object("deployments/web"), replicaSet],

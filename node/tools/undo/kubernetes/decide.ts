@@ -37,6 +37,10 @@ export function decide(
     const obstacle = writesOld(decision) ? surroundings.obstacles.get(name) : undefined;
     decisions.set(name, obstacle === undefined ? decision : skip(obstacle));
   }
+  for (const [name, { id, now }] of pairs) {
+    const isPvc = id.path === "persistentvolumeclaims" && !generated.has(name);
+    if (isPvc && now !== undefined) spareOwnersOf(now, decisions, { pairs, surroundings });
+  }
   // An object that is skipped is a missing owner of the next level.
   for (let depth = 0; depth < ownerDepthMax; depth++) {
     if (!skipOrphans(decisions, pairs, surroundings)) break;
@@ -106,6 +110,30 @@ function generatedObjects(pairs: Pairs, { idOfOwner }: Surroundings): ReadonlySe
     for (const [name, pair] of pairs) if (isGenerated(pair)) generated.add(name);
   }
   return generated;
+}
+
+/** Skips the removal of a PVC's owners, because the garbage collector would then delete the PVC, and with it the data. */
+function spareOwnersOf(
+  pvc: Summary,
+  decisions: Map<string, Decision>,
+  { pairs, surroundings }: { readonly pairs: Pairs; readonly surroundings: Surroundings },
+): void {
+  // The loop also visits the owners that it adds, each of them once.
+  const chain = new Set([pvc]);
+  for (const dependent of chain) {
+    for (const reference of dependent.owners) {
+      const id = surroundings.idOfOwner(reference, dependent.id);
+      const owner = id && pairs.get(nameOf(id))?.now;
+      if (owner === undefined) continue;
+      chain.add(owner);
+      const action = decisions.get(nameOf(owner.id))?.action;
+      if (action === "delete" || action === "replace")
+        decisions.set(
+          nameOf(owner.id),
+          skip(`removing this newer object would also delete its PVC ${pvc.id.name}`),
+        );
+    }
+  }
 }
 
 /** Skips the objects that the garbage collector would delete, because none of their owners will exist. Says if there were any. */

@@ -28,6 +28,10 @@ export async function notesOf(
       warnings.push(
         `the namespace ${id.name} was created again after the target. The undo replaces or deletes its new objects.`,
       );
+    if (decision?.action === "replace" && selector.object !== undefined)
+      warnings.push(
+        `${id.name} was created again after the target. Replacing it also deletes the objects that it owns, PVCs included.`,
+      );
     if (old.volumeName !== "") warnings.push(await volumeWarningOf(old, selector.root, present));
     if (decision?.action !== "change") warnings.push(objectWarningOf(old, selector));
   }

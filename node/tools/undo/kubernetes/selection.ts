@@ -17,7 +17,7 @@ import type { PlanInput } from "../span-plan.ts";
 import { objectsInNamespace, type StoredObject } from "./find-objects.ts";
 import { type Summary, summaryOf } from "./summary.ts";
 
-/** The summaries of this many objects take about 200 MB. */
+/** The summaries of this many objects take about 300 MB. */
 const objectsMax = 200_000;
 /** A terminating object gets a few more updates of its status and finalizers. */
 const terminatingVersionsMax = 100;
