@@ -3,7 +3,7 @@
 
 import { createWriteStream } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { Applier, type Operations } from "../../core/apply/applier.ts";
 import { type DecodedEntry, readEntry } from "../../core/apply/entry.ts";
@@ -32,6 +32,7 @@ import { unpackEntries } from "../../wire/packed-entries.ts";
 import type { Entry } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import { rejectStale, withSnapshot } from "../datadir/open-snapshot.ts";
+import { checkSpaceIn } from "../snapshot/scratch-file.ts";
 import { type Archive, entriesOf } from "./archive.ts";
 import { ArchiveError, type Mark, marksOf, names, type Segment } from "./format.ts";
 import type { Point } from "./points.ts";
@@ -75,6 +76,9 @@ export async function withReplay<T>(
   const { range, base, lastSequence, end } = point;
   const { identities, onProgress } = workspace;
   const path = join(workspace.directory, "base.db");
+  // A command for an archive of etcd often runs on a member's host, whose disk it must not fill.
+  const needSpace = (bytes: number) => base.isFromWal && checkScratchSpace(workspace, bytes);
+  await needSpace(2 * base.snapshotBytes);
   onProgress(`downloading the base snapshot of revision ${base.mark.revision}`);
   await pipeline(archive.snapshot(range, base, identities), createWriteStream(path, { mode: 0o600 }));
   return withSnapshotStore({ path, workspace, minTtlSeconds: base.minLeaseTtlSeconds }, async (replay) => {
@@ -89,6 +93,7 @@ export async function withReplay<T>(
     for await (const segment of isDone ? [] : archive.segmentsAfter(range, base, lastSequence)) {
       if (segment.header.lastIndex <= replay.index) continue;
       const name = names.segment(range.number, segment.header.sequence);
+      await needSpace(segment.header.entryBytes);
       const entries = await entriesOf(range, segment, identities);
       isDone = await replay.applySegment({ name, segment, entries }, { isAtEnd, onRevision });
       onProgress(
@@ -98,6 +103,16 @@ export async function withReplay<T>(
     }
     if (!isDone) throw new ArchiveError(`${names.segment(range.number, lastSequence + 1)} is missing`);
     return use(replay);
+  });
+}
+
+/** Rejects with an Error unless `bytes` and a reserve for etcd are free. */
+async function checkScratchSpace({ directory }: Workspace, bytes: number): Promise<void> {
+  await checkSpaceIn(directory, bytes).catch((cause: Error) => {
+    const advice = "Pass a directory with more free space in --scratch-dir";
+    throw new Error(`cannot replay the archive in ${dirname(directory)}: ${cause.message}. ${advice}`, {
+      cause,
+    });
   });
 }
 

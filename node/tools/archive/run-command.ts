@@ -78,7 +78,8 @@ export const run = withArchive({
     if (address !== undefined) await serveStatus(address, () => archiver.state);
     const stopping = new AbortController();
     for (const signal of ["SIGTERM", "SIGINT"]) process.on(signal, () => ending.resolve(undefined));
-    const timedOut = ending.promise.then(async () => {
+    const timedOut = ending.promise.then(async (error) => {
+      if (error !== undefined) log.error("cannot go on", { error: error.message });
       log.info("stopping; storing the remaining entries");
       stopping.abort();
       await sleep(shutdownMs);

@@ -21,6 +21,8 @@ const barrierIntervalMs = 1_000;
 const reconnectMs = 1_000;
 /** A member without a read barrier for this long may lag behind its cluster, so the times of its commits are unknown. */
 const outageMs = 5_000;
+/** With this many commits between two polls, the WAL's commit index is only a few milliseconds behind the member's. */
+const busyCommitCount = 3;
 /** etcd writes its WAL before it serves the next read barrier, so a WAL that has missed this many is not the member's. */
 const missedBarriersMax = 8;
 
@@ -156,14 +158,19 @@ export class EtcdMember {
 
   async #poll(client: EtcdClient, stop: AbortSignal): Promise<void> {
     if (this.#failure instanceof UnknownEntryError) throw this.#failure;
+    const walIndex = this.wal.committedIndex;
     const hasGrown = await this.#readWal(stop);
     const barrier = this.#takeBarrier();
+    const isBusy = this.wal.committedIndex - walIndex >= busyCommitCount;
     const isSettled = this.wal.committedIndex === this.wal.lastIndex && (this.#marks?.isSettled ?? true);
-    // An idle member gets only the requests for its barriers.
-    if (hasGrown || !isSettled || barrier !== undefined || this.#status === undefined) {
+    // An idle or a busy member gets only the requests for its barriers.
+    if (barrier !== undefined || this.#status === undefined || (!isBusy && (hasGrown || !isSettled))) {
       const status = await client.status(stop);
       this.#checkIds(status.header);
       this.#noteStatus(status, barrier);
+    } else if (isBusy) {
+      const { timeMs } = this.#readClock();
+      this.#marks?.addCommit({ timeMs, commitIndex: this.wal.committedIndex });
     }
     this.#advanceWatermark();
     this.#startBarrier(client, stop);
@@ -195,7 +202,6 @@ export class EtcdMember {
 
   /** `barrier` is one that ended before the request was sent. */
   #noteStatus(status: EtcdStatus, barrier: Barrier | undefined): void {
-    const { time } = this.options;
     const before = this.#status;
     this.#status = status;
     // etcd sets the term after the applied index, so one response can pair an index with the term before it.
@@ -203,11 +209,7 @@ export class EtcdMember {
       this.#applied = { index: before.appliedIndex, term: before.term };
       this.wal.noteApplied(this.#applied);
     }
-    const [nowMs, timeMs] = [time.nowMs(), time.wallMs()];
-    const hasJumped = Math.abs(timeMs - nowMs - this.#clockOffsetMs) >= clockJumpMsMin;
-    this.#clockOffsetMs = timeMs - nowMs;
-    if (hasJumped) this.#barrier = undefined;
-    if (hasJumped || nowMs - this.#lastBarrierMs > outageMs) this.#dropMarks();
+    const { timeMs, hasJumped } = this.#readClock();
     if (barrier !== undefined && !hasJumped) this.#noteBarrier(barrier, status);
     // After a received snapshot, etcd reports its old applied index until the next entry.
     const appliedIndex = Math.max(status.appliedIndex, barrier?.statusIndex ?? 0);
@@ -217,6 +219,17 @@ export class EtcdMember {
       commitIndex: status.commitIndex,
       appliedIndex,
     });
+  }
+
+  /** Returns the Unix time for a mark. Drops the marks if the clock has jumped, or the last barrier is too old. */
+  #readClock(): { readonly timeMs: number; readonly hasJumped: boolean } {
+    const { time } = this.options;
+    const [nowMs, timeMs] = [time.nowMs(), time.wallMs()];
+    const hasJumped = Math.abs(timeMs - nowMs - this.#clockOffsetMs) >= clockJumpMsMin;
+    this.#clockOffsetMs = timeMs - nowMs;
+    if (hasJumped) this.#barrier = undefined;
+    if (hasJumped || nowMs - this.#lastBarrierMs > outageMs) this.#dropMarks();
+    return { timeMs, hasJumped };
   }
 
   #noteBarrier({ startedMs, timeMs, walIndex }: Barrier, { commitIndex }: EtcdStatus): void {

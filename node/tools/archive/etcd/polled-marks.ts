@@ -52,6 +52,15 @@ export class PolledMarks {
     else this.#newest = { ...sample, timeMs: before.timeMs };
   }
 
+  /** Notes that the WAL showed a commit index at a time. The mark gets the revision of the one before as its lower bound. */
+  addCommit({ timeMs, commitIndex }: Pick<Sample, "timeMs" | "commitIndex">): void {
+    const before = this.#newest;
+    const revision = (before ?? this.#final.at(-1))?.revision;
+    if (revision === undefined || commitIndex <= (before?.commitIndex ?? this.finalIndex)) return;
+    if (before !== undefined) this.#finish(before, { isExact: false });
+    this.#newest = { timeMs, commitIndex, revision, appliedIndex: 0 };
+  }
+
   /** Returns the final marks whose index is in `[start, end)`. */
   within(start: number, end: number): readonly Mark[] {
     const first = this.#final.findLastIndex(({ index }) => index < start) + 1;
