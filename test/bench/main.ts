@@ -8,6 +8,7 @@ const scenarios: Readonly<Record<string, string>> = {
   "audit-cost": "what the audit log adds to the CPU time of a put",
   "cpu-limit": "elections, leases and probes under a CPU limit",
   "distant-leader": "how long a distant member leads after the leader is killed",
+  "etcd-archive": "an archive of a real etcd: its cost to etcd, its lag and its memory",
   "large-store": "each step in the life of a store that is larger than memory",
   "memory-limit": "three members under a memory limit",
   "quota-cost": "the cost of 100 prefix quotas",

@@ -52,7 +52,7 @@ async function withPlayers(
     stops.defer(() => cluster.stop());
     const tlsFlags = isSecure ? cluster.tls.clientFlags : [];
     for (const { clientUrl } of isSecure ? cluster.processes : [])
-      stops.defer(await watch(clientUrl, tlsFlags));
+      stops.defer(await watchEverything(clientUrl, tlsFlags));
     const flags = [`--pods=${keyCount}`, `--value-bytes=${valueBytes}`, `--rate=${putsPerSecond}`];
     const load = await startLoad(cluster.processes, [...flags, "--in-flight=12", ...tlsFlags]);
     stops.defer(() => load.end());
@@ -64,7 +64,7 @@ async function withPlayers(
 }
 
 /** Returns a function that stops the watcher, and throws if it has exited before. */
-async function watch(url: string, tlsFlags: readonly string[]): Promise<() => void> {
+export async function watchEverything(url: string, tlsFlags: readonly string[]): Promise<() => void> {
   const args = [
     "watch",
     "--prefix",

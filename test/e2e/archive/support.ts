@@ -80,6 +80,7 @@ interface Moment {
 export interface Status {
   readonly ranges: readonly {
     readonly timeline: number;
+    readonly parentTimeline?: number;
     readonly first: Moment;
     readonly last: Moment;
     readonly bases: readonly Moment[];

@@ -1,0 +1,231 @@
+// An archive of etcd goes on after restores, upgrades and a move to etcdlike, and never mixes two histories.
+
+import assert from "node:assert/strict";
+import { cpSync, renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import type { ClusterMember } from "../../../tools/cluster.ts";
+import { etcdctl, tool } from "../../../tools/etcdctl.ts";
+import { start } from "../../../tools/member.ts";
+import { clusterVersionIs } from "../../datadir/support.ts";
+import { runCommand } from "../../support/command.ts";
+import { connect, mustRun, startArchiver, statusWhen, stopArchiver, untilArchived } from "../support.ts";
+import {
+  archiveBeside,
+  bumpFlags,
+  expectRevision,
+  keysOf,
+  restoredEtcd,
+  restoreFlagsOf,
+  type Setup,
+  startEtcd,
+  urlOf,
+  write,
+} from "./support.ts";
+
+/** Waits for a timeline, and returns the parent of each one. */
+async function parentsWith(location: string, timeline: number): Promise<unknown> {
+  const { ranges } = await statusWhen([location], (status) => status.ranges.at(-1)?.timeline === timeline);
+  return [...new Map(ranges.map((range) => [range.timeline, range.parentTimeline])).values()];
+}
+
+/** Archives a put of "kept" at revision 2, and of "mistake" at revision 3. */
+async function archiveMistake(t: TestContext, { first, location }: Setup) {
+  const archiver = archiveBeside(t, first, location);
+  await untilArchived([location], 1);
+  await write(urlOf(first), "kept", "1");
+  await untilArchived([location], await write(urlOf(first), "mistake", "1"));
+  return archiver;
+}
+
+test("three members start on a restore in place, and the archive continues as a descendant", async (t) => {
+  const setup = await startEtcd(t, { count: 3 });
+  const { cluster, first, location } = setup;
+  const archiver = await archiveMistake(t, setup);
+  for (const member of cluster.members) {
+    await cluster.kill(member);
+    renameSync(join(member.dataDir, "member"), `${member.dataDir}.old`);
+  }
+  const { code, stderr } = await archiver.finished;
+  assert.equal(code, 1);
+  assert.match(stderr, /has been moved or deleted/);
+  // A supervisor restarts the archivers before there is a directory again.
+  for (const member of cluster.members) archiveBeside(t, member, location);
+  for (const member of cluster.members)
+    await mustRun([
+      "archive",
+      "restore",
+      location,
+      "--to-revision=2",
+      ...bumpFlags,
+      ...restoreFlagsOf(cluster, member),
+    ]);
+  await Promise.all(cluster.members.map((member) => cluster.run(member, "new")));
+  assert.equal(await etcdctl(urlOf(first), "get", "", "--prefix"), "kept\n1\n");
+  assert.deepEqual(await parentsWith(location, 2), [undefined, 1]);
+  const revision = await write(urlOf(first), "next", "1");
+  await untilArchived([location], revision);
+  await expectRevision(t, setup, urlOf(first), revision);
+  await mustRun(["archive", "status", location, "--check"]);
+  const undo = ["undo", "--archive", location, "--timeline=1", "--to-revision=3", "--key=mistake", "--yes"];
+  await mustRun([...undo, "--endpoints", urlOf(first)]);
+  assert.equal(await etcdctl(urlOf(first), "get", "mistake"), "mistake\n1\n");
+});
+
+test("a snapshot from --out keeps its origin through etcdutl, but only for the first timeline", async (t) => {
+  const setup = await startEtcd(t);
+  const { cluster, first, dir, location } = setup;
+  const restoreByEtcdutl = async (file: string, ...flags: string[]) => {
+    await cluster.end(first);
+    rmSync(first.dataDir, { recursive: true });
+    await tool("etcdutl", "snapshot", "restore", file, ...restoreFlagsOf(cluster, first), ...flags);
+    await cluster.run(first, "new");
+    await etcdctl(urlOf(first), "defrag");
+  };
+  await stopArchiver(await archiveMistake(t, setup));
+  await mustRun([
+    "archive",
+    "restore",
+    location,
+    "--to-revision=2",
+    "--out",
+    join(dir, "1.db"),
+    ...bumpFlags,
+  ]);
+  await restoreByEtcdutl(join(dir, "1.db"));
+  assert.equal(await write(urlOf(first), "second", "1"), 1_000_000_003);
+  const archiver = archiveBeside(t, first, location);
+  assert.deepEqual(await parentsWith(location, 2), [undefined, 1]);
+  await stopArchiver(archiver);
+
+  await etcdctl(urlOf(first), "snapshot", "save", join(dir, "2.db"));
+  await restoreByEtcdutl(join(dir, "2.db"), ...bumpFlags);
+  archiveBeside(t, first, location);
+  assert.deepEqual(await parentsWith(location, 3), [undefined, 1, undefined]);
+});
+
+for (const moreWrites of [0, 2, 10]) {
+  test(`the old WAL is not archived beside a restored member that has taken ${moreWrites} writes`, async (t) => {
+    const setup = await startEtcd(t);
+    const { cluster, first, dir, location } = setup;
+    await stopArchiver(await archiveMistake(t, setup));
+    await write(urlOf(first), "not-archived", "1");
+    await cluster.kill(first);
+    const restored: ClusterMember = { ...first, dataDir: join(dir, "restored") };
+    await mustRun([
+      "archive",
+      "restore",
+      location,
+      "--to-revision=2",
+      ...bumpFlags,
+      ...restoreFlagsOf(cluster, restored),
+    ]);
+    await cluster.run(restored, "new");
+    for (let i = 0; i < moreWrites; i++) await write(urlOf(first), `new-${i}`, "1");
+    const before = await mustRun(["archive", "status", location]);
+
+    const archiver = archiveBeside(t, first, location);
+    // Each write brings the member's index closer to that of the old WAL, and then past it.
+    const writing = setInterval(() => write(urlOf(first), "more", "1").catch(() => {}), 2_000);
+    const { code, stderr } = await archiver.finished.finally(() => clearInterval(writing));
+    assert.equal(code, 1);
+    assert.match(stderr, /is not the WAL of the member at/);
+    assert.equal(await mustRun(["archive", "status", location]), before);
+  });
+}
+
+test("the WAL of another member, or a directory without one, ends the archiver", async (t) => {
+  const { cluster, first, dir, location } = await startEtcd(t, { count: 2 });
+  const run = (dataDir: string) =>
+    runCommand(["archive", "run", location, "--etcd-data-dir", dataDir, "--endpoints", urlOf(first)]);
+  const [other, none] = await Promise.all([run(cluster.member(1).dataDir), run(dir)]);
+  assert.deepEqual([other.code, none.code], [1, 1]);
+  assert.match(other.stderr, /it belongs to member \w+ of cluster/);
+  assert.match(none.stderr, /it has no WAL segments/);
+});
+
+test("after --force-new-cluster the archive continues, but needs consent if an archived entry was dropped", async (t) => {
+  const setup = await startEtcd(t, { count: 3 });
+  const { cluster, first, dir, location } = setup;
+  const archiver = await archiveMistake(t, setup);
+  await Promise.all(cluster.members.map((member) => cluster.kill(member)));
+  await cluster.run(first, "new", ["--force-new-cluster"]);
+  const revision = await write(urlOf(first), "forced", "1");
+  const { ranges } = await untilArchived([location], revision);
+  assert.equal(ranges.at(-1)?.timeline, 1);
+  await expectRevision(t, setup, urlOf(first), revision);
+
+  // A member that lacks the last archived write becomes the new cluster.
+  await cluster.end(first);
+  const behind: ClusterMember = { ...first, dataDir: join(dir, "behind") };
+  cpSync(first.dataDir, behind.dataDir, { recursive: true });
+  await cluster.run(first, "new");
+  const dropped = await write(urlOf(first), "dropped", "1");
+  await untilArchived([location], dropped);
+  await stopArchiver(archiver);
+  await cluster.kill(first);
+  await cluster.run(behind, "new", ["--force-new-cluster"]);
+  for (const key of ["other", "writes"]) await write(urlOf(behind), key, "1");
+  const rejecting = archiveBeside(t, behind, location);
+  await rejecting.printed("consent with --adopt-cluster");
+  await stopArchiver(rejecting);
+  assert.equal((await statusWhen([location], () => true)).ranges.at(-1)?.last.revision, dropped);
+
+  const { clusterId } = await connect(t, urlOf(behind)).status();
+  archiveBeside(t, behind, location, [`--adopt-cluster=${clusterId}`]);
+  assert.deepEqual(await parentsWith(location, 2), [undefined, undefined]);
+  const old = await restoredEtcd(t, setup, { flags: ["--timeline=1"] });
+  assert.equal(await etcdctl(old.clientUrl, "get", "dropped"), "dropped\n1\n");
+});
+
+test("one range goes on through upgrades from 3.5 to 3.7, and each release starts on its own part", async (t) => {
+  const setup = await startEtcd(t, { tool: "etcd-3.5" });
+  const { cluster, first, location } = setup;
+  const archiver = await archiveMistake(t, setup);
+  const states = [{ tool: "etcd-3.5", revision: 3, keys: await keysOf(urlOf(first)) }];
+  await cluster.end(first);
+  for (const [tool, version] of [
+    ["etcd", "3.6.0"],
+    ["etcd-3.7", "3.7.0"],
+  ] as const) {
+    const member = await start({
+      kind: "etcd",
+      tool,
+      dataDir: first.dataDir,
+      ports: first.ports,
+      flags: ["--name=default"],
+    });
+    t.after(() => member.stop());
+    await clusterVersionIs(member, version);
+    const revision = await write(member.clientUrl, tool, "1");
+    await untilArchived([location], revision);
+    states.push({ tool, revision, keys: await keysOf(member.clientUrl) });
+    await mustRun(["archive", "rehearse", location, "--endpoints", member.clientUrl, "--check"]);
+    await member.stop();
+  }
+  assert.doesNotMatch(archiver.stderr, /has a gap/);
+  for (const { tool, revision, keys } of states) {
+    const { clientUrl, stop } = await restoredEtcd(t, setup, { tool, flags: [`--to-revision=${revision}`] });
+    assert.deepEqual(await keysOf(clientUrl), keys);
+    await stop();
+  }
+});
+
+test("the same range goes on when etcdlike takes over the directory, with either source", async (t) => {
+  const setup = await startEtcd(t);
+  const { cluster, first, location } = setup;
+  const fromWal = await archiveMistake(t, setup);
+  await cluster.end(first);
+  first.kind = "etcdlike";
+  await cluster.run(first, "new");
+  await untilArchived([location], await write(urlOf(first), "from-wal", "1"));
+  await stopArchiver(fromWal);
+  const fromService = startArchiver(t, [location, "--endpoints", urlOf(first)]);
+  const revision = await write(urlOf(first), "from-service", "1");
+  const { ranges } = await untilArchived([location], revision);
+  assert.doesNotMatch(fromWal.stderr + fromService.stderr, /has a gap/);
+  assert.deepEqual(new Set(ranges.map(({ timeline }) => timeline)), new Set([1]));
+  await expectRevision(t, setup, urlOf(first), revision);
+  await mustRun(["archive", "rehearse", location, "--endpoints", urlOf(first), "--check"]);
+  await mustRun(["archive", "verify", location]);
+});
