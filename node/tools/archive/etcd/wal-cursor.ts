@@ -73,7 +73,7 @@ export class WalCursor {
     return this.#committedIndex;
   }
 
-  /** The index of the last committed entry with a request, if one has been read. */
+  /** The index of the last committed entry with a request, if one has been read since the last received snapshot. */
   get lastRequestIndex(): number | undefined {
     return this.#lastRequestIndex;
   }
@@ -162,9 +162,11 @@ export class WalCursor {
         one.snapshotCount === this.#snapshotCount && one.index > snapshot.index;
       this.#pending = this.#pending.filter(isAfter);
       this.#lastIndex = this.#pending.at(-1)?.index ?? snapshot.index;
+      this.#lastRequestIndex = undefined;
     }
     // Only a snapshot can move the commit index past the last entry, even if its record was not read.
-    if (commit > this.#lastIndex) [this.#pending, this.#lastIndex] = [[], commit];
+    if (commit > this.#lastIndex)
+      [this.#pending, this.#lastIndex, this.#lastRequestIndex] = [[], commit, undefined];
     this.#commit(commit);
   }
 
