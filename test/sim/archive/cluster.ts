@@ -36,6 +36,7 @@ export interface Member {
 export interface HistoryOrigin {
   readonly number: number;
   readonly clusterId: bigint;
+  /** The number of members with the Archive service. It is 0 for etcd, whose members are in etcd/cluster.ts. */
   readonly size: number;
   readonly revision: number;
   readonly parent?: History;
@@ -65,7 +66,7 @@ export class History {
       history: this,
       ...{ marks: new TimeMarks(trueMs, trueMs), offsetMs: 0, isUp: false, firstIndex: 1 },
     }));
-    this.append("empty");
+    if (origin.size > 0) this.append("empty");
     for (const member of this.members) this.start(member);
   }
 

@@ -6,19 +6,39 @@ import type { Logger } from "../../../node/lib/log.ts";
 import { SeededRandom } from "../../../node/lib/random.ts";
 import { Archive } from "../../../node/tools/archive/archive.ts";
 import { Archiver } from "../../../node/tools/archive/archiver.ts";
+import type { EtcdMember } from "../../../node/tools/archive/etcd/etcd-member.ts";
+import { WalSource } from "../../../node/tools/archive/etcd/wal-source.ts";
 import { sleep, type Time } from "../../../node/tools/archive/time.ts";
 import { Scheduler } from "../scheduler.ts";
 import { connectionTo, History, type HistoryOrigin, type Member } from "./cluster.ts";
 import { type Bucket, MemoryStore } from "./storage.ts";
 
 const epochMs = Date.UTC(2026, 0, 1);
+/** As in run-command.ts. */
+const shutdownMs = 20_000;
+
+/** Where the archivers get the entries: from the Archive service of etcdlike, or from the WAL of etcd. */
+export type Source = "service" | "wal";
+
+/** The member of etcd on an archiver's host. */
+export interface LocalEtcd {
+  /** The history of the member that has last told the archiver its peers. */
+  readonly greeted: History | undefined;
+  /** Returns the poller for a new process. */
+  open(time: Time): EtcdMember;
+  /** Called when the poller ends the process. */
+  onExit(error: Error): void;
+}
 
 /** A host that runs an archiver, with that archiver's flags. */
 export interface Host {
   readonly name: string;
   /** The members behind each endpoint. */
   readonly endpoints: ReadonlyMap<string, () => readonly Member[]>;
+  readonly etcd: LocalEtcd | undefined;
   offsetMs: number;
+  /** Until this true time, none of the archiver's timers run. */
+  pausedUntilMs: number;
   adopted: History | undefined;
   process: Process | undefined;
 }
@@ -35,9 +55,13 @@ export class SimEnvironment {
   readonly windowMs: number;
   readonly baseIntervalMs: number;
   readonly segmentIntervalMs: number;
+  /** How long a due base snapshot can wait for its archiver's turn. */
+  readonly baseDelayMs: number;
   readonly bucket: Bucket;
   readonly histories: History[] = [];
   readonly hosts: Host[] = [];
+  /** The history that an archiver of etcd had last seen when it drew each ID. Its ranges name no data directory. */
+  readonly historiesById = new Map<string, History | undefined>();
   /** The cluster that the user cares about. */
   main: History;
   /** One in N storage requests fails, or kills its process; 0 disables the fault. */
@@ -51,12 +75,24 @@ export class SimEnvironment {
   readonly #print: ((line: string) => void) | undefined;
   #incarnationCount = 0;
 
-  constructor(seed: number, hooks: Pick<Bucket, "onWrite" | "onRemove">, print?: (line: string) => void) {
+  constructor(
+    { seed, source }: { readonly seed: number; readonly source: Source },
+    hooks: Pick<Bucket, "onWrite" | "onRemove">,
+    print?: (line: string) => void,
+  ) {
     this.random = new SeededRandom(seed);
     this.#print = print;
-    // An idle archiver writes four times per window, so only a long window leaves it silent for long.
-    this.windowMs = this.chance(6) ? this.between(80_000, 120_000) : this.between(20_000, 40_000);
-    this.baseIntervalMs = this.between(10_000, 20_000);
+    if (source === "service") {
+      // An idle archiver writes four times per window, so only a long window leaves it silent for long.
+      this.windowMs = this.chance(6) ? this.between(80_000, 120_000) : this.between(20_000, 40_000);
+      this.baseIntervalMs = this.between(10_000, 20_000);
+      this.baseDelayMs = 0;
+    } else {
+      // Each of three archivers gets a quarter of the interval as its turn, which must suffice for a base snapshot.
+      this.windowMs = this.between(40_000, 50_000);
+      this.baseIntervalMs = this.between(30_000, 40_000);
+      this.baseDelayMs = this.baseIntervalMs / 2;
+    }
     this.segmentIntervalMs = this.between(1_000, 3_000);
     const lockMs = this.chance(5) ? this.between(5_000, 90_000) : 0;
     this.bucket = {
@@ -66,8 +102,9 @@ export class SimEnvironment {
       lockMs,
       ...hooks,
     };
-    this.main = this.create({ clusterId: 1n, size: this.chance(2) ? 3 : 1, revision: 1 });
-    for (let i = 0; i < 400; i++) this.main.append("write");
+    const size = source === "wal" ? 0 : this.chance(2) ? 3 : 1;
+    this.main = this.create({ clusterId: 1n, size, revision: 1 });
+    for (let i = 0; i < 400 && size > 0; i++) this.main.append("write");
   }
 
   get trueMs(): number {
@@ -127,15 +164,17 @@ export class SimEnvironment {
       if (history.endedMs > this.trueMs)
         this.after(this.chance(30) ? this.between(10_000, 70_000) : this.random.below(2_500), write);
     };
-    this.after(this.random.below(2_000), write);
+    if (origin.size > 0) this.after(this.random.below(2_000), write);
     return history;
   }
 
-  addHost(endpoints: Host["endpoints"]): Host {
+  addHost(endpoints: Host["endpoints"], etcd?: LocalEtcd): Host {
     const host = {
       name: `archiver ${this.hosts.length + 1}`,
       endpoints,
+      etcd,
       offsetMs: 0,
+      pausedUntilMs: 0,
       adopted: undefined,
       process: undefined,
     };
@@ -144,16 +183,22 @@ export class SimEnvironment {
     return host;
   }
 
+  /** Kills the archiver for good. */
+  removeHost(host: Host): void {
+    this.kill(host);
+    this.hosts.splice(this.hosts.indexOf(host), 1);
+  }
+
   /** Returns a reader of the bucket whose requests take time. */
   slowArchive(delayMsMax: number): Archive {
-    const time = this.#timeOf(0, () => 0);
+    const time = this.#timeOf(0, { offsetMs: 0, pausedUntilMs: 0 });
     return new Archive(new MemoryStore(this.bucket, () => sleep(time, this.random.below(delayMsMax))));
   }
 
   start(host: Host): void {
-    if (host.process !== undefined) return;
+    if (host.process !== undefined || !this.hosts.includes(host)) return;
     const incarnation = ++this.#incarnationCount;
-    const time = this.#timeOf(incarnation, () => host.offsetMs);
+    const time = this.#timeOf(incarnation, host);
     const isAlive = () => host.process?.incarnation === incarnation;
     const transmit = async (isChange: boolean) => {
       if (isChange && this.chance(this.odds.kill)) {
@@ -170,20 +215,37 @@ export class SimEnvironment {
       this.#print && this.trace(`${host.name}: ${message} ${JSON.stringify(fields ?? {})}`);
     const log: Logger = { debug: line, info: line, warn: line, error: line };
     const { windowMs, baseIntervalMs, segmentIntervalMs } = this;
+    const etcd = host.etcd?.open(time);
+    const local = etcd && new WalSource(etcd);
     const archiver = new Archiver({
       archive: new Archive(new MemoryStore(this.bucket, transmit)),
       packing: { compression: "none", recipients: [] },
       ...{ windowMs, baseIntervalMs, segmentIntervalMs, time, log, endpoints: [...host.endpoints.keys()] },
+      local,
       connect: (endpoint) =>
+        local?.connect() ??
         connectionTo(endpoint, this.pick(host.endpoints.get(endpoint)?.() ?? []), time, this.random),
       adoptedCluster: host.adopted && hexId(host.adopted.origin.clusterId),
-      newId: () => this.random.bits32().toString(16),
+      newId: () => {
+        const id = this.random.bits32().toString(16);
+        this.historiesById.set(id, host.etcd?.greeted);
+        return id;
+      },
       onRejected: (error) => this.fail("archiver", `exits: ${error.message}`),
     });
     const stopping = new AbortController();
     host.process = { archiver, incarnation, startedMs: this.trueMs, stopping };
     this.trace(`${host.name} starts`);
-    archiver.run(stopping.signal).catch((error: Error) => this.fail("archiver", `crashes: ${error.stack}`));
+    const running = archiver
+      .run(stopping.signal)
+      .catch((error: Error) => this.fail("archiver", `crashes: ${error.stack}`));
+    etcd?.run(new AbortController().signal).catch(async (error: Error) => {
+      this.trace(`${host.name} exits: ${error.message}`);
+      host.etcd?.onExit(error);
+      stopping.abort();
+      await Promise.race([running, sleep(time, shutdownMs)]);
+      if (isAlive()) this.restart(host, this.between(500, 5_000));
+    });
   }
 
   kill(host: Host): void {
@@ -198,14 +260,21 @@ export class SimEnvironment {
     this.after(delayMs, () => this.start(host));
   }
 
-  #timeOf(incarnation: number, offsetMs: () => number): Time {
+  #timeOf(incarnation: number, host: Pick<Host, "offsetMs" | "pausedUntilMs">): Time {
     const clock = this.#scheduler.clock(incarnation, () => 0);
     const isAlive = () =>
       incarnation === 0 || this.hosts.some(({ process }) => process?.incarnation === incarnation);
     return {
       nowMs: clock.nowMs,
-      wallMs: () => this.trueMs + offsetMs(),
-      after: (delayMs, fn) => clock.after(delayMs, () => isAlive() && fn()),
+      wallMs: () => this.trueMs + host.offsetMs,
+      after: (delayMs, fn) => {
+        const run = () => {
+          if (host.pausedUntilMs > this.trueMs) timer = clock.after(host.pausedUntilMs - this.trueMs, run);
+          else if (isAlive()) fn();
+        };
+        let timer = clock.after(delayMs, run);
+        return { cancel: () => timer.cancel() };
+      },
     };
   }
 }

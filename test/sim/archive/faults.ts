@@ -17,7 +17,7 @@ export interface FaultContext extends CheckContext {
 }
 
 /** Undoes a fault after `durationMs`, or at the latest when the fault-free phase begins. */
-function undoAfter(context: FaultContext, durationMs: number, repair: () => void): void {
+export function undoAfter(context: FaultContext, durationMs: number, repair: () => void): void {
   const undo = () => {
     if (!context.repairs.delete(undo)) return;
     repair();

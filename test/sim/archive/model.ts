@@ -98,9 +98,11 @@ export class Model {
     const env = this.#env();
     const { id, members, reason, parent } = decodeRange(file.bytes, name);
     if (this.#ranges.has(id)) return;
-    const history = env.histories.find((one) =>
-      one.members.some((member) => members.some((text: string) => text.endsWith(`:${member.directory}`))),
-    );
+    const history =
+      env.historiesById.get(id) ??
+      env.histories.find((one) =>
+        one.members.some((member) => members.some((text: string) => text.endsWith(`:${member.directory}`))),
+      );
     if (history === undefined) throw new Error(`${name} names no data directory`);
     env.count(`range: ${reason}${reason === "restore" && parent === null ? " without descent" : ""}`);
     const owners = this.present.filter(({ kind }) => kind === "base").map((info) => info.history);

@@ -4,13 +4,15 @@ import type { Edit, Mutant } from "../seeded/runs.ts";
 
 export const sourceDir = "node/tools/archive";
 
-/** Every run has this edit, so that its few hundred segments fill several directories. */
+/** Every run has these edits, so that its few hundred segments fill several directories, and a small WAL takes several reads. */
 export const commonEdits: readonly Edit[] = [
   {
     file: "format.ts",
     from: "segmentsPerFolder = 1_000",
     to: "segmentsPerFolder = 16",
   },
+  { file: "etcd/wal-records.ts", from: "first: 16 * 1024, max: 1024 * 1024", to: "first: 256, max: 2_048" },
+  { file: "etcd/wal-tail.ts", from: "checkpointSpacingBytes = 1 << 20", to: "checkpointSpacingBytes = 256" },
 ];
 
 export const mutants: readonly Mutant[] = [

@@ -10,7 +10,7 @@ import {
   rowsOf,
 } from "../../../node/tools/archive/overview.ts";
 import { findPoint, type Target } from "../../../node/tools/archive/points.ts";
-import type { History } from "./cluster.ts";
+import type { Committed, History } from "./cluster.ts";
 import type { SimEnvironment } from "./environment.ts";
 import type { Model, State } from "./model.ts";
 import { type File, MemoryStore } from "./storage.ts";
@@ -25,6 +25,8 @@ export const recoveryMs = 45_000;
 export interface CheckContext {
   readonly env: SimEnvironment;
   readonly model: Model;
+  /** Returns how long after its commit a restore by time can still lack an entry, if that is more than `exactMs`. */
+  readonly markDelayMsOf?: (entry: Committed) => number;
 }
 
 export interface View {
@@ -80,7 +82,7 @@ export function isFork({ env, model }: CheckContext, { message }: ArchiveError):
 }
 
 function mismatchOf(
-  { env, model }: CheckContext,
+  { env, model, markDelayMsOf = () => exactMs }: CheckContext,
   target: Target,
   { history, entry }: State,
 ): string | undefined {
@@ -102,7 +104,8 @@ function mismatchOf(
     if (timeMs < history.createdMs || timeMs > history.endedMs) return "that history did not exist then";
     // Restarts add entries without a revision, whose times may be lost.
     const missed = history.log.find(
-      ({ revision, trueMs }) => revision > entry.revision && trueMs <= timeMs - exactMs,
+      (one) =>
+        one.revision > entry.revision && one.trueMs <= timeMs && one.trueMs <= timeMs - markDelayMsOf(one),
     );
     if (missed !== undefined) return `entry ${missed.index} was written ${timeMs - missed.trueMs} ms before`;
     return entry.trueMs > timeMs ? `that was written ${entry.trueMs - timeMs} ms later` : undefined;
@@ -209,6 +212,6 @@ export async function checkSteadyState(
 }
 
 /** The expiry age of a lifecycle rule: just above the window plus one base interval, since a base takes a few seconds. */
-export function lifecycleMsOf({ windowMs, baseIntervalMs }: SimEnvironment): number {
-  return windowMs + baseIntervalMs + 8_000;
+export function lifecycleMsOf({ windowMs, baseIntervalMs, baseDelayMs }: SimEnvironment): number {
+  return windowMs + baseIntervalMs + baseDelayMs + 8_000;
 }

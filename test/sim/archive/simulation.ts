@@ -6,25 +6,17 @@
 // 3. A location belongs to one cluster and its restores.
 // 4. Damage stays local, and no file has to live longer than the window plus one base interval.
 // 5. What is reported as restorable can be restored, and damage is reported and healed.
+//
+// Some seeds archive etcd from its WAL instead, with further faults and rules (etcd/simulation.ts).
 
-import { ArchiveError } from "../../../node/tools/archive/format.ts";
-import { verifyArchive } from "../../../node/tools/archive/verify.ts";
 import { runDrill } from "./drill.ts";
 import { SimEnvironment } from "./environment.ts";
-import { consent, type FaultContext, faults, noteFault } from "./faults.ts";
+import { isEtcdSeed } from "./etcd/seeds.ts";
+import { simulateEtcd } from "./etcd/simulation.ts";
+import { runFaults } from "./fault-phase.ts";
+import { consent, type FaultContext, faults } from "./faults.ts";
 import { Model } from "./model.ts";
-import {
-  checkLocalDamage,
-  checkRestores,
-  checkSteadyState,
-  isFork,
-  lifecycleMsOf,
-  recoveryMs,
-  restore,
-  viewOf,
-} from "./rules.ts";
-
-const stepCount = 6;
+import { checkRestores, checkSteadyState, lifecycleMsOf, recoveryMs, viewOf } from "./rules.ts";
 
 export interface Outcome {
   readonly failure: string | undefined;
@@ -32,9 +24,10 @@ export interface Outcome {
 }
 
 export async function simulate(seed: number, print?: (line: string) => void): Promise<Outcome> {
+  if (isEtcdSeed(seed)) return simulateEtcd(seed, print);
   const model: Model = new Model(() => env);
   const hooks = { onWrite: model.onWrite.bind(model), onRemove: model.onRemove.bind(model) };
-  const env: SimEnvironment = new SimEnvironment(seed, hooks, print);
+  const env: SimEnvironment = new SimEnvironment({ seed, source: "service" }, hooks, print);
   const { windowMs, baseIntervalMs, bucket } = env;
   env.trace(
     JSON.stringify({ windowMs, baseIntervalMs, isExclusive: bucket.isExclusive, lockMs: bucket.lockMs }),
@@ -56,65 +49,12 @@ export async function simulate(seed: number, print?: (line: string) => void): Pr
   };
   try {
     await env.runFor(env.between(3_000, 30_000));
-    await runFaults(context);
+    await runFaults(context, faults);
     await runWithoutFaults(context);
   } catch (error) {
     env.fail("rule 1", (error as Error).stack ?? "");
   }
   return { failure: env.failures[0], counts: env.counts };
-}
-
-async function runFaults(context: FaultContext): Promise<void> {
-  const { env } = context;
-  const chosen = Array.from({ length: env.between(1, 5) }, () => env.pick(Object.keys(faults)) ?? "");
-  for (let step = 0; step < stepCount && env.failures.length === 0; step++) {
-    const name = env.pick(chosen) ?? "";
-    if (!env.chance(4)) {
-      env.trace(name);
-      env.count(name);
-      faults[name]?.(context);
-      noteFault(context);
-    }
-    if (env.chance(8)) verifySlowly(context);
-    await env.runFor(env.random.below(env.chance(4) ? 40_000 : 12_000));
-    const view = await viewOf(context);
-    await checkRestores(context, view);
-    if (env.chance(4)) await checkLocalDamage(context, view);
-    await checkHealth(context);
-  }
-}
-
-/** Verifies so slowly that retention deletes files meanwhile. An intact archive must still be reported as intact. */
-function verifySlowly({ env, model }: FaultContext): void {
-  if (!model.present.some(({ kind }) => kind === "base")) return;
-  verifyArchive(env.slowArchive(env.chance(2) ? 2_000 : 300), { identities: [], onProgress() {} }).then(
-    ({ problems }) => {
-      env.count("verification");
-      if (model.lossMs < 0 && problems.length > 0)
-        env.fail("rule 5", `verify finds an intact archive damaged: ${problems[0]}`);
-    },
-    (error: Error) => env.fail("rule 5", `verify crashes: ${error.stack}`),
-  );
-}
-
-/** Once an archiver has had time to notice the last loss, it may report healthy only if its newest state is restorable. */
-async function checkHealth(context: FaultContext): Promise<void> {
-  const { env, model } = context;
-  for (const { process, name } of env.hosts) {
-    const { isRestorable, current, lagMs, lastDamageMs, problems } = process?.archiver.state ?? {};
-    if (lastDamageMs !== undefined && model.lossMs < 0)
-      env.fail("rule 5", `${name} reports damage, but nothing was lost`);
-    const isHealthy =
-      isRestorable === true && current !== undefined && (lagMs ?? 0) < 10_000 && problems?.length === 0;
-    if (!isHealthy || env.trueMs - model.lossMs < env.windowMs / 2 + 5_000) continue;
-    env.count("healthy archiver");
-    const view = await viewOf(context);
-    const range = view.overview.ranges.find(({ record }) => record.id === current.id);
-    const index = range?.tail?.lastIndex ?? 0;
-    const result = await restore(context, view, { kind: "position", range: current.number, index });
-    if (result instanceof ArchiveError && !isFork(context, result))
-      env.fail("rule 5", `${name} is healthy, but ${result.message}`);
-  }
 }
 
 async function runWithoutFaults(context: FaultContext): Promise<void> {

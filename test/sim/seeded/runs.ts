@@ -46,6 +46,8 @@ export interface Task {
   readonly simulator: Simulator;
   readonly first: number;
   readonly seeds: number;
+  /** Only the multiples of this are run. */
+  readonly seedStep?: number;
   /** With a mutant, the run ends at the first violation of the rule that the mutant breaks. */
   readonly mutant?: string;
   readonly isTraced?: boolean;
@@ -66,7 +68,14 @@ export async function runSeeds(task: Task): Promise<Result> {
   return result;
 }
 
-async function work({ simulator, first, seeds, mutant: name, isTraced }: Task): Promise<Result> {
+async function work({
+  simulator,
+  first,
+  seeds,
+  seedStep = 1,
+  mutant: name,
+  isTraced,
+}: Task): Promise<Result> {
   const { sourceDir, mutants, commonEdits = [] } = await mutantsOf(simulator);
   const mutant = mutants.find((one) => one.name === name);
   const pending = new Set([...commonEdits, ...(mutant ? [mutant, ...(mutant.more ?? [])] : [])]);
@@ -91,7 +100,7 @@ async function work({ simulator, first, seeds, mutant: name, isTraced }: Task): 
     trace: [] as string[],
   };
   for (let seed = first; seed < first + seeds; seed++) {
-    if (seed % (mutant?.seedStep ?? 1) !== 0) continue;
+    if (seed % (mutant?.seedStep ?? seedStep) !== 0) continue;
     const { failure, counts } = await simulate(
       seed,
       isTraced ? (line) => result.trace.push(line) : undefined,

@@ -1,0 +1,233 @@
+// The faults of a seed with etcd. Those of the storage and of an archiver's process come from ../faults.ts.
+
+import { hexId } from "../../../../node/lib/ids.ts";
+import type { Host } from "../environment.ts";
+import { faults as commonFaults, type FaultContext, undoAfter } from "../faults.ts";
+import type { Deployment, Restore } from "./deployment.ts";
+import type { Machine } from "./machine.ts";
+import type { Member } from "./member.ts";
+import type { Monitor } from "./monitor.ts";
+
+export interface EtcdContext extends FaultContext {
+  readonly deployment: Deployment;
+  readonly monitor: Monitor;
+}
+
+type Fault = (context: EtcdContext) => void;
+
+export function hostsOf({ deployment }: EtcdContext): readonly Host[] {
+  return deployment.machines.flatMap(({ host }) => host ?? []);
+}
+
+function anyMachine({ env, deployment }: EtcdContext): Machine {
+  return env.pick(deployment.machines) as Machine;
+}
+
+/** Returns a duration below, around or far above the 5 s after which the archiver distrusts a member. */
+function anyDurationMs({ env }: EtcdContext): number {
+  return env.between(300, env.pick([3_000, 8_000, 45_000]) ?? 0);
+}
+
+function impair(
+  context: EtcdContext,
+  { faults }: Member,
+  change: Partial<Member["faults"]>,
+  durationMs: number,
+): void {
+  Object.assign(faults, change);
+  const cleared = Object.entries(change).map(([name, value]) => [name, value === true ? false : 0]);
+  undoAfter(context, durationMs, () => Object.assign(faults, Object.fromEntries(cleared)));
+}
+
+/** Isolates a member while the others write. With `isCompacted`, it needs a snapshot when it returns. */
+function isolate(
+  context: EtcdContext,
+  member: Member | undefined,
+  { isCompacted }: { isCompacted: boolean },
+): void {
+  const { env, deployment } = context;
+  const { cluster } = deployment;
+  if (member === undefined || cluster.members.length === 1) return;
+  const durationMs = 2_000 + anyDurationMs(context) / 2;
+  cluster.isolate(member, env.between(1, env.chance(2) ? 3 : 20));
+  impair(context, member, { isIsolated: true }, durationMs);
+  // With a slow disk, the member applies the new leader's entries while its WAL still has its own.
+  if (env.chance(2)) impair(context, member, { diskMs: env.between(100, 700) }, durationMs + 3_000);
+  env.after(1_600, () => deployment.burst(env.between(1, 8)));
+  if (!isCompacted) return;
+  member.faults.crashesInSnapshot = env.chance(2);
+  // Without a later entry, Status keeps the applied index from before the snapshot.
+  env.after(durationMs - 50, () => {
+    for (const one of cluster.members.filter((other) => other === cluster.leader || env.chance(2)))
+      if (one.isConnected && one.ready === undefined) one.takeSnapshot(0);
+  });
+}
+
+function stop(context: EtcdContext, machines: readonly Machine[], durationMs: number): void {
+  const members = machines.map(({ member }) => member);
+  for (const member of members) member.cluster.stop(member);
+  undoAfter(context, durationMs, () => {
+    for (const member of members) member.cluster.start(member);
+  });
+}
+
+function restore(context: EtcdContext, { isInPlace }: Pick<Restore, "isInPlace">): void {
+  const { env, model, deployment } = context;
+  const { history, members } = deployment.cluster;
+  if (history.endedMs <= env.trueMs) return;
+  const info = env.pick(model.present.filter((one) => one.history === history));
+  const { index, revision } = history.log[(info?.index ?? 0) - 1] ?? history.last;
+  const backup = {
+    members: members.map(({ id }) => hexId(id)),
+    index,
+    revision,
+    range: info?.rangeId ?? "",
+    lineage: [],
+  };
+  const originPlace = (info && env.pick(["directory", "store", "none"] as const)) ?? "none";
+  deployment.cluster.end();
+  for (const { volume } of isInPlace ? deployment.machines : []) volume.directory = undefined;
+  undoAfter(context, env.between(500, 8_000), () => {
+    env.count(`etcd: restore with origin: ${originPlace}`);
+    const [isSameId, bump] = [!env.chance(4), env.chance(2) ? 1_000 : 0];
+    deployment.restore({ backup, originPlace, isInPlace, isSameId, bump });
+    if (env.chance(2)) env.after(2_000, () => deployment.burst(env.between(1, 40)));
+    if (!isInPlace)
+      undoAfter(context, env.chance(2) ? 0 : env.between(5_000, 50_000), () => remount(context));
+  });
+}
+
+/** Gives each archiver's next process the directory of its member. */
+function remount({ env, deployment }: EtcdContext): void {
+  env.trace("the archivers are configured with the new directories");
+  for (const machine of deployment.machines)
+    if (machine.volume.directory !== machine.member.directory)
+      machine.volume = { directory: machine.member.directory };
+}
+
+/** Loses two machines, and restarts the third with --force-new-cluster. It lacks what was committed since its isolation. */
+function forceNewCluster(context: EtcdContext): void {
+  const { env, deployment, monitor } = context;
+  const { cluster } = deployment;
+  const survivor = env.pick(deployment.machines.filter(({ host }) => host !== undefined)) as Machine;
+  const { member } = survivor;
+  isolate(context, member, { isCompacted: false });
+  undoAfter(context, env.between(300, 12_000), () => {
+    const { history } = cluster;
+    const isUsable = member.isServing && member.ready === undefined && member.storeIndex === member.commit;
+    if (!isUsable || survivor.member !== member || survivor.isStale || cluster.members.length === 1) return;
+    // etcd keeps what its HardState or its store proves to be committed.
+    const keptIndex = member.storeIndex;
+    const archived = history.log.slice(keptIndex, monitor.archivedIndexOf(history));
+    // The loss of entries without a request changes no state, so an archive could continue either history.
+    if (
+      archived.length > 0 &&
+      archived.every(({ type, data }) => type !== "EntryNormal" || data.length === 0)
+    )
+      return;
+    for (const { member: lost, host } of deployment.machines.filter((one) => one !== survivor)) {
+      cluster.remove(lost);
+      if (host !== undefined) env.removeHost(host);
+    }
+    deployment.machines = [survivor];
+    cluster.stop(member);
+    env.count(
+      `etcd: forced cluster ${archived.length > 0 ? "drops an archived entry" : "keeps the archived entries"}`,
+    );
+    if (archived.length > 0) {
+      history.end();
+      env.main = cluster.history = env.create({
+        ...history.origin,
+        parent: history,
+        restoredFrom: undefined,
+      });
+      cluster.history.log.push(...history.log.slice(0, keptIndex));
+    } else history.log.length = keptIndex;
+    member.faults.isIsolated = false;
+    cluster.startForced(member, keptIndex);
+  });
+}
+
+/** Applies a fault of ../faults.ts to one of the archivers. */
+function common(name: string): [string, Fault] {
+  return [
+    name,
+    (context) => commonFaults[name]?.({ ...context, host: context.env.pick(hostsOf(context)) as Host }),
+  ];
+}
+
+export const faults: Readonly<Record<string, Fault>> = {
+  "etcd: the leader is isolated": (context) =>
+    isolate(context, context.deployment.cluster.leader, { isCompacted: false }),
+  "etcd: the leader is isolated until it needs a snapshot": (context) =>
+    isolate(context, context.deployment.cluster.leader, { isCompacted: true }),
+  "etcd: a member is partitioned": (context) =>
+    isolate(context, anyMachine(context).member, { isCompacted: context.env.chance(2) }),
+  "etcd: a member lags": (context) =>
+    impair(
+      context,
+      anyMachine(context).member,
+      { lagMs: context.env.between(100, 7_000) },
+      anyDurationMs(context),
+    ),
+  "etcd: a member's disk is slow": (context) =>
+    impair(
+      context,
+      anyMachine(context).member,
+      { diskMs: context.env.between(100, 4_000) },
+      anyDurationMs(context),
+    ),
+  "etcd: a member crashes in a write": (context) => {
+    anyMachine(context).member.faults.crashesInWrite = true;
+    context.deployment.burst(3);
+  },
+  "etcd: a member restarts": (context) => stop(context, [anyMachine(context)], anyDurationMs(context)),
+  "etcd: the cluster restarts": (context) =>
+    stop(context, context.deployment.machines, anyDurationMs(context)),
+  "etcd: a machine reboots": (context) => {
+    const [machine, durationMs] = [anyMachine(context), anyDurationMs(context)];
+    stop(context, [machine], durationMs);
+    if (machine.host !== undefined) context.env.restart(machine.host, durationMs);
+  },
+  "etcd: a member is replaced": (context) => {
+    const { members, leader } = context.deployment.cluster;
+    const machine = anyMachine(context);
+    const isSafe =
+      leader !== undefined && members.every((one) => one.isConnected && one.commit === leader.commit);
+    if (isSafe && members.length > 1) context.deployment.replace(machine);
+  },
+  "etcd: the WALs are purged while the archivers are down": (context) => {
+    const { env, deployment } = context;
+    for (const host of hostsOf(context)) if (!env.chance(4)) env.restart(host, env.between(3_000, 6_000));
+    deployment.burst(80);
+    env.after(2_500, () => {
+      for (const member of deployment.cluster.members) if (member.run !== undefined) member.purge(2);
+    });
+  },
+  "etcd: the cluster is restored in place": (context) => restore(context, { isInPlace: true }),
+  "etcd: the cluster is restored into other directories": (context) => restore(context, { isInPlace: false }),
+  "etcd: a new cluster is forced": forceNewCluster,
+  "etcd: snapshots fail": (context) => {
+    const machines = context.env.chance(2) ? context.deployment.machines : [anyMachine(context)];
+    for (const machine of machines) machine.failsSnapshots = true;
+    undoAfter(context, context.env.between(10_000, 50_000), () => {
+      for (const machine of machines) machine.failsSnapshots = false;
+    });
+  },
+  "etcd: the archivers start together": (context) => {
+    const delayMs = anyDurationMs(context);
+    for (const host of hostsOf(context)) context.env.restart(host, delayMs);
+  },
+  "etcd: an archiver pauses": (context) => {
+    const host = context.env.pick(hostsOf(context)) as Host;
+    host.pausedUntilMs = Math.max(host.pausedUntilMs, context.env.trueMs + anyDurationMs(context));
+    undoAfter(context, host.pausedUntilMs - context.env.trueMs, () => {});
+  },
+  ...Object.fromEntries(
+    [
+      ...["the archiver's clock jumps", "the archiver is killed", "the archiver is stopped"],
+      ...["processes die during writes", "requests and responses are lost", "the storage is down"],
+      ...["a file is lost", "a directory is lost", "old files expire", "the volume is unmounted"],
+    ].map(common),
+  ),
+};
