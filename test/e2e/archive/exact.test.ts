@@ -7,10 +7,6 @@ import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type MemberClient, RequestError } from "../../../node/common/etcd-client/member-client.ts";
-import { utf8 } from "../../../node/lib/bytes.ts";
-import { type LeaseId, leaseId } from "../../../node/lib/ids.ts";
-import { SeededRandom } from "../../../node/lib/random.ts";
 import { isFull } from "../../../node/lib/testing/mode.ts";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { Archive } from "../../../node/tools/archive/archive.ts";
@@ -19,8 +15,6 @@ import { restoreToSnapshot } from "../../../node/tools/archive/restore.ts";
 import { hashOfFile } from "../../../node/tools/datadir/file-hash.ts";
 import { withSnapshot } from "../../../node/tools/datadir/open-snapshot.ts";
 import { FileStore } from "../../../node/tools/object-store/file-store.ts";
-import { codecs } from "../../../node/wire/codecs.ts";
-import { CompareResult, CompareTarget, type RequestOp } from "../../../node/wire/rpc.ts";
 import { services } from "../../../node/wire/services.ts";
 import { etcdctlLines } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
@@ -37,55 +31,10 @@ import {
   untilArchived,
   valuesOf,
 } from "./support.ts";
+import { workload } from "./workload.ts";
 
-const { kv, lease, auth } = services;
+const { auth } = services;
 const login = { name: "root", password: "secret" };
-
-/** Returns a function that makes one random change to keys, leases, users or history. */
-function workload(seed: number): (client: MemberClient) => Promise<unknown> {
-  const random = new SeededRandom(seed);
-  const key = () => `k/${random.below(4)}/${random.below(8)}`;
-  const someLease = (): LeaseId => leaseId(BigInt(1 + random.below(6)));
-  const someUser = () => `user${random.below(4)}`;
-  const putOp = (name: string): RequestOp => ({
-    request: { case: "requestPut", value: codecs.PutRequest.create({ key: utf8(name), value: utf8(key()) }) },
-  });
-  const changes: readonly ((client: MemberClient) => Promise<unknown>)[] = [
-    (client) => put(client, key(), "v".repeat(random.below(3000))),
-    (client) => put(client, key(), "leased", { lease: someLease() }),
-    (client) => client.call(lease.leaseGrant, { ID: someLease(), TTL: 3_000 + random.below(100) }),
-    (client) => client.call(lease.leaseRevoke, { ID: someLease() }),
-    (client) => {
-      const prefix = `k/${random.below(4)}`;
-      return client.call(kv.deleteRange, {
-        key: utf8(`${prefix}/`),
-        rangeEnd: utf8(`${prefix}0`),
-        prevKv: false,
-      });
-    },
-    (client) => {
-      const compare = codecs.Compare.create({
-        ...{ key: utf8(key()), target: CompareTarget.VERSION, result: CompareResult.GREATER },
-        targetUnion: { case: "version", value: 0 },
-      });
-      return client.call(kv.txn, {
-        compare: [compare],
-        success: [putOp("t/a"), putOp("t/b")],
-        failure: [putOp(key())],
-      });
-    },
-    (client) =>
-      client.call(auth.userAdd, codecs.AuthUserAddRequest.create({ name: someUser(), password: key() })),
-    (client) => client.call(auth.userDelete, { name: someUser() }),
-    async (client) =>
-      client.call(kv.compact, { revision: (await put(client, key(), "")) - random.below(5), physical: true }),
-  ];
-  const expected = /lease not found|lease already exists|user name|has been compacted/;
-  return (client) =>
-    changes[random.below(changes.length)]?.(client).catch((error: unknown) => {
-      if (!(error instanceof RequestError) || !expected.test(error.details)) throw error;
-    }) as Promise<unknown>;
-}
 
 test("restores at random revisions match the cluster's keys, leases, users and KV hash despite failures", async (t) => {
   const sampleCount = isFull ? 100 : 10;

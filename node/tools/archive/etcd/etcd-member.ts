@@ -8,6 +8,7 @@
 import { clockJumpMsMin } from "../../../core/replica/time-marks.ts";
 import { hexId } from "../../../lib/ids.ts";
 import type { Origin, ResponseHeader } from "../../../wire/rpc.ts";
+import { isConsistentWith } from "../../snapshot/descent.ts";
 import { sleep, type Time } from "../time.ts";
 import { UnknownEntryError, WrongWalError } from "./errors.ts";
 import type { EtcdClient, EtcdStatus } from "./etcd-client.ts";
@@ -58,6 +59,8 @@ export class EtcdMember {
   #marks: PolledMarks | undefined;
   #status: EtcdStatus | undefined;
   #applied: EntryId | undefined;
+  /** The last commit index that did not change during a barrier, which makes its revision exact. */
+  #idleState: { readonly index: number; readonly revision: number } | undefined;
   #watermark: Watermark | undefined;
   /** The watermarks that the WAL or the marks have not reached yet, oldest first. */
   #awaited: Watermark[] = [];
@@ -185,6 +188,7 @@ export class EtcdMember {
       if (progress === "restarted") {
         this.#dropMarks();
         [this.#barrier, this.#status, this.#applied] = [undefined, undefined, undefined];
+        this.#idleState = undefined;
       }
       if (progress === "restarted" || count % 8 === 7)
         await sleep(time, progress === "read" ? 0 : pollMs, stop);
@@ -232,10 +236,18 @@ export class EtcdMember {
     return { timeMs, hasJumped };
   }
 
-  #noteBarrier({ startedMs, timeMs, walIndex }: Barrier, { commitIndex }: EtcdStatus): void {
+  #noteBarrier({ startedMs, timeMs, walIndex, statusIndex }: Barrier, status: EtcdStatus): void {
+    const { commitIndex, header } = status;
     const nowMs = this.options.time.nowMs();
     if (commitIndex < walIndex)
       throw this.#wrongWal(`it has committed entry ${walIndex}, but the member only entry ${commitIndex}`);
+    const state = { index: commitIndex, revision: header.revision };
+    // A restored member can be at the old WAL's index by chance.
+    if (this.#idleState !== undefined && !isConsistentWith(state, [this.#idleState]))
+      throw this.#wrongWal(
+        `the member was at revision ${this.#idleState.revision}, and is now at ${state.revision}`,
+      );
+    if (commitIndex === statusIndex) this.#idleState = state;
     if (nowMs - startedMs > outageMs) return;
     this.#lastBarrierMs = nowMs;
     this.#marks ??= new PolledMarks();

@@ -67,6 +67,7 @@ test("three members start on a restore in place, and the archive continues as a 
   await untilArchived([location], revision);
   await expectRevision(t, setup, urlOf(first), revision);
   await mustRun(["archive", "status", location, "--check"]);
+  await mustRun(["archive", "rehearse", location, "--endpoints", urlOf(first), "--check"]);
   const undo = ["undo", "--archive", location, "--timeline=1", "--to-revision=3", "--key=mistake", "--yes"];
   await mustRun([...undo, "--endpoints", urlOf(first)]);
   assert.equal(await etcdctl(urlOf(first), "get", "mistake"), "mistake\n1\n");
@@ -133,6 +134,31 @@ for (const moreWrites of [0, 2, 10]) {
     assert.equal(await mustRun(["archive", "status", location]), before);
   });
 }
+
+test("a running archiver exits when a restored member reaches the very index of the old WAL", async (t) => {
+  const setup = await startEtcd(t);
+  const { cluster, first, dir, location } = setup;
+  const archiver = await archiveMistake(t, setup);
+  const indexOf = async () => (await connect(t, urlOf(first)).status()).raftIndex;
+  const oldIndex = await indexOf();
+  archiver.child.kill("SIGSTOP");
+  await cluster.kill(first);
+  const restored: ClusterMember = { ...first, dataDir: join(dir, "restored") };
+  await mustRun([
+    "archive",
+    "restore",
+    location,
+    "--to-revision=2",
+    ...bumpFlags,
+    ...restoreFlagsOf(cluster, restored),
+  ]);
+  await cluster.run(restored, "new");
+  while ((await indexOf()) < oldIndex) await write(urlOf(first), "new", "1");
+  assert.equal(await indexOf(), oldIndex);
+  archiver.child.kill("SIGCONT");
+  await archiver.printed("is not the WAL of the member at");
+  assert.equal((await archiver.finished).code, 1);
+});
 
 test("the WAL of another member, or a directory without one, ends the archiver", async (t) => {
   const { cluster, first, dir, location } = await startEtcd(t, { count: 2 });
