@@ -15,6 +15,7 @@ import {
   decodeHead,
   encodeRecord,
   encodeSegment,
+  type LogPosition,
   names,
   type Period,
   type RangeRecord,
@@ -23,7 +24,7 @@ import {
   type StoredMark,
   storedMarkOf,
 } from "./format.ts";
-import type { Batch } from "./source.ts";
+import { type Batch, contradicts } from "./source.ts";
 import { clockToleranceMs, sleep, type Time } from "./time.ts";
 
 const segmentBytesMax = 8 * mebibyte;
@@ -97,6 +98,8 @@ export class RangeWriter {
 
   /** Queues a batch, and resolves when the queue has space for the next batch. Rejects after `end` is called. */
   async add(batch: Batch): Promise<void> {
+    if (isOfOtherHistory(batch, this.#tail)) this.end();
+    if (this.#isEnding) throw new Error("the range is no longer written");
     const last = this.#queue.at(-1);
     const rest = batchAfter(batch, this.#tail.lastIndex);
     const { completeMs, coveredMs } = batch;
@@ -197,13 +200,18 @@ export class RangeWriter {
         );
       return false;
     }
+    const isOwn = stored.checksum === checksum;
+    if (!isOwn && this.#queue.some((batch) => isOfOtherHistory(batch, stored.header))) return false;
+    // Two archivers whose clocks differ would start a new clock period with each segment, so the wrong one leaves.
+    const hasOddClock = header.isFromWal === true && header.period.skewMs !== 0;
+    if (!isOwn && hasOddClock && stored.header.period.skewMs === 0) return false;
     this.#writtenMs = time.nowMs();
     // Another archiver's segment without entries may be older than the progress that this one has seen.
     const { lastIndex, period } = stored.header;
     if (lastIndex !== this.#tail.lastIndex || period.sequence !== this.#tail.period?.sequence)
       this.#idleTimes = { completeMs: 0, coveredMs: 0 };
     this.#tail = tailAfter(stored);
-    this.#isOwnTail = stored.checksum === checksum;
+    this.#isOwnTail = isOwn;
     this.#queue = this.#queue
       .slice(this.#isOwnTail ? count : 0)
       .map((batch) => batchAfter(batch, this.#tail.lastIndex))
@@ -358,6 +366,16 @@ function periodOf(tail: Tail, batch: Batch, isOwnTail: boolean): Period {
     skewMs,
     previousUntilMs: tail.completeMs,
   };
+}
+
+/** Whether another archiver has stored other entries than the batch has, as before --force-new-cluster dropped them. */
+function isOfOtherHistory({ entries, isFromWal }: Batch, end: LogPosition): boolean {
+  if (isFromWal !== true) return false;
+  for (const entry of unpackEntries(entries)) {
+    if (entry.index > end.lastIndex) break;
+    if (contradicts(entry, end)) return true;
+  }
+  return false;
 }
 
 /** Returns the batch without the entries up to `index`. */

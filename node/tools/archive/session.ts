@@ -112,7 +112,11 @@ export async function runSession(
   options.onStart({ record, writer });
   const context = { ...options, record, writer, state, ending };
   const loops = [
-    source.follow({ ...record, ...tail, endpoint: member.endpoint }, (batch) => writer.add(batch), signal),
+    source.follow(
+      { ...record, ...tail, endpoint: member.endpoint, greeting: member.greeting },
+      (batch) => writer.add(batch),
+      signal,
+    ),
     writer.run(),
     ...[checkRegularly, takeBases, pruneRegularly].map((loop) => loop(context)),
   ];

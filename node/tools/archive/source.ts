@@ -142,7 +142,10 @@ export class EntrySource {
    * continues the range, or when a local member has lost its time marks. Rejects when `stop` is aborted.
    */
   async follow(
-    from: ArchiveEnd & Pick<Batch, "completeMs" | "coveredMs"> & { readonly endpoint: string },
+    from: ArchiveEnd &
+      Pick<Batch, "completeMs" | "coveredMs"> &
+      Pick<MemberInfo, "endpoint"> &
+      Partial<Pick<MemberInfo, "greeting">>,
     onBatch: (batch: Batch) => Promise<void>,
     stop: AbortSignal,
   ): Promise<void> {
@@ -187,6 +190,7 @@ export class EntrySource {
   async *#batches(
     client: Connection,
     progress: { -readonly [K in keyof ArchiveEnd]: ArchiveEnd[K] } & {
+      readonly greeting?: Greeting | undefined;
       coveredMs: number;
       lastMs: number;
       skips: number;
@@ -209,22 +213,30 @@ export class EntrySource {
       let isAfterJump = false;
       if (stream === undefined) {
         const clock = reported ?? this.#clock ?? wallClock();
-        const references = [wallClock(), this.#options.storageClock() ?? wallClock()];
+        const storageClock = this.#options.storageClock() ?? wallClock();
+        // The times of a local member are from this host's clock, so only the storage's can confirm them.
+        const references = local === undefined ? [wallClock(), storageClock] : [storageClock];
         const isTrusted = references.some((one) => Math.abs(clockLeadMs(clock, one)) <= clockToleranceMs);
         const lacksMarks =
           (oldestMark?.index ?? 0) > progress.lastIndex ||
           (progress.lastMs > 0 && (oldestMark?.timeMs ?? 0) > progress.lastMs + clockToleranceMs);
         const shouldSkip = !isTrusted || lacksMarks;
-        const maySkip = local === undefined ? progress.skips < memberSkipsMax : progress.hasStarted;
+        // The archiver has chosen a local member knowing its marks, but an outage or a clock jump replaces them.
+        const isAsChosen =
+          !progress.hasStarted && oldestMark?.timeMs === progress.greeting?.oldestMark?.timeMs;
+        const maySkip = local === undefined ? progress.skips < memberSkipsMax : !isAsChosen;
         if (shouldSkip && members.length > 1 && maySkip) {
           progress.skips++;
+          // Another archiver continues, so a later change of this host's clock is no jump in the archive.
+          if (local !== undefined) this.#clock = undefined;
           return;
         }
         isAfterJump =
           Math.abs(clockLeadMs(clock, this.#clock ?? clock)) >= clockJumpMsMin ||
           time.nowMs() + clock[1] <= progress.lastMs - clockJumpMsMin;
         const lead = clockLeadMs(clock, wallClock());
-        stream = { clock, leadMs: lead, skewMs: isTrusted ? 0 : lead };
+        const skewMs = local === undefined ? lead : clockLeadMs(clock, storageClock);
+        stream = { clock, leadMs: lead, skewMs: isTrusted ? 0 : skewMs };
         this.#clock = clock;
         progress.skips = 0;
       }
@@ -362,16 +374,11 @@ function newEntriesOf(response: EntriesUpdate, position: LogPosition, endpoint: 
   for (const entry of unpackEntries(entries)) {
     if (entry.index !== next) throw new Error(`the member sent entry ${entry.index}, expected ${next}`);
     next++;
-    const isRequest = entry.type === "EntryNormal" && entry.data.length > 0;
     if (entry.index > position.lastIndex) {
-      if (isRequest) lastRequest = entry;
+      if (isRequest(entry)) lastRequest = entry;
       continue;
     }
-    const [known, sent] = [
-      entry.index === position.anchor?.index ? position.anchor : null,
-      isRequest ? anchorOf(entry) : null,
-    ];
-    if (known?.term !== sent?.term || known?.requestId !== sent?.requestId)
+    if (contradicts(entry, position))
       throw new MismatchError("history", endpoint, `its entry ${entry.index} differs from the archived one`);
     newStart += packedBytesOf(entry);
   }
@@ -383,6 +390,20 @@ function newEntriesOf(response: EntriesUpdate, position: LogPosition, endpoint: 
     lastIndex: Math.max(position.lastIndex, next - 1),
     anchor: lastRequest === undefined ? position.anchor : anchorOf(lastRequest),
   };
+}
+
+/** Whether an entry shows that its Raft log is not the one that ends at `position`. */
+export function contradicts(entry: Entry, { anchor, lastIndex }: LogPosition): boolean {
+  if (entry.index < (anchor?.index ?? 0) || entry.index > lastIndex) return false;
+  const [known, sent] = [
+    entry.index === anchor?.index ? anchor : null,
+    isRequest(entry) ? anchorOf(entry) : null,
+  ];
+  return known?.term !== sent?.term || known?.requestId !== sent?.requestId;
+}
+
+function isRequest({ type, data }: Entry): boolean {
+  return type === "EntryNormal" && data.length > 0;
 }
 
 function anchorOf({ index, term, data }: Entry): Anchor {

@@ -76,8 +76,10 @@ export class WalSource implements LocalMember {
     const greeting = { nowMs: time.wallMs(), oldestMark: marks.oldest, members: this.#memberIds, origin };
     try {
       // A new range starts after a request, because only a request's ID tells two histories apart.
-      const { lastRequestIndex = watermark.index + 1 } = member.wal;
-      const cursor = member.wal.cursorAt(startIndex || lastRequestIndex);
+      const { lastRequestIndex } = member.wal;
+      while (startIndex === 0 && member.marks === marks && marks.finalIndex < (lastRequestIndex ?? 0))
+        await member.nextPoll(stop);
+      const cursor = member.wal.cursorAt(startIndex || (lastRequestIndex ?? watermark.index + 1));
       yield* this.#follow({ cursor, marks, greeting, watermark, isProbe: startIndex === 0 }, stop);
     } catch (error) {
       if (error instanceof LostRecordsError) throw new MismatchError("gap", endpoint, error.message);
@@ -103,13 +105,17 @@ export class WalSource implements LocalMember {
       const startIndex = cursor.nextIndex;
       const taken = cursor.take({ lastIndex: marks.finalIndex, bytesMax: batchBytesMax });
       const { entries, error } = isProbe ? { entries: taken, error: undefined } : knownPartOf(taken);
+      // The turns at a base snapshot follow the order of the members.
+      if (entries.some(({ type }) => type === "EntryConfChange"))
+        this.#memberIds = await member.client.members(stop);
       const endIndex = startIndex + entries.length;
       if (unsent === undefined && member.watermark !== sent) unsent = member.watermark;
       const completeMs = unsent !== undefined && unsent.index < endIndex ? unsent.timeMs : 0;
       if (completeMs > 0) [sent, unsent] = [unsent, undefined];
       const isWaiting = entries.length === 0 && (isAtEnd || endIndex > marks.finalIndex);
       // While the cursor searches for the start, empty responses show that the stream is alive.
-      if (entries.length > 0 || completeMs > 0 || !(isWaiting || isProbe)) {
+      const isSearching = entries.length === 0 && !isWaiting;
+      if (isSearching ? !isProbe : entries.length > 0 || completeMs > 0) {
         const packed = packEntries(entries.map(withoutToken));
         const { header, commitIndex } = status;
         const fields = { header, commitIndex, startIndex, completeMs, greeting, totals: undefined };
