@@ -264,11 +264,10 @@ for (const kind of ["etcd", "etcdlike"] as const) {
       assert.deepEqual(await uidsOf("single", "deploy,rs"), { ...uids, ...running });
     });
 
-    test("archive log shows a deleted Deployment, and the revision from which its namespace comes back", {
-      skip: kind === "etcd",
-    }, async (t) => {
+    test("archive log shows a deleted Deployment, and the revision from which its namespace comes back", async (t) => {
       const location = join(dir, "archive");
-      startArchiver(t, [location, `--endpoints=${member.clientUrl}`]);
+      const source = kind === "etcd" ? [`--etcd-data-dir=${member.dataDir}`] : [];
+      startArchiver(t, [location, `--endpoints=${member.clientUrl}`, ...source]);
       await untilArchived([location], 1);
       await kubectl("create", "namespace", "logged");
       await create(deployment("logged", "web"));
