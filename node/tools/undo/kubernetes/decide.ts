@@ -52,12 +52,18 @@ export function writesOld(decision: Decision | undefined): boolean {
   return decision?.action === "create" || decision?.action === "change" || decision?.action === "replace";
 }
 
-function compare({ id, old, now }: Pair, isExplicit: boolean): Decision {
+/** Says whether the old and the current object belong to one owner, which has then created the current one. */
+export function hasSameOwner({ old, now }: Pair): boolean {
+  return old?.owners.some(({ uid }) => now?.owners.some((owner) => owner.uid === uid)) ?? false;
+}
+
+function compare(pair: Pair, isExplicit: boolean): Decision {
+  const { id, old, now } = pair;
   if (old?.isTerminating) return keep;
   if (now === undefined) return { action: "create" };
   if (old === undefined) return decideNewer(now);
   if (old.isReadable && now.isReadable && old.uid !== now.uid) {
-    if (!isExplicit && (id.path === "leases" || isSameRevisionOfOwner(old, now))) return keep;
+    if (!isExplicit && (id.path === "leases" || isSameRevisionOfOwner(pair))) return keep;
     return needsFinalizing(now) ? skip(finalizerText) : { action: "replace" };
   }
   if (old.valueHash === now.valueHash) return keep;
@@ -71,9 +77,8 @@ function compare({ id, old, now }: Pair, isExplicit: boolean): Decision {
 }
 
 /** These names end in a hash of the Pod template, so the owner has created an equal copy. Replacing it would restart Pods. */
-function isSameRevisionOfOwner(old: Summary, now: Summary): boolean {
-  const hasSameOwner = old.owners.some(({ uid }) => uid === now.owners[0]?.uid);
-  return hasSameOwner && ["replicasets", "controllerrevisions"].includes(old.id.path);
+function isSameRevisionOfOwner(pair: Pair): boolean {
+  return ["replicasets", "controllerrevisions"].includes(pair.id.path) && hasSameOwner(pair);
 }
 
 /** Decides about an object that was created after the target. An encrypted Pod probably has a controller. */

@@ -15,7 +15,7 @@ import { clusterSource, type KeySource } from "../key-source.ts";
 import type { PlanInput } from "../span-plan.ts";
 import { applyUndo, type Outcome, type Step } from "../undo.ts";
 import type { PlanEntry, UndoPlan } from "../undo-plan.ts";
-import { decide, writesOld } from "./decide.ts";
+import { decide, hasSameOwner, writesOld } from "./decide.ts";
 import { allResources } from "./find-objects.ts";
 import { type Decided, notesOf } from "./notes.ts";
 import { type Wave, wavesOf } from "./order.ts";
@@ -24,6 +24,8 @@ import { addressConflicts, readSurroundings } from "./surroundings.ts";
 
 /** The time for controllers to see a write. Their watches usually lag by milliseconds. */
 const settleMs = 1_000;
+/** The replaced objects are missing during these pauses, so the undo does not wait long for the garbage collector. */
+const collectionRoundsMax = 5;
 
 /** Kubernetes creates some of these again as soon as they are deleted, and they rarely own objects. */
 const replacedInPlace = ["namespaces", "serviceaccounts", "configmaps", "secrets"];
@@ -114,12 +116,19 @@ async function applyWaves(
       kv: { ...file.stepAt(pair.position).kv, modRevision },
     };
   };
+  // A controller that has not yet seen the deletion of an owner creates a dependent again. The pause lets the garbage
+  // collector remove that copy. An owner that stays would use the pause to take the name, so its dependents get none.
+  const isDeletedEarly = (pair: Pair) => isDeletedFirst(pair) && !hasSameOwner(pair);
+  const early = [...pairs.values()].filter(isDeletedEarly);
+  // If a deletion fails, so does the write that follows it, which reports the outcome.
+  await applyUndo(early.map(deletionOf), client, () => {});
+  if (early.length > 0) await untilCollected(early.map(deletionOf), client);
   for (const [i, wave] of waves.entries()) {
     if (i > 0) await sleep(settleMs);
     for (const batch of wave) {
       const members = batch.flatMap(({ id }) => pairs.get(nameOf(id)) ?? []);
-      // If a deletion fails, so does the write that follows it, which reports the outcome.
-      await applyUndo(members.filter(isDeletedFirst).map(deletionOf), client, () => {});
+      const late = members.filter((pair) => isDeletedFirst(pair) && !isDeletedEarly(pair));
+      await applyUndo(late.map(deletionOf), client, () => {});
       await applyUndo(members.map(writeOf), client, onOutcome);
     }
   }
@@ -130,6 +139,18 @@ async function applyWaves(
     client,
     onOutcome,
   );
+}
+
+/** Waits until the deleted keys are absent after a pause, or gives up. */
+async function untilCollected(deletions: readonly Step[], client: MemberClient): Promise<void> {
+  const current = clusterSource(client, 0);
+  let keys = deletions.map(({ kv }) => kv.key);
+  for (let round = 0; round < collectionRoundsMax && keys.length > 0; round++) {
+    await sleep(settleMs);
+    const left: Uint8Array[] = [];
+    for (const key of keys) if ((await current.get(key)) !== undefined) left.push(key);
+    keys = left;
+  }
 }
 
 async function findDeleted(
