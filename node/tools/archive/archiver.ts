@@ -22,6 +22,8 @@ const backoffMs = { first: 250, max: 5_000 };
 const takeoverDelayMs = 30_000;
 /** How often an archiver that leaves the archive to others looks whether they still write it. */
 const yieldingIntervalMs = 3_000;
+/** While an archiver chooses a range, it checks a doubtful clock again after this many attempts. */
+const clockCheckAttempts = 20;
 const warningIntervalMs = 60_000;
 
 export interface ArchiverOptions
@@ -118,14 +120,9 @@ export class Archiver {
 
   /** Archives until `stop` is aborted and the last entries are stored. Storing may hang, so callers need a timeout. */
   async run(stop: AbortSignal): Promise<void> {
-    const { archive, time, newId, log } = this.#options;
+    const { time, log } = this.#options;
     try {
-      this.#storageProbe = await this.#withRetry(async () => {
-        const sentMs = time.nowMs();
-        const probe = await archive.at(`ranges/probe-${newId()}`).probe();
-        return { ...probe, clock: offsetOf(time, probe.modifiedMs, sentMs) };
-      }, stop);
-      const { isExclusive } = this.#storageProbe;
+      const { isExclusive } = await this.#probeStorage(stop);
       if (!isExclusive)
         log.warn("the storage ignores conditional writes; run only one archiver for this location");
       for (;;) {
@@ -141,7 +138,7 @@ export class Archiver {
             withRetry: (request) => this.#withRetry(request, undefined),
             needs: this.#needs,
             isOwnRange: range.record.id === this.#ownRangeId,
-            hasOddClock: () => this.#hasOddClock(),
+            checkClock: (signal) => this.#checkClock(signal),
             onFork: (text) => {
               this.#needs.base = true;
               this.#reportDamage([text]);
@@ -171,6 +168,7 @@ export class Archiver {
     const standstill = new Standstill(this.#options.segmentIntervalMs);
     this.#watched = undefined;
     for (let attempts = 0; ; attempts++) {
+      if (attempts % clockCheckAttempts === 0) await this.#checkClock(stop);
       await this.#withRetry(() => this.#refresh("base"), stop);
       const { options, failures } = await this.#survey(stop);
       const [best] = options;
@@ -237,6 +235,26 @@ export class Archiver {
       });
     this.#yieldsFor = yieldsFor;
     return yieldsFor !== undefined;
+  }
+
+  #probeStorage(stop: AbortSignal): Promise<ProbeResult> {
+    const { archive, time, newId } = this.#options;
+    return this.#withRetry(async () => {
+      const sentMs = time.nowMs();
+      const probe = await archive.at(`ranges/probe-${newId()}`).probe();
+      this.#storageProbe = { ...probe, clock: offsetOf(time, probe.modifiedMs, sentMs) };
+      return probe;
+    }, stop);
+  }
+
+  /**
+   * Returns whether the times of a local member can be trusted. If the clocks differ, the storage's is read again, because it
+   * may have been corrected too.
+   */
+  async #checkClock(stop: AbortSignal): Promise<boolean> {
+    if (this.#options.local === undefined || !this.#hasOddClock()) return true;
+    await this.#probeStorage(stop);
+    return !this.#hasOddClock();
   }
 
   #hasOddClock(): boolean {

@@ -69,8 +69,8 @@ export interface SessionOptions extends ArchiveSettings {
   readonly needs: { base: boolean };
   /** Whether this process has created the range. */
   readonly isOwnRange: boolean;
-  /** Whether this host's clock differs from the storage's. */
-  readonly hasOddClock: () => boolean;
+  /** Returns whether this host's clock agrees with the storage's. Only a local member needs that. */
+  readonly checkClock: (stop: AbortSignal) => Promise<boolean>;
   readonly onFork: (text: string) => void;
   readonly onStart: (session: Session) => void;
 }
@@ -141,7 +141,8 @@ async function checkRegularly(context: Context): Promise<void> {
     await rewriteLostRecords(context).catch((error: Error) => report("retention", error));
     await sleep(time, intervalMs, ending.signal);
     const { sequence, period } = writer.tail;
-    const skew = `the member's clock differs from the archiver's by ${(period?.skewMs ?? 0) / 1000} s`;
+    const other = context.source.local === undefined ? "archiver" : "storage";
+    const skew = `the member's clock differs from the ${other}'s by ${(period?.skewMs ?? 0) / 1000} s`;
     report(
       "clock",
       period?.skewMs ? new Error(`${skew}, so these writes can be restored only by revision`) : undefined,
@@ -153,8 +154,9 @@ async function checkRegularly(context: Context): Promise<void> {
     if (range === undefined) continue;
     if (writer.isIdle && range.lastSequence > writer.tail.sequence) return;
     if (range.bases.length > 0 && range.lastSequence < sequence) return;
-    // Two archivers whose clocks differ would start a new clock period with each segment.
-    if (context.source.local !== undefined && writer.isShared && context.hasOddClock()) return;
+    // An archiver with a doubtful clock leaves the archive to another one, and starts a trusted period as soon as it can.
+    const isDoubtful = context.source.local !== undefined && (period?.skewMs ?? 0) !== 0;
+    if (isDoubtful && (writer.isShared || (await context.checkClock(ending.signal)))) return;
     const isOld = record.timeline !== ranges.at(-1)?.record.timeline;
     if (isOld && (await context.isSuperseded(ending.signal))) return;
   }

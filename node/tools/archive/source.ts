@@ -224,10 +224,11 @@ export class EntrySource {
         // The archiver has chosen a local member knowing its marks, but an outage or a clock jump replaces them.
         const isAsChosen =
           !progress.hasStarted && oldestMark?.timeMs === progress.greeting?.oldestMark?.timeMs;
-        const maySkip = local === undefined ? progress.skips < memberSkipsMax : !isAsChosen;
-        if (shouldSkip && members.length > 1 && maySkip) {
+        const maySkip =
+          local === undefined ? members.length > 1 && progress.skips < memberSkipsMax : !isAsChosen;
+        if (shouldSkip && maySkip) {
           progress.skips++;
-          // Another archiver continues, so a later change of this host's clock is no jump in the archive.
+          // Another archiver may continue, so a later change of this host's clock is no jump in the archive.
           if (local !== undefined) this.#clock = undefined;
           return;
         }
