@@ -5,6 +5,7 @@ import { decodeMember } from "../core/membership/member.ts";
 import { idsOf, proposedMemberChanges } from "../datadir/store-match.ts";
 import { emptyBytes, textOf } from "../lib/bytes.ts";
 import { FatalError } from "../lib/fatal.ts";
+import { shellWord } from "../lib/text/shell-word.ts";
 import { dataDirPaths } from "../storage/data-dir.ts";
 import { nodeDisk } from "../storage/disk.ts";
 import { dataFileName } from "../storage/lmdb/environment.ts";
@@ -21,7 +22,7 @@ export function withNextStep(error: unknown, config: MemberConfig): unknown {
   const { dataDir, walDir, name, initialAdvertisePeerUrls } = config;
   const words = [dataDir, ...(walDir === undefined ? [] : ["--wal-dir", walDir]), "--data-dir", "NEW-DIR"]
     .concat("--name", name, "--initial-advertise-peer-urls", initialAdvertisePeerUrls.slice(0, 1))
-    .map((word) => (/^[\w./:=@-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`));
+    .map(shellWord);
   const replace =
     "replace the member: remove it from the cluster, and add it again with an empty data directory";
   const salvage = `recover its data with "etcdlike snapshot salvage ${words.join(" ")}", and start it on NEW-DIR`;

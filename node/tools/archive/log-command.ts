@@ -1,8 +1,10 @@
 // The command `archive log`.
 
+import { textOf } from "../../lib/bytes.ts";
 import { bytesOfString } from "../../lib/text/go-string.ts";
 import { keyOfText } from "../../lib/text/key-text.ts";
 import { plainLine } from "../../lib/text/plain-text.ts";
+import { shellWord } from "../../lib/text/shell-word.ts";
 import { type CommandResult, fail, formatFlag, printed, wantsJson } from "../command.ts";
 import { type Selector, selectorText } from "../kubernetes/keys.ts";
 import { type DeletionStage, deletionStageOf, roleFinder } from "./change-selection.ts";
@@ -33,6 +35,9 @@ of a Kubernetes object's change is always the API server.`,
   run,
 });
 
+/** The flags that `undo` needs too, to read the same archive. */
+const repeatedFlags = ["s3-endpoint", "s3-region", "s3-path-style", ...Object.keys(workspaceFlags)];
+
 /** A change that begins or ends the deletion of the selected object or Namespace. */
 interface Deletion {
   readonly change: Change;
@@ -52,7 +57,7 @@ async function run(context: ArchiveContext): Promise<CommandResult> {
   const roleOf = selector === undefined ? () => "content" : roleFinder(selector);
   const onlyDeletions = given.isSet("deletions");
   const valueOptions = given.isSet("values") ? { showsSecrets: given.isSet("show-secrets") } : undefined;
-  let count = 0;
+  let first: Change | undefined;
   let lastDeletion: Deletion | undefined;
   const onChange = (change: Change, values: ChangeValues) => {
     const role = roleOf(change, values);
@@ -62,6 +67,7 @@ async function run(context: ArchiveContext): Promise<CommandResult> {
     const deletion = role === "subject" && stage !== undefined ? { change, stage } : undefined;
     if (deletion !== undefined && (stage !== "ends" || lastDeletion?.change.type !== "put"))
       lastDeletion = deletion;
+    first ??= change;
     const stored = () => ({ key: change.key, value: values.last() });
     if (isJson) {
       const undoRevision = deletion && selector && undoRevisionOf(deletion, selector);
@@ -70,25 +76,25 @@ async function run(context: ArchiveContext): Promise<CommandResult> {
         changeJson(change, { undoRevision, ...(valueOptions && valueFields(stored(), valueOptions)) }),
       );
     } else {
-      if (count === 0) write(1, changeHeading(change));
-      write(1, changeLine(change) + (valueOptions === undefined ? "" : valueLines(stored(), valueOptions)));
+      if (change === first) write(1, changeHeading(first));
+      write(
+        1,
+        changeLine(change, first) + (valueOptions === undefined ? "" : valueLines(stored(), valueOptions)),
+      );
     }
-    count++;
   };
   const warning = await withWorkspace(context, (workspace) =>
     listChanges({ archive, workspace }, filter, onChange),
   );
   if (warning !== undefined) write(2, `Warning: ${warning}\n`);
-  if (selector === undefined) return printed(count === 0 && !isJson ? changeHeading() : "");
-  if (count === 0) {
+  if (selector === undefined) return printed(first === undefined && !isJson ? changeHeading() : "");
+  if (first === undefined) {
     const when = given.has("since") || given.has("until") ? " in that time" : "";
     throw new Error(
       `the archive has no ${onlyDeletions ? "deletion" : "change"} for ${selectorText(selector)}${when}`,
     );
   }
-  return printed(
-    isJson || lastDeletion === undefined ? "" : adviceFor(lastDeletion, selector, context.words[0] ?? ""),
-  );
+  return printed(isJson || lastDeletion === undefined ? "" : adviceFor(lastDeletion, selector, context));
 }
 
 /** A Namespace always has a deletionTimestamp before it is removed, so the removal of an encrypted one says nothing. */
@@ -98,16 +104,20 @@ function undoRevisionOf({ change, stage }: Deletion, { object }: Selector): numb
     : undefined;
 }
 
-function adviceFor(deletion: Deletion, selector: Selector, location: string): string {
-  const { revision, timeMs, timeline, fate } = deletion.change;
+function adviceFor(deletion: Deletion, selector: Selector, { words, given }: ArchiveContext): string {
+  const { revision, timeMs, timeline, fate, key } = deletion.change;
   const undoRevision = undoRevisionOf(deletion, selector);
   if (deletion.stage === "ends") return "\nThe last deletion began before the first change that is listed.\n";
   if (undoRevision === undefined)
     return "\nThe Namespace cannot be decoded. Its deletion began with a put of its key, before its objects were deleted.\n";
+  const { root, object } = selector;
+  // A Namespace is deleted together with its objects, so undoing only the Namespace would leave it empty.
+  const isNamespace = object !== undefined && textOf(key) === `${root}namespaces/${object.name}`;
   const flags = [
-    selectorText(selector),
+    selectorText(isNamespace ? { root, namespace: object.name, object: undefined } : selector),
     `--to-revision ${undoRevision}`,
-    `--archive ${location}`,
+    `--archive ${shellWord(words[0] ?? "")}`,
+    ...repeatedFlags.flatMap((name) => given.list(name).map((value) => shellWord(`--${name}=${value}`))),
     ...(fate === undefined ? [] : [`--timeline ${timeline}`]),
   ];
   const time = timeMs === undefined ? "" : `, at ${timeText(timeMs)}`;

@@ -103,16 +103,21 @@ function gapsOf(rows: readonly Row[]) {
   });
 }
 
-/** The columns have fixed widths, because the lines are printed while the log is read. */
-const changeRow = (cells: readonly string[], key: string) =>
-  `${cells.map((cell, i) => cell.padEnd([24, 10, 12, 6, 12][i] ?? 0)).join("  ")}  ${key}\n`;
+/** The widths of the columns depend only on the first change, because the lines are printed while the log is read. */
+function changeRow(cells: readonly string[], key: string, first: Change | undefined): string {
+  const widths = [24, 10, Math.max(12, plainLine(first?.user ?? "").length), 6, 12];
+  return `${cells.map((cell, i) => cell.padEnd(widths[i] ?? 0)).join("  ")}  ${key}\n`;
+}
 
 /** An archive with several timelines has one more column, so the heading depends on the first change. */
 export function changeHeading(first?: Change): string {
-  return changeRow(["TIME", "REVISION", "USER", "TYPE", ...(first?.fate ? ["TIMELINE"] : [])], "KEY");
+  return changeRow(["TIME", "REVISION", "USER", "TYPE", ...(first?.fate ? ["TIMELINE"] : [])], "KEY", first);
 }
 
-export function changeLine({ timeMs, timeline, fate, revision, user, type, key }: Change): string {
+export function changeLine(
+  { timeMs, timeline, fate, revision, user, type, key }: Change,
+  first: Change,
+): string {
   const cells = [
     timeMs === undefined ? "-" : timeText(timeMs),
     String(revision),
@@ -120,7 +125,7 @@ export function changeLine({ timeMs, timeline, fate, revision, user, type, key }
     type,
   ];
   if (fate !== undefined) cells.push(fate === "kept" ? String(timeline) : `${timeline}:${fate}`);
-  return changeRow(cells, keyText(key));
+  return changeRow(cells, keyText(key), first);
 }
 
 /** Returns one line of JSON, with the fields of `more` at its end. The key is in base64, as in etcdctl's output. */

@@ -245,6 +245,16 @@ test("archive log shows a deleted object and the revision for undo, which reads 
     stdout.endsWith(`  etcdlike undo --namespace shop --to-revision ${revision} --archive ${location}\n`),
     stdout,
   );
+  const { stdout: byObject } = await log(
+    "--object=ns/shop",
+    "--s3-path-style",
+    "--scratch-dir",
+    `${dir}/a b`,
+  );
+  assert.equal(
+    byObject.trim().split("\n").at(-1),
+    `  etcdlike undo --namespace shop --to-revision ${revision} --archive ${location} --s3-path-style=true '--scratch-dir=${dir}/a b'`,
+  );
   const shown = await log("--object=Widget/one", "-n", "shop", "--deletions", "--values");
   assert.match(
     shown.stdout,
