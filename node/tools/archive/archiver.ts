@@ -165,7 +165,7 @@ export class Archiver {
     const { time, onRejected, endpoints } = this.#options;
     let waitingSinceMs: number | undefined;
     let awaitedId: string | undefined;
-    const standstill = new Standstill(this.#options.segmentIntervalMs);
+    const standstill = new Standstill(this.#options);
     this.#watched = undefined;
     for (let attempts = 0; ; attempts++) {
       if (attempts % clockCheckAttempts === 0) await this.#checkClock(stop);

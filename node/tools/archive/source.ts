@@ -151,6 +151,8 @@ export class EntrySource {
   ): Promise<void> {
     const { endpoints, connect, local, time, onFailure } = this.#options;
     const progress = { ...from, lastMs: from.completeMs, skips: 0, hasStarted: false };
+    // Another archiver may have continued, so a change of this host's clock since the last session is no jump in the archive.
+    if (local !== undefined) this.#clock = undefined;
     this.#endpointIndex = endpoints.indexOf(from.endpoint);
     for (let failures = 0, rejections = 0; rejections < Math.max(3, endpoints.length); failures++) {
       let client: Connection | undefined;
@@ -220,7 +222,10 @@ export class EntrySource {
         const lacksMarks =
           (oldestMark?.index ?? 0) > progress.lastIndex ||
           (progress.lastMs > 0 && (oldestMark?.timeMs ?? 0) > progress.lastMs + clockToleranceMs);
-        const shouldSkip = !isTrusted || lacksMarks;
+        // While this host's clock was wrong, another archiver may have begun a trusted period.
+        const isCorrected =
+          local !== undefined && Math.abs(clockLeadMs(clock, this.#clock ?? clock)) > clockToleranceMs;
+        const shouldSkip = !isTrusted || lacksMarks || isCorrected;
         // The archiver has chosen a local member knowing its marks, but an outage or a clock jump replaces them.
         const isAsChosen =
           !progress.hasStarted && oldestMark?.timeMs === progress.greeting?.oldestMark?.timeMs;
@@ -228,8 +233,6 @@ export class EntrySource {
           local === undefined ? members.length > 1 && progress.skips < memberSkipsMax : !isAsChosen;
         if (shouldSkip && maySkip) {
           progress.skips++;
-          // Another archiver may continue, so a later change of this host's clock is no jump in the archive.
-          if (local !== undefined) this.#clock = undefined;
           return;
         }
         isAfterJump =

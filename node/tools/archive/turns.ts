@@ -2,7 +2,9 @@
 // start a range or a clock period while one of them can continue without.
 
 import type { Candidate } from "./choose-cluster.ts";
+import { headIntervalMsOf } from "./format.ts";
 import { writeIntervalMsOf, writeSlackMs } from "./other-writers.ts";
+import type { ArchiveSettings } from "./session.ts";
 
 /** Other archivers may be starting too, and their members may still have the entries that this one's lacks. */
 const gapWaitMs = 30_000;
@@ -31,9 +33,11 @@ export function handicapOf(
 /** Measures for how long an archive has stood still. */
 export class Standstill {
   readonly #segmentIntervalMs: number;
+  readonly #headIntervalMs: number;
   #seen: { readonly state: string; readonly sinceMs: number } | undefined;
 
-  constructor(segmentIntervalMs: number) {
+  constructor({ segmentIntervalMs, windowMs }: Pick<ArchiveSettings, "segmentIntervalMs" | "windowMs">) {
+    this.#headIntervalMs = headIntervalMsOf(windowMs);
     this.#segmentIntervalMs = segmentIntervalMs;
   }
 
@@ -43,9 +47,8 @@ export class Standstill {
     const hasNewEntries = handicap === "times" || member.lastIndex > lastIndex;
     const state = `${range?.record.id} ${range?.lastSequence} ${completeMs} ${hasNewEntries}`;
     if (this.#seen?.state !== state) this.#seen = { state, sinceMs: nowMs };
-    // For an idle cluster, an archiver writes only the head, and none if it has stopped.
-    const headIntervalMs = range && writeIntervalMsOf(range);
-    const idleMs = headIntervalMs === undefined ? 0 : headIntervalMs + writeSlackMs;
+    // For an idle cluster, an archiver writes only the head. One that leaves can close the head while others run.
+    const idleMs = ((range && writeIntervalMsOf(range)) ?? this.#headIntervalMs) + writeSlackMs;
     const waitMs = hasNewEntries ? this.#segmentIntervalMs + uploadSlackMs : idleMs;
     return nowMs - this.#seen.sinceMs >= Math.max(waitMs, handicap === "gap" ? gapWaitMs : 0);
   }
