@@ -82,6 +82,12 @@ export interface ApplierDependencies {
   readonly tokens?: SimpleTokens | undefined;
 }
 
+/** Returns the parts of a transaction that a release of etcd checks before it applies the whole. */
+export interface CheckedParts {
+  forAccess(txn: TxnRequest): TxnRequest;
+  forAlarms(txn: TxnRequest): TxnRequest;
+}
+
 const storageVersionKey = utf8("storageVersion");
 const implicitStorageVersion = "3.5.0";
 /** The first etcd release that persists its storage version and lease checkpoints. */
@@ -96,6 +102,8 @@ export class Applier {
   readonly budget: TurnBudget;
   readonly #view: TxnView;
   readonly #longRequests: LongRequests;
+  /** Only a replay of etcd's entries sets this. A member checks all parts. */
+  checkedParts: CheckedParts | undefined;
 
   constructor(deps: ApplierDependencies) {
     this.#deps = deps;
@@ -143,13 +151,13 @@ export class Applier {
    * the response. `readEntry` has already rejected requests that this version does not know.
    */
   begin(request: Operations, index: number, isAwaited: () => boolean): Outcome | ApplySteps {
-    const alarm = this.alarms.isEmpty ? undefined : this.#checkAlarms(request);
+    const alarm = this.alarms.isEmpty ? undefined : this.#checkAlarms(this.#checked(request, "forAlarms"));
     if (alarm !== undefined) return rejected(alarm);
     if (this.auth.isEnabled) {
       const { username = "", authRevision = 0 } = request;
       const requester = { username, authRevision };
       if (!this.access.prepare(request, requester)) return this.#checkThenApply(request, index, isAwaited);
-      const rejection = this.access.authorize(request, requester);
+      const rejection = this.access.authorize(this.#checked(request, "forAccess"), requester);
       if (rejection !== undefined) return rejected(rejection);
     }
     if (request.put !== undefined) return this.#put(request.put);
@@ -180,6 +188,11 @@ export class Applier {
     if (!authChanges.some((name) => request[name] !== undefined)) return this.#success({ case: "nothing" });
     const rejection = this.auth.change(request);
     return rejection === undefined ? this.#success({ case: "authChange" }) : rejected(rejection);
+  }
+
+  #checked(request: Operations, purpose: keyof CheckedParts): Operations {
+    if (this.checkedParts === undefined || request.txn === undefined) return request;
+    return { txn: this.checkedParts[purpose](request.txn) };
   }
 
   /** Finishes the permission check, yielding between its slices, and then applies the request. */

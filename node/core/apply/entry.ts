@@ -49,6 +49,14 @@ export function readEntry(entry: Pick<Entry, "index" | "data">): DecodedEntry {
 
 const noHeader: RequestHeader = { ID: 0n, username: "", authRevision: 0 };
 
+/** The v2 requests that store nothing: a quorum read, and the leader's tick for expiring keys. */
+const v2NoOpMethods: readonly string[] = ["QGET", "SYNC"];
+
+/** Whether the request changes the v2 store of etcd 3.5. Applying it does nothing here. */
+export function isV2Write({ v2 }: Partial<InternalRaftRequest>): boolean {
+  return v2 !== undefined && !v2NoOpMethods.includes(v2.Method);
+}
+
 export function unknownEntry(index: number, what: string): FatalError {
   return new FatalError("UNKNOWN_ENTRY", `entry ${index} ${what}`, { index });
 }

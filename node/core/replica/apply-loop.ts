@@ -8,7 +8,7 @@ import { logText } from "../../lib/text/log-text.ts";
 import type { Entry, Message } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import type { Applier } from "../apply/applier.ts";
-import { type DecodedEntry, readEntry, unknownEntry } from "../apply/entry.ts";
+import { type DecodedEntry, isV2Write, readEntry, unknownEntry } from "../apply/entry.ts";
 import { failureLines } from "../apply/failure-lines.ts";
 import type { ApplySteps } from "../apply/long-requests.ts";
 import type { Outcome, Rejection } from "../apply/outcome.ts";
@@ -254,7 +254,7 @@ export class ApplyLoop {
   #applyRequest(entry: Entry, request: DecodedEntry): void {
     const { clock, logger } = this.#options;
     const { applier, proposer } = this.#parts;
-    if (request.v2 !== undefined && !v2NoOpMethods.includes(request.v2.Method)) {
+    if (request.v2 !== undefined && isV2Write(request)) {
       const { Method: method, Path: path } = request.v2;
       logger.warn("ignored a write to the v2 store, which this member does not have", { method, path });
     }
@@ -361,9 +361,6 @@ function operationOf(request: DecodedEntry): string {
   }
   return "unknown";
 }
-
-/** The v2 requests that store nothing: a quorum read, and the leader's tick for expiring keys. */
-const v2NoOpMethods: readonly string[] = ["QGET", "SYNC"];
 
 const headerFields: ReadonlySet<string> = new Set([
   "header",

@@ -34,7 +34,7 @@ const readAheadCount = 4;
 /** The state of an archived range after its last segment. */
 export interface Tail
   extends LogPosition,
-    Pick<SegmentHeader, "totalBytes" | "lastMark" | "completeMs" | "coveredMs" | "keyCount" | "isFromWal"> {
+    Pick<SegmentHeader, "totalBytes" | "lastMark" | "completeMs" | "coveredMs" | "keyCount" | "wal"> {
   /** The sequence number of the last segment, or 0 if there is none. */
   readonly sequence: number;
   /** The last segment's checksum, which the next segment stores in `previous` to form a hash chain. */

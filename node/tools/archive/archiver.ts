@@ -7,7 +7,7 @@ import { isRejectedCredentials, type ProbeResult } from "../object-store/store.t
 import { type Candidate, newRangeOf, survey } from "./choose-cluster.ts";
 import { UnknownEntryError } from "./etcd/errors.ts";
 import { encodeRecord, names, type RangeRecord } from "./format.ts";
-import { lastRangesOf } from "./lineage.ts";
+import { isAfterGap, lastRangesOf } from "./lineage.ts";
 import { OtherWriters, type Writers } from "./other-writers.ts";
 import { damageOf, type Overview, overviewOf, type Row, rowsOf } from "./overview.ts";
 import { writeSettleMs } from "./range-writer.ts";
@@ -327,7 +327,7 @@ export class Archiver {
       cluster: record.clusterId,
       reason: option.blocker,
     };
-    if (record.reason === "gap")
+    if (isAfterGap(record))
       log.warn("the archive has a gap; starting a new range with a base snapshot", fields);
     else if (record.reason === "first" || record.parent !== null) log.info("starting a new timeline", fields);
     else

@@ -5,6 +5,7 @@ import { GarbageLimit } from "../../lib/memory/garbage.ts";
 import { Digester } from "../snapshot/digest.ts";
 import { type Packing, pack, packedBy } from "../snapshot/packing.ts";
 import type { Archive, Tail } from "./archive.ts";
+import { walRecordOf } from "./etcd/directories.ts";
 import { type BaseRecord, encodeRecord, names, type RangeRecord } from "./format.ts";
 import { isBlocking } from "./overview.ts";
 import type { RangeWriter } from "./range-writer.ts";
@@ -90,7 +91,7 @@ export async function takeBase(options: BaseOptions): Promise<BaseRecord> {
       ...{ period, coveredMs, windowMs, recipients: packing.recipients },
       previousBase: previous === undefined ? null : names.base(range.number, previous),
       range: { ...range, members: [...new Set([...known, ...membersOf(member)])] },
-      isFromWal: source.local && true,
+      wal: member.wal && walRecordOf(writer.tail.wal, member.wal),
     };
     await archive.at(names.base(range.number, base)).write([encodeRecord(base)]);
     return base;

@@ -4,6 +4,7 @@ import type { Backup } from "../../wire/rpc.ts";
 import { directoriesOf, fitsTimeline, hasOtherDirectory, isConsistentWith } from "../snapshot/descent.ts";
 import { unknownCluster } from "./catalog.ts";
 import { MismatchError } from "./connection.ts";
+import { compareDirectory } from "./etcd/directories.ts";
 import type { Mark, RangeRecord } from "./format.ts";
 import { abandonedByRestoreOf, endOf, lastRangesOf, looksRestored } from "./lineage.ts";
 import type { Overview } from "./overview.ts";
@@ -29,7 +30,7 @@ export interface Candidate {
   readonly blocker?: string;
   /** The revision of `range`'s timeline that the member was restored to, if that is known. */
   readonly fork?: { readonly revision: number; readonly restoreId?: string } | undefined;
-  /** Whether a restored member's backup only fits `range`'s timeline, and names none of its data directories. */
+  /** Whether a restored member's backup, or a member of etcd after a gap, only fits `range`'s timeline. */
   readonly isUnproven?: boolean;
   /** The last range of each timeline that a restored member leaves behind. */
   readonly abandoned?: readonly RangeState[];
@@ -112,13 +113,22 @@ async function candidateOf(
     const blocker = await blockerOf(range, member, source, stop);
     if (blocker === undefined && !fitsRevisions(member, range)) throw staleWalError(member, range);
     if (blocker === undefined) return { kind: isNewest ? "continued" : "returned", member, range };
-    // A timeline of etcd names no data directories, so its IDs also fit the cluster that was restored from it.
+    // A timeline of etcd names no member/origin, so its IDs also fit the cluster that was restored from it.
     if (range.record.timeline === sourceRange?.record.timeline || !fitsRevisions(member, range)) continue;
     const { lastIndex = 0, lastRevision = 0 } = range.spans.at(-1) ?? {};
     const isAhead =
       member.lastIndex >= Math.max(lastIndex, range.record.lastIndex) && member.revision >= lastRevision;
-    if (blocker.reason === "gap" && isAhead)
-      afterGap ??= { kind: isNewest ? "gap" : "returned", member, range, blocker: blocker.message };
+    const own = ranges.filter(({ record }) => record.timeline === range.record.timeline);
+    const directory = member.wal === undefined ? "same" : compareDirectory(member.wal, own);
+    const isUnproven = directory === "unknown";
+    if (blocker.reason === "gap" && isAhead && directory !== "other")
+      afterGap ??= {
+        kind: isNewest ? "gap" : "returned",
+        member,
+        range,
+        blocker: blocker.message,
+        isUnproven,
+      };
   }
   if (afterGap !== undefined) return afterGap;
   const { restoredFrom, restoreId } = await restoreOf(member, ranges, source, stop);
@@ -167,10 +177,11 @@ async function restoreOf(
  * Whether the revision of a member whose WAL is read can follow the range's states. The WAL alone cannot show that: after a
  * restore into another directory, the old WAL has the IDs of the running member, and by chance its index and term.
  */
-function fitsRevisions({ revision, commitIndex }: MemberInfo, range: RangeState): boolean {
-  if (commitIndex === undefined) return true;
+function fitsRevisions({ revision, wal }: MemberInfo, range: RangeState): boolean {
+  if (wal === undefined) return true;
   const fits = (mark: Mark) =>
-    revision >= mark.revision && (mark.isLowerBound || revision - mark.revision <= commitIndex - mark.index);
+    revision >= mark.revision &&
+    (mark.isLowerBound || revision - mark.revision <= wal.commitIndex - mark.index);
   return marksOf([range]).every(fits);
 }
 
@@ -252,12 +263,13 @@ export function newRangeOf(
 ): RangeRecord {
   const { clusterId, lastIndex, anchor } = member;
   const common = { ...fields, number: lastNumber + 1, clusterId, lastIndex, anchor };
-  if (range !== undefined && kind !== "restored")
+  if (range !== undefined && kind !== "restored" && isUnproven !== true)
     return { ...common, timeline: range.record.timeline, reason: "gap", parent: range.record.parent };
   const ended = abandoned.filter(({ record }) => !concurrent.includes(record.timeline));
   const descent = {
     ...fork,
     ...(isUnproven && { isUnproven }),
+    ...(kind !== "restored" && { isAfterGap: true as const }),
     ...(ended.length > 0 && { abandoned: ended.map(endOf) }),
     ...(concurrent.length > 0 && { concurrent }),
   };

@@ -8,8 +8,16 @@ import type { Mark } from "./format.ts";
 
 export interface EntriesUpdate extends EntriesResponse {
   readonly marks: readonly Mark[];
-  /** Only from a WAL: the commit index that the member reported together with the header's revision. */
-  readonly commitIndex?: number;
+  readonly wal?: WalOwner;
+}
+
+/** Describes a member whose WAL is read. */
+export interface WalOwner {
+  /** The commit index that the member reported together with the header's revision. */
+  readonly commitIndex: number;
+  readonly version: string;
+  /** As in `WalRecord.directories`. */
+  readonly directory: string;
 }
 
 /** The streams behave as the methods of the service etcdlikepb.Archive. */

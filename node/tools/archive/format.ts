@@ -55,6 +55,8 @@ export interface ParentTimeline extends TimelineEnd {
   readonly isUnproven?: true;
   /** The revision that was restored, before any bump. Absent if it is unknown, as in files from before release 0.4.0. */
   readonly revision?: number;
+  /** The cluster was not restored, but the archive has a gap after which it may be another one. Absent before 0.6.0. */
+  readonly isAfterGap?: true;
   /** The ID of the restore, if it was found in the member's store. Absent before 0.6.0. */
   readonly restoreId?: string;
 }
@@ -89,6 +91,14 @@ export interface Period {
   readonly previousUntilMs: number;
 }
 
+/** Describes the members of etcd whose WALs a range was read from. */
+export interface WalRecord {
+  /** The release of the member that this file comes from, such as "3.6.8". */
+  readonly version: string;
+  /** MEMBER:DIRECTORY for each member that has continued the range. The ID is derived from the directory's inode. */
+  readonly directories: readonly string[];
+}
+
 export interface SegmentHeader extends LogPosition, Packed {
   readonly rangeId: string;
   /** The segment's number within its range, starting at 1. */
@@ -111,7 +121,7 @@ export interface SegmentHeader extends LogPosition, Packed {
   /** The number of keys after `lastIndex` is applied, if known. */
   readonly keyCount: number | null;
   /** Present if the archiver has read the entries from the WAL of an etcd member. */
-  readonly isFromWal?: true | undefined;
+  readonly wal?: WalRecord | undefined;
 }
 
 export interface Segment {
@@ -148,7 +158,7 @@ export interface BaseRecord extends Packed {
   readonly windowMs: number | null;
   readonly recipients: readonly string[];
   /** As in a segment. */
-  readonly isFromWal?: true | undefined;
+  readonly wal?: WalRecord | undefined;
 }
 
 /** Points to a range's last segment, and records how long the cluster has been idle since. */
@@ -260,6 +270,7 @@ const isParent = hasFields<ParentTimeline>({
   abandoned: (value) => value === undefined || (Array.isArray(value) && value.every(hasFields(endChecks))),
   concurrent: (value) => value === undefined || (Array.isArray(value) && value.every(isCount)),
   isUnproven: isFlag,
+  isAfterGap: isFlag,
   revision: (value) => value === undefined || isCount(value),
   restoreId: (value) => value === undefined || isHex(value),
 });
@@ -267,6 +278,10 @@ const isPeriod = hasFields<Period>({
   ...{ sequence: isCount, index: isCount, sinceMs: isTime, revision: isCount },
   ...{ skewMs: Number.isSafeInteger, previousUntilMs: isTime },
 });
+const isVersion: Check = (value) => typeof value === "string" && /^[\w.+-]{0,64}$/.test(value);
+const isWal: Check = (value) =>
+  value === undefined ||
+  hasFields<WalRecord>({ version: isVersion, directories: listOf(/^[0-9a-f:]{1,64}$/) })(value);
 const isMark = hasFields<TimeMark>({ timeMs: isTime, index: isCount, revision: isCount });
 const positionChecks = {
   lastIndex: isCount,
@@ -291,14 +306,14 @@ const baseChecks: Checks<BaseRecord> = {
   ...{ minLeaseTtlSeconds: isCount, sha256: isHex, snapshotBytes: isCount },
   ...{ storedBytes: orNull(isCount), copy: isCount, range: orNull(hasFields(rangeChecks)) },
   ...{ period: isPeriod, coveredMs: isCount, previousBase: orNull(isBaseName) },
-  ...{ windowMs: orNull(isCount), recipients: listOf(/^age1/i), isFromWal: isFlag },
+  ...{ windowMs: orNull(isCount), recipients: listOf(/^age1/i), wal: isWal },
 };
 const segmentChecks: Checks<SegmentHeader> = {
   ...positionChecks,
   ...packedChecks,
   ...{ rangeId: isHex, sequence: isCount, previous: isHex, firstIndex: isCount },
   ...{ entryBytes: isCount, totalBytes: isCount, lastMark: orNull(isMark), completeMs: isTime },
-  ...{ period: isPeriod, coveredMs: isCount, keyCount: orNull(isCount), isFromWal: isFlag },
+  ...{ period: isPeriod, coveredMs: isCount, keyCount: orNull(isCount), wal: isWal },
   marks: (marks) =>
     Array.isArray(marks) &&
     marks.every((mark) => Array.isArray(mark) && [3, 4].includes(mark.length) && mark.every(isTime)),
@@ -322,7 +337,7 @@ export const legacyDefaults = {
 
 /** Encodes a metadata record as one line of JSON. */
 export function encodeRecord(record: RangeRecord | HeadRecord | BaseRecord | SegmentHeader): Uint8Array {
-  const isWalSegment = "marks" in record && record.isFromWal === true;
+  const isWalSegment = "marks" in record && record.wal !== undefined;
   return utf8(`${JSON.stringify({ format: isWalSegment ? walSegmentFormat : format, ...record })}\n`);
 }
 

@@ -38,6 +38,11 @@ export function lastRangesOf(ranges: readonly RangeState[]): readonly RangeState
   return [...new Map(ranges.map((range) => [range.record.timeline, range])).values()];
 }
 
+/** Whether the archiver has started the range because it had missed entries. */
+export function isAfterGap({ reason, parent }: RangeRecord): boolean {
+  return reason === "gap" || (typeof parent === "object" && parent?.isAfterGap === true);
+}
+
 /** Returns the timelines whose cluster was running when the range's timeline began. */
 export function concurrentTimelinesOf({ record: { parent } }: RangeState): readonly number[] {
   return (typeof parent === "object" && parent?.concurrent) || [];

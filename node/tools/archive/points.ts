@@ -205,7 +205,7 @@ async function atTime(
     return { candidates, problem: `${what} is ambiguous, because a clock has shown it more than once` };
   if (matching.some(isTrusted)) return { candidates };
   const seconds = (matching[0]?.period.skewMs ?? 0) / 1000;
-  const other = matching[0]?.range.tail?.isFromWal ? "storage" : "archiver";
+  const other = matching[0]?.range.tail?.wal ? "storage" : "archiver";
   return {
     candidates,
     problem: `${what} is uncertain, because the member's clock differed from the ${other}'s by ${seconds} s`,

@@ -10,6 +10,7 @@ import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
 import { packedBytesOf, unpackEntries } from "../../wire/packed-entries.ts";
 import { type Packing, pack, packedBy } from "../snapshot/packing.ts";
 import { type Archive, asArchiveError, type Tail, tailAfter } from "./archive.ts";
+import { walRecordOf } from "./etcd/directories.ts";
 import {
   ArchiveError,
   decodeHead,
@@ -103,7 +104,12 @@ export class RangeWriter {
     const last = this.#queue.at(-1);
     const rest = batchAfter(batch, this.#tail.lastIndex);
     const { completeMs, coveredMs } = batch;
-    const isForced = this.#isNextUrgent && completeMs > 0;
+    // Each archiver of etcd writes a segment early, because only a recorded directory can continue after a gap.
+    const isUnrecorded =
+      batch.wal !== undefined &&
+      this.#tail.wal?.directories.includes(batch.wal.directory) !== true &&
+      !this.#queue.some(({ isUrgent }) => isUrgent);
+    const isForced = (this.#isNextUrgent || isUnrecorded) && completeMs > 0;
     const isNewPeriod =
       last === undefined
         ? periodOf(this.tail, rest, this.#isOwnTail) !== this.#tail.period
@@ -203,7 +209,7 @@ export class RangeWriter {
     const isOwn = stored.checksum === checksum;
     if (!isOwn && this.#queue.some((batch) => isOfOtherHistory(batch, stored.header))) return false;
     // Two archivers whose clocks differ would start a new clock period with each segment, so the wrong one leaves.
-    const hasOddClock = header.isFromWal === true && header.period.skewMs !== 0;
+    const hasOddClock = header.wal !== undefined && header.period.skewMs !== 0;
     if (!isOwn && hasOddClock && stored.header.period.skewMs === 0) return false;
     this.#writtenMs = time.nowMs();
     // Another archiver's segment without entries may be older than the progress that this one has seen.
@@ -239,18 +245,20 @@ export class RangeWriter {
     return segment instanceof ArchiveError ? undefined : segment;
   }
 
-  /** Returns the header of the next segment, and how many batches it holds. A new period begins with a new segment. */
+  /** Returns the header of the next segment, and how many batches it holds. A new period or release of etcd begins a new segment. */
   #nextHeader(): { readonly header: SegmentHeader; readonly count: number } {
     const { range, packing } = this.#options;
     const before = this.tail;
+    const { wal } = this.#queue[0] as Batch;
     const period = periodOf(before, this.#queue[0] as Batch, this.#isOwnTail);
     let tail = { ...before, period, completeMs: period === before.period ? before.completeMs : 0 };
     const marks: StoredMark[] = [];
     let count = 0;
     for (const batch of this.#queue) {
+      const isFull = tail.totalBytes - before.totalBytes >= segmentBytesMax;
       if (
         count > 0 &&
-        (tail.totalBytes - before.totalBytes >= segmentBytesMax || periodOf(tail, batch, true) !== period)
+        (isFull || periodOf(tail, batch, true) !== period || batch.wal?.version !== wal?.version)
       )
         break;
       count++;
@@ -279,7 +287,7 @@ export class RangeWriter {
       firstIndex: before.lastIndex + 1,
       ...{ lastIndex, anchor, ...packedBy(packing), entryBytes: totalBytes - before.totalBytes, totalBytes },
       ...{ completeMs, period, coveredMs, keyCount, lastMark, marks },
-      isFromWal: this.#queue[0]?.isFromWal,
+      wal: wal && walRecordOf(before.wal, wal),
     };
     return { header, count };
   }
@@ -339,7 +347,7 @@ function capDuration({ coveredMs }: Tail, countedMs: number, elapsedMs: number):
  * process wrote the tail, ruling out a jump needs a member whose time marks go back to the tail.
  */
 function periodOf(tail: Tail, batch: Batch, isOwnTail: boolean): Period {
-  const { sent, skewMs, isAfterJump, oldestMark, isFromWal } = batch;
+  const { sent, skewMs, isAfterJump, oldestMark, wal } = batch;
   const { period, lastIndex, lastMark } = tail;
   const isUntimed =
     oldestMark !== undefined &&
@@ -347,7 +355,7 @@ function periodOf(tail: Tail, batch: Batch, isOwnTail: boolean): Period {
     oldestMark.revision > (lastMark?.revision ?? period?.revision ?? 0) &&
     oldestMark.timeMs > (period?.sinceMs ?? 0);
   // The marks from a WAL begin when the archiver starts. If the cluster was idle until then, no time is missing.
-  const wasIdle = isFromWal === true && (oldestMark?.index ?? 0) <= lastIndex;
+  const wasIdle = wal !== undefined && (oldestMark?.index ?? 0) <= lastIndex;
   const marksCoverTail =
     (wasIdle || (oldestMark?.timeMs ?? 0) - clockToleranceMs <= tail.completeMs) &&
     tail.completeMs <= sent.timeMs + clockToleranceMs;
@@ -369,8 +377,8 @@ function periodOf(tail: Tail, batch: Batch, isOwnTail: boolean): Period {
 }
 
 /** Whether another archiver has stored other entries than the batch has, as before --force-new-cluster dropped them. */
-function isOfOtherHistory({ entries, isFromWal }: Batch, end: LogPosition): boolean {
-  if (isFromWal !== true) return false;
+function isOfOtherHistory({ entries, wal }: Batch, end: LogPosition): boolean {
+  if (wal === undefined) return false;
   for (const entry of unpackEntries(entries)) {
     if (entry.index > end.lastIndex) break;
     if (contradicts(entry, end)) return true;

@@ -34,6 +34,7 @@ import { raftCodecs } from "../../wire/raft-codec.ts";
 import { rejectStale, withSnapshot } from "../datadir/open-snapshot.ts";
 import { checkSpaceIn } from "../snapshot/scratch-file.ts";
 import { type Archive, entriesOf } from "./archive.ts";
+import { checkedPartsOf } from "./etcd/release-checks.ts";
 import { ArchiveError, type Mark, marksOf, names, type Segment } from "./format.ts";
 import type { Point } from "./points.ts";
 
@@ -77,7 +78,7 @@ export async function withReplay<T>(
   const { identities, onProgress } = workspace;
   const path = join(workspace.directory, "base.db");
   // A command for an archive of etcd often runs on a member's host, whose disk it must not fill.
-  const needSpace = (bytes: number) => base.isFromWal && checkScratchSpace(workspace, bytes);
+  const needSpace = (bytes: number) => base.wal && checkScratchSpace(workspace, bytes);
   await needSpace(2 * base.snapshotBytes);
   onProgress(`downloading the base snapshot of revision ${base.mark.revision}`);
   await pipeline(archive.snapshot(range, base, identities), createWriteStream(path, { mode: 0o600 }));
@@ -231,6 +232,8 @@ export class Replay {
     },
   ): Promise<boolean> {
     const { store } = this;
+    const { wal } = segment.header;
+    this.#applier.checkedParts = wal && checkedPartsOf(wal.version);
     const marks = marksOf(segment.header);
     let next = 0;
     for (const entry of unpackEntries(entries)) {
@@ -247,7 +250,9 @@ export class Replay {
       if (mark?.index === index && !fitsMark(store.currentRevision, mark)) {
         const had = mark.isLowerBound ? `at least ${mark.revision}` : mark.revision;
         const revisions = `revision ${store.currentRevision}, but the cluster had ${had}`;
-        throw new ArchiveError(`${name} does not fit the base snapshot: entry ${index} gives ${revisions}`);
+        const problem = `${name} does not fit the base snapshot: entry ${index} gives ${revisions}`;
+        const cause = `The replay may differ from etcd ${wal?.version}. Earlier states, and those from the next base snapshot on, can be restored`;
+        throw new ArchiveError(wal === undefined ? problem : `${problem}. ${cause}`);
       }
       const isNew = request !== undefined && store.currentRevision > before;
       if ((isNew && onRevision?.({ request, store, timeMs: mark?.timeMs })) || isAtEnd()) return true;

@@ -17,7 +17,7 @@ import { type Ancestry, backupOf, bumpRevisionOf, type RestoreResult, resultOf }
 
 /** Whether any part of the archive was read from etcd, which cannot start on etcdlike's layout. */
 export function hasEtcdSource({ ranges }: Overview): boolean {
-  return ranges.some(({ bases, tail }) => tail?.isFromWal || bases.some(({ isFromWal }) => isFromWal));
+  return ranges.some(({ bases, tail }) => [tail, ...bases].some((one) => one?.wal !== undefined));
 }
 
 /** On failure, leaves no files, and rejects as `withReplay` and `restoreSnapshot` do. */

@@ -55,7 +55,7 @@ export const run = withArchive({
     const ending = Promise.withResolvers<Error | undefined>();
     const time = { ...realClock, wallMs: Date.now };
     const etcd = etcdMemberOf(given, connection, time);
-    const local = etcd && new WalSource(etcd);
+    const local = etcd && new WalSource(etcd, log);
     const archiver = new Archiver({
       archive,
       endpoints,

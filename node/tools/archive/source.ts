@@ -11,7 +11,13 @@ import type { Entry } from "../../wire/raft.ts";
 import type { Greeting, TimeMark } from "../../wire/rpc.ts";
 import { hasOtherDirectory } from "../snapshot/descent.ts";
 import { unknownCluster } from "./catalog.ts";
-import { type Connection, type EntriesUpdate, type LocalMember, MismatchError } from "./connection.ts";
+import {
+  type Connection,
+  type EntriesUpdate,
+  type LocalMember,
+  MismatchError,
+  type WalOwner,
+} from "./connection.ts";
 import type { Anchor, LogPosition, Mark, RangeRecord } from "./format.ts";
 import { type ClockOffset, clockLeadMs, clockToleranceMs, offsetOf, sleep, type Time } from "./time.ts";
 
@@ -31,8 +37,7 @@ export interface MemberInfo extends LogPosition {
   readonly clusterId: string;
   readonly memberId: string;
   readonly revision: number;
-  /** See EntriesUpdate. */
-  readonly commitIndex: number | undefined;
+  readonly wal: WalOwner | undefined;
   /** The data directory's ID, and the details in the member's first response. Release 0.2.0 sends neither. */
   readonly directory: string | undefined;
   readonly greeting: Greeting | undefined;
@@ -59,7 +64,7 @@ export interface Batch extends LogPosition {
   readonly isAfterJump: boolean;
   /** The oldest TimeMark (time, index and revision) that the member still has. */
   readonly oldestMark: TimeMark | undefined;
-  readonly isFromWal?: true | undefined;
+  readonly wal?: WalOwner | undefined;
 }
 
 export interface SourceOptions {
@@ -272,7 +277,7 @@ export class EntrySource {
         skewMs: stream.skewMs,
         isAfterJump,
         oldestMark,
-        isFromWal: local && true,
+        wal: response.wal,
       };
     }
   }
@@ -357,14 +362,14 @@ export function mismatchOf(
   return isOther ? `member ${memberId} has a new data directory` : undefined;
 }
 
-function identityOf({ header, greeting, commitIndex }: EntriesUpdate) {
+function identityOf({ header, greeting, wal }: EntriesUpdate) {
   const { clusterId = 0n, memberId = 0n, revision = 0 } = header ?? {};
   return {
     clusterId: hexId(clusterId),
     memberId: hexId(memberId),
     directory: greeting?.origin?.directory,
     revision,
-    commitIndex,
+    wal,
     greeting,
   };
 }

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { Gauge, Registry } from "prom-client";
 import { createServer } from "../../lib/net/node-http.ts";
 import type { ArchiverState } from "./archiver.ts";
-import { abandonedTimelinesOf } from "./lineage.ts";
+import { abandonedTimelinesOf, isAfterGap } from "./lineage.ts";
 import { damageOf, parentTimelineOf, timeText } from "./overview.ts";
 import type { Moment } from "./spans.ts";
 
@@ -12,7 +12,7 @@ const idleTimeoutMs = 10_000;
 const listedMax = 32;
 
 const lastGapMsOf = ({ overview }: ArchiverState) =>
-  overview.ranges.findLast(({ record }) => record.reason === "gap")?.record.startedMs;
+  overview.ranges.findLast(({ record }) => isAfterGap(record))?.record.startedMs;
 /** The last restorable point of the range that is being written, or else of the archive. */
 const lastPointOf = ({ rows, current }: ArchiverState) =>
   (rows.findLast(({ range }) => range.record.id === current?.id) ?? rows.at(-1))?.last;

@@ -42,7 +42,7 @@ export class Standstill {
   }
 
   /** Whether a running archiver would have written the candidate's range by now. `nowMs` is monotonic. */
-  isReached({ range, member }: Candidate, handicap: Handicap, nowMs: number): boolean {
+  isReached({ range, member, isUnproven }: Candidate, handicap: Handicap, nowMs: number): boolean {
     const { lastIndex = 0, completeMs = 0 } = range?.tail ?? {};
     const hasNewEntries = handicap === "times" || member.lastIndex > lastIndex;
     const state = `${range?.record.id} ${range?.lastSequence} ${completeMs} ${hasNewEntries}`;
@@ -50,6 +50,8 @@ export class Standstill {
     // For an idle cluster, an archiver writes only the head. One that leaves can close the head while others run.
     const idleMs = ((range && writeIntervalMsOf(range)) ?? this.#headIntervalMs) + writeSlackMs;
     const waitMs = hasNewEntries ? this.#segmentIntervalMs + uploadSlackMs : idleMs;
-    return nowMs - this.#seen.sinceMs >= Math.max(waitMs, handicap === "gap" ? gapWaitMs : 0);
+    // An archiver that can prove that its member continues the timeline goes first.
+    const gapMs = isUnproven ? 2 * gapWaitMs : gapWaitMs;
+    return nowMs - this.#seen.sinceMs >= Math.max(waitMs, handicap === "gap" ? gapMs : 0);
   }
 }

@@ -216,7 +216,7 @@ export class SimEnvironment {
     const log: Logger = { debug: line, info: line, warn: line, error: line };
     const { windowMs, baseIntervalMs, segmentIntervalMs } = this;
     const etcd = host.etcd?.open(time);
-    const local = etcd && new WalSource(etcd);
+    const local = etcd && new WalSource(etcd, log);
     const archiver = new Archiver({
       archive: new Archive(new MemoryStore(this.bucket, transmit)),
       packing: { compression: "none", recipients: [] },

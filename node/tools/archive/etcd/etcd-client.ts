@@ -25,6 +25,7 @@ export interface EtcdStatus {
   /** The term of the last applied entry. */
   readonly term: number;
   readonly storeBytes: number;
+  readonly version: string;
 }
 
 /** A snapshot that has been downloaded completely. */
@@ -59,6 +60,7 @@ export function etcdClientOf(client: MemberClient, scratchDir: string): EtcdClie
         appliedIndex: raftAppliedIndex,
         term: raftTerm,
         storeBytes: dbSize,
+        version: version.replace(/[^\w.+-]/g, "").slice(0, 64),
       };
     },
     async readBarrier(stop) {

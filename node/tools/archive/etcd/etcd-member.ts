@@ -32,6 +32,8 @@ export interface EtcdMemberOptions {
   readonly files: WalFiles;
   /** Reads member/origin, which only a directory from `archive restore` has. */
   readonly readOrigin: () => Promise<Origin | undefined>;
+  /** Returns an ID in hexadecimal that changes when the directory `member` is created again. */
+  readonly directoryId: () => string;
   /** Returns a new client. Throws for unusable TLS files. */
   readonly connect: () => EtcdClient;
   readonly time: Time;

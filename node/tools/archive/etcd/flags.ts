@@ -9,7 +9,7 @@ import { fail } from "../../command.ts";
 import type { Time } from "../time.ts";
 import { etcdClientOf } from "./etcd-client.ts";
 import { EtcdMember } from "./etcd-member.ts";
-import { walFilesIn } from "./wal-files.ts";
+import { directoryIdOf, walFilesIn } from "./wal-files.ts";
 
 export const etcdFlags: Flags = {
   "etcd-data-dir": {
@@ -42,6 +42,7 @@ export function etcdMemberOf(
     endpoint,
     files: walFilesIn(given.value("etcd-wal-dir") ?? wal),
     readOrigin: () => readOrigin(member),
+    directoryId: () => directoryIdOf(member),
     connect: () => etcdClientOf(new MemberClient(endpoint, access), scratchDir),
     time,
   });

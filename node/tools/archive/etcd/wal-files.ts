@@ -1,6 +1,7 @@
 // Reads the WAL files of a running member. It takes no lock and keeps no file open, so etcd can purge its segments and
 // its volume can be unmounted.
 
+import { createHash } from "node:crypto";
 import { statSync } from "node:fs";
 import { nodeDisk } from "../../../storage/disk.ts";
 import { listSegments, type Segment, segmentName } from "../../../storage/wal/segments.ts";
@@ -35,6 +36,16 @@ export function walFilesIn(path: string): WalFiles {
       }
     },
   };
+}
+
+/** Returns an ID that a new directory at the path does not get. The device number can change at a reboot, so it is left out. */
+export function directoryIdOf(path: string): string {
+  const { ino, birthtimeNs, ctimeNs } = statSync(path, { bigint: true });
+  // Some file systems record no birth time.
+  return createHash("sha256")
+    .update(`${ino} ${birthtimeNs || ctimeNs}`)
+    .digest("hex")
+    .slice(0, 16);
 }
 
 function unlessMissing<T>(read: () => T): T | undefined {

@@ -1,9 +1,10 @@
 // Provides what the archiver expects of a member, from the WAL and the polls of an etcd member (etcd-member.ts).
 
-import { readEntry } from "../../../core/apply/entry.ts";
+import { type DecodedEntry, isV2Write, readEntry } from "../../../core/apply/entry.ts";
 import { must } from "../../../lib/assert.ts";
 import { FatalError } from "../../../lib/fatal.ts";
 import { hexId } from "../../../lib/ids.ts";
+import type { Logger } from "../../../lib/log.ts";
 import { withoutToken } from "../../../wire/login-token.ts";
 import { packEntries } from "../../../wire/packed-entries.ts";
 import type { Entry } from "../../../wire/raft.ts";
@@ -27,13 +28,16 @@ const baseTurn = { minMs: 15_000, bytesPerMs: 10_000 };
 
 export class WalSource implements LocalMember {
   readonly #member: EtcdMember;
+  readonly #log: Logger;
+  #hasSeenV2Write = false;
   #memberIds: readonly string[] = [];
   #storedOrigin: { readonly value: Origin | undefined } | undefined;
   #unusedSnapshotCount = 0;
   #lastSnapshotMs = Number.NEGATIVE_INFINITY;
 
-  constructor(member: EtcdMember) {
+  constructor(member: EtcdMember, log: Logger) {
     this.#member = member;
+    this.#log = log;
   }
 
   get baseTurn(): LocalMember["baseTurn"] {
@@ -92,6 +96,7 @@ export class WalSource implements LocalMember {
   async *#follow(stream: Stream, stop: AbortSignal): AsyncGenerator<EntriesUpdate> {
     const member = this.#member;
     const { cursor, marks, isProbe } = stream;
+    const directoryId = member.options.directoryId();
     let greeting: Greeting | undefined = stream.greeting;
     let unsent: Watermark | undefined = stream.watermark;
     let sent: Watermark | undefined;
@@ -104,7 +109,7 @@ export class WalSource implements LocalMember {
       if (isAtEnd && applied !== undefined) cursor.noteApplied(applied);
       const startIndex = cursor.nextIndex;
       const taken = cursor.take({ lastIndex: marks.finalIndex, bytesMax: batchBytesMax });
-      const { entries, error } = isProbe ? { entries: taken, error: undefined } : knownPartOf(taken);
+      const { entries, error } = isProbe ? { entries: taken, error: undefined } : this.#knownPartOf(taken);
       // The turns at a base snapshot follow the order of the members.
       if (entries.some(({ type }) => type === "EntryConfChange"))
         this.#memberIds = await member.client.members(stop);
@@ -117,8 +122,9 @@ export class WalSource implements LocalMember {
       const isSearching = entries.length === 0 && !isWaiting;
       if (isSearching ? !isProbe : entries.length > 0 || completeMs > 0) {
         const packed = packEntries(entries.map(withoutToken));
-        const { header, commitIndex } = status;
-        const fields = { header, commitIndex, startIndex, completeMs, greeting, totals: undefined };
+        const { header, commitIndex, version } = status;
+        const wal = { commitIndex, version, directory: `${hexId(header.memberId)}:${directoryId}` };
+        const fields = { header, wal, startIndex, completeMs, greeting, totals: undefined };
         yield { ...fields, entries: packed, marks: marks.within(startIndex, endIndex) };
         greeting = undefined;
       }
@@ -126,6 +132,20 @@ export class WalSource implements LocalMember {
       if (isWaiting || endIndex > marks.finalIndex) await member.nextPoll(stop);
       else await sleep(member.options.time, 0, stop);
     }
+  }
+
+  /** Returns the entries before the first one that a replay would not understand, and the error for that one. */
+  #knownPartOf(entries: Entry[]): { entries: Entry[]; error: UnknownEntryError | undefined } {
+    for (const [i, entry] of entries.entries()) {
+      const request = requestOf(entry);
+      if (request instanceof UnknownEntryError) return { entries: entries.slice(0, i), error: request };
+      if (this.#hasSeenV2Write || request === undefined || !isV2Write(request)) continue;
+      this.#hasSeenV2Write = true;
+      this.#log.warn("a client writes to etcd's v2 store, which a restore does not bring back", {
+        path: request.v2?.Path,
+      });
+    }
+    return { entries, error: undefined };
   }
 
   async *#base(stop: AbortSignal): AsyncGenerator<BaseResponse> {
@@ -177,24 +197,14 @@ interface Stream {
   readonly isProbe: boolean;
 }
 
-/** Returns the entries before the first one that a replay would not understand, and the error for that one. */
-function knownPartOf(entries: Entry[]): { entries: Entry[]; error: UnknownEntryError | undefined } {
-  for (const [i, entry] of entries.entries()) {
-    const what = unknownPartOf(entry);
-    if (what !== undefined) return { entries: entries.slice(0, i), error: new UnknownEntryError(what) };
-  }
-  return { entries, error: undefined };
-}
-
-function unknownPartOf(entry: Entry): string | undefined {
+function requestOf(entry: Entry): DecodedEntry | UnknownEntryError | undefined {
   const { type, index, data } = entry;
-  if (type !== "EntryNormal")
-    return type === "EntryConfChange" ? undefined : `entry ${index} has type ${type}`;
+  if (type === "EntryConfChange") return undefined;
+  if (type !== "EntryNormal") return new UnknownEntryError(`entry ${index} has type ${type}`);
   try {
-    if (data.length > 0) readEntry(entry);
-    return undefined;
+    return data.length > 0 ? readEntry(entry) : undefined;
   } catch (error) {
-    if (error instanceof FatalError) return error.message;
+    if (error instanceof FatalError) return new UnknownEntryError(error.message);
     throw error;
   }
 }

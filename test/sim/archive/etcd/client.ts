@@ -73,7 +73,14 @@ function* status(env: SimEnvironment, member: Member): Steps<EtcdStatus> {
   yield preemptionMs(env);
   const { appliedIndex } = member.reported;
   yield preemptionMs(env);
-  return { header, commitIndex, appliedIndex, term: member.reported.term, storeBytes: 20_000 };
+  return {
+    header,
+    commitIndex,
+    appliedIndex,
+    term: member.reported.term,
+    storeBytes: 20_000,
+    version: "3.6.18",
+  };
 }
 
 function* linearizableRead(env: SimEnvironment, member: Member): Steps<void> {

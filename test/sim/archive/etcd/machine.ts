@@ -57,6 +57,7 @@ export class Machine implements LocalEtcd, Endpoint {
       endpoint: "local",
       files,
       readOrigin,
+      directoryId: () => (volume.directory?.inode ?? 0).toString(16),
       time,
       connect: () => clientOf(this.#env, this, time),
     });

@@ -1,0 +1,31 @@
+// After a gap, no entry shows whether a member of etcd still has the archived history: a cluster that was created again with
+// the same flags has the same IDs. So the archive records the directory of each member that has continued it.
+
+import type { WalOwner } from "../connection.ts";
+import type { WalRecord } from "../format.ts";
+import type { RangeState } from "../spans.ts";
+
+/** Members that were replaced long ago are forgotten. */
+const countMax = 16;
+
+const memberOf = (directory: string) => directory.split(":")[0];
+
+/** Returns the record for a file that follows the one with `before`. */
+export function walRecordOf(before: WalRecord | undefined, { version, directory }: WalOwner): WalRecord {
+  const others = (before?.directories ?? []).filter((one) => memberOf(one) !== memberOf(directory));
+  return { version, directories: [...others, directory].slice(-countMax) };
+}
+
+/** Compares a member's directory with the last one that a timeline has recorded for that member. */
+export function compareDirectory(
+  { directory }: WalOwner,
+  timeline: readonly RangeState[],
+): "same" | "other" | "unknown" {
+  const recorded = timeline
+    .flatMap(({ bases, tail }) => [...bases, tail])
+    .flatMap((file) => file?.wal?.directories ?? [])
+    .findLast((one) => memberOf(one) === memberOf(directory));
+  if (recorded !== undefined) return recorded === directory ? "same" : "other";
+  // A timeline without a base snapshot holds nothing that another history could displace.
+  return timeline.some(({ bases }) => bases.length > 0) ? "unknown" : "same";
+}
