@@ -2,6 +2,7 @@
 // on a bridge, and each node is a network namespace with its own containerd, kubelet and kube-proxy. It needs root. All
 // state, including a PID file for each process, is in one directory, so that another process can tear the cluster down.
 import { generateKeyPairSync, randomBytes } from "node:crypto";
+import { existsSync, readFileSync } from "node:fs";
 import { access, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -48,15 +49,7 @@ const readyTimeoutMs = 180_000;
 type Families = readonly [Family, ...Family[]];
 
 export async function startHarness(addressing: Addressing = "ipv4"): Promise<void> {
-  if (await exists(harnessDir))
-    throw new Error(
-      `${harnessDir} exists: tear the old test cluster down first with "node test/nodes/main.ts down"`,
-    );
-  const archives = await prepareHarness();
-  await mkdir(harnessDir, { recursive: true });
-  try {
-    const ipFamilies = families(addressing);
-    await createNetwork(ipFamilies);
+  await startWith(addressing, async (ipFamilies, archives) => {
     await startControlPlane(ipFamilies);
     // Only one test needs the next version's image, and it imports it.
     const common = archives.filter((archive) => !isNextMember(archive));
@@ -68,6 +61,24 @@ export async function startHarness(addressing: Addressing = "ipv4"): Promise<voi
       await startProxy(node, ipFamilies);
       await enforceNetworkPolicies(node, ipFamilies);
     }
+  });
+}
+
+/** Creates the harness's directory and network, and runs `start`. Tears everything down if that fails. */
+export async function startWith(
+  addressing: Addressing,
+  start: (ipFamilies: Families, archives: readonly string[]) => Promise<void>,
+): Promise<void> {
+  if (await exists(harnessDir))
+    throw new Error(
+      `${harnessDir} exists: tear the old test cluster down first with "node test/nodes/main.ts down"`,
+    );
+  const archives = await prepareHarness();
+  await mkdir(harnessDir, { recursive: true });
+  try {
+    const ipFamilies = families(addressing);
+    await createNetwork(ipFamilies);
+    await start(ipFamilies, archives);
   } catch (error) {
     await stopHarness();
     throw error;
@@ -125,7 +136,11 @@ async function addAddresses(family: Family): Promise<void> {
 
 // ---- Processes ----
 
-async function background(name: string, command: string, args: readonly string[]): Promise<Background> {
+export async function background(
+  name: string,
+  command: string,
+  args: readonly string[],
+): Promise<Background> {
   const started = startInBackground(command, args, {
     logFile: join(harnessDir, `${name}.log`),
     isDetached: true,
@@ -134,13 +149,18 @@ async function background(name: string, command: string, args: readonly string[]
   return started;
 }
 
-/** Wraps a command so that it enters only the node's network namespace. `ip netns exec` would hide the cgroups. */
+/**
+ * Wraps a command so that it enters the node's network namespace, and its mount namespace if kubeadm-cluster.ts has
+ * given it one. `ip netns exec` would hide the cgroups.
+ */
 export function inNodeNetwork(
   node: KubeNode,
   command: string,
   args: readonly string[],
 ): readonly [string, readonly string[]] {
-  return ["nsenter", [`--net=/run/netns/${node.name}`, command, ...args]];
+  const holder = join(harnessDir, `${node.name}-mounts.pid`);
+  const mounts = existsSync(holder) ? [`--mount=/proc/${readFileSync(holder, "utf8")}/ns/mnt`] : [];
+  return ["nsenter", [`--net=/run/netns/${node.name}`, ...mounts, command, ...args]];
 }
 
 async function startControlPlane(ipFamilies: Families): Promise<void> {
@@ -239,7 +259,11 @@ async function startControlPlane(ipFamilies: Families): Promise<void> {
   await enforcePlatformRules(await kubectlFor(adminKubeconfig), "admissionregistration.k8s.io/v1");
 }
 
-async function prepareNode(node: KubeNode, archives: readonly string[], ipFamilies: Families): Promise<void> {
+export async function prepareNode(
+  node: KubeNode,
+  archives: readonly string[],
+  ipFamilies: Families,
+): Promise<void> {
   for (const name of ["cni", "manifests"]) await mkdir(join(node.directory, name), { recursive: true });
   const socket = join(node.directory, "containerd.sock");
   await writeFile(join(node.directory, "containerd.toml"), containerdConfig(node, socket));
@@ -266,7 +290,7 @@ async function prepareNode(node: KubeNode, archives: readonly string[], ipFamili
   await writeFile(join(node.directory, "addresses"), addresses.join());
 }
 
-async function startProxy(node: KubeNode, ipFamilies: Families): Promise<void> {
+export async function startProxy(node: KubeNode, ipFamilies: Families): Promise<void> {
   await writeFile(
     join(node.directory, "proxy.json"),
     JSON.stringify({
@@ -310,7 +334,7 @@ async function enforceNetworkPolicies(node: KubeNode, ipFamilies: Families): Pro
 const zoneLabelOf = ({ index }: KubeNode) => `topology.kubernetes.io/zone=zone-${index}`;
 
 /** Resolves when the node is Ready. */
-async function startKubelet(node: KubeNode): Promise<void> {
+export async function startKubelet(node: KubeNode): Promise<void> {
   const kubelet = await background(
     `${node.name}-kubelet`,
     ...inNodeNetwork(node, await toolPath("kubelet"), [
@@ -330,6 +354,11 @@ async function startKubelet(node: KubeNode): Promise<void> {
   );
 }
 
+export async function stopKubelet(node: KubeNode): Promise<void> {
+  await stopProcess(`${node.name}-kubelet.pid`);
+  await rm(join(harnessDir, `${node.name}-kubelet.pid`));
+}
+
 /** Sends SIGKILL to a container's process. The kubelet restarts the container. */
 export async function killContainer(node: KubeNode, id: string): Promise<void> {
   await run("ctr", ...ctrFlags(node), "tasks", "kill", "-s", "SIGKILL", id);
@@ -344,14 +373,10 @@ export function ctrFlags(node: KubeNode): readonly string[] {
   return ["-a", join(node.directory, "containerd.sock"), "-n", "k8s.io"];
 }
 
-/**
- * Simulates a node failure: cuts the node's network link and stops its kubelet. Its containers keep running,
- * unreachable.
- */
+/** Simulates a node failure: cuts its network link and stops its kubelet. Its containers keep running, unreachable. */
 export async function loseNode(node: KubeNode): Promise<void> {
   await run("ip", "link", "set", `${node.name}h`, "down");
-  await stopProcess(`${node.name}-kubelet.pid`);
-  await rm(join(harnessDir, `${node.name}-kubelet.pid`));
+  await stopKubelet(node);
 }
 
 /** Brings the node back if it was lost, uncordons it, and labels it with its zone. */
