@@ -11,6 +11,8 @@ import { capture, checkout, run } from "./run.ts";
 export const hostFileKinds = ["executable", "tarball", "deb", "rpm"] as const;
 export type HostFileKind = (typeof hostFileKinds)[number];
 
+const systemdDir = join(checkout, "node", "systemd");
+
 type Options = Pick<Release, "version" | "out" | "scratch" | "platforms">;
 
 /** The parts of one platform's files. */
@@ -52,6 +54,10 @@ function writeTarball({ arch, executable, licenses, out, scratch }: Parts): void
   mkdirSync(dir);
   for (const program of ["etcd", "etcdutl"]) linkSync(executable, join(dir, program));
   copyFileSync(licenses, join(dir, "LICENSES"));
+  // Installers copy `etcd*`, which must not match these files.
+  mkdirSync(join(dir, "systemd"));
+  for (const file of ["etcdlike-archive.service", "etcdlike-archive.env"])
+    copyFileSync(join(systemdDir, file), join(dir, "systemd", file));
   const flags = ["-trimpath", "-ldflags=-s -w", "-o", dir];
   go("etcd", ["build", ...flags, "go.etcd.io/etcd/etcdctl/v3"], { GOOS: "linux", GOARCH: arch });
   capture([
@@ -61,18 +67,22 @@ function writeTarball({ arch, executable, licenses, out, scratch }: Parts): void
 }
 
 /**
- * The package has no scripts, so it neither starts a member nor touches data. It conflicts with no package of etcd,
+ * The package has no scripts, so it starts nothing, creates no user and touches no data. It conflicts with no package of etcd,
  * because purging Debian's would delete /var/lib/etcd.
  */
 function writePackage(
   kind: "deb" | "rpm",
   { version, arch, executable, licenses, out, scratch }: Parts,
 ): void {
-  // A search of the PATH would first find an npm installation in /usr/local/bin.
-  const unit = join(scratch, "etcdlike.service");
-  const unitText = readFileSync(join(checkout, "node/systemd/etcdlike.service"), "utf8");
-  writeFileSync(unit, unitText.replace("/usr/bin/env etcdlike", "/usr/bin/etcdlike"));
   const file = (src: string, dst: string, mode: number) => ({ src, dst, file_info: { mode } });
+  const units = ["etcdlike.service", "etcdlike-archive.service"].map((name) => {
+    // A search of the PATH would first find an npm installation in /usr/local/bin.
+    const text = readFileSync(join(systemdDir, name), "utf8");
+    writeFileSync(join(scratch, name), text.replace("/usr/bin/env etcdlike", "/usr/bin/etcdlike"));
+    return file(join(scratch, name), `/usr/lib/systemd/system/${name}`, 0o644);
+  });
+  // The administrator adds credentials to this file, and an upgrade keeps them.
+  const settings = file(join(systemdDir, "etcdlike-archive.env"), "/etc/default/etcdlike-archive", 0o600);
   const config = {
     name: "etcdlike",
     version,
@@ -84,7 +94,8 @@ function writePackage(
     description: "A distributed key-value store that replaces etcd.",
     contents: [
       file(executable, "/usr/bin/etcdlike", 0o755),
-      file(unit, "/usr/lib/systemd/system/etcdlike.service", 0o644),
+      ...units,
+      { ...settings, type: "config|noreplace" },
       file(licenses, "/usr/share/doc/etcdlike/copyright", 0o644),
     ],
     depends: kind === "deb" ? ["libc6 (>= 2.28)", "libstdc++6"] : ["glibc >= 2.28", "libstdc++"],

@@ -21,7 +21,7 @@ Builds files for hosts, with their checksums. KIND is one of:
 
   executable     the single executable
   tarball        the executable in the layout of etcd's tarball, with etcdctl; needs Go
-  deb, rpm       a package with the executable and a systemd unit; needs Go
+  deb, rpm       a package with the executable and the systemd units; needs Go
 
   --platforms    linux/amd64, linux/arm64, or both with a comma (default: that of this machine)
   --out          folder for the files; it must be empty or absent (default .tmp/dist)`;

@@ -34,8 +34,9 @@ ${lines}
 test("the tarballs have etcd's layout, and the checksums match", async () => {
   for (const arch of ["amd64", "arm64"]) {
     const listing = await run("tar", "--list", "--file", join(distDir, `${nameOf(arch)}.tar.gz`));
-    const files = ["", "LICENSES", "etcd", "etcdctl", "etcdutl"].map((file) => `${nameOf(arch)}/${file}\n`);
-    assert.equal(listing, files.join(""));
+    const systemd = ["systemd/", "systemd/etcdlike-archive.env", "systemd/etcdlike-archive.service"];
+    const files = ["", "LICENSES", "etcd", "etcdctl", "etcdutl", ...systemd];
+    assert.equal(listing, files.map((file) => `${nameOf(arch)}/${file}\n`).join(""));
   }
   assert.equal(
     (await run("env", "-C", distDir, "sha256sum", "--check", "--strict", "SHA256SUMS")).match(/OK/g)?.length,
