@@ -8,6 +8,7 @@ import { attempt, capture, checkout, ReleaseError } from "./run.ts";
 
 const name = "etcdlike";
 export const clusterChartName = "etcdlike-cluster";
+export const archiveChartName = "etcdlike-archive";
 /** Labels that say that Helm manages an object, which is not true of an applied manifest. */
 const helmLabels = ["app.kubernetes.io/managed-by", "helm.sh/chart"];
 
@@ -35,20 +36,40 @@ export function checkUnpublished(release: Release): void {
   throw new ReleaseError(`${url} already has version ${release.version}: raise the version with npm version`);
 }
 
-/** Packages the chart with the release's images as its defaults. Returns the file's path. */
-export function packageChart({ registry, version, out, scratch }: Release): string {
-  const directory = join(scratch, name);
-  cpSync(join(checkout, "charts", name), directory, { recursive: true });
+/** Packages the operator's chart. Returns the file's path. */
+export function packageChart(release: Release): string {
+  const images = { image: imageNames.operator, memberImage: imageNames.node };
+  // Helm's name for the file is that of the npm package.
+  const file = join(release.out, `${name}-chart-${release.version}.tgz`);
+  cpSync(packageWithImages(release, name, images), file);
+  return file;
+}
+
+/** Returns the file's path. */
+export function packageArchiveChart(release: Release): string {
+  const file = join(release.out, `${archiveChartName}-${release.version}.tgz`);
+  cpSync(packageWithImages(release, archiveChartName, { image: imageNames.node }), file);
+  return file;
+}
+
+/**
+ * Packages a chart with the release's images as its defaults. `images` has their names by the key of their values.
+ * Returns the path of a file in the scratch directory.
+ */
+function packageWithImages(
+  { registry, version, scratch }: Release,
+  chartName: string,
+  images: Readonly<Record<string, string>>,
+): string {
+  const directory = join(scratch, chartName);
+  cpSync(join(checkout, "charts", chartName), directory, { recursive: true });
   const valuesFile = join(directory, "values.yaml");
   const values = parseDocument(readFileSync(valuesFile, "utf8"));
-  values.setIn(["image", "repository"], `${registry}/${imageNames.operator}`);
-  values.setIn(["memberImage", "repository"], `${registry}/${imageNames.node}`);
+  for (const [key, image] of Object.entries(images))
+    values.setIn([key, "repository"], `${registry}/${image}`);
   writeFileSync(valuesFile, values.toString({ lineWidth: 0 }));
   capture(["helm", "package", directory, `--destination=${scratch}`]);
-  // Helm's name for the file is that of the npm package.
-  const file = join(out, `${name}-chart-${version}.tgz`);
-  cpSync(join(scratch, `${name}-${version}.tgz`), file);
-  return file;
+  return join(scratch, `${chartName}-${version}.tgz`);
 }
 
 /** Returns the file's path. */

@@ -3,9 +3,11 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import {
+  archiveChartName,
   chartUrlOf,
   checkUnpublished,
   clusterChartName,
+  packageArchiveChart,
   packageChart,
   packageClusterChart,
   pushChart,
@@ -36,14 +38,16 @@ function publish(release: Release): void {
   console.log("[3/5] charts and install manifest");
   const chartFile = packageChart(release);
   const clusterChartFile = packageClusterChart(release);
+  const archiveChartFile = packageArchiveChart(release);
   writeManifest(release, chartFile);
   console.log("[4/5] images");
   const images = imageTargets.flatMap((target) => publishImage(release, target));
   console.log("[5/5] pushing the charts");
   const clusterChart = pushChart(release, clusterChartFile, clusterChartName);
+  const archiveChart = pushChart(release, archiveChartFile, archiveChartName);
   const chart = pushChart(release, chartFile);
 
-  writeFileSync(join(out, "digests.txt"), `${[...images, chart, clusterChart].join("\n")}\n`);
+  writeFileSync(join(out, "digests.txt"), `${[...images, chart, clusterChart, archiveChart].join("\n")}\n`);
   writeChecksums(out);
   console.log(`Released ${version}. The files are in ${out}. Install it with:`);
   console.log(

@@ -1,4 +1,4 @@
-// Writes the thresholds and explanations of node/common/alerts.ts into the chart's alerting rules and runbooks. The rest of
+// Writes the thresholds and explanations of node/common/alerts.ts into the charts' alerting rules and runbooks. The rest of
 // those files is written by hand.
 
 import { readFileSync } from "node:fs";
@@ -7,6 +7,7 @@ import { alerts } from "../../node/common/alerts.ts";
 import type { Page } from "./page.ts";
 
 const rulesPath = "charts/etcdlike/files/rules.yaml";
+const archiveChart = "charts/etcdlike-archive";
 const read = (path: string) => readFileSync(join(import.meta.dirname, "..", "..", path), "utf8");
 
 /** Returns the files by their paths from the repository's root. */
@@ -27,6 +28,11 @@ export function alertFiles(): [string, Page][] {
     if ("threshold" in alert) {
       change(rulesPath, `(${rule}${comparison}`, alert.threshold);
       change(`charts/etcdlike/runbooks/Etcdlike${name}.md`, `(\`\`\`promql\\n${comparison}`, alert.threshold);
+    }
+    // The archive chart has its own form of each alert on archives.
+    if ("threshold" in alert && name.startsWith("Archive")) {
+      change(`${archiveChart}/files/rules.yaml`, `(alert: Etcd${name}\\n${comparison}`, alert.threshold);
+      change(`${archiveChart}/runbooks/Etcd${name}.md`, `(\`\`\`promql\\n${comparison}`, alert.threshold);
     }
     // The explanation is the last sentence of the description.
     if ("explanation" in alert)

@@ -19,6 +19,11 @@ themselves are configured through [custom resources](custom-resources.md).`,
     introduction:
       "These values configure the [cluster chart](../kubernetes/cluster-chart.md), which declares one cluster.",
   },
+  "etcdlike-archive": {
+    title: "Archive chart values",
+    introduction:
+      "These values configure the chart that [archives the etcd of a kubeadm control plane](../guides/kubeadm-recovery.md).",
+  },
 } as const;
 
 interface Value {

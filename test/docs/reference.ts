@@ -13,6 +13,7 @@ import { testSuitesPage } from "./test-suites.ts";
 export async function referencePages(): Promise<ReadonlyMap<string, Page>> {
   return new Map([
     ...alertFiles(),
+    ["docs/reference/archive-chart-values.md", chartValuesPage("etcdlike-archive")],
     ["docs/reference/chart-values.md", chartValuesPage("etcdlike")],
     ["docs/reference/cluster-chart-values.md", chartValuesPage("etcdlike-cluster")],
     ["docs/reference/commands.md", await commandsPage()],

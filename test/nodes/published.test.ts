@@ -8,6 +8,7 @@ import { after, before, type TestContext, test } from "node:test";
 import { compatibleVersion } from "../../node/lib/version.ts";
 import { helmFor } from "../k8s/support/kubectl.ts";
 import { checkout, packageVersion } from "../release/version.ts";
+import { kubernetesTool } from "../tools/kubectl-helm.ts";
 import {
   applyObjects,
   deleteCluster,
@@ -66,7 +67,14 @@ test("the files are complete, match their checksums, and the SBOMs list what is 
   const npm = `etcdlike-npm-${version}.spdx.json`;
   const files = [
     ...["digests.txt", `etcdlike-${version}.tgz`, `etcdlike-chart-${version}.tgz`, "install.yaml"],
-    ...[member, operator, ...variants, npm, `etcdlike-cluster-${version}.tgz`],
+    ...[
+      member,
+      operator,
+      ...variants,
+      npm,
+      `etcdlike-cluster-${version}.tgz`,
+      `etcdlike-archive-${version}.tgz`,
+    ],
     ...[`etcdlike-${version}-linux-${architecture}`, `etcdlike-${version}-LICENSES.txt`],
     ...[`etcd-v${compatibleVersion}-linux-${architecture}.tar.gz`, `etcdlike_${version}_${architecture}.deb`],
     `etcdlike-${version}-1.${architecture === "arm64" ? "aarch64" : "x86_64"}.rpm`,
@@ -93,13 +101,20 @@ test("the digests to sign are those of the pushed tags", async () => {
   const accept = ["manifest", "index"].map((kind) => `application/vnd.oci.image.${kind}.v1+json`).join();
   let expected = "";
   const kubeadm = "etcdlike-kubeadm/etcd";
-  for (const name of [...imageNames.toSpliced(3, 0, kubeadm), "charts/etcdlike", "charts/etcdlike-cluster"]) {
+  const charts = ["charts/etcdlike", "charts/etcdlike-cluster", "charts/etcdlike-archive"];
+  for (const name of [...imageNames.toSpliced(3, 0, kubeadm), ...charts]) {
     const tag = name === kubeadm ? `${compatibleVersion}-${version}` : version;
     const url = `http://${registry.address}/v2/team/${name}/manifests/${tag}`;
     const { headers } = await fetch(url, { method: "HEAD", headers: { accept } });
     expected += `${prefix}/${name}@${headers.get("docker-content-digest")}\n`;
   }
   assert.equal(await readFile(join(out, "digests.txt"), "utf8"), expected);
+});
+
+test("the archive chart runs the release's member image", async () => {
+  const chart = join(out, `etcdlike-archive-${version}.tgz`);
+  const rendered = await run(await kubernetesTool("helm"), "template", chart, "--set=location=s3://backups");
+  assert.ok(rendered.includes(`image: "${prefix}/etcdlike:${version}"`), rendered);
 });
 
 test("a published version is not overwritten", async () => {

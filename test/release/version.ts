@@ -19,9 +19,9 @@ export const releases: readonly { readonly commit: string; readonly version: str
 export const versionPlaces: readonly { readonly file: string; readonly pattern: RegExp }[] = [
   { file: "node/lib/version.ts", pattern: /(?<=buildVersion = ")[^"]+/g },
   { file: "operator/api/cluster-spec.ts", pattern: /(?<=defaultVersion = ")[^"]+/g },
-  ...["charts/etcdlike/Chart.yaml", "charts/etcdlike-cluster/Chart.yaml"].flatMap((file) => [
-    { file, pattern: /(?<=^version: )\S+/gm },
-    { file, pattern: /(?<=^appVersion: ")[^"]+/gm },
+  ...["etcdlike", "etcdlike-cluster", "etcdlike-archive"].flatMap((chart) => [
+    { file: `charts/${chart}/Chart.yaml`, pattern: /(?<=^version: )\S+/gm },
+    { file: `charts/${chart}/Chart.yaml`, pattern: /(?<=^appVersion: ")[^"]+/gm },
   ]),
   { file: "docs/kubernetes/cluster-chart.md", pattern: /(?<=^ +version: )\S+/gm },
   { file: "docs/kubernetes/quickstart.md", pattern: /(?<=REGISTRY\/etcdlike(?:-operator)?:)\S+/g },

@@ -26,17 +26,19 @@ export interface Target {
   readonly namespace: string;
   readonly pod: string;
   readonly cluster?: string;
+  readonly node?: string;
   /** The default is Running. */
   readonly phase?: string;
 }
 
 /** Adds the target's labels to its series, and leaves out those that the PodMonitor drops. */
 export function scraped({ metadata, spec }: PodMonitor, target: Target, series: Series): Series {
-  const { namespace, pod, cluster = "", phase = "Running" } = target;
+  const { namespace, pod, cluster = "", node = "", phase = "Running" } = target;
   const { relabelings, metricRelabelings } = spec.podMetricsEndpoints[0] ?? {};
   const discovered = {
     ...{ job: `${metadata.namespace}/${metadata.name}`, namespace, pod, instance: `address of ${pod}` },
     __meta_kubernetes_pod_label_etcdlike_io_cluster: cluster,
+    __meta_kubernetes_pod_node_name: node,
     __meta_kubernetes_pod_phase: phase,
   };
   const ofTarget = relabeled(discovered, relabelings);
