@@ -1,4 +1,4 @@
-// Follows the numbered steps of a page below docs/kubernetes as a reader does: it saves the manifests, runs the shell blocks
+// Follows the numbered steps of a page as a reader does: it saves the files (yaml and bash blocks), runs the shell blocks
 // in a real shell, and compares what they print with the text block that comes next.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -16,6 +16,7 @@ const execute = promisify(execFile);
 const blockTimeout = "20m";
 
 export interface Section {
+  /** Relative to docs/kubernetes. */
   readonly page: string;
   readonly heading: string;
 }
@@ -25,7 +26,12 @@ export interface Reader {
   /** The shell's working directory. */
   readonly directory: string;
   readonly helm: "helm" | "helm-3";
+  /** Applied to each step when it is followed. */
   readonly substitute: (text: string) => string;
+  /** Wraps the shell's command, for a reader who works on a node. */
+  readonly wrap?: (command: string, args: readonly string[]) => readonly [string, readonly string[]];
+  /** More environment variables for the shell. */
+  readonly env?: Readonly<Record<string, string>>;
   /** Stops a command that still runs when the test ends. */
   readonly signal: AbortSignal;
 }
@@ -39,8 +45,7 @@ export class Guide {
     const sections = readFileSync(join(checkout, "docs", "kubernetes", page), "utf8").split(/^#{2,} /m);
     const section = sections.find((one) => one.startsWith(`${heading}\n`));
     assert.ok(section !== undefined, `${page} has the section "${heading}"`);
-    this.#steps = reader
-      .substitute(withExamples(section))
+    this.#steps = withExamples(section)
       .split(/^\d+\. /m)
       .slice(1);
     this.#reader = reader;
@@ -51,36 +56,54 @@ export class Guide {
     return this.#steps.map((_, index) => index + 1).filter((number) => !this.#followed.has(number));
   }
 
-  async follow(number: number): Promise<void> {
-    const step = this.#steps[number - 1];
-    assert.ok(step !== undefined, `there is a step ${number}`);
+  /** Returns what the step's last shell block has printed. */
+  async follow(number: number): Promise<string> {
+    const written = this.#steps[number - 1];
+    assert.ok(written !== undefined, `there is a step ${number}`);
+    const step = this.#reader.substitute(written);
     let output = "";
     for (const [, indent = "", language, block = ""] of step.matchAll(/^( *)```(\w+)\n([\s\S]*?)^ *```$/gm)) {
       const text = block.replaceAll(new RegExp(`^${indent}`, "gm"), "");
       if (language === "sh") output = await this.#run(text);
-      else if (language === "yaml") await writeFile(join(this.#reader.directory, fileNameIn(step)), text);
+      else if (language === "yaml" || language === "bash")
+        await writeFile(join(this.#reader.directory, fileNameIn(step)), text);
       else assert.match(output, patternOf(text));
     }
     this.#followed.add(number);
+    return output;
   }
 
   async #run(script: string): Promise<string> {
-    const { directory, helm, signal } = this.#reader;
+    const { directory, helm, signal, wrap } = this.#reader;
     const tools = [await kubernetesTool("kubectl"), await kubernetesTool(helm)].map(dirname);
     const env = {
       PATH: [...tools, process.env["PATH"]].join(":"),
       HOME: directory,
       KUBECONFIG: adminKubeconfig,
+      ...this.#reader.env,
     };
     // `timeout` passes a signal on to the shell's children.
-    const command = [blockTimeout, "bash", "-e", "-o", "pipefail", "-c", script];
-    return (await execute("timeout", command, { cwd: directory, env, signal })).stdout;
+    const shell = [
+      `--chdir=${directory}`,
+      "timeout",
+      blockTimeout,
+      "bash",
+      // Its input is a socket, so Bash would otherwise read .bashrc instead of BASH_ENV.
+      "--norc",
+      "-e",
+      "-o",
+      "pipefail",
+      "-c",
+      script,
+    ];
+    const [command, args] = wrap?.("env", shell) ?? ["env", shell];
+    return (await execute(command, args, { env, signal })).stdout;
   }
 }
 
 function fileNameIn(step: string): string {
-  const name = /`([\w-]+\.yaml)`/.exec(step)?.[1];
-  assert.ok(name !== undefined, "a step with a manifest names its file");
+  const name = /`([\w-]+\.(?:yaml|env))`/.exec(step)?.[1];
+  assert.ok(name !== undefined, "a step that shows a file names it");
   return name;
 }
 

@@ -9,21 +9,23 @@ import { createInterface } from "node:readline";
 import { installCrds, kubectlFor } from "../k8s/support/kubectl.ts";
 import { deleteCrds, deleteNamespacesOf, reset } from "./cleanup.ts";
 import { adminKubeconfig, startHarness, stopHarness } from "./harness.ts";
-import { isChosen, type Stage, stages } from "./stages.ts";
+import { startKubeadmCluster } from "./kubeadm-cluster.ts";
+import { isChosen, kubeadmFiles, type Stage, stages } from "./stages.ts";
 
 const filesOf = ({ files, parallelFile }: Stage) =>
   parallelFile === undefined ? files : [parallelFile, ...files];
 
 /** Runs the files whose names contain one of `parts`, or all. Resolves to the exit code. */
 export async function runStages(parts: readonly string[]): Promise<number> {
-  const listed = stages.flatMap(filesOf).map((file) => `${file}.test.ts`);
+  const listed = [...stages.flatMap(filesOf), ...kubeadmFiles].map((file) => `${file}.test.ts`);
   assert.deepEqual(
     listed.sort(),
     globSync("*.test.ts", { cwd: import.meta.dirname }).sort(),
     "every file has a stage",
   );
   const chosen = stages.filter((stage) => filesOf(stage).some((file) => isChosen(file, parts)));
-  if (chosen.length === 0) {
+  const chosenKubeadmFiles = kubeadmFiles.filter((file) => isChosen(file, parts));
+  if (chosen.length === 0 && chosenKubeadmFiles.length === 0) {
     console.error(`no test file matches ${parts.join(" ")}`);
     return 2;
   }
@@ -38,6 +40,14 @@ export async function runStages(parts: readonly string[]): Promise<number> {
       for (const stage of chosen) {
         if (stage.addressing === addressing) failed.push(...(await runStage(stage, parts)));
       }
+    } finally {
+      await stopHarness();
+    }
+  }
+  for (const file of chosenKubeadmFiles) {
+    await startKubeadmCluster();
+    try {
+      if (!(await runFile(file))) failed.push(file);
     } finally {
       await stopHarness();
     }

@@ -50,6 +50,9 @@ export const stages: readonly Stage[] = [
   { addressing: "dual", files: ["dual-stack"] },
 ];
 
+/** Each of these files runs last, on a new cluster of kubeadm-cluster.ts. */
+export const kubeadmFiles: readonly string[] = ["kubeadm-recovery"];
+
 /**
  * These files repeat on real nodes, or with other settings, what another file, the suite `k8s` or the operator's
  * simulated cluster tests, or they mostly wait. On two cores they would add about an hour. In the short form, they run only if their
@@ -59,6 +62,7 @@ const nightlyFiles = [
   ...["migration", "archiver", "restores", "archive", "disaster", "manual-application", "operator-kills"],
   ...["day-two", "kube-apiserver", "cluster-chart", "release", "short", "timing", "dual-stack"],
   ...["kamaji", "matrix-scoped", "matrix-ipv4", "matrix-ipv6", "platforms", "audit-log", "upgrade-midway"],
+  "kubeadm-recovery",
 ];
 
 /** Whether the name filters from the command line select this file. */
