@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isFull } from "../../../node/lib/testing/mode.ts";
 import { runSeeds } from "../seeded/runs.ts";
+import { etcdFaultNames } from "./etcd/faults.ts";
+import { etcdSeeds } from "./etcd/seeds.ts";
 
 test("the archive keeps its invariants in simulated runs that include restores, rejected restores and pruning", async () => {
   const { failures, counts } = await runSeeds({
@@ -20,9 +22,41 @@ test("the archive keeps its invariants in simulated runs that include restores, 
     assert.ok(counts.has(what), `no seed has reached "${what}"`);
 });
 
+test("the archive of etcd keeps its invariants in simulated runs that reach each fault of its members", async () => {
+  const { first, step } = etcdSeeds;
+  const seeds = step * etcdFaultNames.length * (isFull ? 12 : 1);
+  const { failures, counts } = await runSeeds({ simulator: "archive", first, seeds, seedStep: step });
+  assert.deepEqual(failures, []);
+  const common = [
+    "etcd: received snapshot",
+    "etcd: purged segment",
+    "etcd: mark with a lower bound",
+    "etcd: exit for a stale WAL",
+    "etcd: range: restore",
+    "etcd: last write of an idle cluster",
+    "etcd: unknown entry",
+  ];
+  const rare = [
+    "etcd: torn tail",
+    "etcd: uncommitted entries overwritten",
+    "etcd: uncommitted entries replaced by a snapshot",
+    "etcd: crash between a snapshot record and its HardState",
+    "etcd: forced cluster drops an archived entry",
+    "etcd: restore with origin: directory",
+    "etcd: restore with origin: store",
+    "etcd: restore with origin: none",
+    "etcd: failed snapshot",
+    "etcd: range: gap",
+  ];
+  for (const what of [...etcdFaultNames, ...common, ...(isFull ? rare : [])])
+    assert.ok(counts.has(what), `no seed has reached "${what}"`);
+});
+
 test("a seed produces the same trace on every run", async () => {
-  const task = { simulator: "archive", first: 7, seeds: 1, isTraced: true } as const;
-  const { trace } = await runSeeds(task);
-  assert.ok(trace.length > 50);
-  assert.deepEqual((await runSeeds(task)).trace, trace);
+  for (const first of isFull ? [7, etcdSeeds.first] : [7]) {
+    const task = { simulator: "archive", first, seeds: 1, isTraced: true } as const;
+    const { trace } = await runSeeds(task);
+    assert.ok(trace.length > 50);
+    assert.deepEqual((await runSeeds(task)).trace, trace);
+  }
 });

@@ -3,30 +3,40 @@
 import { ArchiveError } from "../../../node/tools/archive/format.ts";
 import { verifyArchive } from "../../../node/tools/archive/verify.ts";
 import { type FaultContext, noteFault } from "./faults.ts";
-import { checkLocalDamage, checkRestores, isFork, restore, viewOf } from "./rules.ts";
+import { checkLocalDamage, checkRestores, isFork, restore, type View, viewOf } from "./rules.ts";
 
 const stepCount = 6;
+
+interface FaultOptions {
+  /** The fault of the first step. By default it is drawn like the others. */
+  readonly first?: string | undefined;
+  readonly onFault?: () => void;
+  /** A further check after each step. */
+  readonly check?: (view: View) => Promise<void>;
+}
 
 export async function runFaults<Context extends FaultContext>(
   context: Context,
   faults: Readonly<Record<string, (context: Context) => void>>,
-  onFault = () => {},
+  { first, onFault, check }: FaultOptions = {},
 ): Promise<void> {
   const { env } = context;
   const chosen = Array.from({ length: env.between(1, 5) }, () => env.pick(Object.keys(faults)) ?? "");
   for (let step = 0; step < stepCount && env.failures.length === 0; step++) {
-    const name = env.pick(chosen) ?? "";
-    if (!env.chance(4)) {
+    const fixed = step === 0 ? first : undefined;
+    const name = fixed ?? env.pick(chosen) ?? "";
+    if (fixed !== undefined || !env.chance(4)) {
       env.trace(name);
       env.count(name);
       faults[name]?.(context);
       noteFault(context);
-      onFault();
+      onFault?.();
     }
     if (env.chance(8)) verifySlowly(context);
     await env.runFor(env.random.below(env.chance(4) ? 40_000 : 12_000));
     const view = await viewOf(context);
     await checkRestores(context, view);
+    await check?.(view);
     if (env.chance(4)) await checkLocalDamage(context, view);
     await checkHealth(context);
   }

@@ -2,6 +2,8 @@
 
 import type { Edit, Mutant } from "../seeded/runs.ts";
 
+import { etcdMutants } from "./etcd/mutants.ts";
+
 export const sourceDir = "node/tools/archive";
 
 /** Every run has these edits, so that its few hundred segments fill several directories, and a small WAL takes several reads. */
@@ -90,4 +92,5 @@ export const mutants: readonly Mutant[] = [
     name: "an overwritten segment goes unnoticed",
     ...{ breaks: "rule 5", file: "range-writer.ts", from: "if (!isExclusive && ", to: "if (false && " },
   },
+  ...etcdMutants,
 ];

@@ -38,12 +38,14 @@ const [first, seeds, workers] = [
   return Number(text);
 }) as [number, number, number];
 
-const tasks: Task[] = (values.mutants || values.seeds === undefined ? mutants : []).map(({ name }) => ({
-  simulator,
-  first,
-  seeds: mutantSeedsMax,
-  mutant: name,
-}));
+const tasks: Task[] = (values.mutants || values.seeds === undefined ? mutants : []).map(
+  ({ name, seedsMax }) => ({
+    simulator,
+    first,
+    seeds: seedsMax ?? mutantSeedsMax,
+    mutant: name,
+  }),
+);
 for (let at = first; at < first + seeds; at += seedsPerTask)
   tasks.push({
     simulator,

@@ -21,6 +21,8 @@ export interface Mutant extends Edit {
   readonly breaks: string;
   /** Only the multiples of this are tried as seeds, because the others rarely reach the bug. */
   readonly seedStep?: number;
+  /** How far the search goes, if the usual range has too few such multiples. */
+  readonly seedsMax?: number;
   /** Further edits that the bug needs. */
   readonly more?: readonly Edit[];
 }

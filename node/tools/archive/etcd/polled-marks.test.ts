@@ -45,6 +45,17 @@ test("an idle member, or a lower commit index after a restart, adds no mark", ()
   assert.ok(marks.isSettled);
 });
 
+test("a commit index from the WAL gets the revision before it as a lower bound, until Status confirms it", () => {
+  const marks = marksAfter([5, 10, 10]);
+  marks.addCommit({ timeMs: 200, commitIndex: 20 });
+  marks.addCommit({ timeMs: 300, commitIndex: 30 });
+  for (const timeMs of [400, 500]) marks.add({ timeMs, revision: 25, commitIndex: 30, appliedIndex: 30 });
+  assert.deepEqual(marks.within(11, 100), [
+    { timeMs: 200, index: 20, revision: 5, isLowerBound: true },
+    { timeMs: 300, index: 30, revision: 25 },
+  ]);
+});
+
 test("marks are found by a half-open range, and an entry has the time of the first mark that covers it", () => {
   const marks = marksAfter([5, 10, 10], [7, 12, 12], [9, 14, 14], [11, 16, 16]);
   assert.deepEqual(

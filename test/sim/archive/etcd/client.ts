@@ -10,7 +10,7 @@ import type {
 import type { Time } from "../../../../node/tools/archive/time.ts";
 import type { SimEnvironment } from "../environment.ts";
 import type { Member } from "./member.ts";
-import { preemptionMs, runSteps, type Steps } from "./steps.ts";
+import { delayBy, preemptionMs, runSteps, type Steps } from "./steps.ts";
 
 const timeoutMs = 5_000;
 
@@ -86,7 +86,8 @@ function* status(env: SimEnvironment, member: Member): Steps<EtcdStatus> {
 function* linearizableRead(env: SimEnvironment, member: Member): Steps<void> {
   let index = member.cluster.readIndex(member);
   for (; index === undefined; index = member.cluster.readIndex(member)) yield 250;
-  yield env.between(1, 5) + member.faults.lagMs;
+  yield env.between(1, 5);
+  yield* delayBy(() => member.faults.lagMs);
   // The read index comes with the next Ready, so the WAL write of the current one ends first.
   for (const { ready } = member; ready !== undefined && member.ready === ready;) yield 10;
   while (member.readableIndex < index) yield 10;

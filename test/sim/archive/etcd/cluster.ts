@@ -114,6 +114,18 @@ export class EtcdCluster {
     this.history.end();
   }
 
+  /** Does nothing unless the member has the leader's whole log. */
+  moveLeader(member: Member): void {
+    const { leader } = this;
+    if (
+      member !== leader &&
+      member.isConnected &&
+      member.log.at(-1) === leader?.log.at(-1) &&
+      leader !== undefined
+    )
+      this.#lead(member);
+  }
+
   /** Cuts a member off from its peers. If it is the leader, it still accepts `writeCount` writes. */
   isolate(member: Member, writeCount: number): void {
     member.faults.isIsolated = true;
@@ -203,6 +215,10 @@ export class EtcdCluster {
     const best = Math.max(...voters.map(rankOf));
     const leader = this.#env.pick(voters.filter((one) => rankOf(one) === best));
     if (leader?.log[index - 1]?.term !== term) return;
+    this.#lead(leader);
+  }
+
+  #lead(leader: Member): void {
     leader.term = Math.max(...this.members.map((one) => one.term)) + 1;
     this.#env.trace(`member ${leader.id} leads term ${leader.term} after entry ${leader.log.length}`);
     [this.leader, this.#electionMs] = [leader, undefined];

@@ -36,8 +36,9 @@ export class Deployment {
       return new Machine(env, this.cluster.add(memberIdOf(this.cluster, i), "founder", directory));
     });
     for (const { member } of this.machines) this.cluster.start(member);
-    // Without conditional writes, only one archiver may run.
-    const archived = env.bucket.isExclusive ? this.machines : [env.pick(this.machines) as Machine];
+    // Without conditional writes, only one archiver may run. Then no other one hides its mistakes.
+    const archived =
+      env.bucket.isExclusive && !env.chance(5) ? this.machines : [env.pick(this.machines) as Machine];
     for (const machine of archived) machine.host = env.addHost(new Map([["local", () => []]]), machine);
     this.#write();
   }

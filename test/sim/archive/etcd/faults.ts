@@ -23,6 +23,10 @@ function anyMachine({ env, deployment }: EtcdContext): Machine {
   return env.pick(deployment.machines) as Machine;
 }
 
+function archivedMachine({ env, deployment }: EtcdContext): Machine {
+  return env.pick(deployment.machines.filter(({ host }) => host !== undefined)) as Machine;
+}
+
 /** Returns a duration below, around or far above the 5 s after which the archiver distrusts a member. */
 function anyDurationMs({ env }: EtcdContext): number {
   return env.between(300, env.pick([3_000, 8_000, 45_000]) ?? 0);
@@ -39,21 +43,28 @@ function impair(
   undoAfter(context, durationMs, () => Object.assign(faults, Object.fromEntries(cleared)));
 }
 
-/** Isolates a member while the others write. With `isCompacted`, it needs a snapshot when it returns. */
-function isolate(
-  context: EtcdContext,
-  member: Member | undefined,
-  { isCompacted }: { isCompacted: boolean },
-): void {
+interface Isolation {
+  /** Whether the member needs a snapshot when it returns. */
+  readonly isCompacted: boolean;
+  readonly durationMs?: number;
+}
+
+/** Isolates a member while the others write. */
+function isolate(context: EtcdContext, member: Member, options: Isolation): void {
   const { env, deployment } = context;
-  const { cluster } = deployment;
-  if (member === undefined || cluster.members.length === 1) return;
-  const durationMs = 2_000 + anyDurationMs(context) / 2;
+  const { cluster } = member;
+  if (cluster.members.length === 1) return;
+  // A short isolation ends soon after the election, while the archiver still follows the member.
+  const {
+    isCompacted,
+    durationMs = env.between(1_000, 1_900) + (env.chance(2) ? 0 : anyDurationMs(context) / 2),
+  } = options;
   cluster.isolate(member, env.between(1, env.chance(2) ? 3 : 20));
   impair(context, member, { isIsolated: true }, durationMs);
   // With a slow disk, the member applies the new leader's entries while its WAL still has its own.
-  if (env.chance(2)) impair(context, member, { diskMs: env.between(100, 700) }, durationMs + 3_000);
-  env.after(1_600, () => deployment.burst(env.between(1, 8)));
+  if (!env.chance(3))
+    env.after(500, () => impair(context, member, { diskMs: env.between(200, 900) }, durationMs + 1_000));
+  env.after(durationMs - 400, () => deployment.burst(env.random.below(8)));
   if (!isCompacted) return;
   member.faults.crashesInSnapshot = env.chance(2);
   // Without a later entry, Status keeps the applied index from before the snapshot.
@@ -61,6 +72,12 @@ function isolate(
     for (const one of cluster.members.filter((other) => other === cluster.leader || env.chance(2)))
       if (one.isConnected && one.ready === undefined) one.takeSnapshot(0);
   });
+}
+
+function isolateLeader(context: EtcdContext, options: Isolation): void {
+  const { member } = archivedMachine(context);
+  member.cluster.moveLeader(member);
+  undoAfter(context, 200, () => isolate(context, member, options));
 }
 
 function stop(context: EtcdContext, machines: readonly Machine[], durationMs: number): void {
@@ -89,7 +106,9 @@ function restore(context: EtcdContext, { isInPlace }: Pick<Restore, "isInPlace">
   for (const { volume } of isInPlace ? deployment.machines : []) volume.directory = undefined;
   undoAfter(context, env.between(500, 8_000), () => {
     env.count(`etcd: restore with origin: ${originPlace}`);
-    const [isSameId, bump] = [!env.chance(4), env.chance(2) ? 1_000 : 0];
+    // A known limit: a stale WAL passes as the member's while both have the same IDs, index, term and revision.
+    const isTwin = revision === history.origin.revision;
+    const [isSameId, bump] = [!env.chance(4), isTwin || env.chance(2) ? 1_000 : 0];
     deployment.restore({ backup, originPlace, isInPlace, isSameId, bump });
     if (env.chance(2)) env.after(2_000, () => deployment.burst(env.between(1, 40)));
     if (!isInPlace)
@@ -109,10 +128,16 @@ function remount({ env, deployment }: EtcdContext): void {
 function forceNewCluster(context: EtcdContext): void {
   const { env, deployment, monitor } = context;
   const { cluster } = deployment;
-  const survivor = env.pick(deployment.machines.filter(({ host }) => host !== undefined)) as Machine;
+  const survivor = archivedMachine(context);
   const { member } = survivor;
-  isolate(context, member, { isCompacted: false });
-  undoAfter(context, env.between(300, 12_000), () => {
+  const delayMs = env.between(300, env.chance(2) ? 4_000 : 12_000);
+  // The survivor's archiver still has these writes queued when another one stores them with later ones.
+  deployment.burst(2);
+  undoAfter(context, 400, () => {
+    isolate(context, member, { isCompacted: false, durationMs: 400 + delayMs });
+    deployment.burst(3);
+  });
+  undoAfter(context, 400 + delayMs, () => {
     const { history } = cluster;
     const isUsable = member.isServing && member.ready === undefined && member.storeIndex === member.commit;
     if (!isUsable || survivor.member !== member || survivor.isStale || cluster.members.length === 1) return;
@@ -157,10 +182,9 @@ function common(name: string): [string, Fault] {
 }
 
 export const faults: Readonly<Record<string, Fault>> = {
-  "etcd: the leader is isolated": (context) =>
-    isolate(context, context.deployment.cluster.leader, { isCompacted: false }),
+  "etcd: the leader is isolated": (context) => isolateLeader(context, { isCompacted: false }),
   "etcd: the leader is isolated until it needs a snapshot": (context) =>
-    isolate(context, context.deployment.cluster.leader, { isCompacted: true }),
+    isolateLeader(context, { isCompacted: true }),
   "etcd: a member is partitioned": (context) =>
     isolate(context, anyMachine(context).member, { isCompacted: context.env.chance(2) }),
   "etcd: a member lags": (context) =>
@@ -231,3 +255,5 @@ export const faults: Readonly<Record<string, Fault>> = {
     ].map(common),
   ),
 };
+
+export const etcdFaultNames = Object.keys(faults).filter((name) => name.startsWith("etcd: "));

@@ -7,7 +7,7 @@ import type { Entry, HardState } from "../../../../node/wire/raft.ts";
 import type { Origin } from "../../../../node/wire/rpc.ts";
 import type { SimEnvironment } from "../environment.ts";
 import type { EtcdCluster } from "./cluster.ts";
-import { preemptionMs, runSteps, type Steps } from "./steps.ts";
+import { delayBy, preemptionMs, runSteps, type Steps } from "./steps.ts";
 
 /** The most entries in one message, so that a member catches up in steps. */
 const appendCountMax = 16;
@@ -187,7 +187,7 @@ export class Member {
   }
 
   *#saveReceived(index: number): Steps {
-    yield this.#diskMs();
+    yield* this.#waitForDisk();
     this.#env.count("etcd: received snapshot");
     this.#saveSnapshot(index);
     if (this.faults.crashesInSnapshot) {
@@ -195,7 +195,7 @@ export class Member {
       this.#env.count("etcd: crash between a snapshot record and its HardState");
       this.cluster.crash(this);
     }
-    yield this.#diskMs();
+    yield* this.#waitForDisk();
   }
 
   #saveSnapshot(index: number): void {
@@ -214,7 +214,7 @@ export class Member {
     const mustSync = entries.length > 0 || state.term !== this.#saved.term || isAfterSnapshot;
     const hasChanged = state.term !== this.#saved.term || state.commit !== this.#saved.commit;
     if (!mustSync && !hasChanged) return;
-    if (mustSync) yield this.#diskMs();
+    if (mustSync) yield* this.#waitForDisk();
     const { isFull } = wal;
     for (const entry of entries) wal.add({ kind: "entry", entry });
     if (hasChanged) wal.add({ kind: "state", state });
@@ -232,8 +232,9 @@ export class Member {
     this.#saved = state;
   }
 
-  #diskMs(): number {
-    return this.#env.between(1, 10) + this.faults.diskMs;
+  *#waitForDisk(): Steps {
+    yield this.#env.between(1, 10);
+    yield* delayBy(() => this.faults.diskMs);
   }
 
   #apply(toApply: { readonly snapshotIndex?: number; readonly index: number }): void {

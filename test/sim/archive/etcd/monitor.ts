@@ -19,8 +19,10 @@ import type { Deployment } from "./deployment.ts";
 import type { Machine } from "./machine.ts";
 
 const sampleIntervalMs = 250;
-/** A poll every 100 ms, and the model's latencies for a commit to reach a member, its WAL and a Status response. */
-const markDelayMs = 100 + 80;
+/** The model's usual time for a commit to reach a member's store and a Status response. */
+const latencyMs = 80;
+/** The archiver polls every 100 ms. It sends a busy member no Status request, so the last commit waits for the next poll. */
+const markDelayMs = 2 * 100 + latencyMs;
 /** The archiver trusts a member's times for this long after its last read barrier. */
 const lagMsMax = 5_000;
 /** A healthy archiver stores an entry within its segment interval and a few requests. */
@@ -90,7 +92,7 @@ export class Monitor {
       const isServed =
         member.isServing && env.trueMs - cluster.ledMs <= electionMs && !this.#isImpaired(machine);
       const isRunning = process !== undefined && !process.stopping.signal.aborted;
-      if (isRunning) this.#checkStale(machine, process, { isStale: isStale && isServed });
+      if (isRunning) this.#checkStale(machine, process, { isStale: isServed && machine.isNoticeablyStale });
       const isHealthy = isRunning && isServed && isStorageHealthy && !isStale && host?.offsetMs === 0;
       if (!isHealthy || this.#covering.get(machine) !== process) this.#covering.delete(machine);
       if (isHealthy && !this.#covering.has(machine) && this.#hasCaughtUp(process))
@@ -118,18 +120,19 @@ export class Monitor {
   #isInterrupted(machine: Machine): boolean {
     const { member } = machine;
     const due = member.cluster.history.log[member.storeIndex];
-    const isBehind = due !== undefined && due.trueMs < this.#env.trueMs - markDelayMs / 2;
+    const isBehind = due !== undefined && due.trueMs < this.#env.trueMs - latencyMs;
     return this.#isImpaired(machine) || !member.isServing || member.cluster.leader === undefined || isBehind;
   }
 
-  #hasCaughtUp({ archiver }: Process): boolean {
+  #hasCaughtUp({ archiver, startedMs }: Process): boolean {
     const env = this.#env;
     const { current, problems, isRestorable, rows } = archiver.state;
     const isNewest = current !== undefined && current.id === [...this.#seenRanges].at(-1);
     if (!isNewest || !isRestorable || problems.length > 0 || this.#model.historyOf(current.id) !== env.main)
       return false;
     const last = rows.at(-1);
-    const isRecent = last !== undefined && last.last.timeMs > (this.#interruptionsMs.at(-1) ?? 0) + 1_000;
+    const isRecent =
+      last !== undefined && last.last.timeMs > Math.max(startedMs, this.#interruptionsMs.at(-1) ?? 0) + 1_000;
     return isRecent && Math.abs(env.trueMs - last.last.timeMs) < 1_500;
   }
 
@@ -171,8 +174,8 @@ export class Monitor {
 
   #onSegment(name: string, file: File, history: History): void {
     const { header, body } = decodeSegment(file.bytes, name);
-    const { lastIndex, completeMs, period } = header;
-    this.#env.trace(`    ${JSON.stringify({ lastIndex, completeMs, period })}`);
+    const { lastIndex, completeMs, marks, period } = header;
+    this.#env.trace(`    ${JSON.stringify({ lastIndex, completeMs, marks, period })}`);
     for (const entry of unpackEntries(body)) {
       const committed = history.log[entry.index - 1];
       if (committed?.term !== entry.term || !equalBytes(committed.data, entry.data))

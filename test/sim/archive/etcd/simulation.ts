@@ -11,12 +11,13 @@ import { SimEnvironment } from "../environment.ts";
 import { runFaults } from "../fault-phase.ts";
 import { consent, noteFault } from "../faults.ts";
 import { Model } from "../model.ts";
-import { checkRestores, checkSteadyState, lifecycleMsOf, restore, viewOf } from "../rules.ts";
+import { checkRestores, checkSteadyState, lifecycleMsOf, restore, type View, viewOf } from "../rules.ts";
 import type { Outcome } from "../simulation.ts";
 import type { File } from "../storage.ts";
 import { Deployment } from "./deployment.ts";
-import { type EtcdContext, faults, hostsOf } from "./faults.ts";
+import { type EtcdContext, etcdFaultNames, faults, hostsOf } from "./faults.ts";
 import { Monitor } from "./monitor.ts";
+import { etcdSeeds } from "./seeds.ts";
 
 /** An archiver can wait 30 s before a gap, and 45 s for its turn at the first base snapshot. */
 const recoveryMs = 100_000;
@@ -50,13 +51,34 @@ export async function simulateEtcd(seed: number, print?: (line: string) => void)
   };
   try {
     await env.runFor(env.between(3_000, 20_000));
-    await runFaults(context, faults, () => monitor.sample());
+    await runFaults(context, faults, {
+      first: firstFaultOf(seed),
+      onFault: () => monitor.sample(),
+      check: (view) => checkTimes(context, view),
+    });
     await runWithoutFaults(context);
     if (env.chance(3)) await runUnknownEntry(context);
   } catch (error) {
     env.fail("rule 1", (error as Error).stack ?? "");
   }
   return { failure: env.failures[0], counts: env.counts };
+}
+
+/** The seeds take turns, so that a few consecutive ones reach every fault of etcd whatever the random numbers are. */
+function firstFaultOf(seed: number): string | undefined {
+  return etcdFaultNames[(seed / etcdSeeds.step) % etcdFaultNames.length];
+}
+
+/** Restores the last moment that must lack a recent write, and the first that must have it. */
+async function checkTimes(context: EtcdContext, view: View): Promise<void> {
+  const { env, monitor } = context;
+  const recent = env.main.log.filter(({ trueMs }) => trueMs > env.trueMs - env.windowMs);
+  for (let count = 0; count < 6; count++) {
+    const entry = env.pick(recent);
+    if (entry === undefined) return;
+    for (const timeMs of [entry.trueMs - 1, entry.trueMs + monitor.markDelayMsOf(entry)])
+      await restore(context, view, { kind: "time", timeMs });
+  }
 }
 
 async function runWithoutFaults(context: EtcdContext): Promise<void> {

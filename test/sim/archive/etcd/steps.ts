@@ -21,3 +21,8 @@ export function runSteps(env: SimEnvironment, steps: Steps, isAlive = () => true
 export function preemptionMs(env: SimEnvironment): number {
   return env.chance(8) ? env.between(1, 10) : 0;
 }
+
+/** Waits for the delay of a fault, or until that fault ends. */
+export function* delayBy(faultMs: () => number): Steps {
+  for (let waitedMs = 0; waitedMs < faultMs(); waitedMs += 50) yield 50;
+}
