@@ -202,12 +202,22 @@ export async function checkSteadyState(
   });
   if (oldest instanceof ArchiveError && !isAmbiguity(oldest))
     env.fail("rule 4", `after a lifecycle rule: ${oldest.message}`);
-  const own = model.present.filter((info) => info.history === history && info.kind === "base");
+  // After a gap, a member of etcd that was never archived cannot prove its history, so retention keeps the earlier ranges.
+  const { overview } = await viewOf(context);
+  const unproven = overview.ranges.findLast(
+    ({ record: { parent } }) => typeof parent === "object" && parent?.isAfterGap,
+  );
+  const own = model.present.filter(
+    (info) =>
+      info.history === history &&
+      info.kind === "base" &&
+      rangeNumberOf(info.name) >= (unproven?.record.number ?? 0),
+  );
   const ageMsMax = Math.max(2 * lifecycleMsOf(env), env.bucket.lockMs + env.windowMs);
   const old = own.find(({ writtenMs }) => writtenMs < env.trueMs - ageMsMax);
   if (old !== undefined && model.lossMs < 0 && env.hosts.length === 1)
     env.fail("retention", `${old.name} is never deleted`);
-  const damage = damageOf((await viewOf(context)).overview);
+  const damage = damageOf(overview);
   if (model.lossMs < 0 && damage.length > 0) env.fail("rule 5", `nothing was lost, but ${damage[0]}`);
 }
 
