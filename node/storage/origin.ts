@@ -7,9 +7,13 @@ import { readFile, writeFile } from "../lib/thread-pool.ts";
 import { codecs } from "../wire/codecs.ts";
 import type { Backup, Origin } from "../wire/rpc.ts";
 
-/** Writes member/origin, an etcdlikepb.Origin message with a new random directory ID. Rejects with the disk's error. */
-export async function writeOrigin(memberDir: string, restoredFrom?: Backup): Promise<Origin> {
-  const origin = { directory: randomBytes(16).toString("hex"), restoredFrom };
+/** Returns an origin with a new random directory ID. */
+export function newOrigin(restoredFrom?: Backup): Origin {
+  return { directory: randomBytes(16).toString("hex"), restoredFrom };
+}
+
+/** Writes member/origin, an etcdlikepb.Origin message. Rejects with the disk's error. */
+export async function writeOrigin(memberDir: string, origin = newOrigin()): Promise<Origin> {
   await writeFile(`${memberDir}/origin`, codecs.Origin.encode(origin), { mode: 0o600, flush: true });
   return origin;
 }

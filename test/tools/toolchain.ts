@@ -91,6 +91,14 @@ const families: Readonly<Record<string, Family>> = {
     renames: {},
     tools: ["benchmark", "etcd-dump-db", "etcd-dump-logs"],
   },
+  // A patch release that checks less of a transaction than the newest one.
+  "etcd-3.6.8": {
+    source: "go/etcd-tools",
+    packages: ["go.etcd.io/etcd/server/v3"],
+    renames: { server: "etcd-3.6.8" },
+    tools: ["etcd-3.6.8"],
+    isOnDemand: true,
+  },
   // For the comparison of a salvage with `bbolt surgery`.
   bbolt: {
     source: "go/etcd-tools",

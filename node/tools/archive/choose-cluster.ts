@@ -167,8 +167,9 @@ async function restoreOf(
   if (restoredFrom !== undefined || local === undefined || ranges.length === 0) return { restoredFrom };
   const stored = await local.storedOrigin(stop);
   // Every later snapshot of the restored cluster has the record too, so it is true only of the first timeline with it.
-  const isUsed = ({ record: { parent } }: RangeState) =>
-    typeof parent === "object" && parent?.restoreId === stored?.directory;
+  const isUsed = ({ record: { parent, members } }: RangeState) =>
+    (typeof parent === "object" && parent?.restoreId === stored?.directory) ||
+    members.some((member) => member.endsWith(`:${stored?.directory}`));
   if (stored === undefined || ranges.some(isUsed)) return {};
   return { restoredFrom: stored.restoredFrom, restoreId: stored.directory };
 }

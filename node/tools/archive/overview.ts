@@ -69,11 +69,11 @@ export function isBlocking({ bases }: RangeState, { sequence }: Damage): boolean
   return sequence === undefined || sequence >= (bases.at(-1)?.sequence ?? 0);
 }
 
-/** Returns the highest revision on any timeline, or 0. */
+/** Returns the highest revision on any timeline, or 0. For an archive of a busy etcd, this is an upper bound. */
 export function highestRevisionOf({ ranges }: Overview): number {
   return Math.max(
     0,
-    ...ranges.flatMap(({ tail, spans }) => [tail?.lastMark?.revision ?? 0, spans.at(-1)?.lastRevision ?? 0]),
+    ...ranges.flatMap(({ tail, spans }) => [tail?.lastMark?.revision ?? 0, spans.at(-1)?.revisionMax ?? 0]),
   );
 }
 

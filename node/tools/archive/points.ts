@@ -220,7 +220,7 @@ async function atRevision(
 ): Promise<Matches> {
   const bounds = {
     starts: ({ span }: Row) => span.firstRevision <= revision,
-    ends: ({ span }: Row) => revision <= span.lastRevision,
+    ends: ({ span }: Row) => revision <= span.revisionMax,
   };
   const matching = rows.filter((row) => bounds.starts(row) && bounds.ends(row));
   const ambiguity = ambiguityText(overview, rows, bounds);

@@ -91,7 +91,9 @@ export async function withReplay<T>(
     const isAtEnd = () =>
       end.index === undefined ? replay.store.currentRevision >= end.revision : replay.index >= end.index;
     let isDone = isAtEnd();
+    let isFromWal = false;
     for await (const segment of isDone ? [] : archive.segmentsAfter(range, base, lastSequence)) {
+      isFromWal = segment.header.wal !== undefined;
       if (segment.header.lastIndex <= replay.index) continue;
       const name = names.segment(range.number, segment.header.sequence);
       await needSpace(segment.header.entryBytes);
@@ -101,6 +103,10 @@ export async function withReplay<T>(
         `replayed ${replay.index - base.mark.index} entries, up to revision ${replay.store.currentRevision}`,
       );
       if (isDone) break;
+    }
+    if (!isDone && isFromWal && end.revision !== undefined) {
+      const last = `range ${range.number} ends with revision ${replay.store.currentRevision}`;
+      throw new ArchiveError(`the archive does not hold revision ${end.revision}: ${last}`);
     }
     if (!isDone) throw new ArchiveError(`${names.segment(range.number, lastSequence + 1)} is missing`);
     return use(replay);

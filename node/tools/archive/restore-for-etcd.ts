@@ -5,15 +5,15 @@ import { Members } from "../../core/membership/members.ts";
 import { writeDurableState } from "../../core/replica/durable-state.ts";
 import { etcdStorePath } from "../../datadir/etcd-store.ts";
 import type { Backend, Bucket } from "../../lib/backend.ts";
-import { emptyBytes, utf8 } from "../../lib/bytes.ts";
+import { emptyBytes } from "../../lib/bytes.ts";
 import { ensureDir, nodeDisk } from "../../storage/disk.ts";
 import { writeBuckets, writeNewFile } from "../datadir/export-data-dir.ts";
 import { hashRootPassword, setRootPassword } from "../datadir/root-password.ts";
 import { createDataDir, firstStateOf, type RestoreOptions } from "../datadir/snapshot-restore.ts";
-import { storedOriginKey } from "../datadir/stored-origin.ts";
+import { storeOrigin } from "../datadir/stored-origin.ts";
 import type { Overview } from "./overview.ts";
 import { type RestoreJob, withReplay } from "./replay.ts";
-import { type Ancestry, backupOf, bumpRevisionOf, type RestoreResult, resultOf } from "./restore.ts";
+import { type Ancestry, bumpRevisionOf, originOf, type RestoreResult, resultOf } from "./restore.ts";
 
 /** Whether any part of the archive was read from etcd, which cannot start on etcdlike's layout. */
 export function hasEtcdSource({ ranges }: Overview): boolean {
@@ -33,6 +33,8 @@ export function restoreForEtcd(
     const { backend } = replay;
     const result = resultOf(replay, job.point);
     await createDataDir(options, async (memberDir, cluster) => {
+      const origin = originOf(replay, ancestry);
+      storeOrigin(backend, origin);
       bumpRevisionOf(replay, bumpRevision);
       if (rootPassword !== undefined && !setRootPassword(backend, await hashRootPassword(rootPassword)))
         log.warn("the archive has no user root, so no password was set");
@@ -41,11 +43,10 @@ export function restoreForEtcd(
       const members = new Members(backend);
       for (const member of cluster.members) members.add(member);
       writeDurableState(backend, firstStateOf(cluster));
-      backend.delete("meta", utf8(storedOriginKey));
       ensureDir(nodeDisk, `${memberDir}/snap`);
       writeNewFile(nodeDisk, etcdStorePath(memberDir), (file) => writeBuckets(backend, file));
       nodeDisk.fsyncDir(`${memberDir}/snap`);
-      return backupOf(replay, ancestry);
+      return origin;
     });
     return result;
   });

@@ -10,7 +10,8 @@ import type { Store } from "../../core/mvcc/store.ts";
 import { assert, must } from "../../lib/assert.ts";
 import { hexId } from "../../lib/ids.ts";
 import { nodeDisk, withoutSyncs } from "../../storage/disk.ts";
-import type { Backup } from "../../wire/rpc.ts";
+import { newOrigin } from "../../storage/origin.ts";
+import type { Backup, Origin } from "../../wire/rpc.ts";
 import { writeBuckets, writeNewFile } from "../datadir/export-data-dir.ts";
 import { storeOrigin } from "../datadir/stored-origin.ts";
 import { loginProblemOf } from "../snapshot/login-check.ts";
@@ -51,7 +52,7 @@ export async function restoreToSnapshot(
     await replay.complete();
     onProgress("writing the snapshot");
     if (standalone !== undefined) {
-      storeOrigin(replay.backend, backupOf(replay, standalone.ancestry));
+      storeOrigin(replay.backend, originOf(replay, standalone.ancestry));
       bumpRevisionOf(replay, standalone.bumpRevision);
     }
     writeNewFile(withoutSyncs(nodeDisk), path, (file) => writeBuckets(replay.backend, file));
@@ -109,8 +110,13 @@ export function resultOf(replay: Replay, point: Point): RestoreResult {
   return { ...restoredStateOf(replay, point), memberCount: replay.memberIds.size };
 }
 
-export function backupOf({ memberIds, index, store }: Replay, ancestry: Ancestry): Backup {
-  return { members: [...memberIds].map(hexId), index, revision: store.currentRevision, ...ancestry };
+export function originOf({ memberIds, index, store }: Replay, ancestry: Ancestry): Origin {
+  return newOrigin({
+    members: [...memberIds].map(hexId),
+    index,
+    revision: store.currentRevision,
+    ...ancestry,
+  });
 }
 
 /** Raises the revision in the replay's backend, and marks it as compacted. Its store must not be used afterwards. */

@@ -39,6 +39,8 @@ export interface Span {
   readonly lastIndex: number;
   readonly firstRevision: number;
   readonly lastRevision: number;
+  /** The span has no higher revision. This is above `lastRevision` if that is a lower bound, which only a replay can resolve. */
+  readonly revisionMax: number;
   /** The number of keys at the end of the span, if known. */
   readonly keyCount: number | null;
   readonly coveredMs: number;
@@ -139,6 +141,7 @@ async function spanOf(
       ...{ bases: [base], lastSequence: base.sequence - 1, lastIndex: mark.index, times: [baseOnly(end)] },
       firstRevision: mark.revision,
       lastRevision: mark.revision,
+      revisionMax: mark.revision,
       keyCount: null,
       coveredMs: base.coveredMs,
     };
@@ -157,12 +160,19 @@ async function spanOf(
   }
   const outside = bases.findIndex((one) => one.sequence > end.sequence + 1 || one.mark.index > end.lastIndex);
   const inside = bases.slice(0, outside < 0 ? undefined : outside);
+  const lastRevision = Math.max(revisionOf(end), ...inside.map((one) => one.mark.revision));
+  const isLowerBound =
+    end.lastMark?.isLowerBound || (end.wal !== undefined && (end.lastMark?.index ?? 0) < end.lastIndex);
+  // Each entry after the newest base snapshot creates at most one revision.
+  const newest = inside.at(-1)?.mark ?? mark;
+  const revisionMax = isLowerBound ? newest.revision + end.lastIndex - newest.index : lastRevision;
   return {
     ...{ bases: inside, lastSequence: end.sequence, lastIndex: end.lastIndex, keyCount: end.keyCount },
     firstRevision: mark.revision,
     coveredMs: end.coveredMs,
     times: times.length > 0 ? times : [baseOnly(0)],
-    lastRevision: Math.max(revisionOf(end), ...inside.map((one) => one.mark.revision)),
+    lastRevision,
+    revisionMax,
   };
 }
 

@@ -31,12 +31,12 @@ import { restoringPath } from "../../storage/data-dir.ts";
 import { ensureDir, nodeDisk } from "../../storage/disk.ts";
 import { runSteps } from "../../storage/disk-steps.ts";
 import { buildGeneration } from "../../storage/lmdb/build-generation.ts";
-import { writeOrigin } from "../../storage/origin.ts";
+import { newOrigin, writeOrigin } from "../../storage/origin.ts";
 import { createLog, saveSnapshot, walOptions } from "../../storage/wal/open-log.ts";
 import { Wal } from "../../storage/wal/wal.ts";
 import type { ConfState, Entry } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
-import type { Backup } from "../../wire/rpc.ts";
+import type { Origin } from "../../wire/rpc.ts";
 import { rejectStale, withSnapshot } from "./open-snapshot.ts";
 import { hashRootPassword, setRootPassword } from "./root-password.ts";
 import { storedOriginKey } from "./stored-origin.ts";
@@ -106,7 +106,7 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<number> 
       const revision = await buildStore(reader, memberDir, cluster, options);
       const { index, memberIds } = summaryOf(contentsOfBolt(reader));
       const { range = "", lineage = [], directories = [] } = options;
-      return { members: [...memberIds, ...directories], index, revision, range, lineage };
+      return newOrigin({ members: [...memberIds, ...directories], index, revision, range, lineage });
     });
     return [...reader.records("members")].length;
   });
@@ -202,12 +202,12 @@ function textAt(reader: BoltReader, bucket: Bucket, name: string): string | unde
 }
 
 /**
- * Creates a member's data directory. `writeStore` puts the store into the directory that becomes `member`, and returns the
- * backup that it holds. On failure, leaves no files.
+ * Creates a member's data directory. `writeStore` puts the store into the directory that becomes `member`, and returns
+ * its origin. On failure, leaves no files.
  */
 export async function createDataDir(
   options: Omit<RestoreOptions, "path">,
-  writeStore: (memberDir: string, cluster: NewCluster) => Promise<Backup>,
+  writeStore: (memberDir: string, cluster: NewCluster) => Promise<Origin>,
 ): Promise<void> {
   const { dataDir, walDir } = options;
   const cluster = await newCluster(options);

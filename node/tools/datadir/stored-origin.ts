@@ -1,17 +1,15 @@
-// The origin of a snapshot file that `archive restore --out` has written. etcdutl creates no member/origin, so the same
-// message is stored in the bucket `meta`, which etcdutl and a defragmentation keep. Its random ID names the restore.
+// The origin in a store that `archive restore` has written for etcd. Neither etcdutl nor a joining member creates a
+// member/origin, so the same message is also in the bucket `meta`. Its random ID names the restore.
 
-import { randomBytes } from "node:crypto";
 import type { Backend } from "../../lib/backend.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { WireError } from "../../wire/error.ts";
-import type { Backup, Origin } from "../../wire/rpc.ts";
+import type { Origin } from "../../wire/rpc.ts";
 
 export const storedOriginKey = "etcdlikeOrigin";
 
-export function storeOrigin(backend: Pick<Backend, "put">, restoredFrom: Backup): void {
-  const origin = { directory: randomBytes(16).toString("hex"), restoredFrom };
+export function storeOrigin(backend: Pick<Backend, "put">, origin: Origin): void {
   backend.put("meta", utf8(storedOriginKey), codecs.Origin.encode(origin));
 }
 

@@ -28,6 +28,10 @@ const finalized = { metadata: { finalizers: ["example.com/cleanup"] } };
 const newer = { metadata: { uid: "newer" } };
 const replicaSet = object("replicasets/web", { owners: ["deployments/web"] });
 const pod = object("pods/web", { owners: ["replicasets/web"] });
+const statefulSet = (name: string, replicas: number, whenScaled: string) =>
+  object(`statefulsets/${name}`, {
+    spec: { replicas, persistentVolumeClaimRetentionPolicy: { whenScaled } },
+  });
 
 const cases: readonly (readonly [string, Situation, string])[] = [
   [
@@ -137,6 +141,14 @@ const cases: readonly (readonly [string, Situation, string])[] = [
       obstacles: { "deployments/shop/web": "an obstacle" },
     },
     "skip skip skip",
+  ],
+  [
+    "does not scale in a StatefulSet that would delete PVCs",
+    {
+      old: [statefulSet("a", 1, "Delete"), statefulSet("b", 1, "Retain"), statefulSet("c", 3, "Delete")],
+      now: [statefulSet("a", 2, "Retain"), statefulSet("b", 2, "Delete"), statefulSet("c", 2, "Delete")],
+    },
+    "skip change change",
   ],
   [
     "puts back an object that has one of its owners",

@@ -72,8 +72,16 @@ function compare(pair: Pair, isExplicit: boolean): Decision {
     if (id.path === "persistentvolumeclaims") return { action: "change" };
     return skip("it is being deleted: wait until it is gone, and run the undo again");
   }
+  if (scalesAwayPvcs(old, now))
+    return skip("it had fewer Pods, and deletes the PVCs of the others: scale it with kubectl first");
   if (isExplicit) return { action: "change" };
   return livePaths.includes(id.path) || old.intentHash === now.intentHash ? keep : { action: "change" };
+}
+
+/** Whether the old version of a StatefulSet would remove Pods together with their data. */
+function scalesAwayPvcs({ ordinals: old }: Summary, { ordinals: now }: Summary): boolean {
+  if (old?.deletesPvcs !== true || now === undefined) return false;
+  return now.start < now.end && (now.start < old.start || now.end > old.end);
 }
 
 /** These names end in a hash of the Pod template, so the owner has created an equal copy. Replacing it would restart Pods. */

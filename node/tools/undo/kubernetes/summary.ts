@@ -47,6 +47,10 @@ export interface Summary {
   /** The PersistentVolume of a PVC. */
   readonly volumeName: string;
   readonly isUnfinishedJob: boolean;
+  /** The ordinals of a StatefulSet's Pods, `[start, end)`, and whether it deletes the PVCs of all others. */
+  readonly ordinals:
+    | { readonly start: number; readonly end: number; readonly deletesPvcs: boolean }
+    | undefined;
 }
 
 /** The owners, as GROUP/KIND, that create a missing Pod again. The kubelet does so for the mirror Pods of a Node. */
@@ -83,6 +87,7 @@ export function summaryOf(id: ObjectId, { value, modRevision, lease }: KeyValue)
     addresses: isService ? addressesOf(fieldAt(object, "spec")) : [],
     volumeName: id.path === "persistentvolumeclaims" ? textAt(object, "spec", "volumeName") : "",
     isUnfinishedJob: id.path === "jobs" && object !== undefined && !hasFinished(object),
+    ordinals: id.path === "statefulsets" ? ordinalsOf(fieldAt(object, "spec")) : undefined,
   };
 }
 
@@ -123,6 +128,12 @@ function addressesOf(spec: unknown): readonly string[] {
     ...[...ips].filter((ip) => ip && ip !== "None").map((ip) => `cluster IP ${ip}`),
     ...[...ports].filter(Boolean).map((port) => `node port ${port}`),
   ];
+}
+
+function ordinalsOf(spec: unknown): Summary["ordinals"] {
+  const start = Number(fieldAt(spec, "ordinals", "start") ?? 0);
+  const deletesPvcs = textAt(spec, "persistentVolumeClaimRetentionPolicy", "whenScaled") === "Delete";
+  return { start, end: start + Number(fieldAt(spec, "replicas") ?? 1), deletesPvcs };
 }
 
 function hasFinished(job: object): boolean {

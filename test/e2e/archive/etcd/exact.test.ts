@@ -6,7 +6,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { isFull } from "../../../../node/lib/testing/mode.ts";
 import { etcdctl } from "../../../tools/etcdctl.ts";
-import { bucketsOf, connect, mustRun, put, untilArchived } from "../support.ts";
+import { runCommand } from "../../support/command.ts";
+import { bucketsOf, connect, mustRun, put, stopArchiver, untilArchived } from "../support.ts";
 import { workload } from "../workload.ts";
 import { archiveBeside, etcdTools, restoredEtcd, startEtcd, urlOf } from "./support.ts";
 
@@ -67,4 +68,31 @@ test("under constant writes, a restore by time has no write that was sent after 
     countBefore = count;
     await restored.stop();
   }
+});
+
+test("when etcd dies under constant writes, the last revision in the log can be restored, and no later one", async (t) => {
+  const { cluster, first, dir, location } = await startEtcd(t);
+  const archiver = archiveBeside(t, first, location);
+  await untilArchived([location], 1);
+  const client = connect(t, urlOf(first));
+  const writing = (async () => {
+    for (;;) await put(client, "key", "value");
+  })().catch(() => {});
+  await untilArchived([location], 300);
+  await cluster.kill(first);
+  await writing;
+  await stopArchiver(archiver);
+  const lines = (await mustRun(["archive", "log", location, "-w", "json"])).trim().split("\n");
+  const { revision } = JSON.parse(lines.at(-1) ?? "");
+  const restore = (target: number) =>
+    runCommand([
+      "archive",
+      "restore",
+      location,
+      `--to-revision=${target}`,
+      "--out",
+      join(dir, `${target}.db`),
+    ]);
+  assert.match((await restore(revision)).stdout, new RegExp(`^Restored revision ${revision} `));
+  assert.match((await restore(revision + 1)).stderr, /the archive does not hold revision/);
 });

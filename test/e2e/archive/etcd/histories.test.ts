@@ -15,6 +15,7 @@ import {
   bumpFlags,
   expectRevision,
   keysOf,
+  parentsWith,
   restoredEtcd,
   restoreFlagsOf,
   type Setup,
@@ -22,12 +23,6 @@ import {
   urlOf,
   write,
 } from "./support.ts";
-
-/** Waits for a timeline, and returns the parent of each one. */
-async function parentsWith(location: string, timeline: number): Promise<unknown> {
-  const { ranges } = await statusWhen([location], (status) => status.ranges.at(-1)?.timeline === timeline);
-  return [...new Map(ranges.map((range) => [range.timeline, range.parentTimeline])).values()];
-}
 
 /** Archives a put of "kept" at revision 2, and of "mistake" at revision 3. */
 async function archiveMistake(t: TestContext, { first, location }: Setup) {
@@ -71,6 +66,28 @@ test("three members start on a restore in place, and the archive continues as a 
   const undo = ["undo", "--archive", location, "--timeline=1", "--to-revision=3", "--key=mistake", "--yes"];
   await mustRun([...undo, "--endpoints", urlOf(first)]);
   assert.equal(await etcdctl(urlOf(first), "get", "mistake"), "mistake\n1\n");
+});
+
+test("the archiver of a member that has joined a restored cluster finds the parent too", async (t) => {
+  const setup = await startEtcd(t);
+  const { cluster, first, location } = setup;
+  await stopArchiver(await archiveMistake(t, setup));
+  await cluster.end(first);
+  rmSync(first.dataDir, { recursive: true });
+  await mustRun([
+    "archive",
+    "restore",
+    location,
+    "--to-revision=2",
+    ...bumpFlags,
+    ...restoreFlagsOf(cluster, first),
+  ]);
+  await cluster.run(first, "new");
+  const joined = await cluster.reserve("etcd");
+  await etcdctl(urlOf(first), "member", "add", joined.name, "--peer-urls", joined.peerUrl);
+  await cluster.run(joined, "existing");
+  archiveBeside(t, joined, location);
+  assert.deepEqual(await parentsWith(location, 2), [undefined, 1]);
 });
 
 test("a snapshot from --out keeps its origin through etcdutl, but only for the first timeline", async (t) => {

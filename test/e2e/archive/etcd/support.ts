@@ -11,7 +11,7 @@ import { etcdctl } from "../../../tools/etcdctl.ts";
 import { type Member, start } from "../../../tools/member.ts";
 import { freePorts } from "../../../tools/ports.ts";
 import type { Running } from "../../support/command.ts";
-import { mustRun, startArchiver } from "../support.ts";
+import { mustRun, startArchiver, statusWhen } from "../support.ts";
 
 export const etcdTools = ["etcd-3.5", "etcd", "etcd-3.7"] as const;
 
@@ -102,6 +102,12 @@ export function restoreFlagsOf(cluster: Cluster, member: ClusterMember, dataDir 
     ...["--data-dir", dataDir, "--name", member.name],
     ...["--initial-cluster", initialCluster, "--initial-advertise-peer-urls", member.peerUrl],
   ];
+}
+
+/** Waits for a timeline, and returns the parent of each one. */
+export async function parentsWith(location: string, timeline: number): Promise<unknown> {
+  const { ranges } = await statusWhen([location], (status) => status.ranges.at(-1)?.timeline === timeline);
+  return [...new Map(ranges.map((range) => [range.timeline, range.parentTimeline])).values()];
 }
 
 export const bumpFlags = ["--bump-revision=1000000000", "--mark-compacted"];

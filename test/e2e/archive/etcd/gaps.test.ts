@@ -1,0 +1,65 @@
+// After a gap, no entry shows whether a member has the archived history. Its directory must.
+
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { cpSync, existsSync, renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { eventually } from "../../../../node/lib/testing/eventually.ts";
+import { etcdctl } from "../../../tools/etcdctl.ts";
+import { freePort } from "../../../tools/ports.ts";
+import { connect, mustRun, put, statusWhen, stopArchiver, untilArchived } from "../support.ts";
+import { archiveBeside, gaugeOf, parentsWith, startEtcd, urlOf, write } from "./support.ts";
+
+test("a copied directory continues the archive, but a wiped one is rejected even after its WAL is purged", async (t) => {
+  const flags = ["--snapshot-count=10", "--max-wals=1"];
+  const { cluster, first, location } = await startEtcd(t, { flags, isVerified: false });
+  const original = archiveBeside(t, first, location);
+  await untilArchived([location], await write(urlOf(first), "precious", "1"));
+  await stopArchiver(original);
+  await cluster.end(first);
+  renameSync(first.dataDir, `${first.dataDir}.old`);
+  cpSync(`${first.dataDir}.old`, first.dataDir, { recursive: true });
+  await cluster.run(first, "new");
+  const copied = archiveBeside(t, first, location);
+  const revision = await write(urlOf(first), "precious", "2");
+  assert.equal((await untilArchived([location], revision)).ranges.at(-1)?.timeline, 1);
+  await stopArchiver(copied);
+
+  await cluster.end(first);
+  rmSync(first.dataDir, { recursive: true });
+  await cluster.run(first, "new");
+  const client = connect(t, urlOf(first));
+  for (let i = 0; i < 90; i++) await put(client, "large", randomBytes(750_000).toString("base64"));
+  await cluster.end(first);
+  await cluster.run(first, "new");
+  const firstSegment = join(first.dataDir, "member", "wal", `${"0".repeat(16)}-${"0".repeat(16)}.wal`);
+  await eventually("etcd purges its first segment", () => !existsSync(firstSegment));
+  await archiveBeside(t, first, location).printed("consent with --adopt-cluster");
+  assert.equal((await statusWhen([location], () => true)).ranges.at(-1)?.last.revision, revision);
+});
+
+test("after a gap, a member that was never archived gets a timeline that does not displace the old one", async (t) => {
+  const flags = ["--snapshot-count=10", "--snapshot-catchup-entries=5"];
+  const { cluster, first, location } = await startEtcd(t, { flags });
+  const archiver = archiveBeside(t, first, location);
+  await untilArchived([location], await write(urlOf(first), "a", "1"));
+  await stopArchiver(archiver);
+  const client = connect(t, urlOf(first));
+  for (let i = 0; i < 40; i++) await put(client, "missed", "1");
+  const added = await cluster.reserve("etcd");
+  await etcdctl(urlOf(first), "member", "add", added.name, "--peer-urls", added.peerUrl);
+  await cluster.run(added, "existing");
+  const { memberId } = await client.status();
+  await eventually("the first member is removed", () =>
+    etcdctl(urlOf(added), "member", "remove", memberId).catch(() => ""),
+  );
+  const port = await freePort();
+  archiveBeside(t, added, location, [`--listen=127.0.0.1:${port}`]);
+  assert.deepEqual(await parentsWith(location, 2), [undefined, 1]);
+  assert.match(
+    await mustRun(["archive", "status", location]),
+    /Timeline 1 is a likely, but not a proven, ancestor/,
+  );
+  assert.ok((await gaugeOf(port, "last_gap_timestamp_seconds")) > 0);
+});
