@@ -24,7 +24,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "a member's clock is always trusted",
-    ...{ breaks: "rule 1", file: "source.ts", from: "skewMs: isTrusted ? 0 : lead", to: "skewMs: 0" },
+    ...{ breaks: "rule 1", file: "source.ts", from: "skewMs: isTrusted ? 0 : skewMs", to: "skewMs: 0" },
   },
   {
     name: "entries without times count as written at the member's restart",

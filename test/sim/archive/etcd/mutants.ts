@@ -55,7 +55,12 @@ const bugs: readonly Mutant[] = [
   },
   {
     name: "an unknown entry is archived",
-    ...{ breaks: "rule 6", file: "etcd/wal-source.ts", from: "readEntry(entry);", to: ";" },
+    ...{
+      breaks: "rule 6",
+      file: "etcd/wal-source.ts",
+      from: "return new UnknownEntryError(error.message);",
+      to: "return undefined;",
+    },
   },
   {
     name: "a WAL that is ahead of its member is not stale",
