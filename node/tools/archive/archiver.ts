@@ -293,7 +293,7 @@ export class Archiver {
     const owner = this.#newestRange?.clusterId;
     const other =
       owner === clusterId
-        ? `cluster ${clusterId} has started again empty, or has lost archived writes`
+        ? `cluster ${clusterId} has started again empty, or its history differs from the archived one`
         : `the location belongs to cluster ${owner}`;
     const what = kind === "restored" ? "it is a copy of a cluster that is still being archived here" : other;
     return new Error(

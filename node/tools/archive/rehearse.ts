@@ -5,9 +5,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import {
   type ClusterAccess,
   firstResponding,
+  type MemberClient,
   wholeStoreTimeoutMs,
 } from "../../common/etcd-client/member-client.ts";
 import { hexId } from "../../lib/ids.ts";
+import type { HashKVResponse } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
 import type { StoreSummary } from "../snapshot/verify.ts";
 import type { Archive } from "./archive.ts";
@@ -26,12 +28,9 @@ export async function rehearse(
   workspace: Workspace,
 ): Promise<RestoredState & StoreSummary> {
   workspace.onProgress("asking the cluster for its KV hash");
-  const { client, result: live } = await firstResponding(cluster, (one) =>
-    one.call(services.maintenance.hashKV, { revision: 0 }, wholeStoreTimeoutMs),
-  );
+  const { client, result: live } = await firstResponding(cluster, currentHashOf);
   client.close();
-  // etcd 3.5 has no hash_revision. It hashes the revision in the header.
-  const revision = live.hashRevision || (live.header?.revision ?? 0);
+  const revision = live.hashRevision;
   const timeline = await waitForRevision(
     archive,
     { clusterId: hexId(live.header?.clusterId ?? 0n), revision },
@@ -49,6 +48,17 @@ export async function rehearse(
   throw new ArchiveError(
     `the hash of the restored store at revision ${revision} is ${restored.hash}, but that of the cluster is ${live.hash}`,
   );
+}
+
+async function currentHashOf(client: MemberClient): Promise<HashKVResponse> {
+  const hashAt = (revision: number) =>
+    client.call(services.maintenance.hashKV, { revision }, wholeStoreTimeoutMs);
+  const first = await hashAt(0);
+  if (first.hashRevision > 0) return first;
+  // etcd 3.5 has no hash_revision, and hashes the revision in the header.
+  const hashRevision = first.header?.revision ?? 0;
+  // After a compaction to revision 0, etcd returns the hash that it has cached for that compaction.
+  return { ...(first.compactRevision < 0 ? await hashAt(hashRevision) : first), hashRevision };
 }
 
 /** Waits until the archive has the cluster's revision, and returns the timeline that holds it. */

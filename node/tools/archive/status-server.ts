@@ -30,6 +30,11 @@ const gauges: readonly (readonly [name: string, help: string, value: (state: Arc
     (state) => Number(state.hasUnknownEntry),
   ],
   [
+    "foreign_cluster",
+    "1 if the archiver rejects its cluster, because the archive has another history, otherwise 0.",
+    (state) => Number(state.foreignCluster !== undefined),
+  ],
+  [
     "first_recoverable_timestamp_seconds",
     "First recoverable time, or 0.",
     ({ rows }) => (rows[0]?.first.timeMs ?? 0) / 1000,

@@ -1,5 +1,6 @@
 // Cancels the download of a snapshot that stalls or takes too long. The timers do not depend on the disk or the stream.
 
+import type { Headers } from "../../common/etcd-client/channel.ts";
 import { mebibyte } from "../../lib/memory-limit.ts";
 
 /** The first response waits for a running defragmentation, and etcd holds nothing for the download until then. */
@@ -8,6 +9,8 @@ const firstResponseTimeoutMs = 5 * 60_000;
 const stallTimeoutMs = 15_000;
 /** By default, a download may take a minute, and a second for each MiB. */
 const defaultTimeout = { baseMs: 60_000, msPerMebibyte: 1_000 };
+/** etcd's deadline is later than the timer, whose error says what to change. */
+const serverSlackMs = 5_000;
 /** Node fires a timer with a longer delay at once. */
 const timerMsMax = 2 ** 31 - 1;
 
@@ -59,9 +62,19 @@ export class DownloadDeadline {
     clearTimeout(this.#totalTimer);
   }
 
-  #startTotalTimer(sizeBytes: number): NodeJS.Timeout {
+  /** Returns the header with which etcd ends the stream by itself, because no timer runs in a suspended process. */
+  headersFor(expectedBytes: number): Headers {
+    const timeoutMs = Math.min(this.#timeoutMsFor(expectedBytes), timerMsMax) + serverSlackMs;
+    return { "grpc-timeout": `${Math.ceil(timeoutMs / 1000)}S` };
+  }
+
+  #timeoutMsFor(sizeBytes: number): number {
     const { baseMs, msPerMebibyte } = defaultTimeout;
-    const timeoutMs = this.#options.timeoutMs ?? baseMs + Math.ceil(sizeBytes / mebibyte) * msPerMebibyte;
+    return this.#options.timeoutMs ?? baseMs + Math.ceil(sizeBytes / mebibyte) * msPerMebibyte;
+  }
+
+  #startTotalTimer(sizeBytes: number): NodeJS.Timeout {
+    const timeoutMs = this.#timeoutMsFor(sizeBytes);
     const slow = `the network or the disk of ${this.#options.scratchDir} (--scratch-dir) is too slow`;
     const reason = `${slow} for ${sizeBytes} bytes in ${timeoutMs / 1000} s`;
     return setTimeout(() => this.#expire(reason), Math.min(timeoutMs, timerMsMax));

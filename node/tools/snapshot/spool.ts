@@ -70,7 +70,7 @@ export async function spoolSnapshot(client: SnapshotClient, options: SpoolOption
   try {
     const file = await onDisk(creating);
     await onDisk(file.checkSpace(expectedBytes));
-    return spooled(file, await download(client, { file, deadline, onDisk }));
+    return spooled(file, await download(client, { file, deadline, onDisk, expectedBytes }));
   } catch (error) {
     // The file may still be opening. If that fails, there is nothing to close.
     creating.then((file) => file.close()).catch(() => {});
@@ -88,11 +88,15 @@ export async function spoolSnapshot(client: SnapshotClient, options: SpoolOption
 interface Download {
   readonly file: ScratchFile;
   readonly deadline: DownloadDeadline;
+  readonly expectedBytes: number;
   readonly onDisk: (work: Promise<void>) => Promise<void>;
 }
 
 /** Returns the number of bytes written. Leaving the loop in any way cancels the request. */
-async function download(client: SnapshotClient, { file, deadline, onDisk }: Download): Promise<number> {
+async function download(
+  client: SnapshotClient,
+  { file, deadline, onDisk, expectedBytes }: Download,
+): Promise<number> {
   const checksum = new TrailingChecksum();
   const garbage = new GarbageLimit(garbageBytesMax);
   let unwritten: Uint8Array[] = [];
@@ -104,7 +108,14 @@ async function download(client: SnapshotClient, { file, deadline, onDisk }: Down
     [unwritten, writtenBytes] = [[], receivedBytes];
     garbage.check();
   };
-  for await (const response of client.stream(services.maintenance.snapshot, {}, deadline.signal)) {
+  const headers = deadline.headersFor(expectedBytes);
+  for await (const response of client.stream(
+    services.maintenance.snapshot,
+    {},
+    deadline.signal,
+    [],
+    headers,
+  )) {
     const { blob, remainingBytes } = response;
     receivedBytes += blob.length;
     deadline.noteResponse({ receivedBytes, remainingBytes });

@@ -200,3 +200,18 @@ test("the commands for data directories create nothing in that of a running etcd
   assert.deepEqual([namesOf(), statSync(db).ino], [before, inode]);
   await etcdctl(etcd, "put", "a", "2");
 });
+
+for (const tool of ["etcd-3.5", "etcd"]) {
+  test(`${tool} ends the snapshot of a suspended upload by itself`, async (t) => {
+    const [{ etcd, expectUnharmed }, dir, disk] = [await halfFullEtcd(t, tool), scratchDir(t), hungDisk(t)];
+    const args = [join(dir, "one.db"), "--scratch-dir", join(dir, "member"), "--snapshot-timeout=5s"];
+    // The hung disk keeps the download from ending before the signal arrives.
+    const upload = startUpload(t, etcd, args, { ...disk.env, HUNG_DISK_CALL: "write" });
+    disk.hang(upload.child.pid);
+    await eventually(async () => (await metricOf(etcd, callsOf("started", "Snapshot"))) > 0);
+    upload.child.kill("SIGSTOP");
+    assert.equal(await metricOf(etcd, callsOf("handled", "Snapshot")), 0);
+    await eventually(async () => (await metricOf(etcd, callsOf("handled", "Snapshot"))) > 0);
+    await expectUnharmed();
+  });
+}

@@ -35,7 +35,11 @@ test("a copied directory continues the archive, but a wiped one is rejected even
   await cluster.run(first, "new");
   const firstSegment = join(first.dataDir, "member", "wal", `${"0".repeat(16)}-${"0".repeat(16)}.wal`);
   await eventually("etcd purges its first segment", () => !existsSync(firstSegment));
-  await archiveBeside(t, first, location).printed("consent with --adopt-cluster");
+  const port = await freePort();
+  await archiveBeside(t, first, location, [`--listen=127.0.0.1:${port}`]).printed(
+    "consent with --adopt-cluster",
+  );
+  assert.equal(await gaugeOf(port, "foreign_cluster"), 1);
   assert.equal((await statusWhen([location], () => true)).ranges.at(-1)?.last.revision, revision);
 });
 

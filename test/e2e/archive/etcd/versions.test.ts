@@ -169,3 +169,14 @@ test("the archiver warns of a write to the v2 store of etcd 3.5", async (t) => {
   await fetch(`${urlOf(first)}/v2/keys/config?value=1`, { method: "PUT" });
   await archiver.printed("a client writes to etcd's v2 store");
 });
+
+for (const tool of etcdTools) {
+  test(`a rehearsal compares the current revision of ${tool} after a compaction to revision 0`, async (t) => {
+    const { first, location } = await startEtcd(t, { tool });
+    archiveBeside(t, first, location);
+    await untilArchived([location], 1);
+    await etcdctlLines(urlOf(first), ["put a 1", "compact 0 --physical", "put b 1"]);
+    const result = await mustRun(["archive", "rehearse", location, "--endpoints", urlOf(first), "--check"]);
+    assert.equal(JSON.parse(result).verification.revision, 3);
+  });
+}
