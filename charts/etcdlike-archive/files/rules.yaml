@@ -44,6 +44,14 @@ groups:
         annotations:
           summary: "The etcd archive {{ $labels.namespace }}/{{ $labels.archive }} has stopped at an unknown entry"
           description: "etcd has written an entry that this release of etcdlike does not understand. Later writes are not archived."
+      - alert: EtcdArchiveOtherHistory
+        expr: "max by (namespace, archive, node) (etcdlike_archive_foreign_cluster) == 1"
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The etcd member on {{ $labels.node }} does not continue its archive"
+          description: "The member's history differs from the archived one, so its writes are not archived."
       - alert: EtcdArchiversDown
         expr: "absent(up == 1)"
         for: 5m
