@@ -79,7 +79,7 @@ test("a suite that runs a bundled program depends on all of that program's sourc
 /** Returns the programs and test files that a suite runs, and everything that they import. */
 function codeRunBy({ name, command }: Suite): ReadonlySet<string> {
   const [, program = "", ...args] = command.split(" ");
-  const parts = args.filter((word) => !word.startsWith("-"));
+  const parts = args.filter((word, i) => !word.startsWith("-") && args[i - 1] !== "--except");
   const isSelected = (file: string) =>
     name === "test"
       ? /^(node\/|operator\/|test\/(sim\/|chaos\/|damage\/|soak\/|[^/]+$))/.test(file)

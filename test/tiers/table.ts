@@ -313,7 +313,7 @@ const release: readonly Omit<Suite, "tier">[] = [
     name: "e2e",
     checks:
       "Real members, alone and with etcd members, with etcdctl, client libraries, a browser, S3 and Patroni.",
-    command: "node test/e2e/main.ts",
+    command: "node test/e2e/main.ts --except archive/etcd/",
     minutes: 28,
     covers: [
       ...operator,
@@ -450,6 +450,14 @@ const nightly: readonly Omit<Suite, "tier">[] = [
     minutes: 10,
     covers: member,
     needs: ["Go"],
+  },
+  {
+    name: "etcd-archive",
+    checks: "Archives of real etcd members, through elections, snapshots, purges, restores and upgrades.",
+    command: "node test/e2e/main.ts archive/etcd/",
+    minutes: 8,
+    covers: [...member, "test/e2e/"],
+    needs: ["Go", "root"],
   },
   {
     name: "range-stream",
