@@ -15,6 +15,7 @@ import { serviceConnection } from "./connection.ts";
 import { etcdFlags, etcdMemberOf } from "./etcd/flags.ts";
 import { WalSource } from "./etcd/wal-source.ts";
 import { withArchive } from "./flags.ts";
+import { limitMemory } from "./memory.ts";
 import { serveStatus } from "./status-server.ts";
 
 /** After a signal, the archiver has this long to store its buffered entries. Kubernetes' grace period is 30 s. */
@@ -52,6 +53,7 @@ export const run = withArchive({
     // Fail at startup on a malformed endpoint or an unreadable certificate, instead of retrying.
     for (const endpoint of endpoints) new MemberClient(endpoint, access).close();
     void warnOfSeparateClusters(context, connection);
+    limitMemory();
     const ending = Promise.withResolvers<Error | undefined>();
     const time = { ...realClock, wallMs: Date.now };
     const etcd = etcdMemberOf(given, connection, time);

@@ -20,7 +20,7 @@ import {
   S3Client,
   UploadPartCommand,
 } from "@aws-sdk/client-s3";
-import { concatBytes } from "../../lib/bytes.ts";
+import { emptyBytes } from "../../lib/bytes.ts";
 import { Agent } from "../../lib/net/node-http.ts";
 import { withExpectContinue } from "./expect-continue.ts";
 import {
@@ -399,23 +399,27 @@ async function* abortable(parts: AsyncGenerator<Uint8Array>, stop: AbortSignal):
   }
 }
 
-/** Regroups chunks into parts of `partBytes`; the last part may be shorter. */
+/** Regroups chunks into parts of `partBytes`; the last part may be shorter. Each part overwrites the one before it. */
 async function* partsOf(chunks: Chunks): AsyncGenerator<Uint8Array> {
-  let buffered: Uint8Array[] = [];
+  let buffer: Uint8Array = emptyBytes;
   let bytes = 0;
   for await (const chunk of chunks) {
-    let rest = chunk;
-    while (bytes + rest.length >= partBytes) {
-      const fitting = partBytes - bytes;
-      yield concatBytes([...buffered, rest.subarray(0, fitting)]);
-      rest = rest.subarray(fitting);
-      buffered = [];
+    for (let rest = chunk; rest.length > 0;) {
+      const count = Math.min(rest.length, partBytes - bytes);
+      if (bytes + count > buffer.length) {
+        // Most artifacts are one small chunk.
+        const larger = Buffer.allocUnsafeSlow(bytes === 0 ? count : partBytes);
+        larger.set(buffer.subarray(0, bytes));
+        buffer = larger;
+      }
+      buffer.set(rest.subarray(0, count), bytes);
+      [rest, bytes] = [rest.subarray(count), bytes + count];
+      if (bytes < partBytes) continue;
+      yield buffer;
       bytes = 0;
     }
-    if (rest.length > 0) buffered.push(rest);
-    bytes += rest.length;
   }
-  if (bytes > 0) yield concatBytes(buffered);
+  if (bytes > 0) yield buffer.subarray(0, bytes);
 }
 
 interface HttpResponse {
