@@ -6,8 +6,8 @@
 // store, read-ahead makes every miss slower and evicts the key index, so it is turned off.
 
 import { readFileSync, realpathSync, statSync } from "node:fs";
+import { dropPages, stopReadAhead } from "../../lib/memory/allocator.ts";
 import { exceedsMemory, mebibyte } from "../../lib/memory-limit.ts";
-import { dropPages, stopReadAhead } from "./allocator.ts";
 
 /**
  * The growth of the file-backed RSS that starts a sweep, which drops all of the store's pages from the RSS. The

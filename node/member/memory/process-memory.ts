@@ -1,6 +1,7 @@
 // The memory policy's access to V8, the C library and the kernel. All sizes are in bytes.
 
 import { getHeapStatistics } from "node:v8";
+import { returnFreedMemory, unmapLargeBuffers } from "../../lib/memory/allocator.ts";
 import {
   aggressiveGc,
   boundYoungGeneration,
@@ -12,7 +13,6 @@ import {
 } from "../../lib/memory/garbage.ts";
 import { memoryLimitBytes } from "../../lib/memory-limit.ts";
 import { threadBusyMs } from "../thread-load.ts";
-import { returnFreedMemory, unmapLargeBuffers } from "./allocator.ts";
 import { MappedPages } from "./mapped-pages.ts";
 
 export type ProcessMemory = ReturnType<typeof processMemory>;

@@ -11,7 +11,7 @@ import { isAfterGap, lastRangesOf } from "./lineage.ts";
 import { OtherWriters, type Writers } from "./other-writers.ts";
 import { damageOf, type Overview, overviewOf, type Row, rowsOf } from "./overview.ts";
 import { writeSettleMs } from "./range-writer.ts";
-import { type ArchiveSettings, type Component, runSession, type Session } from "./session.ts";
+import { type ArchiveSettings, type BaseNeeds, type Component, runSession, type Session } from "./session.ts";
 import { EntrySource, isRejectedLogin, membersOf, type SourceOptions } from "./source.ts";
 import type { ListScope } from "./spans.ts";
 import { type ClockOffset, clockLeadMs, clockToleranceMs, offsetOf, sleep } from "./time.ts";
@@ -64,7 +64,7 @@ export class Archiver {
   readonly #source: EntrySource;
   readonly #problems = new Map<Component, { readonly text: string; readonly loggedMs: number }>();
   readonly #startedMs: number;
-  readonly #needs = { base: false };
+  readonly #needs: BaseNeeds = { base: false };
   #unknownEntry: UnknownEntryError | undefined;
   /** The ID of the last range that this process has created. */
   #ownRangeId: string | undefined;

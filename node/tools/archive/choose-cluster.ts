@@ -151,8 +151,9 @@ async function candidateOf(
   }
   const isOwnMember = restoredFrom !== undefined && hasMemberOf(restoredFrom, ranges);
   const isOwnId = [member.clusterId, unknownCluster].includes(lastRanges[0]?.record.clusterId ?? "");
-  const isRestored =
-    restoredFrom !== undefined || looksRestored({ index: member.lastIndex, revision: member.revision });
+  // The index must be from the same moment as the revision.
+  const index = member.wal?.commitIndex ?? member.lastIndex;
+  const isRestored = restoredFrom !== undefined || looksRestored({ index, revision: member.revision });
   return { kind: isOwnMember || (isOwnId && isRestored) ? "unproven" : "foreign", member };
 }
 

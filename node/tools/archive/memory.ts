@@ -1,8 +1,8 @@
 // Keeps the memory of a running archiver near what it uses. It allocates buffers of all sizes at the rate of the cluster's
 // writes, and neither V8 nor malloc would return them before a small container is full.
 
+import { returnFreedMemory, unmapLargeBuffers } from "../../lib/memory/allocator.ts";
 import { GarbageLimit } from "../../lib/memory/garbage.ts";
-import { returnFreedMemory, unmapLargeBuffers } from "../../member/memory/allocator.ts";
 
 const checkIntervalMs = 250;
 const checksPerTrim = 20;

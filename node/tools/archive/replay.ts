@@ -70,9 +70,26 @@ export interface ReplayedEntry {
  * `onRevision` can stop the replay early by returning true.
  */
 export async function withReplay<T>(
-  { archive, point, workspace }: RestoreJob,
+  job: RestoreJob,
   use: (replay: Replay) => T | Promise<T>,
   onRevision?: (replayed: ReplayedEntry) => boolean,
+): Promise<T> {
+  try {
+    return await replayTo(job, use, onRevision);
+  } catch (error) {
+    // Retention deletes a base snapshot's record before its other files.
+    const record = job.archive.at(names.base(job.point.range.number, job.point.base));
+    if (!(error instanceof ArchiveError) || (await record.exists())) throw error;
+    const advice =
+      "Its base snapshot was deleted while the command ran, as retention does: run the command again";
+    throw new ArchiveError(`${error.message}. ${advice}`, { cause: error });
+  }
+}
+
+async function replayTo<T>(
+  { archive, point, workspace }: RestoreJob,
+  use: (replay: Replay) => T | Promise<T>,
+  onRevision: ((replayed: ReplayedEntry) => boolean) | undefined,
 ): Promise<T> {
   const { range, base, lastSequence, end } = point;
   const { identities, onProgress } = workspace;

@@ -27,6 +27,8 @@ import { sleep, type Time } from "./time.ts";
 const baseBackoffMs = { first: 1_000, max: 300_000 };
 /** How often an archiver that waits for its turn looks for another archiver's base snapshot. */
 const turnCheckMs = 5_000;
+/** The time that a rolling update of the archivers gets, in segment intervals: 10 minutes by default. */
+const rollingUpdateSegments = 200;
 const minuteMs = 60_000;
 const pruneIntervalMs = 60 * minuteMs;
 /** With the default segment interval, the archive is checked once a minute, and every fifth check lists a day's segments. */
@@ -52,6 +54,15 @@ export interface Session {
   readonly writer: RangeWriter;
 }
 
+/** The reasons for a base snapshot that outlast a session. */
+export interface BaseNeeds {
+  /** Requests a base snapshot immediately. */
+  base: boolean;
+  /** Requests one at this monotonic time. */
+  laterBaseMs?: number | undefined;
+  hasComparedSettings?: boolean;
+}
+
 export interface SessionOptions extends ArchiveSettings {
   readonly source: EntrySource;
   readonly isExclusive: boolean;
@@ -65,8 +76,7 @@ export interface SessionOptions extends ArchiveSettings {
   /** Reports that a part of the archiver has failed or, if `error` is undefined, has recovered. */
   readonly report: (part: Component, error: Error | undefined) => void;
   readonly withRetry: <T>(request: () => Promise<T>) => Promise<T>;
-  /** `base` is set to request a base snapshot immediately. The archiver shares this object across sessions. */
-  readonly needs: { base: boolean };
+  readonly needs: BaseNeeds;
   /** Whether this process has created the range. */
   readonly isOwnRange: boolean;
   /** Returns whether this host's clock agrees with the storage's. Only a local member needs that. */
@@ -194,8 +204,18 @@ async function takeBases(context: Context): Promise<never> {
     base.encryption === packedBy(packing).encryption &&
     `${base.recipients}` === `${packing.recipients}`;
   // Compare the settings only at startup, or two archivers with different settings would take snapshots forever.
-  needs.base ||= !hasSettings(state()?.bases.at(-1));
+  if (!needs.hasComparedSettings) {
+    const newest = state()?.bases.at(-1);
+    needs.base ||= !hasSettings(newest);
+    // In a rolling update, the other archivers of etcd go on with the old keys for a while after this one's base snapshot.
+    const hasNewKeys = newest !== undefined && `${newest.recipients}` !== `${packing.recipients}`;
+    if (hasNewKeys && context.source.local !== undefined)
+      needs.laterBaseMs = time.nowMs() + rollingUpdateSegments * context.segmentIntervalMs;
+    needs.hasComparedSettings = true;
+  }
   for (let failures = 0; ;) {
+    if (time.nowMs() >= (needs.laterBaseMs ?? Number.POSITIVE_INFINITY))
+      [needs.base, needs.laterBaseMs] = [true, undefined];
     // Reread the overview when a new clock period starts, because the archiver's lag is computed from it.
     if ((state()?.tail ?? writer.tail).period?.sequence !== writer.tail.period?.sequence)
       await context.withRetry(() => context.refresh("end"));

@@ -67,3 +67,19 @@ test("after a gap, a member that was never archived gets a timeline that does no
   );
   assert.ok((await gaugeOf(port, "last_gap_timestamp_seconds")) > 0);
 });
+
+test("a wiped cluster stays rejected while it takes large writes", async (t) => {
+  const { cluster, first, location } = await startEtcd(t, { isVerified: false });
+  const original = archiveBeside(t, first, location);
+  await untilArchived([location], await write(urlOf(first), "precious", "1"));
+  await stopArchiver(original);
+  await cluster.end(first);
+  rmSync(first.dataDir, { recursive: true });
+  await cluster.run(first, "new");
+  const archiver = archiveBeside(t, first, location);
+  await archiver.printed("consent with --adopt-cluster");
+  const client = connect(t, urlOf(first));
+  const value = randomBytes(450_000).toString("base64");
+  for (let i = 0; i < 300; i++) await put(client, "large", value);
+  assert.doesNotMatch(archiver.stderr, /starting a new/);
+});

@@ -33,6 +33,21 @@ async function archiveMistake(t: TestContext, { first, location }: Setup) {
   return archiver;
 }
 
+/** Kills the member, and starts it on a restore of revision 2 in another directory. The old directory stays. */
+async function restoreElsewhere({ cluster, first, dir, location }: Setup): Promise<void> {
+  await cluster.kill(first);
+  const restored: ClusterMember = { ...first, dataDir: join(dir, "restored") };
+  await mustRun([
+    "archive",
+    "restore",
+    location,
+    "--to-revision=2",
+    ...bumpFlags,
+    ...restoreFlagsOf(cluster, restored),
+  ]);
+  await cluster.run(restored, "new");
+}
+
 test("three members start on a restore in place, and the archive continues as a descendant", async (t) => {
   const setup = await startEtcd(t, { count: 3 });
   const { cluster, first, location } = setup;
@@ -125,20 +140,10 @@ test("a snapshot from --out keeps its origin through etcdutl, but only for the f
 for (const moreWrites of [0, 2, 10]) {
   test(`the old WAL is not archived beside a restored member that has taken ${moreWrites} writes`, async (t) => {
     const setup = await startEtcd(t);
-    const { cluster, first, dir, location } = setup;
+    const { first, location } = setup;
     await stopArchiver(await archiveMistake(t, setup));
     await write(urlOf(first), "not-archived", "1");
-    await cluster.kill(first);
-    const restored: ClusterMember = { ...first, dataDir: join(dir, "restored") };
-    await mustRun([
-      "archive",
-      "restore",
-      location,
-      "--to-revision=2",
-      ...bumpFlags,
-      ...restoreFlagsOf(cluster, restored),
-    ]);
-    await cluster.run(restored, "new");
+    await restoreElsewhere(setup);
     for (let i = 0; i < moreWrites; i++) await write(urlOf(first), `new-${i}`, "1");
     const before = await mustRun(["archive", "status", location]);
 
@@ -154,22 +159,12 @@ for (const moreWrites of [0, 2, 10]) {
 
 test("a running archiver exits when a restored member reaches the very index of the old WAL", async (t) => {
   const setup = await startEtcd(t);
-  const { cluster, first, dir, location } = setup;
+  const { first } = setup;
   const archiver = await archiveMistake(t, setup);
   const indexOf = async () => (await connect(t, urlOf(first)).status()).raftIndex;
   const oldIndex = await indexOf();
   archiver.child.kill("SIGSTOP");
-  await cluster.kill(first);
-  const restored: ClusterMember = { ...first, dataDir: join(dir, "restored") };
-  await mustRun([
-    "archive",
-    "restore",
-    location,
-    "--to-revision=2",
-    ...bumpFlags,
-    ...restoreFlagsOf(cluster, restored),
-  ]);
-  await cluster.run(restored, "new");
+  await restoreElsewhere(setup);
   while ((await indexOf()) < oldIndex) await write(urlOf(first), "new", "1");
   assert.equal(await indexOf(), oldIndex);
   archiver.child.kill("SIGCONT");

@@ -16,13 +16,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { newIdentity } from "../../../../node/lib/age.ts";
 import { eventually } from "../../../../node/lib/testing/eventually.ts";
 import type { ClusterMember } from "../../../tools/cluster.ts";
 import { etcdctl } from "../../../tools/etcdctl.ts";
 import { startMinio } from "../../../tools/minio.ts";
 import { freePort } from "../../../tools/ports.ts";
 import { runCommand } from "../../support/command.ts";
-import { connect, mustRun, put, startArchiver, stopArchiver, untilArchived } from "../support.ts";
+import { connect, mustRun, put, startArchiver, statusWhen, stopArchiver, untilArchived } from "../support.ts";
 import { archiveBeside, expectRevision, gaugeOf, startEtcd, urlOf, write } from "./support.ts";
 
 /** Writes until `stop` is called, which returns the last revision, and rejects if a write has failed. */
@@ -119,6 +120,28 @@ test("a member that lags, receives a snapshot or is replaced starts neither a ra
   const { ranges, gaps } = await untilArchived([location], revision);
   assert.deepEqual({ count: ranges.length, gaps }, { count: 1, gaps: [] });
   await expectRevision(t, setup, urlOf(leader), revision);
+});
+
+test("after a rolling change of the age key, the latest state comes to need only the new key", async (t) => {
+  const { cluster, first, location } = await startEtcd(t, { count: 2 });
+  const [oldKey, newKey] = [await newIdentity(), await newIdentity()];
+  const startWith = ({ recipient }: typeof oldKey, member: ClusterMember) =>
+    archiveBeside(t, member, location, [`--age-recipient=${recipient}`]);
+  const old = startWith(oldKey, cluster.member(1));
+  await untilArchived([location], 1);
+  const updated = startWith(newKey, first);
+  await updated.printed("stored a base snapshot");
+  updated.child.kill("SIGSTOP");
+  await untilArchived([location], await write(urlOf(first), "old", "1"));
+  await stopArchiver(old);
+  updated.child.kill("SIGCONT");
+  const rehearse = () =>
+    runCommand(["archive", "rehearse", location, "--check"], {
+      env: { ETCDLIKE_AGE_IDENTITY: newKey.identity },
+    });
+  assert.match((await rehearse()).stdout, /wrong key/);
+  await statusWhen([location], ({ ranges }) => ranges.at(-1)?.bases.length === 3);
+  assert.equal((await rehearse()).code, 0);
 });
 
 test("the archiver uses a renewed client certificate when it reconnects", async (t) => {

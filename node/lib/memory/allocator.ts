@@ -1,7 +1,7 @@
 // Returns freed memory from the C allocator to the OS. Each function here is a no-op if the C library lacks the call
 // that it needs (only glibc has all of them), or if the optional FFI package is missing.
 
-import { loadKoffi } from "../../lib/system-library.ts";
+import { loadKoffi } from "../system-library.ts";
 
 /** M_MMAP_THRESHOLD of mallopt(3), and its initial value. */
 const mmapThresholdOption = -3;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { aggressiveGc } from "../../lib/memory/garbage.ts";
 import { returnFreedMemory } from "./allocator.ts";
+import { aggressiveGc } from "./garbage.ts";
 
 test("returns the memory of freed buffers to the OS, even between buffers that are still in use", () => {
   const buffers = Array.from({ length: 20_000 }, () => new Uint8Array(4_096).fill(1));
