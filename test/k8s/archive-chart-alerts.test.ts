@@ -48,6 +48,7 @@ const healthy: Series = {
   etcdlike_archive_restorable: always(1),
   etcdlike_archive_unknown_entry: always(0),
   etcdlike_archive_foreign_cluster: always(0),
+  etcdlike_archive_failures: always(0),
   etcdlike_archive_last_gap_timestamp_seconds: always(never),
   etcdlike_archive_last_damage_timestamp_seconds: always(never),
 };
@@ -100,6 +101,11 @@ const cases: readonly (readonly [string, Series, readonly string[]])[] = [
     "one archiver rejects its member",
     archivers(1, { etcdlike_archive_foreign_cluster: becomes(0, 1) }),
     ["EtcdArchiveOtherHistory"],
+  ],
+  [
+    "one archiver keeps failing",
+    archivers(1, { etcdlike_archive_failures: becomes(0, 1) }),
+    ["EtcdArchiverFailing"],
   ],
   ["one archiver is down", archivers(1, { up: becomes(1, 0) }), ["EtcdArchiverDown"]],
   ["all Pods are gone", archivers(3, { up: ends(1) }), ["EtcdArchiversDown"]],

@@ -68,6 +68,14 @@ groups:
         annotations:
           summary: "The etcd archiver on {{ $labels.node }} is down"
           description: "Any one archiver is enough, but the archive tolerates fewer failures than it should."
+      - alert: EtcdArchiverFailing
+        expr: "max by (namespace, archive, node) (etcdlike_archive_failures) > 0"
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The etcd archiver on {{ $labels.node }} keeps failing"
+          description: "It cannot reach its member or the storage, or store a base snapshot. The other archivers may hide that."
       - alert: EtcdArchiveRehearsalFailed
         expr: "kube_cronjob_status_last_schedule_time unless kube_cronjob_status_last_successful_time >= kube_cronjob_status_last_schedule_time unless kube_cronjob_status_active > 0"
         for: 5m

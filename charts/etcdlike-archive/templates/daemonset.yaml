@@ -10,7 +10,7 @@ metadata:
 spec:
   selector:
     matchLabels: {{- include "archive.selectorLabels" . | nindent 6 }}
-  # A rolling update with wrong settings stops at the first archiver that exits, and the others keep archiving.
+  # A rolling update with wrong settings stops at the first archiver that exits or is not ready, and the others keep archiving.
   minReadySeconds: 10
   template:
     metadata:
@@ -52,7 +52,7 @@ spec:
               host: 127.0.0.1
               {{- end }}
               port: metrics
-              path: /metrics
+              path: {{ ternary "/ready" "/metrics" (eq $probe "readinessProbe") }}
             timeoutSeconds: 10
             periodSeconds: {{ first $timing }}
             failureThreshold: {{ last $timing }}

@@ -53,6 +53,8 @@ export interface ArchiverState {
   readonly lastDamageMs: number | undefined;
   /** Set to the connected cluster's ID while the archiver rejects it, because another cluster owns the location. */
   readonly foreignCluster: string | undefined;
+  /** Whether the archiver has once reached its storage and a member that it may archive. */
+  readonly isReady: boolean;
   /** Whether the archiver has stopped at an entry that it does not understand. */
   readonly hasUnknownEntry: boolean;
   /** The error messages of the failures that are being retried. */
@@ -65,6 +67,7 @@ export class Archiver {
   readonly #problems = new Map<Component, { readonly text: string; readonly loggedMs: number }>();
   readonly #startedMs: number;
   readonly #needs: BaseNeeds = { base: false };
+  #isReady = false;
   #unknownEntry: UnknownEntryError | undefined;
   /** The ID of the last range that this process has created. */
   #ownRangeId: string | undefined;
@@ -113,6 +116,7 @@ export class Archiver {
           ? this.#options.time.nowMs() - this.#startedMs
           : Math.max(0, lagMs),
       foreignCluster: this.#foreignCluster,
+      isReady: this.#isReady,
       hasUnknownEntry: this.#unknownEntry !== undefined,
       problems: [...this.#problems.values()].map(({ text }) => text),
     };
@@ -178,6 +182,7 @@ export class Archiver {
       const mayWait = failures.length > 0 && time.nowMs() - (waitingSinceMs ?? 0) < takeoverDelayMs;
       const writers = this.#writersBeside(best);
       const verdict = best && this.#decide(best, mayWait, writers);
+      this.#isReady ||= verdict === "archive" || verdict === "wait";
       this.#foreignCluster = verdict === "reject" ? best?.member.clusterId : undefined;
       this.#report("cluster", verdict === "reject" ? best && this.#foreignError(best) : undefined);
       const isYielding = verdict === "archive" && best !== undefined && this.#yields(best, standstill);
@@ -277,7 +282,7 @@ export class Archiver {
   }
 
   async #survey(stop: AbortSignal) {
-    const { adoptedCluster: adopted } = this.#options;
+    const { archive, adoptedCluster: adopted } = this.#options;
     const endpoints = await this.#source.endpointsFrom(0);
     const { record, writer } = this.#session ?? {};
     // A missing segment may reappear, as when a volume is remounted, so its sequence number is never reused.
@@ -286,7 +291,11 @@ export class Archiver {
         ? { ...range, tail: undefined }
         : range,
     );
-    return survey(this.#source, { endpoints, overview: { ...this.#overview, ranges }, adopted }, stop);
+    return survey(
+      this.#source,
+      { endpoints, archive, overview: { ...this.#overview, ranges }, adopted },
+      stop,
+    );
   }
 
   #foreignError({ kind, member: { endpoint, clusterId, revision } }: Candidate): Error {

@@ -2,9 +2,10 @@
 
 import type { Backup } from "../../wire/rpc.ts";
 import { directoriesOf, fitsTimeline, hasOtherDirectory, isConsistentWith } from "../snapshot/descent.ts";
+import type { Archive } from "./archive.ts";
 import { unknownCluster } from "./catalog.ts";
 import { MismatchError } from "./connection.ts";
-import { compareDirectory } from "./etcd/directories.ts";
+import { compareDirectory, rejectDirectory } from "./etcd/directories.ts";
 import type { Mark, RangeRecord } from "./format.ts";
 import { abandonedByRestoreOf, endOf, lastRangesOf, looksRestored } from "./lineage.ts";
 import type { Overview } from "./overview.ts";
@@ -50,10 +51,12 @@ export async function survey(
   source: EntrySource,
   {
     endpoints,
+    archive,
     overview,
     adopted,
   }: {
     readonly endpoints: readonly string[];
+    readonly archive: Archive;
     readonly overview: Overview;
     readonly adopted: string | undefined;
   },
@@ -71,7 +74,7 @@ export async function survey(
           .filter((one) => one.member.clusterId === member.clusterId)
           .map((one) => one.member.memberId);
         if (round > 0 && seen.includes(member.memberId)) continue;
-        const option = await candidateOf(member, overview, source, stop);
+        const option = await candidateOf(member, { archive, overview }, source, stop);
         if (isBest(option) || (overview.ranges.length === 0 && adopted === undefined))
           return { options: [option], failures: [] };
         options.push(option);
@@ -100,7 +103,7 @@ export async function survey(
 
 async function candidateOf(
   member: MemberInfo,
-  { ranges }: Overview,
+  { archive, overview: { ranges } }: { readonly archive: Archive; readonly overview: Overview },
   source: EntrySource,
   stop: AbortSignal,
 ): Promise<Candidate> {
@@ -113,15 +116,18 @@ async function candidateOf(
     const blocker = await blockerOf(range, member, source, stop);
     if (blocker === undefined && !fitsRevisions(member, range)) throw staleWalError(member, range);
     if (blocker === undefined) return { kind: isNewest ? "continued" : "returned", member, range };
+    const own = ranges.filter(({ record }) => record.timeline === range.record.timeline);
+    const directory = member.wal === undefined ? "same" : await compareDirectory(archive, member.wal, own);
+    const isContradicted = blocker.reason === "history" || !fitsRevisions(member, range);
+    if (member.wal !== undefined && directory === "same" && isContradicted)
+      await rejectDirectory(archive, member.wal, range);
     // A timeline of etcd names no member/origin, so its IDs also fit the cluster that was restored from it.
-    if (range.record.timeline === sourceRange?.record.timeline || !fitsRevisions(member, range)) continue;
+    if (range.record.timeline === sourceRange?.record.timeline || isContradicted) continue;
     const { lastIndex = 0, lastRevision = 0 } = range.spans.at(-1) ?? {};
     const isAhead =
       member.lastIndex >= Math.max(lastIndex, range.record.lastIndex) && member.revision >= lastRevision;
-    const own = ranges.filter(({ record }) => record.timeline === range.record.timeline);
-    const directory = member.wal === undefined ? "same" : compareDirectory(member.wal, own);
     const isUnproven = directory === "unknown";
-    if (blocker.reason === "gap" && isAhead && directory !== "other")
+    if (isAhead && directory !== "other")
       afterGap ??= {
         kind: isNewest ? "gap" : "returned",
         member,

@@ -194,6 +194,9 @@ const padded = (value: number, digits: number) => String(value).padStart(digits,
 export const names = {
   range: (range: number) => `ranges/${padded(range, 6)}.json`,
   head: (range: number) => `ranges/${padded(range, 6)}.head.json`,
+  /** An empty file, which says that a member with this directory has contradicted the range. */
+  rejection: (range: number, directory: string) =>
+    `ranges/${padded(range, 6)}.rejected-${directory.replace(":", "-")}`,
   base: (range: number, { mark, copy }: BaseName) =>
     `bases/${padded(range, 6)}-${padded(mark.index, 16)}${copy === 0 ? "" : `.${padded(copy, 10)}`}.json`,
   snapshot: (range: number, base: BaseName & Packed) =>

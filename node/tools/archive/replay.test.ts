@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
-import { cpSync, rmSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, rmSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { scratchDir } from "../../lib/testing/scratch.ts";
 import { FileStore } from "../object-store/file-store.ts";
+import { runInProcess } from "../testing/run.ts";
 import { Archive } from "./archive.ts";
 import { names } from "./format.ts";
 import { findPoint } from "./points.ts";
@@ -23,4 +24,19 @@ test("a replay says whether its missing base snapshot was deleted as retention d
   await assert.rejects(replay, /\.db\.zst is missing$/);
   rmSync(join(location, names.base(1, point.base)));
   await assert.rejects(replay, /is missing\. .* as retention does: run the command again$/);
+});
+
+test("a command removes the scratch directory that a killed one has left, and no other", async (t) => {
+  const dir = scratchDir(t);
+  const names = ["etcdlike-other", "etcdlike-workspace-killed", "etcdlike-workspace-running"];
+  for (const name of names) mkdirSync(join(dir, name));
+  for (const name of names.slice(0, 2)) utimesSync(join(dir, name), 1, 1);
+  await runInProcess([
+    "archive",
+    "log",
+    join(import.meta.dirname, "testing", "format-1"),
+    "--scratch-dir",
+    dir,
+  ]);
+  assert.deepEqual(readdirSync(dir).sort(), [names[0], names[2]]);
 });

@@ -4,6 +4,7 @@
 
 import { abandonedAfterMs } from "../object-store/store.ts";
 import type { Archive } from "./archive.ts";
+import { recordedDirectoriesOf } from "./etcd/directories.ts";
 import { type BaseRecord, names, segmentsPerFolder, sequenceOf, stemOf } from "./format.ts";
 import { windowStartOf } from "./lineage.ts";
 import type { Overview } from "./overview.ts";
@@ -53,7 +54,8 @@ export async function deleteRanges(
   for (const range of ranges) {
     const { number } = range.record;
     count += (await deleteBefore(archive, range, undefined, stop)) + 2;
-    for (const name of [names.segments(number), names.head(number), names.range(number)])
+    const rejections = [...new Set(recordedDirectoriesOf(range))].map((one) => names.rejection(number, one));
+    for (const name of [...rejections, names.segments(number), names.head(number), names.range(number)])
       await archive.at(name).remove();
   }
   return count;

@@ -1,4 +1,4 @@
-// Reports the state of a running archiver over HTTP: /status as JSON for the operator, and /metrics for Prometheus.
+// Reports the state of a running archiver over HTTP: /status as JSON for the operator, /metrics for Prometheus, and /ready for a probe.
 
 import { once } from "node:events";
 import { Gauge, Registry } from "prom-client";
@@ -23,6 +23,11 @@ const gauges: readonly (readonly [name: string, help: string, value: (state: Arc
     "restorable",
     "1 if the newest archived state can be restored, otherwise 0.",
     (state) => Number(state.isRestorable),
+  ],
+  [
+    "failures",
+    "Number of the archiver's tasks that are failing and being retried.",
+    ({ problems }) => problems.length,
   ],
   [
     "unknown_entry",
@@ -104,6 +109,7 @@ export async function serveStatus(
   const server = createServer(async ({ url }, response) => {
     if (url === "/status")
       response.writeHead(200, { "content-type": "application/json" }).end(statusText(state()));
+    else if (url === "/ready") response.writeHead(state().isReady ? 200 : 503).end();
     else if (url !== "/metrics") response.writeHead(404).end();
     else response.writeHead(200, { "content-type": registry.contentType }).end(await registry.metrics());
   });

@@ -1,6 +1,6 @@
 // Progress reporting and a temporary directory for long-running commands.
 
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { lstatSync, mkdirSync, mkdtempSync, readdirSync, rmSync, utimes } from "node:fs";
 import { constants, tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Flags } from "../../common/cli/flags.ts";
@@ -15,6 +15,10 @@ export const workspaceFlags: Flags = {
 };
 
 const progressIntervalMs = 2_000;
+const namePrefix = "etcdlike-workspace-";
+/** A command renews its directory's modification time. If it has not for long, it was killed. */
+const heartbeatMs = 60_000;
+const abandonedAfterMs = 60 * heartbeatMs;
 
 /** Returns a function that prints a line of progress on standard error, at most every 2 seconds. */
 export function progressReporter({ write }: Terminal): (text: string) => void {
@@ -34,7 +38,12 @@ export async function withWorkspace<T>(
 ): Promise<T> {
   const [parent, identities] = [context.given.value("scratch-dir") ?? fallback, identitiesOf(context)];
   mkdirSync(parent, { recursive: true });
-  const directory = mkdtempSync(join(parent, "etcdlike-"));
+  removeAbandoned(parent);
+  const directory = mkdtempSync(join(parent, namePrefix));
+  const heartbeat = setInterval(
+    () => utimes(directory, new Date(), new Date(), () => {}),
+    heartbeatMs,
+  ).unref();
   const remove = () => rmSync(directory, { recursive: true, force: true });
   const interrupt = (signal: NodeJS.Signals) => {
     remove();
@@ -44,7 +53,28 @@ export async function withWorkspace<T>(
   try {
     return await work({ directory, identities, onProgress: progressReporter(context) });
   } finally {
+    clearInterval(heartbeat);
     process.off("SIGINT", interrupt).off("SIGTERM", interrupt);
     remove();
+  }
+}
+
+/** Removes this user's directories of killed commands. They take space, and hold decrypted data. */
+function removeAbandoned(parent: string): void {
+  for (const name of namesIn(parent).filter((one) => one.startsWith(namePrefix))) {
+    const stat = lstatSync(join(parent, name), { throwIfNoEntry: false });
+    const isOwn = stat?.isDirectory() === true && stat.uid === (process.getuid?.() ?? stat.uid);
+    if (isOwn && stat.mtimeMs < Date.now() - abandonedAfterMs)
+      rmSync(join(parent, name), { recursive: true, force: true });
+  }
+}
+
+/** A shared temporary directory can allow writing without listing. */
+function namesIn(dir: string): readonly string[] {
+  try {
+    return readdirSync(dir);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "EACCES") return [];
+    throw error;
   }
 }

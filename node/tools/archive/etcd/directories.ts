@@ -1,8 +1,9 @@
 // After a gap, no entry shows whether a member of etcd still has the archived history: a cluster that was created again with
 // the same flags has the same IDs. So the archive records the directory of each member that has continued it.
 
+import type { Archive } from "../archive.ts";
 import type { WalOwner } from "../connection.ts";
-import type { WalRecord } from "../format.ts";
+import { names, type WalRecord } from "../format.ts";
 import type { RangeState } from "../spans.ts";
 
 /** Members that were replaced long ago are forgotten. */
@@ -16,16 +17,35 @@ export function walRecordOf(before: WalRecord | undefined, { version, directory 
   return { version, directories: [...others, directory].slice(-countMax) };
 }
 
+/** Returns the directories that a range has recorded, oldest first. */
+export function recordedDirectoriesOf({ bases, tail }: RangeState): readonly string[] {
+  return [...bases, tail].flatMap((file) => file?.wal?.directories ?? []);
+}
+
 /** Compares a member's directory with the last one that a timeline has recorded for that member. */
-export function compareDirectory(
+export async function compareDirectory(
+  archive: Archive,
   { directory }: WalOwner,
   timeline: readonly RangeState[],
-): "same" | "other" | "unknown" {
+): Promise<"same" | "other" | "unknown"> {
+  for (const { record } of timeline)
+    if (await archive.at(names.rejection(record.number, directory)).exists()) return "other";
   const recorded = timeline
-    .flatMap(({ bases, tail }) => [...bases, tail])
-    .flatMap((file) => file?.wal?.directories ?? [])
+    .flatMap(recordedDirectoriesOf)
     .findLast((one) => memberOf(one) === memberOf(directory));
   if (recorded !== undefined) return recorded === directory ? "same" : "other";
   // A timeline without a base snapshot holds nothing that another history could displace.
   return timeline.some(({ bases }) => bases.length > 0) ? "unknown" : "same";
+}
+
+/**
+ * Records that a member's WAL contradicts a range. A directory that is rolled back in place keeps its ID, and etcd will purge
+ * the entries that show the difference.
+ */
+export async function rejectDirectory(
+  archive: Archive,
+  { directory }: WalOwner,
+  { record }: RangeState,
+): Promise<void> {
+  await archive.at(names.rejection(record.number, directory)).write([]);
 }

@@ -4,12 +4,22 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { cpSync, existsSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { eventually } from "../../../../node/lib/testing/eventually.ts";
+import type { Cluster, ClusterMember } from "../../../tools/cluster.ts";
 import { etcdctl } from "../../../tools/etcdctl.ts";
 import { freePort } from "../../../tools/ports.ts";
 import { connect, mustRun, put, statusWhen, stopArchiver, untilArchived } from "../support.ts";
 import { archiveBeside, gaugeOf, parentsWith, startEtcd, urlOf, write } from "./support.ts";
+
+async function purgeFirstSegment(t: TestContext, cluster: Cluster, first: ClusterMember): Promise<void> {
+  const client = connect(t, urlOf(first));
+  for (let i = 0; i < 90; i++) await put(client, "large", randomBytes(750_000).toString("base64"));
+  await cluster.end(first);
+  await cluster.run(first, "new");
+  const firstSegment = join(first.dataDir, "member", "wal", `${"0".repeat(16)}-${"0".repeat(16)}.wal`);
+  await eventually("etcd purges its first segment", () => !existsSync(firstSegment));
+}
 
 test("a copied directory continues the archive, but a wiped one is rejected even after its WAL is purged", async (t) => {
   const flags = ["--snapshot-count=10", "--max-wals=1"];
@@ -29,12 +39,7 @@ test("a copied directory continues the archive, but a wiped one is rejected even
   await cluster.end(first);
   rmSync(first.dataDir, { recursive: true });
   await cluster.run(first, "new");
-  const client = connect(t, urlOf(first));
-  for (let i = 0; i < 90; i++) await put(client, "large", randomBytes(750_000).toString("base64"));
-  await cluster.end(first);
-  await cluster.run(first, "new");
-  const firstSegment = join(first.dataDir, "member", "wal", `${"0".repeat(16)}-${"0".repeat(16)}.wal`);
-  await eventually("etcd purges its first segment", () => !existsSync(firstSegment));
+  await purgeFirstSegment(t, cluster, first);
   const port = await freePort();
   await archiveBeside(t, first, location, [`--listen=127.0.0.1:${port}`]).printed(
     "consent with --adopt-cluster",
@@ -82,4 +87,40 @@ test("a wiped cluster stays rejected while it takes large writes", async (t) => 
   const value = randomBytes(450_000).toString("base64");
   for (let i = 0; i < 300; i++) await put(client, "large", value);
   assert.doesNotMatch(archiver.stderr, /starting a new/);
+});
+
+test("a directory that was rolled back in place stays rejected after a purge and a restart of the archiver", async (t) => {
+  const flags = ["--snapshot-count=10", "--max-wals=1"];
+  const { cluster, first, dir, location } = await startEtcd(t, { flags, isVerified: false });
+  const member = join(first.dataDir, "member");
+  await cluster.end(first);
+  cpSync(member, join(dir, "copy"), { recursive: true });
+  await cluster.run(first, "new");
+  const original = archiveBeside(t, first, location);
+  const revision = await write(urlOf(first), "precious", "1");
+  await untilArchived([location], revision);
+  await stopArchiver(original);
+  await cluster.end(first);
+  for (const name of ["snap", "wal"]) rmSync(join(member, name), { recursive: true });
+  cpSync(join(dir, "copy"), member, { recursive: true });
+  await cluster.run(first, "new");
+  const rejecting = archiveBeside(t, first, location);
+  await rejecting.printed("consent with --adopt-cluster");
+  await stopArchiver(rejecting);
+
+  await purgeFirstSegment(t, cluster, first);
+  await archiveBeside(t, first, location).printed("consent with --adopt-cluster");
+  assert.equal((await statusWhen([location], () => true)).ranges.at(-1)?.last.revision, revision);
+});
+
+test("an archiver is ready once it has reached its member, and counts the failure until then", async (t) => {
+  const { cluster, first, location } = await startEtcd(t);
+  await cluster.end(first);
+  const port = await freePort();
+  await archiveBeside(t, first, location, [`--listen=127.0.0.1:${port}`]).printed("failed; retrying");
+  const readiness = async () => (await fetch(`http://127.0.0.1:${port}/ready`)).status;
+  assert.deepEqual([await gaugeOf(port, "failures"), await readiness()], [1, 503]);
+  await cluster.run(first, "new");
+  await untilArchived([location], 1);
+  assert.deepEqual([await gaugeOf(port, "failures"), await readiness()], [0, 200]);
 });
