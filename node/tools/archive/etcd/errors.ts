@@ -1,4 +1,4 @@
-// The failures that no retry mends while an etcd member is archived from its WAL.
+// The failures that no retry fixes while an etcd member is archived from its WAL.
 
 /** The WAL is not that of the member at the endpoint. The archiver exits, because a restart renews a container's mount. */
 export class WrongWalError extends Error {}
