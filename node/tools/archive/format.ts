@@ -93,7 +93,7 @@ export interface Period {
 
 /** Describes the members of etcd whose WALs a range was read from. */
 export interface WalRecord {
-  /** The release of the member that this file comes from, such as "3.6.8". */
+  /** The release of the member that this file comes from, such as "3.6.8" or "3.6.18+etcdlike". */
   readonly version: string;
   /** MEMBER:DIRECTORY for each member that has continued the range. The ID is derived from the directory's inode. */
   readonly directories: readonly string[];

@@ -34,7 +34,7 @@ import { raftCodecs } from "../../wire/raft-codec.ts";
 import { rejectStale, withSnapshot } from "../datadir/open-snapshot.ts";
 import { checkSpaceIn } from "../snapshot/scratch-file.ts";
 import { type Archive, entriesOf } from "./archive.ts";
-import { checkedPartsOf } from "./etcd/release-checks.ts";
+import { releaseChecksOf } from "./etcd/release-checks.ts";
 import { ArchiveError, type Mark, marksOf, names, type Segment } from "./format.ts";
 import type { Point } from "./points.ts";
 
@@ -256,7 +256,8 @@ export class Replay {
   ): Promise<boolean> {
     const { store } = this;
     const { wal } = segment.header;
-    this.#applier.checkedParts = wal && checkedPartsOf(wal.version);
+    const checks = wal && releaseChecksOf(wal.version);
+    this.#applier.checkedParts = checks;
     const marks = marksOf(segment.header);
     let next = 0;
     for (const entry of unpackEntries(entries)) {
@@ -266,7 +267,8 @@ export class Replay {
         throw new ArchiveError(`${name} has entry ${index}, expected ${this.#index + 1}`);
       const before = store.currentRevision;
       const request = requestOf(entry, name);
-      await this.apply(entry, request);
+      const isDenied = request && checks?.deniesReversedRange(request, this.#applier.auth);
+      await this.apply(entry, isDenied ? undefined : request);
       this.noteMembers(entry);
       while ((marks[next]?.index ?? index) < index) next++;
       const mark = marks[next];

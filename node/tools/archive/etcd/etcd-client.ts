@@ -1,4 +1,5 @@
-// The requests that the archiver sends to a member of etcd: Status, MemberList, one Range and Snapshot.
+// The requests that the archiver sends to a member of etcd: Status, MemberList, one Range and Snapshot. Each connection
+// also sends one request that only etcdlike knows.
 
 import type { MemberClient } from "../../../common/etcd-client/member-client.ts";
 import { compareVersions, isVersionTooNew, parseVersion } from "../../../core/membership/cluster-version.ts";
@@ -11,8 +12,10 @@ import { codecs } from "../../../wire/codecs.ts";
 import type { Origin, ResponseHeader } from "../../../wire/rpc.ts";
 import { services } from "../../../wire/services.ts";
 import { storedOriginOf } from "../../datadir/stored-origin.ts";
+import { isEtcdlike } from "../../snapshot/server-kind.ts";
 import { type SpooledSnapshot, spoolSnapshot } from "../../snapshot/spool.ts";
 import { UnknownEntryError } from "./errors.ts";
+import { etcdlikeSuffix } from "./release-checks.ts";
 
 const timeoutMs = 5_000;
 const oldestVersion = { major: 3, minor: 5 };
@@ -25,6 +28,7 @@ export interface EtcdStatus {
   /** The term of the last applied entry. */
   readonly term: number;
   readonly storeBytes: number;
+  /** As in `WalRecord.version`. */
   readonly version: string;
 }
 
@@ -48,19 +52,21 @@ export interface EtcdClient {
 }
 
 export function etcdClientOf(client: MemberClient, scratchDir: string): EtcdClient {
+  let suffix: string | undefined;
   return {
     async status(stop) {
       const status = await client.call(services.maintenance.status, {}, timeoutMs, stop);
       const { header, version, raftIndex, raftAppliedIndex, raftTerm, dbSize } = status;
       if (header === undefined || compareVersions(parseVersion(version) ?? oldestVersion, oldestVersion) < 0)
         throw new Error(`${client.endpoint} runs etcd ${version}, but an archive needs 3.5 or newer`);
+      suffix ??= (await isEtcdlike(client)) ? etcdlikeSuffix : "";
       return {
         header,
         commitIndex: raftIndex,
         appliedIndex: raftAppliedIndex,
         term: raftTerm,
         storeBytes: dbSize,
-        version: version.replace(/[^\w.+-]/g, "").slice(0, 64),
+        version: version.replace(/[^\w.+-]/g, "").slice(0, 48) + suffix,
       };
     },
     async readBarrier(stop) {

@@ -23,11 +23,16 @@ export interface Setup {
   readonly location: string;
 }
 
+interface EtcdOptions extends Omit<ClusterOptions, "kinds"> {
+  readonly count?: number;
+  readonly kind?: ClusterMember["kind"];
+}
+
 export async function startEtcd(
   t: TestContext,
-  { count = 1, ...options }: Omit<ClusterOptions, "kinds"> & { readonly count?: number } = {},
+  { count = 1, kind = "etcd", ...options }: EtcdOptions = {},
 ): Promise<Setup> {
-  const cluster = await Cluster.start({ kinds: Array.from({ length: count }, () => "etcd"), ...options });
+  const cluster = await Cluster.start({ kinds: Array.from({ length: count }, () => kind), ...options });
   t.after(() => cluster.stop());
   const dir = scratchDir(t);
   return { cluster, first: cluster.member(0), dir, location: join(dir, "archive") };

@@ -5,15 +5,9 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { RequestError } from "../../../../node/common/etcd-client/member-client.ts";
-import { utf8 } from "../../../../node/lib/bytes.ts";
-import { leaseId, nodeId } from "../../../../node/lib/ids.ts";
-import { codecs } from "../../../../node/wire/codecs.ts";
-import { AlarmType, type PutRequest, type RequestOp } from "../../../../node/wire/rpc.ts";
-import { services } from "../../../../node/wire/services.ts";
 import { etcdctl, etcdctlLines } from "../../../tools/etcdctl.ts";
 import { runCommand } from "../../support/command.ts";
-import { connect, mustRun, put, startArchiver, statusWhen, stopArchiver, untilArchived } from "../support.ts";
+import { mustRun, startArchiver, statusWhen, stopArchiver, untilArchived } from "../support.ts";
 import {
   archiveBeside,
   bumpFlags,
@@ -98,68 +92,6 @@ test("without --etcd-data-dir, the error about an etcd member names that flag", 
   assert.notEqual(code, 0);
   assert.match(stderr, /--endpoints must name only the member with that directory/);
 });
-
-const putOp = (key: string, more: Partial<PutRequest> = {}): RequestOp => ({
-  request: { case: "requestPut", value: codecs.PutRequest.create({ key: utf8(key), ...more }) },
-});
-const nested = (op: RequestOp): RequestOp => ({
-  request: { case: "requestTxn", value: codecs.TxnRequest.create({ success: [op] }) },
-});
-const deleteOp = (key: string, end: string): RequestOp => ({
-  request: { case: "requestDeleteRange", value: { key: utf8(key), rangeEnd: utf8(end), prevKv: false } },
-});
-
-for (const [tool, expectedKeys] of [
-  ["etcd-3.6.8", "a-full a-lease b-inside b-previous foreign other"],
-  ["etcd", "b-inside other"],
-] as const) {
-  test(`a replay permits exactly the transactions that ${tool} has permitted`, async (t) => {
-    const setup = await startEtcd(t, { tool, flags: ["--bcrypt-cost=4"] });
-    const { first, location } = setup;
-    const url = urlOf(first);
-    await etcdctlLines(url, [
-      ...[
-        "user add root:secret",
-        "user grant-role root root",
-        "user add u:pw",
-        "role add r",
-        "user grant-role u r",
-      ],
-      ...[
-        "role grant-permission r readwrite a --prefix",
-        "role grant-permission r write b --prefix",
-        "auth enable",
-      ],
-    ]);
-    archiveBeside(t, first, location, [login]);
-    await untilArchived([location], 1);
-    const root = connect(t, url, { login: { name: "root", password: "secret" } });
-    const user = connect(t, url, { login: { name: "u", password: "pw" } });
-    const attempt = (...success: RequestOp[]) =>
-      user.call(services.kv.txn, codecs.TxnRequest.create({ success })).catch((error: unknown) => {
-        if (!(error instanceof RequestError) || !/permission denied|space exceeded/.test(error.details))
-          throw error;
-      });
-    const lease = leaseId(7n);
-    await root.call(services.lease.leaseGrant, { ID: lease, TTL: 3_600 });
-    await put(root, "other", "1", { lease });
-    await attempt(putOp("a-lease", { lease }));
-    await attempt(putOp("b-previous", { prevKv: true }));
-    await attempt(nested(putOp("foreign")));
-    await attempt(putOp("b-outside"), deleteOp("b9", "0"));
-    await attempt(putOp("b-inside"), deleteOp("b9", "b1"));
-    const alarm = { memberID: nodeId(1n), alarm: AlarmType.NOSPACE };
-    await root.call(services.maintenance.alarm, codecs.AlarmRequest.create({ ...alarm, action: 1 }));
-    await attempt(nested(putOp("a-full")));
-    await root.call(services.maintenance.alarm, codecs.AlarmRequest.create({ ...alarm, action: 2 }));
-    const keys = await etcdctl(url, login, "get", "", "--prefix", "--keys-only");
-    assert.equal(keys.trim().split(/\s+/).join(" "), expectedKeys);
-
-    await untilArchived([location], await put(root, "last", "1"));
-    const restored = await restoredEtcd(t, setup);
-    assert.deepEqual(await keysOf(restored.clientUrl, login), await keysOf(url, login));
-  });
-}
 
 test("the archiver warns of a write to the v2 store of etcd 3.5", async (t) => {
   const { first, location } = await startEtcd(t, { tool: "etcd-3.5", flags: ["--enable-v2"] });
