@@ -3,7 +3,7 @@
 // no member can continue the range. Member and storage failures are retried, and show up as lag.
 
 import type { Logger } from "../../lib/log.ts";
-import { isRejectedCredentials, type ProbeResult } from "../object-store/store.ts";
+import { isRejectedCredentials } from "../object-store/store.ts";
 import { type Candidate, newRangeOf, survey } from "./choose-cluster.ts";
 import { UnknownEntryError } from "./etcd/errors.ts";
 import { encodeRecord, names, type RangeRecord } from "./format.ts";
@@ -14,8 +14,9 @@ import { writeSettleMs } from "./range-writer.ts";
 import { type ArchiveSettings, type BaseNeeds, type Component, runSession, type Session } from "./session.ts";
 import { EntrySource, isRejectedLogin, membersOf, type SourceOptions } from "./source.ts";
 import type { ListScope } from "./spans.ts";
-import { type ClockOffset, clockLeadMs, clockToleranceMs, offsetOf, sleep } from "./time.ts";
-import { type Handicap, handicapOf, handicapTexts, Standstill } from "./turns.ts";
+import { StorageProbe } from "./storage-probe.ts";
+import { clockToleranceMs, sleep } from "./time.ts";
+import { Turn } from "./turns.ts";
 
 const backoffMs = { first: 250, max: 5_000 };
 /** The wait before archiving another cluster while an endpoint, possibly of the archived cluster, does not respond. */
@@ -31,8 +32,6 @@ export interface ArchiverOptions
     Pick<SourceOptions, "endpoints" | "ranked" | "connect" | "local"> {
   /** The cluster ID from --adopt-cluster. That cluster is archived even if the location belongs to another cluster. */
   readonly adoptedCluster: string | undefined;
-  /** Returns 32 random hexadecimal digits. */
-  readonly newId: () => string;
   readonly log: Logger;
   /** Called when the members or the storage reject the credentials. Only a restart can pick up new credentials. */
   readonly onRejected: (error: Error) => void;
@@ -64,6 +63,7 @@ export interface ArchiverState {
 export class Archiver {
   readonly #options: ArchiverOptions;
   readonly #source: EntrySource;
+  readonly #storage: StorageProbe;
   readonly #problems = new Map<Component, { readonly text: string; readonly loggedMs: number }>();
   readonly #startedMs: number;
   readonly #needs: BaseNeeds = { base: false };
@@ -71,10 +71,8 @@ export class Archiver {
   #unknownEntry: UnknownEntryError | undefined;
   /** The ID of the last range that this process has created. */
   #ownRangeId: string | undefined;
-  #yieldsFor: Handicap | undefined;
   #overview: Overview = { ranges: [], unreadable: [], lastNumber: 0 };
   #lastRefresh: Promise<unknown> = Promise.resolve();
-  #storageProbe: (ProbeResult & { readonly clock: ClockOffset }) | undefined;
   #session: Session | undefined;
   /** The newest range that this process has seen. Kept even if the storage becomes empty, as after an unmount. */
   #newestRange: RangeRecord | undefined;
@@ -87,7 +85,8 @@ export class Archiver {
     this.#options = options;
     this.#startedMs = options.time.nowMs();
     const onFailure = (error: Error | undefined) => this.#report("member", error);
-    this.#source = new EntrySource({ ...options, storageClock: () => this.#storageProbe?.clock, onFailure });
+    this.#storage = new StorageProbe(options);
+    this.#source = new EntrySource({ ...options, storageClock: () => this.#storage.clock, onFailure });
   }
 
   get state(): ArchiverState {
@@ -126,7 +125,8 @@ export class Archiver {
   async run(stop: AbortSignal): Promise<void> {
     const { time, log } = this.#options;
     try {
-      const { isExclusive } = await this.#probeStorage(stop);
+      await this.#withRetry(() => this.#storage.run(), stop);
+      const { isExclusive } = this.#storage;
       if (!isExclusive)
         log.warn("the storage ignores conditional writes; run only one archiver for this location");
       for (;;) {
@@ -166,10 +166,10 @@ export class Archiver {
 
   /** Chooses the archive range to write and a member to stream from. Creates a new range if the cluster needs one. */
   async #chooseRange(stop: AbortSignal) {
-    const { time, onRejected, endpoints } = this.#options;
+    const { time, onRejected, endpoints, local } = this.#options;
     let waitingSinceMs: number | undefined;
     let awaitedId: string | undefined;
-    const standstill = new Standstill(this.#options);
+    const turn = local && new Turn(this.#options);
     this.#watched = undefined;
     for (let attempts = 0; ; attempts++) {
       if (attempts % clockCheckAttempts === 0) await this.#checkClock(stop);
@@ -184,8 +184,11 @@ export class Archiver {
       const verdict = best && this.#decide(best, mayWait, writers);
       this.#isReady ||= verdict === "archive" || verdict === "wait";
       this.#foreignCluster = verdict === "reject" ? best?.member.clusterId : undefined;
-      this.#report("cluster", verdict === "reject" ? best && this.#foreignError(best) : undefined);
-      const isYielding = verdict === "archive" && best !== undefined && this.#yields(best, standstill);
+      this.#report(
+        "cluster",
+        verdict === "reject" ? best && foreignErrorOf(best, this.#newestRange) : undefined,
+      );
+      const isYielding = verdict === "archive" && best !== undefined && turn?.mustWait(best, this.#storage);
       this.#report("timeline", verdict === "wait" ? waitErrorOf(writers) : undefined);
       this.#report("member", verdict === "archive" ? undefined : (rejections[0] ?? failures[0]));
       if (isYielding) {
@@ -197,7 +200,7 @@ export class Archiver {
           const { range, member } = best;
           // Without conditional writes, another archiver can still overwrite the record of a new range.
           const isSettled =
-            this.#storageProbe?.isExclusive || range.lastSequence > 0 || range.record.id === awaitedId;
+            this.#storage.isExclusive || range.lastSequence > 0 || range.record.id === awaitedId;
           if (isSettled) return { range, member };
           awaitedId = range.record.id;
           await sleep(time, writeSettleMs, stop);
@@ -226,46 +229,14 @@ export class Archiver {
     return undecidedOf(writers).length > 0 || (mayWait && !isAdopted) ? "wait" : "archive";
   }
 
-  /** Whether an archiver beside another member may still continue the range, and do so better than this one can. */
-  #yields(option: Candidate, standstill: Standstill): boolean {
-    const { local, time, log } = this.#options;
-    const hasPeers = local !== undefined && (option.member.greeting?.members.length ?? 0) > 1;
-    const isSameTimeline = ["continued", "gap", "returned"].includes(option.kind);
-    const handicap = hasPeers && isSameTimeline ? handicapOf(option, this.#hasOddClock()) : undefined;
-    const yieldsFor =
-      handicap && !standstill.isReached(option, handicap, time.nowMs()) ? handicap : undefined;
-    if (yieldsFor !== undefined && yieldsFor !== this.#yieldsFor)
-      log.info("waiting while another archiver may continue", {
-        reason: option.blocker ?? handicapTexts[yieldsFor],
-      });
-    this.#yieldsFor = yieldsFor;
-    return yieldsFor !== undefined;
-  }
-
-  #probeStorage(stop: AbortSignal): Promise<ProbeResult> {
-    const { archive, time, newId } = this.#options;
-    return this.#withRetry(async () => {
-      const sentMs = time.nowMs();
-      const probe = await archive.at(`ranges/probe-${newId()}`).probe();
-      this.#storageProbe = { ...probe, clock: offsetOf(time, probe.modifiedMs, sentMs) };
-      return probe;
-    }, stop);
-  }
-
   /**
    * Returns whether the times of a local member can be trusted. If the clocks differ, the storage's is read again, because it
    * may have been corrected too.
    */
   async #checkClock(stop: AbortSignal): Promise<boolean> {
-    if (this.#options.local === undefined || !this.#hasOddClock()) return true;
-    await this.#probeStorage(stop);
-    return !this.#hasOddClock();
-  }
-
-  #hasOddClock(): boolean {
-    const { time } = this.#options;
-    const own = offsetOf(time, time.wallMs());
-    return Math.abs(clockLeadMs(own, this.#storageProbe?.clock ?? own)) > clockToleranceMs;
+    if (this.#options.local === undefined || !this.#storage.hasOddClock) return true;
+    await this.#withRetry(() => this.#storage.run(), stop);
+    return !this.#storage.hasOddClock;
   }
 
   /** Looks at the timelines that a restored cluster could replace. Any other candidate replaces none. */
@@ -274,9 +245,9 @@ export class Archiver {
     const { clusterId, greeting } = option.member;
     const identity = `${clusterId} ${option.range?.record.timeline} ${option.fork?.revision}`;
     if (this.#watched?.identity !== identity) this.#watched = { identity, others: new OtherWriters() };
-    const ranges = lastRangesOf(this.#overview.ranges).filter(
-      ({ record }) => record.id !== this.#session?.record.id,
-    );
+    // The archivers of a forced member's former peers write the same range as this one did.
+    const ownId = option.fork?.isForced ? undefined : this.#session?.record.id;
+    const ranges = lastRangesOf(this.#overview.ranges).filter(({ record }) => record.id !== ownId);
     const clocks = { memberMs: greeting?.nowMs ?? 0, monotonicMs: this.#options.time.nowMs() };
     return this.#watched.others.observe(ranges, clocks);
   }
@@ -295,19 +266,6 @@ export class Archiver {
       this.#source,
       { endpoints, archive, overview: { ...this.#overview, ranges }, adopted },
       stop,
-    );
-  }
-
-  #foreignError({ kind, member: { endpoint, clusterId, revision } }: Candidate): Error {
-    const owner = this.#newestRange?.clusterId;
-    const other =
-      owner === clusterId
-        ? `cluster ${clusterId} has started again empty, or its history differs from the archived one`
-        : `the location belongs to cluster ${owner}`;
-    const what = kind === "restored" ? "it is a copy of a cluster that is still being archived here" : other;
-    return new Error(
-      `not archiving ${endpoint} (cluster ${clusterId}, revision ${revision}): ${what}. Restore the cluster, use another ` +
-        `location, or consent with --adopt-cluster ${clusterId}`,
     );
   }
 
@@ -400,6 +358,22 @@ export class Archiver {
     } else if (!isLogged) log.warn("failed; retrying", { part, error: error.message });
     this.#problems.set(part, { text: error.message, loggedMs: isLogged ? known.loggedMs : time.nowMs() });
   }
+}
+
+/** `newest` is the newest range of the location. */
+function foreignErrorOf({ kind, member, fork }: Candidate, newest: RangeRecord | undefined): Error {
+  const { endpoint, clusterId, revision } = member;
+  const consent = `consent with --adopt-cluster ${clusterId}`;
+  const reject = (reason: string, advice = `Restore the cluster, use another location, or ${consent}`) =>
+    new Error(`not archiving ${endpoint} (cluster ${clusterId}, revision ${revision}): ${reason}. ${advice}`);
+  if (fork?.isForced)
+    return reject(
+      "it was started with --force-new-cluster, but its former cluster is still being archived here",
+      `Stop one of the two clusters, use another location, or ${consent}`,
+    );
+  if (kind === "restored") return reject("it is a copy of a cluster that is still being archived here");
+  if (newest?.clusterId !== clusterId) return reject(`the location belongs to cluster ${newest?.clusterId}`);
+  return reject(`cluster ${clusterId} has started again empty, or its history differs from the archived one`);
 }
 
 /** Whether the candidate is a restored copy, as from a recovery drill, of a cluster that is still being archived. */

@@ -5,8 +5,9 @@ import { directoriesOf, fitsTimeline, hasOtherDirectory, isConsistentWith } from
 import type { Archive } from "./archive.ts";
 import { unknownCluster } from "./catalog.ts";
 import { MismatchError } from "./connection.ts";
-import { compareDirectory, rejectDirectory } from "./etcd/directories.ts";
-import type { Mark, RangeRecord } from "./format.ts";
+import { ForcedError } from "./continuity.ts";
+import { compareDirectory, hasLostPeers, rejectDirectory } from "./etcd/directories.ts";
+import type { Mark, ParentTimeline, RangeRecord } from "./format.ts";
 import { abandonedByRestoreOf, endOf, lastRangesOf, looksRestored } from "./lineage.ts";
 import type { Overview } from "./overview.ts";
 import { type EntrySource, type MemberInfo, mismatchOf } from "./source.ts";
@@ -21,7 +22,7 @@ const kindsByRank = ["continued", "gap", "restored", "returned", "unproven", "fo
 export interface Candidate {
   /**
    * "continued" and "gap": the member continues the newest timeline. "returned": it continues an older timeline.
-   * "restored": it descends from `range`. "unproven": restored from an unknown source, but its IDs match the archive.
+   * "restored": it descends from `range`, by a restore or --force-new-cluster. "unproven": restored from an unknown source, but its IDs match the archive.
    */
   readonly kind: (typeof kindsByRank)[number];
   readonly member: MemberInfo;
@@ -29,8 +30,8 @@ export interface Candidate {
   readonly range?: RangeState;
   /** The reason why archiving from this member cannot append to `range`; undefined if it can. */
   readonly blocker?: string;
-  /** The revision of `range`'s timeline that the member was restored to, if that is known. */
-  readonly fork?: { readonly revision: number; readonly restoreId?: string } | undefined;
+  /** Where the member has left `range`'s timeline, if that is known. */
+  readonly fork?: Pick<ParentTimeline, "revision" | "restoreId" | "isForced"> | undefined;
   /** Whether a restored member's backup, or a member of etcd after a gap, only fits `range`'s timeline. */
   readonly isUnproven?: boolean;
   /** The last range of each timeline that a restored member leaves behind. */
@@ -107,10 +108,11 @@ async function candidateOf(
   source: EntrySource,
   stop: AbortSignal,
 ): Promise<Candidate> {
-  const lastRanges = lastRangesOf(ranges).toSorted((a, b) => b.record.number - a.record.number);
+  const lastRanges = newestFirst(ranges);
   const sameIds = lastRanges.filter(({ record }) => mismatchOf(member, record) === undefined);
   const sourceRange = ranges.find(({ record }) => record.id === member.greeting?.origin?.restoredFrom?.range);
   let afterGap: Candidate | undefined;
+  let forced: Candidate | undefined;
   for (const range of sameIds) {
     const isNewest = range === lastRanges[0];
     const blocker = await blockerOf(range, member, source, stop);
@@ -121,12 +123,13 @@ async function candidateOf(
     const isContradicted = blocker.reason === "history" || !fitsRevisions(member, range);
     if (member.wal !== undefined && directory === "same" && isContradicted)
       await rejectDirectory(archive, member.wal, range);
+    if (blocker instanceof ForcedError) forced ??= forcedCandidateOf(member, blocker, { range, ranges });
     // A timeline of etcd names no member/origin, so its IDs also fit the cluster that was restored from it.
     if (range.record.timeline === sourceRange?.record.timeline || isContradicted) continue;
     const { lastIndex = 0, lastRevision = 0 } = range.spans.at(-1) ?? {};
     const isAhead =
       member.lastIndex >= Math.max(lastIndex, range.record.lastIndex) && member.revision >= lastRevision;
-    const isUnproven = directory === "unknown";
+    const isUnproven = directory === "unknown" || hasLostPeers(member, range);
     if (isAhead && directory !== "other")
       afterGap ??= {
         kind: isNewest ? "gap" : "returned",
@@ -136,11 +139,39 @@ async function candidateOf(
         isUnproven,
       };
   }
-  if (afterGap !== undefined) return afterGap;
+  return afterGap ?? forced ?? restoredCandidateOf(member, ranges, source, stop);
+}
+
+/** The forced cluster gets a timeline of its own, which begins after the forced entries. Its former peers can continue `range`. */
+function forcedCandidateOf(
+  member: MemberInfo,
+  { position, message }: ForcedError,
+  { range, ranges }: { readonly range: RangeState; readonly ranges: readonly RangeState[] },
+): Candidate {
+  return {
+    kind: "restored",
+    member: { ...member, ...position },
+    range,
+    fork: { isForced: true },
+    abandoned: abandonedByRestoreOf(ranges, range, { isProven: true }),
+    blocker: message,
+  };
+}
+
+/** Classifies a member that continues no timeline, by the backup that it was restored from. */
+async function restoredCandidateOf(
+  member: MemberInfo,
+  ranges: readonly RangeState[],
+  source: EntrySource,
+  stop: AbortSignal,
+): Promise<Candidate> {
+  const lastRanges = newestFirst(ranges);
   const { restoredFrom, restoreId } = await restoreOf(member, ranges, source, stop);
   // An old copy of a data directory, as from a volume snapshot, keeps the directory's ID.
-  const copied = sameIds.find(({ record }) =>
-    record.members.includes(`${member.memberId}:${member.directory}`),
+  const copied = lastRanges.find(
+    ({ record }) =>
+      mismatchOf(member, record) === undefined &&
+      record.members.includes(`${member.memberId}:${member.directory}`),
   );
   const timeline = copied?.record.timeline ?? (restoredFrom && timelineOf(restoredFrom, ranges));
   const range = lastRanges.find(({ record }) => record.timeline === timeline);
@@ -161,6 +192,11 @@ async function candidateOf(
   const index = member.wal?.commitIndex ?? member.lastIndex;
   const isRestored = restoredFrom !== undefined || looksRestored({ index, revision: member.revision });
   return { kind: isOwnMember || (isOwnId && isRestored) ? "unproven" : "foreign", member };
+}
+
+/** Returns the last range of each timeline. */
+function newestFirst(ranges: readonly RangeState[]): readonly RangeState[] {
+  return lastRangesOf(ranges).toSorted((a, b) => b.record.number - a.record.number);
 }
 
 /** Returns the backup that the member was restored from, as its data directory or else its store records it. */

@@ -13,11 +13,11 @@ const checksumBytes = 32;
 /** The number of segment files per directory, chosen so that a directory fits into one page of an S3 listing. */
 export const segmentsPerFolder = 1_000;
 
-/** Identifies the last archived Raft entry with a request. Request IDs are unique, so it detects diverged Raft logs. */
+/** Identifies the last archived Raft entry with a request, or from --force-new-cluster. It detects diverged Raft logs. */
 export interface Anchor {
   readonly index: number;
   readonly term: number;
-  /** The ID of the entry's request, in hexadecimal. */
+  /** The ID of the entry's request, or of the member that a forced entry removes, in hexadecimal. */
   readonly requestId: string;
 }
 
@@ -43,6 +43,8 @@ export interface TimelineEnd {
   /** The ID of the timeline's last range. */
   readonly rangeId: string;
   readonly coveredMs: number;
+  /** The range's last archived Raft index. Absent before 0.6.0. */
+  readonly lastIndex?: number;
 }
 
 /** The timeline that a cluster was restored from. */
@@ -57,6 +59,8 @@ export interface ParentTimeline extends TimelineEnd {
   readonly revision?: number;
   /** The cluster was not restored, but the archive has a gap after which it may be another one. Absent before 0.6.0. */
   readonly isAfterGap?: true;
+  /** The cluster was not restored, but started with --force-new-cluster after the parent's last write. Absent before 0.6.0. */
+  readonly isForced?: true;
   /** The ID of the restore, if it was found in the member's store. Absent before 0.6.0. */
   readonly restoreId?: string;
 }
@@ -173,6 +177,8 @@ export interface HeadRecord {
   readonly base: string | null;
   /** The longest time between the archiver's writes. It is null once the archiver has stopped, and before 0.6.0. */
   readonly intervalMs: number | null;
+  /** A random ID of the archiver's session that has written the head. Absent before 0.6.0. */
+  readonly writerId?: string;
 }
 
 export function headIntervalMsOf(windowMs: number): number {
@@ -237,6 +243,20 @@ export function marksOf({ marks }: SegmentHeader): readonly Mark[] {
   );
 }
 
+/**
+ * Whether a range that ends with this segment can have a higher revision than its last mark. The marks from a WAL can be lower
+ * bounds. A period without any time has only entries from before the member's first mark.
+ */
+export function mayExceedLastMark({
+  wal,
+  completeMs,
+  lastMark,
+  lastIndex,
+}: Pick<SegmentHeader, "wal" | "completeMs" | "lastMark" | "lastIndex">): boolean {
+  if (lastMark?.isLowerBound) return true;
+  return (wal !== undefined || completeMs === 0) && (lastMark?.index ?? 0) < lastIndex;
+}
+
 export function storedMarkOf({ timeMs, index, revision, isLowerBound }: Mark): StoredMark {
   return isLowerBound ? [timeMs, index, revision, 1] : [timeMs, index, revision];
 }
@@ -267,13 +287,19 @@ const listOf =
     Array.isArray(value) && value.every((one) => typeof one === "string" && pattern.test(one));
 const isFlag = oneOf([undefined, true]);
 const isBaseName: Check = (value) => listOf(/^bases\/[\d.-]+\.json$/)([value]);
-const endChecks: Checks<TimelineEnd> = { timeline: isCount, rangeId: isHex, coveredMs: isCount };
+const endChecks: Checks<TimelineEnd> = {
+  timeline: isCount,
+  rangeId: isHex,
+  coveredMs: isCount,
+  lastIndex: (value) => value === undefined || isCount(value),
+};
 const isParent = hasFields<ParentTimeline>({
   ...endChecks,
   abandoned: (value) => value === undefined || (Array.isArray(value) && value.every(hasFields(endChecks))),
   concurrent: (value) => value === undefined || (Array.isArray(value) && value.every(isCount)),
   isUnproven: isFlag,
   isAfterGap: isFlag,
+  isForced: isFlag,
   revision: (value) => value === undefined || isCount(value),
   restoreId: (value) => value === undefined || isHex(value),
 });
@@ -302,6 +328,7 @@ const rangeChecks: Checks<RangeRecord> = {
 const headChecks: Checks<HeadRecord> = {
   ...{ rangeId: isHex, sequence: isCount, completeMs: isTime },
   ...{ coveredMs: isCount, endIndex: orNull(isCount), base: orNull(isBaseName), intervalMs: orNull(isCount) },
+  writerId: (value) => value === undefined || isHex(value),
 };
 const baseChecks: Checks<BaseRecord> = {
   ...packedChecks,

@@ -30,8 +30,9 @@ export function provenLineageOf(ranges: readonly RangeState[], newest: RangeStat
   return last < 0 ? lineage : lineage.slice(0, last + 1);
 }
 
-function endsAt(last: RangeState, { rangeId, coveredMs }: TimelineEnd): boolean {
-  return last.record.id === rangeId && archivedMsOf(last) <= coveredMs;
+function endsAt(last: RangeState, { rangeId, coveredMs, lastIndex = Infinity }: TimelineEnd): boolean {
+  // An archiver's first segment can have new entries before it has counted any time.
+  return last.record.id === rangeId && archivedMsOf(last) <= coveredMs && archivedIndexOf(last) <= lastIndex;
 }
 
 export function lastRangesOf(ranges: readonly RangeState[]): readonly RangeState[] {
@@ -49,7 +50,8 @@ export function concurrentTimelinesOf({ record: { parent } }: RangeState): reado
 }
 
 export function endOf(last: RangeState): TimelineEnd {
-  return { timeline: last.record.timeline, rangeId: last.record.id, coveredMs: archivedMsOf(last) };
+  const { timeline, id: rangeId } = last.record;
+  return { timeline, rangeId, coveredMs: archivedMsOf(last), lastIndex: archivedIndexOf(last) };
 }
 
 /** The limit keeps a range's record small. Only the newest of these timelines can make the latest state ambiguous. */
@@ -104,7 +106,7 @@ export function fatesOf(ranges: readonly RangeState[]): (timeline: number, revis
   for (const { record } of lineage.slice(0, -1)) {
     const { parent, reason } = record;
     if (reason !== "gap" && parent !== null && parent !== "unknown")
-      forks.set(parent.timeline, parent.revision);
+      forks.set(parent.timeline, parent.isForced ? Infinity : parent.revision);
   }
   const siblings = ranges
     .filter((range) => !forks.has(range.record.timeline))
@@ -125,6 +127,10 @@ export function firstRangeOf(ranges: readonly RangeState[], range: RangeState): 
 
 function archivedMsOf({ tail, spans }: RangeState): number {
   return tail?.coveredMs ?? spans.at(-1)?.coveredMs ?? 0;
+}
+
+function archivedIndexOf({ tail, spans }: RangeState): number {
+  return tail?.lastIndex ?? spans.at(-1)?.lastIndex ?? 0;
 }
 
 /** A new cluster has at least 2 more Raft entries than revisions. A restore keeps the revision but resets the log. */

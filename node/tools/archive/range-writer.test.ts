@@ -10,6 +10,7 @@ import type { Entry } from "../../wire/raft.ts";
 import { FileStore } from "../object-store/file-store.ts";
 import { Archive, checkHashChain, emptyTailOf, entriesOf } from "./archive.ts";
 import { decodeHead, legacyDefaults, names, type RangeRecord } from "./format.ts";
+import { HeadWriter } from "./head-writer.ts";
 import { RangeWriter, type RangeWriterOptions } from "./range-writer.ts";
 import type { Batch } from "./source.ts";
 
@@ -42,6 +43,8 @@ function batchOf(entries: readonly Entry[]): Batch {
   };
 }
 
+let writerCount = 0;
+
 function writerOn(
   archive: Archive,
   withRetry: RangeWriterOptions["withRetry"],
@@ -55,6 +58,7 @@ function writerOn(
     packing,
     segmentIntervalMs: 0,
     headIntervalMs: 60_000,
+    writerId: (++writerCount).toString(16),
     isExclusive: true,
     time: { ...realClock, wallMs: Date.now },
     newestBase: () => null,
@@ -169,4 +173,44 @@ test("the head keeps its interval when either of two writers stops", async (t) =
     assert.equal((await headOf(archive))?.intervalMs, 60_000, `writer ${stopped}`);
     await stops[1 - stopped]?.();
   }
+});
+
+test("the head does not go back when a writer that is behind stops", async (t) => {
+  const archive = new Archive(new FileStore(`${scratchDir(t)}/`));
+  const stopAt = async (sequence: number, timeMs: number) => {
+    const tail = { ...emptyTailOf(range), sequence, completeMs: timeMs, coveredMs: timeMs };
+    const writer = writerOn(archive, (request) => request(), { tail });
+    writer.end();
+    await writer.run();
+    const head = await headOf(archive);
+    return [head?.sequence, head?.completeMs, head?.coveredMs];
+  };
+  assert.deepEqual(await stopAt(2, 5_000), [2, 5_000, 5_000]);
+  assert.deepEqual(await stopAt(2, 4_000), [2, 5_000, 5_000]);
+  assert.deepEqual(await stopAt(1, 3_000), [2, 5_000, 5_000]);
+  assert.deepEqual(await stopAt(3, 1_000), [3, 1_000, 1_000]);
+});
+
+test("the last progress of an idle member reaches the head although the member has become silent", async (t) => {
+  const archive = new Archive(new FileStore(`${scratchDir(t)}/`));
+  const tail = { ...emptyTailOf(range), completeMs: 1_000, period: legacyDefaults.period };
+  const writer = writerOn(archive, (request) => request(), { tail, headIntervalMs: 300 });
+  const running = writer.run();
+  for (const timeMs of [2_000, 3_000]) {
+    await writer.add({ ...batchOf([]), completeMs: timeMs, sent: { timeMs, revision: 0 } });
+    await eventually("the head has the time", async () => (await headOf(archive))?.completeMs === timeMs);
+  }
+  writer.end();
+  await running;
+});
+
+test("a writer does not close the head of another one that has written the same progress", async (t) => {
+  const archive = new Archive(new FileStore(`${scratchDir(t)}/`));
+  const settings = { archive, range, segmentIntervalMs: 0, headIntervalMs: 60_000 };
+  const [first, second] = ["a", "b"].map((writerId) => new HeadWriter({ ...settings, writerId }));
+  const progress = { sequence: 1, completeMs: 1_000, coveredMs: 0, endIndex: 1, base: null };
+  await first?.write(progress, { isLast: false });
+  await second?.write(progress, { isLast: false });
+  await first?.write(progress, { isLast: true });
+  assert.equal((await headOf(archive))?.intervalMs, 60_000);
 });

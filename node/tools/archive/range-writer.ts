@@ -4,28 +4,26 @@
 // one writes each segment, and the other reads it and continues after it. On storage without conditional writes, the
 // later write wins, so each archiver reads its last segment back before it writes the next.
 
-import { equalBytes } from "../../lib/bytes.ts";
 import { GarbageLimit } from "../../lib/memory/garbage.ts";
 import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
 import { packedBytesOf, unpackEntries } from "../../wire/packed-entries.ts";
 import { type Packing, pack, packedBy } from "../snapshot/packing.ts";
-import { type Archive, asArchiveError, type Tail, tailAfter } from "./archive.ts";
+import { asArchiveError, type Tail, tailAfter } from "./archive.ts";
+import { contradicts } from "./continuity.ts";
 import { walRecordOf } from "./etcd/directories.ts";
 import {
   ArchiveError,
-  decodeHead,
-  encodeRecord,
   encodeSegment,
   type LogPosition,
   names,
   type Period,
-  type RangeRecord,
   type Segment,
   type SegmentHeader,
   type StoredMark,
   storedMarkOf,
 } from "./format.ts";
-import { type Batch, contradicts } from "./source.ts";
+import { HeadWriter, type HeadWriterOptions, type Progress } from "./head-writer.ts";
+import type { Batch } from "./source.ts";
 import { clockToleranceMs, sleep, type Time } from "./time.ts";
 
 const segmentBytesMax = 8 * mebibyte;
@@ -35,13 +33,9 @@ const queueCountMax = 100_000;
 /** On storage without conditional writes, the time to wait for a competing write before reading a segment back. */
 export const writeSettleMs = 1_000;
 
-export interface RangeWriterOptions {
-  readonly archive: Archive;
-  readonly range: RangeRecord;
+export interface RangeWriterOptions extends HeadWriterOptions {
   readonly tail: Tail;
   readonly packing: Packing;
-  readonly segmentIntervalMs: number;
-  readonly headIntervalMs: number;
   /** Whether the storage supports conditional writes (see Probe). */
   readonly isExclusive: boolean;
   readonly time: Time;
@@ -58,6 +52,7 @@ type QueuedBatch = Batch & { readonly arrivedMs: number; readonly isUrgent: bool
 
 export class RangeWriter {
   readonly #options: RangeWriterOptions;
+  readonly #head: HeadWriter;
   readonly #garbage = new GarbageLimit();
   #queue: QueuedBatch[] = [];
   #queueBytes = 0;
@@ -65,10 +60,8 @@ export class RangeWriter {
   /** The progress that an idle member last reported. It is stored in the head record instead of a segment. */
   #idleTimes = { completeMs: 0, coveredMs: 0 };
   #lastHeadMs = Number.NEGATIVE_INFINITY;
-  #headBase: string | null = null;
-  #ownHead: Uint8Array | undefined;
-  /** Whether the head that this writer last replaced was that of another running archiver. */
-  #isShared = false;
+  /** What this writer has last put into the head. */
+  #headProgress: Pick<Progress, "base" | "completeMs"> = { base: null, completeMs: 0 };
   #writtenMs: number;
   #isOwnTail = false;
   #isNextUrgent = false;
@@ -77,6 +70,7 @@ export class RangeWriter {
 
   constructor(options: RangeWriterOptions) {
     this.#options = options;
+    this.#head = new HeadWriter(options);
     this.#tail = options.tail;
     this.#writtenMs = options.time.nowMs();
   }
@@ -94,7 +88,7 @@ export class RangeWriter {
 
   /** Whether another archiver is writing the range too, as of the last head. */
   get isShared(): boolean {
-    return this.#isShared;
+    return this.#head.isShared;
   }
 
   /** Queues a batch, and resolves when the queue has space for the next batch. Rejects after `end` is called. */
@@ -159,19 +153,29 @@ export class RangeWriter {
       if (isDue) this.#notify();
       this.#garbage.check();
       const isLast = this.#isEnding && this.#queue.length === 0;
-      const hasProgress = isDue || this.#idleTimes.completeMs > this.#tail.completeMs;
-      const isHeadDue =
-        newestBase() !== this.#headBase || (hasProgress && time.nowMs() - this.#lastHeadMs >= headIntervalMs);
+      const hasProgress = isDue || this.#hasUnwrittenIdleTime;
+      // The wait also ends while the member is silent, so that the head is final before another cluster can follow this one.
+      const headWaitMs = hasProgress ? Math.ceil(this.#lastHeadMs + headIntervalMs - time.nowMs()) : Infinity;
+      const isHeadDue = newestBase() !== this.#headProgress.base || headWaitMs <= 0;
       // A head without progress, as at the start, must not delay the one that shows that the cluster is running.
       if (isHeadDue && hasProgress) this.#lastHeadMs = time.nowMs();
       if (isLast || isHeadDue) await this.#writeHead(isLast);
-      else if (!isDue) {
-        const timer = waitMs === undefined ? undefined : time.after(waitMs, () => this.#notify());
-        await this.#changed.promise;
-        timer?.cancel();
-      }
+      else if (!isDue) await this.#waitForChange(Math.min(waitMs ?? Infinity, headWaitMs));
       if (isLast) return;
     }
+  }
+
+  get #hasUnwrittenIdleTime(): boolean {
+    const { completeMs } = this.#idleTimes;
+    return completeMs > this.#tail.completeMs && completeMs !== this.#headProgress.completeMs;
+  }
+
+  /** `timeoutMs` may be infinite. */
+  async #waitForChange(timeoutMs: number): Promise<void> {
+    const timer =
+      timeoutMs < Infinity ? this.#options.time.after(timeoutMs, () => this.#notify()) : undefined;
+    await this.#changed.promise;
+    timer?.cancel();
   }
 
   #notify(): void {
@@ -292,48 +296,14 @@ export class RangeWriter {
     return { header, count };
   }
 
-  /** Whether another archiver has written the head, and has not stopped since. If the read fails, that is assumed. */
-  async #hasForeignHead(): Promise<boolean> {
-    const { archive, range } = this.#options;
-    const name = names.head(range.number);
-    try {
-      const bytes = await archive.read(name);
-      if (bytes === undefined || (this.#ownHead !== undefined && equalBytes(bytes, this.#ownHead)))
-        return false;
-      return decodeHead(bytes, name).intervalMs !== null;
-    } catch {
-      return true;
-    }
-  }
-
   async #writeHead(isLast: boolean): Promise<void> {
-    const { archive, range, newestBase, headIntervalMs, segmentIntervalMs } = this.#options;
-    const wasShared = this.#isShared;
-    this.#isShared = await this.#hasForeignHead();
-    // The archivers take turns, but this one may have written twice in a row.
-    const isClosed = isLast && !wasShared && !this.#isShared;
-    const { tail } = this;
-    const { sequence, completeMs, coveredMs, lastIndex: endIndex } = tail;
-    this.#headBase = newestBase();
-    const head = encodeRecord({
-      rangeId: range.id,
-      sequence,
-      completeMs,
-      coveredMs,
-      endIndex,
-      base: this.#headBase,
-      intervalMs: isClosed ? null : Math.ceil(Math.max(headIntervalMs, segmentIntervalMs)),
+    const { sequence, completeMs, coveredMs, lastIndex: endIndex } = this.tail;
+    const progress = { sequence, completeMs, coveredMs, endIndex, base: this.#options.newestBase() };
+    this.#headProgress = progress;
+    // Object Lock may forbid the overwrite. Store the times in an empty segment instead; that write reports failures.
+    await this.#head.write(progress, { isLast }).catch(() => {
+      this.#isNextUrgent ||= completeMs > this.#tail.completeMs;
     });
-    await archive
-      .at(names.head(range.number))
-      .replace(head)
-      .then(() => {
-        this.#ownHead = head;
-      })
-      // Object Lock may forbid the overwrite. Store the times in an empty segment instead; that write reports failures.
-      .catch(() => {
-        this.#isNextUrgent ||= completeMs > this.#tail.completeMs;
-      });
   }
 }
 
@@ -355,7 +325,8 @@ function periodOf(tail: Tail, batch: Batch, isOwnTail: boolean): Period {
     oldestMark.revision > (lastMark?.revision ?? period?.revision ?? 0) &&
     oldestMark.timeMs > (period?.sinceMs ?? 0);
   // The marks from a WAL begin when the archiver starts. If the cluster was idle until then, no time is missing.
-  const wasIdle = wal !== undefined && (oldestMark?.index ?? 0) <= lastIndex;
+  // A period without any time so far can be that of a forced member, whose first mark is not in this history.
+  const wasIdle = wal !== undefined && (oldestMark?.index ?? 0) <= lastIndex && tail.completeMs > 0;
   const marksCoverTail =
     (wasIdle || (oldestMark?.timeMs ?? 0) - clockToleranceMs <= tail.completeMs) &&
     tail.completeMs <= sent.timeMs + clockToleranceMs;

@@ -35,7 +35,7 @@ import { rejectStale, withSnapshot } from "../datadir/open-snapshot.ts";
 import { checkSpaceIn } from "../snapshot/scratch-file.ts";
 import { type Archive, entriesOf } from "./archive.ts";
 import { releaseChecksOf } from "./etcd/release-checks.ts";
-import { ArchiveError, type Mark, marksOf, names, type Segment } from "./format.ts";
+import { ArchiveError, type Mark, marksOf, mayExceedLastMark, names, type Segment } from "./format.ts";
 import type { Point } from "./points.ts";
 
 const flushBytes = fitToMemory(16 * mebibyte);
@@ -108,9 +108,9 @@ async function replayTo<T>(
     const isAtEnd = () =>
       end.index === undefined ? replay.store.currentRevision >= end.revision : replay.index >= end.index;
     let isDone = isAtEnd();
-    let isFromWal = false;
+    let isEndUnknown = false;
     for await (const segment of isDone ? [] : archive.segmentsAfter(range, base, lastSequence)) {
-      isFromWal = segment.header.wal !== undefined;
+      isEndUnknown = mayExceedLastMark(segment.header);
       if (segment.header.lastIndex <= replay.index) continue;
       const name = names.segment(range.number, segment.header.sequence);
       await needSpace(segment.header.entryBytes);
@@ -121,7 +121,7 @@ async function replayTo<T>(
       );
       if (isDone) break;
     }
-    if (!isDone && isFromWal && end.revision !== undefined) {
+    if (!isDone && isEndUnknown && end.revision !== undefined) {
       const last = `range ${range.number} ends with revision ${replay.store.currentRevision}`;
       throw new ArchiveError(`the archive does not hold revision ${end.revision}: ${last}`);
     }

@@ -47,6 +47,8 @@ export interface ArchiveSettings {
   readonly baseIntervalMs: number;
   readonly segmentIntervalMs: number;
   readonly time: Time;
+  /** Returns 32 random hexadecimal digits. */
+  readonly newId: () => string;
 }
 
 export interface Session {
@@ -108,7 +110,14 @@ export async function runSession(
     return base === undefined ? null : names.base(record.number, base);
   };
   const headIntervalMs = headIntervalMsOf(windowMs);
-  const writer = new RangeWriter({ ...options, range: record, tail, headIntervalMs, newestBase });
+  const writer = new RangeWriter({
+    ...options,
+    range: record,
+    tail,
+    headIntervalMs,
+    newestBase,
+    writerId: options.newId(),
+  });
   const ending = new AbortController();
   const { signal } = ending;
   signal.addEventListener("abort", () => writer.end());

@@ -4,10 +4,6 @@
 import { RequestError } from "../../common/etcd-client/member-client.ts";
 import { clockJumpMsMin } from "../../core/replica/time-marks.ts";
 import { hexId } from "../../lib/ids.ts";
-import { codecs } from "../../wire/codecs.ts";
-import { WireError } from "../../wire/error.ts";
-import { packedBytesOf, unpackEntries } from "../../wire/packed-entries.ts";
-import type { Entry } from "../../wire/raft.ts";
 import type { Greeting, TimeMark } from "../../wire/rpc.ts";
 import { hasOtherDirectory } from "../snapshot/descent.ts";
 import { unknownCluster } from "./catalog.ts";
@@ -18,7 +14,8 @@ import {
   MismatchError,
   type WalOwner,
 } from "./connection.ts";
-import type { Anchor, LogPosition, Mark, RangeRecord } from "./format.ts";
+import { ForcedError, type NewEntries, newEntriesOf, splitAtForcedEntries } from "./continuity.ts";
+import type { LogPosition, RangeRecord } from "./format.ts";
 import { type ClockOffset, clockLeadMs, clockToleranceMs, offsetOf, sleep, type Time } from "./time.ts";
 
 /** The stream's idle timeout. A member with a quorum responds every second. Failures raise it, to allow for slow links. */
@@ -47,10 +44,7 @@ export interface MemberInfo extends LogPosition {
 export type ArchiveEnd = LogPosition & Pick<RangeRecord, "clusterId" | "members">;
 
 /** A batch of newly committed entries. An empty batch is a progress report: nothing more has been committed. */
-export interface Batch extends LogPosition {
-  /** The Raft entries, encoded as in wire/packed-entries.ts. */
-  readonly entries: Uint8Array;
-  readonly marks: readonly Mark[];
+export interface Batch extends NewEntries {
   /** The Unix time up to which all committed entries have been sent, or 0. See EntriesResponse.completeMs. */
   readonly completeMs: number;
   /** The total duration archived in this range so far. See SegmentHeader.coveredMs. */
@@ -298,10 +292,12 @@ export class EntrySource {
         const timeMs = response.greeting?.nowMs ?? response.completeMs;
         first = { member, clock: timeMs > 0 ? offsetOf(time, timeMs, sentMs) : undefined };
       }
-      const part = newEntriesOf(response, position, endpoint);
+      const { common, forced } = splitAtForcedEntries(response, position);
+      const part = newEntriesOf(common, position, endpoint);
       position = part;
       // An empty response proves nothing while the member is still searching its WAL for the start entry.
-      if (part.entries.length > 0 || response.completeMs > 0) yield { ...first, response, part };
+      if (part.entries.length > 0 || common.completeMs > 0) yield { ...first, response: common, part };
+      if (forced !== undefined) throw new ForcedError(endpoint, forced);
     }
   }
 
@@ -372,56 +368,4 @@ function identityOf({ header, greeting, wal }: EntriesUpdate) {
     wal,
     greeting,
   };
-}
-
-/** Returns the response's entries after `position`. Throws if an entry that is sent again differs from the archive. */
-function newEntriesOf(response: EntriesUpdate, position: LogPosition, endpoint: string) {
-  const { entries, marks, completeMs } = response;
-  let next = Math.min(response.startIndex, position.lastIndex + 1);
-  let newStart = 0;
-  let lastRequest: Entry | undefined;
-  for (const entry of unpackEntries(entries)) {
-    if (entry.index !== next) throw new Error(`the member sent entry ${entry.index}, expected ${next}`);
-    next++;
-    if (entry.index > position.lastIndex) {
-      if (isRequest(entry)) lastRequest = entry;
-      continue;
-    }
-    if (contradicts(entry, position))
-      throw new MismatchError("history", endpoint, `its entry ${entry.index} differs from the archived one`);
-    newStart += packedBytesOf(entry);
-  }
-  if (completeMs > 0 && next <= position.lastIndex)
-    throw new MismatchError("history", endpoint, `its Raft log ends at ${next - 1}, before the archive`);
-  return {
-    entries: entries.subarray(newStart),
-    marks: marks.filter(({ index }) => index > position.lastIndex),
-    lastIndex: Math.max(position.lastIndex, next - 1),
-    anchor: lastRequest === undefined ? position.anchor : anchorOf(lastRequest),
-  };
-}
-
-/** Whether an entry shows that its Raft log is not the one that ends at `position`. */
-export function contradicts(entry: Entry, { anchor, lastIndex }: LogPosition): boolean {
-  if (entry.index < (anchor?.index ?? 0) || entry.index > lastIndex) return false;
-  const [known, sent] = [
-    entry.index === anchor?.index ? anchor : null,
-    isRequest(entry) ? anchorOf(entry) : null,
-  ];
-  return known?.term !== sent?.term || known?.requestId !== sent?.requestId;
-}
-
-function isRequest({ type, data }: Entry): boolean {
-  return type === "EntryNormal" && data.length > 0;
-}
-
-function anchorOf({ index, term, data }: Entry): Anchor {
-  try {
-    const { header, ID } = codecs.InternalRaftRequest.decode(data);
-    return { index, term, requestId: hexId(BigInt.asUintN(64, header?.ID ?? ID)) };
-  } catch (error) {
-    // An etcd v2 API request cannot be decoded, so it has no request ID.
-    if (error instanceof WireError) return { index, term, requestId: "0" };
-    throw error;
-  }
 }

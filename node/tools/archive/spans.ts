@@ -5,6 +5,7 @@ import type { Damage, Range } from "./catalog.ts";
 import {
   ArchiveError,
   type BaseRecord,
+  mayExceedLastMark,
   names,
   type Period,
   segmentsPerFolder,
@@ -161,11 +162,11 @@ async function spanOf(
   const outside = bases.findIndex((one) => one.sequence > end.sequence + 1 || one.mark.index > end.lastIndex);
   const inside = bases.slice(0, outside < 0 ? undefined : outside);
   const lastRevision = Math.max(revisionOf(end), ...inside.map((one) => one.mark.revision));
-  const isLowerBound =
-    end.lastMark?.isLowerBound || (end.wal !== undefined && (end.lastMark?.index ?? 0) < end.lastIndex);
-  // Each entry after the newest base snapshot creates at most one revision.
+  // Each entry after the newest exact mark creates at most one revision.
   const newest = inside.at(-1)?.mark ?? mark;
-  const revisionMax = isLowerBound ? newest.revision + end.lastIndex - newest.index : lastRevision;
+  const exact =
+    end.lastMark && !end.lastMark.isLowerBound && end.lastMark.index > newest.index ? end.lastMark : newest;
+  const revisionMax = mayExceedLastMark(end) ? exact.revision + end.lastIndex - exact.index : lastRevision;
   return {
     ...{ bases: inside, lastSequence: end.sequence, lastIndex: end.lastIndex, keyCount: end.keyCount },
     firstRevision: mark.revision,

@@ -42,6 +42,7 @@ test("the archive of etcd keeps its invariants in simulated runs that reach each
     "etcd: uncommitted entries replaced by a snapshot",
     "etcd: crash between a snapshot record and its HardState",
     "etcd: forced cluster drops an archived entry",
+    "etcd: split cluster",
     "etcd: restore with origin: directory",
     "etcd: restore with origin: store",
     "etcd: restore with origin: none",

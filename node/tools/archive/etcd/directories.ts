@@ -4,12 +4,13 @@
 import type { Archive } from "../archive.ts";
 import type { WalOwner } from "../connection.ts";
 import { names, type WalRecord } from "../format.ts";
+import type { MemberInfo } from "../source.ts";
 import type { RangeState } from "../spans.ts";
 
 /** Members that were replaced long ago are forgotten. */
 const countMax = 16;
 
-const memberOf = (directory: string) => directory.split(":")[0];
+const memberOf = (directory: string) => directory.split(":")[0] as string;
 
 /** Returns the record for a file that follows the one with `before`. */
 export function walRecordOf(before: WalRecord | undefined, { version, directory }: WalOwner): WalRecord {
@@ -36,6 +37,17 @@ export async function compareDirectory(
   if (recorded !== undefined) return recorded === directory ? "same" : "other";
   // A timeline without a base snapshot holds nothing that another history could displace.
   return timeline.some(({ bases }) => bases.length > 0) ? "unknown" : "same";
+}
+
+/** Returns the IDs of the other members that the range's record lists. */
+export function archivedPeersOf({ memberId }: MemberInfo, { record }: RangeState): readonly string[] {
+  return record.members.map(memberOf).filter((id) => id !== memberId);
+}
+
+/** Whether a member of etcd has none of its archived peers left. --force-new-cluster removes them, but keeps the directory. */
+export function hasLostPeers(member: MemberInfo, range: RangeState): boolean {
+  const peers = member.wal === undefined ? [] : archivedPeersOf(member, range);
+  return peers.length > 0 && !peers.some((id) => member.greeting?.members.includes(id));
 }
 
 /**

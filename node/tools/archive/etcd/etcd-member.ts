@@ -19,7 +19,8 @@ import { WalTail } from "./wal-tail.ts";
 
 const pollMs = 100;
 const barrierIntervalMs = 1_000;
-const reconnectMs = 1_000;
+/** While the marks are still valid, a slow reconnect would make those of the next commits late. */
+const reconnectMs = { withMarks: 250, later: 1_000 };
 /** A member without a read barrier for this long may lag behind its cluster, so the times of its commits are unknown. */
 const outageMs = 5_000;
 /** With this many commits between two polls, the WAL's commit index is only a few milliseconds behind the member's. */
@@ -124,7 +125,8 @@ export class EtcdMember {
         this.#client?.close();
         [this.#client, this.#barrier, this.#status] = [undefined, undefined, undefined];
       }
-      await sleep(time, reconnectMs, stop).catch(() => {});
+      const hasMarks = this.#marks !== undefined && time.nowMs() - this.#lastBarrierMs <= outageMs;
+      await sleep(time, hasMarks ? reconnectMs.withMarks : reconnectMs.later, stop).catch(() => {});
     }
   }
 

@@ -10,15 +10,24 @@ import type { Cluster, ClusterMember } from "../../../tools/cluster.ts";
 import { etcdctl } from "../../../tools/etcdctl.ts";
 import { freePort } from "../../../tools/ports.ts";
 import { connect, mustRun, put, statusWhen, stopArchiver, untilArchived } from "../support.ts";
-import { archiveBeside, gaugeOf, parentsWith, startEtcd, urlOf, write } from "./support.ts";
+import { archiveBeside, gaugeOf, parentsWith, splitOff, startEtcd, urlOf, write } from "./support.ts";
 
-async function purgeFirstSegment(t: TestContext, cluster: Cluster, first: ClusterMember): Promise<void> {
+/** etcd purges its WAL when it starts. */
+async function purgeFirstSegment(
+  t: TestContext,
+  first: ClusterMember,
+  restart: () => Promise<void>,
+): Promise<void> {
   const client = connect(t, urlOf(first));
   for (let i = 0; i < 90; i++) await put(client, "large", randomBytes(750_000).toString("base64"));
-  await cluster.end(first);
-  await cluster.run(first, "new");
+  await restart();
   const firstSegment = join(first.dataDir, "member", "wal", `${"0".repeat(16)}-${"0".repeat(16)}.wal`);
   await eventually("etcd purges its first segment", () => !existsSync(firstSegment));
+}
+
+async function restart(cluster: Cluster, member: ClusterMember): Promise<void> {
+  await cluster.end(member);
+  await cluster.run(member, "new");
 }
 
 test("a copied directory continues the archive, but a wiped one is rejected even after its WAL is purged", async (t) => {
@@ -39,7 +48,7 @@ test("a copied directory continues the archive, but a wiped one is rejected even
   await cluster.end(first);
   rmSync(first.dataDir, { recursive: true });
   await cluster.run(first, "new");
-  await purgeFirstSegment(t, cluster, first);
+  await purgeFirstSegment(t, first, () => restart(cluster, first));
   const port = await freePort();
   await archiveBeside(t, first, location, [`--listen=127.0.0.1:${port}`]).printed(
     "consent with --adopt-cluster",
@@ -71,6 +80,24 @@ test("after a gap, a member that was never archived gets a timeline that does no
     /Timeline 1 is a likely, but not a proven, ancestor/,
   );
   assert.ok((await gaugeOf(port, "last_gap_timestamp_seconds")) > 0);
+});
+
+test("after a gap, a member that was forced out of its cluster does not displace the old timeline", async (t) => {
+  const flags = ["--snapshot-count=10", "--max-wals=1"];
+  const { cluster, first, location } = await startEtcd(t, { count: 3, flags, isVerified: false });
+  const archiver = archiveBeside(t, first, location);
+  await untilArchived([location], await write(urlOf(first), "common", "1"));
+  await stopArchiver(archiver);
+  await splitOff(cluster, first);
+  await purgeFirstSegment(t, first, () => splitOff(cluster, first));
+  archiveBeside(t, first, location);
+  assert.deepEqual(await parentsWith(location, 2), [undefined, 1]);
+  const other = cluster.member(1);
+  archiveBeside(t, other, location);
+  const revision = await write(urlOf(other), "original", "1");
+  await statusWhen([location], ({ ranges }) =>
+    ranges.some(({ timeline, last }) => timeline === 1 && last.revision === revision),
+  );
 });
 
 test("a wiped cluster stays rejected while it takes large writes", async (t) => {
@@ -108,7 +135,7 @@ test("a directory that was rolled back in place stays rejected after a purge and
   await rejecting.printed("consent with --adopt-cluster");
   await stopArchiver(rejecting);
 
-  await purgeFirstSegment(t, cluster, first);
+  await purgeFirstSegment(t, first, () => restart(cluster, first));
   await archiveBeside(t, first, location).printed("consent with --adopt-cluster");
   assert.equal((await statusWhen([location], () => true)).ranges.at(-1)?.last.revision, revision);
 });

@@ -1,17 +1,18 @@
 // An archive of etcd goes on after restores, upgrades and a move to etcdlike, and never mixes two histories.
 
 import assert from "node:assert/strict";
-import { cpSync, renameSync, rmSync } from "node:fs";
+import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { type TestContext, test } from "node:test";
+import { test } from "node:test";
 import type { ClusterMember } from "../../../tools/cluster.ts";
 import { etcdctl, tool } from "../../../tools/etcdctl.ts";
 import { start } from "../../../tools/member.ts";
 import { clusterVersionIs } from "../../datadir/support.ts";
 import { runCommand } from "../../support/command.ts";
-import { connect, mustRun, startArchiver, statusWhen, stopArchiver, untilArchived } from "../support.ts";
+import { connect, mustRun, startArchiver, stopArchiver, untilArchived } from "../support.ts";
 import {
   archiveBeside,
+  archiveMistake,
   bumpFlags,
   expectRevision,
   keysOf,
@@ -23,15 +24,6 @@ import {
   urlOf,
   write,
 } from "./support.ts";
-
-/** Archives a put of "kept" at revision 2, and of "mistake" at revision 3. */
-async function archiveMistake(t: TestContext, { first, location }: Setup) {
-  const archiver = archiveBeside(t, first, location);
-  await untilArchived([location], 1);
-  await write(urlOf(first), "kept", "1");
-  await untilArchived([location], await write(urlOf(first), "mistake", "1"));
-  return archiver;
-}
 
 /** Kills the member, and starts it on a restore of revision 2 in another directory. The old directory stays. */
 async function restoreElsewhere({ cluster, first, dir, location }: Setup): Promise<void> {
@@ -180,40 +172,6 @@ test("the WAL of another member, or a directory without one, ends the archiver",
   assert.deepEqual([other.code, none.code], [1, 1]);
   assert.match(other.stderr, /it belongs to member \w+ of cluster/);
   assert.match(none.stderr, /it has no WAL segments/);
-});
-
-test("after --force-new-cluster the archive continues, but needs consent if an archived entry was dropped", async (t) => {
-  const setup = await startEtcd(t, { count: 3 });
-  const { cluster, first, dir, location } = setup;
-  const archiver = await archiveMistake(t, setup);
-  await Promise.all(cluster.members.map((member) => cluster.kill(member)));
-  await cluster.run(first, "new", ["--force-new-cluster"]);
-  const revision = await write(urlOf(first), "forced", "1");
-  const { ranges } = await untilArchived([location], revision);
-  assert.equal(ranges.at(-1)?.timeline, 1);
-  await expectRevision(t, setup, urlOf(first), revision);
-
-  // A member that lacks the last archived write becomes the new cluster.
-  await cluster.end(first);
-  const behind: ClusterMember = { ...first, dataDir: join(dir, "behind") };
-  cpSync(first.dataDir, behind.dataDir, { recursive: true });
-  await cluster.run(first, "new");
-  const dropped = await write(urlOf(first), "dropped", "1");
-  await untilArchived([location], dropped);
-  await stopArchiver(archiver);
-  await cluster.kill(first);
-  await cluster.run(behind, "new", ["--force-new-cluster"]);
-  for (const key of ["other", "writes"]) await write(urlOf(behind), key, "1");
-  const rejecting = archiveBeside(t, behind, location);
-  await rejecting.printed("consent with --adopt-cluster");
-  await stopArchiver(rejecting);
-  assert.equal((await statusWhen([location], () => true)).ranges.at(-1)?.last.revision, dropped);
-
-  const { clusterId } = await connect(t, urlOf(behind)).status();
-  archiveBeside(t, behind, location, [`--adopt-cluster=${clusterId}`]);
-  assert.deepEqual(await parentsWith(location, 2), [undefined, undefined]);
-  const old = await restoredEtcd(t, setup, { flags: ["--timeline=1"] });
-  assert.equal(await etcdctl(old.clientUrl, "get", "dropped"), "dropped\n1\n");
 });
 
 test("one range goes on through upgrades from 3.5 to 3.7, and each release starts on its own part", async (t) => {

@@ -9,9 +9,9 @@ import { scratchDir } from "../../../../node/lib/testing/scratch.ts";
 import { Cluster, type ClusterMember, type ClusterOptions } from "../../../tools/cluster.ts";
 import { etcdctl } from "../../../tools/etcdctl.ts";
 import { type Member, start } from "../../../tools/member.ts";
-import { freePorts } from "../../../tools/ports.ts";
+import { freePort, freePorts } from "../../../tools/ports.ts";
 import type { Running } from "../../support/command.ts";
-import { mustRun, startArchiver, statusWhen } from "../support.ts";
+import { mustRun, startArchiver, statusWhen, untilArchived } from "../support.ts";
 
 export const etcdTools = ["etcd-3.5", "etcd", "etcd-3.7"] as const;
 
@@ -63,6 +63,22 @@ export async function write(url: string, key: string, value: string, ...flags: s
   return JSON.parse(await etcdctl(url, "put", key, value, "-w", "json", ...flags)).header.revision;
 }
 
+/** Archives a put of "kept" at revision 2, and of "mistake" at revision 3. */
+export async function archiveMistake(t: TestContext, { first, location }: Setup): Promise<Running> {
+  const archiver = archiveBeside(t, first, location);
+  await untilArchived([location], 1);
+  await write(urlOf(first), "kept", "1");
+  await untilArchived([location], await write(urlOf(first), "mistake", "1"));
+  return archiver;
+}
+
+/** Restarts a member as a cluster of its own. It moves to another peer port, because peers that reach it would exit as removed. */
+export async function splitOff(cluster: Cluster, member: ClusterMember): Promise<void> {
+  await cluster.end(member);
+  const listen = `--listen-peer-urls=http://127.0.0.1:${await freePort()}`;
+  await cluster.run(member, "new", ["--force-new-cluster", listen]);
+}
+
 /** Returns all keys with their values, revisions and leases, as etcdctl prints them. */
 export async function keysOf(url: string, ...flags: string[]): Promise<readonly string[]> {
   const lines = (await etcdctl(url, "get", "", "--prefix", "-w", "fields", ...flags)).split("\n");
@@ -94,8 +110,9 @@ export async function expectRevision(
   setup: Setup,
   url: string,
   revision: number,
+  ...flags: string[]
 ): Promise<void> {
-  const restored = await restoredEtcd(t, setup, { flags: [`--to-revision=${revision}`] });
+  const restored = await restoredEtcd(t, setup, { flags: [`--to-revision=${revision}`, ...flags] });
   assert.deepEqual(await keysOf(restored.clientUrl), await keysOf(url, `--rev=${revision}`));
   await restored.stop();
 }

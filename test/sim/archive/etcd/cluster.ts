@@ -6,6 +6,7 @@ import { nodeId } from "../../../../node/lib/ids.ts";
 import { MemoryWal } from "../../../../node/tools/archive/etcd/testing/memory-wal.ts";
 import { codecs } from "../../../../node/wire/codecs.ts";
 import type { Entry } from "../../../../node/wire/raft.ts";
+import { raftCodecs } from "../../../../node/wire/raft-codec.ts";
 import type { Origin } from "../../../../node/wire/rpc.ts";
 import type { History } from "../cluster.ts";
 import type { SimEnvironment } from "../environment.ts";
@@ -21,7 +22,7 @@ const tickMs = 500;
 const purges = { intervalMs: 30_000, countMax: 5 };
 
 export class EtcdCluster {
-  history: History;
+  readonly history: History;
   members: readonly Member[] = [];
   leader: Member | undefined;
   /** The origin in the store's `meta` bucket. */
@@ -81,20 +82,40 @@ export class EtcdCluster {
     member.start();
   }
 
-  /** Starts the only member with --force-new-cluster, which commits the removal of two peers after `keptIndex`. */
-  startForced(member: Member, keptIndex: number): void {
+  /**
+   * Restarts a member with --force-new-cluster, which commits the removal of its peers after the last entry in its store.
+   * Returns the member as the only one of a new cluster. This cluster goes on without it.
+   */
+  force(old: Member): Member {
+    const { history, storedOrigin } = this;
+    const peers = this.members.filter((one) => one !== old);
+    this.remove(old);
+    const forcedHistory = this.#env.create({ ...history.origin, parent: history, restoredFrom: undefined });
+    forcedHistory.log.push(...history.log.slice(0, old.storeIndex));
+    const forced = new EtcdCluster(this.#env, forcedHistory, storedOrigin);
+    for (const [data, kind] of this.#kinds) forced.#kinds.set(data, kind);
+    const member = new Member(this.#env, { id: old.id, cluster: forced, directory: old.directory });
+    forced.members = [member];
     const { wal } = member.directory;
     wal.repair();
     const term = wal.written.findLast((one) => one.kind === "state")?.state.term ?? 0;
-    for (const index of [keptIndex + 1, keptIndex + 2]) {
-      const entry = { ...this.#proposalOf("membership"), term, index };
+    for (const { id } of peers) {
+      const removal = {
+        id: 0n,
+        type: "ConfChangeRemoveNode",
+        nodeId: nodeId(id),
+        context: emptyBytes,
+      } as const;
+      const data = raftCodecs.ConfChange.encode(removal);
+      const entry = { type: "EntryConfChange", data, term, index: forcedHistory.log.length + 1 } as const;
       wal.add({ kind: "entry", entry });
-      this.#record(entry);
+      forced.#record(entry);
     }
     wal.flush();
-    this.start(member);
-    member.commit = keptIndex + 2;
+    forced.start(member);
+    member.commit = forcedHistory.log.length;
     member.wake();
+    return member;
   }
 
   stop(member: Member): void {

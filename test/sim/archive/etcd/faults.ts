@@ -138,39 +138,55 @@ function forceNewCluster(context: EtcdContext): void {
     deployment.burst(3);
   });
   undoAfter(context, 400 + delayMs, () => {
+    if (!canForce(context, survivor, member)) return;
     const { history } = cluster;
-    const isUsable = member.isServing && member.ready === undefined && member.storeIndex === member.commit;
-    if (!isUsable || survivor.member !== member || survivor.isStale || cluster.members.length === 1) return;
-    // etcd keeps what its HardState or its store proves to be committed.
-    const keptIndex = member.storeIndex;
-    const archived = history.log.slice(keptIndex, monitor.archivedIndexOf(history));
-    // The loss of entries without a request changes no state, so an archive could continue either history.
-    if (
-      archived.length > 0 &&
-      archived.every(({ type, data }) => type !== "EntryNormal" || data.length === 0)
-    )
-      return;
-    for (const { member: lost, host } of deployment.machines.filter((one) => one !== survivor)) {
-      cluster.remove(lost);
-      if (host !== undefined) env.removeHost(host);
-    }
+    const isBehind = member.storeIndex < monitor.archivedIndexOf(history);
+    env.count(`etcd: forced cluster ${isBehind ? "drops an archived entry" : "keeps the archived entries"}`);
+    survivor.member = cluster.force(member);
+    cluster.end();
+    // The archivers of the lost members may go on running for a while.
+    for (const { host } of deployment.machines.filter((one) => one !== survivor))
+      if (host !== undefined)
+        undoAfter(context, env.chance(2) ? 0 : anyDurationMs(context), () => env.removeHost(host));
     deployment.machines = [survivor];
-    cluster.stop(member);
-    env.count(
-      `etcd: forced cluster ${archived.length > 0 ? "drops an archived entry" : "keeps the archived entries"}`,
-    );
-    if (archived.length > 0) {
-      history.end();
-      env.main = cluster.history = env.create({
-        ...history.origin,
-        parent: history,
-        restoredFrom: undefined,
-      });
-      cluster.history.log.push(...history.log.slice(0, keptIndex));
-    } else history.log.length = keptIndex;
-    member.faults.isIsolated = false;
-    cluster.startForced(member, keptIndex);
+    deployment.cluster = survivor.member.cluster;
+    env.main = deployment.cluster.history;
   });
+}
+
+/** Restarts a member with --force-new-cluster while the others go on, and gives it writes of its own for a while. */
+function splitCluster(context: EtcdContext): void {
+  const { env, deployment } = context;
+  const { cluster } = deployment;
+  const machine = archivedMachine(context);
+  const { member, host } = machine;
+  // In a busy cluster, the forced member soon lacks an archived write, which is easier to recognize.
+  deployment.isIdle = !env.chance(4);
+  undoAfter(context, 1_500, () => deployment.burst(env.random.below(3)));
+  undoAfter(context, env.between(1_800, 6_000), () => {
+    undoAfter(context, anyDurationMs(context), () => Object.assign(deployment, { isIdle: false }));
+    const hasOthers = cluster.members.length > 2 && hostsOf(context).length > 1;
+    // With a wrong clock, the archiver cannot tell whether the others still write, and the latest state becomes ambiguous.
+    if (!hasOthers || host?.offsetMs !== 0 || !canForce(context, machine, member)) return;
+    env.count("etcd: split cluster");
+    machine.member = cluster.force(member);
+    cluster.propose("membership");
+    deployment.machines = deployment.machines.filter((one) => one !== machine);
+    const forced = machine.member.cluster;
+    for (let count = env.random.below(5); count > 0; count--)
+      env.after(env.between(1_500, 20_000), () => forced.propose("write"));
+    undoAfter(context, env.between(10_000, 90_000), () => {
+      forced.end();
+      env.removeHost(host);
+    });
+  });
+}
+
+/** etcd keeps what its HardState or its store proves to be committed. The model needs a member for which both agree. */
+function canForce({ deployment }: EtcdContext, machine: Machine, member: Member): boolean {
+  const isAtRest = member.isServing && member.ready === undefined && member.storeIndex === member.commit;
+  const isCurrent = machine.member === member && deployment.machines.includes(machine) && !machine.isStale;
+  return isAtRest && isCurrent && member.cluster.members.length > 1;
 }
 
 /** Applies a fault of ../faults.ts to one of the archivers. */
@@ -231,6 +247,7 @@ export const faults: Readonly<Record<string, Fault>> = {
   "etcd: the cluster is restored in place": (context) => restore(context, { isInPlace: true }),
   "etcd: the cluster is restored into other directories": (context) => restore(context, { isInPlace: false }),
   "etcd: a new cluster is forced": forceNewCluster,
+  "etcd: a forced member splits the cluster": splitCluster,
   "etcd: snapshots fail": (context) => {
     const machines = context.env.chance(2) ? context.deployment.machines : [anyMachine(context)];
     for (const machine of machines) machine.failsSnapshots = true;

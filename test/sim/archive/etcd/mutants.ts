@@ -54,6 +54,14 @@ const bugs: readonly Mutant[] = [
     ...{ breaks: "rule 6", file: "range-writer.ts", from: "if (contradicts(entry, end))", to: "if (false)" },
   },
   {
+    name: "a forced member continues the range of its former cluster",
+    ...{ breaks: "rule 6", file: "continuity.ts", from: "term > bootstrapTerm &&", to: "false &&" },
+  },
+  {
+    name: "a forced member gets a timeline while its former cluster is being archived",
+    ...{ breaks: "rule 7", file: "archiver.ts", from: "option.fork?.isForced ? undefined :", to: "" },
+  },
+  {
     name: "an unknown entry is archived",
     ...{
       breaks: "rule 6",
