@@ -1,112 +1,22 @@
 // `etcdlike undo` of namespaces and objects under a real kube-apiserver and controller manager. One control plane runs on a
 // real etcd. The other runs on etcdlike, with another storage prefix and encrypted Secrets. kubectl is the judge.
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, before, describe, test } from "node:test";
+import { describe, test } from "node:test";
 import { parse } from "yaml";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { runInProcess } from "../../node/tools/testing/run.ts";
 import { mustRun, startArchiver, untilArchived } from "../e2e/archive/support.ts";
-import { runCommand } from "../e2e/support/command.ts";
-import { etcdctl } from "../tools/etcdctl.ts";
-import { type Member, start } from "../tools/member.ts";
-import { type ControlPlane, chosenRelease, startControlPlane } from "./support/control-plane.ts";
-import { apply, type Cli, kubectlFor } from "./support/kubectl.ts";
-import { application, crdOf, deployment, service, volume } from "./support/sample-application.ts";
-
-interface Item {
-  readonly kind: string;
-  readonly metadata: {
-    readonly name: string;
-    readonly uid: string;
-    readonly ownerReferences?: readonly { readonly uid: string }[];
-  };
-}
-
-const storedKinds = "deploy,rs,sts,controllerrevisions,svc,cm,secrets,sa,pvc,roles,ingresses,widgets";
+import { chosenRelease } from "./support/control-plane.ts";
+import { application, deployment, service, volume } from "./support/sample-application.ts";
+import { undoHarness } from "./support/undo-harness.ts";
 
 for (const kind of ["etcd", "etcdlike"] as const) {
   describe(kind, { concurrency: true }, () => {
     const prefixFlags = kind === "etcd" ? [] : ["--etcd-prefix=/clusters/a"];
-    let [dir, member, plane, kubectl] = [] as unknown as [string, Member, ControlPlane, Cli];
-
-    before(async () => {
-      dir = await mkdtemp(join(tmpdir(), "etcdlike-undo-"));
-      member = await start({ kind });
-      const flags = [`--etcd-servers=${member.clientUrl}`, ...prefixFlags];
-      if (kind === "etcdlike") flags.push(await encryptionFlag(dir));
-      const crds = join(dir, "crds.json");
-      const items = [crdOf("Widget", "Namespaced"), crdOf("Gadget", "Cluster")];
-      await writeFile(crds, JSON.stringify({ apiVersion: "v1", kind: "List", items }));
-      plane = await startControlPlane({ storage: { flags }, withCrds: crds, withControllers: true });
-      kubectl = await kubectlFor(plane.adminKubeconfig);
-    });
-    after(async () => {
-      await plane?.stop();
-      await member?.stop();
-      await rm(dir, { recursive: true, force: true });
-    });
-
-    const create = async (...objects: readonly object[]) => {
-      const { code, stderr } = await apply(kubectl, ...objects);
-      assert.equal(code, 0, stderr);
-    };
-    const itemsOf = async (namespace: string, kinds: string): Promise<readonly Item[]> =>
-      JSON.parse(await kubectl("get", kinds, "-n", namespace, "-o", "json")).items;
-    const uidsOf = async (namespace: string, kinds = storedKinds) =>
-      Object.fromEntries(
-        (await itemsOf(namespace, kinds)).map(({ kind, metadata }) => [
-          `${kind}/${metadata.name}`,
-          metadata.uid,
-        ]),
-      );
-    const field = (namespace: string, object: string, path: string) =>
-      kubectl("get", object, "-n", namespace, "-o", `jsonpath={${path}}`);
-    const revision = async (): Promise<number> =>
-      JSON.parse(await etcdctl(member, "get", "none", "-w", "json")).header.revision;
-    const undo = (target: number, ...flags: readonly string[]) =>
-      runCommand(
-        [
-          "undo",
-          `--to-revision=${target}`,
-          "--yes",
-          `--endpoints=${member.endpoint}`,
-          ...prefixFlags,
-          ...flags,
-        ],
-        { timeoutMs: 120_000 },
-      );
-    const mustUndo = async (target: number, ...flags: readonly string[]) => {
-      const { code, stdout, stderr } = await undo(target, ...flags);
-      assert.equal(code, 0, stdout + stderr);
-      return stdout;
-    };
-    const untilPods = (namespace: string, count: number) =>
-      eventually(`${namespace} has ${count} Pods of existing owners`, async () => {
-        const owners = Object.values(await uidsOf(namespace, "rs,sts"));
-        const pods = await itemsOf(namespace, "pods");
-        const isOwned = ({ metadata }: Item) => owners.includes(metadata.ownerReferences?.[0]?.uid ?? "");
-        return pods.length === count && pods.every(isOwned);
-      });
-    const untilDefaults = (namespace: string) =>
-      eventually(async () => Object.keys(await uidsOf(namespace, "sa,cm")).length >= 2);
-    const ownedBy = async (namespace: string, object: string, apiVersion: string) => {
-      const [kind, name] = object.split("/");
-      return [{ apiVersion, kind, name, uid: await field(namespace, object, ".metadata.uid") }];
-    };
-    /** The garbage collector works through a queue, so it has judged all earlier objects once it has deleted this one. */
-    const untilCollected = async (namespace: string) => {
-      const ownerReferences = [{ apiVersion: "v1", kind: "ConfigMap", name: "none", uid: "0" }];
-      await create({
-        apiVersion: "v1",
-        kind: "ConfigMap",
-        metadata: { namespace, name: "probe", ownerReferences },
-      });
-      await eventually(async () => !("ConfigMap/probe" in (await uidsOf(namespace, "cm"))));
-    };
+    const harness = undoHarness({ kind, prefixFlags, encrypted: kind === "etcd" ? [] : ["secrets"] });
+    const { get, kubectl, create, itemsOf, uidsOf, field, revision, undo, mustUndo } = harness;
+    const { untilPods, untilDefaults, ownedBy, untilCollected } = harness;
 
     test("a deleted namespace comes back with its UIDs and its volume, and its controllers create Pods again", async () => {
       await kubectl("create", "namespace", "shop");
@@ -150,7 +60,7 @@ for (const kind of ["etcd", "etcdlike"] as const) {
       assert.equal(await field("shop", "secret/generated", ".data.password"), btoa("sesame"));
       await kubectl("get", "gadget/shop");
       if (chosenRelease() !== "oldest")
-        await eventually(async () => (await kubectl.attempt("get", "ipaddress", ip)).code === 0);
+        await eventually(async () => (await get("kubectl").attempt("get", "ipaddress", ip)).code === 0);
       assert.match(
         await mustUndo(target, "--namespace=shop"),
         /^0 to create, 0 to change, 0 to delete, 0 to skip/m,
@@ -265,7 +175,8 @@ for (const kind of ["etcd", "etcdlike"] as const) {
     });
 
     test("archive log shows a deleted Deployment, and the revision from which its namespace comes back", async (t) => {
-      const location = join(dir, "archive");
+      const location = join(get("dir"), "archive");
+      const member = get("member");
       const source = kind === "etcd" ? [`--etcd-data-dir=${member.dataDir}`] : [];
       startArchiver(t, [location, `--endpoints=${member.clientUrl}`, ...source]);
       await untilArchived([location], 1);
@@ -301,22 +212,11 @@ for (const kind of ["etcd", "etcdlike"] as const) {
         for (const name of [kindName, `${plural}${group}`, ...(shortNames?.split(",") ?? [])]) {
           const { stderr } = await runInProcess([
             ...["undo", `--object=${name}/missing`, ...(isNamespaced === "true" ? ["-n", "default"] : [])],
-            ...[`--to-revision=${target}`, `--endpoints=${member.endpoint}`, ...prefixFlags],
+            ...[`--to-revision=${target}`, `--endpoints=${get("member").endpoint}`, ...prefixFlags],
           ]);
           assert.match(stderr, /missing did not exist at revision/, name);
         }
       }
     });
   });
-}
-
-async function encryptionFlag(dir: string): Promise<string> {
-  const providers = [{ aescbc: { keys: [{ name: "key1", secret: randomBytes(32).toString("base64") }] } }];
-  const config = {
-    apiVersion: "apiserver.config.k8s.io/v1",
-    kind: "EncryptionConfiguration",
-    resources: [{ resources: ["secrets"], providers }],
-  };
-  await writeFile(join(dir, "encryption.json"), JSON.stringify(config));
-  return `--encryption-provider-config=${join(dir, "encryption.json")}`;
 }

@@ -41,6 +41,48 @@ export function volume(name: string): object {
   };
 }
 
+export interface StatefulSetFields {
+  readonly replicas?: number;
+  /** The persistentVolumeClaimRetentionPolicy. */
+  readonly policy: { readonly whenDeleted?: "Delete"; readonly whenScaled?: "Delete" };
+  readonly ownerReferences?: readonly object[];
+}
+
+/** Is called "db", and has a PVC "data-db-N" for each Pod. */
+export function statefulSet(
+  namespace: string,
+  { replicas = 1, policy, ownerReferences = [] }: StatefulSetFields,
+): object {
+  const claim = {
+    metadata: { name: "data" },
+    spec: { ...storage, resources: { requests: { storage: "2Gi" } } },
+  };
+  return {
+    apiVersion: "apps/v1",
+    kind: "StatefulSet",
+    metadata: { namespace, name: "db", ownerReferences },
+    spec: {
+      replicas,
+      serviceName: "db",
+      podManagementPolicy: "Parallel",
+      persistentVolumeClaimRetentionPolicy: policy,
+      selector: { matchLabels: { app: "db" } },
+      template: podTemplate("db"),
+      volumeClaimTemplates: [claim],
+    },
+  };
+}
+
+export function cronJob(namespace: string, name: string): object {
+  const template = { spec: { ...podTemplate(name).spec, restartPolicy: "Never" } };
+  return {
+    apiVersion: "batch/v1",
+    kind: "CronJob",
+    metadata: { namespace, name },
+    spec: { schedule: "0 0 1 1 *", jobTemplate: { spec: { template } } },
+  };
+}
+
 export function crdOf(kind: string, scope: "Namespaced" | "Cluster"): object {
   const plural = `${kind.toLowerCase()}s`;
   const schema = { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } };

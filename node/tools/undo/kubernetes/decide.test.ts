@@ -127,6 +127,41 @@ const cases: readonly (readonly [string, Situation, string])[] = [
     "skip skip skip",
   ],
   [
+    "does not replace a newer object that has adopted an old one",
+    {
+      old: [object("deployments/web", newer), object("replicasets/web")],
+      now: [object("deployments/web"), replicaSet],
+    },
+    "skip change",
+  ],
+  [
+    "deletes a newer object only if what it has adopted is reverted first",
+    {
+      old: [object("configmaps/a"), object("jobs/b")],
+      now: [
+        ...[object("configmaps/a", { owners: ["secrets/a"] }), object("jobs/b", { owners: ["secrets/b"] })],
+        ...[object("secrets/a"), object("secrets/b")],
+      ],
+    },
+    "change keep delete skip",
+  ],
+  [
+    "removes nothing that may own an encrypted PVC",
+    {
+      old: [encrypted("example.com/dbs/a")],
+      now: [
+        ...[encrypted("example.com/dbs/a", 2), encrypted("statefulsets/b")],
+        ...[encrypted("configmaps/c"), encrypted("persistentvolumeclaims/d")],
+      ],
+    },
+    "skip skip delete skip",
+  ],
+  [
+    "keeps the newer Job of a CronJob",
+    { now: [object("jobs/a", { owners: ["cronjobs/a"] }), object("jobs/b")] },
+    "keep delete",
+  ],
+  [
     "keeps the ReplicaSet that its Deployment has created again",
     {
       old: [object("deployments/web"), replicaSet],

@@ -1,6 +1,7 @@
 // Decides what an undo does with each selected Kubernetes object. This file is pure.
 
 import { nameOf, type Pair, type Pairs } from "./selection.ts";
+import { ownersToSpare } from "./spare.ts";
 import type { OwnerReference, Summary } from "./summary.ts";
 import type { Surroundings } from "./surroundings.ts";
 
@@ -37,13 +38,11 @@ export function decide(
     const obstacle = writesOld(decision) ? surroundings.obstacles.get(name) : undefined;
     decisions.set(name, obstacle === undefined ? decision : skip(obstacle));
   }
-  for (const [name, { id, now }] of pairs) {
-    const isPvc = id.path === "persistentvolumeclaims" && !generated.has(name);
-    if (isPvc && now !== undefined) spareOwnersOf(now, decisions, { pairs, surroundings });
-  }
-  // An object that is skipped is a missing owner of the next level.
+  // An object that is skipped is a missing owner of the next level, and keeps its newer owners.
   for (let depth = 0; depth < ownerDepthMax; depth++) {
-    if (!skipOrphans(decisions, pairs, surroundings)) break;
+    const spared = ownersToSpare(decisions, { pairs, surroundings, generated });
+    for (const [name, reason] of spared) decisions.set(name, skip(reason));
+    if (!skipOrphans(decisions, pairs, surroundings) && spared.size === 0) break;
   }
   return decisions;
 }
@@ -93,6 +92,9 @@ function isSameRevisionOfOwner(pair: Pair): boolean {
 function decideNewer(now: Summary): Decision {
   const { path } = now.id;
   if (now.isTerminating || path === "leases" || (path === "pods" && !now.isReadable)) return keep;
+  // Without its Job, a reverted CronJob would run that schedule again.
+  if (path === "jobs" && now.owners.some(({ group, kind }) => group === "batch" && kind === "CronJob"))
+    return keep;
   if (needsFinalizing(now))
     return skip("it is newer than the target, but has finalizers: delete it with kubectl");
   return { action: "delete" };
@@ -123,30 +125,6 @@ function generatedObjects(pairs: Pairs, { idOfOwner }: Surroundings): ReadonlySe
     for (const [name, pair] of pairs) if (isGenerated(pair)) generated.add(name);
   }
   return generated;
-}
-
-/** Skips the removal of a PVC's owners, because the garbage collector would then delete the PVC, and with it the data. */
-function spareOwnersOf(
-  pvc: Summary,
-  decisions: Map<string, Decision>,
-  { pairs, surroundings }: { readonly pairs: Pairs; readonly surroundings: Surroundings },
-): void {
-  // The loop also visits the owners that it adds, each of them once.
-  const chain = new Set([pvc]);
-  for (const dependent of chain) {
-    for (const reference of dependent.owners) {
-      const id = surroundings.idOfOwner(reference, dependent.id);
-      const owner = id && pairs.get(nameOf(id))?.now;
-      if (owner === undefined) continue;
-      chain.add(owner);
-      const action = decisions.get(nameOf(owner.id))?.action;
-      if (action === "delete" || action === "replace")
-        decisions.set(
-          nameOf(owner.id),
-          skip(`removing this newer object would also delete its PVC ${pvc.id.name}`),
-        );
-    }
-  }
 }
 
 /** Skips the objects that the garbage collector would delete, because none of their owners will exist. Says if there were any. */

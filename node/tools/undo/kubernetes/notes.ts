@@ -6,6 +6,7 @@ import { isTerminating, objectOf, textAt } from "../../kubernetes/stored-object.
 import type { KeySource } from "../key-source.ts";
 import { type Decision, writesOld } from "./decide.ts";
 import type { Pairs } from "./selection.ts";
+import { mayBeRecreated } from "./spare.ts";
 import type { Summary } from "./summary.ts";
 
 export interface Decided {
@@ -20,22 +21,31 @@ export async function notesOf(
 ): Promise<readonly string[]> {
   const written: Summary[] = [];
   const warnings: (string | undefined)[] = [];
-  for (const [name, { id, old }] of pairs) {
+  const deleted: Summary[] = [];
+  const revivedUids = new Set<string>();
+  for (const [name, pair] of pairs) {
+    const { id, old, now } = pair;
     const decision = decisions.get(name);
+    if (now !== undefined && decision?.action === "delete") deleted.push(now);
     if (old === undefined || !writesOld(decision)) continue;
     written.push(old);
+    if (decision?.action !== "change") revivedUids.add(old.uid);
+    if (id.path === "cronjobs")
+      warnings.push(
+        `the CronJob ${id.name} forgets its runs since the target. It repeats the last one if that Job is gone.`,
+      );
     if (id.path === "namespaces" && decision?.action === "replace" && selector.object === undefined)
       warnings.push(
         `the namespace ${id.name} was created again after the target. The undo replaces or deletes its new objects.`,
       );
-    if (decision?.action === "replace" && selector.object !== undefined)
+    if ((decision?.action === "replace" || mayBeRecreated(pair)) && selector.object !== undefined)
       warnings.push(
         `${id.name} was created again after the target. Replacing it also deletes the objects that it owns, PVCs included.`,
       );
     if (old.volumeName !== "") warnings.push(await volumeWarningOf(old, selector.root, present));
     if (decision?.action !== "change") warnings.push(objectWarningOf(old, selector));
   }
-  warnings.push(...encryptionWarningsOf(written));
+  warnings.push(collectorWarningOf(written, revivedUids), ...encryptionWarningsOf(written, deleted));
   const regenerated = [...pairs].filter(([name]) => decisions.get(name)?.action === "regenerate");
   const counts = [...Map.groupBy(regenerated, ([, { id }]) => id.path.split("/").at(-1))].map(
     ([plural, all]) => `${plural} (${all.length})`,
@@ -85,10 +95,30 @@ async function volumeWarningOf(
   return undefined;
 }
 
-function encryptionWarningsOf(written: readonly Summary[]): readonly string[] {
+/**
+ * The garbage collector never forgets that a UID was absent. It consults that cache for an object when another of its owners
+ * is deleted, or when it sees the object's dependent first.
+ */
+function collectorWarningOf(
+  written: readonly Summary[],
+  revivedUids: ReadonlySet<string>,
+): string | undefined {
+  const ownerUids = new Set(written.flatMap(({ owners }) => owners.map(({ uid }) => uid)));
+  const [first, ...others] = written.filter(
+    ({ uid, owners }) =>
+      owners.some((owner) => revivedUids.has(owner.uid)) && (owners.length > 1 || ownerUids.has(uid)),
+  );
+  if (first === undefined) return undefined;
+  const names = others.length === 0 ? first.id.name : `${first.id.name} and ${others.length} more`;
+  return `the garbage collector remembers deleted owners, and may delete ${names} by mistake, also later. Restart kube-controller-manager before you confirm.`;
+}
+
+function encryptionWarningsOf(written: readonly Summary[], deleted: readonly Summary[]): readonly string[] {
   const keys = [...new Set(written.flatMap(({ encryptionKey }) => encryptionKey ?? []))];
   // Secrets are the usual case, and the order of the writes covers their owners.
-  const unchecked = written.filter(({ id, isReadable }) => !isReadable && id.path !== "secrets").length;
+  const unchecked = [...written, ...deleted].filter(
+    ({ id, isReadable }) => !isReadable && id.path !== "secrets",
+  ).length;
   const warnings: string[] = [];
   if (keys.length > 0)
     warnings.push(

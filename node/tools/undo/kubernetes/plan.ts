@@ -1,8 +1,8 @@
 // Plans and applies the undo of a Kubernetes namespace or object. It writes the stored bytes directly to etcd, so objects
 // keep their UIDs, and it needs neither kube-apiserver nor its encryption keys. It writes no key outside the selection.
 //
-// selection.ts and surroundings.ts read, decide.ts and order.ts are pure, and notes.ts explains. The tests with the real
-// controller manager are in test/k8s/undo.test.ts.
+// selection.ts, surroundings.ts and hazards.ts read, decide.ts, spare.ts and order.ts are pure, and notes.ts explains. The
+// tests with the real controller manager are test/k8s/undo.test.ts and undo-harm.test.ts.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MemberClient } from "../../../common/etcd-client/member-client.ts";

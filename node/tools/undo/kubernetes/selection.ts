@@ -10,6 +10,7 @@ import {
   type Selector,
   selectorText,
 } from "../../kubernetes/keys.ts";
+import { withoutOwnerReferences } from "../../kubernetes/owner-references.ts";
 import { type Resource, resourceNamed } from "../../kubernetes/resources.ts";
 import { isTerminating, objectOf } from "../../kubernetes/stored-object.ts";
 import type { KeySource } from "../key-source.ts";
@@ -27,7 +28,7 @@ export interface Pair {
   readonly id: ObjectId;
   readonly old: Summary | undefined;
   readonly now: Summary | undefined;
-  /** The position of the old value in the step file. */
+  /** The position in the step file of the value that puts the object back. */
   readonly position: number | undefined;
 }
 
@@ -68,14 +69,36 @@ export async function readSelection(selector: Selector, input: SelectionInput): 
         `the namespace has more than ${objectsMax} objects: use --prefix for each resource type`,
       );
   };
-  for await (const { id, kv } of objectsIn(past.reader))
-    add({ id, old: summaryOf(id, kv), now: undefined, position: file.add({ action: "create", kv }) });
+  const storedPositions = new Map<string, number>();
+  for await (const { id, kv } of objectsIn(past.reader)) {
+    const [old, position] = [summaryOf(id, kv), file.add({ action: "create", kv })];
+    storedPositions.set(nameOf(id), position);
+    const value = isAdoptedAgain(old) ? withoutOwnerReferences(kv.value) : undefined;
+    if (value === undefined) add({ id, old, now: undefined, position });
+    else
+      add({
+        id,
+        old: { ...old, owners: [] },
+        now: undefined,
+        position: file.add({ action: "create", kv: { ...kv, value } }),
+      });
+  }
   for await (const { id, kv } of objectsIn(present)) {
     const { old, position } = pairs.get(nameOf(id)) ?? {};
-    past.checkHistory?.(kv, position === undefined ? undefined : file.stepAt(position).kv);
+    const storedPosition = storedPositions.get(nameOf(id));
+    past.checkHistory?.(kv, storedPosition === undefined ? undefined : file.stepAt(storedPosition).kv);
     add({ id, old, now: summaryOf(id, kv), position });
   }
   return pairs;
+}
+
+/**
+ * A StatefulSet makes itself the owner of its PVCs. Without that reference, a PVC can come back first, before the controller
+ * creates an empty one under its name.
+ */
+function isAdoptedAgain({ id, owners }: Summary): boolean {
+  const isOfStatefulSet = owners.every(({ group, kind }) => group === "apps" && kind === "StatefulSet");
+  return id.path === "persistentvolumeclaims" && owners.length > 0 && isOfStatefulSet;
 }
 
 async function resourceOf({ object }: ObjectSelector, input: SelectionInput): Promise<Resource> {

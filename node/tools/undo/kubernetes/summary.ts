@@ -23,6 +23,7 @@ export interface OwnerReference {
 /** For a value that cannot be read, such as an encrypted one, the fields that come from the object are empty or false. */
 export interface Summary {
   readonly id: ObjectId;
+  readonly createRevision: number;
   readonly modRevision: number;
   readonly lease: LeaseId;
   readonly valueBytes: number;
@@ -64,12 +65,13 @@ const podCreators = [
 ];
 const sliceControllers = ["endpointslice-controller.k8s.io", "endpointslicemirroring-controller.k8s.io"];
 
-export function summaryOf(id: ObjectId, { value, modRevision, lease }: KeyValue): Summary {
+export function summaryOf(id: ObjectId, { value, createRevision, modRevision, lease }: KeyValue): Summary {
   const object = objectOf(value);
   const metadata = fieldAt(object, "metadata");
   const isService = id.path === "services/specs";
   return {
     id,
+    createRevision,
     modRevision,
     lease,
     valueBytes: value.length,

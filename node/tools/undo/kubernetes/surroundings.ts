@@ -8,6 +8,7 @@ import type { KeySource } from "../key-source.ts";
 import { leaseChecker } from "../undo.ts";
 import { leaseGoneText } from "../undo-plan.ts";
 import { objectsBelow } from "./find-objects.ts";
+import { readHazards } from "./hazards.ts";
 import { nameOf, type Pairs, type SelectionInput } from "./selection.ts";
 import { type OwnerReference, type Summary, summaryOf } from "./summary.ts";
 
@@ -50,6 +51,7 @@ export async function readSurroundings(
   const obstacles = new Map([
     ...(await addressConflicts(pairs, root, input.present)),
     ...(await crdObstacles(olds, root, input)),
+    ...(await readHazards(pairs, root, input)),
   ]);
   const isAlive = leaseChecker(input.client);
   for (const { id, lease } of olds)

@@ -7,6 +7,7 @@ import { type Summary, summaryOf } from "../summary.ts";
 import type { Surroundings } from "../surroundings.ts";
 
 const kindsByPath = new Map([
+  ["cronjobs", { apiVersion: "batch/v1", kind: "CronJob" }],
   ["replicasets", { apiVersion: "apps/v1", kind: "ReplicaSet" }],
   ["statefulsets", { apiVersion: "apps/v1", kind: "StatefulSet" }],
 ]);
@@ -37,8 +38,9 @@ export function object(text: string, { owners = [], metadata, ...rest }: Fields 
   return summaryOf(idOf(text), codecs.KeyValue.create({ value: utf8(value) }));
 }
 
-export function encrypted(text: string): Summary {
-  return summaryOf(idOf(text), codecs.KeyValue.create({ value: utf8("k8s:enc:aescbc:v1:key1:abc") }));
+export function encrypted(text: string, createRevision = 1): Summary {
+  const value = utf8(`k8s:enc:aescbc:v1:key1:${createRevision}`);
+  return summaryOf(idOf(text), codecs.KeyValue.create({ value, createRevision }));
 }
 
 export const noSurroundings: Surroundings = {

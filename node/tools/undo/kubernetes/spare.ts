@@ -1,0 +1,77 @@
+// The garbage collector deletes the dependents of an object that an undo removes. This file finds the removals that would
+// take a PVC with them, or an object from the target that a newer one has adopted. It is pure.
+
+import { crdNameOf } from "../../kubernetes/resources.ts";
+import type { Decision } from "./decide.ts";
+import { nameOf, type Pair, type Pairs } from "./selection.ts";
+import type { Summary } from "./summary.ts";
+import type { Surroundings } from "./surroundings.ts";
+
+export interface Situation {
+  readonly pairs: Pairs;
+  readonly surroundings: Surroundings;
+  /** The objects that their controllers create again, by `nameOf`. */
+  readonly generated: ReadonlySet<string>;
+}
+
+/** Returns why each of these objects must not be removed, by `nameOf`. */
+export function ownersToSpare(
+  decisions: ReadonlyMap<string, Decision>,
+  situation: Situation,
+): ReadonlyMap<string, string> {
+  const { pairs, generated } = situation;
+  const reasons = new Map<string, string>();
+  let pvcWithUnknownOwners: string | undefined;
+  for (const [name, { id, old, now }] of pairs) {
+    if (now === undefined || generated.has(name)) continue;
+    const isPvc = id.path === "persistentvolumeclaims";
+    if (!isPvc && !(now.isReadable && old?.uid === now.uid)) continue;
+    // An object that is reverted loses its newer owners before the deletions, but after the replacements.
+    const isReverted = !isPvc && decisions.get(name)?.action === "change";
+    const owners = ownersAbove(now, situation);
+    for (const owner of owners) {
+      const removal = removalOf(owner, decisions);
+      if (removal === undefined || (removal === "delete" && isReverted)) continue;
+      const dependent = isPvc ? `its PVC ${id.name}` : `${id.name}, which it has adopted`;
+      reasons.set(nameOf(owner.id), `removing this newer object would also delete ${dependent}`);
+    }
+    if (isPvc && (!now.isReadable || owners.some((owner) => owner.now?.isReadable === false)))
+      pvcWithUnknownOwners ??= id.name;
+  }
+  if (pvcWithUnknownOwners === undefined) return reasons;
+  for (const [name, pair] of pairs) {
+    const mayOwnPvcs = pair.id.path === "statefulsets" || crdNameOf(pair.id.path) !== undefined;
+    if (mayOwnPvcs && removalOf(pair, decisions) !== undefined && !reasons.has(name))
+      reasons.set(name, `it may own the PVC ${pvcWithUnknownOwners}, whose owners cannot be decoded`);
+  }
+  return reasons;
+}
+
+/** Whether the key may hold another object than at the target, although no UID can show that. */
+export function mayBeRecreated({ old, now }: Pair): boolean {
+  if (old === undefined || now === undefined || (old.isReadable && now.isReadable)) return false;
+  return old.createRevision !== now.createRevision;
+}
+
+function removalOf(pair: Pair, decisions: ReadonlyMap<string, Decision>): "delete" | "replace" | undefined {
+  const action = decisions.get(nameOf(pair.id))?.action;
+  if (action === "change") return mayBeRecreated(pair) ? "replace" : undefined;
+  return action === "delete" || action === "replace" ? action : undefined;
+}
+
+/** Returns the selected objects that own this one now, directly or not. */
+function ownersAbove(object: Summary, { pairs, surroundings }: Situation): readonly Pair[] {
+  const owners = new Set<Pair>();
+  const addOwnersOf = ({ id, owners: references }: Summary) => {
+    for (const reference of references) {
+      const ownerId = surroundings.idOfOwner(reference, id);
+      const pair = ownerId && pairs.get(nameOf(ownerId));
+      if (pair?.now !== undefined && (!pair.now.isReadable || pair.now.uid === reference.uid))
+        owners.add(pair);
+    }
+  };
+  addOwnersOf(object);
+  // The loop also visits the owners that it adds, each of them once.
+  for (const { now } of owners) if (now !== undefined) addOwnersOf(now);
+  return [...owners];
+}

@@ -1,0 +1,151 @@
+// A control plane with controllers for the tests of `etcdlike undo`, and the commands that they share.
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before } from "node:test";
+import { must } from "../../../node/lib/assert.ts";
+import { eventually } from "../../../node/lib/testing/eventually.ts";
+import { runCommand } from "../../e2e/support/command.ts";
+import { etcdctl } from "../../tools/etcdctl.ts";
+import { type Member, type MemberKind, start } from "../../tools/member.ts";
+import { type ControlPlane, startControlPlane } from "./control-plane.ts";
+import { apply, type Cli, kubectlFor } from "./kubectl.ts";
+import { crdOf } from "./sample-application.ts";
+
+interface Item {
+  readonly kind: string;
+  readonly metadata: {
+    readonly name: string;
+    readonly uid: string;
+    readonly ownerReferences?: readonly { readonly uid: string }[];
+  };
+}
+
+const storedKinds = "deploy,rs,sts,controllerrevisions,svc,cm,secrets,sa,pvc,roles,ingresses,widgets";
+
+interface Started {
+  dir: string;
+  member: Member;
+  plane: ControlPlane;
+  kubectl: Cli;
+}
+
+export interface UndoHarnessOptions {
+  readonly kind: MemberKind;
+  readonly prefixFlags?: readonly string[];
+  /** The resources that kube-apiserver encrypts. */
+  readonly encrypted?: readonly string[];
+}
+
+/** Registers the hooks that start and stop the control plane. It has the CRDs Widget and Gadget. Call this in a suite. */
+export function undoHarness({ kind, prefixFlags = [], encrypted = [] }: UndoHarnessOptions) {
+  const started: Partial<Started> = {};
+  const get = <K extends keyof Started>(name: K) =>
+    must(started[name], "the harness has started") as Started[K];
+
+  before(async () => {
+    const dir = await mkdtemp(join(tmpdir(), "etcdlike-undo-"));
+    started.dir = dir;
+    started.member = await start({ kind });
+    const flags = [`--etcd-servers=${started.member.clientUrl}`, ...prefixFlags];
+    if (encrypted.length > 0) flags.push(await encryptionFlag(dir, encrypted));
+    const crds = join(dir, "crds.json");
+    const items = [crdOf("Widget", "Namespaced"), crdOf("Gadget", "Cluster")];
+    await writeFile(crds, JSON.stringify({ apiVersion: "v1", kind: "List", items }));
+    started.plane = await startControlPlane({ storage: { flags }, withCrds: crds, withControllers: true });
+    started.kubectl = await kubectlFor(started.plane.adminKubeconfig);
+  });
+  after(async () => {
+    await started.plane?.stop();
+    await started.member?.stop();
+    await rm(get("dir"), { recursive: true, force: true });
+  });
+
+  const kubectl = (...args: readonly string[]) => get("kubectl")(...args);
+  const create = async (...objects: readonly object[]) => {
+    const { code, stderr } = await apply(get("kubectl"), ...objects);
+    assert.equal(code, 0, stderr);
+  };
+  const itemsOf = async (namespace: string, kinds: string): Promise<readonly Item[]> =>
+    JSON.parse(await kubectl("get", kinds, "-n", namespace, "-o", "json")).items;
+  const uidsOf = async (namespace: string, kinds = storedKinds) =>
+    Object.fromEntries(
+      (await itemsOf(namespace, kinds)).map(({ kind, metadata }) => [
+        `${kind}/${metadata.name}`,
+        metadata.uid,
+      ]),
+    );
+  const field = (namespace: string, object: string, path: string) =>
+    kubectl("get", object, "-n", namespace, "-o", `jsonpath={${path}}`);
+  const revision = async (): Promise<number> =>
+    JSON.parse(await etcdctl(get("member"), "get", "none", "-w", "json")).header.revision;
+  const undo = (target: number, ...flags: readonly string[]) =>
+    runCommand(
+      [
+        "undo",
+        `--to-revision=${target}`,
+        "--yes",
+        `--endpoints=${get("member").endpoint}`,
+        ...prefixFlags,
+        ...flags,
+      ],
+      { timeoutMs: 120_000 },
+    );
+  const mustUndo = async (target: number, ...flags: readonly string[]) => {
+    const { code, stdout, stderr } = await undo(target, ...flags);
+    assert.equal(code, 0, stdout + stderr);
+    return stdout;
+  };
+  const untilPods = (namespace: string, count: number) =>
+    eventually(`${namespace} has ${count} Pods of existing owners`, async () => {
+      const owners = Object.values(await uidsOf(namespace, "rs,sts"));
+      const pods = await itemsOf(namespace, "pods");
+      const isOwned = ({ metadata }: Item) => owners.includes(metadata.ownerReferences?.[0]?.uid ?? "");
+      return pods.length === count && pods.every(isOwned);
+    });
+  const untilDefaults = (namespace: string) =>
+    eventually(async () => Object.keys(await uidsOf(namespace, "sa,cm")).length >= 2);
+  const ownedBy = async (namespace: string, object: string, apiVersion: string) => {
+    const [kind, name] = object.split("/");
+    return [{ apiVersion, kind, name, uid: await field(namespace, object, ".metadata.uid") }];
+  };
+  /** The garbage collector works through a queue, so it has judged all earlier objects once it has deleted this one. */
+  const untilCollected = async (namespace: string) => {
+    const ownerReferences = [{ apiVersion: "v1", kind: "ConfigMap", name: "none", uid: "0" }];
+    await create({
+      apiVersion: "v1",
+      kind: "ConfigMap",
+      metadata: { namespace, name: "probe", ownerReferences },
+    });
+    await eventually(async () => !("ConfigMap/probe" in (await uidsOf(namespace, "cm"))));
+  };
+
+  return {
+    get,
+    kubectl,
+    create,
+    itemsOf,
+    uidsOf,
+    field,
+    revision,
+    undo,
+    mustUndo,
+    untilPods,
+    untilDefaults,
+    ownedBy,
+    untilCollected,
+  };
+}
+
+async function encryptionFlag(dir: string, resources: readonly string[]): Promise<string> {
+  const providers = [{ aescbc: { keys: [{ name: "key1", secret: randomBytes(32).toString("base64") }] } }];
+  const config = {
+    apiVersion: "apiserver.config.k8s.io/v1",
+    kind: "EncryptionConfiguration",
+    resources: [{ resources, providers }],
+  };
+  await writeFile(join(dir, "encryption.json"), JSON.stringify(config));
+  return `--encryption-provider-config=${join(dir, "encryption.json")}`;
+}

@@ -1,0 +1,198 @@
+// An old object can make the controllers destroy what exists now. `etcdlike undo` must not write such an object.
+import assert from "node:assert/strict";
+import { describe, test } from "node:test";
+import { eventually } from "../../node/lib/testing/eventually.ts";
+import {
+  application,
+  crdOf,
+  cronJob,
+  deployment,
+  statefulSet,
+  volume,
+} from "./support/sample-application.ts";
+import { undoHarness } from "./support/undo-harness.ts";
+
+type Harness = ReturnType<typeof undoHarness>;
+
+const widget = (namespace: string, name: string, version = "v1") => ({
+  apiVersion: `example.com/${version}`,
+  kind: "Widget",
+  metadata: { namespace, name },
+});
+
+/** Returns the UIDs of the PVCs, once there are `count`. With `isOwned`, each must have an owner. */
+function untilPvcs({ itemsOf, uidsOf }: Harness, namespace: string, count: number, { isOwned = false } = {}) {
+  return eventually(`${namespace} has ${count} PVCs`, async () => {
+    const pvcs = await itemsOf(namespace, "pvc");
+    const isReady =
+      pvcs.length === count && pvcs.every(({ metadata }) => !isOwned || metadata.ownerReferences);
+    return isReady && uidsOf(namespace, "pvc");
+  });
+}
+
+async function expectRejection(finished: ReturnType<Harness["undo"]>, reason: RegExp): Promise<void> {
+  const { code, stdout, stderr } = await finished;
+  assert.equal(code, 1, stdout);
+  assert.match(stderr, reason);
+}
+
+describe("without encryption", { concurrency: true }, () => {
+  const harness = undoHarness({ kind: "etcd" });
+  const { kubectl, create, uidsOf, field, revision, undo, mustUndo, ownedBy, untilPods, untilCollected } =
+    harness;
+  const patch = (object: string, fields: object, ...flags: readonly string[]) =>
+    kubectl("patch", object, "--type=merge", "-p", JSON.stringify(fields), ...flags);
+
+  test("a PersistentVolume gets the policy Delete back only after its PVC", async () => {
+    const setPolicy = (persistentVolumeReclaimPolicy: string) =>
+      patch("pv/kept", { spec: { persistentVolumeReclaimPolicy } });
+    const policy = () => field("volume", "pv/kept", ".spec.persistentVolumeReclaimPolicy");
+    await kubectl("create", "namespace", "volume");
+    await create(volume("kept"), ...application("volume", { volumeName: "kept" }));
+    await eventually(async () => (await field("volume", "pvc/data", ".status.phase")) === "Bound");
+    await setPolicy("Delete");
+    const target = await revision();
+    await setPolicy("Retain");
+    await kubectl("delete", "pvc/data", "-n", "volume");
+
+    await expectRejection(undo(target, "--object=pv/kept"), /its PVC volume\/data is gone/);
+    assert.equal(await policy(), "Retain");
+    await mustUndo(target, "--object=pvc/data", "--namespace=volume");
+    await mustUndo(target, "--object=pv/kept");
+    assert.equal(await policy(), "Delete");
+    await eventually(async () => (await field("volume", "pv/kept", ".status.phase")) === "Bound");
+  });
+
+  test("a StatefulSet is not put back over more Pods than it had, if it would delete their PVCs", async () => {
+    await kubectl("create", "namespace", "scaled");
+    await create(statefulSet("scaled", { policy: { whenScaled: "Delete" } }));
+    await untilPods("scaled", 1);
+    const target = await revision();
+    await kubectl("scale", "sts/db", "--replicas=3", "-n", "scaled");
+    await untilPods("scaled", 3);
+    const pvcs = await untilPvcs(harness, "scaled", 3);
+    await kubectl("delete", "sts/db", "--cascade=orphan", "-n", "scaled");
+
+    await expectRejection(
+      undo(target, "--object=sts/db", "--namespace=scaled"),
+      /would delete the PVC data-db-1/,
+    );
+    assert.equal((await undo(target, "--namespace=scaled")).code, 3);
+    await untilCollected("scaled");
+    assert.deepEqual(await uidsOf("scaled", "pvc"), pvcs);
+  });
+
+  test("a CRD is not put back without a version in which objects are stored", async () => {
+    const name = "crd/sprockets.example.com";
+    await create(crdOf("Sprocket", "Namespaced"));
+    await kubectl("wait", "--for=condition=Established", name);
+    const target = await revision();
+    const [v1] = JSON.parse(await field("default", name, ".spec.versions"));
+    await patch(name, {
+      spec: {
+        versions: [
+          { ...v1, storage: false },
+          { ...v1, name: "v2" },
+        ],
+      },
+    });
+
+    await expectRejection(undo(target, `--object=${name}`), /objects may be stored as v2/);
+    assert.equal(await field("default", name, ".spec.versions[*].name"), "v1 v2");
+  });
+
+  test("an operator's StatefulSet gets its old PVC back in a namespace that exists", async () => {
+    await kubectl("create", "namespace", "operated");
+    await create(widget("operated", "db"));
+    const ownerReferences = await ownedBy("operated", "Widget/db", "example.com/v1");
+    await create(statefulSet("operated", { policy: { whenDeleted: "Delete" }, ownerReferences }));
+    const pvcs = await untilPvcs(harness, "operated", 1, { isOwned: true });
+    const target = await revision();
+    await kubectl("delete", "widget/db", "-n", "operated");
+    await untilPvcs(harness, "operated", 0);
+
+    // The StatefulSet's controller can be first with its ControllerRevision, which the undo then reports as skipped.
+    const { stdout } = await undo(target, "--namespace=operated");
+    assert.deepEqual(await untilPvcs(harness, "operated", 1, { isOwned: true }), pvcs, stdout);
+  });
+
+  test("a newer owner is not replaced if that would delete the old objects that it has adopted", async () => {
+    await kubectl("create", "namespace", "adopted");
+    await create(deployment("adopted", "web"));
+    await untilPods("adopted", 2);
+    const target = await revision();
+    await kubectl("delete", "deploy/web", "--cascade=orphan", "-n", "adopted");
+    await create(deployment("adopted", "web"));
+    await eventually(() => field("adopted", "rs", ".items[0].metadata.ownerReferences"));
+    const uids = await uidsOf("adopted", "deploy,rs,pods");
+
+    const { code, stdout } = await undo(target, "--namespace=adopted");
+    assert.equal(code, 3);
+    assert.match(
+      stdout,
+      /^skip .*deployments\/adopted\/web \(removing this newer object would also delete web-/m,
+    );
+    await untilCollected("adopted");
+    assert.deepEqual(await uidsOf("adopted", "deploy,rs,pods"), uids);
+  });
+
+  test("a Job that a CronJob has started since the target stays", async () => {
+    await kubectl("create", "namespace", "cron");
+    await create(cronJob("cron", "bill"));
+    const target = await revision();
+    await kubectl("annotate", "cronjob/bill", "changed=yes", "-n", "cron");
+    await kubectl("create", "job", "bill-1", "--from=cronjob/bill", "-n", "cron");
+    const jobs = await uidsOf("cron", "jobs");
+
+    assert.match(await mustUndo(target, "--namespace=cron"), /^Warning: the CronJob bill /m);
+    assert.equal(await field("cron", "cronjob/bill", ".metadata.annotations.changed"), "");
+    assert.deepEqual(await uidsOf("cron", "jobs"), jobs);
+  });
+
+  test("the preview warns that the garbage collector remembers deleted owners", async () => {
+    await kubectl("create", "namespace", "shared");
+    await create(widget("shared", "a"), widget("shared", "b"));
+    const owners = await Promise.all(
+      ["a", "b"].map((name) => ownedBy("shared", `Widget/${name}`, "example.com/v1")),
+    );
+    const metadata = { namespace: "shared", name: "both", ownerReferences: owners.flat() };
+    await create({ apiVersion: "v1", kind: "ConfigMap", metadata });
+    const target = await revision();
+    await kubectl("delete", "widgets", "--all", "-n", "shared");
+    await eventually(async () => !("ConfigMap/both" in (await uidsOf("shared", "cm"))));
+
+    const preview = await mustUndo(target, "--namespace=shared", "--dry-run");
+    assert.match(preview, /^Warning: .* may delete both .*Restart kube-controller-manager/m);
+  });
+});
+
+describe("with encrypted workloads", { concurrency: true }, () => {
+  const encrypted = ["persistentvolumeclaims", "persistentvolumes", "statefulsets.apps"];
+  const harness = undoHarness({ kind: "etcd", encrypted });
+  const { kubectl, create, uidsOf, revision, undo, untilDefaults, untilPods, untilCollected } = harness;
+
+  test("a newer StatefulSet is not deleted, because it may own a PVC", async () => {
+    await kubectl("create", "namespace", "newer");
+    await untilDefaults("newer");
+    const target = await revision();
+    await create(statefulSet("newer", { policy: { whenDeleted: "Delete" } }));
+    await untilPvcs(harness, "newer", 1, { isOwned: true });
+    const uids = await uidsOf("newer", "sts,pvc");
+
+    assert.equal((await undo(target, "--namespace=newer")).code, 3);
+    await untilCollected("newer");
+    assert.deepEqual(await uidsOf("newer", "sts,pvc"), uids);
+  });
+
+  test("a StatefulSet with PVCs in use, and a PersistentVolume, are not reverted unread", async () => {
+    await kubectl("create", "namespace", "unread");
+    await create(statefulSet("unread", { policy: { whenScaled: "Delete" } }), volume("unread"));
+    const target = await revision();
+    await kubectl("scale", "sts/db", "--replicas=2", "-n", "unread");
+    await kubectl("annotate", "pv/unread", "changed=yes");
+    await untilPods("unread", 2);
+
+    await expectRejection(undo(target, "--object=sts/db", "--namespace=unread"), /cannot be decoded/);
+    await expectRejection(undo(target, "--object=pv/unread"), /cannot be decoded/);
+  });
+});
