@@ -6,7 +6,7 @@ import type { Archive } from "./archive.ts";
 import { unknownCluster } from "./catalog.ts";
 import { MismatchError } from "./connection.ts";
 import { ForcedError } from "./continuity.ts";
-import { compareDirectory, hasLostPeers, rejectDirectory } from "./etcd/directories.ts";
+import { acceptDirectory, compareDirectory, hasLostPeers, rejectDirectory } from "./etcd/directories.ts";
 import type { Mark, ParentTimeline, RangeRecord } from "./format.ts";
 import { abandonedByRestoreOf, endOf, lastRangesOf, looksRestored } from "./lineage.ts";
 import type { Overview } from "./overview.ts";
@@ -117,8 +117,11 @@ async function candidateOf(
     const isNewest = range === lastRanges[0];
     const blocker = await blockerOf(range, member, source, stop);
     if (blocker === undefined && !fitsRevisions(member, range)) throw staleWalError(member, range);
-    if (blocker === undefined) return { kind: isNewest ? "continued" : "returned", member, range };
     const own = ranges.filter(({ record }) => record.timeline === range.record.timeline);
+    if (blocker === undefined) {
+      if (member.wal !== undefined) await acceptDirectory(archive, member.wal, own);
+      return { kind: isNewest ? "continued" : "returned", member, range };
+    }
     const directory = member.wal === undefined ? "same" : await compareDirectory(archive, member.wal, own);
     const isContradicted = blocker.reason === "history" || !fitsRevisions(member, range);
     if (member.wal !== undefined && directory === "same" && isContradicted)

@@ -214,3 +214,22 @@ test("a writer does not close the head of another one that has written the same 
   await first?.write(progress, { isLast: true });
   assert.equal((await headOf(archive))?.intervalMs, 60_000);
 });
+
+test("a writer of a WAL does not continue the segment of another one whose entry differs", async (t) => {
+  const archive = new Archive(new FileStore(`${scratchDir(t)}/`));
+  const wal = { commitIndex: 0, version: "3.6.0", directory: "1:1" };
+  const write = async (terms: readonly number[]) => {
+    const entries = terms.map(
+      (term, i): Entry => ({ type: "EntryNormal", term, index: i + 1, data: Uint8Array.of(0x08, 1) }),
+    );
+    const anchor = { index: entries.length, term: terms.at(-1) ?? 0, requestId: "1" };
+    const writer = writerOn(archive, (request) => request());
+    await writer.add({ ...batchOf(entries), anchor, wal });
+    writer.end();
+    await writer.run();
+    return (await storedEntries(archive)).map(({ term }) => term);
+  };
+  assert.deepEqual(await write([1]), [1]);
+  assert.deepEqual(await write([2, 2]), [1]);
+  assert.deepEqual(await write([1, 3]), [1, 3]);
+});

@@ -56,7 +56,7 @@ export const run = withArchive({
     limitMemory();
     const ending = Promise.withResolvers<Error | undefined>();
     const time = { ...realClock, wallMs: Date.now };
-    const etcd = etcdMemberOf(given, connection, time);
+    const etcd = await etcdMemberOf(given, connection, time);
     const local = etcd && new WalSource(etcd, log);
     const archiver = new Archiver({
       archive,

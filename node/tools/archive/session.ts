@@ -30,7 +30,8 @@ const turnCheckMs = 5_000;
 /** The time that a rolling update of the archivers gets, in segment intervals: 10 minutes by default. */
 const rollingUpdateSegments = 200;
 const minuteMs = 60_000;
-const pruneIntervalMs = 60 * minuteMs;
+/** A failure of retention is reported until the next run, and raises an alert after 15 minutes. */
+const pruneWaitMs = { first: minuteMs, usual: 60 * minuteMs, afterFailure: 5 * minuteMs };
 /** With the default segment interval, the archive is checked once a minute, and every fifth check lists a day's segments. */
 const scan = { segmentIntervals: 20, deepEvery: 5 };
 /** On shutdown, the archiver waits this long to receive the entries that are already committed. */
@@ -60,8 +61,6 @@ export interface Session {
 export interface BaseNeeds {
   /** Requests a base snapshot immediately. */
   base: boolean;
-  /** Requests one at this monotonic time. */
-  laterBaseMs?: number | undefined;
   hasComparedSettings?: boolean;
 }
 
@@ -214,22 +213,18 @@ async function takeBases(context: Context): Promise<never> {
     `${base.recipients}` === `${packing.recipients}`;
   // Compare the settings only at startup, or two archivers with different settings would take snapshots forever.
   if (!needs.hasComparedSettings) {
-    const newest = state()?.bases.at(-1);
-    needs.base ||= !hasSettings(newest);
-    // In a rolling update, the other archivers of etcd go on with the old keys for a while after this one's base snapshot.
-    const hasNewKeys = newest !== undefined && `${newest.recipients}` !== `${packing.recipients}`;
-    if (hasNewKeys && context.source.local !== undefined)
-      needs.laterBaseMs = time.nowMs() + rollingUpdateSegments * context.segmentIntervalMs;
+    needs.base ||= !hasSettings(state()?.bases.at(-1));
     needs.hasComparedSettings = true;
   }
   for (let failures = 0; ;) {
-    if (time.nowMs() >= (needs.laterBaseMs ?? Number.POSITIVE_INFINITY))
-      [needs.base, needs.laterBaseMs] = [true, undefined];
     // Reread the overview when a new clock period starts, because the archiver's lag is computed from it.
     if ((state()?.tail ?? writer.tail).period?.sequence !== writer.tail.period?.sequence)
       await context.withRetry(() => context.refresh("end"));
     const isDue = (range = state()) =>
-      range === undefined || needs.base || isBaseDue(range, writer.tail, intervalMs);
+      range === undefined ||
+      needs.base ||
+      isBaseDue(range, writer.tail, intervalMs) ||
+      isKeyChangeOver(context, range);
     if (failures === 0 && isDue()) {
       const newer = await waitForTurn(context, intervalMs);
       if (hasSettings(newer)) needs.base = false;
@@ -262,6 +257,21 @@ async function takeBases(context: Context): Promise<never> {
       stop,
     );
   }
+}
+
+/**
+ * In a rolling update of the keys, the other archivers of etcd write segments with the old keys after the first base snapshot
+ * with the new ones. Returns true once they have had their time, so that a second base snapshot ends the need for the old keys.
+ */
+function isKeyChangeOver(
+  { source, packing, writer, segmentIntervalMs }: Context,
+  { bases }: RangeState,
+): boolean {
+  const [previous, newest] = [bases.at(-2), bases.at(-1)];
+  if (source.local === undefined || previous === undefined || newest === undefined) return false;
+  const hasOwnKeys = ({ recipients }: BaseRecord) => `${recipients}` === `${packing.recipients}`;
+  const isOver = writer.tail.coveredMs - newest.coveredMs >= rollingUpdateSegments * segmentIntervalMs;
+  return isOver && hasOwnKeys(newest) && !hasOwnKeys(previous);
 }
 
 /**
@@ -299,8 +309,8 @@ async function pruneRegularly({
 }: Context): Promise<never> {
   const stop = ending.signal;
   // The first retention run comes early, so that old files are deleted even if the archiver restarts often.
-  for (let waitMs = Math.min(minuteMs, windowMs / 4); ; waitMs = Math.min(pruneIntervalMs, windowMs / 4)) {
-    await sleep(time, waitMs, stop);
+  for (let waitMs = pruneWaitMs.first; ;) {
+    await sleep(time, Math.min(waitMs, windowMs / 4), stop);
     try {
       const overview = await refresh("start");
       const current = overview.ranges.find((range) => range.record.id === record.id);
@@ -312,9 +322,11 @@ async function pruneRegularly({
       for (const dir of ["bases/", "ranges/", names.dir(record.number, current?.lastSequence ?? 0)])
         await archive.at(dir).removeUnfinished();
       report("retention", undefined);
+      waitMs = pruneWaitMs.usual;
     } catch (error) {
       stop.throwIfAborted();
       report("retention", error as Error);
+      waitMs = pruneWaitMs.afterFailure;
     }
   }
 }

@@ -4,7 +4,7 @@
 // atomically at the end.
 
 import { rmSync } from "node:fs";
-import { dirname, resolve } from "node:path";
+import { basename, dirname, resolve } from "node:path";
 import type { Lineage } from "../../common/lineage.ts";
 import { checkOwnMember, type InitialMember } from "../../config/member-config.ts";
 import { SameUrls } from "../../config/same-urls.ts";
@@ -162,7 +162,11 @@ function checkTarget({ dataDir, walDir }: Omit<RestoreOptions, "path">): void {
   // Only a bootstrap accepts lost+found. A restore rejects it, as etcdutl does.
   const allowed = names.includes(fetchingName) ? [fetchingName, lostAndFoundName] : [];
   if (stat?.isDirectory === false || names.some((name) => !allowed.includes(name))) {
-    throw new Error(`data-dir "${dataDir}" not empty or could not be read`);
+    const partial = restoringPath(dataDir);
+    const hint = names.includes(basename(partial))
+      ? `: remove ${partial}, which is from a restore that did not finish`
+      : "";
+    throw new Error(`data-dir "${dataDir}" not empty or could not be read${hint}`);
   }
   if (walDir !== undefined && nodeDisk.stat(walDir) !== undefined)
     throw new Error(`wal-dir "${walDir}" exists`);

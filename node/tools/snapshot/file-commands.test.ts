@@ -109,6 +109,11 @@ test("a restore writes the WAL of a new cluster, and rejects a directory that is
   assert.ok(contents.snapshot.confState.voters.includes(contents.nodeId));
   assert.ok(existsSync(join(dataDir, "member", "CURRENT")));
   assert.match((await snapshot(...args)).stderr, /data-dir ".*" not empty or could not be read/);
+  mkdirSync(join(dataDir, "member.restoring"));
+  assert.match(
+    (await snapshot(...args)).stderr,
+    /remove \S+member.restoring, which is from a restore that did not finish/,
+  );
 });
 
 test("a failed restore leaves no files, so it can be retried", async (t) => {

@@ -75,7 +75,9 @@ function isAmbiguity({ message }: ArchiveError): boolean {
 
 /** A known limit: if a segment is lost and then written again, only `verify` sees that the chain is broken. */
 export function isFork({ env, model }: CheckContext, { message }: ArchiveError): boolean {
-  if (!message.includes("does not follow") || model.lossMs < 0) return false;
+  // Without conditional writes, an archiver that began on an unmounted volume can also overwrite a segment of another range.
+  const isOverwritten = !env.bucket.isExclusive && message.includes("belongs to another archive");
+  if (!(message.includes("does not follow") || isOverwritten) || model.lossMs < 0) return false;
   const isForked = model.rewritten.length > 0;
   if (isForked) env.count("chain broken by a lost segment that was written again");
   return isForked;

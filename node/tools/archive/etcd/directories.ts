@@ -50,6 +50,19 @@ export function hasLostPeers(member: MemberInfo, range: RangeState): boolean {
   return peers.length > 0 && !peers.some((id) => member.greeting?.members.includes(id));
 }
 
+/** Withdraws the rejections of a directory that has continued the timeline again, as after its right data was put back. */
+export async function acceptDirectory(
+  archive: Archive,
+  { directory }: WalOwner,
+  timeline: readonly RangeState[],
+): Promise<void> {
+  for (const { record } of timeline) {
+    const rejection = archive.at(names.rejection(record.number, directory));
+    // Object Lock may forbid this. The rejection then only makes the archiver ask for consent after a gap.
+    if (await rejection.exists()) await rejection.remove().catch(() => {});
+  }
+}
+
 /**
  * Records that a member's WAL contradicts a range. A directory that is rolled back in place keeps its ID, and etcd will purge
  * the entries that show the difference.

@@ -6,6 +6,8 @@ import { type ClusterAccess, MemberClient } from "../../../common/etcd-client/me
 import { dataDirPaths } from "../../../storage/data-dir.ts";
 import { readOrigin } from "../../../storage/origin.ts";
 import { fail } from "../../command.ts";
+import { createScratchFile } from "../../snapshot/scratch-file.ts";
+import { ScratchError } from "../../snapshot/spool.ts";
 import type { Time } from "../time.ts";
 import { etcdClientOf } from "./etcd-client.ts";
 import { EtcdMember } from "./etcd-member.ts";
@@ -23,12 +25,12 @@ export const etcdFlags: Flags = {
   },
 };
 
-/** Returns undefined without --etcd-data-dir. Throws UsageError for flags that do not fit together. */
-export function etcdMemberOf(
+/** Returns undefined without --etcd-data-dir. Rejects for flags that do not fit together, and for an unusable --scratch-dir. */
+export async function etcdMemberOf(
   given: Arguments,
   { endpoints, access }: ClusterAccess,
   time: Time,
-): EtcdMember | undefined {
+): Promise<EtcdMember | undefined> {
   if (!given.has("etcd-data-dir")) {
     if (given.has("etcd-wal-dir")) fail("--etcd-wal-dir needs --etcd-data-dir");
     return undefined;
@@ -38,6 +40,7 @@ export function etcdMemberOf(
   if (endpoint === undefined || endpoints.length > 1)
     fail(`with --etcd-data-dir, --endpoints must name only the member with that directory, not ${endpoints}`);
   const scratchDir = given.value("scratch-dir") ?? tmpdir();
+  await checkScratchDir(scratchDir);
   return new EtcdMember({
     endpoint,
     files: walFilesIn(given.value("etcd-wal-dir") ?? wal),
@@ -46,4 +49,15 @@ export function etcdMemberOf(
     connect: () => etcdClientOf(new MemberClient(endpoint, access), scratchDir),
     time,
   });
+}
+
+/** A wrong directory would show only at the next base snapshot. A full one may get space by then. */
+async function checkScratchDir(scratchDir: string): Promise<void> {
+  try {
+    (await createScratchFile(scratchDir)).close();
+  } catch (cause) {
+    const { code, message } = cause as NodeJS.ErrnoException;
+    if (code !== "ENOSPC" && code !== "EDQUOT")
+      throw new ScratchError([`${scratchDir}: ${message}`], { cause });
+  }
 }

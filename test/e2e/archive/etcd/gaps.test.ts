@@ -140,6 +140,44 @@ test("a directory that was rolled back in place stays rejected after a purge and
   assert.equal((await statusWhen([location], () => true)).ranges.at(-1)?.last.revision, revision);
 });
 
+test("a rejected directory may have a gap again once its right data is back", async (t) => {
+  const flags = ["--snapshot-count=10", "--max-wals=1"];
+  const { cluster, first, dir, location } = await startEtcd(t, { flags, isVerified: false });
+  const member = join(first.dataDir, "member");
+  const exchange = async ({ keepAs, use }: { readonly keepAs: string; readonly use: string }) => {
+    await cluster.end(first);
+    cpSync(member, join(dir, keepAs), { recursive: true });
+    for (const name of ["snap", "wal"]) rmSync(join(member, name), { recursive: true });
+    cpSync(join(dir, use), member, { recursive: true });
+    await cluster.run(first, "new");
+  };
+  await exchange({ keepAs: "old", use: "old" });
+  const archiver = archiveBeside(t, first, location);
+  await untilArchived([location], await write(urlOf(first), "precious", "1"));
+  await stopArchiver(archiver);
+  await exchange({ keepAs: "right", use: "old" });
+  const rejecting = archiveBeside(t, first, location);
+  await rejecting.printed("consent with --adopt-cluster");
+  await stopArchiver(rejecting);
+  await exchange({ keepAs: "wrong", use: "right" });
+  const continuing = archiveBeside(t, first, location);
+  await untilArchived([location], await write(urlOf(first), "precious", "2"));
+  await stopArchiver(continuing);
+
+  await purgeFirstSegment(t, first, () => restart(cluster, first));
+  const last = archiveBeside(t, first, location);
+  await eventually("the archiver decides", () => /the archive has a gap|--adopt-cluster/.test(last.stderr));
+  assert.doesNotMatch(last.stderr, /--adopt-cluster/);
+});
+
+test("an archiver does not start with an unusable scratch directory", async (t) => {
+  const { first, location } = await startEtcd(t);
+  const scratch = join(first.dataDir, "member", "snap", "db", "scratch");
+  const { code, stderr } = await archiveBeside(t, first, location, ["--scratch-dir", scratch]).finished;
+  assert.equal(code, 1);
+  assert.match(stderr, /ENOTDIR.*Pass a writable directory/);
+});
+
 test("an archiver is ready once it has reached its member, and counts the failure until then", async (t) => {
   const { cluster, first, location } = await startEtcd(t);
   await cluster.end(first);

@@ -122,7 +122,7 @@ test("a member that lags, receives a snapshot or is replaced starts neither a ra
   await expectRevision(t, setup, urlOf(leader), revision);
 });
 
-test("after a rolling change of the age key, the latest state comes to need only the new key", async (t) => {
+test("after a rolling change of the age key, the latest state comes to need only the new key, despite a restart", async (t) => {
   const { cluster, first, location } = await startEtcd(t, { count: 2 });
   const [oldKey, newKey] = [await newIdentity(), await newIdentity()];
   const startWith = ({ recipient }: typeof oldKey, member: ClusterMember) =>
@@ -131,10 +131,10 @@ test("after a rolling change of the age key, the latest state comes to need only
   await untilArchived([location], 1);
   const updated = startWith(newKey, first);
   await updated.printed("stored a base snapshot");
-  updated.child.kill("SIGSTOP");
+  await stopArchiver(updated);
   await untilArchived([location], await write(urlOf(first), "old", "1"));
   await stopArchiver(old);
-  updated.child.kill("SIGCONT");
+  startWith(newKey, first);
   const rehearse = () =>
     runCommand(["archive", "rehearse", location, "--check"], {
       env: { ETCDLIKE_AGE_IDENTITY: newKey.identity },

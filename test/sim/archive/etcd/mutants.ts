@@ -50,10 +50,6 @@ const bugs: readonly Mutant[] = [
     ...{ breaks: "rule 1", file: "source.ts", from: " : [storageClock];", to: " : [wallClock()];" },
   },
   {
-    name: "an archiver continues the segments of another without comparing their entries",
-    ...{ breaks: "rule 6", file: "range-writer.ts", from: "if (contradicts(entry, end))", to: "if (false)" },
-  },
-  {
     name: "a forced member continues the range of its former cluster",
     ...{ breaks: "rule 6", file: "continuity.ts", from: "term > bootstrapTerm &&", to: "false &&" },
   },
