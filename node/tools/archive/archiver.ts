@@ -369,7 +369,7 @@ function foreignErrorOf({ kind, member, fork }: Candidate, newest: RangeRecord |
   if (fork?.isForced)
     return reject(
       "it was started with --force-new-cluster, but its former cluster is still being archived here",
-      `Stop one of the two clusters, use another location, or ${consent}`,
+      `Stop this member, or use another location. To keep it instead of that cluster, stop the other members and ${consent}`,
     );
   if (kind === "restored") return reject("it is a copy of a cluster that is still being archived here");
   if (newest?.clusterId !== clusterId) return reject(`the location belongs to cluster ${newest?.clusterId}`);

@@ -50,12 +50,12 @@ export interface ChangeFilter {
 
 const sliceLimits = { recordsMax: 1_000, bytesMax: 4 << 20 };
 
-/** Calls `onChange` for each change, oldest first. Returns a warning if the fates rest on a likely parent. Rejects as `withReplay` does. */
+/** Calls `onChange` for each change, oldest first. Returns warnings about gaps and likely parents. Rejects as `withReplay` does. */
 export async function listChanges(
   { archive, workspace }: { readonly archive: Archive; readonly workspace: Workspace },
   { prefix, sinceMs, untilMs, timeline }: ChangeFilter,
   onChange: (change: Change, values: ChangeValues) => void,
-): Promise<string | undefined> {
+): Promise<readonly string[]> {
   const overview = await overviewOf(archive);
   const ranges = overview.ranges.filter(({ record }) => (timeline ?? record.timeline) === record.timeline);
   if (rowsOf(ranges).length === 0) throw notFoundError(overview, { kind: "latest", timeline });
@@ -98,7 +98,7 @@ export async function listChanges(
   const lost = damaged.flatMap(({ damage }) => damage.filter(({ sequence }) => sequence !== undefined));
   if (lost.length > 0)
     throw new ArchiveError(`changes may be missing: ${lost.map(({ text }) => text).join("; ")}`);
-  return doubtOf(overview.ranges);
+  return [...gapWarningsOf(overview.ranges, { sinceMs, untilMs, timeline }), ...doubtsOf(overview.ranges)];
 }
 
 function previousValueOf(key: Uint8Array, { history, currentRevision }: Store): Uint8Array | undefined {
@@ -111,11 +111,41 @@ function sizesOf(value: Uint8Array): Pick<Change, "valueBytes" | "uncompressedBy
   return { valueBytes: value.length, ...(frame?.ok && { uncompressedBytes: frame.content.length }) };
 }
 
-function doubtOf(ranges: readonly RangeState[]): string | undefined {
+/** Names the revisions that the cluster has written in a gap, or between --force-new-cluster and the next base snapshot. */
+function gapWarningsOf(
+  ranges: readonly RangeState[],
+  { sinceMs, untilMs, timeline }: Omit<ChangeFilter, "prefix">,
+): readonly string[] {
+  const rows = rowsOf(ranges);
+  return rows.flatMap(({ range: { record }, span, first }, i) => {
+    const { parent } = record;
+    const continued =
+      typeof parent === "object" && (parent?.isForced || parent?.isAfterGap) ? parent.timeline : undefined;
+    const lastOf = (wanted: number | undefined) =>
+      rows.slice(0, i).findLast(({ range }) => range.record.timeline === wanted);
+    const before = lastOf(record.timeline) ?? lastOf(continued);
+    if (before === undefined || before.span.lastRevision >= span.firstRevision || before.span === span)
+      return [];
+    if (
+      (timeline ?? record.timeline) !== record.timeline ||
+      first.timeMs < sinceMs ||
+      before.last.timeMs > untilMs
+    )
+      return [];
+    const revisions = `revisions ${before.span.lastRevision + 1} to ${span.firstRevision}`;
+    return [
+      `the list may lack the changes of ${revisions}, which are only in a base snapshot of timeline ${record.timeline}`,
+    ];
+  });
+}
+
+function doubtsOf(ranges: readonly RangeState[]): readonly string[] {
   const newest = ranges.at(-1);
   const likely = newest && lineageOf(ranges, newest)[provenLineageOf(ranges, newest).length];
-  if (likely === undefined) return undefined;
-  return `timeline ${likely.record.timeline} is not a proven ancestor of the newest timeline, which may lack changes that are not marked as abandoned`;
+  if (likely === undefined) return [];
+  return [
+    `timeline ${likely.record.timeline} is not a proven ancestor of the newest timeline, which may lack changes that are not marked as abandoned`,
+  ];
 }
 
 function* lastEventsOf({ history, currentRevision: revision }: Store) {

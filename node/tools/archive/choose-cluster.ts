@@ -6,7 +6,13 @@ import type { Archive } from "./archive.ts";
 import { unknownCluster } from "./catalog.ts";
 import { MismatchError } from "./connection.ts";
 import { ForcedError } from "./continuity.ts";
-import { acceptDirectory, compareDirectory, hasLostPeers, rejectDirectory } from "./etcd/directories.ts";
+import {
+  acceptDirectory,
+  compareDirectory,
+  hasLostPeers,
+  isOfOtherForcedCluster,
+  rejectDirectory,
+} from "./etcd/directories.ts";
 import type { Mark, ParentTimeline, RangeRecord } from "./format.ts";
 import { abandonedByRestoreOf, endOf, lastRangesOf, looksRestored } from "./lineage.ts";
 import type { Overview } from "./overview.ts";
@@ -112,9 +118,9 @@ async function candidateOf(
   const sameIds = lastRanges.filter(({ record }) => mismatchOf(member, record) === undefined);
   const sourceRange = ranges.find(({ record }) => record.id === member.greeting?.origin?.restoredFrom?.range);
   let afterGap: Candidate | undefined;
-  let forced: Candidate | undefined;
   for (const range of sameIds) {
     const isNewest = range === lastRanges[0];
+    if (isOfOtherForcedCluster(member, range)) continue;
     const blocker = await blockerOf(range, member, source, stop);
     if (blocker === undefined && !fitsRevisions(member, range)) throw staleWalError(member, range);
     const own = ranges.filter(({ record }) => record.timeline === range.record.timeline);
@@ -126,7 +132,9 @@ async function candidateOf(
     const isContradicted = blocker.reason === "history" || !fitsRevisions(member, range);
     if (member.wal !== undefined && directory === "same" && isContradicted)
       await rejectDirectory(archive, member.wal, range);
-    if (blocker instanceof ForcedError) forced ??= forcedCandidateOf(member, blocker, { range, ranges });
+    // A member that was forced out of an older timeline lacks the writes of the newest one.
+    if (blocker instanceof ForcedError && isNewest)
+      return forcedCandidateOf(member, blocker, { range, ranges });
     // A timeline of etcd names no member/origin, so its IDs also fit the cluster that was restored from it.
     if (range.record.timeline === sourceRange?.record.timeline || isContradicted) continue;
     const { lastIndex = 0, lastRevision = 0 } = range.spans.at(-1) ?? {};
@@ -142,7 +150,7 @@ async function candidateOf(
         isUnproven,
       };
   }
-  return afterGap ?? forced ?? restoredCandidateOf(member, ranges, source, stop);
+  return afterGap ?? restoredCandidateOf(member, ranges, source, stop);
 }
 
 /** The forced cluster gets a timeline of its own, which begins after the forced entries. Its former peers can continue `range`. */

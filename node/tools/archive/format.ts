@@ -181,8 +181,10 @@ export interface HeadRecord {
   readonly writerId?: string;
 }
 
+export const headIntervalMsMax = 60_000;
+
 export function headIntervalMsOf(windowMs: number): number {
-  return Math.min(60_000, windowMs / 4);
+  return Math.min(headIntervalMsMax, windowMs / 4);
 }
 
 /** A file of the archive is missing, damaged or misplaced, or cannot be decrypted. The message names it. */

@@ -3,6 +3,7 @@
 
 import type { Archive } from "./archive.ts";
 import { decodeHead, encodeRecord, type HeadRecord, names, type RangeRecord } from "./format.ts";
+import type { Time } from "./time.ts";
 
 export interface HeadWriterOptions {
   readonly archive: Archive;
@@ -11,6 +12,7 @@ export interface HeadWriterOptions {
   readonly headIntervalMs: number;
   /** A random ID, by which this writer recognizes its own head. */
   readonly writerId: string;
+  readonly time: Pick<Time, "nowMs">;
 }
 
 export type Progress = Omit<HeadRecord, "rangeId" | "intervalMs" | "writerId">;
@@ -18,6 +20,8 @@ export type Progress = Omit<HeadRecord, "rangeId" | "intervalMs" | "writerId">;
 export class HeadWriter {
   readonly #options: HeadWriterOptions;
   #isShared = false;
+  /** The monotonic time at which `isShared` was last true. */
+  #sharedMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: HeadWriterOptions) {
     this.#options = options;
@@ -30,20 +34,21 @@ export class HeadWriter {
 
   /** Does nothing if the stored head names a later segment. Rejects with the storage's error. */
   async write(progress: Progress, { isLast }: { readonly isLast: boolean }): Promise<void> {
-    const { archive, range, headIntervalMs, segmentIntervalMs, writerId } = this.#options;
-    const wasShared = this.#isShared;
+    const { archive, range, headIntervalMs, segmentIntervalMs, writerId, time } = this.#options;
     const stored = await this.#read();
+    if (this.#isShared) this.#sharedMs = time.nowMs();
     if (stored !== undefined && stored.sequence > progress.sequence) return;
     const same =
       stored?.sequence === progress.sequence && stored.endIndex === progress.endIndex ? stored : progress;
-    // The archivers take turns, but this one may have written twice in a row.
-    const isClosed = isLast && !wasShared && !this.#isShared;
+    const intervalMs = Math.ceil(Math.max(headIntervalMs, segmentIntervalMs));
+    // Another archiver may be running until it has missed its turn at the head.
+    const isClosed = isLast && time.nowMs() - this.#sharedMs > 2 * intervalMs;
     const head = encodeRecord({
       rangeId: range.id,
       ...progress,
       completeMs: Math.max(progress.completeMs, same.completeMs),
       coveredMs: Math.max(progress.coveredMs, same.coveredMs),
-      intervalMs: isClosed ? null : Math.ceil(Math.max(headIntervalMs, segmentIntervalMs)),
+      intervalMs: isClosed ? null : intervalMs,
       writerId,
     });
     await archive.at(names.head(range.number)).replace(head);

@@ -3,7 +3,7 @@
 
 import { groupBySharedIds } from "../../common/lineage.ts";
 import { unknownCluster } from "./catalog.ts";
-import type { BaseRecord, RangeRecord, TimelineEnd } from "./format.ts";
+import { type BaseRecord, headIntervalMsMax, type RangeRecord, type TimelineEnd } from "./format.ts";
 import type { RangeState, Span } from "./spans.ts";
 
 /** Returns the range that this range continues after a gap or a restore. `ranges` must be sorted by number. */
@@ -17,7 +17,7 @@ function predecessorOf(ranges: readonly RangeState[], { record }: RangeState): R
   const last = ranges.findLast((one) => one.record.timeline === parent.timeline);
   // If the original cluster kept running after the restore, the restored copy does not supersede it.
   const hasEnded =
-    last !== undefined && endsAt(last, parent) && !parent.concurrent?.includes(parent.timeline);
+    last !== undefined && endsAt(last, parent, record) && !parent.concurrent?.includes(parent.timeline);
   return hasEnded && last.record.number < number ? last : undefined;
 }
 
@@ -30,9 +30,14 @@ export function provenLineageOf(ranges: readonly RangeState[], newest: RangeStat
   return last < 0 ? lineage : lineage.slice(0, last + 1);
 }
 
-function endsAt(last: RangeState, { rangeId, coveredMs, lastIndex = Infinity }: TimelineEnd): boolean {
+/** Whether a timeline has not grown since `successor` recorded its end. */
+function endsAt(last: RangeState, end: TimelineEnd, successor: RangeRecord): boolean {
   // An archiver's first segment can have new entries before it has counted any time.
-  return last.record.id === rangeId && archivedMsOf(last) <= coveredMs && archivedIndexOf(last) <= lastIndex;
+  if (last.record.id !== end.rangeId || archivedIndexOf(last) > (end.lastIndex ?? Infinity)) return false;
+  // An archiver that was paused can still add its last idle time, which is from before the successor began.
+  const isLateHead =
+    end.lastIndex !== undefined && (last.tail?.completeMs ?? Infinity) <= successor.startedMs;
+  return archivedMsOf(last) <= end.coveredMs + (isLateHead ? headIntervalMsMax : 0);
 }
 
 export function lastRangesOf(ranges: readonly RangeState[]): readonly RangeState[] {
@@ -83,7 +88,7 @@ export function abandonedTimelinesOf(ranges: readonly RangeState[], newest: Rang
   const ends = (typeof parent === "object" && parent?.abandoned) || [];
   return ends.flatMap((end) => {
     const last = ranges.findLast(({ record }) => record.timeline === end.timeline);
-    return last !== undefined && endsAt(last, end) ? [end.timeline] : [];
+    return last !== undefined && endsAt(last, end, newest.record) ? [end.timeline] : [];
   });
 }
 
@@ -108,8 +113,9 @@ export function fatesOf(ranges: readonly RangeState[]): (timeline: number, revis
     if (reason !== "gap" && parent !== null && parent !== "unknown")
       forks.set(parent.timeline, parent.isForced ? Infinity : parent.revision);
   }
+  const concurrent = lineage.flatMap(concurrentTimelinesOf);
   const siblings = ranges
-    .filter((range) => !forks.has(range.record.timeline))
+    .filter(({ record }) => !forks.has(record.timeline) && !concurrent.includes(record.timeline))
     .filter((range) => lineageOf(ranges, range).some(({ record }) => forks.has(record.timeline)))
     .map(({ record }) => record.timeline);
   return (timeline, revision) => {

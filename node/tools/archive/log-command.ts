@@ -83,10 +83,10 @@ async function run(context: ArchiveContext): Promise<CommandResult> {
       );
     }
   };
-  const warning = await withWorkspace(context, (workspace) =>
+  const warnings = await withWorkspace(context, (workspace) =>
     listChanges({ archive, workspace }, filter, onChange),
   );
-  if (warning !== undefined) write(2, `Warning: ${warning}\n`);
+  for (const warning of warnings) write(2, `Warning: ${warning}\n`);
   if (selector === undefined) return printed(first === undefined && !isJson ? changeHeading() : "");
   if (first === undefined) {
     const when = given.has("since") || given.has("until") ? " in that time" : "";

@@ -204,14 +204,14 @@ test("the last progress of an idle member reaches the head although the member h
   await running;
 });
 
-test("a writer does not close the head of another one that has written the same progress", async (t) => {
+test("a writer does not close the head of another one that has written it lately, even with the same progress", async (t) => {
   const archive = new Archive(new FileStore(`${scratchDir(t)}/`));
-  const settings = { archive, range, segmentIntervalMs: 0, headIntervalMs: 60_000 };
+  const settings = { archive, range, segmentIntervalMs: 0, headIntervalMs: 60_000, time: realClock };
   const [first, second] = ["a", "b"].map((writerId) => new HeadWriter({ ...settings, writerId }));
   const progress = { sequence: 1, completeMs: 1_000, coveredMs: 0, endIndex: 1, base: null };
   await first?.write(progress, { isLast: false });
   await second?.write(progress, { isLast: false });
-  await first?.write(progress, { isLast: true });
+  for (const isLast of [false, false, true]) await first?.write(progress, { isLast });
   assert.equal((await headOf(archive))?.intervalMs, 60_000);
 });
 

@@ -225,7 +225,7 @@ async function takeBases(context: Context): Promise<never> {
       needs.base ||
       isBaseDue(range, writer.tail, intervalMs) ||
       isKeyChangeOver(context, range);
-    if (failures === 0 && isDue()) {
+    if (isDue()) {
       const newer = await waitForTurn(context, intervalMs);
       if (hasSettings(newer)) needs.base = false;
     }
@@ -288,12 +288,13 @@ async function waitForTurn(context: Context, intervalMs: number): Promise<BaseRe
     before === undefined
       ? (isOwnRange ? 0 : position + 1) * durationMs
       : position * Math.min(durationMs, intervalMs / 4);
-  for (const endMs = time.nowMs() + waitMs; ;) {
-    await sleep(time, Math.max(0, Math.min(endMs - time.nowMs(), turnCheckMs)), ending.signal);
+  // An outage of the storage does not count, or all turns would begin when it ends.
+  for (let leftMs = waitMs; ; leftMs -= turnCheckMs) {
+    await sleep(time, Math.min(leftMs, turnCheckMs), ending.signal);
     await context.withRetry(() => context.refresh("end"));
     const newest = state()?.bases.at(-1);
     if (newest !== undefined && newest.sequence !== before?.sequence) return newest;
-    if (time.nowMs() >= endMs) return undefined;
+    if (leftMs <= turnCheckMs) return undefined;
   }
 }
 

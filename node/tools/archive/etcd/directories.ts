@@ -39,9 +39,20 @@ export async function compareDirectory(
   return timeline.some(({ bases }) => bases.length > 0) ? "unknown" : "same";
 }
 
-/** Returns the IDs of the other members that the range's record lists. */
-export function archivedPeersOf({ memberId }: MemberInfo, { record }: RangeState): readonly string[] {
-  return record.members.map(memberOf).filter((id) => id !== memberId);
+/** Returns the IDs of the members that a range knows. Its record learns of a new one only with the next base snapshot. */
+function archivedMembersOf(range: RangeState): readonly string[] {
+  return [...range.record.members, ...recordedDirectoriesOf(range)].map(memberOf);
+}
+
+export function archivedPeersOf({ memberId }: MemberInfo, range: RangeState): readonly string[] {
+  return archivedMembersOf(range).filter((id) => id !== memberId);
+}
+
+/** Two members of one cluster that are both forced can have equal entries until their first write, but share no member. */
+export function isOfOtherForcedCluster({ wal, greeting }: MemberInfo, range: RangeState): boolean {
+  const { parent } = range.record;
+  if (wal === undefined || typeof parent !== "object" || parent?.isForced !== true) return false;
+  return !archivedMembersOf(range).some((id) => greeting?.members.includes(id));
 }
 
 /** Whether a member of etcd has none of its archived peers left. --force-new-cluster removes them, but keeps the directory. */

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { eventually } from "../../../../node/lib/testing/eventually.ts";
 import type { ClusterMember } from "../../../tools/cluster.ts";
 import { etcdctl } from "../../../tools/etcdctl.ts";
 import { runCommand } from "../../support/command.ts";
@@ -104,17 +105,70 @@ for (const kind of ["etcd", "etcdlike"] as const) {
     await untilArchived([location], 1);
     await stopArchiver(archiver);
     const revision = await write(urlOf(first), "not-archived", "1");
+    // A member that is killed and then forced can lose its last write.
     await write(urlOf(first), "not-archived", "2");
     await Promise.all(cluster.members.map((member) => cluster.kill(member)));
     await cluster.run(first, "new", force);
-    await write(urlOf(first), "forced", "1");
+    const forced = await write(urlOf(first), "forced", "1");
     archive();
     assert.deepEqual(await parentsWith(location, 2), [undefined, 1]);
     await expectRevision(t, setup, urlOf(first), revision, "--layout=etcd");
     await mustRun(["archive", "rehearse", location, "--endpoints", urlOf(first), "--check"]);
     await mustRun(["archive", "verify", location]);
+    const { stderr } = await runCommand(["archive", "log", location]);
+    assert.match(
+      stderr,
+      new RegExp(`may lack the changes of revisions \\d to ${forced}, which are only in a base snapshot`),
+    );
   });
 }
+
+test("after one force, a second forced member of the old cluster needs consent", async (t) => {
+  const setup = await startEtcd(t, { tool: "etcd-3.5", count: 3 });
+  const { cluster, location } = setup;
+  // The two lowest IDs remove the same member last, and etcd 3.5 then publishes without a request ID.
+  const idOf = async (member: ClusterMember) =>
+    BigInt(`0x${(await connect(t, urlOf(member)).status()).memberId}`);
+  const ids = await Promise.all(cluster.members.map(async (member) => ({ member, id: await idOf(member) })));
+  const [one, other] = ids.sort((a, b) => (a.id < b.id ? -1 : 1)).map(({ member }) => member) as [
+    ClusterMember,
+    ClusterMember,
+  ];
+  await archiveMistake(t, { ...setup, first: one });
+  await Promise.all(cluster.members.map((member) => cluster.end(member)));
+  await splitOff(cluster, one);
+  assert.deepEqual(await parentsWith(location, 2), [undefined, 1]);
+  await splitOff(cluster, other);
+  const second = archiveBeside(t, other, location);
+  await eventually("the archiver decides", () =>
+    /"archiving"|new timeline|--adopt-cluster/.test(second.stderr),
+  );
+  assert.match(second.stderr, /its history differs from the archived one/);
+  await mustRun(["archive", "status", location, "--check"]);
+});
+
+test("a member that has joined a forced cluster can be forced in its turn", async (t) => {
+  const flags = ["--snapshot-count=10", "--snapshot-catchup-entries=5"];
+  const setup = await startEtcd(t, { count: 2, flags });
+  const { cluster, first, location } = setup;
+  const archiver = await archiveMistake(t, setup);
+  await Promise.all(cluster.members.map((member) => cluster.kill(member)));
+  cluster.forget(cluster.member(1));
+  await cluster.run(first, "new", force);
+  assert.deepEqual(await parentsWith(location, 2), [undefined, 1]);
+  for (let i = 0; i < 30; i++) await write(urlOf(first), "second", "1");
+  const joined = await cluster.reserve("etcd");
+  await etcdctl(urlOf(first), "member", "add", joined.name, "--peer-urls", joined.peerUrl);
+  await cluster.run(joined, "existing");
+  await untilArchived([location], await write(urlOf(joined), "joined", "1"));
+  const last = archiveBeside(t, joined, location, [shortWindow]);
+  await last.printed('"archiving"');
+  await stopArchiver(archiver);
+  await Promise.all(cluster.members.map((member) => cluster.kill(member)));
+  await cluster.run(joined, "existing", force);
+  assert.deepEqual(await parentsWith(location, 3), [undefined, 1, 2]);
+  await mustRun(["archive", "status", location, "--check"]);
+});
 
 test("a forced member needs consent if it lacks an archived write", async (t) => {
   const setup = await startEtcd(t, { count: 3 });

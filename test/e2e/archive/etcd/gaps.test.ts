@@ -84,19 +84,31 @@ test("after a gap, a member that was never archived gets a timeline that does no
 
 test("after a gap, a member that was forced out of its cluster does not displace the old timeline", async (t) => {
   const flags = ["--snapshot-count=10", "--max-wals=1"];
-  const { cluster, first, location } = await startEtcd(t, { count: 3, flags, isVerified: false });
+  const { cluster, first, location } = await startEtcd(t, { flags, isVerified: false });
   const archiver = archiveBeside(t, first, location);
   await untilArchived([location], await write(urlOf(first), "common", "1"));
+  // The peers join after the base snapshot, so only the segments know of them.
+  for (let i = 0; i < 2; i++) {
+    const joined = await cluster.reserve("etcd");
+    await eventually("the member is added", () =>
+      etcdctl(urlOf(first), "member", "add", joined.name, "--peer-urls", joined.peerUrl).catch(() => ""),
+    );
+    await cluster.run(joined, "existing");
+  }
   await stopArchiver(archiver);
+  const other = cluster.member(1);
+  const othersArchiver = archiveBeside(t, other, location);
+  await untilArchived([location], await write(urlOf(other), "joined", "1"));
+  await stopArchiver(othersArchiver);
   await splitOff(cluster, first);
   await purgeFirstSegment(t, first, () => splitOff(cluster, first));
   archiveBeside(t, first, location);
-  assert.deepEqual(await parentsWith(location, 2), [undefined, 1]);
-  const other = cluster.member(1);
+  const { ranges } = await statusWhen([location], (status) => status.ranges.at(-1)?.last.revision === 93);
+  assert.equal(ranges.at(-1)?.timeline, 2);
   archiveBeside(t, other, location);
   const revision = await write(urlOf(other), "original", "1");
-  await statusWhen([location], ({ ranges }) =>
-    ranges.some(({ timeline, last }) => timeline === 1 && last.revision === revision),
+  await statusWhen([location], (status) =>
+    status.ranges.some(({ timeline, last }) => timeline === 1 && last.revision === revision),
   );
 });
 
