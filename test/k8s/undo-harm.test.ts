@@ -136,6 +136,25 @@ describe("without encryption", { concurrency: true }, () => {
     assert.deepEqual(await uidsOf("adopted", "deploy,rs,pods"), uids);
   });
 
+  test("a single StatefulSet is not replaced if the newer one has adopted its PVC", async () => {
+    await kubectl("create", "namespace", "single");
+    const manifest = statefulSet("single", { policy: { whenDeleted: "Delete" } });
+    await create(manifest);
+    await untilPvcs(harness, "single", 1, { isOwned: true });
+    const target = await revision();
+    await kubectl("delete", "sts/db", "--cascade=orphan", "-n", "single");
+    await create(manifest);
+    const pvcs = await untilPvcs(harness, "single", 1, { isOwned: true });
+
+    await expectRejection(
+      undo(target, "--object=sts/db", "--namespace=single"),
+      /adopted: delete it with --cascade=orphan/,
+    );
+    await kubectl("delete", "sts/db", "--cascade=orphan", "-n", "single");
+    await mustUndo(target, "--object=sts/db", "--namespace=single");
+    assert.deepEqual(await untilPvcs(harness, "single", 1, { isOwned: true }), pvcs);
+  });
+
   test("a Job that a CronJob has started since the target stays", async () => {
     await kubectl("create", "namespace", "cron");
     await create(cronJob("cron", "bill"));
@@ -151,18 +170,15 @@ describe("without encryption", { concurrency: true }, () => {
 
   test("the preview warns that the garbage collector remembers deleted owners", async () => {
     await kubectl("create", "namespace", "shared");
-    await create(widget("shared", "a"), widget("shared", "b"));
-    const owners = await Promise.all(
-      ["a", "b"].map((name) => ownedBy("shared", `Widget/${name}`, "example.com/v1")),
-    );
-    const metadata = { namespace: "shared", name: "both", ownerReferences: owners.flat() };
-    await create({ apiVersion: "v1", kind: "ConfigMap", metadata });
+    const plain = { apiVersion: "v1", kind: "ConfigMap", metadata: { namespace: "shared", name: "plain" } };
+    await create(widget("shared", "a"), plain);
     const target = await revision();
-    await kubectl("delete", "widgets", "--all", "-n", "shared");
-    await eventually(async () => !("ConfigMap/both" in (await uidsOf("shared", "cm"))));
+    await kubectl("delete", "widget/a", "cm/plain", "-n", "shared");
 
-    const preview = await mustUndo(target, "--namespace=shared", "--dry-run");
-    assert.match(preview, /^Warning: .* may delete both .*Restart kube-controller-manager/m);
+    const previewOf = (object: string) =>
+      mustUndo(target, `--object=${object}`, "--namespace=shared", "--dry-run");
+    assert.match(await previewOf("widget/a"), /^Warning: .*Restart kube-controller-manager/m);
+    assert.doesNotMatch(await previewOf("cm/plain"), /Warning/);
   });
 });
 

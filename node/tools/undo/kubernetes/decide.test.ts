@@ -157,6 +157,17 @@ const cases: readonly (readonly [string, Situation, string])[] = [
     "skip skip delete skip",
   ],
   [
+    "does not replace a custom resource that may have adopted an encrypted Secret",
+    {
+      old: [object("example.com/dbs/a", newer), encrypted("secrets/a")],
+      now: [
+        object("example.com/dbs/a"),
+        { ...encrypted("secrets/a"), valueHash: "adopted", intentHash: "adopted" },
+      ],
+    },
+    "skip change",
+  ],
+  [
     "keeps the newer Job of a CronJob",
     { now: [object("jobs/a", { owners: ["cronjobs/a"] }), object("jobs/b")] },
     "keep delete",

@@ -47,6 +47,16 @@ export function decide(
   return decisions;
 }
 
+/** Skips the replacement of the one selected object, if it would take its neighbours with it. `namespace` has all of them. */
+export function spareNeighbours(
+  decisions: ReadonlyMap<string, Decision>,
+  namespace: { readonly pairs: Pairs; readonly surroundings: Surroundings },
+): ReadonlyMap<string, Decision> {
+  const generated = generatedObjects(namespace.pairs, namespace.surroundings);
+  const spared = [...ownersToSpare(decisions, { ...namespace, generated })];
+  return new Map([...decisions, ...spared.map(([name, reason]) => [name, skip(reason)] as const)]);
+}
+
 export function writesOld(decision: Decision | undefined): boolean {
   return decision?.action === "create" || decision?.action === "change" || decision?.action === "replace";
 }

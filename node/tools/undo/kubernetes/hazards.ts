@@ -49,7 +49,7 @@ export async function readHazards(
     else if (id.path === crdPath && now !== undefined) hazard = crdHazardOf(await versions());
     else if (id.path === "statefulsets" && (!old.isReadable || old.ordinals?.deletesPvcs)) {
       workloads ??= await workloadsIn(id.namespace ?? "", cluster);
-      hazard = scalingHazardOf(old, workloads);
+      hazard = scalingHazardOf(old, workloads, { exists: now !== undefined });
     }
     if (hazard !== undefined) hazards.set(name, hazard);
   }
@@ -60,8 +60,8 @@ export async function readHazards(
 async function volumeHazardOf({ old, now }: Versions, cluster: Cluster): Promise<string | undefined> {
   if (old === undefined) return "it cannot be decoded, and its reclaim policy could delete its data";
   const [claim, current] = [claimOf(old), claimOf(now)];
-  if (current !== undefined && current.uid !== claim?.uid && (await stateOf(current, cluster)) !== "gone")
-    return `it now belongs to the PVC ${current.namespace}/${current.name}`;
+  if (current !== undefined && current.uid !== claim?.uid)
+    return `it was bound to the PVC ${current.namespace}/${current.name} after the target, and may hold its data`;
   if (claim === undefined || textAt(old, "spec", "persistentVolumeReclaimPolicy") === "Retain")
     return undefined;
   const state = await stateOf(claim, cluster);
@@ -107,6 +107,7 @@ function crdHazardOf({ old, now }: Versions): string | undefined {
 function scalingHazardOf(
   { id, ordinals, isReadable }: Summary,
   { pods, pvcs }: Workloads,
+  { exists }: { readonly exists: boolean },
 ): string | undefined {
   for (const pvc of pvcs) {
     const ordinal = Number(/-(\d+)$/.exec(pvc)?.[1]);
@@ -114,7 +115,7 @@ function scalingHazardOf(
     if (!pvc.endsWith(`-${pod}`) || !pods.has(pod)) continue;
     if (!isReadable || ordinals === undefined) return `it cannot be decoded, and could delete the PVC ${pvc}`;
     if (ordinal < ordinals.start || ordinal >= ordinals.end)
-      return `it had fewer Pods, and would delete the PVC ${pvc}: remove the Pod ${pod} first`;
+      return `it had fewer Pods, and would delete the PVC ${pvc}: ${exists ? "scale it with kubectl" : `delete the Pod ${pod}`} first`;
   }
   return undefined;
 }

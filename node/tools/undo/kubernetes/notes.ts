@@ -1,13 +1,23 @@
 // Writes the lines of the preview that say what an undo of Kubernetes objects does not bring back.
 
 import { keyOfObject, type Selector } from "../../kubernetes/keys.ts";
-import { crdPath } from "../../kubernetes/resources.ts";
+import { crdNameOf, crdPath } from "../../kubernetes/resources.ts";
 import { isTerminating, objectOf, textAt } from "../../kubernetes/stored-object.ts";
 import type { KeySource } from "../key-source.ts";
 import { type Decision, writesOld } from "./decide.ts";
 import type { Pairs } from "./selection.ts";
 import { mayBeRecreated } from "./spare.ts";
 import type { Summary } from "./summary.ts";
+
+const usualOwnerPaths = [
+  "deployments",
+  "replicasets",
+  "statefulsets",
+  "daemonsets",
+  "cronjobs",
+  "jobs",
+  "controllers",
+];
 
 export interface Decided {
   readonly selector: Selector;
@@ -22,14 +32,14 @@ export async function notesOf(
   const written: Summary[] = [];
   const warnings: (string | undefined)[] = [];
   const deleted: Summary[] = [];
-  const revivedUids = new Set<string>();
+  const revived: Summary[] = [];
   for (const [name, pair] of pairs) {
     const { id, old, now } = pair;
     const decision = decisions.get(name);
     if (now !== undefined && decision?.action === "delete") deleted.push(now);
     if (old === undefined || !writesOld(decision)) continue;
     written.push(old);
-    if (decision?.action !== "change") revivedUids.add(old.uid);
+    if (decision?.action !== "change") revived.push(old);
     if (id.path === "cronjobs")
       warnings.push(
         `the CronJob ${id.name} forgets its runs since the target. It repeats the last one if that Job is gone.`,
@@ -40,12 +50,12 @@ export async function notesOf(
       );
     if ((decision?.action === "replace" || mayBeRecreated(pair)) && selector.object !== undefined)
       warnings.push(
-        `${id.name} was created again after the target. Replacing it also deletes the objects that it owns, PVCs included.`,
+        `${id.name} was created again after the target. Replacing it also deletes the objects that it owns${id.namespace === undefined ? ", PVCs included" : ""}.`,
       );
     if (old.volumeName !== "") warnings.push(await volumeWarningOf(old, selector.root, present));
     if (decision?.action !== "change") warnings.push(objectWarningOf(old, selector));
   }
-  warnings.push(collectorWarningOf(written, revivedUids), ...encryptionWarningsOf(written, deleted));
+  warnings.push(collectorWarningOf(revived, pairs), ...encryptionWarningsOf(written, deleted));
   const regenerated = [...pairs].filter(([name]) => decisions.get(name)?.action === "regenerate");
   const counts = [...Map.groupBy(regenerated, ([, { id }]) => id.path.split("/").at(-1))].map(
     ([plural, all]) => `${plural} (${all.length})`,
@@ -96,21 +106,18 @@ async function volumeWarningOf(
 }
 
 /**
- * The garbage collector never forgets that a UID was absent. It consults that cache for an object when another of its owners
- * is deleted, or when it sees the object's dependent first.
+ * The garbage collector never forgets that an owner's UID was absent. It deletes a dependent of that owner whenever it examines
+ * one, even one that is created later.
  */
-function collectorWarningOf(
-  written: readonly Summary[],
-  revivedUids: ReadonlySet<string>,
-): string | undefined {
-  const ownerUids = new Set(written.flatMap(({ owners }) => owners.map(({ uid }) => uid)));
-  const [first, ...others] = written.filter(
-    ({ uid, owners }) =>
-      owners.some((owner) => revivedUids.has(owner.uid)) && (owners.length > 1 || ownerUids.has(uid)),
+function collectorWarningOf(revived: readonly Summary[], pairs: Pairs): string | undefined {
+  const ownerUids = new Set(
+    [...pairs.values()].flatMap(({ old }) => old?.owners.map(({ uid }) => uid) ?? []),
   );
-  if (first === undefined) return undefined;
-  const names = others.length === 0 ? first.id.name : `${first.id.name} and ${others.length} more`;
-  return `the garbage collector remembers deleted owners, and may delete ${names} by mistake, also later. Restart kube-controller-manager before you confirm.`;
+  // The dependents may be encrypted, or not selected.
+  const isOwner = ({ id: { path }, uid }: Summary) =>
+    ownerUids.has(uid) || usualOwnerPaths.includes(path) || crdNameOf(path) !== undefined;
+  if (!revived.some(isOwner)) return undefined;
+  return "the garbage collector remembers deleted owners, and can delete what they own at any later time. Restart kube-controller-manager before you confirm.";
 }
 
 function encryptionWarningsOf(written: readonly Summary[], deleted: readonly Summary[]): readonly string[] {

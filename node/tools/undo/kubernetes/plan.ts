@@ -11,15 +11,17 @@ import { codecs } from "../../../wire/codecs.ts";
 import { idOfNamespace, keyOfObject, type Selector } from "../../kubernetes/keys.ts";
 import type { Resource } from "../../kubernetes/resources.ts";
 import { isTerminating, objectOf } from "../../kubernetes/stored-object.ts";
-import { clusterSource, type KeySource } from "../key-source.ts";
+import { clusterSource } from "../key-source.ts";
 import type { PlanInput } from "../span-plan.ts";
 import { applyUndo, type Outcome, type Step } from "../undo.ts";
 import type { PlanEntry, UndoPlan } from "../undo-plan.ts";
-import { decide, hasSameOwner, writesOld } from "./decide.ts";
+import { type Decision, decide, hasSameOwner, spareNeighbours, writesOld } from "./decide.ts";
 import { allResources } from "./find-objects.ts";
+import { readHazards } from "./hazards.ts";
 import { type Decided, notesOf } from "./notes.ts";
 import { type Wave, wavesOf } from "./order.ts";
-import { nameOf, type Pair, readSelection } from "./selection.ts";
+import { nameOf, type Pair, readSelection, type SelectionInput } from "./selection.ts";
+import { removalOf } from "./spare.ts";
 import { addressConflicts, readSurroundings } from "./surroundings.ts";
 
 /** The time for controllers to see a write. Their watches usually lag by milliseconds. */
@@ -40,7 +42,8 @@ export async function planObjects(selector: Selector, input: PlanInput): Promise
   const reading = { ...input, present, resources };
   const pairs = await readSelection(selector, reading);
   const surroundings = await readSurroundings(pairs, selector.root, reading);
-  const decisions = decide(pairs, surroundings, { isExplicit: selector.object !== undefined });
+  const preliminary = decide(pairs, surroundings, { isExplicit: selector.object !== undefined });
+  const decisions = await checkedAgainstNamespace({ selector, pairs, decisions: preliminary }, reading);
   const decided = { selector, pairs, decisions };
   rejectIfSkipped(decided);
   const olds = [...pairs].flatMap(([name, { old }]) => (old && writesOld(decisions.get(name)) ? [old] : []));
@@ -49,7 +52,7 @@ export async function planObjects(selector: Selector, input: PlanInput): Promise
   return {
     entries: () => entriesOf(decided),
     notes: await notesOf(decided, present),
-    recheck: () => recheck(decided, clusterSource(input.client, 0)),
+    recheck: () => recheck(decided, { ...reading, present: clusterSource(input.client, 0) }),
     apply: (onOutcome) =>
       applyWaves(waves, decided, input, (step, outcome) => {
         if (outcome === "done" && step.action !== "delete") written.push(step.kv.key);
@@ -57,6 +60,17 @@ export async function planObjects(selector: Selector, input: PlanInput): Promise
       }),
     findDeletedAgain: () => findDeleted(written, input.client),
   };
+}
+
+/** The dependents of a single object are not selected, so its namespace is read if the object is to be replaced. */
+async function checkedAgainstNamespace(
+  { selector: { root, namespace, object }, pairs, decisions }: Decided,
+  input: SelectionInput,
+): Promise<ReadonlyMap<string, Decision>> {
+  if (object === undefined || namespace === undefined) return decisions;
+  if (![...pairs.values()].some((pair) => removalOf(pair, decisions) !== undefined)) return decisions;
+  const all = await readSelection({ root, namespace, object: undefined }, input);
+  return spareNeighbours(decisions, { pairs: all, surroundings: await readSurroundings(all, root, input) });
 }
 
 /** Throws an Error if the one selected object, or the missing Namespace that the others need, cannot be put back. */
@@ -77,8 +91,9 @@ function* entriesOf({ selector, pairs, decisions }: Decided): Generator<PlanEntr
   }
 }
 
-/** The confirmation can take minutes, in which the namespace may be deleted or created, and addresses given away. */
-async function recheck({ selector, pairs, decisions }: Decided, current: KeySource): Promise<void> {
+/** The confirmation can take minutes, in which the namespace may be deleted or created, addresses given away, and Pods added. */
+async function recheck({ selector, pairs, decisions }: Decided, input: SelectionInput): Promise<void> {
+  const current = input.present;
   const reject = (change: string) => {
     throw new Error(`${change} since the preview. Nothing was changed: run the command again`);
   };
@@ -93,6 +108,8 @@ async function recheck({ selector, pairs, decisions }: Decided, current: KeySour
   }
   for (const name of (await addressConflicts(pairs, root, current)).keys())
     if (writesOld(decisions.get(name))) reject(`an address of ${root}${name} was given to another Service`);
+  for (const name of (await readHazards(pairs, root, input)).keys())
+    if (writesOld(decisions.get(name))) reject(`${root}${name} has become unsafe to put back`);
 }
 
 async function applyWaves(

@@ -21,30 +21,55 @@ export function ownersToSpare(
 ): ReadonlyMap<string, string> {
   const { pairs, generated } = situation;
   const reasons = new Map<string, string>();
-  let pvcWithUnknownOwners: string | undefined;
-  for (const [name, { id, old, now }] of pairs) {
+  const unknown: Unknown = {};
+  for (const [name, pair] of pairs) {
+    const { id, old, now } = pair;
     if (now === undefined || generated.has(name)) continue;
     const isPvc = id.path === "persistentvolumeclaims";
-    if (!isPvc && !(now.isReadable && old?.uid === now.uid)) continue;
+    const isOld = old !== undefined && (now.isReadable ? old.uid === now.uid : !mayBeRecreated(pair));
+    if (!isPvc && !isOld) continue;
     // An object that is reverted loses its newer owners before the deletions, but after the replacements.
     const isReverted = !isPvc && decisions.get(name)?.action === "change";
     const owners = ownersAbove(now, situation);
     for (const owner of owners) {
       const removal = removalOf(owner, decisions);
       if (removal === undefined || (removal === "delete" && isReverted)) continue;
-      const dependent = isPvc ? `its PVC ${id.name}` : `${id.name}, which it has adopted`;
-      reasons.set(nameOf(owner.id), `removing this newer object would also delete ${dependent}`);
+      const dependent = isOld
+        ? `${id.name}, which it has adopted: delete it with --cascade=orphan`
+        : `its PVC ${id.name}`;
+      // The advice for an old object keeps its data, so it takes priority.
+      if (isOld || !reasons.has(nameOf(owner.id)))
+        reasons.set(nameOf(owner.id), `removing this newer object would also delete ${dependent}`);
     }
     if (isPvc && (!now.isReadable || owners.some((owner) => owner.now?.isReadable === false)))
-      pvcWithUnknownOwners ??= id.name;
+      unknown.pvc ??= id.name;
+    else if (!now.isReadable && old?.valueHash !== now.valueHash) unknown.changed ??= id.name;
   }
-  if (pvcWithUnknownOwners === undefined) return reasons;
+  return new Map([...likelyOwnersOf(unknown, decisions, pairs), ...reasons]);
+}
+
+/** The names of objects whose owners cannot be decoded: a PVC, and an old object that has changed, as by an adoption. */
+interface Unknown {
+  pvc?: string;
+  changed?: string;
+}
+
+function* likelyOwnersOf(
+  { pvc, changed }: Unknown,
+  decisions: ReadonlyMap<string, Decision>,
+  pairs: Pairs,
+): Generator<[string, string]> {
   for (const [name, pair] of pairs) {
-    const mayOwnPvcs = pair.id.path === "statefulsets" || crdNameOf(pair.id.path) !== undefined;
-    if (mayOwnPvcs && removalOf(pair, decisions) !== undefined && !reasons.has(name))
-      reasons.set(name, `it may own the PVC ${pvcWithUnknownOwners}, whose owners cannot be decoded`);
+    if (pair.id.path !== "statefulsets" && crdNameOf(pair.id.path) === undefined) continue;
+    const removal = removalOf(pair, decisions);
+    if (removal !== undefined && pvc !== undefined)
+      yield [name, `it may own the PVC ${pvc}, whose owners cannot be decoded`];
+    else if (removal === "replace" && changed !== undefined)
+      yield [
+        name,
+        `it may have adopted ${changed}, which cannot be decoded: delete it with --cascade=orphan`,
+      ];
   }
-  return reasons;
 }
 
 /** Whether the key may hold another object than at the target, although no UID can show that. */
@@ -53,7 +78,10 @@ export function mayBeRecreated({ old, now }: Pair): boolean {
   return old.createRevision !== now.createRevision;
 }
 
-function removalOf(pair: Pair, decisions: ReadonlyMap<string, Decision>): "delete" | "replace" | undefined {
+export function removalOf(
+  pair: Pair,
+  decisions: ReadonlyMap<string, Decision>,
+): "delete" | "replace" | undefined {
   const action = decisions.get(nameOf(pair.id))?.action;
   if (action === "change") return mayBeRecreated(pair) ? "replace" : undefined;
   return action === "delete" || action === "replace" ? action : undefined;
