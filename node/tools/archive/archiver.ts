@@ -5,6 +5,7 @@
 import type { Logger } from "../../lib/log.ts";
 import { isRejectedCredentials } from "../object-store/store.ts";
 import { type Candidate, newRangeOf, survey } from "./choose-cluster.ts";
+import { hasLostPeers } from "./etcd/directories.ts";
 import { UnknownEntryError } from "./etcd/errors.ts";
 import { encodeRecord, names, type RangeRecord } from "./format.ts";
 import { isAfterGap, lastRangesOf } from "./lineage.ts";
@@ -189,7 +190,10 @@ export class Archiver {
         verdict === "reject" ? best && foreignErrorOf(best, this.#newestRange) : undefined,
       );
       const isYielding = verdict === "archive" && best !== undefined && turn?.mustWait(best, this.#storage);
-      this.#report("timeline", verdict === "wait" ? waitErrorOf(writers) : undefined);
+      this.#report(
+        "timeline",
+        verdict === "wait" ? waitErrorOf(writers) : isYielding ? splitErrorOf(best) : undefined,
+      );
       this.#report("member", verdict === "archive" ? undefined : (rejections[0] ?? failures[0]));
       if (isYielding) {
         await sleep(time, Math.min(backoffMs.first * 1.5 ** attempts, yieldingIntervalMs), stop);
@@ -384,6 +388,14 @@ function isCopy({ range }: Candidate, { active, concurrent }: Writers): boolean 
 /** Returns the timelines whose archiver may be idle, or may have been killed. */
 function undecidedOf({ active, concurrent }: Writers): readonly number[] {
   return active.filter((timeline) => !concurrent.includes(timeline));
+}
+
+/** A member that waits for the others is usually archived by them. That is not so if it has left their cluster. */
+function splitErrorOf({ member, range }: Candidate): Error | undefined {
+  if (range === undefined || !hasLostPeers(member, range)) return undefined;
+  return new Error(
+    "the member has none of its former peers left, and is not archived while another archiver writes their timeline",
+  );
 }
 
 function waitErrorOf(writers: Writers): Error | undefined {

@@ -48,10 +48,16 @@ export function archivedPeersOf({ memberId }: MemberInfo, range: RangeState): re
   return archivedMembersOf(range).filter((id) => id !== memberId);
 }
 
-/** Two members of one cluster that are both forced can have equal entries until their first write, but share no member. */
+/**
+ * Two members of one cluster that are both forced share no member, but can have equal entries until their first request with
+ * an ID. etcd 3.5 publishes a member without one.
+ */
 export function isOfOtherForcedCluster({ wal, greeting }: MemberInfo, range: RangeState): boolean {
-  const { parent } = range.record;
-  if (wal === undefined || typeof parent !== "object" || parent?.isForced !== true) return false;
+  const { record, tail } = range;
+  if (wal === undefined || typeof record.parent !== "object" || record.parent?.isForced !== true)
+    return false;
+  const hasRequestId = tail?.anchor?.index !== record.anchor?.index && tail?.anchor?.requestId !== "0";
+  if (hasRequestId || record.reason !== "restore") return false;
   return !archivedMembersOf(range).some((id) => greeting?.members.includes(id));
 }
 

@@ -147,7 +147,7 @@ test("after one force, a second forced member of the old cluster needs consent",
   await mustRun(["archive", "status", location, "--check"]);
 });
 
-test("a member that has joined a forced cluster can be forced in its turn", async (t) => {
+test("a member that has joined a forced cluster can be forced in its turn, although it was never archived", async (t) => {
   const flags = ["--snapshot-count=10", "--snapshot-catchup-entries=5"];
   const setup = await startEtcd(t, { count: 2, flags });
   const { cluster, first, location } = setup;
@@ -161,11 +161,10 @@ test("a member that has joined a forced cluster can be forced in its turn", asyn
   await etcdctl(urlOf(first), "member", "add", joined.name, "--peer-urls", joined.peerUrl);
   await cluster.run(joined, "existing");
   await untilArchived([location], await write(urlOf(joined), "joined", "1"));
-  const last = archiveBeside(t, joined, location, [shortWindow]);
-  await last.printed('"archiving"');
   await stopArchiver(archiver);
   await Promise.all(cluster.members.map((member) => cluster.kill(member)));
   await cluster.run(joined, "existing", force);
+  archiveBeside(t, joined, location);
   assert.deepEqual(await parentsWith(location, 3), [undefined, 1, 2]);
   await mustRun(["archive", "status", location, "--check"]);
 });
