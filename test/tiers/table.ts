@@ -455,7 +455,7 @@ const nightly: readonly Omit<Suite, "tier">[] = [
     name: "etcd-archive",
     checks: "Archives of real etcd members, through elections, snapshots, purges, restores and upgrades.",
     command: "node test/e2e/main.ts archive/etcd/",
-    minutes: 8,
+    minutes: 12,
     covers: [...member, "test/e2e/"],
     needs: ["Go", "root"],
   },

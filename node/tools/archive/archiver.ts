@@ -249,8 +249,9 @@ export class Archiver {
     const { clusterId, greeting } = option.member;
     const identity = `${clusterId} ${option.range?.record.timeline} ${option.fork?.revision}`;
     if (this.#watched?.identity !== identity) this.#watched = { identity, others: new OtherWriters() };
-    // The archivers of a forced member's former peers write the same range as this one did.
-    const ownId = option.fork?.isForced ? undefined : this.#session?.record.id;
+    // The archivers beside other members, or of a forced member's former peers, write the same range as this one did.
+    const isShared = this.#options.local !== undefined || option.fork?.isForced === true;
+    const ownId = isShared ? undefined : this.#session?.record.id;
     const ranges = lastRangesOf(this.#overview.ranges).filter(({ record }) => record.id !== ownId);
     const clocks = { memberMs: greeting?.nowMs ?? 0, monotonicMs: this.#options.time.nowMs() };
     return this.#watched.others.observe(ranges, clocks);

@@ -11,6 +11,7 @@ import {
   compareDirectory,
   hasLostPeers,
   isOfOtherForcedCluster,
+  recordedDirectoriesOf,
   rejectDirectory,
 } from "./etcd/directories.ts";
 import type { Mark, ParentTimeline, RangeRecord } from "./format.ts";
@@ -202,7 +203,9 @@ async function restoredCandidateOf(
   // The index must be from the same moment as the revision.
   const index = member.wal?.commitIndex ?? member.lastIndex;
   const isRestored = restoredFrom !== undefined || looksRestored({ index, revision: member.revision });
-  return { kind: isOwnMember || (isOwnId && isRestored) ? "unproven" : "foreign", member };
+  // A restore creates a new directory. An archived one only looks restored because its cluster once was.
+  const isArchived = ranges.some((one) => recordedDirectoriesOf(one).includes(member.wal?.directory ?? ""));
+  return { kind: !isArchived && (isOwnMember || (isOwnId && isRestored)) ? "unproven" : "foreign", member };
 }
 
 /** Returns the last range of each timeline. */

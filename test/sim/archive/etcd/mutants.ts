@@ -55,7 +55,7 @@ const bugs: readonly Mutant[] = [
   },
   {
     name: "a forced member gets a timeline while its former cluster is being archived",
-    ...{ breaks: "rule 7", file: "archiver.ts", from: "option.fork?.isForced ? undefined :", to: "" },
+    ...{ breaks: "rule 7", file: "archiver.ts", from: "isShared ? undefined :", to: "" },
   },
   {
     name: "an unknown entry is archived",
