@@ -1,17 +1,10 @@
 // Decides what an undo does with each selected Kubernetes object. This file is pure.
 
+import { type Decision, writesOld } from "./decision.ts";
 import { nameOf, type Pair, type Pairs } from "./selection.ts";
 import { ownersToSpare } from "./spare.ts";
 import type { OwnerReference, Summary } from "./summary.ts";
 import type { Surroundings } from "./surroundings.ts";
-
-export type Decision =
-  | { readonly action: "create" | "change" | "replace" | "delete" }
-  /** The object differs, but cannot be put back. */
-  | { readonly action: "skip"; readonly reason: string }
-  /** The object is missing, and is left to the controller that generates it. */
-  | { readonly action: "regenerate" }
-  | { readonly action: "keep" };
 
 /** Ownership is three or four levels deep in practice. The limit also ends a cycle. */
 export const ownerDepthMax = 16;
@@ -55,10 +48,6 @@ export function spareNeighbours(
   const generated = generatedObjects(namespace.pairs, namespace.surroundings);
   const spared = [...ownersToSpare(decisions, { ...namespace, generated })];
   return new Map([...decisions, ...spared.map(([name, reason]) => [name, skip(reason)] as const)]);
-}
-
-export function writesOld(decision: Decision | undefined): boolean {
-  return decision?.action === "create" || decision?.action === "change" || decision?.action === "replace";
 }
 
 /** Says whether the old and the current object belong to one owner, which has then created the current one. */

@@ -4,7 +4,7 @@ import { keyOfObject, type Selector } from "../../kubernetes/keys.ts";
 import { crdNameOf, crdPath } from "../../kubernetes/resources.ts";
 import { isTerminating, objectOf, textAt } from "../../kubernetes/stored-object.ts";
 import type { KeySource } from "../key-source.ts";
-import { type Decision, writesOld } from "./decide.ts";
+import { type Decision, writesOld } from "./decision.ts";
 import type { Pairs } from "./selection.ts";
 import { mayBeRecreated } from "./spare.ts";
 import type { Summary } from "./summary.ts";

@@ -2,7 +2,7 @@
 // take a PVC with them, or an object from the target that a newer one has adopted. It is pure.
 
 import { crdNameOf } from "../../kubernetes/resources.ts";
-import type { Decision } from "./decide.ts";
+import type { Decision } from "./decision.ts";
 import { nameOf, type Pair, type Pairs } from "./selection.ts";
 import type { Summary } from "./summary.ts";
 import type { Surroundings } from "./surroundings.ts";

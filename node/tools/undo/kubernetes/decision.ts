@@ -1,0 +1,13 @@
+// What an undo does with one Kubernetes object.
+
+export type Decision =
+  | { readonly action: "create" | "change" | "replace" | "delete" }
+  /** The object differs, but cannot be put back. */
+  | { readonly action: "skip"; readonly reason: string }
+  /** The object is missing, and is left to the controller that generates it. */
+  | { readonly action: "regenerate" }
+  | { readonly action: "keep" };
+
+export function writesOld(decision: Decision | undefined): boolean {
+  return decision?.action === "create" || decision?.action === "change" || decision?.action === "replace";
+}
