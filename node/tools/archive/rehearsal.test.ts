@@ -19,7 +19,10 @@ async function memberWith(t: TestContext, hash: number): Promise<string> {
   const header = codecs.ResponseHeader.create({ clusterId: archived.clusterId });
   const response = { header, hash, hashRevision: archived.revision, compactRevision: -1 };
   const server = startGrpcServer({
-    routes: [unary(services.maintenance.hashKV, () => response)],
+    routes: [
+      unary(services.maintenance.hashKV, () => response),
+      unary(services.cluster.memberList, () => ({ header, members: [] })),
+    ],
     onUnexpected: assert.ifError,
   });
   const listener = createServer((socket) => server.serve(socket)).listen(0, "127.0.0.1");

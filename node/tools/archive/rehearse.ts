@@ -14,28 +14,41 @@ import { services } from "../../wire/services.ts";
 import type { StoreSummary } from "../snapshot/verify.ts";
 import type { Archive } from "./archive.ts";
 import { ArchiveError } from "./format.ts";
-import { overviewOf } from "./overview.ts";
+import { type Overview, overviewOf } from "./overview.ts";
 import { findPoint } from "./points.ts";
 import type { Workspace } from "./replay.ts";
 import { type RestoredState, trialRestore } from "./restore.ts";
 
 const waitSecondsMax = 120;
+/** Longer than an election takes, and than etcd waits for a quorum. */
+const quorumTimeoutMs = 15_000;
+
+interface Rehearsal {
+  readonly archive: Archive;
+  /** Read before the call, so that the cluster cannot be behind it. */
+  readonly overview: Overview;
+  readonly workspace: Workspace;
+}
 
 /** Rejects with an ArchiveError if the archive fails the check, and with another Error if the check cannot run. */
 export async function rehearse(
-  archive: Archive,
+  { archive, overview, workspace }: Rehearsal,
   cluster: ClusterAccess,
-  workspace: Workspace,
 ): Promise<RestoredState & StoreSummary> {
   workspace.onProgress("asking the cluster for its KV hash");
-  const { client, result: live } = await firstResponding(cluster, currentHashOf);
+  const { client, result: live } = await firstResponding(cluster, currentHashOf).catch((cause: Error) => {
+    throw new Error(`no member with a quorum has reported its KV hash: ${cause.message}`, { cause });
+  });
   client.close();
-  const revision = live.hashRevision;
-  const timeline = await waitForRevision(
-    archive,
-    { clusterId: hexId(live.header?.clusterId ?? 0n), revision },
-    workspace,
-  );
+  const [clusterId, revision] = [hexId(live.header?.clusterId ?? 0n), live.hashRevision];
+  const archived = endOf(overview, clusterId)?.revision ?? 0;
+  if (archived > revision) {
+    throw new ArchiveError(
+      `${client.endpoint} is at revision ${revision}, but the archive already has revision ${archived} of cluster ${clusterId}, ` +
+        "so it does not follow this member. If the member was restored or forced, see the archiver's log",
+    );
+  }
+  const timeline = await waitForRevision(archive, { clusterId, revision }, workspace);
   const point = await findPoint(archive, { kind: "revision", revision, timeline });
   const restored = await trialRestore(
     { archive, point, workspace },
@@ -51,6 +64,8 @@ export async function rehearse(
 }
 
 async function currentHashOf(client: MemberClient): Promise<HashKVResponse> {
+  // HashKV reads only the member's own store, which can be arbitrarily old.
+  await client.call(services.cluster.memberList, { linearizable: true }, quorumTimeoutMs);
   const hashAt = (revision: number) =>
     client.call(services.maintenance.hashKV, { revision }, wholeStoreTimeoutMs);
   const first = await hashAt(0);
@@ -61,6 +76,13 @@ async function currentHashOf(client: MemberClient): Promise<HashKVResponse> {
   return { ...(first.compactRevision < 0 ? await hashAt(hashRevision) : first), hashRevision };
 }
 
+/** Returns the end of the newest range of a cluster. */
+function endOf({ ranges }: Overview, clusterId: string) {
+  const range = ranges.findLast(({ record }) => record.clusterId === clusterId);
+  const revision = range?.spans.at(-1)?.lastRevision;
+  return range && revision !== undefined ? { timeline: range.record.timeline, revision } : undefined;
+}
+
 /** Waits until the archive has the cluster's revision, and returns the timeline that holds it. */
 async function waitForRevision(
   archive: Archive,
@@ -68,13 +90,10 @@ async function waitForRevision(
   { onProgress }: Workspace,
 ): Promise<number> {
   for (let seconds = 0; ; seconds += 2) {
-    const range = (await overviewOf(archive, "end")).ranges.findLast(
-      ({ record }) => record.clusterId === clusterId,
-    );
-    const last = range?.spans.at(-1)?.lastRevision;
-    if (range !== undefined && (last ?? 0) >= revision) return range.record.timeline;
+    const end = endOf(await overviewOf(archive, "end"), clusterId);
+    if (end !== undefined && end.revision >= revision) return end.timeline;
     if (seconds >= waitSecondsMax) {
-      const has = last === undefined ? "nothing" : `revision ${last}`;
+      const has = end === undefined ? "nothing" : `revision ${end.revision}`;
       throw new ArchiveError(
         `cluster ${clusterId} was at revision ${revision} ${seconds} s ago, but the archive has ${has} of it: is the archiver running?`,
       );

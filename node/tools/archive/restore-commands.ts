@@ -201,7 +201,7 @@ async function runRehearsal(context: ArchiveContext): Promise<Result> {
     const restored = await withWorkspace(context, async (workspace) =>
       cluster === undefined
         ? trialRestore(await restoreJobOf({ archive, overview, workspace }, target), { loginCheck })
-        : rehearse(archive, cluster, workspace),
+        : rehearse({ archive, overview, workspace }, cluster),
     );
     const highestRevision = Math.max(restored.revision, highestRevisionOf(overview));
     return { archive: { uri }, verification: { isSound: true, ...restored, highestRevision, isCompared } };

@@ -182,6 +182,19 @@ test("a forced member needs consent if it lacks an archived write", async (t) =>
   await stopArchiver(archiver);
   await Promise.all(cluster.members.map((member) => cluster.kill(member)));
   await cluster.run(behind, "new", force);
+  const rehearsal = await runCommand([
+    "archive",
+    "rehearse",
+    location,
+    "--endpoints",
+    urlOf(behind),
+    "--check",
+  ]);
+  assert.equal(rehearsal.code, 1, rehearsal.stdout);
+  assert.match(
+    rehearsal.stdout,
+    new RegExp(`is at revision 3, but the archive already has revision ${dropped}`),
+  );
   for (const key of ["other", "writes"]) await write(urlOf(behind), key, "1");
   const rejecting = archiveBeside(t, behind, location);
   await rejecting.printed("consent with --adopt-cluster");

@@ -24,7 +24,15 @@ import { startMinio } from "../../../tools/minio.ts";
 import { freePort } from "../../../tools/ports.ts";
 import { runCommand } from "../../support/command.ts";
 import { connect, mustRun, put, startArchiver, statusWhen, stopArchiver, untilArchived } from "../support.ts";
-import { archiveBeside, expectRevision, gaugeOf, startEtcd, urlOf, write } from "./support.ts";
+import {
+  archiveBeside,
+  archiveMistake,
+  expectRevision,
+  gaugeOf,
+  startEtcd,
+  urlOf,
+  write,
+} from "./support.ts";
 
 /** Writes until `stop` is called, which returns the last revision, and rejects if a write has failed. */
 function keepWriting(t: TestContext, member: ClusterMember, valueBytes = 100) {
@@ -250,4 +258,17 @@ test("with a full scratch disk, etcd is asked for no snapshot, and the archive c
   const { code, stderr } = await runCommand(["archive", "log", location, "--scratch-dir", scratch]);
   assert.equal(code, 1);
   assert.match(stderr, /cannot replay the archive in .* a reserve of/);
+});
+
+test("a rehearsal does not pass on the old state of a member that has lost its quorum", async (t) => {
+  const setup = await startEtcd(t, { count: 2 });
+  const { cluster, first, location } = setup;
+  await stopArchiver(await archiveMistake(t, setup));
+  await cluster.kill(cluster.member(1));
+  const { code, stdout, stderr } = await runCommand([
+    ...["archive", "rehearse", location, "--check"],
+    ...["--endpoints", urlOf(first)],
+  ]);
+  assert.equal(code, 1, stdout);
+  assert.match(stdout + stderr, /no member with a quorum has reported its KV hash/);
 });
