@@ -112,6 +112,23 @@ test("after a gap, a member that was forced out of its cluster does not displace
   );
 });
 
+test("after a gap, a forced member reports a failure while its former cluster is archived", async (t) => {
+  const flags = ["--snapshot-count=10", "--max-wals=1"];
+  const { cluster, first, location } = await startEtcd(t, { count: 3, flags, isVerified: false });
+  const other = cluster.member(1);
+  archiveBeside(t, other, location, ["--window=60s"]);
+  await untilArchived([location], await write(urlOf(other), "common", "1"));
+  await splitOff(cluster, first);
+  await purgeFirstSegment(t, first, () => splitOff(cluster, first));
+  const port = await freePort();
+  await archiveBeside(t, first, location, [`--listen=127.0.0.1:${port}`]).printed(
+    "the member has none of its former peers left",
+  );
+  assert.equal(await gaugeOf(port, "failures"), 1);
+  const { ranges } = await untilArchived([location], await write(urlOf(other), "original", "1"));
+  assert.deepEqual(new Set(ranges.map(({ timeline }) => timeline)), new Set([1]));
+});
+
 test("a wiped cluster stays rejected while it takes large writes", async (t) => {
   const { cluster, first, location } = await startEtcd(t, { isVerified: false });
   const original = archiveBeside(t, first, location);
