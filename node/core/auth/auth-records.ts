@@ -6,7 +6,7 @@ import { sortKeyOf } from "../../lib/collections/sort-key.ts";
 import { etcdRecordsOf, getByName, type NamedBucket, setByName } from "../../lib/named-records.ts";
 import { bytesOfString, stringOfBytes } from "../../lib/text/go-string.ts";
 import { codecs } from "../../wire/codecs.ts";
-import type { Role, User } from "../../wire/rpc.ts";
+import type { Permission, Role, User } from "../../wire/rpc.ts";
 
 const enabledKey = utf8("authEnabled");
 const revisionKey = utf8("authRevision");
@@ -48,6 +48,11 @@ export class AuthRecords {
   role(name: string): Role | undefined {
     const stored = this.#record("authRoles", name);
     return stored === undefined ? undefined : codecs.Role.decode(stored);
+  }
+
+  /** Returns the permissions of a user's roles, in the stored order. */
+  permissionsOf({ roles }: User): readonly Permission[] {
+    return roles.flatMap((name) => this.role(name)?.keyPermission ?? []);
   }
 
   /** Returns the names of all users, sorted. */

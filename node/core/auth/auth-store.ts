@@ -323,24 +323,26 @@ export class AuthStore {
     if (known !== undefined) return known;
     const user = this.records.user(username);
     if (user === undefined) return undefined;
-    const granted = user.roles.flatMap((role) => this.records.role(role)?.keyPermission ?? []);
+    const granted = this.records.permissionsOf(user);
     this.#cacheSize += 1 + granted.length;
     if (this.#cacheSize > cacheSizeMax) {
       this.#cache.clear();
       this.#cacheSize = 1 + granted.length;
     }
-    const rangesOf = (type: number): KeyRanges =>
-      new KeyRanges(
-        granted.filter(({ permType }) => permType === type || permType === PermissionType.READWRITE),
-      );
     const perms = {
       isRoot: user.roles.includes(root),
-      read: rangesOf(PermissionType.READ),
-      write: rangesOf(PermissionType.WRITE),
+      read: new KeyRanges(permitting("read", granted)),
+      write: new KeyRanges(permitting("write", granted)),
     };
     this.#cache.set(username, perms);
     return perms;
   }
+}
+
+/** Returns the permissions that allow the action. */
+export function permitting(action: Action, permissions: readonly Permission[]): readonly Permission[] {
+  const type = action === "read" ? PermissionType.READ : PermissionType.WRITE;
+  return permissions.filter(({ permType }) => permType === type || permType === PermissionType.READWRITE);
 }
 
 /** Says whether a permission names a single key, an ascending range, or all keys from a key on. */

@@ -14,7 +14,8 @@ type Fields = Record<string, unknown>;
 
 const kinds = new Map<string, string>(Object.entries(schema.kinds));
 const messages = new Map<string, Readonly<Record<number, string>>>(Object.entries(schema.messages));
-const magic = Buffer.from("k8s\0");
+/** The first bytes of an object that is stored as protobuf. */
+export const magic = Buffer.from("k8s\0");
 /** The maximum nesting depth to decode, which is far more than any Kubernetes API object has. */
 const depthMax = 50;
 

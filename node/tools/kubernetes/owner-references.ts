@@ -1,11 +1,11 @@
 // Removes the owner references from a stored Kubernetes object, and leaves its other bytes as they are.
 
-import { concatBytes, equalBytes, utf8 } from "../../lib/bytes.ts";
+import { concatBytes, equalBytes } from "../../lib/bytes.ts";
 import { Reader } from "../../wire/reader.ts";
 import { Writer } from "../../wire/writer.ts";
 import { readCompressionFrame } from "./compression.ts";
+import { magic } from "./decode.ts";
 
-const magic = utf8("k8s\0");
 /** The field numbers of `raw` in the envelope, of `metadata` in the object, and of `ownerReferences` in that. */
 const ownerReferencesPath = [2, 1, 13];
 

@@ -2,10 +2,10 @@
 // replay must permit exactly what the archived release has permitted.
 
 import type { CheckedParts, Operations } from "../../../core/apply/applier.ts";
-import type { Action, AuthStore } from "../../../core/auth/auth-store.ts";
+import { type Action, type AuthStore, permitting } from "../../../core/auth/auth-store.ts";
 import type { RequestRange } from "../../../core/auth/key-ranges.ts";
 import { noLease } from "../../../lib/ids.ts";
-import { PermissionType, type RequestOp, type TxnRequest } from "../../../wire/rpc.ts";
+import type { RequestOp, TxnRequest } from "../../../wire/rpc.ts";
 import { isReversed, PermissionTree } from "./permission-tree.ts";
 
 /** Follows the version of an etcdlike member whose WAL is read. Its entries are replayed with the member's own checks. */
@@ -87,8 +87,6 @@ function rangeChecksOf({ compare, success, failure }: TxnRequest): readonly Rang
 }
 
 function grantedRangesOf({ records }: AuthStore, username: string, action: Action): readonly RequestRange[] {
-  const type = action === "read" ? PermissionType.READ : PermissionType.WRITE;
-  return (records.user(username)?.roles ?? [])
-    .flatMap((role) => records.role(role)?.keyPermission ?? [])
-    .filter(({ permType }) => permType === type || permType === PermissionType.READWRITE);
+  const user = records.user(username);
+  return user === undefined ? [] : permitting(action, records.permissionsOf(user));
 }
