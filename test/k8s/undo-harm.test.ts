@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
+import { startCommand } from "../e2e/support/command.ts";
+import { etcdctl } from "../tools/etcdctl.ts";
 import {
   application,
   crdOf,
@@ -13,6 +15,9 @@ import {
 import { undoHarness } from "./support/undo-harness.ts";
 
 type Harness = ReturnType<typeof undoHarness>;
+
+/** Tests that share a controller manager pass this without a restart. The order of the writes is enough while it keeps up. */
+const restarted = "--controller-manager-restarted";
 
 const widget = (namespace: string, name: string, version = "v1") => ({
   apiVersion: `example.com/${version}`,
@@ -112,7 +117,7 @@ describe("without encryption", { concurrency: true }, () => {
     await untilPvcs(harness, "operated", 0);
 
     // The StatefulSet's controller can be first with its ControllerRevision, which the undo then reports as skipped.
-    const { stdout } = await undo(target, "--namespace=operated");
+    const { stdout } = await undo(target, "--namespace=operated", restarted);
     assert.deepEqual(await untilPvcs(harness, "operated", 1, { isOwned: true }), pvcs, stdout);
   });
 
@@ -151,7 +156,7 @@ describe("without encryption", { concurrency: true }, () => {
       /adopted: delete it with --cascade=orphan/,
     );
     await kubectl("delete", "sts/db", "--cascade=orphan", "-n", "single");
-    await mustUndo(target, "--object=sts/db", "--namespace=single");
+    await mustUndo(target, "--object=sts/db", "--namespace=single", restarted);
     assert.deepEqual(await untilPvcs(harness, "single", 1, { isOwned: true }), pvcs);
   });
 
@@ -182,6 +187,85 @@ describe("without encryption", { concurrency: true }, () => {
   });
 });
 
+describe("with a control plane for one test at a time", () => {
+  const harness = undoHarness({ kind: "etcd" });
+  const { kubectl, create, uidsOf, field, revision, undo, mustUndo, ownedBy, untilPods, untilCollected } =
+    harness;
+
+  test("a PersistentVolume is checked again after the confirmation, even if the target has been compacted by then", async () => {
+    const setPolicy = (persistentVolumeReclaimPolicy: string) =>
+      kubectl("patch", "pv/asked", "-p", JSON.stringify({ spec: { persistentVolumeReclaimPolicy } }));
+    const policy = () => field("asked", "pv/asked", ".spec.persistentVolumeReclaimPolicy");
+    const member = harness.get("member");
+    const undoAfter = async (meanwhile: () => Promise<unknown>) => {
+      const target = await revision();
+      await setPolicy("Retain");
+      const flags = ["--object=pv/asked", `--to-revision=${target}`, `--endpoints=${member.endpoint}`];
+      const command = startCommand(["undo", ...flags]);
+      await command.printed("Apply these changes?");
+      await meanwhile();
+      command.child.stdin.end("y\n");
+      return command.finished;
+    };
+    await kubectl("create", "namespace", "asked");
+    await create(volume("asked"), ...application("asked", { volumeName: "asked" }));
+    await eventually(async () => (await field("asked", "pvc/data", ".status.phase")) === "Bound");
+    await setPolicy("Delete");
+
+    const { code, stderr } = await undoAfter(async () =>
+      etcdctl(member, "compact", String(await revision())),
+    );
+    assert.equal(code, 0, stderr);
+    assert.equal(await policy(), "Delete");
+    await expectRejection(
+      undoAfter(() => kubectl("delete", "pvc/data", "-n", "asked")),
+      /persistentvolumes\/asked has become unsafe to put back since the preview/,
+    );
+    assert.equal(await policy(), "Retain");
+  });
+
+  test("an owner of data comes back only after the restart, and then keeps its StatefulSet through a scale-down", async () => {
+    await kubectl("create", "namespace", "operator");
+    const gadget = { apiVersion: "example.com/v1", kind: "Gadget", metadata: { name: "db" } };
+    await create(widget("operator", "db"), gadget);
+    const ownerReferences = await ownedBy("operator", "Widget/db", "example.com/v1");
+    const policy = { whenDeleted: "Delete", whenScaled: "Delete" } as const;
+    /** Does what the Widget's operator would do. */
+    const reconcile = async (replicas: number) => {
+      await create(statefulSet("operator", { replicas, policy, ownerReferences }));
+      await untilPods("operator", replicas);
+      return untilPvcs(harness, "operator", replicas, { isOwned: true });
+    };
+    await reconcile(1);
+    const byGadget = await ownedBy("operator", "Gadget/db", "example.com/v1");
+    await create({
+      apiVersion: "v1",
+      kind: "Namespace",
+      metadata: { name: "tenant", ownerReferences: byGadget },
+    });
+    const target = await revision();
+    await kubectl("delete", "widget/db", "gadget/db", "-n", "operator");
+    await untilPvcs(harness, "operator", 0);
+
+    const single = ["--object=widget/db", "--namespace=operator"];
+    await expectRejection(
+      undo(target, ...single),
+      /statefulsets\/operator\/db with its data\. Restart kube-/,
+    );
+    await expectRejection(undo(target, "--namespace=operator"), /--controller-manager-restarted/);
+    await expectRejection(undo(target, "--object=gadget/db"), /namespaces\/tenant with its data/);
+    assert.deepEqual(await uidsOf("operator", "widgets,gadgets,sts"), {});
+
+    await harness.get("plane").restartControllers();
+    await untilCollected("operator");
+    assert.doesNotMatch(await mustUndo(target, ...single, restarted), /garbage collector/);
+    const { "PersistentVolumeClaim/data-db-2": _, ...kept } = await reconcile(3);
+    assert.deepEqual(await reconcile(2), kept);
+    await untilCollected("operator");
+    assert.deepEqual(await uidsOf("operator", "pvc"), kept);
+  });
+});
+
 describe("with encrypted workloads", { concurrency: true }, () => {
   const encrypted = ["persistentvolumeclaims", "persistentvolumes", "statefulsets.apps"];
   const harness = undoHarness({ kind: "etcd", encrypted });
@@ -198,6 +282,14 @@ describe("with encrypted workloads", { concurrency: true }, () => {
     assert.equal((await undo(target, "--namespace=newer")).code, 3);
     await untilCollected("newer");
     assert.deepEqual(await uidsOf("newer", "sts,pvc"), uids);
+  });
+
+  test("a custom resource may own a StatefulSet, so it needs the restart of the controller manager", async () => {
+    await kubectl("create", "namespace", "likely");
+    await create(widget("likely", "db"), statefulSet("likely", { policy: {} }));
+    const target = await revision();
+    await kubectl("delete", "widget/db", "-n", "likely");
+    await expectRejection(undo(target, "--namespace=likely"), /--controller-manager-restarted/);
   });
 
   test("a StatefulSet with PVCs in use, and a PersistentVolume, are not reverted unread", async () => {

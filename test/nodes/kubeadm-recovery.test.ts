@@ -92,6 +92,10 @@ function followUntilItWorks(guide: Guide, step: number): Promise<string> {
 const uidsInShop = () =>
   kubectl("get", "deployments,services,configmaps,secrets", "-n", "shop", "-o=jsonpath={..metadata.uid}");
 
+/** Each process has an identity of its own. */
+const controllerManagerHolder = () =>
+  kubectl("get", "lease/kube-controller-manager", "-n", "kube-system", "-o=jsonpath={.spec.holderIdentity}");
+
 /** Waits until the archive ends after the present moment. */
 async function untilArchived(): Promise<void> {
   const nowMs = Date.now();
@@ -172,8 +176,12 @@ test("an undo brings back a deleted namespace, and its application runs again", 
   targets.revision = Number(/--to-revision (\d+)/.exec(log)?.[1]);
   // kube-apiserver compacts every five minutes. After that, only the archive has the objects.
   await compact(targets.revision + 1);
-  t.diagnostic(await guide.follow(2));
-  await guide.follow(3);
+  const holder = await controllerManagerHolder();
+  const others = nodes.slice(1).map((node) => guideOn(node, "Bring back a deleted namespace"));
+  await Promise.all([guide, ...others].map((one) => one.follow(2)));
+  t.diagnostic(await guide.follow(3));
+  await guide.follow(4);
+  assert.notEqual(await controllerManagerHolder(), holder);
   assert.deepEqual(guide.remaining, []);
   await poll("the application responds again", async () => (await shopResponse(second)) === "open secret");
   assert.equal(await uidsInShop(), uids);

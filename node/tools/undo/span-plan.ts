@@ -33,6 +33,7 @@ export async function planSpan(span: Span, input: PlanInput): Promise<UndoPlan> 
           : { action, key: kv.key };
     },
     notes: [],
+    blocker: undefined,
     recheck: async () => {},
     apply: (onOutcome) => applyUndo(file.steps(), client, onOutcome),
     findDeletedAgain: async () => [],

@@ -57,6 +57,9 @@ endpoints again. Volumes, and anything else outside the cluster, do not come bac
     archive: { value: "LOCATION", help: "a continuous archive of the cluster" },
     snapshot: { value: "FILE", help: "a snapshot file of the cluster; its revision is the default target" },
     "allow-other-cluster": { help: "use an archive or snapshot that is not known to come from this cluster" },
+    "controller-manager-restarted": {
+      help: "confirm that kube-controller-manager has been restarted since the deletion, and has forgotten the deleted owners",
+    },
     yes: { help: "do not ask for confirmation" },
     "dry-run": { help: "only print what would be done" },
     ...{ ...workspaceFlags, ...storageFlags, ...connectionFlags },
@@ -117,6 +120,7 @@ async function undo(context: Undo): Promise<CommandResult> {
   try {
     const plan = await withOldState(context, (past) => makePlan(past, file, context));
     const counts = preview(plan, terminal);
+    if (plan.blocker !== undefined) throw new Error(`${plan.blocker}. Nothing was changed`);
     if (given.isSet("dry-run")) return { exitCode: exitCodes.done, stdout: "", stderr: "" };
     if (counts.total > 0 && !given.isSet("yes") && !(await isConfirmed(terminal))) {
       const stderr = "Nothing was changed. Answer yes, or pass --yes, to apply the changes.\n";
@@ -129,7 +133,7 @@ async function undo(context: Undo): Promise<CommandResult> {
 }
 
 async function makePlan(past: OldState, file: StepFile, context: Undo): Promise<UndoPlan> {
-  const { client, span, selector, terminal, workspace } = context;
+  const { given, client, span, selector, terminal, workspace } = context;
   const revision = (await tryReadAt(client, span, 0)) ?? 0;
   const time = past.timeMs === undefined ? "an unknown time" : `or before ${timeText(past.timeMs)}`;
   terminal.write(
@@ -138,7 +142,8 @@ async function makePlan(past: OldState, file: StepFile, context: Undo): Promise<
       `Revision ${past.reader.revision} was written at ${time}.\n`,
   );
   const input = { client, past, revision, file, onProgress: workspace.onProgress };
-  return selector === undefined ? planSpan(span, input) : planObjects(selector, input);
+  if (selector === undefined) return planSpan(span, input);
+  return planObjects(selector, input, { isCollectorFresh: given.isSet("controller-manager-restarted") });
 }
 
 /** The numbers of keys that a plan writes and skips. */

@@ -14,6 +14,8 @@ export interface UndoPlan {
   entries(): Iterable<PlanEntry>;
   /** The lines that the preview shows after the entries. */
   readonly notes: readonly string[];
+  /** Why the plan must not be applied. The preview is shown all the same. */
+  readonly blocker: string | undefined;
   /** Throws an Error if the cluster has changed since the preview in a way that conditional writes do not detect. */
   recheck(): Promise<void>;
   /** Reports one outcome for each entry that is not skipped. Rejects as `applyUndo` does. */

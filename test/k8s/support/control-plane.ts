@@ -31,6 +31,7 @@ export interface ControlPlane {
   /** Sends SIGKILL, because a graceful shutdown would wait for all watches to end. */
   killApiServer(): Promise<void>;
   startApiServer(): Promise<void>;
+  restartControllers(): Promise<void>;
   stop(): Promise<void>;
 }
 
@@ -179,6 +180,22 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
     );
     return file;
   };
+  const startControllers = async () => {
+    controllers = startInBackground(
+      await toolPath("kube-controller-manager"),
+      [
+        `--kubeconfig=${await kubeconfig("controllers", { token: tokens.controllers })}`,
+        "--leader-elect=false",
+        "--secure-port=0",
+        `--service-account-private-key-file=${join(dir, "sa.key")}`,
+        `--root-ca-file=${join(dir, "certs", "apiserver.crt")}`,
+        "--concurrent-gc-syncs=2",
+        ...(release === "usual" ? [] : [`--controllers=${commonControllers}`]),
+        ...(release === "oldest" ? ["--feature-gates=VolumeAttributesClass=false"] : []),
+      ],
+      { logFile: join(dir, "kube-controller-manager.log") },
+    );
+  };
 
   try {
     await startApiServer();
@@ -187,22 +204,7 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
     if (withCrds !== false)
       await installCrds(await kubectlFor(adminKubeconfig), withCrds === true ? undefined : withCrds);
     if (own !== undefined) await enforcePlatformRules(await kubectlFor(adminKubeconfig), policyApiVersion());
-    if (options.withControllers === true) {
-      controllers = startInBackground(
-        await toolPath("kube-controller-manager"),
-        [
-          `--kubeconfig=${await kubeconfig("controllers", { token: tokens.controllers })}`,
-          "--leader-elect=false",
-          "--secure-port=0",
-          `--service-account-private-key-file=${join(dir, "sa.key")}`,
-          `--root-ca-file=${join(dir, "certs", "apiserver.crt")}`,
-          "--concurrent-gc-syncs=2",
-          ...(release === "usual" ? [] : [`--controllers=${commonControllers}`]),
-          ...(release === "oldest" ? ["--feature-gates=VolumeAttributesClass=false"] : []),
-        ],
-        { logFile: join(dir, "kube-controller-manager.log") },
-      );
-    }
+    if (options.withControllers === true) await startControllers();
     return {
       dir,
       server,
@@ -216,6 +218,10 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
         await apiServer?.kill();
       },
       startApiServer,
+      async restartControllers() {
+        await controllers?.stop();
+        await startControllers();
+      },
       stop,
     };
   } catch (error) {

@@ -1,4 +1,7 @@
-// What an undo does with one Kubernetes object.
+// What an undo does with each Kubernetes object.
+
+import type { Selector } from "../../kubernetes/keys.ts";
+import type { Pairs } from "./selection.ts";
 
 export type Decision =
   | { readonly action: "create" | "change" | "replace" | "delete" }
@@ -7,6 +10,13 @@ export type Decision =
   /** The object is missing, and is left to the controller that generates it. */
   | { readonly action: "regenerate" }
   | { readonly action: "keep" };
+
+export interface Decided {
+  readonly selector: Selector;
+  readonly pairs: Pairs;
+  /** The decisions by `nameOf`. */
+  readonly decisions: ReadonlyMap<string, Decision>;
+}
 
 export function writesOld(decision: Decision | undefined): boolean {
   return decision?.action === "create" || decision?.action === "change" || decision?.action === "replace";

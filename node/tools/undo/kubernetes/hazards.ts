@@ -31,18 +31,17 @@ const pvcPath = "persistentvolumeclaims";
 export async function readHazards(
   pairs: Pairs,
   root: string,
-  { past, present }: SelectionInput,
+  { file, present }: Pick<SelectionInput, "file" | "present">,
 ): Promise<ReadonlyMap<string, string>> {
   const cluster = { root, present };
   const hazards = new Map<string, string>();
   // The selected objects are all in one namespace.
   let workloads: Workloads | undefined;
-  for (const [name, { id, old, now }] of pairs) {
-    if (old === undefined) continue;
+  for (const [name, { id, old, now, position }] of pairs) {
+    if (old === undefined || position === undefined) continue;
     const versions = async (): Promise<Versions> => {
-      const kvs = await Promise.all([past.reader, present].map((one) => one.get(keyOfObject(root, id))));
-      const [oldObject, nowObject] = kvs.map((kv) => kv && objectOf(kv.value));
-      return { old: oldObject, now: nowObject };
+      const kv = await present.get(keyOfObject(root, id));
+      return { old: objectOf(file.stepAt(position).kv.value), now: kv && objectOf(kv.value) };
     };
     let hazard: string | undefined;
     if (id.path === "persistentvolumes") hazard = await volumeHazardOf(await versions(), cluster);

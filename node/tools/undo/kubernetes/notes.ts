@@ -1,29 +1,12 @@
 // Writes the lines of the preview that say what an undo of Kubernetes objects does not bring back.
 
 import { keyOfObject, type Selector } from "../../kubernetes/keys.ts";
-import { crdNameOf, crdPath } from "../../kubernetes/resources.ts";
+import { crdPath } from "../../kubernetes/resources.ts";
 import { isTerminating, objectOf, textAt } from "../../kubernetes/stored-object.ts";
 import type { KeySource } from "../key-source.ts";
-import { type Decision, writesOld } from "./decision.ts";
-import type { Pairs } from "./selection.ts";
+import { type Decided, writesOld } from "./decision.ts";
 import { mayBeRecreated } from "./spare.ts";
 import type { Summary } from "./summary.ts";
-
-const usualOwnerPaths = [
-  "deployments",
-  "replicasets",
-  "statefulsets",
-  "daemonsets",
-  "cronjobs",
-  "jobs",
-  "controllers",
-];
-
-export interface Decided {
-  readonly selector: Selector;
-  readonly pairs: Pairs;
-  readonly decisions: ReadonlyMap<string, Decision>;
-}
 
 export async function notesOf(
   { selector, pairs, decisions }: Decided,
@@ -32,14 +15,12 @@ export async function notesOf(
   const written: Summary[] = [];
   const warnings: (string | undefined)[] = [];
   const deleted: Summary[] = [];
-  const revived: Summary[] = [];
   for (const [name, pair] of pairs) {
     const { id, old, now } = pair;
     const decision = decisions.get(name);
     if (now !== undefined && decision?.action === "delete") deleted.push(now);
     if (old === undefined || !writesOld(decision)) continue;
     written.push(old);
-    if (decision?.action !== "change") revived.push(old);
     if (id.path === "cronjobs")
       warnings.push(
         `the CronJob ${id.name} forgets its runs since the target. It repeats the last one if that Job is gone.`,
@@ -55,7 +36,7 @@ export async function notesOf(
     if (old.volumeName !== "") warnings.push(await volumeWarningOf(old, selector.root, present));
     if (decision?.action !== "change") warnings.push(objectWarningOf(old, selector));
   }
-  warnings.push(collectorWarningOf(revived, pairs), ...encryptionWarningsOf(written, deleted));
+  warnings.push(...encryptionWarningsOf(written, deleted));
   const regenerated = [...pairs].filter(([name]) => decisions.get(name)?.action === "regenerate");
   const counts = [...Map.groupBy(regenerated, ([, { id }]) => id.path.split("/").at(-1))].map(
     ([plural, all]) => `${plural} (${all.length})`,
@@ -103,21 +84,6 @@ async function volumeWarningOf(
     textAt(volume, "spec", "persistentVolumeReclaimPolicy") !== "Retain";
   if (isReclaimed || isTerminating(volume)) return `${subject} is being deleted, so its data may be gone.`;
   return undefined;
-}
-
-/**
- * The garbage collector never forgets that an owner's UID was absent. It deletes a dependent of that owner whenever it examines
- * one, even one that is created later.
- */
-function collectorWarningOf(revived: readonly Summary[], pairs: Pairs): string | undefined {
-  const ownerUids = new Set(
-    [...pairs.values()].flatMap(({ old }) => old?.owners.map(({ uid }) => uid) ?? []),
-  );
-  // The dependents may be encrypted, or not selected.
-  const isOwner = ({ id: { path }, uid }: Summary) =>
-    ownerUids.has(uid) || usualOwnerPaths.includes(path) || crdNameOf(path) !== undefined;
-  if (!revived.some(isOwner)) return undefined;
-  return "the garbage collector remembers deleted owners, and can delete what they own at any later time. Restart kube-controller-manager before you confirm.";
 }
 
 function encryptionWarningsOf(written: readonly Summary[], deleted: readonly Summary[]): readonly string[] {

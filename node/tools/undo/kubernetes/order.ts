@@ -8,9 +8,9 @@
 //   lists deleted UIDs as absent. It would then delete the owner. So the dependents of an owner that has owners come in
 //   a later wave, after a pause in which the garbage collector sees that owner.
 
-import { crdNameOf } from "../../kubernetes/resources.ts";
 import { batchLimits } from "../undo.ts";
 import { ownerDepthMax } from "./decide.ts";
+import { isCustom, isUsualOwner, ownedWorkloadPaths, workloadPaths } from "./kinds.ts";
 import { nameOf } from "./selection.ts";
 import type { Summary } from "./summary.ts";
 import type { Surroundings } from "./surroundings.ts";
@@ -26,9 +26,6 @@ interface Place {
   /** The topmost of these owners in the same wave, or the object itself. */
   readonly head: Summary;
 }
-
-const workloadPaths = ["deployments", "statefulsets", "daemonsets", "cronjobs", "controllers"];
-const ownedWorkloadPaths = ["replicasets", "jobs"];
 
 /** Takes the old versions that are to be written. */
 export function wavesOf(objects: readonly Summary[], { idOfOwner }: Surroundings): readonly Wave[] {
@@ -75,7 +72,7 @@ function firstWaveOf({ id: { path }, isReadable }: Summary): number {
   const gap = ownerDepthMax + 1;
   if (path === "namespaces") return 5 * gap;
   if (isReadable) return 0;
-  if (crdNameOf(path) !== undefined) return gap;
+  if (isCustom(path)) return gap;
   if ([...workloadPaths, "services/specs", "serviceaccounts"].includes(path)) return 2 * gap;
   return ownedWorkloadPaths.includes(path) ? 3 * gap : 4 * gap;
 }
@@ -83,8 +80,7 @@ function firstWaveOf({ id: { path }, isReadable }: Summary): number {
 /** Within a wave, what Pods use comes before what starts them. The token controller deletes a token without its account. */
 function rankOf({ id: { path } }: Summary): number {
   if (path === "serviceaccounts") return 0;
-  const startsPods = [...workloadPaths, ...ownedWorkloadPaths, "pods"].includes(path);
-  return startsPods || crdNameOf(path) !== undefined ? 2 : 1;
+  return path === "pods" || isUsualOwner(path) ? 2 : 1;
 }
 
 /** Splits only a family that is too large for one transaction. */

@@ -1,8 +1,8 @@
 // Plans and applies the undo of a Kubernetes namespace or object. It writes the stored bytes directly to etcd, so objects
 // keep their UIDs, and it needs neither kube-apiserver nor its encryption keys. It writes no key outside the selection.
 //
-// selection.ts, surroundings.ts and hazards.ts read, decide.ts, spare.ts and order.ts are pure, and notes.ts explains. The
-// tests with the real controller manager are test/k8s/undo.test.ts and undo-harm.test.ts.
+// selection.ts, surroundings.ts, hazards.ts and collector.ts read, decide.ts, spare.ts and order.ts are pure, and notes.ts
+// explains. The tests with the real controller manager are test/k8s/undo.test.ts and undo-harm.test.ts.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MemberClient } from "../../../common/etcd-client/member-client.ts";
@@ -15,11 +15,12 @@ import { clusterSource } from "../key-source.ts";
 import type { PlanInput } from "../span-plan.ts";
 import { applyUndo, type Outcome, type Step } from "../undo.ts";
 import type { PlanEntry, UndoPlan } from "../undo-plan.ts";
+import { collectorRiskOf } from "./collector.ts";
 import { decide, hasSameOwner, spareNeighbours } from "./decide.ts";
-import { type Decision, writesOld } from "./decision.ts";
+import { type Decided, type Decision, writesOld } from "./decision.ts";
 import { allResources } from "./find-objects.ts";
 import { readHazards } from "./hazards.ts";
-import { type Decided, notesOf } from "./notes.ts";
+import { notesOf } from "./notes.ts";
 import { type Wave, wavesOf } from "./order.ts";
 import { nameOf, type Pair, readSelection, type SelectionInput } from "./selection.ts";
 import { removalOf } from "./spare.ts";
@@ -33,7 +34,12 @@ const collectionRoundsMax = 5;
 /** Kubernetes creates some of these again as soon as they are deleted, and they rarely own objects. */
 const replacedInPlace = ["namespaces", "serviceaccounts", "configmaps", "secrets"];
 
-export async function planObjects(selector: Selector, input: PlanInput): Promise<UndoPlan> {
+/** `isCollectorFresh` says that kube-controller-manager has been restarted since the objects were deleted. */
+export async function planObjects(
+  selector: Selector,
+  input: PlanInput,
+  { isCollectorFresh }: { readonly isCollectorFresh: boolean },
+): Promise<UndoPlan> {
   const present = clusterSource(input.client, input.revision);
   let cached: Promise<readonly Resource[]> | undefined;
   const resources = () => {
@@ -49,11 +55,16 @@ export async function planObjects(selector: Selector, input: PlanInput): Promise
   rejectIfSkipped(decided);
   const olds = [...pairs].flatMap(([name, { old }]) => (old && writesOld(decisions.get(name)) ? [old] : []));
   const waves = wavesOf(olds, surroundings);
+  const risk = isCollectorFresh ? undefined : await collectorRiskOf(decided, reading);
   const written: Uint8Array[] = [];
   return {
     entries: () => entriesOf(decided),
-    notes: await notesOf(decided, present),
-    recheck: () => recheck(decided, { ...reading, present: clusterSource(input.client, 0) }),
+    notes: [
+      ...(await notesOf(decided, present)),
+      ...(risk?.isBlocking === false ? [`Warning: ${risk.text}.`] : []),
+    ],
+    blocker: risk?.isBlocking ? risk.text : undefined,
+    recheck: () => recheck(decided, { file: input.file, present: clusterSource(input.client, 0) }),
     apply: (onOutcome) =>
       applyWaves(waves, decided, input, (step, outcome) => {
         if (outcome === "done" && step.action !== "delete") written.push(step.kv.key);
@@ -92,8 +103,14 @@ function* entriesOf({ selector, pairs, decisions }: Decided): Generator<PlanEntr
   }
 }
 
-/** The confirmation can take minutes, in which the namespace may be deleted or created, addresses given away, and Pods added. */
-async function recheck({ selector, pairs, decisions }: Decided, input: SelectionInput): Promise<void> {
+/**
+ * The confirmation can take minutes, in which the namespace may be deleted or created, addresses given away, and Pods added.
+ * The old state is closed or compacted by then, so only the step file has it.
+ */
+async function recheck(
+  { selector, pairs, decisions }: Decided,
+  input: Pick<SelectionInput, "file" | "present">,
+): Promise<void> {
   const current = input.present;
   const reject = (change: string) => {
     throw new Error(`${change} since the preview. Nothing was changed: run the command again`);

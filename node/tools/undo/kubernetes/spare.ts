@@ -1,8 +1,8 @@
 // The garbage collector deletes the dependents of an object that an undo removes. This file finds the removals that would
 // take a PVC with them, or an object from the target that a newer one has adopted. It is pure.
 
-import { crdNameOf } from "../../kubernetes/resources.ts";
 import type { Decision } from "./decision.ts";
+import { mayOwnPvcs } from "./kinds.ts";
 import { nameOf, type Pair, type Pairs } from "./selection.ts";
 import type { Summary } from "./summary.ts";
 import type { Surroundings } from "./surroundings.ts";
@@ -60,7 +60,7 @@ function* likelyOwnersOf(
   pairs: Pairs,
 ): Generator<[string, string]> {
   for (const [name, pair] of pairs) {
-    if (pair.id.path !== "statefulsets" && crdNameOf(pair.id.path) === undefined) continue;
+    if (!mayOwnPvcs(pair.id.path)) continue;
     const removal = removalOf(pair, decisions);
     if (removal !== undefined && pvc !== undefined)
       yield [name, `it may own the PVC ${pvc}, whose owners cannot be decoded`];
