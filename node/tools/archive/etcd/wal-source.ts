@@ -31,7 +31,8 @@ export class WalSource implements LocalMember {
   readonly #log: Logger;
   #hasSeenV2Write = false;
   #memberIds: readonly string[] = [];
-  #storedOrigin: { readonly value: Origin | undefined } | undefined;
+  /** It holds until the WAL is rewritten: a restore does not end this process if the new directory reuses the inode. */
+  #storedOrigin: { readonly value: Origin | undefined; readonly restartCount: number } | undefined;
   #unusedSnapshotCount = 0;
   #lastSnapshotMs = Number.NEGATIVE_INFINITY;
 
@@ -56,7 +57,7 @@ export class WalSource implements LocalMember {
   }
 
   async storedOrigin(stop: AbortSignal): Promise<Origin | undefined> {
-    if (this.#storedOrigin === undefined) {
+    if (this.#storedOrigin?.restartCount !== this.#member.wal.restartCount) {
       (await this.#snapshot(stop)).close();
       this.#unusedSnapshotCount = 0;
     }
@@ -173,11 +174,12 @@ export class WalSource implements LocalMember {
     const pauseMs = count === 0 ? 0 : Math.min(snapshotPauseMs.first * 2 ** (count - 1), snapshotPauseMs.max);
     await sleep(time, Math.max(0, this.#lastSnapshotMs + pauseMs - time.nowMs()), stop);
     const { client, marks, status } = member;
+    const { restartCount } = member.wal;
     const requestedMs = time.wallMs();
     this.#unusedSnapshotCount++;
     try {
       const snapshot: EtcdSnapshot = await client.snapshot(status?.storeBytes ?? 0, stop);
-      this.#storedOrigin = { value: snapshot.origin };
+      this.#storedOrigin = { value: snapshot.origin, restartCount };
       return { ...snapshot, marks, requestedMs };
     } catch (error) {
       if (error instanceof UnknownEntryError) member.fail(error);

@@ -23,6 +23,7 @@ export class WalTail {
   /** The last index when the end of the WAL was first reached. */
   #firstEndIndex: number | undefined;
   #hasGrown = false;
+  #restartCount = 0;
 
   constructor(files: WalFiles) {
     this.#files = files;
@@ -30,6 +31,11 @@ export class WalTail {
 
   get metadata(): WalMetadata | undefined {
     return this.#metadata;
+  }
+
+  /** How often `read` has returned "restarted". */
+  get restartCount(): number {
+    return this.#restartCount;
   }
 
   get lastIndex(): number {
@@ -70,6 +76,7 @@ export class WalTail {
       else throw error;
       this.#checkpoints.length = 0;
       [this.#firstEndIndex, this.#hasGrown] = [undefined, false];
+      this.#restartCount++;
       return "restarted";
     }
     this.#metadata = cursor.metadata ?? this.#metadata;
