@@ -32,12 +32,14 @@ export class HeadWriter {
     return this.#isShared;
   }
 
-  /** Does nothing if the stored head names a later segment. Rejects with the storage's error. */
+  /** Does nothing if the stored head names a later segment, or if the range has been deleted. Rejects with the storage's error. */
   async write(progress: Progress, { isLast }: { readonly isLast: boolean }): Promise<void> {
     const { archive, range, headIntervalMs, segmentIntervalMs, writerId, time } = this.#options;
     const stored = await this.#read();
     if (this.#isShared) this.#sharedMs = time.nowMs();
     if (stored !== undefined && stored.sequence > progress.sequence) return;
+    // A head without its range counts as the loss of the newest state.
+    if (stored === undefined && !(await archive.at(names.range(range.number)).exists())) return;
     const same =
       stored?.sequence === progress.sequence && stored.endIndex === progress.endIndex ? stored : progress;
     const intervalMs = Math.ceil(Math.max(headIntervalMs, segmentIntervalMs));

@@ -180,10 +180,12 @@ async function checkRegularly(context: Context): Promise<void> {
   }
 }
 
-async function rewriteLostRecords({ archive, record, overview, state }: Context): Promise<void> {
+async function rewriteLostRecords({ archive, record, overview, state, isConnected }: Context): Promise<void> {
   const lost = overview().ranges.filter((range) => !range.hasRecord && range.damage.length > 0);
   const records = lost.map((range) => (range === state() ? record : range.record));
-  const isUnclaimed = !overview().ranges.some((range) => range.record.number === record.number);
+  // Without a member, no base snapshot can follow. The range may then have been deleted because its cluster is gone.
+  const isUnclaimed =
+    isConnected() && !overview().ranges.some((range) => range.record.number === record.number);
   for (const one of [...records, ...(isUnclaimed ? [record] : [])].filter(
     ({ clusterId }) => clusterId !== unknownCluster,
   ))

@@ -1,20 +1,23 @@
 // An archive of etcd goes on after restores, upgrades and a move to etcdlike, and never mixes two histories.
 
 import assert from "node:assert/strict";
-import { renameSync, rmSync } from "node:fs";
+import { cpSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { eventually } from "../../../../node/lib/testing/eventually.ts";
 import type { ClusterMember } from "../../../tools/cluster.ts";
 import { etcdctl, tool } from "../../../tools/etcdctl.ts";
 import { start } from "../../../tools/member.ts";
+import { freePort } from "../../../tools/ports.ts";
 import { clusterVersionIs } from "../../datadir/support.ts";
 import { runCommand } from "../../support/command.ts";
-import { connect, mustRun, startArchiver, stopArchiver, untilArchived } from "../support.ts";
+import { connect, mustRun, put, startArchiver, stopArchiver, untilArchived } from "../support.ts";
 import {
   archiveBeside,
   archiveMistake,
   bumpFlags,
   expectRevision,
+  gaugeOf,
   keysOf,
   parentsWith,
   restoredEtcd,
@@ -129,6 +132,31 @@ test("a snapshot from --out keeps its origin through etcdutl, but only for the f
   assert.deepEqual(await parentsWith(location, 3), [undefined, 1, undefined]);
 });
 
+test("an archiver that sleeps through a restore into its WAL directory finds the parent in the new store", async (t) => {
+  const setup = await startEtcd(t, { isVerified: false });
+  const { cluster, first, dir, location } = setup;
+  const archiver = await archiveMistake(t, setup);
+  // The archiver starts over only if its WAL segment is gone. In the first segment, it would exit.
+  const client = connect(t, urlOf(first));
+  for (let i = 0; i < 70; i++) await put(client, "large", "x".repeat(1_000_000));
+  await untilArchived([location], await write(urlOf(first), "last", "1"));
+  archiver.child.kill("SIGSTOP");
+  await cluster.kill(first);
+  const [file, restored] = [join(dir, "restored.db"), join(dir, "restored")];
+  await mustRun(["archive", "restore", location, "--to-revision=2", "--out", file]);
+  const flags = [...restoreFlagsOf(cluster, first, restored), "--initial-cluster-token=restored"];
+  await tool("etcdutl", "snapshot", "restore", file, ...flags);
+  // The directories keep their inodes.
+  for (const name of ["wal", "snap"]) {
+    const path = join(first.dataDir, "member", name);
+    for (const old of readdirSync(path)) rmSync(join(path, old));
+    cpSync(join(restored, "member", name), path, { recursive: true });
+  }
+  await cluster.run(first, "new");
+  archiver.child.kill("SIGCONT");
+  assert.deepEqual(await parentsWith(location, 2), [undefined, 1]);
+});
+
 for (const moreWrites of [0, 2, 10]) {
   test(`the old WAL is not archived beside a restored member that has taken ${moreWrites} writes`, async (t) => {
     const setup = await startEtcd(t);
@@ -162,6 +190,27 @@ test("a running archiver exits when a restored member reaches the very index of 
   archiver.child.kill("SIGCONT");
   await archiver.printed("is not the WAL of the member at");
   assert.equal((await archiver.finished).code, 1);
+});
+
+test("the archiver of a stopped cluster does not bring back its deleted timeline", async (t) => {
+  const setup = await startEtcd(t);
+  const { dir, location } = setup;
+  await stopArchiver(await archiveMistake(t, setup));
+  const drill = await restoredEtcd(t, setup);
+  const port = await freePort();
+  // With this interval, the archiver looks for lost records every two seconds.
+  const archiver = startArchiver(t, [
+    ...[location, "--etcd-data-dir", drill.dataDir, "--endpoints", drill.clientUrl],
+    ...["--segment-interval=100ms", `--listen=127.0.0.1:${port}`],
+  ]);
+  assert.deepEqual(await parentsWith(location, 2), [undefined, 1]);
+  await drill.kill();
+  await eventually("the archiver misses its member", async () => (await gaugeOf(port, "failures")) > 0);
+  await mustRun(["archive", "delete", location, "--timeline=2", "--yes"]);
+  await eventually("the archiver sees the deletion", async () => (await gaugeOf(port, "restorable")) === 0);
+  await stopArchiver(archiver);
+  assert.deepEqual(readdirSync(join(location, "ranges")).sort(), ["000001.head.json", "000001.json"]);
+  await mustRun(["archive", "restore", location, "--out", join(dir, "latest.db")]);
 });
 
 test("the WAL of another member, or a directory without one, ends the archiver", async (t) => {
