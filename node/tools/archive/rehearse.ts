@@ -15,9 +15,10 @@ import type { StoreSummary } from "../snapshot/verify.ts";
 import type { Archive } from "./archive.ts";
 import { ArchiveError } from "./format.ts";
 import { type Overview, overviewOf } from "./overview.ts";
-import { findPoint } from "./points.ts";
+import { findPoint, type Point, type Target } from "./points.ts";
 import type { Workspace } from "./replay.ts";
 import { type RestoredState, trialRestore } from "./restore.ts";
+import type { Span } from "./spans.ts";
 
 const waitSecondsMax = 120;
 /** Longer than an election takes, and than etcd waits for a quorum. */
@@ -41,15 +42,15 @@ export async function rehearse(
   });
   client.close();
   const [clusterId, revision] = [hexId(live.header?.clusterId ?? 0n), live.hashRevision];
-  const archived = endOf(overview, clusterId)?.revision ?? 0;
-  if (archived > revision) {
+  const before = endOf(overview, clusterId);
+  if (before !== undefined && before.lastRevision > revision) {
     throw new ArchiveError(
-      `${client.endpoint} is at revision ${revision}, but the archive already has revision ${archived} of cluster ${clusterId}, ` +
+      `${client.endpoint} is at revision ${revision}, but the archive already has ${textOf(before)} of cluster ${clusterId}, ` +
         "so it does not follow this member. If the member was restored or forced, see the archiver's log",
     );
   }
-  const timeline = await waitForRevision(archive, { clusterId, revision }, workspace);
-  const point = await findPoint(archive, { kind: "revision", revision, timeline });
+  await waitForRevision(archive, { clusterId, revision }, workspace);
+  const point = await pointOf(archive, { clusterId, revision });
   const restored = await trialRestore(
     { archive, point, workspace },
     { compactRevision: live.compactRevision },
@@ -76,24 +77,28 @@ async function currentHashOf(client: MemberClient): Promise<HashKVResponse> {
   return { ...(first.compactRevision < 0 ? await hashAt(hashRevision) : first), hashRevision };
 }
 
+type End = Pick<Span, "lastRevision" | "revisionMax"> & { readonly timeline: number };
+
+const textOf = ({ lastRevision, timeline }: End) => `revision ${lastRevision} on timeline ${timeline}`;
+
 /** Returns the end of the newest range of a cluster. */
-function endOf({ ranges }: Overview, clusterId: string) {
+function endOf({ ranges }: Overview, clusterId: string): End | undefined {
   const range = ranges.findLast(({ record }) => record.clusterId === clusterId);
-  const revision = range?.spans.at(-1)?.lastRevision;
-  return range && revision !== undefined ? { timeline: range.record.timeline, revision } : undefined;
+  const span = range?.spans.at(-1);
+  return range && span && { ...span, timeline: range.record.timeline };
 }
 
-/** Waits until the archive has the cluster's revision, and returns the timeline that holds it. */
+/** Waits until the archive has the cluster's revision. */
 async function waitForRevision(
   archive: Archive,
   { clusterId, revision }: { readonly clusterId: string; readonly revision: number },
   { onProgress }: Workspace,
-): Promise<number> {
+): Promise<void> {
   for (let seconds = 0; ; seconds += 2) {
     const end = endOf(await overviewOf(archive, "end"), clusterId);
-    if (end !== undefined && end.revision >= revision) return end.timeline;
+    if (end !== undefined && end.lastRevision >= revision) return;
     if (seconds >= waitSecondsMax) {
-      const has = end === undefined ? "nothing" : `revision ${end.revision}`;
+      const has = end === undefined ? "nothing" : textOf(end);
       throw new ArchiveError(
         `cluster ${clusterId} was at revision ${revision} ${seconds} s ago, but the archive has ${has} of it: is the archiver running?`,
       );
@@ -101,4 +106,15 @@ async function waitForRevision(
     onProgress(`waiting until the archive has revision ${revision}`);
     await sleep(2_000);
   }
+}
+
+/** A restore by revision avoids the files since that write, which a restore of a quiet cluster's latest state needs. */
+async function pointOf(
+  archive: Archive,
+  { clusterId, revision }: { readonly clusterId: string; readonly revision: number },
+): Promise<Point> {
+  const overview = await overviewOf(archive);
+  const { timeline, revisionMax } = endOf(overview, clusterId) ?? {};
+  const target: Target = revisionMax === revision ? { kind: "latest" } : { kind: "revision", revision };
+  return findPoint(archive, { ...target, timeline }, { overview });
 }

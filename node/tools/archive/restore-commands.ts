@@ -194,7 +194,7 @@ async function runRehearsal(context: ArchiveContext): Promise<Result> {
   const loginCheck = given.isSet("check-login") ? { login: loginOf(given) } : undefined;
   try {
     const overview = await overviewOf(archive);
-    const [stale] = isLatest && !isCompared ? stalenessOf(given, overview) : [];
+    const [stale] = isLatest ? stalenessOf(given, overview) : [];
     if (stale !== undefined) throw new ArchiveError(stale);
     const [damage] = given.isSet("check") ? damageOf(overview) : [];
     if (damage !== undefined) throw new ArchiveError(damage);

@@ -272,3 +272,27 @@ test("a rehearsal does not pass on the old state of a member that has lost its q
   assert.equal(code, 1, stdout);
   assert.match(stdout + stderr, /no member with a quorum has reported its KV hash/);
 });
+
+test("the rehearsal of a quiet cluster uses the newest base snapshot, and notices a stale archive", async (t) => {
+  const setup = await startEtcd(t);
+  const { first, location } = setup;
+  await stopArchiver(await archiveMistake(t, setup));
+  // Other settings make an archiver take a base snapshot.
+  const archiver = archiveBeside(t, first, location, ["--window=1h"]);
+  await archiver.printed("stored a base snapshot");
+  await stopArchiver(archiver);
+  const rehearse = (...flags: readonly string[]) =>
+    runCommand(["archive", "rehearse", location, "--check", "--endpoints", urlOf(first), ...flags]);
+  assert.equal((await rehearse()).code, 0);
+  const stale = await eventually("the archive is a second old", async () => {
+    const { code, stdout } = await rehearse("--max-lag=1s");
+    return code === 1 && stdout;
+  });
+  assert.match(stale, /the archive is stale/);
+
+  const snapshots = readdirSync(join(location, "bases")).filter((name) => !name.endsWith(".json"));
+  const newest = join(location, "bases", snapshots.sort().at(-1) ?? "");
+  writeFileSync(newest, readFileSync(newest).fill(1, 300, 310));
+  const damaged = await rehearse();
+  assert.deepEqual([damaged.code, /checksum does not match/.test(damaged.stdout)], [1, true], damaged.stdout);
+});
