@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
-import { startCommand } from "../e2e/support/command.ts";
 import { etcdctl } from "../tools/etcdctl.ts";
 import {
   application,
@@ -16,8 +15,8 @@ import { undoHarness } from "./support/undo-harness.ts";
 
 type Harness = ReturnType<typeof undoHarness>;
 
-/** Tests that share a controller manager pass this without a restart. The order of the writes is enough while it keeps up. */
-const restarted = "--controller-manager-restarted";
+/** Tests that share a controller manager pass this while it runs. It has no Lease, and the order of the writes suffices for it. */
+const stopped = "--controller-manager-stopped";
 
 const widget = (namespace: string, name: string, version = "v1") => ({
   apiVersion: `example.com/${version}`,
@@ -43,8 +42,8 @@ async function expectRejection(finished: ReturnType<Harness["undo"]>, reason: Re
 
 describe("without encryption", { concurrency: true }, () => {
   const harness = undoHarness({ kind: "etcd" });
-  const { kubectl, create, uidsOf, field, revision, undo, mustUndo, ownedBy, untilPods, untilCollected } =
-    harness;
+  const { kubectl, create, uidsOf, field, revision, undo, mustUndo, undoAfter } = harness;
+  const { ownedBy, untilPods, untilCollected } = harness;
   const patch = (object: string, fields: object, ...flags: readonly string[]) =>
     kubectl("patch", object, "--type=merge", "-p", JSON.stringify(fields), ...flags);
 
@@ -117,7 +116,7 @@ describe("without encryption", { concurrency: true }, () => {
     await untilPvcs(harness, "operated", 0);
 
     // The StatefulSet's controller can be first with its ControllerRevision, which the undo then reports as skipped.
-    const { stdout } = await undo(target, "--namespace=operated", restarted);
+    const { stdout } = await undo(target, "--namespace=operated", stopped);
     assert.deepEqual(await untilPvcs(harness, "operated", 1, { isOwned: true }), pvcs, stdout);
   });
 
@@ -156,8 +155,54 @@ describe("without encryption", { concurrency: true }, () => {
       /adopted: delete it with --cascade=orphan/,
     );
     await kubectl("delete", "sts/db", "--cascade=orphan", "-n", "single");
-    await mustUndo(target, "--object=sts/db", "--namespace=single", restarted);
+    await mustUndo(target, "--object=sts/db", "--namespace=single", stopped);
     assert.deepEqual(await untilPvcs(harness, "single", 1, { isOwned: true }), pvcs);
+  });
+
+  test("a running StatefulSet does not get its old owner if that cannot be written", async () => {
+    await kubectl("create", "namespace", "paused");
+    await create(widget("paused", "db"));
+    const ownerReferences = await ownedBy("paused", "Widget/db", "example.com/v1");
+    await create(statefulSet("paused", { policy: { whenDeleted: "Delete" }, ownerReferences }));
+    await untilPvcs(harness, "paused", 1, { isOwned: true });
+    const [uids, target] = [await uidsOf("paused", "sts,pvc"), await revision()];
+    await kubectl("delete", "widget/db", "--cascade=orphan", "-n", "paused");
+
+    // The first run would create the Widget, and the second one replace it.
+    for (const meanwhile of [
+      () => create(widget("paused", "db")),
+      () => kubectl("annotate", "widget/db", "a=1", "-n", "paused"),
+    ]) {
+      const { code, stdout } = await undoAfter(meanwhile, target, "--namespace=paused", stopped);
+      assert.equal(code, 3);
+      assert.match(
+        stdout,
+        /^skip .*statefulsets\/paused\/db \(it may own, or belong to, an object that was skipped/m,
+      );
+    }
+    await untilCollected("paused");
+    assert.deepEqual(await uidsOf("paused", "sts,pvc"), uids);
+  });
+
+  test("a newer owner stays if it adopts an old object after the preview, or if that is not reverted", async () => {
+    await kubectl("create", "namespace", "late");
+    await harness.untilDefaults("late");
+    await kubectl("create", "configmap", "old", "-n", "late");
+    const [uids, target] = [await uidsOf("late", "cm"), await revision()];
+    await create(widget("late", "newer"));
+    const ownerReferences = await ownedBy("late", "Widget/newer", "example.com/v1");
+    const undoAround = (fields: object) =>
+      undoAfter(() => patch("cm/old", { metadata: fields }, "-n", "late"), target, "--namespace=late");
+
+    await expectRejection(
+      undoAround({ ownerReferences }),
+      /late\/newer has become unsafe to change since the preview/,
+    );
+    const { code, stdout } = await undoAround({ labels: { changed: "yes" } });
+    assert.equal(code, 3);
+    assert.match(stdout, /^skip .*widgets\/late\/newer \(it may own/m);
+    await untilCollected("late");
+    assert.deepEqual(await uidsOf("late", "cm"), uids);
   });
 
   test("a Job that a CronJob has started since the target stays", async () => {
@@ -196,35 +241,53 @@ describe("with a control plane for one test at a time", () => {
     const setPolicy = (persistentVolumeReclaimPolicy: string) =>
       kubectl("patch", "pv/asked", "-p", JSON.stringify({ spec: { persistentVolumeReclaimPolicy } }));
     const policy = () => field("asked", "pv/asked", ".spec.persistentVolumeReclaimPolicy");
-    const member = harness.get("member");
-    const undoAfter = async (meanwhile: () => Promise<unknown>) => {
+    const undoPolicyAfter = async (meanwhile: () => Promise<unknown>) => {
       const target = await revision();
       await setPolicy("Retain");
-      const flags = ["--object=pv/asked", `--to-revision=${target}`, `--endpoints=${member.endpoint}`];
-      const command = startCommand(["undo", ...flags]);
-      await command.printed("Apply these changes?");
-      await meanwhile();
-      command.child.stdin.end("y\n");
-      return command.finished;
+      return harness.undoAfter(meanwhile, target, "--object=pv/asked");
     };
     await kubectl("create", "namespace", "asked");
     await create(volume("asked"), ...application("asked", { volumeName: "asked" }));
     await eventually(async () => (await field("asked", "pvc/data", ".status.phase")) === "Bound");
     await setPolicy("Delete");
 
-    const { code, stderr } = await undoAfter(async () =>
-      etcdctl(member, "compact", String(await revision())),
+    const { code, stderr } = await undoPolicyAfter(async () =>
+      etcdctl(harness.get("member"), "compact", String(await revision())),
     );
     assert.equal(code, 0, stderr);
     assert.equal(await policy(), "Delete");
     await expectRejection(
-      undoAfter(() => kubectl("delete", "pvc/data", "-n", "asked")),
-      /persistentvolumes\/asked has become unsafe to put back since the preview/,
+      undoPolicyAfter(() => kubectl("delete", "pvc/data", "-n", "asked")),
+      /persistentvolumes\/asked has become unsafe to change since the preview/,
     );
     assert.equal(await policy(), "Retain");
   });
 
-  test("an owner of data comes back only after the restart, and then keeps its StatefulSet through a scale-down", async () => {
+  test("a namespace that was created again gets its old objects while the controller manager is stopped", async () => {
+    const deploy = async () => {
+      await kubectl("create", "namespace", "again");
+      await create(widget("again", "db"), deployment("again", "web"));
+      const ownerReferences = await ownedBy("again", "Widget/db", "example.com/v1");
+      await create(statefulSet("again", { policy: {}, ownerReferences }));
+      await untilPods("again", 3);
+    };
+    await deploy();
+    const [uids, target] = [await uidsOf("again", "widgets,sts,deploy,rs"), await revision()];
+    await kubectl("delete", "namespace", "again");
+    await deploy();
+
+    await harness.get("plane").stopControllers();
+    const { stdout } = await undo(target, "--namespace=again", stopped);
+    await harness.get("plane").startControllers();
+    assert.deepEqual(stdout.match(/^skip +\S+/gm), [
+      "skip    /registry/persistentvolumeclaims/again/data-db-0",
+    ]);
+    await untilCollected("again");
+    await untilPods("again", 3);
+    assert.deepEqual(await uidsOf("again", "widgets,sts,deploy,rs"), uids);
+  });
+
+  test("an owner of data comes back only while the controller manager is stopped, and then keeps its StatefulSet through a scale-down", async () => {
     await kubectl("create", "namespace", "operator");
     const gadget = { apiVersion: "example.com/v1", kind: "Gadget", metadata: { name: "db" } };
     await create(widget("operator", "db"), gadget);
@@ -237,6 +300,9 @@ describe("with a control plane for one test at a time", () => {
       return untilPvcs(harness, "operator", replicas, { isOwned: true });
     };
     await reconcile(1);
+    // A dependent that outlasts its owner makes even a restarted garbage collector cache the owner as absent.
+    const held = { namespace: "operator", name: "held", ownerReferences, finalizers: ["example.com/hold"] };
+    await create({ apiVersion: "v1", kind: "ConfigMap", metadata: held });
     const byGadget = await ownedBy("operator", "Gadget/db", "example.com/v1");
     await create({
       apiVersion: "v1",
@@ -248,17 +314,19 @@ describe("with a control plane for one test at a time", () => {
     await untilPvcs(harness, "operator", 0);
 
     const single = ["--object=widget/db", "--namespace=operator"];
-    await expectRejection(
-      undo(target, ...single),
-      /statefulsets\/operator\/db with its data\. Restart kube-/,
-    );
-    await expectRejection(undo(target, "--namespace=operator"), /--controller-manager-restarted/);
+    await expectRejection(undo(target, ...single), /statefulsets\/operator\/db with its data\. Stop kube-/);
+    await expectRejection(undo(target, "--namespace=operator"), /--controller-manager-stopped/);
     await expectRejection(undo(target, "--object=gadget/db"), /namespaces\/tenant with its data/);
     assert.deepEqual(await uidsOf("operator", "widgets,gadgets,sts"), {});
 
-    await harness.get("plane").restartControllers();
+    const plane = harness.get("plane");
+    await plane.stopControllers();
+    await plane.startControllers({ electsLeader: true });
     await untilCollected("operator");
-    assert.doesNotMatch(await mustUndo(target, ...single, restarted), /garbage collector/);
+    await expectRejection(undo(target, ...single, stopped), /kube-controller-manager is still running/);
+    await plane.stopControllers();
+    assert.doesNotMatch(await mustUndo(target, ...single, stopped), /garbage collector/);
+    await plane.startControllers();
     const { "PersistentVolumeClaim/data-db-2": _, ...kept } = await reconcile(3);
     assert.deepEqual(await reconcile(2), kept);
     await untilCollected("operator");
@@ -284,12 +352,12 @@ describe("with encrypted workloads", { concurrency: true }, () => {
     assert.deepEqual(await uidsOf("newer", "sts,pvc"), uids);
   });
 
-  test("a custom resource may own a StatefulSet, so it needs the restart of the controller manager", async () => {
+  test("a custom resource may own a StatefulSet, so the controller manager must be stopped", async () => {
     await kubectl("create", "namespace", "likely");
     await create(widget("likely", "db"), statefulSet("likely", { policy: {} }));
     const target = await revision();
     await kubectl("delete", "widget/db", "-n", "likely");
-    await expectRejection(undo(target, "--namespace=likely"), /--controller-manager-restarted/);
+    await expectRejection(undo(target, "--namespace=likely"), /--controller-manager-stopped/);
   });
 
   test("a StatefulSet with PVCs in use, and a PersistentVolume, are not reverted unread", async () => {
@@ -302,5 +370,20 @@ describe("with encrypted workloads", { concurrency: true }, () => {
 
     await expectRejection(undo(target, "--object=sts/db", "--namespace=unread"), /cannot be decoded/);
     await expectRejection(undo(target, "--object=pv/unread"), /cannot be decoded/);
+  });
+});
+
+describe("with encrypted Secrets", () => {
+  const harness = undoHarness({ kind: "etcd", encrypted: ["secrets"] });
+  const { kubectl, create, revision, mustUndo } = harness;
+
+  test("a Secret does not count as the owner of a PVC because it has the name of its StatefulSet", async () => {
+    await kubectl("create", "namespace", "named");
+    await kubectl("create", "secret", "generic", "db", "-n", "named");
+    await create(statefulSet("named", { policy: { whenDeleted: "Delete" } }));
+    await untilPvcs(harness, "named", 1, { isOwned: true });
+    const target = await revision();
+    await kubectl("delete", "secret/db", "-n", "named");
+    await mustUndo(target, "--object=secret/db", "--namespace=named");
   });
 });

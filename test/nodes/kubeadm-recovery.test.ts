@@ -92,10 +92,6 @@ function followUntilItWorks(guide: Guide, step: number): Promise<string> {
 const uidsInShop = () =>
   kubectl("get", "deployments,services,configmaps,secrets", "-n", "shop", "-o=jsonpath={..metadata.uid}");
 
-/** Each process has an identity of its own. */
-const controllerManagerHolder = () =>
-  kubectl("get", "lease/kube-controller-manager", "-n", "kube-system", "-o=jsonpath={.spec.holderIdentity}");
-
 /** Waits until the archive ends after the present moment. */
 async function untilArchived(): Promise<void> {
   const nowMs = Date.now();
@@ -106,8 +102,8 @@ async function untilArchived(): Promise<void> {
   });
 }
 
-async function runsStaticPod(node: KubeNode): Promise<boolean> {
-  const filter = 'labels."io.kubernetes.container.name"~=^(etcd|kube-)';
+async function runsStaticPod(node: KubeNode, namePattern = "(etcd|kube-)"): Promise<boolean> {
+  const filter = `labels."io.kubernetes.container.name"~=^${namePattern}`;
   const ids = (await run("ctr", ...ctrFlags(node), "containers", "list", "--quiet", filter)).split("\n");
   const tasks = (await run("ctr", ...ctrFlags(node), "tasks", "list", "--quiet")).split("\n");
   return ids.some((id) => id !== "" && tasks.includes(id));
@@ -176,12 +172,16 @@ test("an undo brings back a deleted namespace, and its application runs again", 
   targets.revision = Number(/--to-revision (\d+)/.exec(log)?.[1]);
   // kube-apiserver compacts every five minutes. After that, only the archive has the objects.
   await compact(targets.revision + 1);
-  const holder = await controllerManagerHolder();
   const others = nodes.slice(1).map((node) => guideOn(node, "Bring back a deleted namespace"));
-  await Promise.all([guide, ...others].map((one) => one.follow(2)));
+  for (const one of [guide, ...others]) await one.follow(2);
+  for (const node of nodes)
+    await poll(
+      "the controller manager has stopped",
+      async () => !(await runsStaticPod(node, "kube-controller")),
+    );
   t.diagnostic(await guide.follow(3));
-  await guide.follow(4);
-  assert.notEqual(await controllerManagerHolder(), holder);
+  for (const one of [guide, ...others]) await one.follow(4);
+  await guide.follow(5);
   assert.deepEqual(guide.remaining, []);
   await poll("the application responds again", async () => (await shopResponse(second)) === "open secret");
   assert.equal(await uidsInShop(), uids);

@@ -57,8 +57,8 @@ endpoints again. Volumes, and anything else outside the cluster, do not come bac
     archive: { value: "LOCATION", help: "a continuous archive of the cluster" },
     snapshot: { value: "FILE", help: "a snapshot file of the cluster; its revision is the default target" },
     "allow-other-cluster": { help: "use an archive or snapshot that is not known to come from this cluster" },
-    "controller-manager-restarted": {
-      help: "confirm that kube-controller-manager has been restarted since the deletion, and has forgotten the deleted owners",
+    "controller-manager-stopped": {
+      help: "kube-controller-manager is stopped on all nodes, and stays so until the undo has ended; needed to bring back an owner of data",
     },
     yes: { help: "do not ask for confirmation" },
     "dry-run": { help: "only print what would be done" },
@@ -143,7 +143,7 @@ async function makePlan(past: OldState, file: StepFile, context: Undo): Promise<
   );
   const input = { client, past, revision, file, onProgress: workspace.onProgress };
   if (selector === undefined) return planSpan(span, input);
-  return planObjects(selector, input, { isCollectorFresh: given.isSet("controller-manager-restarted") });
+  return planObjects(selector, input, { isCollectorStopped: given.isSet("controller-manager-stopped") });
 }
 
 /** The numbers of keys that a plan writes and skips. */
@@ -194,6 +194,8 @@ function keyLine(action: string, key: Uint8Array, reason: string | undefined): s
 
 function reasonOf(outcome: Exclude<Outcome, "done">): string {
   if (typeof outcome !== "string") return `it cannot be written: ${outcome.details}`;
+  if (outcome === "dependsOnSkipped")
+    return "it may own, or belong to, an object that was skipped: run the undo again";
   return outcome === "leaseGone" ? leaseGoneText : "it has changed since the preview";
 }
 

@@ -37,13 +37,15 @@ export interface Step {
   readonly action: "create" | "change" | "delete" | "leaseGone";
   /** The key, with its old value and lease. `modRevision` is the key's current mod revision, or 0. */
   readonly kv: KeyValue;
+  /** Earlier steps of the same transaction, which need none themselves. This step is applied only together with them. */
+  readonly needs?: readonly Step[];
 }
 
 /** A stream of key-value pairs, in key order. */
 export type KeyValues = AsyncIterable<KeyValue> | Iterable<KeyValue>;
 
 /** A RequestError holds the reason why the cluster rejected the write of this key. */
-export type Outcome = "done" | "changedMeanwhile" | "leaseGone" | RequestError;
+export type Outcome = "done" | "changedMeanwhile" | "leaseGone" | "dependsOnSkipped" | RequestError;
 
 /** Returns the current revision if `revision` (0 = current) is readable, else undefined. Rejects with a RequestError. */
 export async function tryReadAt(
@@ -202,7 +204,17 @@ async function applyBatch(
 ): Promise<void> {
   const [only, ...others] = steps;
   if (only === undefined) return;
-  const success = steps.map((step): RequestOp => ({ request: { case: "requestTxn", value: txnOf(step) } }));
+  const skipped = new Set<Step>();
+  const isHeldBack = (step: Step) => step.needs?.some((one) => skipped.has(one)) === true;
+  const report = (step: Step, outcome: Outcome) => {
+    if (outcome !== "done") skipped.add(step);
+    onOutcome(step, isHeldBack(step) ? "dependsOnSkipped" : outcome);
+  };
+  // All compares are evaluated before the first write, so a step can repeat those of the steps that it needs.
+  const success = steps.map((step): RequestOp => {
+    const compare = [step, ...(step.needs ?? [])].flatMap((one) => txnOf(one).compare);
+    return { request: { case: "requestTxn", value: { ...txnOf(step), compare } } };
+  });
   const request = others.length === 0 ? txnOf(only) : codecs.TxnRequest.create({ success });
   try {
     const { succeeded, responses } = await client.call(services.kv.txn, request, requestTimeoutMs);
@@ -210,12 +222,15 @@ async function applyBatch(
       const response = responses[i]?.response;
       const isDone =
         others.length === 0 ? succeeded : response?.case === "responseTxn" && response.value.succeeded;
-      onOutcome(step, isDone ? "done" : "changedMeanwhile");
+      report(step, isDone ? "done" : "changedMeanwhile");
     }
   } catch (error) {
     if (!(error instanceof RequestError) || !batchErrors.test(error.details)) throw error;
-    if (others.length > 0) for (const step of steps) await applyBatch([step], client, onOutcome);
-    else onOutcome(only, error.details.includes("lease") ? "leaseGone" : error);
+    if (others.length === 0) return report(only, error.details.includes("lease") ? "leaseGone" : error);
+    for (const step of steps) {
+      if (isHeldBack(step)) report(step, "dependsOnSkipped");
+      else await applyBatch([step], client, report);
+    }
   }
 }
 

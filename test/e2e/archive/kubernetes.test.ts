@@ -176,7 +176,11 @@ test("undo writes nothing if the namespace or an address changes after the previ
   };
   for (const [key, value, message] of [
     [namespaceKey, json("Namespace", deleting), /the namespace shop was created since the preview/],
-    ["/registry/services/specs/other/web", service, /given to another Service since the preview/],
+    [
+      "/registry/services/specs/other/web",
+      service,
+      /since the preview \(its cluster IP \S+ now belongs to the Service other\/web\)/,
+    ],
   ] as const) {
     const command = await previewed();
     await put(client, key, value);

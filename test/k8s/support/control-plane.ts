@@ -31,7 +31,8 @@ export interface ControlPlane {
   /** Sends SIGKILL, because a graceful shutdown would wait for all watches to end. */
   killApiServer(): Promise<void>;
   startApiServer(): Promise<void>;
-  restartControllers(): Promise<void>;
+  stopControllers(): Promise<void>;
+  startControllers(options?: { readonly electsLeader?: boolean }): Promise<void>;
   stop(): Promise<void>;
 }
 
@@ -180,12 +181,12 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
     );
     return file;
   };
-  const startControllers = async () => {
+  const startControllers: ControlPlane["startControllers"] = async ({ electsLeader = false } = {}) => {
     controllers = startInBackground(
       await toolPath("kube-controller-manager"),
       [
         `--kubeconfig=${await kubeconfig("controllers", { token: tokens.controllers })}`,
-        "--leader-elect=false",
+        `--leader-elect=${electsLeader}`,
         "--secure-port=0",
         `--service-account-private-key-file=${join(dir, "sa.key")}`,
         `--root-ca-file=${join(dir, "certs", "apiserver.crt")}`,
@@ -218,10 +219,10 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
         await apiServer?.kill();
       },
       startApiServer,
-      async restartControllers() {
+      async stopControllers() {
         await controllers?.stop();
-        await startControllers();
       },
+      startControllers,
       stop,
     };
   } catch (error) {

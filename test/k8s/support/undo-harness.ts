@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { after, before } from "node:test";
 import { must } from "../../../node/lib/assert.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
-import { runCommand } from "../../e2e/support/command.ts";
+import { runCommand, startCommand } from "../../e2e/support/command.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import { type Member, type MemberKind, start } from "../../tools/member.ts";
 import { type ControlPlane, startControlPlane } from "./control-plane.ts";
@@ -98,6 +98,19 @@ export function undoHarness({ kind, prefixFlags = [], encrypted = [] }: UndoHarn
     assert.equal(code, 0, stdout + stderr);
     return stdout;
   };
+  /** Runs `meanwhile` between the preview and the confirmation. */
+  const undoAfter = async (
+    meanwhile: () => Promise<unknown>,
+    target: number,
+    ...flags: readonly string[]
+  ) => {
+    const endpoints = `--endpoints=${get("member").endpoint}`;
+    const command = startCommand(["undo", `--to-revision=${target}`, endpoints, ...prefixFlags, ...flags]);
+    await command.printed("Apply these changes?");
+    await meanwhile();
+    command.child.stdin.end("y\n");
+    return command.finished;
+  };
   const untilPods = (namespace: string, count: number) =>
     eventually(`${namespace} has ${count} Pods of existing owners`, async () => {
       const owners = Object.values(await uidsOf(namespace, "rs,sts"));
@@ -132,6 +145,7 @@ export function undoHarness({ kind, prefixFlags = [], encrypted = [] }: UndoHarn
     revision,
     undo,
     mustUndo,
+    undoAfter,
     untilPods,
     untilDefaults,
     ownedBy,

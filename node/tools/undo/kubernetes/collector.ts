@@ -1,71 +1,94 @@
-// The garbage collector caches the UIDs of deleted owners until kube-controller-manager restarts. Whenever it examines a
-// dependent of such an owner, it deletes it, even if an undo has brought back the owner long ago. This file finds out whether
-// an undo is exposed to that, and whether data is at stake.
+// The garbage collector caches the UIDs of deleted owners until kube-controller-manager exits. Whenever it examines a
+// dependent of such an owner, it deletes it, even if an undo has brought back the owner long ago. A restart before the undo
+// is not enough, because one dependent that is left puts the UID into the new cache. So where data is at stake, the
+// controller manager must not run until the owners are back.
 
-import type { ObjectId } from "../../kubernetes/keys.ts";
-import { type Decided, writesOld } from "./decision.ts";
+import { setTimeout as sleep } from "node:timers/promises";
+import { keyOfObject } from "../../kubernetes/keys.ts";
+import type { KeySource } from "../key-source.ts";
+import type { Decided } from "./decision.ts";
 import { objectsBelow } from "./find-objects.ts";
 import { isUsualOwner, mayHoldData, mayOwnPvcs } from "./kinds.ts";
 import { nameOf, type SelectionInput } from "./selection.ts";
-import { mayBeRecreated } from "./spare.ts";
+import { isRevived } from "./spare.ts";
 import { type Summary, summaryOf } from "./summary.ts";
 
+const leaseId = { path: "leases", namespace: "kube-system", name: "kube-controller-manager" };
+/** By default, the active controller manager renews its Lease every 2 s. */
+const renewalWaitMs = 5_000;
+
 export interface CollectorRisk {
-  readonly text: string;
-  /** Whether the undo must not run. Otherwise the dependents hold no data, and their owners create them again. */
-  readonly isBlocking: boolean;
+  /** The key of a dependent that may hold data. */
+  readonly endangeredKey: string | undefined;
 }
 
-const cause =
-  "the garbage collector remembers deleted owners, and can delete what they own at any later time";
-
+/** Returns undefined if the undo brings back no owner. */
 export async function collectorRiskOf(
   decided: Decided,
   input: SelectionInput,
 ): Promise<CollectorRisk | undefined> {
-  const revived = revivedOf(decided);
+  const pairs = [...decided.pairs.values()];
+  const revived = pairs.flatMap((pair) => (pair.old && isRevived(pair, decided.decisions) ? [pair.old] : []));
   if (revived.length === 0) return undefined;
-  const dependent = await findDependentWithData(revived, decided, input);
-  if (dependent !== undefined) {
-    const advice =
-      "Restart kube-controller-manager, and run the undo again with --controller-manager-restarted";
-    const text = `${cause}, such as ${decided.selector.root}${nameOf(dependent)} with its data. ${advice}`;
-    return { text, isBlocking: true };
-  }
-  const ownerUids = new Set(
-    [...decided.pairs.values()].flatMap(({ old }) => old?.owners.map(({ uid }) => uid) ?? []),
-  );
+  const endangeredKey = await findDependentWithData(revived, decided, input);
+  const ownerUids = new Set(pairs.flatMap(({ old }) => old?.owners.map(({ uid }) => uid) ?? []));
   // The dependents may be encrypted, or not selected.
-  if (!revived.some(({ id, uid }) => ownerUids.has(uid) || isUsualOwner(id.path))) return undefined;
-  return { text: `${cause}. Restart kube-controller-manager before you confirm`, isBlocking: false };
+  const hasOwner = revived.some(({ id, uid }) => ownerUids.has(uid) || isUsualOwner(id.path));
+  return endangeredKey !== undefined || hasOwner ? { endangeredKey } : undefined;
 }
 
-/** Returns the objects that were deleted, and come back with their UIDs. */
-function revivedOf({ pairs, decisions }: Decided): readonly Summary[] {
-  return [...pairs].flatMap(([name, pair]) => {
-    const decision = decisions.get(name);
-    const isRevived = writesOld(decision) && (decision?.action !== "change" || mayBeRecreated(pair));
-    return isRevived && pair.old !== undefined ? [pair.old] : [];
-  });
+/** Returns a line for the preview, or the reason why the undo must not run. */
+export function collectorAdviceOf(
+  { endangeredKey }: CollectorRisk,
+  { isCollectorStopped }: { readonly isCollectorStopped: boolean },
+): { readonly note?: string; readonly blocker?: string } {
+  const cause =
+    "the garbage collector remembers deleted owners, and can delete what they own at any later time";
+  if (isCollectorStopped)
+    return {
+      note: "kube-controller-manager must be stopped before you confirm, and until the command has ended.",
+    };
+  if (endangeredKey === undefined)
+    return { note: `Warning: ${cause}. Restart kube-controller-manager after the undo.` };
+  const advice =
+    "Stop kube-controller-manager on all control plane nodes, run the undo with --controller-manager-stopped, and start it again";
+  return { blocker: `${cause}, such as ${endangeredKey} with its data. ${advice}` };
+}
+
+/** Throws an Error if the controller manager renews its Lease. Without leader election, nothing shows that it runs. */
+export async function rejectRunningControllerManager(root: string, present: KeySource): Promise<void> {
+  const revisionOfLease = async () => (await present.get(keyOfObject(root, leaseId)))?.modRevision;
+  const before = await revisionOfLease();
+  if (before === undefined) return;
+  await sleep(renewalWaitMs);
+  if ((await revisionOfLease()) !== before)
+    throw new Error(
+      "kube-controller-manager is still running: it has just renewed its Lease. Nothing was changed: stop it on all control plane nodes, and run the command again",
+    );
 }
 
 /** Looks beyond the selection, because the controller of a single object creates its dependents again. */
 async function findDependentWithData(
   owners: readonly Summary[],
-  { selector: { root, namespace } }: Decided,
+  { selector: { root, namespace }, surroundings }: Decided,
   { past, resources }: SelectionInput,
-): Promise<ObjectId | undefined> {
+): Promise<string | undefined> {
   const uids = new Set(owners.map(({ uid }) => uid));
-  const unreadableNames = new Set(owners.flatMap(({ id, isReadable }) => (isReadable ? [] : [id.name])));
+  const unreadable = new Set(owners.flatMap(({ id, isReadable }) => (isReadable ? [] : [nameOf(id)])));
   const likelyOwners = owners.filter(({ id }) => mayOwnPvcs(id.path));
-  const isDependent = ({ id, isReadable, owners: references }: Summary) =>
-    isReadable
-      ? references.some(({ uid, name }) => uids.has(uid) || unreadableNames.has(name))
-      : likelyOwners.some((owner) => nameOf(owner.id) !== nameOf(id));
-  for (const { path } of (await resources()).filter((one) => mayHoldData(one.path))) {
-    const below = namespace === undefined ? path : `${path}/${namespace}`;
+  const isDependent = ({ id, isReadable, owners: references }: Summary) => {
+    const mayOwn = ({ id: owner }: Summary) =>
+      nameOf(owner) !== nameOf(id) && (owner.namespace ?? id.namespace) === id.namespace;
+    if (!isReadable) return likelyOwners.some(mayOwn);
+    return references.some((reference) => {
+      const ownerId = surroundings.idOfOwner(reference, id);
+      return uids.has(reference.uid) || (ownerId !== undefined && unreadable.has(nameOf(ownerId)));
+    });
+  };
+  for (const { path, isNamespaced } of resources.filter((one) => mayHoldData(one.path))) {
+    const below = namespace === undefined || isNamespaced === false ? path : `${path}/${namespace}`;
     for await (const { id, kv } of objectsBelow(past.reader, { root, path: below }))
-      if (isDependent(summaryOf(id, kv))) return id;
+      if (isDependent(summaryOf(id, kv))) return `${root}${nameOf(id)}`;
   }
   return undefined;
 }

@@ -35,6 +35,17 @@ const statefulSet = (name: string, replicas: number, whenScaled: string) =>
 
 const cases: readonly (readonly [string, Situation, string])[] = [
   [
+    "does not overwrite an encrypted object while its likely owner is skipped",
+    {
+      old: [object("example.com/widgets/db"), encrypted("secrets/live"), encrypted("secrets/deleted")],
+      now: [
+        object("example.com/widgets/db", { metadata: { ...newer.metadata, ...finalized.metadata } }),
+        encrypted("secrets/live", 2),
+      ],
+    },
+    "skip skip create",
+  ],
+  [
     "leaves a controller's Pods, and what they own, to the controller",
     {
       old: [
@@ -165,7 +176,7 @@ const cases: readonly (readonly [string, Situation, string])[] = [
         { ...encrypted("secrets/a"), valueHash: "adopted", intentHash: "adopted" },
       ],
     },
-    "skip change",
+    "skip skip",
   ],
   [
     "keeps the newer Job of a CronJob",

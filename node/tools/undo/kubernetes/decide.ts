@@ -1,8 +1,9 @@
 // Decides what an undo does with each selected Kubernetes object. This file is pure.
 
 import { type Decision, writesOld } from "./decision.ts";
+import { isUsualOwner } from "./kinds.ts";
 import { nameOf, type Pair, type Pairs } from "./selection.ts";
-import { ownersToSpare } from "./spare.ts";
+import { mayBeRecreated, ownersToSpare } from "./spare.ts";
 import type { OwnerReference, Summary } from "./summary.ts";
 import type { Surroundings } from "./surroundings.ts";
 
@@ -40,7 +41,7 @@ export function decide(
   return decisions;
 }
 
-/** Skips the replacement of the one selected object, if it would take its neighbours with it. `namespace` has all of them. */
+/** Skips the removals that would take other objects with them. `namespace` may have more or newer objects than were decided on. */
 export function spareNeighbours(
   decisions: ReadonlyMap<string, Decision>,
   namespace: { readonly pairs: Pairs; readonly surroundings: Surroundings },
@@ -136,16 +137,32 @@ function skipOrphans(decisions: Map<string, Decision>, pairs: Pairs, surrounding
     const result = writesOld(decision) ? pair?.old : (pair?.now ?? surroundings.owners.get(nameOf(id)));
     return result !== undefined && !result.isTerminating && (!result.isReadable || result.uid === owner.uid);
   };
-  let hasSkipped = false;
-  for (const [name, { old }] of pairs) {
+  const [, likelyOwner] =
+    [...pairs].find(([name, pair]) => decisions.get(name)?.action === "skip" && isLostOwner(pair)) ?? [];
+  const reasonOf = ({ old, now }: Pair): string | undefined => {
+    // The loss of an object that exists is worse than that of one which has just come back.
+    if (old?.isReadable === false && now !== undefined && likelyOwner !== undefined)
+      return `it cannot be decoded, and may have belonged to ${likelyOwner.id.name}, which is skipped`;
     const first = old?.owners[0];
-    if (old === undefined || first === undefined || !writesOld(decisions.get(name))) continue;
-    if (old.owners.some((owner) => willExist(owner, old))) continue;
-    decisions.set(
-      name,
-      skip(`its owner ${first.kind}/${first.name} is gone, so the garbage collector would delete it again`),
-    );
+    if (old === undefined || first === undefined || old.owners.some((owner) => willExist(owner, old)))
+      return undefined;
+    return `its owner ${first.kind}/${first.name} is gone, so the garbage collector would delete it again`;
+  };
+  let hasSkipped = false;
+  for (const [name, pair] of pairs) {
+    const reason = writesOld(decisions.get(name)) ? reasonOf(pair) : undefined;
+    if (reason === undefined) continue;
+    decisions.set(name, skip(reason));
     hasSkipped = true;
   }
   return hasSkipped;
+}
+
+/** Whether an object of a kind that usually owns others has been deleted since the target. */
+function isLostOwner(pair: Pair): boolean {
+  const { id, old, now } = pair;
+  if (old === undefined || !isUsualOwner(id.path)) return false;
+  return (
+    now === undefined || mayBeRecreated(pair) || (old.isReadable && now.isReadable && old.uid !== now.uid)
+  );
 }

@@ -2,6 +2,7 @@
 
 import type { Selector } from "../../kubernetes/keys.ts";
 import type { Pairs } from "./selection.ts";
+import type { Surroundings } from "./surroundings.ts";
 
 export type Decision =
   | { readonly action: "create" | "change" | "replace" | "delete" }
@@ -14,6 +15,7 @@ export type Decision =
 export interface Decided {
   readonly selector: Selector;
   readonly pairs: Pairs;
+  readonly surroundings: Surroundings;
   /** The decisions by `nameOf`. */
   readonly decisions: ReadonlyMap<string, Decision>;
 }

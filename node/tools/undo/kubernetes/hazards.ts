@@ -5,7 +5,7 @@ import { crdPath } from "../../kubernetes/resources.ts";
 import { fieldAt, isTerminating, listAt, objectOf, textAt } from "../../kubernetes/stored-object.ts";
 import type { KeySource } from "../key-source.ts";
 import { objectsBelow } from "./find-objects.ts";
-import type { Pairs, SelectionInput } from "./selection.ts";
+import type { Pairs, PresentInput } from "./selection.ts";
 import type { Summary } from "./summary.ts";
 
 interface Cluster {
@@ -31,7 +31,7 @@ const pvcPath = "persistentvolumeclaims";
 export async function readHazards(
   pairs: Pairs,
   root: string,
-  { file, present }: Pick<SelectionInput, "file" | "present">,
+  { file, present }: PresentInput,
 ): Promise<ReadonlyMap<string, string>> {
   const cluster = { root, present };
   const hazards = new Map<string, string>();

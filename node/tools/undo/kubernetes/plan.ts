@@ -1,88 +1,94 @@
-// Plans and applies the undo of a Kubernetes namespace or object. It writes the stored bytes directly to etcd, so objects
-// keep their UIDs, and it needs neither kube-apiserver nor its encryption keys. It writes no key outside the selection.
+// Plans the undo of a Kubernetes namespace or object. It writes the stored bytes directly to etcd, so objects keep their
+// UIDs, and it needs neither kube-apiserver nor its encryption keys. It writes no key outside the selection.
 //
-// selection.ts, surroundings.ts, hazards.ts and collector.ts read, decide.ts, spare.ts and order.ts are pure, and notes.ts
-// explains. The tests with the real controller manager are test/k8s/undo.test.ts and undo-harm.test.ts.
+// selection.ts, surroundings.ts, hazards.ts and collector.ts read, decide.ts, spare.ts and order.ts are pure, notes.ts explains,
+// and apply.ts writes. The tests with the real controller manager are test/k8s/undo*.test.ts.
 
-import { setTimeout as sleep } from "node:timers/promises";
-import type { MemberClient } from "../../../common/etcd-client/member-client.ts";
-import { assert } from "../../../lib/assert.ts";
-import { codecs } from "../../../wire/codecs.ts";
 import { idOfNamespace, keyOfObject, type Selector } from "../../kubernetes/keys.ts";
-import type { Resource } from "../../kubernetes/resources.ts";
 import { isTerminating, objectOf } from "../../kubernetes/stored-object.ts";
 import { clusterSource } from "../key-source.ts";
 import type { PlanInput } from "../span-plan.ts";
-import { applyUndo, type Outcome, type Step } from "../undo.ts";
 import type { PlanEntry, UndoPlan } from "../undo-plan.ts";
-import { collectorRiskOf } from "./collector.ts";
-import { decide, hasSameOwner, spareNeighbours } from "./decide.ts";
-import { type Decided, type Decision, writesOld } from "./decision.ts";
+import { ObjectWriter } from "./apply.ts";
+import { collectorAdviceOf, collectorRiskOf, rejectRunningControllerManager } from "./collector.ts";
+import { decide, spareNeighbours } from "./decide.ts";
+import { type Decided, writesOld } from "./decision.ts";
 import { allResources } from "./find-objects.ts";
-import { readHazards } from "./hazards.ts";
 import { notesOf } from "./notes.ts";
-import { type Wave, wavesOf } from "./order.ts";
-import { nameOf, type Pair, readSelection, type SelectionInput } from "./selection.ts";
+import {
+  nameOf,
+  type Pairs,
+  type PresentInput,
+  readSelection,
+  rereadPresent,
+  type SelectionInput,
+} from "./selection.ts";
 import { removalOf } from "./spare.ts";
-import { addressConflicts, readSurroundings } from "./surroundings.ts";
+import { readSurroundings } from "./surroundings.ts";
 
-/** The time for controllers to see a write. Their watches usually lag by milliseconds. */
-const settleMs = 1_000;
-/** The replaced objects are missing during these pauses, so the undo does not wait long for the garbage collector. */
-const collectionRoundsMax = 5;
-
-/** Kubernetes creates some of these again as soon as they are deleted, and they rarely own objects. */
-const replacedInPlace = ["namespaces", "serviceaccounts", "configmaps", "secrets"];
-
-/** `isCollectorFresh` says that kube-controller-manager has been restarted since the objects were deleted. */
+/** `isCollectorStopped` is the user's promise that kube-controller-manager does not run during the writes. */
 export async function planObjects(
   selector: Selector,
   input: PlanInput,
-  { isCollectorFresh }: { readonly isCollectorFresh: boolean },
+  { isCollectorStopped }: { readonly isCollectorStopped: boolean },
 ): Promise<UndoPlan> {
-  const present = clusterSource(input.client, input.revision);
-  let cached: Promise<readonly Resource[]> | undefined;
-  const resources = () => {
-    cached ??= allResources(input.past.reader, selector.root);
-    return cached;
-  };
-  const reading = { ...input, present, resources };
-  const pairs = await readSelection(selector, reading);
-  const surroundings = await readSurroundings(pairs, selector.root, reading);
-  const preliminary = decide(pairs, surroundings, { isExplicit: selector.object !== undefined });
-  const decisions = await checkedAgainstNamespace({ selector, pairs, decisions: preliminary }, reading);
-  const decided = { selector, pairs, decisions };
+  const { client, file, past, revision } = input;
+  const resources = await allResources(past.reader, selector.root);
+  const reading = { ...input, resources, present: clusterSource(client, revision) };
+  const preliminary = await decideOn(selector, await readSelection(selector, reading), reading);
+  const neighbours = await readNeighbours(preliminary, reading);
+  const decided = await checkedAgainst(neighbours, preliminary, reading);
   rejectIfSkipped(decided);
-  const olds = [...pairs].flatMap(([name, { old }]) => (old && writesOld(decisions.get(name)) ? [old] : []));
-  const waves = wavesOf(olds, surroundings);
-  const risk = isCollectorFresh ? undefined : await collectorRiskOf(decided, reading);
-  const written: Uint8Array[] = [];
+  const risk = await collectorRiskOf(decided, reading);
+  const { note, blocker } = risk === undefined ? {} : collectorAdviceOf(risk, { isCollectorStopped });
+  const writer = new ObjectWriter(decided, input);
   return {
     entries: () => entriesOf(decided),
-    notes: [
-      ...(await notesOf(decided, present)),
-      ...(risk?.isBlocking === false ? [`Warning: ${risk.text}.`] : []),
-    ],
-    blocker: risk?.isBlocking ? risk.text : undefined,
-    recheck: () => recheck(decided, { file: input.file, present: clusterSource(input.client, 0) }),
-    apply: (onOutcome) =>
-      applyWaves(waves, decided, input, (step, outcome) => {
-        if (outcome === "done" && step.action !== "delete") written.push(step.kv.key);
-        onOutcome(step, outcome);
-      }),
-    findDeletedAgain: () => findDeleted(written, input.client),
+    notes: [...(await notesOf(decided, reading.present)), ...(note === undefined ? [] : [note])],
+    blocker,
+    async recheck() {
+      const present = clusterSource(client, 0);
+      if (risk !== undefined && isCollectorStopped)
+        await rejectRunningControllerManager(selector.root, present);
+      await recheck(decided, neighbours, { client, file, resources, present });
+    },
+    apply: (onOutcome) => writer.apply(onOutcome),
+    findDeletedAgain: () => writer.findDeletedAgain(),
   };
 }
 
+async function decideOn(selector: Selector, pairs: Pairs, input: PresentInput): Promise<Decided> {
+  const surroundings = await readSurroundings(pairs, selector.root, input);
+  const decisions = decide(pairs, surroundings, { isExplicit: selector.object !== undefined });
+  return { selector, pairs, surroundings, decisions };
+}
+
+/** All objects of the namespace of the one selected object. */
+interface Neighbours {
+  readonly selector: Selector;
+  readonly pairs: Pairs;
+}
+
 /** The dependents of a single object are not selected, so its namespace is read if the object is to be replaced. */
-async function checkedAgainstNamespace(
+async function readNeighbours(
   { selector: { root, namespace, object }, pairs, decisions }: Decided,
   input: SelectionInput,
-): Promise<ReadonlyMap<string, Decision>> {
-  if (object === undefined || namespace === undefined) return decisions;
-  if (![...pairs.values()].some((pair) => removalOf(pair, decisions) !== undefined)) return decisions;
-  const all = await readSelection({ root, namespace, object: undefined }, input);
-  return spareNeighbours(decisions, { pairs: all, surroundings: await readSurroundings(all, root, input) });
+): Promise<Neighbours | undefined> {
+  if (object === undefined || namespace === undefined) return undefined;
+  if (![...pairs.values()].some((pair) => removalOf(pair, decisions) !== undefined)) return undefined;
+  const selector = { root, namespace, object: undefined };
+  return { selector, pairs: await readSelection(selector, input) };
+}
+
+async function checkedAgainst(
+  neighbours: Neighbours | undefined,
+  decided: Decided,
+  input: PresentInput,
+): Promise<Decided> {
+  if (neighbours === undefined) return decided;
+  const { selector, pairs } = neighbours;
+  const surroundings = await readSurroundings(pairs, selector.root, input);
+  return { ...decided, decisions: spareNeighbours(decided.decisions, { pairs, surroundings }) };
 }
 
 /** Throws an Error if the one selected object, or the missing Namespace that the others need, cannot be put back. */
@@ -104,100 +110,38 @@ function* entriesOf({ selector, pairs, decisions }: Decided): Generator<PlanEntr
 }
 
 /**
- * The confirmation can take minutes, in which the namespace may be deleted or created, addresses given away, and Pods added.
- * The old state is closed or compacted by then, so only the step file has it.
+ * The confirmation can take minutes, so this decides again, and throws an Error if a previewed step has become unsafe. The
+ * old state is closed or compacted by then.
  */
 async function recheck(
   { selector, pairs, decisions }: Decided,
-  input: Pick<SelectionInput, "file" | "present">,
+  neighbours: Neighbours | undefined,
+  input: PresentInput,
 ): Promise<void> {
-  const current = input.present;
-  const reject = (change: string) => {
-    throw new Error(`${change} since the preview. Nothing was changed: run the command again`);
+  const { present } = input;
+  const reject = (change: string, reason = "") => {
+    throw new Error(`${change} since the preview${reason}. Nothing was changed: run the command again`);
   };
   const { root, namespace } = selector;
   if (namespace !== undefined) {
     const id = idOfNamespace(namespace);
-    const kv = await current.get(keyOfObject(root, id));
+    const kv = await present.get(keyOfObject(root, id));
     const existed = selector.object !== undefined || pairs.get(nameOf(id))?.now !== undefined;
     if (!existed && kv !== undefined) reject(`the namespace ${namespace} was created`);
     if (existed && (kv === undefined || isTerminating(objectOf(kv.value))))
       reject(`the namespace ${namespace} was deleted`);
   }
-  for (const name of (await addressConflicts(pairs, root, current)).keys())
-    if (writesOld(decisions.get(name))) reject(`an address of ${root}${name} was given to another Service`);
-  for (const name of (await readHazards(pairs, root, input)).keys())
-    if (writesOld(decisions.get(name))) reject(`${root}${name} has become unsafe to put back`);
-}
-
-async function applyWaves(
-  waves: readonly Wave[],
-  { selector, pairs, decisions }: Decided,
-  { client, file }: PlanInput,
-  onOutcome: (step: Step, outcome: Outcome) => void,
-): Promise<void> {
-  const deletionOf = ({ id, now }: Pair): Step => ({
-    action: "delete",
-    kv: codecs.KeyValue.create({ key: keyOfObject(selector.root, id), modRevision: now?.modRevision ?? 0 }),
-  });
-  // The garbage collector removes the dependents of a replaced object only if it sees that object's deletion.
-  const isDeletedFirst = ({ id }: Pair) =>
-    decisions.get(nameOf(id))?.action === "replace" && !replacedInPlace.includes(id.path);
-  const writeOf = (pair: Pair): Step => {
-    assert(pair.position !== undefined, "an object that is put back has an old value");
-    const modRevision = isDeletedFirst(pair) ? 0 : (pair.now?.modRevision ?? 0);
-    return {
-      action: modRevision === 0 ? "create" : "change",
-      kv: { ...file.stepAt(pair.position).kv, modRevision },
-    };
-  };
-  // A controller that has not yet seen the deletion of an owner creates a dependent again. The pause lets the garbage
-  // collector remove that copy. An owner that stays would use the pause to take the name, so its dependents get none.
-  const isDeletedEarly = (pair: Pair) => isDeletedFirst(pair) && !hasSameOwner(pair);
-  const early = [...pairs.values()].filter(isDeletedEarly);
-  // If a deletion fails, so does the write that follows it, which reports the outcome.
-  await applyUndo(early.map(deletionOf), client, () => {});
-  if (early.length > 0) await untilCollected(early.map(deletionOf), client);
-  for (const [i, wave] of waves.entries()) {
-    if (i > 0) await sleep(settleMs);
-    for (const batch of wave) {
-      const members = batch.flatMap(({ id }) => pairs.get(nameOf(id)) ?? []);
-      const late = members.filter((pair) => isDeletedFirst(pair) && !isDeletedEarly(pair));
-      await applyUndo(late.map(deletionOf), client, () => {});
-      await applyUndo(members.map(writeOf), client, onOutcome);
-    }
-  }
-  // Deletions come last, because an owner that is not yet reverted would create its dependents again.
-  const deleted = [...pairs].filter(([name]) => decisions.get(name)?.action === "delete");
-  await applyUndo(
-    deleted.map(([, pair]) => deletionOf(pair)),
-    client,
-    onOutcome,
+  const again = await decideOn(selector, await rereadPresent({ selector, pairs }, present), input);
+  // The undo takes only the previewed steps, so it would not revert an object that has been adopted since.
+  const previewed = await checkedAgainst(
+    neighbours && { ...neighbours, pairs: await rereadPresent(neighbours, present) },
+    { ...again, decisions: spareNeighbours(decisions, again) },
+    input,
   );
-}
-
-/** Waits until the deleted keys are absent after a pause, or gives up. */
-async function untilCollected(deletions: readonly Step[], client: MemberClient): Promise<void> {
-  const current = clusterSource(client, 0);
-  let keys = deletions.map(({ kv }) => kv.key);
-  for (let round = 0; round < collectionRoundsMax && keys.length > 0; round++) {
-    await sleep(settleMs);
-    const left: Uint8Array[] = [];
-    for (const key of keys) if ((await current.get(key)) !== undefined) left.push(key);
-    keys = left;
+  for (const [name, before] of decisions) {
+    if (!writesOld(before) && before.action !== "delete") continue;
+    for (const after of [again.decisions.get(name), previewed.decisions.get(name)])
+      if (after?.action === "skip")
+        reject(`${root}${name} has become unsafe to change`, ` (${after.reason})`);
   }
-}
-
-async function findDeleted(
-  keys: readonly Uint8Array[],
-  client: MemberClient,
-): Promise<readonly Uint8Array[]> {
-  if (keys.length > 0) await sleep(settleMs);
-  const current = clusterSource(client, 0);
-  const deleted: Uint8Array[] = [];
-  for (const key of keys) {
-    const kv = await current.get(key);
-    if (kv === undefined || isTerminating(objectOf(kv.value))) deleted.push(key);
-  }
-  return deleted;
 }

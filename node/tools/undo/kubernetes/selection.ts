@@ -1,5 +1,6 @@
 // Reads the old and the current version of the selected objects. Throws an Error if the undo cannot work at all.
 
+import { must } from "../../../lib/assert.ts";
 import { stringOfBytes } from "../../../lib/text/go-string.ts";
 import { idOfSelected } from "../../archive/selector-flags.ts";
 import {
@@ -35,11 +36,14 @@ export interface Pair {
 /** The pairs by `nameOf` their IDs. */
 export type Pairs = ReadonlyMap<string, Pair>;
 
-export interface SelectionInput extends PlanInput {
+/** The input that is still available after the confirmation. */
+export interface PresentInput extends Pick<PlanInput, "client" | "file"> {
   readonly present: KeySource;
-  /** Returns the resources at the target revision. */
-  readonly resources: () => Promise<readonly Resource[]>;
+  /** The resources at the target revision. */
+  readonly resources: readonly Resource[];
 }
+
+export type SelectionInput = PlanInput & PresentInput;
 
 /** Returns the key of an object without the storage prefix. */
 export function nameOf(id: ObjectId): string {
@@ -51,15 +55,11 @@ export async function readSelection(selector: Selector, input: SelectionInput): 
   const id =
     selector.object === undefined
       ? idOfNamespace(selector.namespace)
-      : idOfSelected(selector, await resourceOf(selector, input));
+      : idOfSelected(selector, resourceOf(selector, input));
   await checkSameCluster(selector, input);
   await checkTarget(id, selector, past.reader);
   await checkNamespace(selector, present);
-  async function* objectsIn(source: KeySource): AsyncGenerator<StoredObject> {
-    const kv = await source.get(keyOfObject(selector.root, id));
-    if (kv !== undefined) yield { id, kv };
-    if (selector.object === undefined) yield* objectsInNamespace(source, selector);
-  }
+  const objectsIn = (source: KeySource) => selectedObjects(source, selector, id);
   const pairs = new Map<string, Pair>();
   const add = (pair: Pair) => {
     pairs.set(nameOf(pair.id), pair);
@@ -92,6 +92,33 @@ export async function readSelection(selector: Selector, input: SelectionInput): 
   return pairs;
 }
 
+/** Returns the pairs of `readSelection` with the versions that their keys have now. */
+export async function rereadPresent(
+  { selector, pairs }: { readonly selector: Selector; readonly pairs: Pairs },
+  present: KeySource,
+): Promise<Pairs> {
+  const current = new Map<string, Pair>();
+  for (const [name, pair] of pairs)
+    if (pair.old !== undefined) current.set(name, { ...pair, now: undefined });
+  const first = must(pairs.values().next().value, "the named object or Namespace is the first pair");
+  for await (const { id, kv } of selectedObjects(present, selector, first.id)) {
+    const { old, position } = current.get(nameOf(id)) ?? {};
+    current.set(nameOf(id), { id, old, now: summaryOf(id, kv), position });
+  }
+  return current;
+}
+
+/** `id` is that of the named object, or of the Namespace. */
+async function* selectedObjects(
+  source: KeySource,
+  selector: Selector,
+  id: ObjectId,
+): AsyncGenerator<StoredObject> {
+  const kv = await source.get(keyOfObject(selector.root, id));
+  if (kv !== undefined) yield { id, kv };
+  if (selector.object === undefined) yield* objectsInNamespace(source, selector);
+}
+
 /**
  * A StatefulSet makes itself the owner of its PVCs. Without that reference, a PVC can come back first, before the controller
  * creates an empty one under its name.
@@ -101,8 +128,8 @@ function isAdoptedAgain({ id, owners }: Summary): boolean {
   return id.path === "persistentvolumeclaims" && owners.length > 0 && isOfStatefulSet;
 }
 
-async function resourceOf({ object }: ObjectSelector, input: SelectionInput): Promise<Resource> {
-  const resource = resourceNamed(object.kind, await input.resources());
+function resourceOf({ object }: ObjectSelector, input: SelectionInput): Resource {
+  const resource = resourceNamed(object.kind, input.resources);
   if (resource !== undefined) return resource;
   throw new Error(
     `the kind "${object.kind}" is not built in, and no CRD defined it at revision ${input.past.reader.revision}`,

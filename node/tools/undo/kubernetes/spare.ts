@@ -78,6 +78,11 @@ export function mayBeRecreated({ old, now }: Pair): boolean {
   return old.createRevision !== now.createRevision;
 }
 
+/** Whether the object was deleted, and comes back with its UID. */
+export function isRevived(pair: Pair, decisions: ReadonlyMap<string, Decision>): boolean {
+  return decisions.get(nameOf(pair.id))?.action === "create" || removalOf(pair, decisions) === "replace";
+}
+
 export function removalOf(
   pair: Pair,
   decisions: ReadonlyMap<string, Decision>,

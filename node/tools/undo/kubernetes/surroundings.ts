@@ -2,14 +2,14 @@
 
 import { noLease } from "../../../lib/ids.ts";
 import { keyOfObject, type ObjectId } from "../../kubernetes/keys.ts";
-import { builtInResources, crdNameOf, crdPath, type Resource } from "../../kubernetes/resources.ts";
+import { crdNameOf, crdPath, type Resource } from "../../kubernetes/resources.ts";
 import { fieldAt, isTerminating, listAt, objectOf, textAt } from "../../kubernetes/stored-object.ts";
 import type { KeySource } from "../key-source.ts";
 import { leaseChecker } from "../undo.ts";
 import { leaseGoneText } from "../undo-plan.ts";
 import { objectsBelow } from "./find-objects.ts";
 import { readHazards } from "./hazards.ts";
-import { nameOf, type Pairs, type SelectionInput } from "./selection.ts";
+import { nameOf, type Pairs, type PresentInput } from "./selection.ts";
 import { type OwnerReference, type Summary, summaryOf } from "./summary.ts";
 
 export interface Surroundings {
@@ -24,16 +24,11 @@ export interface Surroundings {
 export async function readSurroundings(
   pairs: Pairs,
   root: string,
-  input: SelectionInput,
+  input: PresentInput,
 ): Promise<Surroundings> {
-  const versions = [...pairs.values()].flatMap(({ old, now }) => [old ?? [], now ?? []].flat());
   const olds = [...pairs.values()].flatMap(({ old }) => old ?? []);
-  const hasCustomOwners = versions.some(({ owners }) =>
-    owners.some((one) => !resourceOf(one, builtInResources)),
-  );
-  const resources = hasCustomOwners ? await input.resources() : builtInResources;
   const idOfOwner = (owner: OwnerReference, { namespace }: ObjectId) => {
-    const resource = resourceOf(owner, resources);
+    const resource = resourceOf(owner, input.resources);
     return (
       resource && {
         path: resource.path,
@@ -67,7 +62,7 @@ function resourceOf({ group, kind }: OwnerReference, resources: readonly Resourc
  * Finds the Services whose cluster IP or node port now belongs to another Service. For a free one, kube-apiserver repairs
  * its own records of the allocation, so the undo writes neither IPAddress objects nor the bitmaps in "ranges/".
  */
-export async function addressConflicts(
+async function addressConflicts(
   pairs: Pairs,
   root: string,
   present: KeySource,
@@ -95,7 +90,7 @@ export async function addressConflicts(
 async function crdObstacles(
   olds: readonly Summary[],
   root: string,
-  { past, present }: SelectionInput,
+  { resources, present }: PresentInput,
 ): Promise<ReadonlyMap<string, string>> {
   const obstacles = new Map<string, string>();
   for (const [path, objects] of Map.groupBy(olds, ({ id }) => id.path)) {
@@ -104,7 +99,7 @@ async function crdObstacles(
     const key = keyOfObject(root, { path: crdPath, namespace: undefined, name });
     const kv = await present.get(key);
     // An aggregated API server may store its objects in this layout, without a CRD.
-    if (kv === undefined && (await past.reader.get(key)) === undefined) continue;
+    if (kv === undefined && !resources.some((one) => one.path === path)) continue;
     const crd = kv && objectOf(kv.value);
     const versions = listAt(fieldAt(crd, "spec"), "versions").map((one) => textAt(one, "name"));
     for (const { id, isReadable, version } of objects) {
