@@ -184,6 +184,31 @@ describe("without encryption", { concurrency: true }, () => {
     assert.deepEqual(await uidsOf("paused", "sts,pvc"), uids);
   });
 
+  test("the dependents of a newer owner are replaced only together with it, whose status may change", async () => {
+    const deploy = async () => {
+      await create(widget("busy", "app"));
+      await create(deployment("busy", "web", await ownedBy("busy", "Widget/app", "example.com/v1")));
+      await untilPods("busy", 2);
+    };
+    await kubectl("create", "namespace", "busy");
+    await harness.untilDefaults("busy");
+    await deploy();
+    const [old, target] = [await uidsOf("busy", "widgets,deploy"), await revision()];
+    await kubectl("delete", "widget/app", "-n", "busy");
+    await untilPods("busy", 0);
+    await deploy();
+    const newer = await uidsOf("busy", "widgets,deploy,rs");
+    const undoAround = (fields: object) =>
+      undoAfter(() => patch("widget/app", fields, "-n", "busy"), target, "--namespace=busy");
+
+    assert.equal((await undoAround({ spec: { changed: true } })).code, 3);
+    assert.deepEqual(await uidsOf("busy", "widgets,deploy,rs"), newer);
+    // The Deployment's controller can be first with its ReplicaSet, which the undo then reports as skipped.
+    const { stdout } = await undoAround({ status: { changed: true } });
+    assert.deepEqual(await uidsOf("busy", "widgets,deploy"), old, stdout);
+    await untilPods("busy", 2);
+  });
+
   test("a newer owner stays if it adopts an old object after the preview, or if that is not reverted", async () => {
     await kubectl("create", "namespace", "late");
     await harness.untilDefaults("late");

@@ -30,6 +30,13 @@ const exitCodes = { done: 0, notConfirmed: 1, keysSkipped: 3 } as const;
 const keyFlagText =
   "beside --prefix, --namespace or --object, --key is the private key for --cert; without them, it is the key to put back, and the private key is --key-file";
 
+const outcomeTexts = {
+  changedMeanwhile: "it has changed since the preview",
+  leaseGone: leaseGoneText,
+  dependsOnSkipped: "it may own, or belong to, an object that was skipped: run the undo again",
+  onlyDeleted: "the newer object was deleted, but the old one could not be written: run the undo again",
+} as const;
+
 interface Undo extends OldStateOptions {
   readonly given: Arguments;
   readonly terminal: Terminal;
@@ -194,9 +201,7 @@ function keyLine(action: string, key: Uint8Array, reason: string | undefined): s
 
 function reasonOf(outcome: Exclude<Outcome, "done">): string {
   if (typeof outcome !== "string") return `it cannot be written: ${outcome.details}`;
-  if (outcome === "dependsOnSkipped")
-    return "it may own, or belong to, an object that was skipped: run the undo again";
-  return outcome === "leaseGone" ? leaseGoneText : "it has changed since the preview";
+  return outcomeTexts[outcome];
 }
 
 async function isConfirmed({ write }: Terminal): Promise<boolean> {

@@ -45,7 +45,8 @@ export interface Step {
 export type KeyValues = AsyncIterable<KeyValue> | Iterable<KeyValue>;
 
 /** A RequestError holds the reason why the cluster rejected the write of this key. */
-export type Outcome = "done" | "changedMeanwhile" | "leaseGone" | "dependsOnSkipped" | RequestError;
+export type Outcome =
+  "done" | "changedMeanwhile" | "leaseGone" | "dependsOnSkipped" | "onlyDeleted" | RequestError;
 
 /** Returns the current revision if `revision` (0 = current) is readable, else undefined. Rejects with a RequestError. */
 export async function tryReadAt(

@@ -1,12 +1,11 @@
 // Applies the decisions in the order of order.ts. A write fails if its key has changed, and the later steps must not rely on it.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { MemberClient } from "../../../common/etcd-client/member-client.ts";
 import { assert } from "../../../lib/assert.ts";
 import { codecs } from "../../../wire/codecs.ts";
 import { keyOfObject } from "../../kubernetes/keys.ts";
 import { isTerminating, objectOf } from "../../kubernetes/stored-object.ts";
-import { clusterSource } from "../key-source.ts";
+import { clusterSource, type KeySource } from "../key-source.ts";
 import type { PlanInput } from "../span-plan.ts";
 import { applyUndo, type Outcome, type Step } from "../undo.ts";
 import { hasSameOwner } from "./decide.ts";
@@ -33,6 +32,8 @@ export class ObjectWriter {
   readonly #written: Uint8Array[] = [];
   /** The objects that should have come back with their UIDs, and have not. */
   readonly #missing = new Set<Pair>();
+  /** The objects whose newer versions have been deleted, so that the old ones can take their names. */
+  readonly #deleted = new Set<Pair>();
   #lacksUsualOwner = false;
   /** Whether an object that was not reverted may still belong to a newer one. */
   #keepsNewerOwner = false;
@@ -46,14 +47,7 @@ export class ObjectWriter {
   async apply(onOutcome: OnOutcome): Promise<void> {
     const { pairs, decisions, surroundings } = this.#decided;
     const { client } = this.#input;
-    // A controller that has not yet seen the deletion of an owner creates a dependent again. The pause lets the garbage
-    // collector remove that copy. An owner that stays would use the pause to take the name, so its dependents get none.
-    const early = [...pairs.values()]
-      .filter((pair) => this.#isDeletedFirst(pair) && !hasSameOwner(pair))
-      .map((pair) => this.#deletionOf(pair));
-    // If a deletion fails, so does the write that follows it, which reports the outcome.
-    await applyUndo(early, client, () => {});
-    await untilCollected(early, client);
+    await this.#deleteEarly();
     const olds = [...pairs].flatMap(([name, { old }]) =>
       old && writesOld(decisions.get(name)) ? [old] : [],
     );
@@ -81,13 +75,53 @@ export class ObjectWriter {
     return deleted;
   }
 
+  /**
+   * A controller that has not yet seen the deletion of an owner creates a dependent again. The pause lets the garbage
+   * collector remove that copy. An owner that stays would use the pause to take the name, so its dependents get none.
+   */
+  async #deleteEarly(): Promise<void> {
+    const { pairs } = this.#decided;
+    const current = clusterSource(this.#input.client, 0);
+    const left = new Set(
+      [...pairs.values()].filter((pair) => this.#isDeletedFirst(pair) && !hasSameOwner(pair)),
+    );
+    // An object that could not be deleted keeps its dependents, because their old versions cannot follow.
+    const kept = new Set<Pair>();
+    const hasOwnerIn = (set: ReadonlySet<Pair>, pair: Pair) =>
+      this.#revivedOwnersOf(pair).some((owner) => set.has(owner));
+    const keys: Uint8Array[] = [];
+    while (left.size > 0) {
+      const topmost = [...left].filter((pair) => !hasOwnerIn(left, pair));
+      // In a cycle of owners, none is topmost.
+      const level = topmost.length > 0 ? topmost : [...left];
+      const deletable = level.filter((pair) => !hasOwnerIn(kept, pair));
+      await this.#deleteNewer(deletable);
+      for (const pair of level) {
+        const { key } = this.#deletionOf(pair).kv;
+        left.delete(pair);
+        // The garbage collector may have been first.
+        if (!this.#deleted.has(pair) && (await current.get(key)) !== undefined) kept.add(pair);
+        else keys.push(key);
+      }
+    }
+    await untilCollected(keys, current);
+  }
+
+  /** If a deletion fails, so does the write that follows it, which reports the outcome. */
+  async #deleteNewer(pairs: readonly Pair[]): Promise<void> {
+    const pairsByStep = new Map(pairs.map((pair) => [this.#deletionOf(pair), pair]));
+    await applyUndo(pairsByStep.keys(), this.#input.client, (step, outcome) => {
+      if (outcome === "done") this.#deleted.add(pairsByStep.get(step) as Pair);
+    });
+  }
+
   async #write(batch: Batch, onOutcome: OnOutcome): Promise<void> {
     const { client } = this.#input;
     const steps = new Map<Pair, Step>();
     const pairsByStep = new Map<Step, Pair>();
     const report = (pair: Pair, step: Step, outcome: Outcome) => {
       this.#note(pair, step, outcome);
-      onOutcome(step, outcome);
+      onOutcome(step, outcome !== "done" && this.#deleted.has(pair) ? "onlyDeleted" : outcome);
     };
     for (const pair of batch.flatMap(({ id }) => this.#decided.pairs.get(nameOf(id)) ?? [])) {
       const owners = this.#revivedOwnersOf(pair);
@@ -101,11 +135,7 @@ export class ObjectWriter {
       pairsByStep.set(step, pair);
     }
     const late = [...steps.keys()].filter((pair) => this.#isDeletedFirst(pair) && hasSameOwner(pair));
-    await applyUndo(
-      late.map((pair) => this.#deletionOf(pair)),
-      client,
-      () => {},
-    );
+    await this.#deleteNewer(late);
     await applyUndo(steps.values(), client, (step, outcome) =>
       report(pairsByStep.get(step) as Pair, step, outcome),
     );
@@ -154,9 +184,8 @@ export class ObjectWriter {
 }
 
 /** Waits until the deleted keys are absent after a pause, or gives up. */
-async function untilCollected(deletions: readonly Step[], client: MemberClient): Promise<void> {
-  const current = clusterSource(client, 0);
-  let keys = deletions.map(({ kv }) => kv.key);
+async function untilCollected(deleted: readonly Uint8Array[], current: KeySource): Promise<void> {
+  let keys = deleted;
   for (let round = 0; round < collectionRoundsMax && keys.length > 0; round++) {
     await sleep(settleMs);
     const left: Uint8Array[] = [];

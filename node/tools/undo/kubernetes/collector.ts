@@ -46,7 +46,7 @@ export function collectorAdviceOf(
     "the garbage collector remembers deleted owners, and can delete what they own at any later time";
   if (isCollectorStopped)
     return {
-      note: "kube-controller-manager must be stopped before you confirm, and until the command has ended.",
+      note: "kube-controller-manager must be stopped before you confirm, and until the command has ended. Start it again before you delete anything with kubectl.",
     };
   if (endangeredKey === undefined)
     return { note: `Warning: ${cause}. Restart kube-controller-manager after the undo.` };

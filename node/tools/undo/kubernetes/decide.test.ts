@@ -35,6 +35,22 @@ const statefulSet = (name: string, replicas: number, whenScaled: string) =>
 
 const cases: readonly (readonly [string, Situation, string])[] = [
   [
+    "reports a PVC that a deleted newer owner had adopted",
+    {
+      old: [object("statefulsets/db", { metadata: { uid: "older" } }), object("persistentvolumeclaims/data")],
+      now: [object("persistentvolumeclaims/data", { owners: ["statefulsets/db"] })],
+    },
+    "create skip",
+  ],
+  [
+    "keeps a PVC whose owner comes back",
+    {
+      old: [object("statefulsets/db"), object("persistentvolumeclaims/data")],
+      now: [object("persistentvolumeclaims/data", { owners: ["statefulsets/db"] })],
+    },
+    "create keep",
+  ],
+  [
     "does not overwrite an encrypted object while its likely owner is skipped",
     {
       old: [object("example.com/widgets/db"), encrypted("secrets/live"), encrypted("secrets/deleted")],

@@ -17,6 +17,8 @@ const keep = { action: "keep" } as const;
 const skip = (reason: string) => ({ action: "skip", reason }) as const;
 const finalizerText =
   "a newer object with finalizers has this name: delete it with kubectl, and run the undo again";
+const terminatingText =
+  "it is being deleted: wait until it is gone, which needs kube-controller-manager, and run the undo again";
 
 /** `isExplicit` says that the user has named the one object, which is then put back even if a controller maintains it. */
 export function decide(
@@ -63,13 +65,14 @@ function compare(pair: Pair, isExplicit: boolean): Decision {
   if (old === undefined) return decideNewer(now);
   if (old.isReadable && now.isReadable && old.uid !== now.uid) {
     if (!isExplicit && (id.path === "leases" || isSameRevisionOfOwner(pair))) return keep;
+    if (now.isTerminating) return skip(terminatingText);
     return needsFinalizing(now) ? skip(finalizerText) : { action: "replace" };
   }
   if (old.valueHash === now.valueHash) return keep;
   if (now.isTerminating) {
     // A terminating PVC only waits for its Pods. For other objects, a controller has begun to clean up.
     if (id.path === "persistentvolumeclaims") return { action: "change" };
-    return skip("it is being deleted: wait until it is gone, and run the undo again");
+    return skip(terminatingText);
   }
   if (scalesAwayPvcs(old, now))
     return skip("it had fewer Pods, and deletes the PVCs of the others: scale it with kubectl first");
@@ -101,8 +104,8 @@ function decideNewer(now: Summary): Decision {
 }
 
 /** Removing the key of such an object would bypass the cleanup of a volume, a load balancer or the like. */
-function needsFinalizing({ id, hasFinalizers, isTerminating }: Summary): boolean {
-  return hasFinalizers || isTerminating || id.path === "persistentvolumeclaims";
+function needsFinalizing({ id, hasFinalizers }: Summary): boolean {
+  return hasFinalizers || id.path === "persistentvolumeclaims";
 }
 
 /**
@@ -148,9 +151,20 @@ function skipOrphans(decisions: Map<string, Decision>, pairs: Pairs, surrounding
       return undefined;
     return `its owner ${first.kind}/${first.name} is gone, so the garbage collector would delete it again`;
   };
+  // A PVC is not reverted. It outlasts a deleted owner for as long as the controller manager is stopped.
+  const reasonOfKept = ({ id, now }: Pair): string | undefined => {
+    if (id.path !== "persistentvolumeclaims" || now === undefined || now.isTerminating) return undefined;
+    const isSelected = (owner: OwnerReference) => pairs.has(nameOf(surroundings.idOfOwner(owner, id) ?? id));
+    const isLost = (owner: OwnerReference) => isSelected(owner) && !willExist(owner, now);
+    if (now.owners.length === 0 || !now.owners.every(isLost)) return undefined;
+    return "its current owner is gone, so the garbage collector will delete it: remove its ownerReferences with kubectl before you start kube-controller-manager";
+  };
   let hasSkipped = false;
   for (const [name, pair] of pairs) {
-    const reason = writesOld(decisions.get(name)) ? reasonOf(pair) : undefined;
+    const decision = decisions.get(name);
+    let reason: string | undefined;
+    if (writesOld(decision)) reason = reasonOf(pair);
+    else if (decision?.action === "keep") reason = reasonOfKept(pair);
     if (reason === undefined) continue;
     decisions.set(name, skip(reason));
     hasSkipped = true;

@@ -41,7 +41,7 @@ export async function planObjects(
   rejectIfSkipped(decided);
   const risk = await collectorRiskOf(decided, reading);
   const { note, blocker } = risk === undefined ? {} : collectorAdviceOf(risk, { isCollectorStopped });
-  const writer = new ObjectWriter(decided, input);
+  let writer = new ObjectWriter(decided, input);
   return {
     entries: () => entriesOf(decided),
     notes: [...(await notesOf(decided, reading.present)), ...(note === undefined ? [] : [note])],
@@ -50,7 +50,8 @@ export async function planObjects(
       const present = clusterSource(client, 0);
       if (risk !== undefined && isCollectorStopped)
         await rejectRunningControllerManager(selector.root, present);
-      await recheck(decided, neighbours, { client, file, resources, present });
+      const current = await recheck(decided, neighbours, { client, file, resources, present });
+      writer = new ObjectWriter({ ...decided, pairs: withCurrentStatus(decided.pairs, current) }, input);
     },
     apply: (onOutcome) => writer.apply(onOutcome),
     findDeletedAgain: () => writer.findDeletedAgain(),
@@ -111,13 +112,13 @@ function* entriesOf({ selector, pairs, decisions }: Decided): Generator<PlanEntr
 
 /**
  * The confirmation can take minutes, so this decides again, and throws an Error if a previewed step has become unsafe. The
- * old state is closed or compacted by then.
+ * old state is closed or compacted by then. Returns the current pairs.
  */
 async function recheck(
   { selector, pairs, decisions }: Decided,
   neighbours: Neighbours | undefined,
   input: PresentInput,
-): Promise<void> {
+): Promise<Pairs> {
   const { present } = input;
   const reject = (change: string, reason = "") => {
     throw new Error(`${change} since the preview${reason}. Nothing was changed: run the command again`);
@@ -144,4 +145,15 @@ async function recheck(
       if (after?.action === "skip")
         reject(`${root}${name} has become unsafe to change`, ` (${after.reason})`);
   }
+  return again.pairs;
+}
+
+/** A controller may update an object's status every second. That must not count as a change since the preview. */
+function withCurrentStatus(previewed: Pairs, current: Pairs): Pairs {
+  return new Map(
+    [...previewed].map(([name, pair]) => {
+      const now = current.get(name)?.now;
+      return [name, now !== undefined && now.intentHash === pair.now?.intentHash ? { ...pair, now } : pair];
+    }),
+  );
 }

@@ -31,7 +31,7 @@ export interface Summary {
   readonly encryptionKey: string | undefined;
   /** A hash of the stored value. */
   readonly valueHash: string;
-  /** A hash of the object without its status and managedFields, which controllers change all the time. */
+  /** A hash of the object without its status, generation and managedFields, which controllers change all the time. */
   readonly intentHash: string;
   readonly uid: string;
   /** The version of the API group in which the object is stored. */
@@ -98,7 +98,11 @@ function hashOf(data: Uint8Array | string): string {
 }
 
 function intentOf(object: object): string {
-  const metadata = { ...Object(fieldAt(object, "metadata")), managedFields: undefined };
+  const metadata = {
+    ...Object(fieldAt(object, "metadata")),
+    managedFields: undefined,
+    generation: undefined,
+  };
   return JSON.stringify({ ...object, metadata, status: undefined });
 }
 
