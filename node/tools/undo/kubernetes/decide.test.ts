@@ -43,6 +43,18 @@ const cases: readonly (readonly [string, Situation, string])[] = [
     "create skip",
   ],
   [
+    "reports the PVC of a Pod that a scale-down removes, but not a Pod's ephemeral one",
+    {
+      old: [object("persistentvolumeclaims/data")],
+      now: [
+        object("persistentvolumeclaims/data", { owners: ["pods/db"] }),
+        object("persistentvolumeclaims/scratch", { owners: ["pods/db"] }),
+        object("pods/db", { owners: ["statefulsets/db"], ...terminating }),
+      ],
+    },
+    "skip keep keep",
+  ],
+  [
     "keeps a PVC whose owner comes back",
     {
       old: [object("statefulsets/db"), object("persistentvolumeclaims/data")],

@@ -3,7 +3,7 @@
 import { type Decision, writesOld } from "./decision.ts";
 import { isUsualOwner } from "./kinds.ts";
 import { nameOf, type Pair, type Pairs } from "./selection.ts";
-import { mayBeRecreated, ownersToSpare } from "./spare.ts";
+import { mayBeRecreated, ownersToSpare, type Situation } from "./spare.ts";
 import type { OwnerReference, Summary } from "./summary.ts";
 import type { Surroundings } from "./surroundings.ts";
 
@@ -17,6 +17,8 @@ const keep = { action: "keep" } as const;
 const skip = (reason: string) => ({ action: "skip", reason }) as const;
 const finalizerText =
   "a newer object with finalizers has this name: delete it with kubectl, and run the undo again";
+const newerPvcText =
+  "a newer PVC has this name: delete it with kubectl, after any StatefulSet that would create it again, and run the undo again";
 const terminatingText =
   "it is being deleted: wait until it is gone, which needs kube-controller-manager, and run the undo again";
 
@@ -38,7 +40,7 @@ export function decide(
   for (let depth = 0; depth < ownerDepthMax; depth++) {
     const spared = ownersToSpare(decisions, { pairs, surroundings, generated });
     for (const [name, reason] of spared) decisions.set(name, skip(reason));
-    if (!skipOrphans(decisions, pairs, surroundings) && spared.size === 0) break;
+    if (!skipOrphans(decisions, { pairs, surroundings, generated }) && spared.size === 0) break;
   }
   return decisions;
 }
@@ -66,6 +68,7 @@ function compare(pair: Pair, isExplicit: boolean): Decision {
   if (old.isReadable && now.isReadable && old.uid !== now.uid) {
     if (!isExplicit && (id.path === "leases" || isSameRevisionOfOwner(pair))) return keep;
     if (now.isTerminating) return skip(terminatingText);
+    if (id.path === "persistentvolumeclaims") return skip(newerPvcText);
     return needsFinalizing(now) ? skip(finalizerText) : { action: "replace" };
   }
   if (old.valueHash === now.valueHash) return keep;
@@ -131,7 +134,10 @@ function generatedObjects(pairs: Pairs, { idOfOwner }: Surroundings): ReadonlySe
 }
 
 /** Skips the objects that the garbage collector would delete, because none of their owners will exist. Says if there were any. */
-function skipOrphans(decisions: Map<string, Decision>, pairs: Pairs, surroundings: Surroundings): boolean {
+function skipOrphans(
+  decisions: Map<string, Decision>,
+  { pairs, surroundings, generated }: Situation,
+): boolean {
   const willExist = (owner: OwnerReference, dependent: Summary): boolean => {
     const id = surroundings.idOfOwner(owner, dependent.id);
     if (id === undefined) return true;
@@ -157,14 +163,14 @@ function skipOrphans(decisions: Map<string, Decision>, pairs: Pairs, surrounding
     const isSelected = (owner: OwnerReference) => pairs.has(nameOf(surroundings.idOfOwner(owner, id) ?? id));
     const isLost = (owner: OwnerReference) => isSelected(owner) && !willExist(owner, now);
     if (now.owners.length === 0 || !now.owners.every(isLost)) return undefined;
-    return "its current owner is gone, so the garbage collector will delete it: remove its ownerReferences with kubectl before you start kube-controller-manager";
+    return "its current owner is deleted, so the garbage collector will delete it too: to keep it, remove its ownerReferences with kubectl before kube-controller-manager runs";
   };
   let hasSkipped = false;
   for (const [name, pair] of pairs) {
     const decision = decisions.get(name);
     let reason: string | undefined;
     if (writesOld(decision)) reason = reasonOf(pair);
-    else if (decision?.action === "keep") reason = reasonOfKept(pair);
+    else if (decision?.action === "keep" && !generated.has(name)) reason = reasonOfKept(pair);
     if (reason === undefined) continue;
     decisions.set(name, skip(reason));
     hasSkipped = true;
