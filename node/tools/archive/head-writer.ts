@@ -12,6 +12,8 @@ export interface HeadWriterOptions {
   readonly headIntervalMs: number;
   /** A random ID, by which this writer recognizes its own head. */
   readonly writerId: string;
+  /** Whether the archiver reaches its member. */
+  readonly isConnected: () => boolean;
   readonly time: Pick<Time, "nowMs">;
 }
 
@@ -38,8 +40,7 @@ export class HeadWriter {
     const stored = await this.#read();
     if (this.#isShared) this.#sharedMs = time.nowMs();
     if (stored !== undefined && stored.sequence > progress.sequence) return;
-    // A head without its range counts as the loss of the newest state.
-    if (stored === undefined && !(await archive.at(names.range(range.number)).exists())) return;
+    if (stored === undefined && (await this.#isDeleted())) return;
     const same =
       stored?.sequence === progress.sequence && stored.endIndex === progress.endIndex ? stored : progress;
     const intervalMs = Math.ceil(Math.max(headIntervalMs, segmentIntervalMs));
@@ -54,6 +55,15 @@ export class HeadWriter {
       writerId,
     });
     await archive.at(names.head(range.number)).replace(head);
+  }
+
+  /**
+   * A head without its range counts as the loss of the newest state. That is right while the cluster runs, as on an unmounted
+   * volume, where the head also reserves the range's number.
+   */
+  async #isDeleted(): Promise<boolean> {
+    const { archive, range, isConnected } = this.#options;
+    return !isConnected() && !(await archive.at(names.range(range.number)).exists());
   }
 
   /** Returns the range's head, and updates `isShared`. If the read fails, another archiver is assumed to be running. */

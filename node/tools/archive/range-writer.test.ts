@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type TestContext, test } from "node:test";
+import { test } from "node:test";
 import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import { SeededRandom } from "../../lib/random.ts";
 import { eventually } from "../../lib/testing/eventually.ts";
@@ -9,7 +9,7 @@ import { packEntries, unpackEntries } from "../../wire/packed-entries.ts";
 import type { Entry } from "../../wire/raft.ts";
 import { FileStore } from "../object-store/file-store.ts";
 import { Archive, checkHashChain, emptyTailOf, entriesOf } from "./archive.ts";
-import { decodeHead, encodeRecord, legacyDefaults, names, type RangeRecord } from "./format.ts";
+import { decodeHead, legacyDefaults, names, type RangeRecord } from "./format.ts";
 import { HeadWriter } from "./head-writer.ts";
 import { RangeWriter, type RangeWriterOptions } from "./range-writer.ts";
 import type { Batch } from "./source.ts";
@@ -63,6 +63,7 @@ function writerOn(
     time: { ...realClock, wallMs: Date.now },
     newestBase: () => null,
     onFork: assert.fail,
+    isConnected: () => true,
     withRetry,
     ...more,
   });
@@ -132,19 +133,13 @@ test("a writer buffers a bounded amount during a storage outage, and loses no en
   assert.equal((await storedEntries(archive)).length, count);
 });
 
-async function archiveWithRange(t: TestContext): Promise<Archive> {
-  const archive = new Archive(new FileStore(`${scratchDir(t)}/`));
-  await archive.at(names.range(range.number)).write([encodeRecord(range)]);
-  return archive;
-}
-
 async function headOf(archive: Archive) {
   const bytes = await archive.read(names.head(1));
   return bytes && decodeHead(bytes, "the head");
 }
 
 test("a writer that resumes an idle range stores the first progress at once", async (t) => {
-  const archive = await archiveWithRange(t);
+  const archive = new Archive(new FileStore(`${scratchDir(t)}/`));
   const tail = { ...emptyTailOf(range), completeMs: 1_000, period: legacyDefaults.period };
   const base = "bases/000001-0000000000000000.json";
   const writer = writerOn(archive, (request) => request(), {
@@ -164,7 +159,7 @@ test("a writer that resumes an idle range stores the first progress at once", as
 
 test("the head keeps its interval when either of two writers stops", async (t) => {
   for (const stopped of [0, 1]) {
-    const archive = await archiveWithRange(t);
+    const archive = new Archive(new FileStore(`${scratchDir(t)}/`));
     const stops: (() => Promise<void>)[] = [];
     for (const base of ["bases/000001-1.json", "bases/000001-2.json"]) {
       const writer = writerOn(archive, (request) => request(), { newestBase: () => base });
@@ -182,7 +177,7 @@ test("the head keeps its interval when either of two writers stops", async (t) =
 });
 
 test("the head does not go back when a writer that is behind stops", async (t) => {
-  const archive = await archiveWithRange(t);
+  const archive = new Archive(new FileStore(`${scratchDir(t)}/`));
   const stopAt = async (sequence: number, timeMs: number) => {
     const tail = { ...emptyTailOf(range), sequence, completeMs: timeMs, coveredMs: timeMs };
     const writer = writerOn(archive, (request) => request(), { tail });
@@ -198,7 +193,7 @@ test("the head does not go back when a writer that is behind stops", async (t) =
 });
 
 test("the last progress of an idle member reaches the head although the member has become silent", async (t) => {
-  const archive = await archiveWithRange(t);
+  const archive = new Archive(new FileStore(`${scratchDir(t)}/`));
   const tail = { ...emptyTailOf(range), completeMs: 1_000, period: legacyDefaults.period };
   const writer = writerOn(archive, (request) => request(), { tail, headIntervalMs: 300 });
   const running = writer.run();
@@ -211,8 +206,15 @@ test("the last progress of an idle member reaches the head although the member h
 });
 
 test("a writer does not close the head of another one that has written it lately, even with the same progress", async (t) => {
-  const archive = await archiveWithRange(t);
-  const settings = { archive, range, segmentIntervalMs: 0, headIntervalMs: 60_000, time: realClock };
+  const archive = new Archive(new FileStore(`${scratchDir(t)}/`));
+  const settings = {
+    archive,
+    range,
+    segmentIntervalMs: 0,
+    headIntervalMs: 60_000,
+    time: realClock,
+    isConnected: () => true,
+  };
   const [first, second] = ["a", "b"].map((writerId) => new HeadWriter({ ...settings, writerId }));
   const progress = { sequence: 1, completeMs: 1_000, coveredMs: 0, endIndex: 1, base: null };
   await first?.write(progress, { isLast: false });
