@@ -9,7 +9,7 @@ import type { Member } from "./member.ts";
 
 export interface Restore {
   readonly backup: Backup;
-  /** `archive restore --data-dir` writes member/origin, and `--out` records the origin in the store. */
+  /** `archive restore` records the origin in the store. With `--data-dir`, it also writes member/origin. */
   readonly originPlace: "directory" | "store" | "none";
   readonly isInPlace: boolean;
   readonly isSameId: boolean;
@@ -58,8 +58,8 @@ export class Deployment {
     const restoredFrom = originPlace === "none" ? undefined : backup;
     env.main = env.create({ clusterId, size: 0, revision: backup.revision + bump, parent, restoredFrom });
     const newOrigin = () => ({ directory: hexId(BigInt(env.random.bits32())), restoredFrom });
-    // A snapshot of a restored cluster keeps the record in its store. Only `--data-dir` deletes it.
-    const stored = { directory: undefined, store: newOrigin(), none: this.cluster.storedOrigin }[originPlace];
+    // A snapshot of a restored cluster keeps the record in its store.
+    const stored = originPlace === "none" ? this.cluster.storedOrigin : newOrigin();
     this.cluster = new EtcdCluster(env, env.main, stored);
     this.cluster.bootstrap(times(this.machines.length, "membership"));
     for (const [i, machine] of this.machines.entries()) {

@@ -17,6 +17,7 @@ import type { Model } from "../model.ts";
 import type { File } from "../storage.ts";
 import type { Deployment } from "./deployment.ts";
 import type { Machine } from "./machine.ts";
+import type { Member } from "./member.ts";
 
 const sampleIntervalMs = 250;
 /** The model's usual time for a commit to reach a member's store and a Status response. */
@@ -111,9 +112,13 @@ export class Monitor {
   #isImpaired({ member, host }: Machine): boolean {
     const { isIsolated, lagMs, diskMs } = member.faults;
     // A member's reads and writes also wait for a quorum of its peers.
-    const slowCount = member.cluster.members.filter(({ faults }) => faults.lagMs + faults.diskMs > 0).length;
+    const isSlow = ({ faults }: Member) => faults.lagMs + faults.diskMs > 0;
+    const isAway = ({ faults, isServing }: Member) => faults.isIsolated || !isServing;
+    const { members } = member.cluster;
+    const hasSlowQuorum =
+      members.some(isSlow) && members.filter((one) => isSlow(one) || isAway(one)).length > 1;
     return (
-      isIsolated || lagMs + diskMs > 0 || slowCount > 1 || (host?.pausedUntilMs ?? 0) >= this.#env.trueMs
+      isIsolated || lagMs + diskMs > 0 || hasSlowQuorum || (host?.pausedUntilMs ?? 0) >= this.#env.trueMs
     );
   }
 
