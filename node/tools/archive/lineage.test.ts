@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RangeRecord } from "./format.ts";
-import { lineageOf } from "./lineage.ts";
+import { lineageOf, windowStartOf } from "./lineage.ts";
 import type { RangeState } from "./spans.ts";
 
 const startedMs = 1_000_000;
@@ -28,3 +28,20 @@ for (const [what, tail, hasEnded] of [
     assert.equal(lineageOf([first, second], second).includes(first), hasEnded);
   });
 }
+
+test("the time that a parent has gained since its descendant began does not count toward the recovery window", () => {
+  const withSpan = (range: RangeState, coveredMs: number, basesMs: readonly number[]) => {
+    const period = { sequence: 1 };
+    const bases = basesMs.map((timeMs) => ({ period, mark: { timeMs }, coveredMs: timeMs }));
+    const times = [{ period, first: { timeMs: 0 }, last: { timeMs: coveredMs } }];
+    return { ...range, spans: [{ bases, times, coveredMs }] } as unknown as RangeState;
+  };
+  // The parent is idle and still running. Its clock has jumped back, so it cannot be told from one that has ended.
+  const tail = { ...end, coveredMs: end.coveredMs + 20_000, completeMs: 0 };
+  const running = rangeOf({ number: 1, id: "a", timeline: 1, reason: "first" }, tail);
+  const parent = { timeline: 1, rangeId: "a", ...end };
+  const restored = rangeOf({ number: 2, id: "b", timeline: 2, reason: "restore", parent, startedMs });
+  const first = withSpan(running, tail.coveredMs, [400_000, 480_000, 490_000]);
+  const second = withSpan(restored, 20_000, [0]);
+  assert.equal(windowStartOf([first, second], second, 40_000)?.base.coveredMs, 480_000);
+});

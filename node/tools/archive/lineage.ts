@@ -164,7 +164,9 @@ export function windowStartOf(
   let coveredMs = 0;
   for (const [i, range] of lineage.entries()) {
     if (overlaps(range, lineage[i - 1])) continue;
-    for (const span of range.spans.toReversed()) {
+    const untilMs = parentEndMsOf(lineage[i - 1]);
+    for (const whole of range.spans.toReversed()) {
+      const span = { ...whole, coveredMs: Math.min(whole.coveredMs, untilMs) };
       const sinceMs = (base: BaseRecord) => coveredMs + coveredSince(base, span);
       const base = span.bases.findLast((one) => sinceMs(one) >= windowMs);
       if (base !== undefined) return { range, base, expired: lineage.slice(i + 1).reverse() };
@@ -172,6 +174,12 @@ export function windowStartOf(
     }
   }
   return undefined;
+}
+
+/** Returns the parent's archived duration when `child` began. What the parent has gained since may overlap with the child. */
+function parentEndMsOf(child: RangeState | undefined): number {
+  const parent = child?.record.reason === "gap" ? undefined : child?.record.parent;
+  return (typeof parent === "object" ? parent?.coveredMs : undefined) ?? Infinity;
 }
 
 /** Returns the duration archived since a base snapshot, capped by wall-clock time: two archivers' counters may mix. */

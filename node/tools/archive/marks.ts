@@ -2,7 +2,7 @@
 
 import { must } from "../../lib/assert.ts";
 import type { TimeMark } from "../../wire/rpc.ts";
-import { type Archive, asArchiveError } from "./archive.ts";
+import { type Archive, asArchiveError, checkHashChain } from "./archive.ts";
 import { ArchiveError, type BaseRecord, marksOf, type RangeRecord, type SegmentHeader } from "./format.ts";
 import type { Row } from "./overview.ts";
 
@@ -17,7 +17,7 @@ export async function stateAt(archive: Archive, row: Row, timeMs: number): Promi
   const base = must(span.bases.findLast(isEarlier), "the row holds the time");
   let found: Omit<TimeMark, "timeMs"> = period.index > base.mark.index ? period : base.mark;
   const segments = { first: Math.max(base.sequence, period.sequence), last: row.lastSequence };
-  await bisect(archive, range.record, segments, (header) => {
+  const next = await bisect(archive, range.record, segments, (header) => {
     const isBefore = header.completeMs <= timeMs;
     const marks = marksOf(header);
     const later = marks.findIndex((mark) => mark.timeMs > timeMs);
@@ -25,6 +25,13 @@ export async function stateAt(archive: Archive, row: Row, timeMs: number): Promi
     if (mark && mark.index > found.index) found = mark;
     return isBefore;
   });
+  // The next segment shows that nothing else was written until `timeMs`, but only if it begins where the one before ends.
+  // It may not if lost segments were written again, as after an unmount. The replay ends too early to notice that.
+  if (next <= span.lastSequence) {
+    const previous =
+      next === base.sequence ? base.previous : (await archive.segment(range.record, next - 1)).checksum;
+    checkHashChain(range.record, await archive.segment(range.record, next), previous);
+  }
   return found;
 }
 
@@ -40,21 +47,22 @@ export async function timeOfRevision(
 ): Promise<number | undefined> {
   if (base.mark.revision >= revision) return base.mark.timeMs;
   let found: TimeMark | undefined;
-  const fault = await bisect(archive, range, { first: base.sequence, last: lastSequence }, (header) => {
+  const result = await bisect(archive, range, { first: base.sequence, last: lastSequence }, (header) => {
     found = marksOf(header).find((mark) => mark.revision >= revision) ?? found;
     return (header.lastMark?.revision ?? 0) < revision;
   }).catch(asArchiveError);
-  return fault === undefined ? found?.timeMs : undefined;
+  return result instanceof ArchiveError ? undefined : found?.timeMs;
 }
 
-/** Binary search for the first segment where `isBefore` is false. Steps back over damaged segments. */
+/** Returns the number of the first segment where `isBefore` is false, or `last + 1`. Steps back over damaged segments. */
 async function bisect(
   archive: Archive,
   range: RangeRecord,
   { first, last }: { readonly first: number; readonly last: number },
   isBefore: (header: SegmentHeader) => boolean,
-): Promise<undefined> {
-  for (let [low, high] = [first, last]; low <= high;) {
+): Promise<number> {
+  let [low, high] = [first, last];
+  while (low <= high) {
     const middle = Math.floor((low + high) / 2);
     let header: SegmentHeader | undefined;
     for (let sequence = middle; header === undefined; sequence--) {
@@ -68,4 +76,5 @@ async function bisect(
     if (isBefore(header)) low = header.sequence + 1;
     else high = header.sequence - 1;
   }
+  return low;
 }

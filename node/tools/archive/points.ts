@@ -68,7 +68,13 @@ export async function findPoint(archive: Archive, target: Target, choice: FindOp
       `timeline ${timeline} of cluster ${clusterId} at ${timeText(timeMs)}, revision ${revision}, ${keys}`,
     );
   }
-  throw new ArchiveError(`${problem}. Choose with a timeline or a revision: ${texts.join("; ")}`);
+  const way = target.kind === "latest" && sharesTimeline(candidates) ? "a time" : "a timeline";
+  throw new ArchiveError(`${problem}. Choose with ${way} or a revision: ${texts.join("; ")}`);
+}
+
+/** While the archive's volume was unmounted, another cluster may have used the same timeline number. */
+function sharesTimeline(candidates: readonly Candidate[]): boolean {
+  return new Set(candidates.map(({ row }) => row.range.record.timeline)).size < candidates.length;
 }
 
 interface Matches {
@@ -120,8 +126,12 @@ export function ambiguityOf(overview: Overview, ranges = overview.ranges): strin
   const newest = ranges.at(-1);
   const rival = newest && conflictingRangeOf(newest, ranges, overview);
   if (newest === undefined || rival === undefined) return undefined;
-  const timelines = `timeline ${newest.record.timeline} is not known to replace timeline ${rival.record.timeline}`;
-  return `the latest state is ambiguous, because ${timelines}`;
+  const { timeline, clusterId } = newest.record;
+  const reason =
+    timeline === rival.record.timeline
+      ? `clusters ${rival.record.clusterId} and ${clusterId} both have timeline ${timeline}`
+      : `timeline ${timeline} is not known to replace timeline ${rival.record.timeline}`;
+  return `the latest state is ambiguous, because ${reason}`;
 }
 
 /** Returns a range that makes "latest" ambiguous: it precedes or overlaps `newest`'s timeline, which has not replaced it. */

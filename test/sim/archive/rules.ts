@@ -1,7 +1,8 @@
 // Runs the real commands' code to find what an archive can restore, and checks it against the model (rules 1, 4 and 5).
 
+import { hexId } from "../../../node/lib/ids.ts";
 import { Archive, asArchiveError } from "../../../node/tools/archive/archive.ts";
-import { ArchiveError, rangeNumberOf } from "../../../node/tools/archive/format.ts";
+import { ArchiveError, decodeRange, names, rangeNumberOf } from "../../../node/tools/archive/format.ts";
 import {
   damageOf,
   type Overview,
@@ -182,6 +183,27 @@ export async function checkLocalDamage(context: CheckContext, { overview }: View
   }
 }
 
+/** If another cluster has the same timeline number, as after an unmount, this takes the time that the error offers. */
+async function restoreLatest(
+  context: CheckContext,
+  history: History,
+  timeline: number,
+): Promise<State | ArchiveError> {
+  const { env } = context;
+  const view = await viewOf(context);
+  const latest = await restore(context, view, { kind: "latest", timeline });
+  const clusterId = hexId(history.origin.clusterId);
+  const isShared = [...env.bucket.files]
+    .filter(([name]) => name === names.range(rangeNumberOf(name)))
+    .map(([name, { bytes }]) => decodeRange(bytes, name))
+    .some((range) => range.timeline === timeline && range.clusterId !== clusterId);
+  if (!(latest instanceof ArchiveError && isShared)) return latest;
+  const offered = new RegExp(`Choose with a time .* of cluster ${clusterId} at (\\S+),`).exec(latest.message);
+  if (offered === null) return latest;
+  env.count("two clusters have one timeline number");
+  return restore(context, view, { kind: "time", timeMs: Date.parse(offered[1] as string), timeline });
+}
+
 /** Checks a cluster that has been archived without a fault for a window and a base interval. */
 export async function checkSteadyState(
   context: CheckContext,
@@ -190,7 +212,7 @@ export async function checkSteadyState(
 ): Promise<void> {
   const { env, model } = context;
   const view = await viewOf(context, (_, { modifiedMs }) => modifiedMs < env.trueMs - lifecycleMsOf(env));
-  const latest = await restore(context, await viewOf(context), { kind: "latest", timeline });
+  const latest = await restoreLatest(context, history, timeline);
   const due = history.log.findLast(({ trueMs }) => trueMs < env.trueMs - 10_000)?.index ?? 0;
   if (latest instanceof ArchiveError || latest.history !== history || latest.entry.index < due)
     env.fail(
