@@ -34,8 +34,9 @@ export async function planSpan(span: Span, input: PlanInput): Promise<UndoPlan> 
     },
     notes: [],
     blocker: undefined,
-    recheck: async () => {},
-    apply: (onOutcome) => applyUndo(file.steps(), client, onOutcome),
-    findDeletedAgain: async () => [],
+    recheck: async () => ({
+      apply: (onOutcome) => applyUndo(file.steps(), client, onOutcome),
+      findDeletedAgain: async () => [],
+    }),
   };
 }

@@ -175,8 +175,8 @@ function preview(plan: UndoPlan, { write }: Terminal): Counts {
 async function apply(plan: UndoPlan, { total, skip }: Counts, context: Undo): Promise<CommandResult> {
   const { terminal, workspace } = context;
   let [done, skipped] = [0, skip];
-  await plan.recheck();
-  const lost = await plan
+  const writer = await plan.recheck();
+  const lost = await writer
     .apply(({ kv }, outcome) => {
       if (outcome === "done") workspace.onProgress(`put back ${++done} of ${total} keys`);
       else {
@@ -184,7 +184,7 @@ async function apply(plan: UndoPlan, { total, skip }: Counts, context: Undo): Pr
         terminal.write(1, keyLine("skip", kv.key, reasonOf(outcome)));
       }
     })
-    .then(() => plan.findDeletedAgain())
+    .then(() => writer.findDeletedAgain())
     .catch((error: Error) => {
       throw new Error(
         `${error.message}. At least ${done} of ${total} keys were put back: run the command again for the rest`,

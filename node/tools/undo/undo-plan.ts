@@ -17,7 +17,10 @@ export interface UndoPlan {
   /** Why the plan must not be applied. The preview is shown all the same. */
   readonly blocker: string | undefined;
   /** Throws an Error if the cluster has changed since the preview in a way that conditional writes do not detect. */
-  recheck(): Promise<void>;
+  recheck(): Promise<PlanWriter>;
+}
+
+export interface PlanWriter {
   /** Reports one outcome for each entry that is not skipped. Rejects as `applyUndo` does. */
   apply(onOutcome: (step: Step, outcome: Outcome) => void): Promise<void>;
   /** Returns the keys that `apply` wrote, and that a Kubernetes controller has deleted right away. */

@@ -173,12 +173,12 @@ export function leaseChecker(client: MemberClient): (id: LeaseId) => Promise<boo
 }
 
 /** Applies the steps, and reports each outcome. On a RequestError, the steps in that request may have been applied. */
-export async function applyUndo(
-  steps: Iterable<Step> | AsyncIterable<Step>,
+export async function applyUndo<S extends Step>(
+  steps: Iterable<S> | AsyncIterable<S>,
   client: MemberClient,
-  onOutcome: (step: Step, outcome: Outcome) => void,
+  onOutcome: (step: S, outcome: Outcome) => void,
 ): Promise<void> {
-  let pending: Step[] = [];
+  let pending: S[] = [];
   let pendingBytes = 0;
   for await (const step of steps) {
     if (step.action === "leaseGone") continue;
@@ -198,16 +198,16 @@ export async function applyUndo(
 const batchErrors =
   /requested lease not found|too many operations|request is too large|larger than max|permission denied/;
 
-async function applyBatch(
-  steps: readonly Step[],
+async function applyBatch<S extends Step>(
+  steps: readonly S[],
   client: MemberClient,
-  onOutcome: (step: Step, outcome: Outcome) => void,
+  onOutcome: (step: S, outcome: Outcome) => void,
 ): Promise<void> {
   const [only, ...others] = steps;
   if (only === undefined) return;
   const skipped = new Set<Step>();
   const isHeldBack = (step: Step) => step.needs?.some((one) => skipped.has(one)) === true;
-  const report = (step: Step, outcome: Outcome) => {
+  const report = (step: S, outcome: Outcome) => {
     if (outcome !== "done") skipped.add(step);
     onOutcome(step, isHeldBack(step) ? "dependsOnSkipped" : outcome);
   };

@@ -8,6 +8,7 @@ import { isTerminating, objectOf } from "../../kubernetes/stored-object.ts";
 import { clusterSource, type KeySource } from "../key-source.ts";
 import type { PlanInput } from "../span-plan.ts";
 import { applyUndo, type Outcome, type Step } from "../undo.ts";
+import type { PlanWriter } from "../undo-plan.ts";
 import { hasSameOwner } from "./decide.ts";
 import { type Decided, writesOld } from "./decision.ts";
 import { isUsualOwner } from "./kinds.ts";
@@ -25,8 +26,12 @@ const replacedInPlace = ["namespaces", "serviceaccounts", "configmaps", "secrets
 
 type OnOutcome = (step: Step, outcome: Outcome) => void;
 
+interface ObjectStep extends Step {
+  readonly pair: Pair;
+}
+
 /** Holds the state of one undo. */
-export class ObjectWriter {
+export class ObjectWriter implements PlanWriter {
   readonly #decided: Decided;
   readonly #input: Pick<PlanInput, "client" | "file">;
   readonly #written: Uint8Array[] = [];
@@ -109,42 +114,35 @@ export class ObjectWriter {
 
   /** If a deletion fails, so does the write that follows it, which reports the outcome. */
   async #deleteNewer(pairs: readonly Pair[]): Promise<void> {
-    const pairsByStep = new Map(pairs.map((pair) => [this.#deletionOf(pair), pair]));
-    await applyUndo(pairsByStep.keys(), this.#input.client, (step, outcome) => {
-      if (outcome === "done") this.#deleted.add(pairsByStep.get(step) as Pair);
+    const deletions = pairs.map((pair) => this.#deletionOf(pair));
+    await applyUndo(deletions, this.#input.client, ({ pair }, outcome) => {
+      if (outcome === "done") this.#deleted.add(pair);
     });
   }
 
   async #write(batch: Batch, onOutcome: OnOutcome): Promise<void> {
     const { client } = this.#input;
-    const steps = new Map<Pair, Step>();
-    const pairsByStep = new Map<Step, Pair>();
-    const report = (pair: Pair, step: Step, outcome: Outcome) => {
-      this.#note(pair, step, outcome);
-      onOutcome(step, outcome !== "done" && this.#deleted.has(pair) ? "onlyDeleted" : outcome);
+    const steps = new Map<Pair, ObjectStep>();
+    const report = (step: ObjectStep, outcome: Outcome) => {
+      this.#note(step, outcome);
+      onOutcome(step, outcome !== "done" && this.#deleted.has(step.pair) ? "onlyDeleted" : outcome);
     };
     for (const pair of batch.flatMap(({ id }) => this.#decided.pairs.get(nameOf(id)) ?? [])) {
       const owners = this.#revivedOwnersOf(pair);
       const step = { ...this.#writeOf(pair), needs: owners.flatMap((owner) => steps.get(owner) ?? []) };
       const mayLackOwner = this.#lacksUsualOwner && pair.old?.isReadable === false && pair.now !== undefined;
-      if (mayLackOwner || owners.some((owner) => this.#missing.has(owner))) {
-        report(pair, step, "dependsOnSkipped");
-        continue;
-      }
-      steps.set(pair, step);
-      pairsByStep.set(step, pair);
+      if (mayLackOwner || owners.some((owner) => this.#missing.has(owner))) report(step, "dependsOnSkipped");
+      else steps.set(pair, step);
     }
     const late = [...steps.keys()].filter((pair) => this.#isDeletedFirst(pair) && hasSameOwner(pair));
     await this.#deleteNewer(late);
-    await applyUndo(steps.values(), client, (step, outcome) =>
-      report(pairsByStep.get(step) as Pair, step, outcome),
-    );
+    await applyUndo(steps.values(), client, report);
   }
 
-  #note(pair: Pair, step: Step, outcome: Outcome): void {
+  #note({ pair, kv }: ObjectStep, outcome: Outcome): void {
     const { id, now } = pair;
     if (outcome === "done") {
-      this.#written.push(step.kv.key);
+      this.#written.push(kv.key);
       return;
     }
     this.#keepsNewerOwner ||= now !== undefined && (now.owners.length > 0 || !now.isReadable);
@@ -168,15 +166,17 @@ export class ObjectWriter {
     return isReplaced && !replacedInPlace.includes(id.path);
   }
 
-  #deletionOf({ id, now }: Pair): Step {
-    const key = keyOfObject(this.#decided.selector.root, id);
-    return { action: "delete", kv: codecs.KeyValue.create({ key, modRevision: now?.modRevision ?? 0 }) };
+  #deletionOf(pair: Pair): ObjectStep {
+    const key = keyOfObject(this.#decided.selector.root, pair.id);
+    const kv = codecs.KeyValue.create({ key, modRevision: pair.now?.modRevision ?? 0 });
+    return { pair, action: "delete", kv };
   }
 
-  #writeOf(pair: Pair): Step {
+  #writeOf(pair: Pair): ObjectStep {
     assert(pair.position !== undefined, "an object that is put back has an old value");
     const modRevision = this.#isDeletedFirst(pair) ? 0 : (pair.now?.modRevision ?? 0);
     return {
+      pair,
       action: modRevision === 0 ? "create" : "change",
       kv: { ...this.#input.file.stepAt(pair.position).kv, modRevision },
     };

@@ -46,7 +46,7 @@ export function collectorAdviceOf(
     "the garbage collector remembers deleted owners, and can delete what they own at any later time";
   if (isCollectorStopped)
     return {
-      note: "kube-controller-manager must be stopped before you confirm, and until the command has ended. Start it again before you delete anything with kubectl.",
+      note: "kube-controller-manager must be stopped before you confirm, and until the command has ended. Start it again before you delete or scale anything with kubectl.",
     };
   if (endangeredKey === undefined)
     return { note: `Warning: ${cause}. Restart kube-controller-manager after the undo.` };
@@ -85,7 +85,10 @@ async function findDependentWithData(
       return uids.has(reference.uid) || (ownerId !== undefined && unreadable.has(nameOf(ownerId)));
     });
   };
+  const hasClusterScopedOwner = owners.some(({ id }) => id.namespace === undefined);
   for (const { path, isNamespaced } of resources.filter((one) => mayHoldData(one.path))) {
+    // A namespaced object cannot own a cluster-scoped one.
+    if (isNamespaced === false && !hasClusterScopedOwner) continue;
     const below = namespace === undefined || isNamespaced === false ? path : `${path}/${namespace}`;
     for await (const { id, kv } of objectsBelow(past.reader, { root, path: below }))
       if (isDependent(summaryOf(id, kv))) return `${root}${nameOf(id)}`;

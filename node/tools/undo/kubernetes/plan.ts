@@ -41,7 +41,6 @@ export async function planObjects(
   rejectIfSkipped(decided);
   const risk = await collectorRiskOf(decided, reading);
   const { note, blocker } = risk === undefined ? {} : collectorAdviceOf(risk, { isCollectorStopped });
-  let writer = new ObjectWriter(decided, input);
   return {
     entries: () => entriesOf(decided),
     notes: [...(await notesOf(decided, reading.present)), ...(note === undefined ? [] : [note])],
@@ -51,10 +50,8 @@ export async function planObjects(
       if (risk !== undefined && isCollectorStopped)
         await rejectRunningControllerManager(selector.root, present);
       const current = await recheck(decided, neighbours, { client, file, resources, present });
-      writer = new ObjectWriter({ ...decided, pairs: withCurrentStatus(decided.pairs, current) }, input);
+      return new ObjectWriter({ ...decided, pairs: withCurrentStatus(decided.pairs, current) }, input);
     },
-    apply: (onOutcome) => writer.apply(onOutcome),
-    findDeletedAgain: () => writer.findDeletedAgain(),
   };
 }
 
