@@ -10,7 +10,7 @@ import { UnknownEntryError } from "./etcd/errors.ts";
 import { encodeRecord, names, type RangeRecord } from "./format.ts";
 import { isAfterGap, lastRangesOf } from "./lineage.ts";
 import { OtherWriters, type Writers } from "./other-writers.ts";
-import { damageOf, type Overview, overviewOf, type Row, rowsOf } from "./overview.ts";
+import { damageOf, type Overview, overviewOf, type Row, rowsOf, rowsUpTo } from "./overview.ts";
 import { writeSettleMs } from "./range-writer.ts";
 import { type ArchiveSettings, type BaseNeeds, type Component, runSession, type Session } from "./session.ts";
 import { EntrySource, isRejectedLogin, membersOf, type SourceOptions } from "./source.ts";
@@ -97,16 +97,10 @@ export class Archiver {
       ? overview.ranges.find((one) => one.record.id === record.id)
       : overview.ranges.at(-1);
     const isRestorable = range?.isRestorable === true;
-    const rows = [...rowsOf(overview.ranges)];
-    const at = rows.findLastIndex((row) => row.range === range);
-    const [row, tail] = [rows[at], writer?.tail];
-    // Include the segments that the writer has added since the last check.
-    if (isRestorable && row !== undefined && tail?.period?.sequence === row.period.sequence) {
-      const revision = Math.max(row.last.revision, tail.lastMark?.revision ?? 0);
-      const last = { timeMs: Math.max(row.last.timeMs, tail.completeMs), revision };
-      rows[at] = { ...row, last, span: { ...row.span, keyCount: tail.keyCount } };
-    }
-    const lastMs = (rows[at] ?? rows.at(-1))?.last.timeMs;
+    const rows = overview.ranges.flatMap((one) =>
+      one === range && isRestorable && writer !== undefined ? rowsUpTo(one, writer.tail) : rowsOf([one]),
+    );
+    const lastMs = (rows.findLast((row) => row.range === range) ?? rows.at(-1))?.last.timeMs;
     const lagMs = lastMs === undefined ? undefined : this.#source.nowMs - lastMs;
     return {
       ...{ overview, rows, current: record, isRestorable, lastDamageMs: this.#lastDamageMs },
@@ -314,7 +308,7 @@ export class Archiver {
     const read = async () => {
       const before = this.#overview;
       const overview = await overviewOf(this.#options.archive, from, before);
-      const lost = lostBaseOf(before, overview);
+      const lost = lostBaseOf(before, overview, this.#session?.record.id);
       const known = new Set(damageOf(before));
       const found = [...new Set([...lost, ...damageOf(overview)])].filter((text) => !known.has(text));
       if (lost.length > 0) this.#needs.base = true;
@@ -407,9 +401,12 @@ function waitErrorOf(writers: Writers): Error | undefined {
   );
 }
 
-/** Returns an error message if the newest base snapshot has disappeared since `before`. Retention never deletes it. */
-function lostBaseOf(before: Overview, after: Overview): readonly string[] {
-  const range = before.ranges.at(-1);
+/**
+ * Returns an error message if the newest base snapshot of the archiver's range, or else of the newest one, has disappeared
+ * since `before`. Only a later range lets retention delete it.
+ */
+function lostBaseOf(before: Overview, after: Overview, rangeId: string | undefined): readonly string[] {
+  const range = before.ranges.find(({ record }) => record.id === rangeId) ?? before.ranges.at(-1);
   const base = range?.bases.at(-1);
   if (range === undefined || base === undefined || after.lastNumber > range.record.number) return [];
   const name = names.base(range.record.number, base);

@@ -1,7 +1,7 @@
 // Computes the restorable intervals of an archive, and its damaged files. The commands, retention and the archiver's
 // health check all use this view, so they cannot disagree.
 
-import type { Archive } from "./archive.ts";
+import type { Archive, Tail } from "./archive.ts";
 import { type Catalog, catalogOf, type Damage } from "./catalog.ts";
 import { type BaseRecord, headIntervalMsOf, names, type RangeRecord, rangeNumberOf } from "./format.ts";
 import { lastRangesOf, type WindowStart, windowStartOf } from "./lineage.ts";
@@ -57,6 +57,24 @@ export function rowsOf(ranges: readonly RangeState[]): readonly Row[] {
   return ranges.flatMap((range) =>
     range.spans.flatMap((span) => span.times.map((times) => ({ ...times, range, span }))),
   );
+}
+
+/** Returns the rows of a restorable range, with what its writer has added since the range was read. */
+export function rowsUpTo(
+  range: RangeState,
+  { period, completeMs, lastMark, keyCount, sequence }: Tail,
+): readonly Row[] {
+  const rows = rowsOf([range]);
+  const row = rows.at(-1);
+  if (row === undefined || period === undefined || period.sequence < row.period.sequence) return rows;
+  const revision = Math.max(row.last.revision, lastMark?.revision ?? 0);
+  const span = { ...row.span, keyCount };
+  if (period.sequence === row.period.sequence)
+    return rows.with(-1, { ...row, span, last: { timeMs: Math.max(row.last.timeMs, completeMs), revision } });
+  // A new period has no row in the storage until it has a time, which for an idle cluster comes with the next head.
+  const first = { timeMs: period.sinceMs, revision: period.revision };
+  const next = { range, span, period, first, last: { timeMs: completeMs, revision }, lastSequence: sequence };
+  return completeMs < period.sinceMs ? rows : [...rows, next];
 }
 
 /** Returns one message for each missing or damaged file. */

@@ -5,7 +5,9 @@ import { randomBytes } from "node:crypto";
 import { cpSync, existsSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { eventually } from "../../../../node/lib/testing/eventually.ts";
+import { headIntervalMsMax } from "../../../../node/tools/archive/format.ts";
 import type { Cluster, ClusterMember } from "../../../tools/cluster.ts";
 import { etcdctl } from "../../../tools/etcdctl.ts";
 import { freePort } from "../../../tools/ports.ts";
@@ -217,4 +219,19 @@ test("an archiver is ready once it has reached its member, and counts the failur
   await cluster.run(first, "new");
   await untilArchived([location], 1);
   assert.deepEqual([await gaugeOf(port, "failures"), await readiness()], [0, 200]);
+});
+
+test("after a period without times, the gauges of a quiet cluster do not wait for the next head record", async (t) => {
+  const { first, location } = await startEtcd(t);
+  const archiver = archiveBeside(t, first, location);
+  await untilArchived([location], 1);
+  await stopArchiver(archiver);
+  await etcdctl(urlOf(first), "user", "add", "alice:secret");
+  // A shorter pause is within the tolerance for clocks, and starts no new period.
+  await sleep(6_000);
+  const [port, restartMs] = [await freePort(), Date.now()];
+  archiveBeside(t, first, location, [`--listen=127.0.0.1:${port}`]);
+  const isCurrent = async () =>
+    (await gaugeOf(port, "last_recoverable_timestamp_seconds")) > restartMs / 1000;
+  await eventually("the gauge passes the restart", isCurrent, headIntervalMsMax);
 });

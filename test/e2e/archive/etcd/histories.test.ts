@@ -213,6 +213,44 @@ test("the archiver of a stopped cluster does not bring back its deleted timeline
   await mustRun(["archive", "restore", location, "--out", join(dir, "latest.db")]);
 });
 
+test("deleting the newest timeline is no damage for the archiver of another one", async (t) => {
+  const setup = await startEtcd(t);
+  const { first, location } = setup;
+  await stopArchiver(await archiveMistake(t, setup));
+  const drill = await restoredEtcd(t, setup);
+  const drillArchiver = startArchiver(t, [
+    location,
+    "--etcd-data-dir",
+    drill.dataDir,
+    "--endpoints",
+    drill.clientUrl,
+  ]);
+  assert.deepEqual(await parentsWith(location, 2), [undefined, 1]);
+  await stopArchiver(drillArchiver);
+  const port = await freePort();
+  const archiver = archiveBeside(t, first, location, [
+    "--segment-interval=100ms",
+    `--listen=127.0.0.1:${port}`,
+  ]);
+  await archiver.printed('"archiving"');
+  const listsDrill = async () =>
+    (await (await fetch(`http://127.0.0.1:${port}/status`)).text()).includes('"timeline":2');
+  assert.ok(await listsDrill());
+
+  // A timeline that is half deleted does look damaged.
+  archiver.child.kill("SIGSTOP");
+  await mustRun(["archive", "delete", location, "--timeline=2", "--yes"]).finally(() =>
+    archiver.child.kill("SIGCONT"),
+  );
+  await eventually("the archiver sees the deletion", async () => !(await listsDrill()));
+  assert.equal(await gaugeOf(port, "last_damage_timestamp_seconds"), 0);
+  rmSync(join(location, "bases"), { recursive: true });
+  await eventually(
+    "the archiver misses its own base snapshot",
+    async () => (await gaugeOf(port, "last_damage_timestamp_seconds")) > 0,
+  );
+});
+
 test("the WAL of another member, or a directory without one, ends the archiver", async (t) => {
   const { cluster, first, dir, location } = await startEtcd(t, { count: 2 });
   const run = (dataDir: string) =>
