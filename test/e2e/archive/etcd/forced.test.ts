@@ -135,7 +135,13 @@ test("after one force, a second forced member of the old cluster needs consent",
     ClusterMember,
   ];
   await archiveMistake(t, { ...setup, first: one });
-  await Promise.all(cluster.members.map((member) => cluster.end(member)));
+  // The leader ends last. Otherwise it hands over, and only some members may commit the new leader's first entry.
+  const statuses = await Promise.all(cluster.members.map((member) => connect(t, urlOf(member)).status()));
+  const leader = cluster.member(statuses.findIndex(({ isLeader }) => isLeader));
+  await Promise.all(
+    cluster.members.filter((member) => member !== leader).map((member) => cluster.end(member)),
+  );
+  await cluster.end(leader);
   await splitOff(cluster, one);
   assert.deepEqual(await parentsWith(location, 2), [undefined, 1]);
   await splitOff(cluster, other);
