@@ -44,6 +44,11 @@ export class Monitor {
   readonly #covering = new Map<Machine, Process>();
   readonly #staleSince = new Map<Process, number>();
   readonly #seenRanges = new Set<string>();
+  /** The IDs of the members whose WAL a segment of each history was read from. */
+  readonly #sources = new Map<History, Set<string>>();
+  readonly #clockOffsetsMs = new Map<Machine, number>();
+  /** When a snapshot last failed or a clock last jumped. Retries can coincide, and a jump can make a base due. */
+  #extraBaseMs = Number.NEGATIVE_INFINITY;
   #isStandstillExpected = false;
 
   constructor(env: SimEnvironment, model: Model, deployment: Deployment) {
@@ -93,7 +98,12 @@ export class Monitor {
       const isServed =
         member.isServing && env.trueMs - cluster.ledMs <= electionMs && !this.#isImpaired(machine);
       const isRunning = process !== undefined && !process.stopping.signal.aborted;
-      if (isRunning) this.#checkStale(machine, process, { isStale: isServed && machine.isNoticeablyStale });
+      const hasJumped = (host?.offsetMs ?? 0) !== (this.#clockOffsetsMs.get(machine) ?? 0);
+      this.#clockOffsetsMs.set(machine, host?.offsetMs ?? 0);
+      if (hasJumped || machine.failsSnapshots) this.#extraBaseMs = env.trueMs;
+      // A jump of the clock discards a read barrier.
+      if (isRunning)
+        this.#checkStale(machine, process, { isStale: isServed && !hasJumped && machine.isNoticeablyStale });
       const isHealthy = isRunning && isServed && isStorageHealthy && !isStale && host?.offsetMs === 0;
       if (!isHealthy || this.#covering.get(machine) !== process) this.#covering.delete(machine);
       if (isHealthy && !this.#covering.has(machine) && this.#hasCaughtUp(process))
@@ -168,19 +178,32 @@ export class Monitor {
   }
 
   #onRange(name: string, file: File): void {
-    const { id, reason, lastIndex, anchor } = decodeRange(file.bytes, name);
+    const { id, reason, lastIndex, anchor, members } = decodeRange(file.bytes, name);
     if (this.#seenRanges.has(id)) return;
     this.#env.trace(`    ${JSON.stringify({ reason, lastIndex, anchor })}`);
     this.#seenRanges.add(id);
-    this.#noteArchived(this.#model.historyOf(id) as History, lastIndex);
+    const history = this.#model.historyOf(id) as History;
+    this.#noteArchived(history, lastIndex);
     this.#env.count(`etcd: range: ${reason}`);
-    this.#failIfCovered(`${name} begins, with the reason "${reason}"`);
+    if (this.#isUnknownSplit(history, members))
+      this.#env.count("etcd: unknown member of a split restored cluster");
+    else this.#failIfCovered(`${name} begins, with the reason "${reason}"`);
+  }
+
+  /** A known limit: a member that was never archived, and is forced out of a restored cluster, looks like another restore. */
+  #isUnknownSplit(history: History, members: readonly string[]): boolean {
+    const { main } = this.#env;
+    const isSplit = history.origin.parent === main && main.origin.parent !== undefined;
+    return isSplit && !members.some((member) => this.#sources.get(main)?.has(member));
   }
 
   #onSegment(name: string, file: File, history: History): void {
     const { header, body } = decodeSegment(file.bytes, name);
     const { lastIndex, completeMs, marks, period } = header;
     this.#env.trace(`    ${JSON.stringify({ lastIndex, completeMs, marks, period })}`);
+    const sources = this.#sources.get(history) ?? new Set();
+    for (const directory of header.wal?.directories ?? []) sources.add(directory.split(":")[0] as string);
+    this.#sources.set(history, sources);
     for (const entry of unpackEntries(body)) {
       const committed = history.log[entry.index - 1];
       if (committed?.term !== entry.term || !equalBytes(committed.data, entry.data))
@@ -223,7 +246,7 @@ export class Monitor {
     const recent = this.#model.present.filter(
       (one) => one.kind === "base" && one.rangeId === rangeId && one.writtenMs > sinceMs,
     );
-    if (recent.length > 1 && this.#model.lossMs < 0)
+    if (recent.length > 1 && this.#model.lossMs < 0 && this.#extraBaseMs < sinceMs)
       env.fail("rule 9", `${name} is the third base within half an interval`);
     // Without faults, not even a second archiver asks its member for a snapshot.
     const senders = this.#deployment.machines.filter(({ lastSnapshotMs }) => lastSnapshotMs > sinceMs);
