@@ -209,6 +209,71 @@ describe("without encryption", { concurrency: true }, () => {
     await untilPods("busy", 2);
   });
 
+  test("the dependents of a newer object are not deleted before it, if its own owner stays", async () => {
+    await kubectl("create", "namespace", "middle");
+    await harness.untilDefaults("middle");
+    await create(widget("middle", "app"));
+    const deploy = async () => {
+      await create(deployment("middle", "web", await ownedBy("middle", "Widget/app", "example.com/v1")));
+      await untilPods("middle", 2);
+      await eventually(async () => (await field("middle", "deploy/web", ".status.replicas")) === "2");
+    };
+    await deploy();
+    const [old, target] = [await uidsOf("middle", "widgets,deploy"), await revision()];
+    await kubectl("delete", "deploy/web", "-n", "middle");
+    await untilPods("middle", 0);
+    await deploy();
+
+    const { stdout } = await undo(target, "--namespace=middle");
+    assert.deepEqual(await uidsOf("middle", "widgets,deploy"), old, stdout);
+    await untilPods("middle", 2);
+  });
+
+  /** A finalizer stands in for the grace period of a running Pod, and for the protection of its PVC. */
+  const hold = (object: string, namespace: string) =>
+    patch(object, { metadata: { finalizers: ["example.com/hold"] } }, "-n", namespace);
+  const untilTerminating = (namespace: string, object: string) =>
+    eventually(() => field(namespace, object, ".metadata.deletionTimestamp"));
+
+  test("a PVC that a scale-down will delete is reported for its StatefulSet, and after the confirmation", async () => {
+    await kubectl("create", "namespace", "doomed");
+    await harness.untilDefaults("doomed");
+    await create(statefulSet("doomed", { replicas: 2, policy: { whenScaled: "Delete" } }));
+    await untilPods("doomed", 2);
+    await hold("pod/db-1", "doomed");
+    const target = await revision();
+    await kubectl("create", "configmap", "newer", "-n", "doomed");
+    const scaleDown = async () => {
+      await kubectl("scale", "sts/db", "--replicas=1", "-n", "doomed");
+      await untilTerminating("doomed", "pod/db-1");
+    };
+
+    await expectRejection(
+      undoAfter(scaleDown, target, "--namespace=doomed"),
+      /data-db-1 has changed since the preview \(its current owner is deleted/,
+    );
+    const { code, stdout } = await undo(target, "--object=sts/db", "--namespace=doomed");
+    assert.match(stdout, /^skip .*doomed\/data-db-1 \(its current owner is deleted/m);
+    assert.deepEqual([code, await field("doomed", "sts/db", ".spec.replicas")], [3, "2"]);
+  });
+
+  test("the undo of one StatefulSet says how to keep its PVC that is being deleted", async () => {
+    await kubectl("create", "namespace", "ending");
+    await create(statefulSet("ending", { policy: { whenDeleted: "Delete" } }));
+    const pvcs = await untilPvcs(harness, "ending", 1, { isOwned: true });
+    await hold("pvc/data-db-0", "ending");
+    const target = await revision();
+    await kubectl("delete", "sts/db", "-n", "ending");
+    await untilTerminating("ending", "pvc/data-db-0");
+
+    const { code, stdout } = await undo(target, "--object=sts/db", "--namespace=ending", stopped);
+    assert.equal(code, 3, stdout);
+    const object = /^skip .*data-db-0 \(it is being deleted: .* --object (\S+)/m.exec(stdout)?.[1];
+    await mustUndo(target, `--object=${object}`, "--namespace=ending");
+    assert.equal(await field("ending", "pvc/data-db-0", ".metadata.deletionTimestamp"), "");
+    assert.deepEqual(await uidsOf("ending", "pvc"), pvcs);
+  });
+
   test("a newer owner stays if it adopts an old object after the preview, or if that is not reverted", async () => {
     await kubectl("create", "namespace", "late");
     await harness.untilDefaults("late");

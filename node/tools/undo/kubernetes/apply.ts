@@ -82,13 +82,13 @@ export class ObjectWriter implements PlanWriter {
 
   /**
    * A controller that has not yet seen the deletion of an owner creates a dependent again. The pause lets the garbage
-   * collector remove that copy. An owner that stays would use the pause to take the name, so its dependents get none.
+   * collector remove that copy.
    */
   async #deleteEarly(): Promise<void> {
     const { pairs } = this.#decided;
     const current = clusterSource(this.#input.client, 0);
     const left = new Set(
-      [...pairs.values()].filter((pair) => this.#isDeletedFirst(pair) && !hasSameOwner(pair)),
+      [...pairs.values()].filter((pair) => this.#isDeletedFirst(pair) && !this.#isDeletedLate(pair)),
     );
     // An object that could not be deleted keeps its dependents, because their old versions cannot follow.
     const kept = new Set<Pair>();
@@ -134,7 +134,7 @@ export class ObjectWriter implements PlanWriter {
       if (mayLackOwner || owners.some((owner) => this.#missing.has(owner))) report(step, "dependsOnSkipped");
       else steps.set(pair, step);
     }
-    const late = [...steps.keys()].filter((pair) => this.#isDeletedFirst(pair) && hasSameOwner(pair));
+    const late = [...steps.keys()].filter((pair) => this.#isDeletedFirst(pair) && this.#isDeletedLate(pair));
     await this.#deleteNewer(late);
     await applyUndo(steps.values(), client, report);
   }
@@ -164,6 +164,17 @@ export class ObjectWriter implements PlanWriter {
   #isDeletedFirst({ id }: Pair): boolean {
     const isReplaced = this.#decided.decisions.get(nameOf(id))?.action === "replace";
     return isReplaced && !replacedInPlace.includes(id.path);
+  }
+
+  /**
+   * An owner that stays would use a pause to take the name, so its dependents are deleted just before their writes. So are
+   * their own dependents, which must not go first.
+   */
+  #isDeletedLate(pair: Pair): boolean {
+    const lineage = new Set([pair]);
+    // The loop also visits the owners that it adds, each of them once.
+    for (const one of lineage) for (const owner of this.#revivedOwnersOf(one)) lineage.add(owner);
+    return [...lineage].some(hasSameOwner);
   }
 
   #deletionOf(pair: Pair): ObjectStep {

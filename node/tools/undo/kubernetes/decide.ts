@@ -1,10 +1,11 @@
 // Decides what an undo does with each selected Kubernetes object. This file is pure.
 
 import { type Decision, writesOld } from "./decision.ts";
+import { dangerOf, willExist } from "./endangered.ts";
 import { isUsualOwner } from "./kinds.ts";
 import { nameOf, type Pair, type Pairs } from "./selection.ts";
 import { mayBeRecreated, ownersToSpare, type Situation } from "./spare.ts";
-import type { OwnerReference, Summary } from "./summary.ts";
+import type { Summary } from "./summary.ts";
 import type { Surroundings } from "./surroundings.ts";
 
 /** Ownership is three or four levels deep in practice. The limit also ends a cycle. */
@@ -43,6 +44,21 @@ export function decide(
     if (!skipOrphans(decisions, { pairs, surroundings, generated }) && spared.size === 0) break;
   }
   return decisions;
+}
+
+/** Returns a skip for each PVC of the namespace that will be deleted, when only one other object has been decided on. */
+export function endangeredNeighbours(
+  decisions: ReadonlyMap<string, Decision>,
+  namespace: Pick<Situation, "pairs" | "surroundings">,
+): ReadonlyMap<string, Decision> {
+  const generated = generatedObjects(namespace.pairs, namespace.surroundings);
+  const skips = new Map<string, Decision>();
+  for (const [name, pair] of namespace.pairs) {
+    const isOpen = !decisions.has(name) && !generated.has(name);
+    const reason = isOpen ? dangerOf(pair, { ...namespace, decisions }) : undefined;
+    if (reason !== undefined) skips.set(name, skip(reason));
+  }
+  return skips;
 }
 
 /** Skips the removals that would take other objects with them. `namespace` may have more or newer objects than were decided on. */
@@ -138,14 +154,7 @@ function skipOrphans(
   decisions: Map<string, Decision>,
   { pairs, surroundings, generated }: Situation,
 ): boolean {
-  const willExist = (owner: OwnerReference, dependent: Summary): boolean => {
-    const id = surroundings.idOfOwner(owner, dependent.id);
-    if (id === undefined) return true;
-    const [pair, decision] = [pairs.get(nameOf(id)), decisions.get(nameOf(id))];
-    if (decision?.action === "delete") return false;
-    const result = writesOld(decision) ? pair?.old : (pair?.now ?? surroundings.owners.get(nameOf(id)));
-    return result !== undefined && !result.isTerminating && (!result.isReadable || result.uid === owner.uid);
-  };
+  const outlook = { pairs, surroundings, decisions };
   const [, likelyOwner] =
     [...pairs].find(([name, pair]) => decisions.get(name)?.action === "skip" && isLostOwner(pair)) ?? [];
   const reasonOf = ({ old, now }: Pair): string | undefined => {
@@ -153,24 +162,20 @@ function skipOrphans(
     if (old?.isReadable === false && now !== undefined && likelyOwner !== undefined)
       return `it cannot be decoded, and may have belonged to ${likelyOwner.id.name}, which is skipped`;
     const first = old?.owners[0];
-    if (old === undefined || first === undefined || old.owners.some((owner) => willExist(owner, old)))
+    if (
+      old === undefined ||
+      first === undefined ||
+      old.owners.some((owner) => willExist(owner, old, outlook))
+    )
       return undefined;
     return `its owner ${first.kind}/${first.name} is gone, so the garbage collector would delete it again`;
-  };
-  // A PVC is not reverted. It outlasts a deleted owner for as long as the controller manager is stopped.
-  const reasonOfKept = ({ id, now }: Pair): string | undefined => {
-    if (id.path !== "persistentvolumeclaims" || now === undefined || now.isTerminating) return undefined;
-    const isSelected = (owner: OwnerReference) => pairs.has(nameOf(surroundings.idOfOwner(owner, id) ?? id));
-    const isLost = (owner: OwnerReference) => isSelected(owner) && !willExist(owner, now);
-    if (now.owners.length === 0 || !now.owners.every(isLost)) return undefined;
-    return "its current owner is deleted, so the garbage collector will delete it too: to keep it, remove its ownerReferences with kubectl before kube-controller-manager runs";
   };
   let hasSkipped = false;
   for (const [name, pair] of pairs) {
     const decision = decisions.get(name);
     let reason: string | undefined;
     if (writesOld(decision)) reason = reasonOf(pair);
-    else if (decision?.action === "keep" && !generated.has(name)) reason = reasonOfKept(pair);
+    else if (decision?.action === "keep" && !generated.has(name)) reason = dangerOf(pair, outlook);
     if (reason === undefined) continue;
     decisions.set(name, skip(reason));
     hasSkipped = true;

@@ -1,7 +1,7 @@
 // Plans the undo of a Kubernetes namespace or object. It writes the stored bytes directly to etcd, so objects keep their
 // UIDs, and it needs neither kube-apiserver nor its encryption keys. It writes no key outside the selection.
 //
-// selection.ts, surroundings.ts, hazards.ts and collector.ts read, decide.ts, spare.ts and order.ts are pure, notes.ts explains,
+// selection.ts, surroundings.ts, hazards.ts and collector.ts read, decide.ts, spare.ts, endangered.ts and order.ts are pure, notes.ts explains,
 // and apply.ts writes. The tests with the real controller manager are test/k8s/undo*.test.ts.
 
 import { idOfNamespace, keyOfObject, type Selector } from "../../kubernetes/keys.ts";
@@ -11,12 +11,14 @@ import type { PlanInput } from "../span-plan.ts";
 import type { PlanEntry, UndoPlan } from "../undo-plan.ts";
 import { ObjectWriter } from "./apply.ts";
 import { collectorAdviceOf, collectorRiskOf, rejectRunningControllerManager } from "./collector.ts";
-import { decide, spareNeighbours } from "./decide.ts";
-import { type Decided, writesOld } from "./decision.ts";
+import { decide, endangeredNeighbours, spareNeighbours } from "./decide.ts";
+import { type Decided, type Decision, writesOld } from "./decision.ts";
 import { allResources } from "./find-objects.ts";
+import { mayOwnPvcs } from "./kinds.ts";
 import { notesOf } from "./notes.ts";
 import {
   nameOf,
+  type Pair,
   type Pairs,
   type PresentInput,
   readSelection,
@@ -37,12 +39,12 @@ export async function planObjects(
   const reading = { ...input, resources, present: clusterSource(client, revision) };
   const preliminary = await decideOn(selector, await readSelection(selector, reading), reading);
   const neighbours = await readNeighbours(preliminary, reading);
-  const decided = await checkedAgainst(neighbours, preliminary, reading);
+  const decided = checkedAgainst(neighbours, preliminary);
   rejectIfSkipped(decided);
   const risk = await collectorRiskOf(decided, reading);
   const { note, blocker } = risk === undefined ? {} : collectorAdviceOf(risk, { isCollectorStopped });
   return {
-    entries: () => entriesOf(decided),
+    entries: () => entriesOf(withEndangered(decided, neighbours)),
     notes: [...(await notesOf(decided, reading.present)), ...(note === undefined ? [] : [note])],
     blocker,
     async recheck() {
@@ -62,31 +64,34 @@ async function decideOn(selector: Selector, pairs: Pairs, input: PresentInput): 
 }
 
 /** All objects of the namespace of the one selected object. */
-interface Neighbours {
-  readonly selector: Selector;
-  readonly pairs: Pairs;
+type Neighbours = Omit<Decided, "decisions">;
+
+async function neighboursOf(selector: Selector, pairs: Pairs, input: PresentInput): Promise<Neighbours> {
+  return { selector, pairs, surroundings: await readSurroundings(pairs, selector.root, input) };
 }
 
-/** The dependents of a single object are not selected, so its namespace is read if the object is to be replaced. */
+/** The dependents of a single object are not selected, so its namespace is read if the object is to be replaced, or may own PVCs. */
 async function readNeighbours(
   { selector: { root, namespace, object }, pairs, decisions }: Decided,
   input: SelectionInput,
 ): Promise<Neighbours | undefined> {
   if (object === undefined || namespace === undefined) return undefined;
-  if (![...pairs.values()].some((pair) => removalOf(pair, decisions) !== undefined)) return undefined;
+  const isConcerned = (pair: Pair) => mayOwnPvcs(pair.id.path) || removalOf(pair, decisions) !== undefined;
+  if (![...pairs.values()].some(isConcerned)) return undefined;
   const selector = { root, namespace, object: undefined };
-  return { selector, pairs: await readSelection(selector, input) };
+  return neighboursOf(selector, await readSelection(selector, input), input);
 }
 
-async function checkedAgainst(
-  neighbours: Neighbours | undefined,
-  decided: Decided,
-  input: PresentInput,
-): Promise<Decided> {
+function checkedAgainst(neighbours: Neighbours | undefined, decided: Decided): Decided {
   if (neighbours === undefined) return decided;
-  const { selector, pairs } = neighbours;
-  const surroundings = await readSurroundings(pairs, selector.root, input);
-  return { ...decided, decisions: spareNeighbours(decided.decisions, { pairs, surroundings }) };
+  return { ...decided, decisions: spareNeighbours(decided.decisions, neighbours) };
+}
+
+/** Adds the neighbours that the user must be warned of. The result is only for reports. */
+function withEndangered(decided: Decided, neighbours: Neighbours | undefined): Decided {
+  if (neighbours === undefined) return decided;
+  const decisions = new Map([...decided.decisions, ...endangeredNeighbours(decided.decisions, neighbours)]);
+  return { ...decided, pairs: new Map([...neighbours.pairs, ...decided.pairs]), decisions };
 }
 
 /** Throws an Error if the one selected object, or the missing Namespace that the others need, cannot be put back. */
@@ -112,10 +117,11 @@ function* entriesOf({ selector, pairs, decisions }: Decided): Generator<PlanEntr
  * old state is closed or compacted by then. Returns the current pairs.
  */
 async function recheck(
-  { selector, pairs, decisions }: Decided,
+  decided: Decided,
   neighbours: Neighbours | undefined,
   input: PresentInput,
 ): Promise<Pairs> {
+  const { selector, pairs, decisions } = decided;
   const { present } = input;
   const reject = (change: string, reason = "") => {
     throw new Error(`${change} since the preview${reason}. Nothing was changed: run the command again`);
@@ -130,19 +136,34 @@ async function recheck(
       reject(`the namespace ${namespace} was deleted`);
   }
   const again = await decideOn(selector, await rereadPresent({ selector, pairs }, present), input);
+  const around =
+    neighbours && (await neighboursOf(neighbours.selector, await rereadPresent(neighbours, present), input));
   // The undo takes only the previewed steps, so it would not revert an object that has been adopted since.
-  const previewed = await checkedAgainst(
-    neighbours && { ...neighbours, pairs: await rereadPresent(neighbours, present) },
-    { ...again, decisions: spareNeighbours(decisions, again) },
-    input,
-  );
+  const previewed = checkedAgainst(around, { ...again, decisions: spareNeighbours(decisions, again) });
   for (const [name, before] of decisions) {
     if (!writesOld(before) && before.action !== "delete") continue;
     for (const after of [again.decisions.get(name), previewed.decisions.get(name)])
       if (after?.action === "skip")
         reject(`${root}${name} has become unsafe to change`, ` (${after.reason})`);
   }
+  const unreported = unreportedPvcOf(withEndangered(decided, neighbours), withEndangered(again, around));
+  if (unreported !== undefined) {
+    const [name, decision] = unreported;
+    reject(`${root}${name} has changed`, decision.action === "skip" ? ` (${decision.reason})` : "");
+  }
   return again.pairs;
+}
+
+/** Returns a PVC that needed nothing in the preview, and now has to be put back or saved. */
+function unreportedPvcOf(before: Decided, after: Decided): readonly [string, Decision] | undefined {
+  const isLeft = (decision: Decision | undefined) =>
+    ["keep", "regenerate", undefined].includes(decision?.action);
+  return [...after.decisions].find(
+    ([name, decision]) =>
+      before.pairs.get(name)?.id.path === "persistentvolumeclaims" &&
+      isLeft(before.decisions.get(name)) &&
+      !isLeft(decision),
+  );
 }
 
 /** A controller may update an object's status every second. That must not count as a change since the preview. */
