@@ -55,6 +55,11 @@ export class Archive {
     return this.#root.extendedBy(name);
   }
 
+  /** See `ArtifactStore.pinned`. */
+  async pinned(onReplaced: () => void): Promise<Archive> {
+    return new Archive(await this.#root.pinned(onReplaced));
+  }
+
   /** Yields the files under a directory, with names relative to the archive. A missing directory counts as empty. */
   async *files(dir: string): AsyncGenerator<StoredFile> {
     try {

@@ -4,6 +4,7 @@
 
 import type { Logger } from "../../lib/log.ts";
 import { isRejectedCredentials } from "../object-store/store.ts";
+import type { Archive } from "./archive.ts";
 import { type Candidate, newRangeOf, survey } from "./choose-cluster.ts";
 import { hasLostPeers } from "./etcd/directories.ts";
 import { UnknownEntryError } from "./etcd/errors.ts";
@@ -12,7 +13,14 @@ import { isAfterGap, lastRangesOf } from "./lineage.ts";
 import { OtherWriters, type Writers } from "./other-writers.ts";
 import { damageOf, type Overview, overviewOf, type Row, rowsOf, rowsUpTo } from "./overview.ts";
 import { writeSettleMs } from "./range-writer.ts";
-import { type ArchiveSettings, type BaseNeeds, type Component, runSession, type Session } from "./session.ts";
+import {
+  type ArchiveSettings,
+  type BaseNeeds,
+  type Component,
+  runSession,
+  type Session,
+  type SessionOptions,
+} from "./session.ts";
 import { EntrySource, isRejectedLogin, membersOf, type SourceOptions } from "./source.ts";
 import type { ListScope } from "./spans.ts";
 import { StorageProbe } from "./storage-probe.ts";
@@ -68,6 +76,8 @@ export class Archiver {
   readonly #problems = new Map<Component, { readonly text: string; readonly loggedMs: number }>();
   readonly #startedMs: number;
   readonly #needs: BaseNeeds = { base: false };
+  /** The archive for changes. It is pinned to the directory in which the archiver has chosen its range. */
+  #archive: Archive;
   #isReady = false;
   #unknownEntry: UnknownEntryError | undefined;
   /** The ID of the last range that this process has created. */
@@ -84,6 +94,7 @@ export class Archiver {
 
   constructor(options: ArchiverOptions) {
     this.#options = options;
+    this.#archive = options.archive;
     this.#startedMs = options.time.nowMs();
     const onFailure = (error: Error | undefined) => this.#report("member", error);
     this.#storage = new StorageProbe(options);
@@ -118,55 +129,74 @@ export class Archiver {
 
   /** Archives until `stop` is aborted and the last entries are stored. Storing may hang, so callers need a timeout. */
   async run(stop: AbortSignal): Promise<void> {
-    const { time, log } = this.#options;
     try {
-      await this.#withRetry(() => this.#storage.run(), stop);
-      const { isExclusive } = this.#storage;
-      if (!isExclusive)
-        log.warn("the storage ignores conditional writes; run only one archiver for this location");
-      for (;;) {
-        const { range, member } = await this.#chooseRange(stop);
-        await runSession(
-          {
-            ...{ ...this.#options, source: this.#source, isExclusive },
-            overview: () => this.#overview,
-            refresh: (from) => this.#refresh(from),
-            isSuperseded: async (signal) => (await this.#survey(signal)).options[0]?.kind === "continued",
-            report: (part, error) => this.#report(part, error),
-            isConnected: () => !this.#problems.has("member"),
-            withRetry: (request) => this.#withRetry(request, undefined),
-            needs: this.#needs,
-            isOwnRange: range.record.id === this.#ownRangeId,
-            checkClock: (signal) => this.#checkClock(signal),
-            onFork: (text) => {
-              this.#needs.base = true;
-              this.#reportDamage([text]);
-            },
-            onStart: (session) => {
-              const { id, number, timeline } = session.record;
-              const fields = { range: number, timeline, "after-index": session.writer.tail.lastIndex };
-              if (this.#session?.record.id !== id) log.info("archiving", fields);
-              this.#session = session;
-            },
-          },
-          { range, member },
-          stop,
-        );
-        await sleep(time, backoffMs.first, stop);
-      }
+      for (;;) await this.#archiveUntilReplaced(stop);
     } catch (error) {
       if (!stop.aborted) throw error;
     }
   }
 
-  /** Chooses the archive range to write and a member to stream from. Creates a new range if the cluster needs one. */
-  async #chooseRange(stop: AbortSignal) {
+  /** What was read in one directory must not be continued in another, so a mount or an unmount makes the archiver begin anew. */
+  async #archiveUntilReplaced(stop: AbortSignal): Promise<void> {
+    const { time, log, archive } = this.#options;
+    await this.#withRetry(() => this.#storage.run(), stop);
+    const { isExclusive } = this.#storage;
+    if (!isExclusive)
+      log.warn("the storage ignores conditional writes; run only one archiver for this location");
+    const replacement = new AbortController();
+    const replaced = replacement.signal;
+    this.#archive = await this.#withRetry(() => archive.pinned(() => replacement.abort()), stop);
+    while (!replaced.aborted) {
+      const choice = await this.#chooseRange(stop, replaced);
+      if (choice !== undefined && !replaced.aborted)
+        await runSession(
+          this.#sessionOptionsOf(choice.range.record, { isExclusive, replaced }),
+          choice,
+          stop,
+        );
+      await sleep(time, backoffMs.first, stop);
+    }
+  }
+
+  #sessionOptionsOf(
+    range: RangeRecord,
+    storage: Pick<SessionOptions, "isExclusive" | "replaced">,
+  ): SessionOptions {
+    return {
+      ...this.#options,
+      ...storage,
+      archive: this.#archive,
+      source: this.#source,
+      overview: () => this.#overview,
+      refresh: (from) => this.#refresh(from),
+      isSuperseded: async (signal) => (await this.#survey(signal)).options[0]?.kind === "continued",
+      report: (part, error) => this.#report(part, error),
+      isConnected: () => !this.#problems.has("member"),
+      withRetry: (request) => this.#withRetry(request, storage.replaced),
+      needs: this.#needs,
+      isOwnRange: range.id === this.#ownRangeId,
+      checkClock: (signal) => this.#checkClock(signal),
+      onFork: (text) => {
+        this.#needs.base = true;
+        this.#reportDamage([text]);
+      },
+      onStart: (session) => {
+        const { id, number, timeline } = session.record;
+        const fields = { range: number, timeline, "after-index": session.writer.tail.lastIndex };
+        if (this.#session?.record.id !== id) this.#options.log.info("archiving", fields);
+        this.#session = session;
+      },
+    };
+  }
+
+  /** Chooses the archive range to write and a member to stream from. Creates a new range if the cluster needs one. Gives up once `replaced` is aborted. */
+  async #chooseRange(stop: AbortSignal, replaced: AbortSignal) {
     const { time, onRejected, endpoints, local } = this.#options;
     let waitingSinceMs: number | undefined;
     let awaitedId: string | undefined;
     const turn = local && new Turn(this.#options);
     this.#watched = undefined;
-    for (let attempts = 0; ; attempts++) {
+    for (let attempts = 0; !replaced.aborted; attempts++) {
       if (attempts % clockCheckAttempts === 0) await this.#checkClock(stop);
       await this.#withRetry(() => this.#refresh("base"), stop);
       const { options, failures } = await this.#survey(stop);
@@ -211,6 +241,7 @@ export class Archiver {
       }
       await sleep(time, Math.min(backoffMs.first * 1.5 ** attempts, isOffline ? 2_000 : backoffMs.max), stop);
     }
+    return undefined;
   }
 
   #decide(option: Candidate, mayWait: boolean, writers: Writers): "archive" | "wait" | "reject" {
@@ -252,7 +283,7 @@ export class Archiver {
   }
 
   async #survey(stop: AbortSignal) {
-    const { archive, adoptedCluster: adopted } = this.#options;
+    const { adoptedCluster: adopted } = this.#options;
     const endpoints = await this.#source.endpointsFrom(0);
     const { record, writer } = this.#session ?? {};
     // A missing segment may reappear, as when a volume is remounted, so its sequence number is never reused.
@@ -263,14 +294,14 @@ export class Archiver {
     );
     return survey(
       this.#source,
-      { endpoints, archive, overview: { ...this.#overview, ranges }, adopted },
+      { endpoints, archive: this.#archive, overview: { ...this.#overview, ranges }, adopted },
       stop,
     );
   }
 
   /** Writes a new range's record. Does nothing if another archiver is first or the storage fails; the caller rereads. */
   async #startRange(option: Candidate, others: readonly Candidate[]): Promise<void> {
-    const { archive, time, newId, log } = this.#options;
+    const { time, newId, log } = this.#options;
     const peers = others.filter(
       ({ member, kind }) => member.clusterId === option.member.clusterId && kind === option.kind,
     );
@@ -281,7 +312,7 @@ export class Archiver {
       { ...this.#overview, lastNumber },
       { id: newId(), startedMs: time.wallMs(), members },
     );
-    const isWritten = await archive
+    const isWritten = await this.#archive
       .at(names.range(record.number))
       .write([encodeRecord(record)])
       .catch((error: Error) => this.#report("storage", error));
@@ -327,7 +358,7 @@ export class Archiver {
     this.#options.log.error("the archive is damaged", { problems: texts.slice(0, 10) });
   }
 
-  async #withRetry<T>(request: () => Promise<T>, stop: AbortSignal | undefined): Promise<T> {
+  async #withRetry<T>(request: () => Promise<T>, stop: AbortSignal): Promise<T> {
     for (let failures = 0; ; failures++) {
       try {
         const result = await request();

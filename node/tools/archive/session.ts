@@ -77,6 +77,8 @@ export interface SessionOptions extends ArchiveSettings {
   /** Reports that a part of the archiver has failed or, if `error` is undefined, has recovered. */
   readonly report: (part: Component, error: Error | undefined) => void;
   readonly withRetry: <T>(request: () => Promise<T>) => Promise<T>;
+  /** Aborted when `archive` accepts no more changes. The session then ends without storing its queue. */
+  readonly replaced: AbortSignal;
   readonly needs: BaseNeeds;
   /** Whether this process has created the range. */
   readonly isOwnRange: boolean;
@@ -98,7 +100,7 @@ export async function runSession(
   { range, member }: { readonly range: RangeState; readonly member: MemberInfo },
   stop: AbortSignal,
 ): Promise<void> {
-  const { source, time, windowMs, isConnected } = options;
+  const { source, time, windowMs, isConnected, replaced } = options;
   stop.throwIfAborted();
   const members = [...new Set([...range.record.members, ...membersOf(member)])];
   const record = { ...range.record, clusterId: member.clusterId, members };
@@ -126,7 +128,9 @@ export async function runSession(
     if (isConnected()) await Promise.race([flushed(), sleep(time, drainTimeoutMs, signal)]).catch(() => {});
     ending.abort();
   };
+  const abandon = () => ending.abort();
   stop.addEventListener("abort", drain);
+  replaced.addEventListener("abort", abandon);
   options.onStart({ record, writer });
   const context = { ...options, record, writer, state, ending };
   const loops = [
@@ -143,6 +147,7 @@ export async function runSession(
   };
   await Promise.all(loops.map((loop) => loop.catch(ignoreAbort).finally(() => ending.abort())));
   stop.removeEventListener("abort", drain);
+  replaced.removeEventListener("abort", abandon);
   stop.throwIfAborted();
 }
 
@@ -192,14 +197,14 @@ async function rewriteLostRecords({ archive, record, overview, state, isConnecte
     await archive.at(names.range(one.number)).replace(encodeRecord(one));
 }
 
-/** Replaces the range's record, unless that is another cluster's, as after a volume was mounted over this one. */
+/** Replaces the range's record, unless another range has its number, as after the archive's files were moved back. */
 async function renewRecord(archive: Archive, record: RangeRecord): Promise<void> {
   const name = names.range(record.number);
   const stored = await archive
     .read(name)
     .then((bytes) => bytes && decodeRange(bytes, name))
     .catch(asArchiveError);
-  if (stored instanceof ArchiveError || (stored ?? record).clusterId === record.clusterId)
+  if (stored instanceof ArchiveError || (stored ?? record).id === record.id)
     await archive.at(name).replace(encodeRecord(record));
 }
 

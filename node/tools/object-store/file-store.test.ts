@@ -1,12 +1,21 @@
 import assert from "node:assert/strict";
-import { mkdirSync, readdirSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { utf8 } from "../../lib/bytes.ts";
 import { scratchDir } from "../../lib/testing/scratch.ts";
 import { readManifest } from "../snapshot/manifest.ts";
 import { FileStore } from "./file-store.ts";
-import { MissingArtifact } from "./store.ts";
+import { MissingArtifact, ReplacedError } from "./store.ts";
 import { checkStoreContract } from "./testing/store-contract.ts";
 
 const part = ".0123456789abcdef.part";
@@ -76,4 +85,27 @@ test("a listing skips a subdirectory that is deleted concurrently, and fails for
 test("a manifest that is deleted just before it is read counts as absent", async (t) => {
   t.mock.method(FileStore.prototype, "exists", async () => true);
   assert.equal(await readManifest(new FileStore(join(scratchDir(t), "a.db"))), undefined);
+});
+
+test("a pinned store changes nothing in a directory that has taken the place of its own, even during a write", async (t) => {
+  const dir = scratchDir(t);
+  const [location, moved] = [join(dir, "location"), join(dir, "moved")];
+  mkdirSync(location);
+  let callCount = 0;
+  const store = await new FileStore(`${location}/`).pinned(() => callCount++);
+  assert.equal(await store.extendedBy("a").write([Uint8Array.of(1)]), true);
+  function* replaceMidway() {
+    yield Uint8Array.of(1);
+    renameSync(location, moved);
+    mkdirSync(location);
+    writeFileSync(join(location, "a"), "other");
+  }
+  await assert.rejects(store.extendedBy("b").write(replaceMidway()), ReplacedError);
+  await assert.rejects(store.extendedBy("c/d").write([]), ReplacedError);
+  await assert.rejects(store.extendedBy("a").replace(Uint8Array.of(2)), ReplacedError);
+  await assert.rejects(store.extendedBy("a").remove(), ReplacedError);
+  assert.deepEqual(
+    [readdirSync(location), readFileSync(join(location, "a"), "utf8"), callCount],
+    [["a"], "other", 4],
+  );
 });

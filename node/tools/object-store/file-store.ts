@@ -13,6 +13,7 @@ import {
   isUnlistable,
   MissingArtifact,
   type ProbeResult,
+  ReplacedError,
   type StoredFile,
   StoreError,
 } from "./store.ts";
@@ -25,14 +26,17 @@ const linkUnsupported = ["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS"];
 export class FileStore implements ArtifactStore {
   readonly #path: string;
   readonly #cleansUp: boolean;
+  /** Rejects if the store must not be changed. See `pinned`. */
+  readonly #checkPin: (() => Promise<void>) | undefined;
 
   /**
    * With `cleansUp`, every write first removes the partial files of killed writers, which lists the whole directory.
    * Stores from `extendedBy` skip that: an archive writes many files per directory, and calls `removeUnfinished`.
    */
-  constructor(path: string, cleansUp = true) {
+  constructor(path: string, cleansUp = true, checkPin?: () => Promise<void>) {
     this.#path = path;
     this.#cleansUp = cleansUp;
+    this.#checkPin = checkPin;
   }
 
   async exists(): Promise<boolean> {
@@ -59,11 +63,21 @@ export class FileStore implements ArtifactStore {
   }
 
   extendedBy(suffix: string): FileStore {
-    return new FileStore(this.#path + suffix, false);
+    return new FileStore(this.#path + suffix, false, this.#checkPin);
+  }
+
+  async pinned(onReplaced: () => void): Promise<FileStore> {
+    const identity = await identityOf(this.#path);
+    return new FileStore(this.#path, this.#cleansUp, async () => {
+      if ((await identityOf(this.#path)) === identity) return;
+      onReplaced();
+      throw new ReplacedError(this.#path);
+    });
   }
 
   async #writePart<T>(chunks: Chunks, publish: (part: string) => Promise<T>): Promise<T> {
     const dir = dirname(this.#path);
+    await this.#checkPin?.();
     await mkdir(dir, { recursive: true });
     if (this.#cleansUp) await this.#removeParts();
     // The name is random, because two archivers in containers may write the same file and have the same PID.
@@ -76,6 +90,8 @@ export class FileStore implements ArtifactStore {
       } finally {
         await file.close();
       }
+      // After this check, another directory cannot get the file, because it lacks the part.
+      await this.#checkPin?.();
       return await publish(part);
     } finally {
       await unlink(part).catch(ignoreMissing);
@@ -96,6 +112,7 @@ export class FileStore implements ArtifactStore {
   }
 
   async remove({ isPermanent } = { isPermanent: false }): Promise<void> {
+    await this.#checkPin?.();
     // A directory that is not empty is kept.
     if (this.#path.endsWith("/")) return rmdir(this.#path).catch(() => {});
     await unlink(this.#path).catch(ignoreMissing).catch(throwStoreError);
@@ -211,6 +228,12 @@ async function* filesBelow(
     const found = await statIfExists(join(dir, name));
     if (found !== undefined) yield { name, sizeBytes: found.size, modifiedMs: found.mtimeMs };
   }
+}
+
+/** Inode numbers can have 64 bits. */
+async function identityOf(path: string): Promise<string | undefined> {
+  const found = await stat(path, { bigint: true }).catch(ignoreMissing).catch(throwStoreError);
+  return found && `${found.dev}:${found.ino}`;
 }
 
 function statIfExists(path: string): Promise<Stats | undefined> {

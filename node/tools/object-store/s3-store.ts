@@ -179,6 +179,11 @@ export class S3Store implements ArtifactStore {
     return new S3Store({ scheme: "s3", bucket, key: Key + suffix, server }, this.#stop, this.#connection);
   }
 
+  /** A prefix always leads to the same objects. */
+  async pinned(): Promise<S3Store> {
+    return this;
+  }
+
   get #putParams() {
     const { sse, sseKmsKeyId } = this.#connection.server;
     return { ...this.#object, ServerSideEncryption: sse, SSEKMSKeyId: sseKmsKeyId };

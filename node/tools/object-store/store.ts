@@ -58,6 +58,15 @@ export class MissingArtifact extends StoreError {
   }
 }
 
+export class ReplacedError extends StoreError {
+  constructor(path: string) {
+    super(
+      `${path} has been replaced by another directory, or deleted: was a volume mounted or unmounted?`,
+      "failed",
+    );
+  }
+}
+
 /** The object exists, but cannot be read until it is restored from a storage class such as Glacier. */
 export class ColdStorageError extends MissingArtifact {
   constructor(uri: string, options?: ErrorOptions) {
@@ -100,6 +109,11 @@ export interface ArtifactStore {
   list(): AsyncIterable<StoredFile>;
   /** Returns the store for this location with `suffix` appended. */
   extendedBy(suffix: string): ArtifactStore;
+  /**
+   * Returns a store for this directory that, like its extensions, changes nothing once the path leads to another directory,
+   * as after a mount or an unmount. Such a change calls `onReplaced`, and rejects with a ReplacedError.
+   */
+  pinned(onReplaced: () => void): Promise<ArtifactStore>;
 }
 
 /** Reads a whole file, or returns undefined if it is missing. Throws `ErrorClass` if it is in Glacier or too large. */

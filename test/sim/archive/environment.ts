@@ -97,6 +97,7 @@ export class SimEnvironment {
     const lockMs = this.chance(5) ? this.between(5_000, 90_000) : 0;
     this.bucket = {
       files: new Map(),
+      isVolume: seed % 3 !== 0,
       trueMs: () => this.trueMs,
       isExclusive: !this.chance(4),
       lockMs,

@@ -14,7 +14,7 @@ import type { Point } from "../../../node/tools/archive/points.ts";
 import { unpackEntries } from "../../../node/wire/packed-entries.ts";
 import type { Committed, History } from "./cluster.ts";
 import type { SimEnvironment } from "./environment.ts";
-import type { File } from "./storage.ts";
+import type { Bucket, File } from "./storage.ts";
 
 /** Members confirm their progress once per second, and the archiver may count one extra at each end of a window. */
 const windowSlackMs = 3_000;
@@ -47,6 +47,8 @@ export class Model {
   lossMs = Number.NEGATIVE_INFINITY;
   readonly #env: () => SimEnvironment;
   readonly #ranges = new Map<string, History>();
+  /** The files of the bucket in which each range began. */
+  readonly #volumes = new Map<string, Bucket["files"]>();
 
   constructor(env: () => SimEnvironment) {
     this.#env = env;
@@ -92,12 +94,16 @@ export class Model {
         takenMs: before?.writtenMs ?? 0,
       });
     }
+    const rangeId = this.infos.get(file)?.rangeId;
+    if (env.bucket.isVolume && rangeId !== undefined && this.#volumes.get(rangeId) !== env.bucket.files)
+      env.fail("rule 4", `${name} belongs to a range on another volume`);
   }
 
   #onRange(name: string, file: File): void {
     const env = this.#env();
     const { id, members, reason, parent } = decodeRange(file.bytes, name);
     if (this.#ranges.has(id)) return;
+    this.#volumes.set(id, env.bucket.files);
     const history =
       env.historiesById.get(id) ??
       env.histories.find((one) =>

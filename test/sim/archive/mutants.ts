@@ -57,6 +57,13 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
+    name: "a range is continued on another volume",
+    breaks: "rule 4",
+    file: "archiver.ts",
+    from: "archive: this.#archive,\n      source",
+    to: "source",
+  },
+  {
     name: "an idle cluster counts as ended",
     ...{ breaks: "rule 1", file: "other-writers.ts", from: "(writeIntervalMsOf(range) ?? 0) + ", to: "" },
   },

@@ -4,6 +4,7 @@ import {
   type ArtifactStore,
   type Chunks,
   MissingArtifact,
+  ReplacedError,
   type StoredFile,
 } from "../../../node/tools/object-store/store.ts";
 
@@ -14,6 +15,8 @@ export interface File {
 
 export interface Bucket {
   files: Map<string, File>;
+  /** Whether a store can notice that `files` has been replaced, as after a mount. It cannot if the files were moved. */
+  readonly isVolume: boolean;
   readonly trueMs: () => number;
   /** False if the bucket ignores If-None-Match. */
   readonly isExclusive: boolean;
@@ -28,15 +31,18 @@ export class MemoryStore implements ArtifactStore {
   readonly #bucket: Bucket;
   readonly #name: string;
   readonly #transmit: (isChange: boolean) => Promise<void> | undefined;
+  readonly #checkPin: () => void;
 
   constructor(
     bucket: Bucket,
     transmit: (isChange: boolean) => Promise<void> | undefined = () => undefined,
     name = "",
+    checkPin = () => {},
   ) {
     this.#bucket = bucket;
     this.#transmit = transmit;
     this.#name = name;
+    this.#checkPin = checkPin;
   }
 
   async exists(): Promise<boolean> {
@@ -50,6 +56,7 @@ export class MemoryStore implements ArtifactStore {
     const held: Uint8Array[] = [];
     for await (const piece of pieces) held.push(piece);
     await this.#transmit(true);
+    this.#checkPin();
     if (isExclusive && this.#bucket.files.has(this.#name)) return false;
     await this.#put(Buffer.concat(held));
     return true;
@@ -57,6 +64,7 @@ export class MemoryStore implements ArtifactStore {
 
   async replace(bytes: Uint8Array): Promise<void> {
     await this.#transmit(true);
+    this.#checkPin();
     await this.#put(bytes);
   }
 
@@ -70,6 +78,7 @@ export class MemoryStore implements ArtifactStore {
   async remove(): Promise<void> {
     if (this.#name.endsWith("/")) return;
     await this.#transmit(true);
+    this.#checkPin();
     const file = this.#unlocked();
     if (file !== undefined) this.#bucket.onRemove?.(this.#name, file);
     this.#bucket.files.delete(this.#name);
@@ -98,7 +107,16 @@ export class MemoryStore implements ArtifactStore {
   async removeUnfinished(): Promise<void> {}
 
   extendedBy(suffix: string): MemoryStore {
-    return new MemoryStore(this.#bucket, this.#transmit, this.#name + suffix);
+    return new MemoryStore(this.#bucket, this.#transmit, this.#name + suffix, this.#checkPin);
+  }
+
+  async pinned(onReplaced: () => void): Promise<MemoryStore> {
+    const { files, isVolume } = this.#bucket;
+    return new MemoryStore(this.#bucket, this.#transmit, this.#name, () => {
+      if (!isVolume || this.#bucket.files === files) return;
+      onReplaced();
+      throw new ReplacedError("the location");
+    });
   }
 
   #put(bytes: Uint8Array): Promise<void> | undefined {
