@@ -8,7 +8,8 @@ import { etcdSeeds } from "./etcd/seeds.ts";
 test("the archive keeps its invariants in simulated runs that include restores, rejected restores and pruning", async () => {
   const { failures, counts } = await runSeeds({
     simulator: "archive",
-    ...(isFull ? { first: 1, seeds: 100 } : { first: 41, seeds: 20 }),
+    first: 101,
+    seeds: isFull ? 100 : 20,
   });
   assert.deepEqual(failures, []);
   for (const what of [
