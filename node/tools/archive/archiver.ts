@@ -35,6 +35,8 @@ const yieldingIntervalMs = 3_000;
 /** While an archiver chooses a range, it checks a doubtful clock again after this many attempts. */
 const clockCheckAttempts = 20;
 const warningIntervalMs = 60_000;
+const emptyOverview: Overview = { ranges: [], unreadable: [], lastNumber: 0 };
+const replacedText = "the location has become another directory, as after a mount or an unmount";
 
 export interface ArchiverOptions
   extends ArchiveSettings,
@@ -82,7 +84,9 @@ export class Archiver {
   #unknownEntry: UnknownEntryError | undefined;
   /** The ID of the last range that this process has created. */
   #ownRangeId: string | undefined;
-  #overview: Overview = { ranges: [], unreadable: [], lastNumber: 0 };
+  #overview = emptyOverview;
+  /** Whether the location was replaced, and no session has begun since. */
+  #hasDroppedQueue = false;
   #lastRefresh: Promise<unknown> = Promise.resolve();
   #session: Session | undefined;
   /** The newest range that this process has seen. Kept even if the storage becomes empty, as after an unmount. */
@@ -127,13 +131,19 @@ export class Archiver {
     };
   }
 
-  /** Archives until `stop` is aborted and the last entries are stored. Storing may hang, so callers need a timeout. */
-  async run(stop: AbortSignal): Promise<void> {
+  /**
+   * Archives until `stop` is aborted and the last entries are stored. Storing may hang, so callers need a timeout. Resolves
+   * with an Error if the entries had no place to go.
+   */
+  async run(stop: AbortSignal): Promise<Error | undefined> {
     try {
       for (;;) await this.#archiveUntilReplaced(stop);
     } catch (error) {
       if (!stop.aborted) throw error;
     }
+    return this.#hasDroppedQueue
+      ? new Error(`the remaining entries were not stored: ${replacedText}`)
+      : undefined;
   }
 
   /** What was read in one directory must not be continued in another, so a mount or an unmount makes the archiver begin anew. */
@@ -145,6 +155,7 @@ export class Archiver {
       log.warn("the storage ignores conditional writes; run only one archiver for this location");
     const replacement = new AbortController();
     const replaced = replacement.signal;
+    replaced.addEventListener("abort", () => this.#onReplaced());
     this.#archive = await this.#withRetry(() => archive.pinned(() => replacement.abort()), stop);
     while (!replaced.aborted) {
       const choice = await this.#chooseRange(stop, replaced);
@@ -156,6 +167,13 @@ export class Archiver {
         );
       await sleep(time, backoffMs.first, stop);
     }
+  }
+
+  /** The other directory may hold an intact archive, as from an earlier unmount, so no later check need find a fault. */
+  #onReplaced(): void {
+    this.#overview = emptyOverview;
+    this.#hasDroppedQueue = true;
+    this.#reportDamage([replacedText]);
   }
 
   #sessionOptionsOf(
@@ -185,6 +203,7 @@ export class Archiver {
         const fields = { range: number, timeline, "after-index": session.writer.tail.lastIndex };
         if (this.#session?.record.id !== id) this.#options.log.info("archiving", fields);
         this.#session = session;
+        this.#hasDroppedQueue = false;
       },
     };
   }

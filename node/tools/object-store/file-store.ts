@@ -232,7 +232,9 @@ async function* filesBelow(
 
 /** Inode numbers can have 64 bits. */
 async function identityOf(path: string): Promise<string | undefined> {
-  const found = await stat(path, { bigint: true }).catch(ignoreMissing).catch(throwStoreError);
+  const found = await stat(path, { bigint: true }).catch((error: unknown) =>
+    isCode(error, "ENOENT") || isCode(error, "ENOTDIR") ? undefined : throwStoreError(error),
+  );
   return found && `${found.dev}:${found.ino}`;
 }
 

@@ -1,9 +1,10 @@
 // The archive's volume comes and goes under a running archiver. A symbolic link stands in for the mount point.
 
 import assert from "node:assert/strict";
-import { mkdirSync, readdirSync, renameSync, symlinkSync } from "node:fs";
+import { mkdirSync, readdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { eventually } from "../../../../node/lib/testing/eventually.ts";
 import { freePort } from "../../../tools/ports.ts";
 import { mustRun, stopArchiver, untilArchived } from "../support.ts";
 import {
@@ -16,14 +17,16 @@ import {
   write,
 } from "./support.ts";
 
+function mountIn(dir: string, name: string): void {
+  mkdirSync(join(dir, name), { recursive: true });
+  symlinkSync(name, join(dir, "link"));
+  renameSync(join(dir, "link"), join(dir, "mount"));
+}
+
 for (const restarts of [false, true]) {
   test(`nothing that an archiver ${restarts ? "begins" : "writes"} without its volume gets into the archive`, async (t) => {
     const { dir, first, cluster } = await startEtcd(t);
-    const mount = (name: string) => {
-      mkdirSync(join(dir, name), { recursive: true });
-      symlinkSync(name, join(dir, "link"));
-      renameSync(join(dir, "link"), join(dir, "mount"));
-    };
+    const mount = (name: string) => mountIn(dir, name);
     const location = join(dir, "mount", "archive");
     const setup = { dir, first, cluster, location };
     const port = await freePort();
@@ -50,5 +53,32 @@ for (const restarts of [false, true]) {
     await mustRun(["archive", "status", location, "--check"]);
     await mustRun(["archive", "verify", location]);
     await expectRevision(t, setup, urlOf(first), unmounted);
+
+    // This time, the archiver finds an intact archive under the mount point.
+    const damageSeconds = await gaugeOf(port, "last_damage_timestamp_seconds");
+    mount("root");
+    await untilArchived([location], await write(urlOf(first), "again", "1"));
+    assert.ok((await gaugeOf(port, "last_damage_timestamp_seconds")) > damageSeconds);
   });
 }
+
+test("an archiver that cannot write under the mount point reports damage, and does not exit with 0", async (t) => {
+  const { dir, first } = await startEtcd(t);
+  mountIn(dir, "volume");
+  const [location, port] = [join(dir, "mount", "archive"), await freePort()];
+  const archiver = archiveBeside(t, first, location, [`--listen=127.0.0.1:${port}`]);
+  await untilArchived([location], 1);
+  mkdirSync(join(dir, "root"));
+  writeFileSync(join(dir, "root", "archive"), "a file, which stops even root");
+  mountIn(dir, "root");
+  await write(urlOf(first), "unmounted", "1");
+  await eventually(
+    "the archiver reports damage",
+    async () => (await gaugeOf(port, "last_damage_timestamp_seconds")) > 0,
+  );
+  assert.equal(await gaugeOf(port, "restorable"), 0);
+  archiver.child.kill("SIGTERM");
+  const { code, stdout, stderr } = await archiver.finished;
+  assert.equal(code, 1, stderr);
+  assert.match(JSON.parse(stdout).error, /^the remaining entries were not stored/);
+});
