@@ -274,6 +274,19 @@ describe("without encryption", { concurrency: true }, () => {
     assert.deepEqual(await uidsOf("ending", "pvc"), pvcs);
   });
 
+  test("one custom resource comes back from a revision at which its namespace was being deleted", async () => {
+    await kubectl("create", "namespace", "inside");
+    await create(widget("inside", "db"));
+    const uids = await uidsOf("inside", "widgets");
+    const deletion = await kubectl("delete", "--raw=/api/v1/namespaces/inside");
+    const target = Number(JSON.parse(deletion).metadata.resourceVersion);
+    await kubectl("wait", "--for=delete", "namespace/inside", "--timeout=2m");
+    await kubectl("create", "namespace", "inside");
+
+    await mustUndo(target, "--object=widget/db", "--namespace=inside");
+    assert.deepEqual(await uidsOf("inside", "widgets"), uids);
+  });
+
   test("a newer owner stays if it adopts an old object after the preview, or if that is not reverted", async () => {
     await kubectl("create", "namespace", "late");
     await harness.untilDefaults("late");

@@ -21,6 +21,7 @@ import {
   type Pair,
   type Pairs,
   type PresentInput,
+  readPairs,
   readSelection,
   rereadPresent,
   type SelectionInput,
@@ -79,7 +80,7 @@ async function readNeighbours(
   const isConcerned = (pair: Pair) => mayOwnPvcs(pair.id.path) || removalOf(pair, decisions) !== undefined;
   if (![...pairs.values()].some(isConcerned)) return undefined;
   const selector = { root, namespace, object: undefined };
-  return neighboursOf(selector, await readSelection(selector, input), input);
+  return neighboursOf(selector, await readPairs(selector, idOfNamespace(namespace), input), input);
 }
 
 function checkedAgainst(neighbours: Neighbours | undefined, decided: Decided): Decided {

@@ -51,14 +51,19 @@ export function nameOf(id: ObjectId): string {
 }
 
 export async function readSelection(selector: Selector, input: SelectionInput): Promise<Pairs> {
-  const { past, present, file, onProgress } = input;
   const id =
     selector.object === undefined
       ? idOfNamespace(selector.namespace)
       : idOfSelected(selector, resourceOf(selector, input));
   await checkSameCluster(selector, input);
-  await checkTarget(id, selector, past.reader);
-  await checkNamespace(selector, present);
+  await checkTarget(id, selector, input.past.reader);
+  await checkNamespace(selector, input.present);
+  return readPairs(selector, id, input);
+}
+
+/** Reads without the checks of `readSelection`. `id` is that of the named object, or of the Namespace. */
+export async function readPairs(selector: Selector, id: ObjectId, input: SelectionInput): Promise<Pairs> {
+  const { past, present, file, onProgress } = input;
   const objectsIn = (source: KeySource) => selectedObjects(source, selector, id);
   const pairs = new Map<string, Pair>();
   const add = (pair: Pair) => {
