@@ -34,6 +34,8 @@ const staleMsMax = 15_000;
 const electionMs = 2_500;
 
 export class Monitor {
+  /** The histories whose range began at an entry of a stale WAL. That passes while both end at the same index and term. */
+  readonly misanchored = new Set<History>();
   readonly #env: SimEnvironment;
   readonly #model: Model;
   readonly #deployment: Deployment;
@@ -185,6 +187,9 @@ export class Monitor {
     const history = this.#model.historyOf(id) as History;
     this.#noteArchived(history, lastIndex);
     this.#env.count(`etcd: range: ${reason}`);
+    const archived = this.#deployment.machines.filter(({ host }) => host?.process !== undefined);
+    if (archived.some((machine) => machine.isStale && !machine.isNoticeablyStale))
+      this.misanchored.add(history);
     if (this.#isUnknownSplit(history, members))
       this.#env.count("etcd: unknown member of a split restored cluster");
     else this.#failIfCovered(`${name} begins, with the reason "${reason}"`);
