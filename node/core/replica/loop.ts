@@ -164,7 +164,10 @@ export class ReplicaLoop implements Loop {
     this.renewals.onTick();
     this.proposer.expire();
     const priority = this.#options.leaderPriority();
-    if (this.isRunning) this.reports.onTick({ ...this.maintenance.onTick(), priority });
+    if (this.isRunning) {
+      const maintenanceReport = this.maintenance.onTick();
+      this.reports.onTick({ ...maintenanceReport, priority });
+    }
     // `isLeader` is still true if this tick has made the leader step down.
     const { matchIndexes } = this.raft;
     if (matchIndexes.length > 0) this.reports.replicatedIndex = Math.min(...matchIndexes);
