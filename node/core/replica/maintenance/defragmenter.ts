@@ -39,11 +39,11 @@ export class Defragmenter {
     const before = engine.size();
     const startedMs = clock.nowMs();
     this.isInProgress = true;
-    space.defragmentedBytes = before.sizeBytes;
+    space.onDefragmentationStarted(before.sizeBytes);
     logger.info("defragmenting", sizeFields(before));
     const end: DefragmentDone = (outcome) => {
       this.isInProgress = false;
-      space.defragmentedBytes = Infinity;
+      space.onDefragmentationEnded();
       this.endedAtMs = clock.nowMs();
       const tookMs = this.endedAtMs - startedMs;
       if (outcome.ok) {

@@ -154,8 +154,9 @@ function defragmentationStep(state: SpaceState): SpaceDecision["defragmentation"
   return (state.isCompacting ? state.write !== undefined : isNearlyFull(state)) ? "needed" : "wanted";
 }
 
-function isNearlyFull({ write, usedBytes, quotaBytes }: Measurement): boolean {
-  return write !== undefined || usedBytes >= quotaShares.nearlyFull * quotaBytes;
+/** True if a write is blocked, or the bytes that count against the quota have almost reached it. */
+export function isNearlyFull(now: Pick<Measurement, "write" | "usedBytes" | "quotaBytes">): boolean {
+  return now.write !== undefined || now.usedBytes >= quotaShares.nearlyFull * now.quotaBytes;
 }
 
 function isNear(now: Measurement): boolean {

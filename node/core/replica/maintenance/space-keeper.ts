@@ -68,20 +68,17 @@ export class SpaceKeeper {
   /** Decides about a write that adds `bytes`, and raises NOSPACE if that is the verdict. A waiting write asks again. */
   admit(bytes: number): Verdict {
     const { space, proposer } = this.#parts;
-    if (space.blocked !== undefined && space.fits(space.blocked.bytes)) space.blocked = undefined;
+    if (space.blocked !== undefined && space.fits(space.blocked.bytes)) space.unblock();
     if (space.fits(bytes)) return "fits";
-    const { clock, nodeId: memberID } = this.#options;
-    // The wait counts from the first blocked write, so clients that give up early and retry still lead to the alarm.
-    const sinceMs = space.blocked?.isWaiting ? space.blocked.sinceMs : clock.nowMs();
-    space.blocked = { bytes, sinceMs, isWaiting: true };
+    space.onWriteWaiting(bytes);
     const { write } = decideSpace(this.#measure());
-    if (write === "fits") space.blocked = undefined;
+    if (write === "fits") space.unblock();
     else if (write === "noSpace") {
-      space.blocked = { bytes, sinceMs: clock.nowMs(), isWaiting: false };
+      space.onWriteRejected(bytes);
       if (!this.#parts.applier.alarms.has(AlarmType.NOSPACE)) this.#logQuotaExceeded();
       // The response does not wait for the alarm. If raising it fails, the next write that does not fit tries again.
       proposer.propose(
-        { alarm: { action: AlarmAction.ACTIVATE, memberID, alarm: AlarmType.NOSPACE } },
+        { alarm: { action: AlarmAction.ACTIVATE, memberID: this.#options.nodeId, alarm: AlarmType.NOSPACE } },
         () => {},
       );
     }
@@ -105,7 +102,7 @@ export class SpaceKeeper {
     else if (blocked !== undefined) {
       // A rejected write keeps the alarm for a while, which would otherwise come and go with each retry of a large one.
       const isOld = this.#options.clock.nowMs() - blocked.sinceMs >= requestTimeoutMs(this.#options);
-      if (isOld || space.fits(blocked.bytes)) space.blocked = undefined;
+      if (isOld || space.fits(blocked.bytes)) space.unblock();
     }
     return this.isEnabled ? this.#advance() : "none";
   }
