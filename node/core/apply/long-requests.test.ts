@@ -309,7 +309,7 @@ test("a watcher gets each event of a long-running request once and in order, eve
     watch();
     return false;
   });
-  while (member.hub.syncStep());
+  while (!member.hub.syncStep());
   const seen = new Map<bigint, string[]>();
   for (let next = stream.next(); next !== undefined; next = stream.next()) {
     const list = seen.get(next.watchId) ?? [];

@@ -219,15 +219,15 @@ export class Store {
   }
 
   /**
-   * Counts one batch of keys, for ranges with a limit and for the key count metric. Returns false when there is nothing
-   * more to do now.
+   * Counts one batch of keys, for ranges with a limit and for the key count metric. Like `Job.step`, it returns true when
+   * there is nothing more to do now.
    */
   stepCounts(): boolean {
-    if (this.isInTransaction) return false;
+    if (this.isInTransaction) return true;
     const job = [this.#total, this.#counts].find(({ hasWork }) => hasWork);
     job?.countMore(this.#currentRevision);
     if ((this.#total.count ?? 0) > uncachedKeysMax) this.#counts.enable();
-    return this.#counts.hasWork || this.#total.hasWork;
+    return !this.#counts.hasWork && !this.#total.hasWork;
   }
 
   /**

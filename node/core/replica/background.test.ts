@@ -27,7 +27,7 @@ test("unsynced watchers are synced at most once per event loop iteration, howeve
     tick() {},
     syncStep() {
       steps++;
-      return true;
+      return false;
     },
   };
   const engine = new MemoryEngine();

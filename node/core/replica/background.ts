@@ -71,11 +71,11 @@ export class Background {
     this.#run("watchers", "awaited", () => this.#parts.hub.syncStep());
   }
 
-  /** Repeats `step` while it returns true, unless that is under way. Mostly there is nothing to do, which needs no job. */
+  /** Repeats `step` until it returns true, unless that is under way. Mostly there is nothing to do, which needs no job. */
   #run(name: "watchers" | "keys", pace: Pace, step: () => boolean): void {
-    if (this.#running.has(name) || !this.#parts.loop.isRunning || !step()) return;
+    if (this.#running.has(name) || !this.#parts.loop.isRunning || step()) return;
     this.#running.add(name);
-    const job = { oldestRevision: Infinity, step: () => !step() };
+    const job = { oldestRevision: Infinity, step };
     this.#parts.scheduler.run(job, { pace, waitsFirst: true }, () => this.#running.delete(name));
   }
 }

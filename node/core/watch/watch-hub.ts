@@ -182,13 +182,13 @@ export class WatchHub {
   }
 
   /**
-   * Does one bounded round of catching up, and returns whether there is work for another one. The driver calls it some
-   * time after onSyncWanted, and again as long as it returns true.
+   * Does one bounded round of catching up, and like `Job.step` returns true when there is nothing more to do now. The
+   * driver calls it some time after onSyncWanted, and again until it returns true.
    */
   syncStep(): boolean {
     this.#catchUp.runRound();
     this.#notifyConsumers();
-    return this.#catchUp.hasWork;
+    return !this.#catchUp.hasWork;
   }
 
   /** Sends the periodic progress responses that are due, and releases the compaction holds that have expired. */

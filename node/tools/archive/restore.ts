@@ -81,7 +81,7 @@ export function trialRestore(
     await replay.complete();
     job.workspace.onProgress("hashing the store");
     const { hash } = hashOf(store);
-    while (store.keyCount === undefined && store.stepCounts());
+    while (store.keyCount === undefined && !store.stepCounts());
     const totalKeys = must(store.keyCount, "a replay ends with a whole revision");
     const content = { hash, compactRevision: store.compactRevision, totalKeys, storageVersion };
     const loginProblem = loginCheck && (await loginProblemOf(replay.backend, loginCheck.login));

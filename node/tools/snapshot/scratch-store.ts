@@ -16,7 +16,7 @@ export function hashOfStore(memberPath: string): Promise<HashKv & { readonly key
     const span = { revision, compactRevision, isForCompaction: false };
     const job = new HashKvJob(new Overlay(engine), span);
     while (!job.step(sliceLimits));
-    while (store.keyCount === undefined && store.stepCounts());
+    while (store.keyCount === undefined && !store.stepCounts());
     return { ...job.result(), keyCount: must(store.keyCount, "a restored store ends with a whole revision") };
   });
 }

@@ -112,13 +112,13 @@ function assertQuickCount(store: Store, options: Partial<RangeRequest>, count: n
 test("a range with a limit gets its total key count without a full scan, even at an older revision or after many inserts", () => {
   const store = new Store(new Overlay(new MemoryEngine()));
   put(store, 0, 20_000);
-  while (store.stepCounts());
+  while (!store.stepCounts());
   assertQuickCount(store, { limit: 10 }, 20_000);
   const revision = store.currentRevision;
   remove(store, 5_000, 5_010);
   assertQuickCount(store, { countOnly: true }, 19_990);
   assertQuickCount(store, { key: utf8(name(500)), limit: 10, revision }, 19_500);
   put(store, 20_000, 30_000);
-  while (store.stepCounts());
+  while (!store.stepCounts());
   assertQuickCount(store, { limit: 10 }, 29_990);
 });

@@ -44,7 +44,7 @@ test("the key count is exact after writes, after a restart, and after a recount 
     change(store, live, random);
     store = new Store(overlay);
     if (store.keyCount === undefined) sliced++;
-    while (store.stepCounts()) change(store, live, random);
+    while (!store.stepCounts()) change(store, live, random);
     assert.equal(store.keyCount, live.size, `seed ${seed}`);
     overlay.delete("index_chunks", countKey);
     const unknown = new Store(overlay);

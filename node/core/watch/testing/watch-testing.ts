@@ -174,7 +174,7 @@ export function watchHarness(
       hub.compacted();
     },
     sync() {
-      for (let rounds = 0; hub.syncStep(); rounds++) assert(rounds < 100_000, "catching up ends");
+      for (let rounds = 0; !hub.syncStep(); rounds++) assert(rounds < 100_000, "catching up ends");
     },
   };
 }
