@@ -5,7 +5,7 @@
 // that is far from the previous one, and never relies on the package for the absence of a key. Without the package, a get
 // of a random key costs a member about 50% more CPU. No other thread may write while a read transaction begins.
 
-import { assert, must } from "../../lib/assert.ts";
+import { must } from "../../lib/assert.ts";
 import { type BackendReader, type Bucket, buckets, type Cursor, type KeyRange } from "../../lib/backend.ts";
 import { compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { Slab } from "../../lib/collections/slab.ts";
@@ -18,11 +18,12 @@ import { BucketTree } from "./pages/bucket-tree.ts";
 import { type Meta, readDataFile } from "./pages/data-file.ts";
 import { checkFile } from "./pages/file-check.ts";
 import { checkedValue, valueOfNode } from "./pages/node-value.ts";
-import { nodeBytesMax, type Page, pageBuffer } from "./pages/page.ts";
+import { nodeBytesMax, pageBuffer } from "./pages/page.ts";
 import { CheckedPages } from "./pages/page-check.ts";
 import { sparseBytesOf } from "./pages/sparse-pages.ts";
 import { TreeFile } from "./pages/tree.ts";
-import type { TreePath, TreeWalk } from "./pages/tree-walk.ts";
+import { type CursorErrors, TreeCursor } from "./pages/tree-cursor.ts";
+import type { TreePath } from "./pages/tree-walk.ts";
 
 const discardedPage = pageBuffer(1);
 
@@ -81,6 +82,10 @@ export class StoreReader implements BackendReader {
   readonly #trees = new Map<Bucket, BucketTree>();
   /** The trees that confirm a miss of the `lmdb` package. They reuse their buffers. */
   readonly #missTrees = new Map<Bucket, BucketTree>();
+  readonly #cursorErrors: CursorErrors = {
+    ofRecord: (bucket, page, node, problem) => fatalOfRecord(this.#file, bucket, page.key(node), problem),
+    ofRead: (error) => this.#readError(error),
+  };
   #transaction: ReadTransaction | undefined;
   /** The moving average of the records that `get` has returned from the bucket `key`. */
   #averageRecordBytes = 0;
@@ -211,9 +216,10 @@ export class StoreReader implements BackendReader {
   }
 
   #foundValue({ bucket, node }: BucketTree, path: TreePath | undefined): Uint8Array | undefined {
-    return path === undefined || node === undefined
-      ? undefined
-      : this.#valueAt(bucket, seedOf(bucket), path.leaf, node);
+    if (path === undefined || node === undefined) return undefined;
+    const value = valueOfNode(this.#treeFile, seedOf(bucket), path.leaf, node);
+    if (typeof value !== "string") return value;
+    throw fatalOfRecord(this.#file, bucket, path.leaf.key(node), value);
   }
 
   recordBytes(key: Uint8Array): number | undefined {
@@ -227,28 +233,13 @@ export class StoreReader implements BackendReader {
     }
   }
 
-  cursor(bucket: Bucket, { start, end, reverse, isTransient, isLazy }: KeyRange): Cursor {
+  cursor(bucket: Bucket, range: KeyRange): Cursor {
+    const { start, end, isTransient } = range;
     if (end !== undefined && compareBytes(start, end) >= 0) return emptyCursor;
     const tree =
       (isTransient === true ? undefined : this.#trees.get(bucket)) ??
       new BucketTree(this.#treeFile, bucket, { isTransient: true });
-    const seed = seedOf(bucket);
-    const hooks: TreeCursorHooks = {
-      isLazy: isLazy === true,
-      valueAt: (page, node) => this.#valueAt(bucket, seed, page, node),
-      fail: (error) => this.#readError(error),
-    };
-    try {
-      return new TreeCursor(tree.walk(start, end, reverse), hooks);
-    } catch (error) {
-      throw hooks.fail(error);
-    }
-  }
-
-  #valueAt(bucket: Bucket, seed: number, page: Page, node: number): Uint8Array {
-    const value = valueOfNode(this.#treeFile, seed, page, node);
-    if (typeof value !== "string") return value;
-    throw fatalOfRecord(this.#file, bucket, page.key(node), value);
+    return new TreeCursor(tree, range, this.#cursorErrors);
   }
 
   /** Converts the error of a read to a FatalError, and reports it. */
@@ -257,52 +248,6 @@ export class StoreReader implements BackendReader {
     this.#onFatal(fatal);
     return fatal;
   }
-}
-
-interface TreeCursorHooks {
-  readonly isLazy: boolean;
-  valueAt(page: Page, node: number): Uint8Array;
-  fail(error: unknown): FatalError;
-}
-
-class TreeCursor implements Cursor {
-  readonly #walk: TreeWalk;
-  readonly #hooks: TreeCursorHooks;
-  #key: Uint8Array = emptyBytes;
-  #value: Uint8Array | undefined = emptyBytes;
-
-  constructor(walk: TreeWalk, hooks: TreeCursorHooks) {
-    this.#walk = walk;
-    this.#hooks = hooks;
-  }
-
-  next(): boolean {
-    const walk = this.#walk;
-    assert(walk.isCurrent, "a cursor was used after its reader was renewed");
-    try {
-      if (!walk.next()) return false;
-      const { page, node } = walk;
-      this.#value = this.#hooks.isLazy ? undefined : this.#hooks.valueAt(page, node);
-      this.#key = page.key(node);
-      return true;
-    } catch (error) {
-      throw this.#hooks.fail(error);
-    }
-  }
-
-  get key(): Uint8Array {
-    return this.#key;
-  }
-
-  get value(): Uint8Array {
-    try {
-      return this.#value ?? this.#hooks.valueAt(this.#walk.page, this.#walk.node);
-    } catch (error) {
-      throw this.#hooks.fail(error);
-    }
-  }
-
-  close(): void {}
 }
 
 const emptyCursor: Cursor = {
