@@ -2,8 +2,6 @@
 // applied entry, and the storage and cluster versions, which may be too new for this program.
 
 import { downgradeCommand, isVersionTooNew } from "../core/membership/cluster-version.ts";
-import { decodeConfState } from "../core/replica/durable-state.ts";
-import { textOf } from "../lib/bytes.ts";
 import { FatalError } from "../lib/fatal.ts";
 import { highestDataVersion } from "../lib/version.ts";
 import { BoltError } from "../storage/bbolt/format.ts";
@@ -32,17 +30,8 @@ export function etcdStorePath(memberPath: string): string {
 export function readEtcdStore(path: string): EtcdStore {
   return withBolt(path, (reader) => {
     const contents = contentsOfBolt(reader);
-    const meta = contents.small("meta");
-    const confState = meta.get("confState");
-    const version = meta.get("storageVersion");
-    const clusterVersion = contents.small("cluster").get("clusterVersion");
-    return {
-      path,
-      ...summaryOf(contents),
-      confState: confState === undefined ? undefined : decodeConfState(textOf(confState)),
-      storageVersion: version === undefined ? undefined : textOf(version),
-      clusterVersion: clusterVersion === undefined ? undefined : textOf(clusterVersion),
-    };
+    const { confState, storageVersion, clusterVersion } = contents.metadata;
+    return { path, ...summaryOf(contents), confState, storageVersion, clusterVersion };
   });
 }
 

@@ -2,7 +2,6 @@
 
 import { decodeMember } from "../core/membership/member.ts";
 import { mainOf } from "../core/mvcc/revision.ts";
-import { counterOf, decodeConfState } from "../core/replica/durable-state.ts";
 import { textOf } from "../lib/bytes.ts";
 import { hexId } from "../lib/ids.ts";
 import type { ConfState } from "../wire/raft.ts";
@@ -35,21 +34,17 @@ export interface MemberFacts {
   readonly isLearner: boolean;
 }
 
-export function factsOf({ small, lastRecord }: StoreContents): StoreFacts {
-  const meta = small("meta");
-  const cluster = small("cluster");
-  const confState = readText(meta, "confState");
-  // A compaction makes older revisions unreadable as soon as it is scheduled.
-  const compacted = meta.get("scheduledCompactRev");
+export function factsOf({ small, metadata, lastRecord }: StoreContents): StoreFacts {
+  const { confState } = metadata;
   return {
-    appliedIndex: readCounter(meta, "consistent_index"),
-    appliedTerm: readCounter(meta, "term"),
+    appliedIndex: metadata.appliedIndex ?? null,
+    appliedTerm: metadata.appliedTerm ?? null,
     revision: lastRecord === undefined ? null : mainOf(lastRecord.key),
-    compactRevision: compacted === undefined ? null : mainOf(compacted),
-    storageVersion: readText(meta, "storageVersion"),
-    clusterVersion: readText(cluster, "clusterVersion"),
-    authEnabled: small("auth").get("authEnabled")?.[0] === 1,
-    confState: confState === null ? null : confStateFacts(decodeConfState(confState)),
+    compactRevision: metadata.compactRevision ?? null,
+    storageVersion: metadata.storageVersion ?? null,
+    clusterVersion: metadata.clusterVersion ?? null,
+    authEnabled: metadata.isAuthEnabled,
+    confState: confState === undefined ? null : confStateFacts(confState),
     members: [...small("members").values()].map((value) => {
       const { id, name, peerUrls, clientUrls, isLearner } = decodeMember(textOf(value));
       return { id: hexId(id), name, peerURLs: peerUrls, clientURLs: clientUrls, isLearner };
@@ -60,14 +55,4 @@ export function factsOf({ small, lastRecord }: StoreContents): StoreFacts {
 
 export function confStateFacts({ voters, learners }: ConfState): ConfStateFacts {
   return { voters: voters.map(hexId), learners: learners.map(hexId) };
-}
-
-function readText(records: ReadonlyMap<string, Uint8Array>, name: string): string | null {
-  const value = records.get(name);
-  return value === undefined ? null : textOf(value);
-}
-
-function readCounter(records: ReadonlyMap<string, Uint8Array>, name: string): number | null {
-  const value = records.get(name);
-  return value === undefined ? null : counterOf(value);
 }

@@ -2,12 +2,12 @@
 
 import { isTombstoneKey, mainOf } from "../core/mvcc/revision.ts";
 import { completeRecords } from "../core/mvcc/unfinished.ts";
-import { counterOf } from "../core/replica/durable-state.ts";
 import type { BackendReader, Bucket } from "../lib/backend.ts";
 import { emptyBytes, textOf } from "../lib/bytes.ts";
 import { updateCrc32c } from "../lib/crc32c.ts";
 import type { BoltReader, BoltRecord } from "../storage/bbolt/reader.ts";
 import { decodeKeyValue } from "../wire/hot-kv.ts";
+import { StoreMetadata } from "./store-metadata.ts";
 
 /** The facts about a store that are compared with the WAL. They are plain JSON, so a child process can return them. */
 export interface StoreSummary {
@@ -33,16 +33,16 @@ export interface LastChange {
 export interface StoreContents {
   /** Returns the records of a bucket by name. All of them are held in memory, so this is only for small buckets. */
   readonly small: (bucket: Bucket) => ReadonlyMap<string, Uint8Array>;
+  readonly metadata: StoreMetadata;
   /** The last record of the `key` bucket. */
   readonly lastRecord: BoltRecord | undefined;
 }
 
 /** Reads the contents that a summary needs from a bbolt file. Throws BoltError. */
 export function contentsOfBolt(reader: BoltReader): StoreContents {
-  return {
-    small: (bucket) => new Map([...reader.records(bucket)].map(({ key, value }) => [textOf(key), value])),
-    lastRecord: reader.lastRecord("key"),
-  };
+  const small = (bucket: Bucket): ReadonlyMap<string, Uint8Array> =>
+    new Map([...reader.records(bucket)].map(({ key, value }) => [textOf(key), value]));
+  return contentsOf(small, reader.lastRecord("key"));
 }
 
 export function contentsOfBackend(reader: BackendReader): StoreContents {
@@ -56,21 +56,21 @@ export function contentsOfBackend(reader: BackendReader): StoreContents {
   const last = reader.cursor("key", { ...completeRecords(reader), reverse: true });
   const lastRecord = last.next() ? { key: last.key, value: last.value } : undefined;
   last.close();
-  return { small, lastRecord };
+  return contentsOf(small, lastRecord);
+}
+
+function contentsOf(small: StoreContents["small"], lastRecord: BoltRecord | undefined): StoreContents {
+  return { small, metadata: new StoreMetadata((bucket, name) => small(bucket).get(name)), lastRecord };
 }
 
 /** Throws an Error for a record that cannot be decoded. */
-export function summaryOf({ small, lastRecord }: StoreContents): StoreSummary {
-  const meta = small("meta");
-  const index = meta.get("consistent_index");
-  const term = meta.get("term");
-  const compacted = meta.get("scheduledCompactRev");
+export function summaryOf({ small, metadata, lastRecord }: StoreContents): StoreSummary {
   return {
-    index: index === undefined ? 0 : counterOf(index),
-    term: term === undefined ? undefined : counterOf(term),
+    index: metadata.appliedIndex ?? 0,
+    term: metadata.appliedTerm,
     memberIds: [...small("members").keys()],
-    lastChange: lastChangeOf(lastRecord, compacted === undefined ? 0 : mainOf(compacted)),
-    mayRejectPuts: small("auth").get("authEnabled")?.[0] === 1 || small("alarm").size > 0,
+    lastChange: lastChangeOf(lastRecord, metadata.compactRevision ?? 0),
+    mayRejectPuts: metadata.isAuthEnabled || small("alarm").size > 0,
   };
 }
 

@@ -7,6 +7,7 @@ import type { Backend } from "../../lib/backend.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
 import { leaseId, noLease } from "../../lib/ids.ts";
 import type { Metrics } from "../../lib/metrics.ts";
+import { metaKeys } from "../../lib/store-keys.ts";
 import type { DataVersion } from "../../lib/version.ts";
 import type { EntryHead } from "../../wire/hot-entry.ts";
 import {
@@ -88,7 +89,7 @@ export interface CheckedParts {
   forAlarms(txn: TxnRequest): TxnRequest;
 }
 
-const storageVersionKey = utf8("storageVersion");
+const storageVersionKey = utf8(metaKeys.storageVersion);
 const implicitStorageVersion = "3.5.0";
 /** The first etcd release that persists its storage version and lease checkpoints. */
 const firstStorageVersion: ClusterVersion = { major: 3, minor: 6 };

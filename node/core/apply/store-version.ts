@@ -4,10 +4,11 @@
 import type { Backend } from "../../lib/backend.ts";
 import { emptyBytes, textOf, utf8 } from "../../lib/bytes.ts";
 import { FatalError } from "../../lib/fatal.ts";
+import { clusterKeys } from "../../lib/store-keys.ts";
 import { highestDataVersion } from "../../lib/version.ts";
 import { downgradeCommand, isVersionTooNew } from "../membership/cluster-version.ts";
 
-const clusterVersionKey = utf8("clusterVersion");
+const clusterVersionKey = utf8(clusterKeys.version);
 
 /** Throws FatalError UNKNOWN_ENTRY with the reason if this version cannot serve the store. Changes nothing. */
 export function checkStoreVersion(backend: Pick<Backend, "get">): void {

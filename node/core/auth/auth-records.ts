@@ -4,12 +4,13 @@ import type { Backend } from "../../lib/backend.ts";
 import { emptyBytes, utf8 } from "../../lib/bytes.ts";
 import { sortKeyOf } from "../../lib/collections/sort-key.ts";
 import { etcdRecordsOf, getByName, type NamedBucket, setByName } from "../../lib/named-records.ts";
+import { authKeys } from "../../lib/store-keys.ts";
 import { bytesOfString, stringOfBytes } from "../../lib/text/go-string.ts";
 import { codecs } from "../../wire/codecs.ts";
 import type { Permission, Role, User } from "../../wire/rpc.ts";
 
-const enabledKey = utf8("authEnabled");
-const revisionKey = utf8("authRevision");
+const enabledKey = utf8(authKeys.enabled);
+const revisionKey = utf8(authKeys.revision);
 
 export class AuthRecords {
   readonly #backend: Backend;

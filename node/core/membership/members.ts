@@ -5,12 +5,13 @@ import { assert } from "../../lib/assert.ts";
 import type { Backend } from "../../lib/backend.ts";
 import { emptyBytes, textOf, utf8 } from "../../lib/bytes.ts";
 import { hexId, type NodeId, nodeId } from "../../lib/ids.ts";
+import { clusterKeys } from "../../lib/store-keys.ts";
 import { type Downgrade, isDowngrade, parseVersion, versionOf } from "./cluster-version.ts";
 import { decodeDowngrade, encodeDowngrade } from "./downgrade-record.ts";
 import { decodeMember, encodeMember, type Member, type MemberAttributes } from "./member.ts";
 
-const clusterVersionKey = utf8("clusterVersion");
-const downgradeKey = utf8("downgrade");
+const clusterVersionKey = utf8(clusterKeys.version);
+const downgradeKey = utf8(clusterKeys.downgrade);
 const removedValue = utf8("removed");
 
 export class Members {

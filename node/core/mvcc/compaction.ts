@@ -8,14 +8,15 @@ import { assert } from "../../lib/assert.ts";
 import type { Backend, BackendReader, UpcomingRecords } from "../../lib/backend.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import type { SliceLimits } from "../../lib/job.ts";
+import { metaKeys } from "../../lib/store-keys.ts";
 import { type HashKv, HashKvJob } from "./hash-kv.ts";
 import type { KeyIndex } from "./index/key-index.ts";
 import type { Pins } from "./pins.ts";
 import { assertRecordKey, mainOf, type Revision, revisionValue } from "./revision.ts";
 import { type RemovalLimit, Sweep } from "./sweep.ts";
 
-const scheduledKey = utf8("scheduledCompactRev");
-const finishedKey = utf8("finishedCompactRev");
+const scheduledKey = utf8(metaKeys.scheduledCompaction);
+const finishedKey = utf8(metaKeys.finishedCompaction);
 
 /** The compact revision before the first compaction. */
 const neverCompacted: Revision = -1;

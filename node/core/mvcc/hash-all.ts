@@ -9,10 +9,11 @@ import { type Backend, type Bucket, etcdBucketsByName } from "../../lib/backend.
 import { emptyBytes, equalBytes, utf8 } from "../../lib/bytes.ts";
 import { joinCrc32c, updateCrc32c } from "../../lib/crc32c.ts";
 import type { Job, SliceLimits } from "../../lib/job.ts";
+import { metaKeys } from "../../lib/store-keys.ts";
 import { mainOf, type Revision, recordKey, subOf } from "./revision.ts";
 import { SmallBucketScan } from "./small-buckets.ts";
 
-const skippedMetaKeys = ["consistent_index", "term", "storageVersion"].map(utf8);
+const skippedMetaKeys = [metaKeys.appliedIndex, metaKeys.appliedTerm, metaKeys.storageVersion].map(utf8);
 
 /** The checksum of one bucket, and the number of bytes that it covers. */
 class BucketChecksum {

@@ -5,6 +5,7 @@
 import type { Backend } from "../../lib/backend.ts";
 import { emptyBytes, utf8 } from "../../lib/bytes.ts";
 import { type LeaseId, noLease } from "../../lib/ids.ts";
+import { metaKeys } from "../../lib/store-keys.ts";
 import { KeyValueScan } from "../../wire/hot-kv.ts";
 import { headOf, KeyIndex } from "./index/key-index.ts";
 import type { Version } from "./index/version.ts";
@@ -92,7 +93,7 @@ export function writeBump(backend: Backend, from: Revision, amount: number): Rev
   const revision = from + amount;
   if (revision >= revisionMax) throw new Error(`revision ${from} + ${amount} is above 2^53`);
   backend.put("key", recordKey(revision, 0, false), emptyBytes);
-  backend.put("meta", utf8("scheduledCompactRev"), revisionValue(revision));
+  backend.put("meta", utf8(metaKeys.scheduledCompaction), revisionValue(revision));
   return revision;
 }
 

@@ -5,12 +5,13 @@
 import type { Backend } from "../../lib/backend.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
 import { type NodeId, nodeId } from "../../lib/ids.ts";
+import { metaKeys } from "../../lib/store-keys.ts";
 import type { ConfState } from "../../wire/raft.ts";
 import { parseLossless } from "../membership/member.ts";
 
-const appliedIndexKey = utf8("consistent_index");
-const termKey = utf8("term");
-const confStateKey = utf8("confState");
+const appliedIndexKey = utf8(metaKeys.appliedIndex);
+const termKey = utf8(metaKeys.appliedTerm);
+const confStateKey = utf8(metaKeys.confState);
 
 export interface DurableState {
   readonly index: number;

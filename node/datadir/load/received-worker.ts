@@ -7,6 +7,7 @@ import { type DurableState, writeDurableState } from "../../core/replica/durable
 import { must } from "../../lib/assert.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { FatalError, type FatalReason } from "../../lib/fatal.ts";
+import { metaKeys } from "../../lib/store-keys.ts";
 import { BoltReader } from "../../storage/bbolt/reader.ts";
 import { StoredSnapshot } from "../../storage/bbolt/snapshot-file.ts";
 import { checkFreeSpace } from "../../storage/free-space.ts";
@@ -49,7 +50,11 @@ async function build(): Promise<void> {
       complete(backend) {
         writeDurableState(backend, state);
         if (store.storageVersion === undefined && hasStorageVersion(store.clusterVersion))
-          backend.put("meta", utf8("storageVersion"), utf8(dataVersionOf(store.clusterVersion, undefined)));
+          backend.put(
+            "meta",
+            utf8(metaKeys.storageVersion),
+            utf8(dataVersionOf(store.clusterVersion, undefined)),
+          );
       },
     });
   } finally {

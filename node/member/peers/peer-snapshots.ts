@@ -13,10 +13,11 @@ import type { ServingReplica } from "../../core/replica/replica.ts";
 import type { SnapshotSource } from "../../core/replica/snapshot/snapshot-source.ts";
 import { checkReceivedStore } from "../../datadir/etcd-store.ts";
 import { buildReceivedStore } from "../../datadir/load/received-store.ts";
+import { StoreMetadata } from "../../datadir/store-metadata.ts";
 import { checkV2Snapshot, type V2Policy } from "../../datadir/v2-content.ts";
 import { must } from "../../lib/assert.ts";
-import type { BackendReader, Bucket, StoreGeneration } from "../../lib/backend.ts";
-import { textOf, utf8 } from "../../lib/bytes.ts";
+import type { BackendReader, StoreGeneration } from "../../lib/backend.ts";
+import { utf8 } from "../../lib/bytes.ts";
 import { failpoints } from "../../lib/failpoints.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import type { Metrics } from "../../lib/metrics.ts";
@@ -294,15 +295,12 @@ function contentOf(file: SnapshotFile): Pick<OutgoingSnapshot, "sizeBytes" | "by
 }
 
 function storeMetadataOf(reader: BackendReader): Parameters<typeof checkReceivedStore>[0] {
-  const textAt = (bucket: Bucket, name: string): string | undefined => {
-    const value = reader.get(bucket, utf8(name));
-    return value === undefined ? undefined : textOf(value);
-  };
+  const metadata = StoreMetadata.of(reader);
   return {
     path: "the leader's snapshot",
     index: readDurableState(reader)?.index ?? 0,
-    storageVersion: textAt("meta", "storageVersion"),
-    clusterVersion: textAt("cluster", "clusterVersion"),
+    storageVersion: metadata.storageVersion,
+    clusterVersion: metadata.clusterVersion,
   };
 }
 

@@ -3,6 +3,7 @@
 import { buckets } from "../../lib/backend.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { ArenaReader } from "../../lib/collections/arena.ts";
+import { metaKeys } from "../../lib/store-keys.ts";
 
 /** The steps in the order of one compaction, named as in etcd's failpoints. */
 const compactionStepNames = ["CommitScheduledCompact", "CommitBatch", "SetFinishedCompact"] as const;
@@ -10,8 +11,8 @@ export type CompactionStep = (typeof compactionStepNames)[number];
 
 const keyBucket = buckets.indexOf("key");
 const metaBucket = buckets.indexOf("meta");
-const scheduledKey = Buffer.from(utf8("scheduledCompactRev"));
-const finishedKey = Buffer.from(utf8("finishedCompactRev"));
+const scheduledKey = Buffer.from(utf8(metaKeys.scheduledCompaction));
+const finishedKey = Buffer.from(utf8(metaKeys.finishedCompaction));
 
 export function compactionSteps(arena: Uint8Array): readonly CompactionStep[] {
   const found = new Set<CompactionStep>();

@@ -8,10 +8,12 @@ import { completeRecords } from "../../core/mvcc/unfinished.ts";
 import { checkDataDir } from "../../datadir/check-data-dir.ts";
 import { readStore } from "../../datadir/read-store.ts";
 import { findMismatch } from "../../datadir/store-match.ts";
+import { StoreMetadata } from "../../datadir/store-metadata.ts";
 import { type BackendReader, type Bucket, etcdBucketsByName } from "../../lib/backend.ts";
-import { compareBytes, emptyBytes, textOf, utf8 } from "../../lib/bytes.ts";
+import { compareBytes, emptyBytes, utf8 } from "../../lib/bytes.ts";
 import type { Logger } from "../../lib/log.ts";
 import { etcdRecordsOf } from "../../lib/named-records.ts";
+import { metaKeys } from "../../lib/store-keys.ts";
 import { BoltWriter, metaPagesBytes } from "../../storage/bbolt/writer.ts";
 import { dataDirPaths, lockForReading } from "../../storage/data-dir.ts";
 import { type Disk, type DiskFile, ensureDir, nodeDisk } from "../../storage/disk.ts";
@@ -133,12 +135,9 @@ export function writeBuckets(reader: BackendReader, file: DiskFile): number {
 
 /** Returns a bucket's records in key order. The storage version is recomputed from the cluster version. */
 function* recordsOf(reader: BackendReader, bucket: Bucket): Generator<readonly [Uint8Array, Uint8Array]> {
-  const versionKey = utf8("storageVersion");
-  const [clusterVersion, stored] = [
-    reader.get("cluster", utf8("clusterVersion")),
-    reader.get("meta", versionKey),
-  ];
-  const storageVersion = dataVersionOf(clusterVersion && textOf(clusterVersion), stored && textOf(stored));
+  const versionKey = utf8(metaKeys.storageVersion);
+  const metadata = StoreMetadata.of(reader);
+  const storageVersion = dataVersionOf(metadata.clusterVersion, metadata.storageVersion);
   let isVersionDue = bucket === "meta";
   const cursor = reader.cursor(bucket, bucket === "key" ? completeRecords(reader) : { start: emptyBytes });
   while (cursor.next()) {

@@ -5,6 +5,7 @@ import { keyOfRecord } from "../../core/mvcc/records.ts";
 import { isTombstoneKey, mainOf, type Revision, recordKeyBytes } from "../../core/mvcc/revision.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { updateCrc32c } from "../../lib/crc32c.ts";
+import { metaKeys } from "../../lib/store-keys.ts";
 import { BoltReader, type ByteSource } from "../../storage/bbolt/reader.ts";
 import { formatRecord, type OutputFormat } from "./snapshot-status.ts";
 
@@ -63,7 +64,7 @@ function compactRevisionOf(reader: BoltReader): Revision {
   let compacted = -1;
   for (const { key, value } of reader.records("meta")) {
     const name = latin1(key);
-    if (name === "scheduledCompactRev" || name === "finishedCompactRev") {
+    if (name === metaKeys.scheduledCompaction || name === metaKeys.finishedCompaction) {
       compacted = Math.max(compacted, mainOf(value));
     }
   }

@@ -24,6 +24,7 @@ import { textOf, utf8 } from "../../lib/bytes.ts";
 import type { NodeId } from "../../lib/ids.ts";
 import type { Logger } from "../../lib/log.ts";
 import { sha1 } from "../../lib/sha1.ts";
+import { clusterKeys, metaKeys } from "../../lib/store-keys.ts";
 import { highestDataVersion } from "../../lib/version.ts";
 import { BoltReader } from "../../storage/bbolt/reader.ts";
 import type { StoredSnapshot } from "../../storage/bbolt/snapshot-file.ts";
@@ -75,7 +76,7 @@ export const lostAndFoundName = "lost+found";
 const firstTerm = 1;
 /** These buckets and keys are not copied, because the restore writes new values for the new cluster. */
 const replacedBuckets: readonly Bucket[] = ["members", "members_removed"];
-const replacedMetaKeys = ["consistent_index", "term", "confState", storedOriginKey];
+const replacedMetaKeys = [metaKeys.appliedIndex, metaKeys.appliedTerm, metaKeys.confState, storedOriginKey];
 
 export interface NewCluster {
   readonly id: bigint;
@@ -192,7 +193,7 @@ function checkContent(reader: BoltReader): void {
     if (!reader.bucketNames.includes(bucket))
       throw new Error(`not a snapshot of etcd: no bucket "${bucket}"`);
   }
-  const version = textAt(reader, "meta", "storageVersion");
+  const version = textAt(reader, "meta", metaKeys.storageVersion);
   if (isVersionTooNew(version)) {
     throw new Error(
       `the snapshot has storage version ${version}, but this version reads only up to ${highestDataVersion}`,
@@ -247,8 +248,8 @@ async function buildStore(
   const isCopied = (bucket: Bucket, name: string): boolean =>
     !replacedBuckets.includes(bucket) && !(bucket === "meta" && replacedMetaKeys.includes(name));
   const dataVersion = dataVersionOf(
-    textAt(reader, "cluster", "clusterVersion"),
-    textAt(reader, "meta", "storageVersion"),
+    textAt(reader, "cluster", clusterKeys.version),
+    textAt(reader, "meta", metaKeys.storageVersion),
   );
   const { rootPassword, log } = options;
   const rootHash = rootPassword === undefined ? undefined : await hashRootPassword(rootPassword);
@@ -265,7 +266,7 @@ async function buildStore(
         }
         const members = new Members(backend);
         for (const member of cluster.members) members.add(member);
-        backend.put("meta", utf8("storageVersion"), utf8(dataVersion));
+        backend.put("meta", utf8(metaKeys.storageVersion), utf8(dataVersion));
         writeDurableState(backend, firstStateOf(cluster));
       },
     }),

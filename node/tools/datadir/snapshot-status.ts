@@ -4,6 +4,7 @@ import { keyOfRecord } from "../../core/mvcc/records.ts";
 import { isTombstoneKey, mainOf, recordKeyBytes } from "../../core/mvcc/revision.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
 import { updateCrc32c } from "../../lib/crc32c.ts";
+import { metaKeys } from "../../lib/store-keys.ts";
 import { humanBytes } from "../../lib/text/human-bytes.ts";
 import { plainLine } from "../../lib/text/plain-text.ts";
 import { BoltReader, type ByteSource } from "../../storage/bbolt/reader.ts";
@@ -40,7 +41,7 @@ export function snapshotStatus(file: ByteSource): SnapshotStatus {
     hash = updateCrc32c(hash, utf8(bucket));
     for (const { key, value } of reader.records(bucket)) {
       hash = updateCrc32c(updateCrc32c(hash, key), value);
-      if (bucket === "meta" && textOf(key) === "storageVersion") version = textOf(value);
+      if (bucket === "meta" && textOf(key) === metaKeys.storageVersion) version = textOf(value);
       if (bucket !== "key") continue;
       if (key.length < recordKeyBytes) throw new Error(`cannot parse revision key: [${key.join(" ")}]`);
       revision = mainOf(key);

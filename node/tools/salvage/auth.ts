@@ -4,6 +4,7 @@ import { AuthRecords } from "../../core/auth/auth-records.ts";
 import { root } from "../../core/auth/requester.ts";
 import type { Backend } from "../../lib/backend.ts";
 import { emptyBytes, utf8 } from "../../lib/bytes.ts";
+import { authKeys } from "../../lib/store-keys.ts";
 import type { RecordTable } from "./record-table.ts";
 
 /** Enables authentication if `mayBeEnabled`. If it is enabled, creates a lost root user, whose password nothing matches. */
@@ -23,6 +24,6 @@ export function lacksRootPassword(backend: Backend): boolean {
 
 /** True if authentication may have been enabled, and its record is lost. It cannot be enabled without a root user. */
 export function isAuthRecordLost(table: RecordTable): boolean {
-  if (table.isComplete("auth") || table.get("auth", utf8("authEnabled")) !== undefined) return false;
+  if (table.isComplete("auth") || table.get("auth", utf8(authKeys.enabled)) !== undefined) return false;
   return !table.isComplete("authUsers") || table.get("authUsers", utf8(root)) !== undefined;
 }

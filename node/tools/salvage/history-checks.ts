@@ -4,9 +4,9 @@ import { mainOf } from "../../core/mvcc/revision.ts";
 import { emptyConfState } from "../../core/raft/conf-state.ts";
 import { checkTakeover } from "../../datadir/etcd-store.ts";
 import { findMismatch } from "../../datadir/store-match.ts";
+import { StoreMetadata } from "../../datadir/store-metadata.ts";
 import { contentsOfBackend, summaryOf } from "../../datadir/store-summary.ts";
-import type { Bucket } from "../../lib/backend.ts";
-import { emptyBytes, equalBytes, textOf, utf8 } from "../../lib/bytes.ts";
+import { emptyBytes, equalBytes } from "../../lib/bytes.ts";
 import { nodeDisk } from "../../storage/disk.ts";
 import { readWal } from "../../storage/wal/read.ts";
 import { KeyValueScan } from "../../wire/hot-kv.ts";
@@ -30,12 +30,8 @@ export class HistoryError extends Error {
 
 /** Throws FatalError if the store is of a newer etcd than this version knows. */
 export function checkVersion({ state, table }: Scanned): void {
-  const textAt = (bucket: Bucket, key: string) => textOf(table.get(bucket, utf8(key)) ?? emptyBytes);
-  checkTakeover({
-    path: state.name,
-    storageVersion: textAt("meta", "storageVersion"),
-    clusterVersion: textAt("cluster", "clusterVersion"),
-  });
+  const { storageVersion, clusterVersion } = StoreMetadata.of(table);
+  checkTakeover({ path: state.name, storageVersion, clusterVersion });
 }
 
 /** Checks that the loaded base is the result of the WAL up to its index, by the rules of a member's start. */

@@ -3,9 +3,8 @@
 // positions, and reads their values from the file.
 
 import { mainOf } from "../../core/mvcc/revision.ts";
-import { counterOf } from "../../core/replica/durable-state.ts";
+import { StoreMetadata } from "../../datadir/store-metadata.ts";
 import type { Bucket } from "../../lib/backend.ts";
-import { utf8 } from "../../lib/bytes.ts";
 import { ScratchTables } from "./scratch-tables.ts";
 
 export const ranks = {
@@ -52,19 +51,16 @@ export class RecordTable {
 
   /** The index of the last applied entry; undefined if it is lost, or if the store was still being built. */
   get index(): number | undefined {
-    const index = this.get("meta", utf8("consistent_index"));
-    return index && counterOf(index);
+    return StoreMetadata.of(this).appliedIndex;
   }
 
   /** Records up to this revision may have been removed. Infinity if it is unknown. */
   get compactRevision(): number {
-    const revision = this.get("meta", utf8("scheduledCompactRev"));
-    if (revision !== undefined) return mainOf(revision);
-    return this.isComplete("meta") ? 0 : Infinity;
+    return StoreMetadata.of(this).compactRevision ?? (this.isComplete("meta") ? 0 : Infinity);
   }
 
   get isAuthEnabled(): boolean {
-    return this.get("auth", utf8("authEnabled"))?.[0] === 1;
+    return StoreMetadata.of(this).isAuthEnabled;
   }
 
   /** True if authentication or an alarm may have rejected a valid write. */

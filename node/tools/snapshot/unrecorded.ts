@@ -3,7 +3,6 @@
 
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { mainOf } from "../../core/mvcc/revision.ts";
 import { contentsOfBolt, summaryOf } from "../../datadir/store-summary.ts";
 import type { Logger } from "../../lib/log.ts";
 import { buildVersion } from "../../lib/version.ts";
@@ -117,11 +116,11 @@ function contentOf({ file }: OpenedSnapshot) {
   const { index, memberIds: members } = summaryOf(contents);
   const { revision, totalKey: totalKeys } = snapshotStatus(file);
   // A compaction may have removed the record of the last revision.
-  const compacted = contents.small("meta").get("scheduledCompactRev");
+  const compacted = contents.metadata.compactRevision ?? 0;
   return {
     members,
     index,
     totalKeys,
-    revision: Math.max(1, revision, compacted === undefined ? 0 : mainOf(compacted)),
+    revision: Math.max(1, revision, compacted),
   };
 }

@@ -10,7 +10,6 @@ import { Overlay } from "../../core/mvcc/overlay/overlay.ts";
 import { contentsOfBolt, summaryOf } from "../../datadir/store-summary.ts";
 import { withStore } from "../../datadir/stored-state.ts";
 import { KeyError } from "../../lib/age.ts";
-import { emptyBytes, textOf } from "../../lib/bytes.ts";
 import type { Logger } from "../../lib/log.ts";
 import { BoltReader } from "../../storage/bbolt/reader.ts";
 import { dataDirPaths } from "../../storage/data-dir.ts";
@@ -158,7 +157,7 @@ async function restoredContent(
     const { hash, hashRevision, compactRevision, keyCount } = await hashOfStore(dataDirPaths(dataDir).member);
     return await withSnapshot({ path: file, scratchDir: dataDir, identities }, (snapshot) => {
       const contents = contentsOfBolt(new BoltReader(snapshot.file));
-      const storageVersion = textOf(contents.small("meta").get("storageVersion") ?? emptyBytes);
+      const storageVersion = contents.metadata.storageVersion ?? "";
       const { index, memberIds } = summaryOf(contents);
       return {
         content: { revision: hashRevision, compactRevision, hash, totalKeys: keyCount, storageVersion },

@@ -8,6 +8,7 @@ import { type Backend, type BackendReader, type Bucket, smallBucketsByName } fro
 import { emptyBytes, textOf, utf8 } from "../../../lib/bytes.ts";
 import { Arena } from "../../../lib/collections/arena.ts";
 import type { Job, SliceLimits } from "../../../lib/job.ts";
+import { metaKeys } from "../../../lib/store-keys.ts";
 import { dataVersionOf, hasStorageVersion } from "../../membership/cluster-version.ts";
 import { type Revision, recordKey } from "../../mvcc/revision.ts";
 import { SmallBucketScan } from "../../mvcc/small-buckets.ts";
@@ -68,8 +69,8 @@ function metaOf(reader: BackendReader, state: AppliedState): readonly (readonly 
   while (cursor.next()) records.set(textOf(cursor.key), cursor.value);
   cursor.close();
   if (hasStorageVersion(state.clusterVersion)) {
-    const stored = textOf(records.get("storageVersion") ?? emptyBytes);
-    records.set("storageVersion", utf8(dataVersionOf(state.clusterVersion, stored)));
+    const stored = textOf(records.get(metaKeys.storageVersion) ?? emptyBytes);
+    records.set(metaKeys.storageVersion, utf8(dataVersionOf(state.clusterVersion, stored)));
   }
   writeDurableState({ put: (_bucket, key, value) => void records.set(textOf(key), value) }, state);
   return [...records].sort(([a], [b]) => (a < b ? -1 : 1));

@@ -4,6 +4,7 @@ import { mainOf } from "../../../core/mvcc/revision.ts";
 import { counterOf } from "../../../core/replica/durable-state.ts";
 import type { Bucket } from "../../../lib/backend.ts";
 import { compareBytes, equalBytes, textOf } from "../../../lib/bytes.ts";
+import { metaKeys } from "../../../lib/store-keys.ts";
 import { bucketHeaderBytes } from "../../../storage/bbolt/format.ts";
 import type { BoltRecord } from "../../../storage/bbolt/reader.ts";
 import { type BoltFile, childrenOf, depthMax, elementsOf } from "./file.ts";
@@ -34,14 +35,14 @@ export function readBucketList(file: BoltFile, number: number): BucketList | und
     const value = meta.get(name);
     return value && decode(value);
   };
-  const index = decoded("consistent_index", counterOf);
+  const index = decoded(metaKeys.appliedIndex, counterOf);
   if (index === undefined || index === 0) return undefined;
   return {
     number,
     index,
-    term: decoded("term", counterOf),
-    scheduledCompaction: decoded("scheduledCompactRev", mainOf) ?? 0,
-    finishedCompaction: decoded("finishedCompactRev", mainOf) ?? 0,
+    term: decoded(metaKeys.appliedTerm, counterOf),
+    scheduledCompaction: decoded(metaKeys.scheduledCompaction, mainOf) ?? 0,
+    finishedCompaction: decoded(metaKeys.finishedCompaction, mainOf) ?? 0,
     headers,
   };
 }

@@ -11,6 +11,7 @@ import { counterOf, decodeConfState } from "../../../core/replica/durable-state.
 import type { Bucket } from "../../../lib/backend.ts";
 import { equalBytes, textOf } from "../../../lib/bytes.ts";
 import { hexId } from "../../../lib/ids.ts";
+import { authKeys, clusterKeys, metaKeys } from "../../../lib/store-keys.ts";
 import type { BoltRecord } from "../../../storage/bbolt/reader.ts";
 import { codecs } from "../../../wire/codecs.ts";
 import { decodeKeyValue, keyValueSize } from "../../../wire/hot-kv.ts";
@@ -30,16 +31,16 @@ const keyValueTags = [0x0a, 0x10, 0x18, 0x20, 0x2a, 0x30];
 type Check = (value: Uint8Array, key: Uint8Array) => unknown;
 const isVersion: Check = (value) => versionOf(textOf(value));
 const checksByKey: Readonly<Record<string, Check>> = {
-  consistent_index: counterOf,
-  term: counterOf,
-  confState: (value) => decodeConfState(textOf(value)),
-  scheduledCompactRev: checkRecordKey,
-  finishedCompactRev: checkRecordKey,
-  storageVersion: isVersion,
-  clusterVersion: isVersion,
-  downgrade: (value) => decodeDowngrade(textOf(value)),
-  authEnabled: (value) => value.length === 1 && (value[0] as number) <= 1,
-  authRevision: counterOf,
+  [metaKeys.appliedIndex]: counterOf,
+  [metaKeys.appliedTerm]: counterOf,
+  [metaKeys.confState]: (value) => decodeConfState(textOf(value)),
+  [metaKeys.scheduledCompaction]: checkRecordKey,
+  [metaKeys.finishedCompaction]: checkRecordKey,
+  [metaKeys.storageVersion]: isVersion,
+  [clusterKeys.version]: isVersion,
+  [clusterKeys.downgrade]: (value) => decodeDowngrade(textOf(value)),
+  [authKeys.enabled]: (value) => value.length === 1 && (value[0] as number) <= 1,
+  [authKeys.revision]: counterOf,
 };
 const checkByKey: Check = (value, key) =>
   Object.hasOwn(checksByKey, textOf(key)) ? checksByKey[textOf(key)]?.(value, key) : true;

@@ -5,6 +5,7 @@
 import { must } from "../../../lib/assert.ts";
 import { type Bucket, buckets } from "../../../lib/backend.ts";
 import { compareBytes, emptyBytes, textOf } from "../../../lib/bytes.ts";
+import { authKeys, metaKeys } from "../../../lib/store-keys.ts";
 import { depthMax, headerBytes, type Page } from "../../../storage/lmdb/pages/page.ts";
 import { pageBytes } from "../../../storage/lmdb/pages/page-size.ts";
 import { unlessDamaged } from "../damage.ts";
@@ -34,7 +35,7 @@ const wantedBuckets: readonly Bucket[] = buckets.filter(
   (one) => one !== "index_history" && one !== "lease_keys",
 );
 /** These records only grow, so a higher value in an old copy shows that the current page has stale content. */
-const counters = ["consistent_index", "authRevision"];
+const counters: readonly string[] = [metaKeys.appliedIndex, authKeys.revision];
 
 export class StoreScan {
   readonly table: RecordTable;
