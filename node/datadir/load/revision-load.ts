@@ -24,11 +24,11 @@ import { GarbageLimit } from "../../lib/memory/garbage.ts";
 import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
 import { nodeDisk } from "../../storage/disk.ts";
 import { ExternalSort } from "../../storage/external-sort.ts";
-import { BulkFile } from "../../storage/lmdb/bulk/bulk-file.ts";
-import type { TreeWriter } from "../../storage/lmdb/bulk/tree-writer.ts";
 import { seedOf } from "../../storage/lmdb/envelope.ts";
 import { dataFileName, Environment } from "../../storage/lmdb/environment.ts";
 import { fatalOfStoreError } from "../../storage/lmdb/errors.ts";
+import { BulkFile } from "../../storage/lmdb/page-writing/bulk-file.ts";
+import type { TreeWriter } from "../../storage/lmdb/page-writing/tree-writer.ts";
 import { KeyValueScan } from "../../wire/hot-kv.ts";
 
 /** The number of bytes between syncs of the store file, so that a WAL fsync never waits behind much unsynced data. */

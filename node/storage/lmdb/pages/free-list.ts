@@ -7,9 +7,9 @@
 
 import { buckets } from "../../../lib/backend.ts";
 import type { Disk, DiskFile } from "../../disk.ts";
-import { writeUint64s } from "../bulk/new-pages.ts";
-import { PageAppender, TreeWriter } from "../bulk/tree-writer.ts";
 import { fatalOfPage } from "../errors.ts";
+import { writeUint64s } from "../page-writing/new-pages.ts";
+import { PageAppender, TreeWriter } from "../page-writing/tree-writer.ts";
 import { commitTransaction, type Meta, readDataFile } from "./data-file.ts";
 import { depthMax, headerBytes, type Page, PageError, pageBuffer } from "./page.ts";
 import { pageBytes } from "./page-size.ts";
