@@ -55,6 +55,7 @@ export const program: Program<Command> = {
     "archive rehearse": async () => (await import("./archive/restore-commands.ts")).rehearseCommand,
     "archive bootstrap": async () => (await import("./archive/restore-commands.ts")).bootstrap,
     "archive delete": async () => (await import("./archive/status-commands.ts")).deleteTimeline,
+    "storage check": async () => (await import("./object-store/check-command.ts")).check,
     undo: async () => (await import("./undo/undo-command.ts")).undoCommand,
     console: async () => (await import("./console/console-command.ts")).consoleCommand,
     usage: async () => (await import("./usage/usage-command.ts")).usage,

@@ -174,7 +174,9 @@ async function measureReplay(baseRevision: number): Promise<void> {
   Object.assign(process.env, env);
   configureCollector();
   const archive = new Archive(
-    await openStore(parseDir(uri, { endpoint: minio?.endpoint, region: "us-east-1", isPathStyle: true })),
+    await openStore(
+      parseDir(uri, { s3: { endpoint: minio?.endpoint, region: "us-east-1", isPathStyle: true } }),
+    ),
   );
   const point = await findPoint(archive, { kind: "revision", revision: baseRevision + entryCount });
   const directory = join(dir, "replay");

@@ -127,6 +127,15 @@ const families: Readonly<Record<string, Family>> = {
     tools: ["minio"],
     linkerFlags: "-s -w",
   },
+  // An emulator of Google Cloud Storage.
+  "fake-gcs-server": {
+    source: "go/fake-gcs-server",
+    packages: ["github.com/fsouza/fake-gcs-server"],
+    renames: {},
+    tools: ["fake-gcs-server"],
+    isOnDemand: true,
+    linkerFlags: "-s -w",
+  },
   "client-checks": {
     source: "../e2e/go",
     packages: ["."],

@@ -2,7 +2,7 @@
 
 import type { Arguments, Flags } from "../../common/cli/flags.ts";
 import { type Command, type CommandResult, type Context, fail } from "../command.ts";
-import { serverOf, storageFlags, storageHelp } from "../object-store/flags.ts";
+import { bucketForms, serversOf, storageFlags, storageHelp } from "../object-store/flags.ts";
 import { openStore, parseDir } from "../object-store/location.ts";
 import { type ArtifactLocation, uriOf } from "../object-store/store.ts";
 import { Archive } from "./archive.ts";
@@ -22,12 +22,11 @@ export function withArchive(
 ): Command {
   return {
     ...command,
-    details:
-      `${command.details ?? ""}\nLOCATION is a directory or s3://BUCKET[/PREFIX].\n${storageHelp}`.trim(),
+    details: `${command.details ?? ""}\nLOCATION is a directory, ${bucketForms}.\n${storageHelp}`.trim(),
     wordCount: [1, 1],
     flags: { ...command.flags, ...storageFlags },
     async run(context) {
-      const location = parseDir(context.words[0] ?? "", serverOf(context.given));
+      const location = parseDir(context.words[0] ?? "", serversOf(context.given));
       return command.run({
         ...context,
         archive: new Archive(await openStore(location)),

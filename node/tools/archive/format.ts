@@ -10,7 +10,7 @@ const format = 1;
 /** The format of a segment from a WAL. Releases before 0.6.0 would take its marks for exact, and the segment for damaged. */
 const walSegmentFormat = 2;
 const checksumBytes = 32;
-/** The number of segment files per directory, chosen so that a directory fits into one page of an S3 listing. */
+/** The number of segment files per directory, chosen so that a directory fits into one page of a bucket's listing. */
 export const segmentsPerFolder = 1_000;
 
 /** Identifies the last archived Raft entry with a request, or from --force-new-cluster. It detects diverged Raft logs. */

@@ -36,7 +36,14 @@ of a Kubernetes object's change is always the API server.`,
 });
 
 /** The flags that `undo` needs too, to read the same archive. */
-const repeatedFlags = ["s3-endpoint", "s3-region", "s3-path-style", ...Object.keys(workspaceFlags)];
+const repeatedFlags = [
+  "s3-endpoint",
+  "s3-region",
+  "s3-path-style",
+  "azure-endpoint",
+  "gcs-endpoint",
+  ...Object.keys(workspaceFlags),
+];
 
 /** A change that begins or ends the deletion of the selected object or Namespace. */
 interface Deletion {

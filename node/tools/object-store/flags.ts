@@ -2,10 +2,15 @@
 
 import type { Arguments, Flags } from "../../common/cli/flags.ts";
 import { fail } from "../command.ts";
-import type { S3Server } from "./store.ts";
+import type { Servers } from "./store.ts";
+
+/** The forms of a directory in object storage, for help texts. */
+export const bucketForms = "s3://BUCKET[/PREFIX], gs://BUCKET[/PREFIX] or azure://ACCOUNT/CONTAINER[/PREFIX]";
 
 export const storageHelp = `S3 credentials are looked up as in the AWS CLI, for example in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
-Requests to S3 use the proxy in HTTPS_PROXY or HTTP_PROXY, except for the hosts in NO_PROXY.`;
+Azure uses AZURE_STORAGE_KEY, AZURE_STORAGE_SAS_TOKEN, a workload identity, a service principal or the Azure CLI's login.
+Google Cloud Storage uses GOOGLE_APPLICATION_CREDENTIALS, gcloud's application default login or the metadata server.
+Requests to object storage use the proxy in HTTPS_PROXY or HTTP_PROXY, except for the hosts in NO_PROXY.`;
 
 export const storageFlags: Flags = {
   "s3-endpoint": { value: "URL", help: "URL of the S3 server (default: AWS S3)" },
@@ -21,19 +26,41 @@ export const storageFlags: Flags = {
     variable: "ETCDLIKE_S3_SSE_KMS_KEY_ID",
     help: "the KMS key for aws:kms",
   },
+  "azure-endpoint": {
+    value: "URL",
+    help: "URL of the account's Blob service (default: https://ACCOUNT.blob.core.windows.net)",
+  },
+  "gcs-endpoint": {
+    value: "URL",
+    help: "URL of Google Cloud Storage (default: https://storage.googleapis.com)",
+  },
 };
 
-/** Reads the S3 server settings from the flags. Throws UsageError for an invalid value. */
-export function serverOf(given: Arguments): S3Server {
-  const [sse, sseKmsKeyId] = [
-    given.choice("s3-sse", ["AES256", "aws:kms"]),
-    given.value("s3-sse-kms-key-id"),
-  ];
+/** Reads the servers' settings from the flags. Throws UsageError for an invalid value. */
+export function serversOf(given: Arguments): Servers {
+  const sse = given.choice("s3-sse", ["AES256", "aws:kms"]);
+  const sseKmsKeyId = given.value("s3-sse-kms-key-id");
   if (sseKmsKeyId !== undefined && sse !== "aws:kms") fail("--s3-sse-kms-key-id needs --s3-sse aws:kms");
   return {
-    ...{ sse, sseKmsKeyId },
-    endpoint: given.value("s3-endpoint"),
-    region: given.text("s3-region") ?? "",
-    isPathStyle: given.isSet("s3-path-style"),
+    s3: {
+      endpoint: given.value("s3-endpoint"),
+      region: given.text("s3-region") ?? "",
+      isPathStyle: given.isSet("s3-path-style"),
+      sse,
+      sseKmsKeyId,
+    },
+    azureEndpoint: endpointOf(given, "azure-endpoint"),
+    gcsEndpoint: endpointOf(given, "gcs-endpoint"),
   };
+}
+
+function endpointOf(given: Arguments, flag: string): string | undefined {
+  const text = given.value(flag);
+  if (text === undefined) return undefined;
+  // The value is left out of this message, because it may be a signed URL.
+  if (/[?@]/.test(text))
+    fail(`--${flag} must have no query and no user: credentials come from the environment`);
+  if (!/^https?:\/\/[^#\s]+$/.test(text) || !URL.canParse(text))
+    fail(`invalid value "${text}" for --${flag}: expected a URL that begins with https:// or http://`);
+  return text;
 }

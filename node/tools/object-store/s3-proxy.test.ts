@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { createServer, type RequestListener, type Server, request as send } from "node:http";
+import { createServer, type RequestListener, request as send } from "node:http";
 import { createServer as createTlsServer } from "node:https";
-import { type AddressInfo, connect } from "node:net";
+import { connect } from "node:net";
 import { pipeline } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
@@ -14,18 +14,10 @@ import { installLookup } from "../../lib/net/lookup.ts";
 import { scratchDir } from "../../lib/testing/scratch.ts";
 import { TestCa } from "../../network/tls/testing/test-ca.ts";
 import { S3Store } from "./s3-store.ts";
+import { listen } from "./testing/mock-server.ts";
 
 /** For bodies of 2 MiB or more, the SDK opens a separate connection unless it has been given an agent. */
 const largeBody = new Uint8Array(3 << 20);
-
-async function listen(t: TestContext, server: Server): Promise<number> {
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  t.after(() => {
-    server.closeAllConnections();
-    server.close();
-  });
-  return (server.address() as AddressInfo).port;
-}
 
 /** `writeWith` writes a file, and returns for each request to the server whether it came through the proxy. */
 async function serverBehindProxy(t: TestContext, scheme: "http" | "https", host = "127.0.0.1") {
@@ -58,7 +50,7 @@ async function serverBehindProxy(t: TestContext, scheme: "http" | "https", host 
   async function writeWith(variables: Readonly<Record<string, string>>): Promise<readonly string[]> {
     process.env = { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret", ...variables };
     const store = new S3Store(
-      { scheme: "s3", bucket: "backups", key: "a", server },
+      { scheme: "s3", bucket: "backups", key: "a", servers: { s3: server } },
       new AbortController().signal,
     );
     assert.equal(await store.write([largeBody]), true);
@@ -125,7 +117,7 @@ test("an upload that a gateway rejects with 417 is repeated without the Expect h
   };
   process.env = { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret" };
   const store = new S3Store(
-    { scheme: "s3", bucket: "backups", key: "a", server },
+    { scheme: "s3", bucket: "backups", key: "a", servers: { s3: server } },
     new AbortController().signal,
   );
   assert.equal(await store.write([largeBody]), true);

@@ -82,7 +82,7 @@ async function storeWith(
   });
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const at = { scheme: "s3", bucket: "backups", key: "a.db" } as const;
-  const location = { ...at, server: { endpoint, region: "us-east-1", isPathStyle: true } };
+  const location = { ...at, servers: { s3: { endpoint, region: "us-east-1", isPathStyle: true } } };
   return { store: new S3Store(location, stop ?? new AbortController().signal), objects, requestLog };
 }
 

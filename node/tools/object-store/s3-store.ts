@@ -3,7 +3,6 @@
 // exists. Permissions to get, put and delete objects are enough, except for `list`. Cleanup steps that need more
 // permissions are skipped if the server rejects them.
 
-import { createHash } from "node:crypto";
 import type { Readable } from "node:stream";
 import {
   AbortMultipartUploadCommand,
@@ -12,6 +11,7 @@ import {
   DeleteObjectCommand,
   GetObjectCommand,
   HeadObjectCommand,
+  type HeadObjectCommandOutput,
   ListMultipartUploadsCommand,
   ListObjectsV2Command,
   ListObjectVersionsCommand,
@@ -21,8 +21,8 @@ import {
   UploadPartCommand,
 } from "@aws-sdk/client-s3";
 import { emptyBytes } from "../../lib/bytes.ts";
-import { Agent } from "../../lib/net/node-http.ts";
-import { withExpectContinue } from "./expect-continue.ts";
+import { createAgents, expectContinueBytesMin, timeoutsMs, withoutSecrets } from "./agents.ts";
+import { md5Of, partBytes, partsOf } from "./parts.ts";
 import {
   type ArtifactLocation,
   type ArtifactStore,
@@ -32,28 +32,25 @@ import {
   MissingArtifact,
   type ProbeResult,
   type S3Server,
+  type Servers,
   type StoredFile,
   StoreError,
   uriOf,
 } from "./store.ts";
+import { newWriteId, writeIdKey } from "./write-id.ts";
 
-const https = process.getBuiltinModule("node:https");
-
-/** The part size of a multipart upload. S3's limit of 10,000 parts then allows 160 GB. One part is in memory at a time. */
-const partBytes = 16 << 20;
 const attemptsMax = 5;
-/** Without these timeouts, a connection whose packets are dropped hangs for 15 minutes. */
-const timeoutsMs = { connectionTimeout: 20_000, socketTimeout: 120_000 };
 
 /** The S3 client and its state, shared by all S3Store objects that `extendedBy` derives from one another. */
 interface Connection {
-  readonly server: S3Server;
+  readonly servers: Servers;
   readonly client: S3Client;
   /** Whether a probe has seen the server honor If-None-Match on a PUT. */
   hasConditionalPut: boolean;
 }
 
 type Condition = { readonly IfNoneMatch?: "*" };
+type Metadata = Record<string, string>;
 
 export class S3Store implements ArtifactStore {
   readonly #object: { readonly Bucket: string; readonly Key: string };
@@ -64,8 +61,8 @@ export class S3Store implements ArtifactStore {
 
   /** After `stop` is aborted, nothing more is written, and any multipart upload in progress is aborted. */
   constructor(location: ArtifactLocation, stop: AbortSignal, shared?: Connection) {
-    const { server, bucket: Bucket, key: Key } = location;
-    this.#connection = shared ?? { server, client: clientOf(server), hasConditionalPut: false };
+    const { servers, bucket: Bucket, key: Key } = location;
+    this.#connection = shared ?? { servers, client: clientOf(servers.s3), hasConditionalPut: false };
     this.#client = this.#connection.client;
     this.#object = { Bucket, Key };
     this.#uri = uriOf(location);
@@ -73,26 +70,24 @@ export class S3Store implements ArtifactStore {
   }
 
   async exists(): Promise<boolean> {
-    try {
-      await this.#client.send(new HeadObjectCommand(this.#object));
-      return true;
-    } catch (error) {
-      // Without the list permission, a missing object returns 403. The conditional write then detects a conflict.
-      if (statusOf(error) === 404 || statusOf(error) === 403) return false;
-      throw this.#storeError("looking for", error);
-    }
+    return (await this.#head()) !== undefined;
   }
 
   async write(chunks: Chunks): Promise<boolean> {
-    const parts = abortable(partsOf(chunks), this.#stop);
+    const parts = partsOf(chunks, this.#stop);
+    const writeId = newWriteId();
     try {
-      return await this.#writeParts(parts);
+      return await this.#writeParts(parts, { [writeIdKey]: writeId });
     } catch (error) {
-      // With Object Lock, an overwrite fails with 403, even on a server that ignores If-None-Match.
-      if (statusOf(error) === 412 || (statusOf(error) === 403 && (await this.exists()))) return false;
+      const status = statusOf(error) ?? 0;
+      if (status === 412 && !wasRetried(error)) return false;
+      // With Object Lock, an overwrite fails with 403, even on a server that ignores If-None-Match. An upload that
+      // is already complete is unknown, which gives 404.
+      const found = [403, 404, 409, 412].includes(status) ? await this.#head() : undefined;
+      if (found !== undefined) return found.Metadata?.[writeIdKey] === writeId;
+      if (status === 412) return false;
       throw this.#storeError("writing", error);
     } finally {
-      // An unfinished generator keeps its listener on the signal, and with it the last part in memory.
       await parts.return(undefined);
     }
   }
@@ -175,8 +170,8 @@ export class S3Store implements ArtifactStore {
 
   extendedBy(suffix: string): S3Store {
     const { Bucket: bucket, Key } = this.#object;
-    const { server } = this.#connection;
-    return new S3Store({ scheme: "s3", bucket, key: Key + suffix, server }, this.#stop, this.#connection);
+    const { servers } = this.#connection;
+    return new S3Store({ scheme: "s3", bucket, key: Key + suffix, servers }, this.#stop, this.#connection);
   }
 
   /** A prefix always leads to the same objects. */
@@ -185,8 +180,16 @@ export class S3Store implements ArtifactStore {
   }
 
   get #putParams() {
-    const { sse, sseKmsKeyId } = this.#connection.server;
+    const { sse, sseKmsKeyId } = this.#connection.servers.s3;
     return { ...this.#object, ServerSideEncryption: sse, SSEKMSKeyId: sseKmsKeyId };
+  }
+
+  #head(): Promise<HeadObjectCommandOutput | undefined> {
+    return this.#client.send(new HeadObjectCommand(this.#object)).catch((error: unknown) => {
+      // Without the list permission, a missing object returns 403. The conditional write then detects a conflict.
+      if (statusOf(error) === 404 || statusOf(error) === 403) return undefined;
+      throw this.#storeError("looking for", error);
+    });
   }
 
   /** Removes old versions of the object. In a versioned bucket the deletion has only hidden them. */
@@ -240,18 +243,20 @@ export class S3Store implements ArtifactStore {
     }
   }
 
-  async #writeParts(parts: AsyncGenerator<Uint8Array>): Promise<boolean> {
+  async #writeParts(parts: AsyncGenerator<Uint8Array>, Metadata: Metadata): Promise<boolean> {
     const first = await parts.next();
-    const firstPart = first.done === true ? new Uint8Array(0) : first.value;
+    const firstPart = first.done === true ? emptyBytes : first.value;
     const abortSignal = this.#stop;
     const isSmall = firstPart.length < partBytes;
     // This check prevents an overwrite on a server that ignores If-None-Match, and avoids a useless large upload.
     if (!(isSmall && this.#connection.hasConditionalPut) && (await this.exists())) return false;
     if (isSmall) {
-      await this.#createOnly((condition) => this.#put(firstPart, condition));
+      await this.#createOnly((condition) => this.#put(firstPart, { ...condition, Metadata }));
       return true;
     }
-    const { UploadId } = await this.#client.send(new CreateMultipartUploadCommand(this.#putParams));
+    const { UploadId } = await this.#client.send(
+      new CreateMultipartUploadCommand({ ...this.#putParams, Metadata }),
+    );
     if (UploadId === undefined) throw new Error("the server did not return an upload id");
     try {
       const done = [await this.#uploadPart(UploadId, 1, firstPart)];
@@ -269,8 +274,8 @@ export class S3Store implements ArtifactStore {
     }
   }
 
-  #put(Body: Uint8Array, condition: Condition): Promise<unknown> {
-    const put = { ...this.#putParams, ...condition, Body, ContentMD5: md5Of(Body) };
+  #put(Body: Uint8Array, more: Condition & { readonly Metadata?: Metadata }): Promise<unknown> {
+    const put = { ...this.#putParams, ...more, Body, ContentMD5: md5Of(Body) };
     return this.#client.send(new PutObjectCommand(put), { abortSignal: this.#stop });
   }
 
@@ -286,6 +291,7 @@ export class S3Store implements ArtifactStore {
     try {
       await this.#client.send(new AbortMultipartUploadCommand({ ...this.#object, UploadId }));
     } catch (cause) {
+      if (statusOf(cause) === 404) return;
       const text = `${messageOf(reason)}; the parts already uploaded could not be removed: ${messageOf(cause)}`;
       throw new Error(text, { cause: reason });
     }
@@ -325,7 +331,11 @@ export class S3Store implements ArtifactStore {
     const isMissing = status === 404 && name !== "NoSuchBucket";
     const reason = isMissing ? "missing" : [403, 404, 501].includes(status) ? "denied" : "failed";
     const options = { cause, isAboutCredentials: isAboutCredentials(cause) };
-    return new StoreError(`${action} ${this.#uri} failed: ${messageOf(cause)}`, reason, options);
+    return new StoreError(
+      `${action} ${this.#uri} failed: ${withoutSecrets(messageOf(cause))}`,
+      reason,
+      options,
+    );
   }
 }
 
@@ -338,9 +348,9 @@ function clientOf({ endpoint, region, isPathStyle }: S3Server): S3Client {
     // Some servers lack AWS's default checksums. All support Content-MD5, which Object Lock requires.
     requestChecksumCalculation: "WHEN_REQUIRED",
     responseChecksumValidation: "WHEN_REQUIRED",
-    // A server written in Go reads at most 256 KiB of a request that it rejects, and then resets the connection.
-    expectContinueHeader: 256 << 10,
-    requestHandler: { ...agents(), ...timeoutsMs },
+    expectContinueHeader: expectContinueBytesMin,
+    // Given only agent options, the SDK would ignore them for large bodies, and bypass the proxy.
+    requestHandler: { ...createAgents(), ...timeoutsMs },
     ...(endpoint === undefined ? {} : { endpoint }),
   });
   client.middlewareStack.add(
@@ -358,73 +368,6 @@ function clientOf({ endpoint, region, isPathStyle }: S3Server): S3Client {
     { step: "initialize" },
   );
   return client;
-}
-
-/** Creates the HTTP agents. Given only agent options, the SDK would ignore them for large bodies, and bypass the proxy. */
-function agents() {
-  // As in Go, the upper-case variables take precedence, and a domain in NO_PROXY covers its subdomains.
-  const [http_proxy, https_proxy, exceptions] = ["HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY"].map(
-    (name) => process.env[name] || process.env[name.toLowerCase()],
-  );
-  const proxyEnv = { http_proxy, https_proxy, no_proxy: exceptions?.replace(/[^\s,]+/g, "$&,.$&") };
-  // NODE_EXTRA_CA_CERTS may hold an intermediate CA without its root.
-  const options = { keepAlive: true, maxSockets: 50, proxyEnv, allowPartialTrustChain: true };
-  try {
-    return {
-      httpAgent: withExpectContinue(new Agent(options)),
-      httpsAgent: withExpectContinue(new https.Agent(options)),
-    };
-  } catch {
-    // Do not pass on Node's error, because its message contains the proxy's password.
-    throw new Error("HTTPS_PROXY or HTTP_PROXY is not a valid URL");
-  }
-}
-
-function md5Of(bytes: Uint8Array): string {
-  return createHash("md5").update(bytes).digest("base64");
-}
-
-/** Yields the parts, and rejects as soon as `stop` is aborted, even while it waits for the next part. */
-async function* abortable(parts: AsyncGenerator<Uint8Array>, stop: AbortSignal): AsyncGenerator<Uint8Array> {
-  stop.throwIfAborted();
-  const { promise: stopped, reject } = Promise.withResolvers<never>();
-  const onAbort = () => reject(stop.reason);
-  stopped.catch(() => {});
-  stop.addEventListener("abort", onAbort, { once: true });
-  try {
-    for (;;) {
-      const next = await Promise.race([parts.next(), stopped]);
-      if (next.done === true) return;
-      yield next.value;
-    }
-  } finally {
-    stop.removeEventListener("abort", onAbort);
-    // Close the source without awaiting it, because it may be blocked while producing the next part.
-    parts.return(undefined).catch(() => {});
-  }
-}
-
-/** Regroups chunks into parts of `partBytes`; the last part may be shorter. Each part overwrites the one before it. */
-async function* partsOf(chunks: Chunks): AsyncGenerator<Uint8Array> {
-  let buffer: Uint8Array = emptyBytes;
-  let bytes = 0;
-  for await (const chunk of chunks) {
-    for (let rest = chunk; rest.length > 0;) {
-      const count = Math.min(rest.length, partBytes - bytes);
-      if (bytes + count > buffer.length) {
-        // Most artifacts are one small chunk.
-        const larger = Buffer.allocUnsafeSlow(bytes === 0 ? count : partBytes);
-        larger.set(buffer.subarray(0, bytes));
-        buffer = larger;
-      }
-      buffer.set(rest.subarray(0, count), bytes);
-      [rest, bytes] = [rest.subarray(count), bytes + count];
-      if (bytes < partBytes) continue;
-      yield buffer;
-      bytes = 0;
-    }
-  }
-  if (bytes > 0) yield buffer.subarray(0, bytes);
 }
 
 interface HttpResponse {
@@ -465,6 +408,11 @@ function isUnexplainedRejection(error: Error): boolean {
 /** Returns the HTTP status of an error of the S3 client. */
 function statusOf(error: unknown): number | undefined {
   return (Object(error) as { $metadata?: { httpStatusCode?: number } }).$metadata?.httpStatusCode;
+}
+
+/** Whether the client had sent the request before, so that it may have succeeded without a response. */
+function wasRetried(error: unknown): boolean {
+  return ((Object(error) as { $metadata?: { attempts?: number } }).$metadata?.attempts ?? 1) > 1;
 }
 
 /** Returns a message for an error. Some SDK errors have only a name and no message. */

@@ -1,12 +1,23 @@
 // The interface to the storage for artifacts: snapshot and archive files. A snapshot is written once and never changed;
 // only its manifest is replaced.
 
-/** The location of one artifact. A local file has the scheme "file", no bucket, and its path as the key. */
+/**
+ * The location of one artifact. A local file has the scheme "file", no bucket, and its path as the key. On Azure, the
+ * bucket is ACCOUNT/CONTAINER.
+ */
 export interface ArtifactLocation {
   readonly scheme: string;
   readonly bucket: string;
   readonly key: string;
-  readonly server: S3Server;
+  readonly servers: Servers;
+}
+
+/** How to reach each kind of object storage. Without an endpoint, it is the vendor's public cloud. */
+export interface Servers {
+  readonly s3: S3Server;
+  /** The URL of a storage account's Blob service. An emulator has the account in its path. */
+  readonly azureEndpoint?: string | undefined;
+  readonly gcsEndpoint?: string | undefined;
 }
 
 /** An S3-compatible server. Credentials come from the AWS SDK's default chain, such as the environment. */
@@ -67,11 +78,12 @@ export class ReplacedError extends StoreError {
   }
 }
 
-/** The object exists, but cannot be read until it is restored from a storage class such as Glacier. */
+/** The object exists, but cannot be read until it is restored from a storage class such as Glacier or Azure's archive tier. */
 export class ColdStorageError extends MissingArtifact {
   constructor(uri: string, options?: ErrorOptions) {
     super(uri, options);
-    this.message = `${uri} is archived in a storage class such as Glacier: restore the object first`;
+    const storageClass = uri.startsWith("azure:") ? "the archive tier" : "a storage class such as Glacier";
+    this.message = `${uri} is archived in ${storageClass}: restore the object first`;
   }
 }
 
@@ -88,7 +100,7 @@ export const abandonedAfterMs = 24 * 3_600_000;
 export interface ArtifactStore {
   /** Returns whether the artifact exists. Rejects if that cannot be determined. */
   exists(): Promise<boolean>;
-  /** Writes the artifact atomically. Returns false, and changes nothing, if the artifact already exists. */
+  /** Writes the artifact atomically. Returns false, and changes nothing, if another write has created the artifact. */
   write(chunks: Chunks): Promise<boolean>;
   /** Streams the artifact's bytes. Rejects with MissingArtifact if the artifact does not exist. */
   read(): AsyncIterable<Uint8Array>;

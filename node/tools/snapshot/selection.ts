@@ -2,7 +2,7 @@
 
 import type { Flags } from "../../common/cli/flags.ts";
 import { type Context, fail } from "../command.ts";
-import { serverOf } from "../object-store/flags.ts";
+import { serversOf } from "../object-store/flags.ts";
 import { locationIn, openStore, parseDir, parseLocation } from "../object-store/location.ts";
 import { type ArtifactStore, ColdStorageError, MissingArtifact, uriOf } from "../object-store/store.ts";
 import { listSnapshots } from "./catalog.ts";
@@ -69,12 +69,12 @@ export async function selectSnapshot(context: Context, scratchDir: () => string)
     skipped: given.value("skip-damaged")?.split(",") ?? [],
   };
   if (!given.isSet("latest")) {
-    const location = parseLocation(text, serverOf(given));
+    const location = parseLocation(text, serversOf(given));
     const store = await openStore(location);
     const manifest = await manifestIfReadable(store, context.log);
     return { store, manifest, sha256, artifact: { uri: uriOf(location) } };
   }
-  const location = parseDir(text, serverOf(given));
+  const location = parseDir(text, serversOf(given));
   const dir = await openStore(location);
   const listed = await listSnapshots(dir);
   const chosen = latestVerified(listed, filter);

@@ -15,7 +15,6 @@ import { freePort, scratchDir } from "../../lib/testing/scratch.ts";
 import { BoltWriter } from "../../storage/bbolt/writer.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { FileStore } from "../object-store/file-store.ts";
-import { parseLocation } from "../object-store/location.ts";
 import { runInProcess } from "../testing/run.ts";
 import { chooseMember } from "./choose-member.ts";
 
@@ -59,20 +58,6 @@ async function run(...argv: readonly string[]): Promise<Outcome> {
   const { exitCode, stdout, stderr } = await runInProcess(["snapshot", ...argv]);
   return { exitCode, stderr, result: JSON.parse(stdout || "{}") };
 }
-
-test("a snapshot location must be a file path or s3://BUCKET/KEY", () => {
-  const server = { endpoint: undefined, region: "r", isPathStyle: false };
-  assert.deepEqual(parseLocation("/a/b.db", server), { scheme: "file", bucket: "", key: "/a/b.db", server });
-  assert.deepEqual(parseLocation("s3://b/c/d.db", server), {
-    scheme: "s3",
-    bucket: "b",
-    key: "c/d.db",
-    server,
-  });
-  for (const wrong of ["", "s3://bucket", "s3://bucket/", "gs://b/k"]) {
-    assert.throws(() => parseLocation(wrong, server), /expected s3:\/\/BUCKET\/KEY or a path/);
-  }
-});
 
 test("a snapshot is taken from an up-to-date follower, or from the leader if no follower is up to date", () => {
   const member = (endpoint: string, given: Partial<MemberStatus> = {}): MemberStatus => ({

@@ -11,7 +11,7 @@ import {
   printed,
   wantsJson,
 } from "../command.ts";
-import { serverOf, storageFlags, storageHelp } from "../object-store/flags.ts";
+import { bucketForms, serversOf, storageFlags, storageHelp } from "../object-store/flags.ts";
 import { isEmptyDir, openStore, parseDir, parseLocation } from "../object-store/location.ts";
 import { type ArtifactStore, uriOf } from "../object-store/store.ts";
 import { type DescribedSnapshot, describedOf, isOfCluster, listSnapshots } from "./catalog.ts";
@@ -43,7 +43,7 @@ import {
 } from "./selection.ts";
 import { digestFault, fetchTo, hashCheckOf } from "./verify.ts";
 
-export const locationHelp = `LOCATION is the snapshot file: s3://BUCKET/KEY or a local path. The result is one line of JSON.\n${storageHelp}`;
+export const locationHelp = `LOCATION is the snapshot file: s3://BUCKET/KEY, gs://BUCKET/KEY, azure://ACCOUNT/CONTAINER/KEY or a local path.\nThe result is one line of JSON.\n${storageHelp}`;
 
 /** Flags that each of the 7 commands for stored snapshots still accepts, for compatibility with release 0.2.0. */
 export const legacyFlags: Flags = {
@@ -58,7 +58,7 @@ export const legacyFlags: Flags = {
 export const list: Command = {
   synopsis: "FOLDER [flags]",
   summary: "Lists the snapshots in a folder, oldest first, with the details from their manifests.",
-  details: `FOLDER is s3://BUCKET[/PREFIX] or a local directory.\n${storageHelp}`,
+  details: `FOLDER is a local directory, ${bucketForms}.\n${storageHelp}`,
   wordCount: [1, 1],
   flags: {
     wide: {
@@ -70,7 +70,7 @@ export const list: Command = {
   ignores: { ...legacyFlags, ...selectionFlags },
   async run({ given, words: [dir = ""] }) {
     const format = wantsJson(given) ? snapshotJson : snapshotTable;
-    const listed = await listSnapshots(await openStore(parseDir(dir, serverOf(given))));
+    const listed = await listSnapshots(await openStore(parseDir(dir, serversOf(given))));
     return printed(format(listed, { isWide: given.isSet("wide") }));
   },
 };
@@ -102,7 +102,7 @@ async function runBootstrap(context: Context): Promise<Result> {
   let fetched: FetchedSnapshot | undefined;
   // The storage is accessed only if a restore is needed, so a member can restart while the storage is unreachable.
   const fetchInto = async (dir: string): Promise<SnapshotFile | undefined> => {
-    if (mayStartEmpty && (await isEmptyDir(parseDir(words[0] ?? "", serverOf(given))))) return undefined;
+    if (mayStartEmpty && (await isEmptyDir(parseDir(words[0] ?? "", serversOf(given))))) return undefined;
     const path = join(dir, "artifact.db");
     fetched = await fetchSnapshot(context, path);
     const { chosen, digest, inheritance } = fetched;
@@ -166,14 +166,14 @@ export const deleteCommand: Command = {
   run: withJsonResult(async (context) => {
     const { given, words } = context;
     if (given.has("history")) return deleteHistory(context);
-    const location = parseLocation(words[0] ?? "", serverOf(given));
+    const location = parseLocation(words[0] ?? "", serversOf(given));
     await deleteSnapshot(await openStore(location));
     return { artifact: { uri: uriOf(location) } };
   }),
 };
 
 async function deleteHistory({ given, words }: Context): Promise<Result> {
-  const dir = await openStore(parseDir(words[0] ?? "", serverOf(given)));
+  const dir = await openStore(parseDir(words[0] ?? "", serversOf(given)));
   const described = describedOf(await listSnapshots(dir));
   const history = historyNamed(historiesOf(described), given.text("history") ?? "");
   const isNamed = ({ manifest }: DescribedSnapshot) => isOfCluster(manifest, given.value("cluster"));

@@ -14,7 +14,7 @@ import {
   rejectSeparateClusters,
   warnOfSeparateClusters,
 } from "../connection.ts";
-import { serverOf, storageFlags } from "../object-store/flags.ts";
+import { serversOf, storageFlags } from "../object-store/flags.ts";
 import { locationIn, openStore, parseLocation, splitLocation } from "../object-store/location.ts";
 import { type ArtifactLocation, type ArtifactStore, isUnlistable, uriOf } from "../object-store/store.ts";
 import { findEarlierUpload, listSnapshots, takenMsOf } from "./catalog.ts";
@@ -141,7 +141,7 @@ async function runUpload(context: Context): Promise<Result> {
   const own =
     isVerified && recipients.length > 0 && known.length === 0 ? [await newIdentity(recipients)] : [];
   const packing = { compression, recipients: [...recipients, ...own.map(({ recipient }) => recipient)] };
-  const named = parseLocation(words[0] ?? "", serverOf(given));
+  const named = parseLocation(words[0] ?? "", serversOf(given));
   const earlier = await earlierFile(context, named);
   const location = earlier?.location ?? named;
   await rejectSeparateClusters(connection);

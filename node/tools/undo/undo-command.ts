@@ -17,7 +17,7 @@ import { withWorkspace, workspaceFlags } from "../archive/workspace.ts";
 import { type Command, type CommandResult, type Context, fail, type Terminal } from "../command.ts";
 import { connectionFlags, connectionOf, rejectSeparateClusters, withMembers } from "../connection.ts";
 import type { Selector } from "../kubernetes/keys.ts";
-import { serverOf, storageFlags } from "../object-store/flags.ts";
+import { serversOf, storageFlags } from "../object-store/flags.ts";
 import { openStore, parseDir } from "../object-store/location.ts";
 import { planObjects } from "./kubernetes/plan.ts";
 import { planSpan } from "./span-plan.ts";
@@ -99,7 +99,7 @@ async function run(context: Context): Promise<CommandResult> {
   const span = prefix === undefined ? { start: key, end: successor(key) } : spanOfPrefix(prefix);
   const dir = given.text("archive");
   const sources = {
-    archive: dir === undefined ? undefined : new Archive(await openStore(parseDir(dir, serverOf(given)))),
+    archive: dir === undefined ? undefined : new Archive(await openStore(parseDir(dir, serversOf(given)))),
     snapshotPath: given.text("snapshot"),
     allowsOtherCluster: given.isSet("allow-other-cluster"),
   };

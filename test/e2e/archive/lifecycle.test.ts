@@ -51,7 +51,7 @@ test("every second that `archive status` lists can be restored, with exactly the
   /** The archiver must be stopped, so that the archive does not change after it is listed. */
   const checkEverySecond = async () => {
     const { ranges } = await statusWhen(locationArgs, () => true);
-    const server = { endpoint: minio.endpoint, region: "us-east-1", isPathStyle: true };
+    const server = { s3: { endpoint: minio.endpoint, region: "us-east-1", isPathStyle: true } };
     const archive = new Archive(await openStore(parseDir("s3://locked/archive", server)));
     let count = 0;
     for (const { first, last } of ranges) {

@@ -21,7 +21,6 @@ import {
   isRejectedCredentials,
   MissingArtifact,
 } from "../../../node/tools/object-store/store.ts";
-import { checkStoreContract } from "../../../node/tools/object-store/testing/store-contract.ts";
 import { runInProcess } from "../../../node/tools/testing/run.ts";
 import { startMember } from "../../tools/member.ts";
 import { type Minio, minioKmsKeyId, startMinio } from "../../tools/minio.ts";
@@ -37,7 +36,7 @@ after(() => minio.stop());
 
 function dirIn(bucket: string, more: Partial<S3Server> = {}): Promise<ArtifactStore> {
   const server = { endpoint: minio.endpoint, region: "us-east-1", isPathStyle: true, ...more };
-  return openStore(parseDir(`s3://${bucket}/folder`, server));
+  return openStore(parseDir(`s3://${bucket}/folder`, { s3: server }));
 }
 
 async function textOf(store: ArtifactStore): Promise<string> {
@@ -51,9 +50,6 @@ async function namesIn(dir: ArtifactStore): Promise<readonly string[]> {
   for await (const { name } of dir.list()) names.push(name);
   return names;
 }
-
-test("the S3 back end passes the object storage contract suite", async (t) =>
-  checkStoreContract(t, await dirIn((await minio.createBucket("contract", {})).bucket)));
 
 test("probing a bucket with Object Lock detects support for conditional writes, and returns the test object's modification time", async () => {
   const locked = await minio.createBucket("probed", { lockDays: 1 });

@@ -1,0 +1,72 @@
+// The command `etcdlike storage check`, which runs the storage contract against a user's own bucket or volume.
+
+import { randomBytes } from "node:crypto";
+import { plainLine } from "../../lib/text/plain-text.ts";
+import type { Command } from "../command.ts";
+import { contractCases } from "./contract.ts";
+import { bucketForms, serversOf, storageFlags, storageHelp } from "./flags.ts";
+import { locationIn, openStore, parseDir } from "./location.ts";
+import { type ArtifactStore, StoreError, uriOf } from "./store.ts";
+
+export const check: Command = {
+  synopsis: "LOCATION [flags]",
+  summary: "Checks that a bucket or a directory behaves as snapshots and archives need it to.",
+  details: `It writes about 70 MB into a new directory below LOCATION, and deletes that afterwards. It touches no other file, and exits
+with 1 if a check fails.
+LOCATION is a directory, ${bucketForms}.
+${storageHelp}`,
+  wordCount: [1, 1],
+  flags: storageFlags,
+  async run({ given, words: [text = ""], write }) {
+    const name = `etcdlike-check-${randomBytes(8).toString("hex")}/`;
+    const location = locationIn(parseDir(text, serversOf(given)), name);
+    const dir = await openStore(location);
+    const print = (line: string) => write(1, `${plainLine(line)}\n`);
+    // Wrong credentials or a wrong address end the command here, instead of failing every check in the same way.
+    await dir.extendedBy("first").write([]);
+    print(`Checking in ${uriOf(location)}`);
+    const checks = Object.entries(contractCases).map(
+      ([title, run], i) => [title, () => run(dir.extendedBy(`${i}/`))] as const,
+    );
+    checks.push(["the test files can be deleted", () => removeAll(dir)]);
+    let failedCount = 0;
+    for (const [title, run] of checks) {
+      const error = await run().then(
+        () => undefined,
+        (cause: Error) => cause,
+      );
+      print(`${error === undefined ? "ok    " : "FAILED"}  ${title}`);
+      if (error === undefined) continue;
+      failedCount++;
+      for (const line of error.message.split("\n").filter(Boolean)) print(`          ${line}`);
+    }
+    print(`${checks.length - failedCount} passed, ${failedCount} failed`);
+    return { exitCode: failedCount === 0 ? 0 : 1, stdout: "", stderr: "" };
+  },
+};
+
+/** Deletes the files, and then the directories from the deepest up. Rejects if a file is left. */
+async function removeAll(dir: ArtifactStore): Promise<void> {
+  const names = await namesIn(dir);
+  for (const name of names) await dir.extendedBy(name).remove({ isPermanent: true });
+  const caseDirs = Object.keys(contractCases).map((_, i) => `${i}/`);
+  const dirs = new Set(["", ...caseDirs, ...names.flatMap(parentsOf)]);
+  for (const name of [...dirs].sort((a, b) => b.length - a.length)) await dir.extendedBy(name).remove();
+  const left = await namesIn(dir);
+  if (left.length > 0) throw new Error(`${left.length} files are still listed, such as ${left[0]}`);
+}
+
+async function namesIn(dir: ArtifactStore): Promise<readonly string[]> {
+  const names: string[] = [];
+  try {
+    for await (const { name } of dir.list()) names.push(name);
+  } catch (error) {
+    if (!(error instanceof StoreError && error.reason === "missing")) throw error;
+  }
+  return names;
+}
+
+/** Returns "a/" and "a/b/" for "a/b/c". */
+function parentsOf(name: string): readonly string[] {
+  return [...name.matchAll(/\//g)].map(({ index }) => name.slice(0, index + 1));
+}

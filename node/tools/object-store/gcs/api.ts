@@ -1,0 +1,89 @@
+// Sends requests to the JSON API of Google Cloud Storage, and classifies its errors.
+
+import { type Failure, ServiceError } from "../rest/bucket.ts";
+import {
+  fieldsOf,
+  type Headers,
+  HttpClient,
+  type Request,
+  type Response,
+  type SendOptions,
+} from "../rest/http-client.ts";
+import type { TokenSource } from "../rest/token-cache.ts";
+import { tokenSourceOf } from "./credentials.ts";
+
+export interface Call extends SendOptions {
+  readonly method: Request["method"];
+  /** The path and the query, relative to the endpoint. */
+  readonly path: string;
+  readonly headers?: Headers;
+  readonly body?: Uint8Array;
+  /** A status beyond 2xx that is no error. */
+  readonly alsoAccepts?: number;
+}
+
+/** The fields of an object resource that a store uses. */
+export interface ObjectResource {
+  readonly name: string;
+  readonly size?: string;
+  readonly generation?: string;
+  /** When this generation was written. `updated` also changes with the storage class. */
+  readonly timeCreated?: string;
+  readonly metadata?: Readonly<Record<string, string>>;
+}
+
+/** The reasons for status 403 that mean a missing permission. Others are a retention policy, a hold or billing. */
+const permissionReasons = ["forbidden", "insufficientPermissions"];
+
+export class GcsApi {
+  readonly #http = new HttpClient();
+  readonly #server: URL;
+  /** Undefined for an http:// endpoint, which is an emulator: a token must not travel in plain text. */
+  readonly #tokenOf: TokenSource | undefined;
+
+  constructor(endpoint = "https://storage.googleapis.com") {
+    this.#server = new URL(endpoint);
+    this.#tokenOf = this.#server.protocol === "https:" ? tokenSourceOf(process.env) : undefined;
+  }
+
+  /** Rejects with a ServiceError unless the request has succeeded. */
+  async send({ method, path, headers, body, alsoAccepts, ...options }: Call): Promise<Response> {
+    const server = this.#server;
+    const response = await this.#http.send(async () => {
+      const token = await this.#tokenOf?.();
+      const all = { ...headers, ...(token && { authorization: `Bearer ${token}` }) };
+      return { method, server, path: server.pathname.replace(/\/+$/, "") + path, headers: all, body };
+    }, options);
+    if (response.status >= 300 && response.status !== alsoAccepts) throw this.#errorOf(response);
+    return response;
+  }
+
+  #errorOf(response: Response): ServiceError {
+    const { message, errors } = Object(fieldsOf(response.text)["error"]);
+    const reason: unknown = Object(errors?.[0]).reason;
+    const code = typeof reason === "string" ? reason : undefined;
+    // A download reports its error as one line of plain text. Longer texts are the pages of other servers.
+    const line = /^[^<{\n]*$/.test(response.text.trim()) ? response.text.trim() : undefined;
+    let text = typeof message === "string" ? message : line;
+    if (response.status === 401 && this.#tokenOf === undefined)
+      text = "an http:// endpoint gets no credentials";
+    return new ServiceError(failureOf(response.status, code, text), response, { code, text });
+  }
+}
+
+function failureOf(status: number, code: string | undefined, text: string | undefined): Failure {
+  if (status === 412) return "exists";
+  if (status === 401) return "credentials";
+  if (status === 403)
+    return code === undefined || permissionReasons.includes(code) ? "credentials" : "denied";
+  // A missing object and a missing bucket have the same status and reason, so only the text tells them apart.
+  if (status === 404) return /^(no such object|not found$)/i.test(text ?? "") ? "missing" : "denied";
+  return "failed";
+}
+
+/** Throws unless the response is an object resource, so that a web page does not pass for a stored file. */
+export function resourceOf({ text }: Response): ObjectResource {
+  const fields = fieldsOf(text);
+  if (typeof fields["name"] !== "string") throw new Error("the response is not from Google Cloud Storage");
+  return fields as unknown as ObjectResource;
+}

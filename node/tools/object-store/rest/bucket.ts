@@ -1,0 +1,88 @@
+// What a store needs from Azure Blob Storage and Google Cloud Storage, which it reaches through their REST APIs.
+
+import { withoutSecrets } from "../agents.ts";
+import type { StoredFile } from "../store.ts";
+import type { Response } from "./http-client.ts";
+
+export interface ObjectFacts {
+  /** When the content was written, in Unix time. */
+  readonly modifiedMs: number;
+  /** See write-id.ts. */
+  readonly writeId: string | undefined;
+}
+
+export interface Page {
+  /** Their names are whole keys. A page may be empty although more follow. */
+  readonly files: readonly StoredFile[];
+  /** The token for the next page, or undefined on the last page. */
+  readonly next: string | undefined;
+}
+
+export interface Write {
+  readonly key: string;
+  /** If set, the object is created with this ID, and only if it does not exist. Otherwise it is overwritten. */
+  readonly writeId: string | undefined;
+  readonly signal?: AbortSignal;
+}
+
+/** The methods reject with a ServiceError if the service has responded, and with another Error if it has not. */
+export interface Bucket {
+  stat(key: string): Promise<ObjectFacts>;
+  get(key: string): Promise<AsyncIterable<Uint8Array>>;
+  /** Writes an object with one request. */
+  put(write: Write, body: Uint8Array): Promise<void>;
+  /** Writes an object in parts, all but the last of `partBytes`. The object appears atomically at the end. */
+  upload(write: Write & { readonly writeId: string }, parts: AsyncIterable<Uint8Array>): Promise<void>;
+  delete(key: string): Promise<void>;
+  /** Deletes the old versions of a deleted object, among the first 1,000. */
+  deleteVersions(key: string): Promise<void>;
+  /** Deletes the directory of a prefix that ends with a slash, if the service has one, and only if it is empty. */
+  deleteDirectory(prefix: string): Promise<void>;
+  list(prefix: string, token: string | undefined): Promise<Page>;
+}
+
+/**
+ * "missing": the bucket exists, and the object does not. "exists": a conditional write has found the object. "cold": the
+ * object must be restored before it can be read. "credentials": they are invalid, or lack a permission. "denied": the
+ * service rejects the request for another lasting reason, such as a retention policy or a missing bucket.
+ */
+export type Failure = "missing" | "exists" | "cold" | "credentials" | "denied" | "failed";
+
+export class ServiceError extends Error {
+  readonly failure: Failure;
+  readonly status: number;
+  readonly wasRetried: boolean;
+
+  /** `code` and `text` are the service's own, and may be missing. */
+  constructor(
+    failure: Failure,
+    { status, wasRetried }: Pick<Response, "status" | "wasRetried">,
+    { code, text }: { readonly code?: string | undefined; readonly text?: string | undefined },
+  ) {
+    const details = code === undefined ? `HTTP ${status}` : `HTTP ${status} ${code}`;
+    super(text ? `${withoutSecrets(text).slice(0, 500)} (${details})` : details);
+    this.failure = failure;
+    this.status = status;
+    this.wasRetried = wasRetried;
+  }
+}
+
+/** The credentials are missing or malformed, or the identity provider has rejected them. A retry does not help. */
+export class CredentialsError extends Error {}
+
+/** Resolves to undefined if the request fails in one of these ways. */
+export function unless<T>(failures: readonly Failure[], request: Promise<T>): Promise<T | undefined> {
+  return request.catch((error: unknown) => {
+    if (error instanceof ServiceError && failures.includes(error.failure)) return undefined;
+    throw error;
+  });
+}
+
+/** For optional cleanup: resolves to undefined if the service does not allow or does not implement the request. */
+export function ifAllowed<T>(request: Promise<T>): Promise<T | undefined> {
+  return request.catch((error: unknown) => {
+    const status = error instanceof ServiceError ? error.status : 0;
+    if ([400, 403, 404, 405, 409, 412, 501].includes(status)) return undefined;
+    throw error;
+  });
+}
