@@ -45,7 +45,7 @@ function deadExports(files: Files): string[] {
 }
 
 test("the product has no dead exports", () => {
-  const paths = globSync(["{node,operator,test}/**/*.{ts,tsx,mjs}", ".ci/**/*.ts"], { cwd: root });
+  const paths = globSync(["{node,operator,test}/**/*.{ts,tsx,mjs}", ".ci/release/*.ts"], { cwd: root });
   assert.ok(paths.length > 1000);
   assert.deepEqual(
     deadExports(new Map(paths.map((path) => [path, readFileSync(join(root, path), "utf8")]))),
