@@ -289,6 +289,26 @@ const light: readonly Omit<Suite, "tier">[] = [
     covers: [...member, "test/h2/"],
     needs: ["Go"],
   },
+  {
+    name: "site",
+    checks:
+      "The manual's site builds, and its links, search, navigation, diagrams and layout work in a browser.",
+    command: "node --test test/site/site.test.ts",
+    minutes: 2,
+    // The site also shows the source files that the manual links to.
+    covers: [
+      ".ci/site/",
+      "docs/",
+      "README.md",
+      "ARCHITECTURE.md",
+      "LICENSE",
+      "charts/",
+      "crds/",
+      "proto/",
+      "node/tools/console/web/icon.svg",
+    ],
+    needs: ["Chromium"],
+  },
 ];
 
 const release: readonly Omit<Suite, "tier">[] = [
