@@ -34,6 +34,16 @@ updates:
       - dependency-name: "node-linux-*"
         update-types: ["version-update:semver-major"]
 
+  # The site's `satteri` must be the version that `@astrojs/markdown-satteri` uses, or the types of its plugins differ.
+  - package-ecosystem: npm
+    directory: /.ci/site
+    schedule:
+      interval: monthly
+    versioning-strategy: increase
+    groups:
+      site:
+        patterns: ["*"]
+
   - package-ecosystem: docker
     directory: /
     schedule:
