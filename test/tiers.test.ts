@@ -19,7 +19,7 @@ test("the times in the table fit the budgets of the gate and the release tier", 
     chosen.reduce((sum, { minutes, isLight }) => sum + minutes / (isLight ? 2 : 1), 0);
   assert.ok(minutesOf(suitesOf("gate")) <= 20, `the gate takes ${minutesOf(suitesOf("gate"))} minutes`);
   assert.ok(
-    minutesOf(suitesOf("release")) <= 151,
+    minutesOf(suitesOf("release")) <= 150,
     `the release tier takes ${minutesOf(suitesOf("release"))} minutes`,
   );
 });
@@ -117,10 +117,10 @@ test("an edit affects exactly the suites that depend on the file", () => {
       .filter(({ name }) => inputs.get(name)?.has(file))
       .map(({ name }) => name);
   const expected = {
-    "ARCHITECTURE.md": ["site"],
-    "README.md": ["package", "manifests", "site"],
-    "docs/CHANGELOG.md": ["manifests", "site"],
-    "docs/kubernetes/migration.md": ["manifests", "k8s", "site", "nodes"],
+    "ARCHITECTURE.md": [],
+    "README.md": ["package", "manifests"],
+    "docs/CHANGELOG.md": ["manifests"],
+    "docs/kubernetes/migration.md": ["manifests", "k8s", "nodes"],
     "node/network/tls/tls.test.ts": [],
     "operator/clusters/scenarios/accounts.test.ts": ["operator-scenarios"],
     "test/chaos/faults.ts": ["chaos"],

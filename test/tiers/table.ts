@@ -289,26 +289,6 @@ const light: readonly Omit<Suite, "tier">[] = [
     covers: [...member, "test/h2/"],
     needs: ["Go"],
   },
-  {
-    name: "site",
-    checks:
-      "The manual's site builds, and its links, search, navigation, diagrams and layout work in a browser.",
-    command: "node --test test/site/site.test.ts",
-    minutes: 2,
-    // The site also shows the source files that the manual links to.
-    covers: [
-      ".ci/site/",
-      "docs/",
-      "README.md",
-      "ARCHITECTURE.md",
-      "LICENSE",
-      "charts/",
-      "crds/",
-      "proto/",
-      "node/tools/console/web/icon.svg",
-    ],
-    needs: ["Chromium"],
-  },
 ];
 
 const release: readonly Omit<Suite, "tier">[] = [
@@ -332,7 +312,7 @@ const release: readonly Omit<Suite, "tier">[] = [
   {
     name: "e2e",
     checks:
-      "Real members, alone and with etcd members, with etcdctl, client libraries, a browser, S3 and Patroni.",
+      "Real members, alone and with etcd members, with etcdctl, client libraries, a browser, object storage and Patroni.",
     command: "node test/e2e/main.ts --except archive/etcd/",
     minutes: 28,
     covers: [
@@ -520,6 +500,26 @@ const nightly: readonly Omit<Suite, "tier">[] = [
     minutes: 5,
     covers: [...operator, ".ci/release/", "test/install/"],
     needs: ["root"],
+  },
+  {
+    name: "site",
+    checks:
+      "The manual's site builds, and its links, search, navigation, diagrams and layout work in a browser.",
+    command: "node --test test/site/site.test.ts",
+    minutes: 2,
+    // The site also shows the source files that the manual links to.
+    covers: [
+      ".ci/site/",
+      "docs/",
+      "README.md",
+      "ARCHITECTURE.md",
+      "LICENSE",
+      "charts/",
+      "crds/",
+      "proto/",
+      "node/tools/console/web/icon.svg",
+    ],
+    needs: ["Chromium"],
   },
   {
     name: "next-node",
