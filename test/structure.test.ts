@@ -106,6 +106,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "node/tools": [
     ...belowTools,
     ...tools("datadir", "snapshot", "archive", "salvage", "undo", "usage", "kv", "audit", "console", "demo"),
+    "node/tools/object-store",
     "node/member",
   ],
   "node/executable": ["node/lib", "node"],

@@ -53,8 +53,8 @@ export async function startAzurite({
 }: AzuriteOptions = {}): Promise<Azurite> {
   const installed = await install();
   const directory = await mkdtemp(join(tmpdir(), "azurite-test-"));
-  const account = "etcdliketest";
-  const container = "snapshots";
+  const account = "examplebackups";
+  const container = "backups";
   const key = randomBytes(64).toString("base64");
   const port = await freePort();
   const args = [

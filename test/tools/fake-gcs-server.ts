@@ -21,7 +21,7 @@ export async function startFakeGcs(host = "127.0.0.1"): Promise<FakeGcs> {
   const directory = await mkdtemp(join(tmpdir(), "fake-gcs-test-"));
   const port = await freePort();
   const endpoint = `http://${host}:${port}`;
-  const bucket = "snapshots";
+  const bucket = "example-backups";
   const server = startInBackground(
     await toolPath("fake-gcs-server"),
     ["-scheme=http", "-backend=memory", `-host=${host}`, `-port=${port}`, "-log-level=error"],
