@@ -1,5 +1,5 @@
-# -- Where the archive is kept: `s3://BUCKET/PREFIX`, or an absolute path at which `volume` is mounted. Required. Give
-# each cluster a location of its own.
+# -- Where the archive is kept: `s3://BUCKET/PREFIX`, `azure://ACCOUNT/CONTAINER/PREFIX`, `gs://BUCKET/PREFIX`, or an
+# absolute path at which `volume` is mounted. Required. Give each cluster a location of its own.
 location: ""
 # -- For a `location` that is a path, the source of a volume that all control plane nodes share, such as
 # `{nfs: {server: nas, path: /backups}}`.
@@ -17,6 +17,29 @@ s3:
   pathStyle: false
   # -- Name of a Secret whose key `ca.crt` has the private CA of the S3 server.
   caSecret: ""
+
+azure:
+  # -- Name of a Secret with the key `AZURE_STORAGE_KEY`, or `AZURE_STORAGE_SAS_TOKEN`, or `AZURE_TENANT_ID`,
+  # `AZURE_CLIENT_ID` and `AZURE_CLIENT_SECRET`. If empty, the workload identity of `serviceAccountName` is used, and
+  # without that the node's managed identity.
+  credentialsSecret: ""
+  # -- URL of the account's Blob service. If empty, it is `https://ACCOUNT.blob.core.windows.net`.
+  endpoint: ""
+  # -- Name of a Secret whose key `ca.crt` has the private CA of the endpoint.
+  caSecret: ""
+
+gcs:
+  # -- Name of a Secret whose key `credentials.json` has the JSON key of a service account. If empty, the metadata
+  # server provides the node's service account.
+  credentialsSecret: ""
+  # -- URL of the service. If empty, it is `https://storage.googleapis.com`.
+  endpoint: ""
+  # -- Name of a Secret whose key `ca.crt` has the private CA of the endpoint.
+  caSecret: ""
+
+# -- An existing ServiceAccount for the Pods, for a workload identity that a webhook provides, such as Microsoft Entra
+# Workload ID or IRSA. Prefer the node's identity: a token for this one cannot be renewed while the Kubernetes API is down.
+serviceAccountName: ""
 
 encryption:
   # -- The age public keys to which new files are encrypted. If empty, everyone who can read the location can read

@@ -78,6 +78,25 @@ function hostPathsOf(pod: V1PodSpec): readonly string[] {
   });
 }
 
+/** Lists a Pod's settings for the storage. A variable that names a file is followed by the Secret that has the file. */
+function storageAccessOf(pod: V1PodSpec): readonly string[] {
+  const { args = [], env = [], envFrom = [], volumeMounts = [] } = containerOf(pod);
+  const secretOf = (path: string) =>
+    pod.volumes?.find(({ name, secret }) =>
+      volumeMounts.some(
+        (mount) => mount.name === name && `${mount.mountPath}/${secret?.items?.[0]?.path}` === path,
+      ),
+    )?.secret?.secretName;
+  return [
+    ...args.filter((arg) => arg.includes("-endpoint=")),
+    ...envFrom.map(({ secretRef }) => `env ${secretRef?.name}`),
+    ...env
+      .filter(({ name }) => name !== "HOST_IP" && name !== "TMPDIR")
+      .map(({ name, value = "" }) => `${name} ${secretOf(value) ?? value}`),
+    ...(pod.serviceAccountName === undefined ? [] : [`account ${pod.serviceAccountName}`]),
+  ];
+}
+
 test("with only a location, the chart is one DaemonSet, and warns that nothing is encrypted or rehearsed", async () => {
   await helmWith({}, "lint", "--strict");
   const objects = parseAllDocuments(await helmWith({}, "template", "one"));
@@ -146,6 +165,36 @@ test("with every option, the commands have every flag that they get, and only th
   assert.ok(containerOf(pods[0]).args?.includes("--listen=[$(HOST_IP)]:9999"));
 });
 
+test("each cloud gets its Secret, its endpoint and its CA, or else one explicit identity", async () => {
+  const access = { credentialsSecret: "keys", endpoint: "https://storage.example", caSecret: "ca" };
+  const onAzure = { location: "azure://account/backups/etcd" };
+  const cases: readonly (readonly [object, readonly string[]])[] = [
+    [
+      { ...onAzure, azure: access },
+      ["--azure-endpoint=https://storage.example", "env keys", "NODE_EXTRA_CA_CERTS ca"],
+    ],
+    [
+      { location: "gs://backups/etcd", gcs: access },
+      [
+        "--gcs-endpoint=https://storage.example",
+        "GOOGLE_APPLICATION_CREDENTIALS keys",
+        "NODE_EXTRA_CA_CERTS ca",
+      ],
+    ],
+    [onAzure, ["AZURE_TOKEN_CREDENTIALS ManagedIdentityCredential"]],
+    [{ ...onAzure, serviceAccountName: "backups" }, ["account backups"]],
+  ];
+  for (const [values, expected] of cases) {
+    for (const pod of await install(values)) assert.deepEqual(storageAccessOf(pod), expected);
+  }
+  const labelled = await helmWith(
+    { ...onAzure, rehearsal, serviceAccountName: "backups" },
+    "template",
+    "one",
+  );
+  assert.equal(labelled.match(/^ +azure.workload.identity\/use: "true"$/gm)?.length, 2);
+});
+
 test("an etcd without TLS is archived to a shared volume", async () => {
   const nfs = { server: "nas", path: "/backups" };
   const etcd = { endpoint: "http://127.0.0.1:2379", caFile: "", certFile: "", keyFile: "" };
@@ -161,6 +210,8 @@ test("wrong values are rejected with the name of the value", async () => {
     [{ location: "backups/etcd" }, /set location to/],
     [{ location: "/archive" }, /set volume/],
     [{ volume: { emptyDir: {} } }, /volume has no effect/],
+    [{ location: "azure://account" }, /set location to/],
+    [{ location: "gs://backups", s3: { credentialsSecret: "keys" } }, /values under s3 have no effect/],
     [{ etcd: { keyFile: "" } }, /both etcd.certFile and etcd.keyFile/],
     [{ etcd: { keyFile: `${pki}/ca.key` } }, /not the CA's/],
     [{ etcd: { endpoint: "https://a:2379,https://b:2379" } }, /etcd.endpoint/],

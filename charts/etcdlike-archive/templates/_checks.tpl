@@ -1,14 +1,19 @@
 {{/* Rejects combinations of values that the schema cannot explain. */}}
 {{- define "archive.checks" -}}
 {{- with .Values }}
-{{- if not (regexMatch "^(s3://[^/]|/[^/])" .location) }}
-{{- fail (printf "set location to s3://BUCKET/PREFIX, or to the path at which to mount volume; got %q" .location) }}
+{{- if not (regexMatch "^((s3|gs)://[^/]|azure://[^/]+/[^/]|/[^/])" .location) }}
+{{- fail (printf "set location to s3://BUCKET/PREFIX, azure://ACCOUNT/CONTAINER/PREFIX or gs://BUCKET/PREFIX, or to the path at which to mount volume; got %q" .location) }}
 {{- end }}
 {{- if and (hasPrefix "/" .location) (not .volume) }}
 {{- fail "location is a path, so set volume to a volume that all control plane nodes share" }}
 {{- end }}
-{{- if and (hasPrefix "s3://" .location) .volume }}
-{{- fail "volume has no effect with a location in S3" }}
+{{- if and (not (hasPrefix "/" .location)) .volume }}
+{{- fail "volume has no effect with a location in object storage" }}
+{{- end }}
+{{- range $service := list "s3" "azure" "gcs" }}
+{{- if and (ne $service (include "archive.service" $)) (get $.Values $service | values | compact) }}
+{{- fail (printf "the values under %s have no effect with the location %s" $service $.Values.location) }}
+{{- end }}
 {{- end }}
 {{- if ne (empty .etcd.certFile) (empty .etcd.keyFile) }}
 {{- fail "set both etcd.certFile and etcd.keyFile, or neither" }}

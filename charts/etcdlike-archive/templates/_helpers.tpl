@@ -25,10 +25,23 @@ app.kubernetes.io/part-of: etcdlike
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end }}
 
+{{/* The key of the values that belong to the location. For a path, those of S3 are accepted. */}}
+{{- define "archive.service" -}}
+{{- if hasPrefix "azure://" .Values.location }}azure{{ else if hasPrefix "gs://" .Values.location }}gcs{{ else }}s3{{ end }}
+{{- end }}
+
+{{/* Azure's webhook adds a token only to labelled Pods. */}}
+{{- define "archive.identityLabels" -}}
+{{- if and (eq (include "archive.service" .) "azure") .Values.serviceAccountName (not .Values.azure.credentialsSecret) -}}
+azure.workload.identity/use: "true"
+{{- end }}
+{{- end }}
+
 {{/* The flags with which a command reaches the storage, separated by spaces. */}}
 {{- define "archive.storageFlags" -}}
 {{- $flags := list }}
-{{- with .Values.s3.endpoint }}{{ $flags = append $flags (print "--s3-endpoint=" .) }}{{ end }}
+{{- $service := include "archive.service" . }}
+{{- with (get .Values $service).endpoint }}{{ $flags = append $flags (printf "--%s-endpoint=%s" $service .) }}{{ end }}
 {{- with .Values.s3.region }}{{ $flags = append $flags (print "--s3-region=" .) }}{{ end }}
 {{- if .Values.s3.pathStyle }}{{ $flags = append $flags "--s3-path-style" }}{{ end }}
 {{- join " " $flags }}

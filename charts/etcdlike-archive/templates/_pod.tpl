@@ -4,6 +4,9 @@
 # kubeadm's etcd listens on the node's network, and only root can read its files.
 hostNetwork: true
 dnsPolicy: {{ .Values.dnsPolicy }}
+{{- with .Values.serviceAccountName }}
+serviceAccountName: {{ quote . }}
+{{- end }}
 automountServiceAccountToken: false
 enableServiceLinks: false
 securityContext:
@@ -25,6 +28,8 @@ imagePullSecrets:
 {{- end }}
 
 {{- define "archive.containerFields" -}}
+{{- $service := include "archive.service" . }}
+{{- $storage := get .Values $service }}
 {{- with .Values.image -}}
 image: {{ if .digest }}{{ printf "%s@%s" .repository .digest | quote }}{{ else }}{{ printf "%s:%s" .repository (.tag | default $.Chart.AppVersion) | quote }}{{ end }}
 imagePullPolicy: {{ .pullPolicy }}
@@ -38,10 +43,10 @@ securityContext:
     {{- if .Values.etcd.isOwnedByOtherUser }}
     add: [DAC_OVERRIDE]
     {{- end }}
-{{- with .Values.s3.credentialsSecret }}
+{{- if and $storage.credentialsSecret (ne $service "gcs") }}
 envFrom:
   - secretRef:
-      name: {{ quote . }}
+      name: {{ quote $storage.credentialsSecret }}
 {{- end }}
 env:
   - name: HOST_IP
@@ -55,9 +60,17 @@ env:
   - name: AWS_EC2_METADATA_DISABLED
     value: "true"
   {{- end }}
-  {{- if .Values.s3.caSecret }}
+  {{- if and (eq $service "azure") (not $storage.credentialsSecret) (not .Values.serviceAccountName) }}
+  - name: AZURE_TOKEN_CREDENTIALS
+    value: ManagedIdentityCredential
+  {{- end }}
+  {{- if and (eq $service "gcs") $storage.credentialsSecret }}
+  - name: GOOGLE_APPLICATION_CREDENTIALS
+    value: /gcs-credentials/credentials.json
+  {{- end }}
+  {{- if $storage.caSecret }}
   - name: NODE_EXTRA_CA_CERTS
-    value: /s3-ca/ca.crt
+    value: /{{ $service }}-ca/ca.crt
   {{- end }}
   {{- with .Values.extraEnv }}
   {{- toYaml . | nindent 2 }}
@@ -92,8 +105,13 @@ env:
 {{- range $flag, $_ := include "archive.tlsFiles" . | fromJson }}
 - { name: {{ $flag }}, mountPath: /tls/{{ $flag }}, readOnly: true }
 {{- end }}
-{{- if .Values.s3.caSecret }}
-- { name: s3-ca, mountPath: /s3-ca, readOnly: true }
+{{- $service := include "archive.service" . }}
+{{- $storage := get .Values $service }}
+{{- if $storage.caSecret }}
+- { name: {{ $service }}-ca, mountPath: /{{ $service }}-ca, readOnly: true }
+{{- end }}
+{{- if and (eq $service "gcs") $storage.credentialsSecret }}
+- { name: gcs-credentials, mountPath: /gcs-credentials, readOnly: true }
 {{- end }}
 {{- if .Values.volume }}
 - { name: archive, mountPath: {{ quote .Values.location }} }
@@ -112,11 +130,19 @@ env:
 - name: {{ $flag }}
   hostPath: { path: {{ quote $path }}, type: File }
 {{- end }}
-{{- with .root.Values.s3.caSecret }}
-- name: s3-ca
+{{- $service := include "archive.service" .root }}
+{{- $storage := get .root.Values $service }}
+{{- with $storage.caSecret }}
+- name: {{ $service }}-ca
   secret:
     secretName: {{ quote . }}
     items: [{ key: ca.crt, path: ca.crt }]
+{{- end }}
+{{- if and (eq $service "gcs") $storage.credentialsSecret }}
+- name: gcs-credentials
+  secret:
+    secretName: {{ quote $storage.credentialsSecret }}
+    items: [{ key: credentials.json, path: credentials.json }]
 {{- end }}
 {{- with .root.Values.volume }}
 - name: archive

@@ -15,6 +15,7 @@ spec:
   template:
     metadata:
       labels: {{- include "archive.selectorLabels" . | nindent 8 }}
+        {{- with include "archive.identityLabels" . }}{{ nindent 8 . }}{{ end }}
       {{- with .Values.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}

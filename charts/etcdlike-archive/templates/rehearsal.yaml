@@ -20,6 +20,7 @@ spec:
           labels:
             {{- include "archive.releaseLabels" . | nindent 12 }}
             app.kubernetes.io/component: rehearsal
+            {{- with include "archive.identityLabels" . }}{{ nindent 12 . }}{{ end }}
           {{- with .Values.podAnnotations }}
           annotations: {{- toYaml . | nindent 12 }}
           {{- end }}
