@@ -32,8 +32,8 @@ scope:
   # creating Pods, are limited to these namespaces. If empty, it manages all namespaces and gets a ClusterRole.
   namespaces: []
 
-# -- Service accounts that snapshots and restores may use instead of a Secret to access object storage, for example with
-# IRSA or EKS Pod Identity. Any user who can create clusters and snapshots can then use the cloud roles of these
+# -- Service accounts that snapshots and restores may use instead of a Secret to access object storage, with the workload
+# identity of EKS, AKS or GKE. Any user who can create clusters and snapshots can then use the cloud roles of these
 # accounts.
 snapshotServiceAccounts: []
 

@@ -15,15 +15,53 @@ import {
   string,
 } from "./schema.ts";
 
-const s3CredentialRules: readonly Rule[] = [
+const credentialRules: readonly Rule[] = [
   {
     rule: "has(self.credentialsSecretRef) != has(self.serviceAccountName)",
     message: "exactly one of credentialsSecretRef and serviceAccountName must be set",
   },
 ];
 const oneBackendRules: readonly Rule[] = [
-  { rule: "has(self.s3) != has(self.pvc)", message: "exactly one of s3 and pvc must be set" },
+  {
+    rule: "[has(self.s3), has(self.azure), has(self.gcs), has(self.pvc)].exists_one(isSet, isSet)",
+    message: "exactly one of s3, azure, gcs and pvc must be set",
+  },
 ];
+
+/** The credentials and the CA, which every kind of object storage has. */
+function accessFields({ secret, identity }: { readonly secret: string; readonly identity: string }) {
+  return {
+    credentialsSecretRef: optional(
+      object(
+        { name: nonEmptyName(secret) },
+        {
+          description:
+            "Secret in the same namespace with the object storage credentials. Set exactly one of " +
+            "credentialsSecretRef and serviceAccountName.",
+        },
+      ),
+    ),
+    serviceAccountName: optional(
+      nonEmptyName(
+        `ServiceAccount in the same namespace that gets access to the storage through ${identity}. It is an ` +
+          "alternative to credentialsSecretRef, and must be listed in the chart value snapshotServiceAccounts.",
+      ),
+    ),
+    caSecretRef: optional(
+      object(
+        { name: nonEmptyName("Name of a Secret in the same namespace with the key ca.crt.") },
+        {
+          description:
+            "CA certificate for verifying the endpoint's TLS certificate. It is trusted in addition to the " +
+            "default CAs.",
+        },
+      ),
+    ),
+  };
+}
+
+const proxyUrl = (description: string) =>
+  optional(string({ description, maxLength: 512, pattern: "^https?://[^/ ]+$" }));
 
 const s3Server = {
   bucket: string({
@@ -35,7 +73,7 @@ const s3Server = {
   endpoint: optional(
     string({
       description:
-        "URL of an S3-compatible endpoint, such as https://storage.googleapis.com. If unset, AWS S3 is used.",
+        "URL of an S3-compatible endpoint, such as https://minio.example:9000. If unset, AWS S3 is used.",
       maxLength: 512,
       pattern: "^https?://[^/ ]+$",
     }),
@@ -52,38 +90,12 @@ const s3Server = {
       "S3-compatible servers require. Defaults to false.",
     default: false,
   }),
-  credentialsSecretRef: optional(
-    object(
-      {
-        name: nonEmptyName(
-          "Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, plus " +
-            "AWS_SESSION_TOKEN for temporary credentials.",
-        ),
-      },
-      {
-        description:
-          "Secret in the same namespace with the object storage credentials. Set exactly one of " +
-          "credentialsSecretRef and serviceAccountName.",
-      },
-    ),
-  ),
-  serviceAccountName: optional(
-    nonEmptyName(
-      "ServiceAccount in the same namespace that gets access to the bucket through workload " +
-        "identity, such as IRSA or Pod Identity on EKS. It is an alternative to credentialsSecretRef, " +
-        "and must be listed in the chart value snapshotServiceAccounts.",
-    ),
-  ),
-  caSecretRef: optional(
-    object(
-      { name: nonEmptyName("Name of a Secret in the same namespace with the key ca.crt.") },
-      {
-        description:
-          "CA certificate for verifying the endpoint's TLS certificate. It is trusted in addition to the " +
-          "default CAs.",
-      },
-    ),
-  ),
+  ...accessFields({
+    secret:
+      "Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, plus " +
+      "AWS_SESSION_TOKEN for temporary credentials.",
+    identity: "workload identity, such as IRSA or Pod Identity on EKS",
+  }),
   serverSideEncryption: optional(
     object(
       {
@@ -101,15 +113,61 @@ const s3Server = {
       },
     ),
   ),
-  proxyUrl: optional(
-    string({
-      description:
-        "URL of an HTTP proxy for the requests to the bucket. Requires spec.version 0.3.0 or newer.",
-      maxLength: 512,
-      pattern: "^https?://[^/ ]+$",
-    }),
+  proxyUrl: proxyUrl(
+    "URL of an HTTP proxy for the requests to the bucket. Requires spec.version 0.3.0 or newer.",
   ),
 };
+
+const tokenProxyUrl = proxyUrl(
+  "URL of an HTTP proxy for the requests to the storage and to the identity provider.",
+);
+
+/** An endpoint has no query and no user, so that it cannot hold credentials. */
+const endpointWithPath = (description: string) =>
+  optional(string({ description, maxLength: 512, pattern: "^https?://[^/ ?#@]+(/[A-Za-z0-9._-]*)*$" }));
+
+const azureContainer = {
+  account: string({
+    description: "Name of the storage account.",
+    maxLength: 24,
+    pattern: "^[a-z0-9]{3,24}$",
+  }),
+  container: string({
+    description: "Name of the container.",
+    minLength: 3,
+    maxLength: 63,
+    pattern: "^[a-z0-9][a-z0-9-]*[a-z0-9]$",
+  }),
+  endpoint: endpointWithPath(
+    "URL of the account's Blob service. Defaults to https://ACCOUNT.blob.core.windows.net.",
+  ),
+  ...accessFields({
+    secret:
+      "Name of a Secret with the key AZURE_STORAGE_KEY, or AZURE_STORAGE_SAS_TOKEN, or AZURE_TENANT_ID, " +
+      "AZURE_CLIENT_ID and AZURE_CLIENT_SECRET.",
+    identity: "Microsoft Entra Workload ID",
+  }),
+  proxyUrl: tokenProxyUrl,
+};
+
+const gcsBucket = {
+  bucket: string({
+    description: "Name of the bucket.",
+    minLength: 3,
+    maxLength: 222,
+    pattern: "^[a-z0-9][a-z0-9._-]*[a-z0-9]$",
+  }),
+  endpoint: endpointWithPath(
+    "URL of the service, such as a Private Service Connect endpoint. Defaults to https://storage.googleapis.com.",
+  ),
+  ...accessFields({
+    secret: "Name of a Secret whose key credentials.json has the JSON key of a service account.",
+    identity: "Workload Identity Federation for GKE",
+  }),
+  proxyUrl: tokenProxyUrl,
+};
+
+const needsCloudStorage = "Requires spec.version 0.6.0 or newer.";
 
 const subPath = (description: string) =>
   string({
@@ -126,7 +184,25 @@ const directoryFields = {
         ...s3Server,
         prefix: optional(subPath("Prefix of the object keys in the bucket, such as backups/etcd.")),
       },
-      { description: "A bucket in S3-compatible object storage.", rules: s3CredentialRules },
+      { description: "A bucket in S3-compatible object storage.", rules: credentialRules },
+    ),
+  ),
+  azure: optional(
+    object(
+      {
+        ...azureContainer,
+        prefix: optional(subPath("Prefix of the blob names in the container, such as backups/etcd.")),
+      },
+      { description: `A container in Azure Blob Storage. ${needsCloudStorage}`, rules: credentialRules },
+    ),
+  ),
+  gcs: optional(
+    object(
+      {
+        ...gcsBucket,
+        prefix: optional(subPath("Prefix of the object names in the bucket, such as backups/etcd.")),
+      },
+      { description: `A bucket in Google Cloud Storage. ${needsCloudStorage}`, rules: credentialRules },
     ),
   ),
   pvc: optional(
@@ -142,7 +218,7 @@ const directoryFields = {
 
 /** A destination for snapshots. Each snapshot gets a unique name in it. */
 export const destination = object(directoryFields, {
-  description: "Where the files are stored. Set exactly one of s3 and pvc.",
+  description: "Where the files are stored. Set exactly one of s3, azure, gcs and pvc.",
   rules: oneBackendRules,
 });
 
@@ -223,7 +299,7 @@ const archiveSource = object(
   },
   {
     description:
-      "Restores from a continuous archive. Set s3 or pvc as in spec.backup.continuous.destination of " +
+      "Restores from a continuous archive. Set s3, azure, gcs or pvc as in spec.backup.continuous.destination of " +
       "the archived cluster. Without toTime and toRevision, the latest state is restored.",
     rules: oneBackendRules,
   },
@@ -276,7 +352,7 @@ export const latestSource = object(
   { ...directoryFields, ...snapshotFilter },
   {
     description:
-      "Restores the newest verified snapshot in a destination. Set s3 or pvc as in the schedule that " +
+      "Restores the newest verified snapshot in a destination. Set s3, azure, gcs or pvc as in the schedule that " +
       "took the snapshots. Requires a cluster with spec.version 0.2.0 or newer.",
     rules: oneBackendRules,
   },
@@ -284,20 +360,33 @@ export const latestSource = object(
 
 export type LatestSource = Infer<typeof latestSource>;
 
+const objectKey = (description: string) => string({ description, minLength: 1, maxLength: 1024 });
+
 /** An existing snapshot file. */
 export const artifactSource = object(
   {
     s3: optional(
       object(
+        { ...s3Server, key: objectKey("Key of the snapshot object in the bucket.") },
+        { description: "A snapshot file in S3-compatible object storage.", rules: credentialRules },
+      ),
+    ),
+    azure: optional(
+      object(
+        { ...azureContainer, key: objectKey("Name of the snapshot's blob in the container.") },
         {
-          ...s3Server,
-          key: string({
-            description: "Key of the snapshot object in the bucket.",
-            minLength: 1,
-            maxLength: 1024,
-          }),
+          description: `A snapshot file in Azure Blob Storage. ${needsCloudStorage}`,
+          rules: credentialRules,
         },
-        { description: "A snapshot file in S3-compatible object storage.", rules: s3CredentialRules },
+      ),
+    ),
+    gcs: optional(
+      object(
+        { ...gcsBucket, key: objectKey("Name of the snapshot object in the bucket.") },
+        {
+          description: `A snapshot file in Google Cloud Storage. ${needsCloudStorage}`,
+          rules: credentialRules,
+        },
       ),
     ),
     pvc: optional(
@@ -320,7 +409,8 @@ export const artifactSource = object(
     ),
   },
   {
-    description: "Restores a snapshot file written by etcdlike or etcd. Set exactly one of s3 and pvc.",
+    description:
+      "Restores a snapshot file written by etcdlike or etcd. Set exactly one of s3, azure, gcs and pvc.",
     rules: oneBackendRules,
   },
 );

@@ -5,7 +5,7 @@ export const version = "v1alpha1";
 export const apiVersion = `${group}/${version}`;
 
 /** The revision of the CRD schemas. Increment it with every schema change. */
-export const schemaRevision = 27;
+export const schemaRevision = 28;
 /**
  * The oldest supported CRD schema revision, that of the first release. The operator does not act on older CRDs, which
  * would prune required fields such as status.operation. Fields added by later revisions are optional.

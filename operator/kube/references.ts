@@ -15,6 +15,8 @@ export interface References {
 export interface SecretReference {
   readonly name: string;
   readonly keys: readonly string[];
+  /** If set, the Secret must also have all keys of one of these lists. */
+  readonly alternatives?: readonly (readonly string[])[];
   /** Whether the Pod can run without the Secret. */
   readonly isOptional?: boolean;
   /** The required owner. The Secret is rejected if another object of `group` owns it, or if its `label` differs. */
@@ -36,7 +38,7 @@ export async function findBrokenReference(
   namespace: string,
   { secrets, pvcs }: References,
 ): Promise<BrokenReference | undefined> {
-  for (const { name, keys, isOptional, onlyOf } of secrets) {
+  for (const { name, keys, alternatives, isOptional, onlyOf } of secrets) {
     const secret = await readSecret(client, namespace, name);
     if (secret === undefined && isOptional === true) continue;
     if (secret === undefined) return { reason: "SecretMissing", message: `Secret ${name} does not exist` };
@@ -57,6 +59,10 @@ export async function findBrokenReference(
     const missing = keys.filter((key) => secret.data?.[key] === undefined);
     if (missing.length > 0) {
       return { reason: "SecretUnfit", message: `Secret ${name} has no ${missing.join(" and no ")}` };
+    }
+    if (alternatives?.some((list) => list.every((key) => secret.data?.[key])) === false) {
+      const choices = alternatives.map((list) => list.join(" and ")).join(", or ");
+      return { reason: "SecretUnfit", message: `Secret ${name} needs ${choices}` };
     }
   }
   for (const { name, foreignLabel } of pvcs) {

@@ -31,8 +31,11 @@ export function restoreIdOf({ metadata, spec }: Pick<Restore, "metadata" | "spec
 }
 
 function snapshotIdOf({ metadata, spec }: Snapshot): string {
-  const { s3, pvc } = spec.destination;
+  const { s3, azure, gcs, pvc } = spec.destination;
+  // The IDs are stored, so those for S3 and PVCs must not change.
   const location = [s3?.bucket, s3?.prefix, pvc?.claimName, pvc?.subPath];
+  if (azure !== undefined) location.push(azure.account, azure.container, azure.prefix);
+  if (gcs !== undefined) location.push(gcs.bucket, gcs.prefix);
   return shortHashOf([metadata.name, spec.clusterRef.name, ...location].join(" "));
 }
 

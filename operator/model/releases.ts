@@ -40,6 +40,8 @@ export const firstReleaseWith = {
   /** It depends on the release that created the cluster, not on the image. */
   defaultRequests: "0.5.0",
   auditLog: "0.6.0",
+  /** Azure Blob Storage and Google Cloud Storage. */
+  cloudStorage: "0.6.0",
   /** Choosing a history, and starting empty if there is no backup. */
   histories: "0.6.0",
 } as const;
@@ -55,6 +57,15 @@ export function supports(release: string, feature: Feature): boolean {
 export function versionError(version: string, feature: Feature, name: string): string | undefined {
   if (supports(version, feature)) return undefined;
   return `${name} needs etcdlike ${firstReleaseWith[feature]} or newer, but spec.version is ${version}`;
+}
+
+/** Returns a message if spec.version cannot reach the kind of storage that a destination or a source names. */
+export function storageVersionError(
+  version: string,
+  { azure, gcs }: { readonly azure?: unknown; readonly gcs?: unknown },
+): string | undefined {
+  if (azure !== undefined) return versionError(version, "cloudStorage", "Azure Blob Storage");
+  return gcs === undefined ? undefined : versionError(version, "cloudStorage", "Google Cloud Storage");
 }
 
 /**

@@ -14,6 +14,7 @@ import {
   accessTo,
   damagedEnvOf,
   identityEnvOf,
+  identityLabelsOf,
   latestArgsOf,
   packingArgsOf,
   pointArgsOf,
@@ -98,12 +99,14 @@ export function verifyRequestOf({ metadata }: Snapshot): string | undefined {
 }
 
 export function agentJobOf(job: AgentJob): k8s.Job {
-  return jobWithPodSpec(job, podSpecOf(job));
+  return jobWithPodSpec({ ...job, podLabels: identityLabelsOf(job.source) }, podSpecOf(job));
 }
 
 /** The identity of a Job or Deployment. `labels` override or extend its default labels. */
 type Workload = Pick<AgentJob, "name" | "owner" | "cluster"> & {
   readonly labels?: Readonly<Record<string, string>>;
+  /** Labels that only the Pods get, so that no selector depends on them. */
+  readonly podLabels?: Readonly<Record<string, string>>;
 };
 
 export function jobWithPodSpec(
@@ -145,7 +148,7 @@ export function agentMetadataOf(job: Workload, { isSafeToEvict }: { readonly isS
   };
   return {
     metadata: { name: job.name, namespace, labels: own, ownerReferences },
-    podMetadata: { labels: own, annotations: { ...agentAnnotations, ...eviction } },
+    podMetadata: { labels: { ...own, ...job.podLabels }, annotations: { ...agentAnnotations, ...eviction } },
   };
 }
 

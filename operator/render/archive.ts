@@ -12,7 +12,7 @@ import type { Settings } from "../model/observation.ts";
 import { maxDbBytesOf, scaledTimeoutOf } from "../model/time-limits.ts";
 import { clientSecretNameOf, hasTls } from "../model/tls-names.ts";
 import { agentMetadataOf, agentPodOf, jobWithPodSpec, scratchArg } from "./agent-job.ts";
-import { accessTo, packingArgsOf, sourceIn } from "./artifact.ts";
+import { accessTo, identityLabelsOf, packingArgsOf, sourceIn } from "./artifact.ts";
 import { withFastEviction } from "./pod-parts.ts";
 
 export interface ArchiveJob {
@@ -74,7 +74,7 @@ function deploymentOf(config: ArchiveConfig, hash: string, env: readonly k8s.Env
   const args = [`--window=${spec.window}`, `--base-interval=${spec.baseInterval}`, ...packingArgsOf(spec)];
   const pod = podOf(config, "run", [...args, `--listen=:${metricsPort}`], env);
   const tolerations = withFastEviction(pod.tolerations);
-  const owned = { ...ownerOf(cluster, "archive"), name: archiverNameOf(cluster) };
+  const owned = { ...ownerOf(config, "archive"), name: archiverNameOf(cluster) };
   const { metadata, podMetadata } = agentMetadataOf(owned, { isSafeToEvict: true });
   const hashAnnotation = { [annotations.templateHash]: hash };
   // `Recreate` covers only updates: a deleted or evicted Pod is replaced while it still runs. All nodes have the same
@@ -112,7 +112,7 @@ export function rehearsalJobOf(config: ArchiveConfig, dueMs: number): ArchiveJob
   const pod = podOf(config, "rehearse", [scratchArg]);
   return {
     name,
-    body: jobWithPodSpec({ ...ownerOf(cluster, "rehearse"), name, activeDeadlineSeconds }, pod),
+    body: jobWithPodSpec({ ...ownerOf(config, "rehearse"), name, activeDeadlineSeconds }, pod),
   };
 }
 
@@ -126,10 +126,15 @@ function rehearsalPrefixOf({ metadata }: Cluster): string {
   return `${metadata.name}-rehearse-`;
 }
 
-function ownerOf(cluster: Cluster, task: "archive" | "rehearse") {
+function ownerOf({ cluster, spec }: ArchiveConfig, task: "archive" | "rehearse") {
   const { metadata } = cluster;
   const own = { [labels.snapshot]: archiveLabelOf(metadata.name), [labels.task]: task };
-  return { owner: { kind: "EtcdLikeCluster", metadata }, labels: own, cluster };
+  return {
+    owner: { kind: "EtcdLikeCluster", metadata },
+    labels: own,
+    podLabels: identityLabelsOf(spec.destination),
+    cluster,
+  };
 }
 
 /** Renders an archiver or rehearsal Pod. It connects through the client Service, so it survives membership changes. */

@@ -1,7 +1,7 @@
 // User input reaches a Pod as literal text, and a Pod gets only the required keys of a Secret that the user names.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { accessTo, serviceAccountError } from "./artifact.ts";
+import { accessTo, identityLabelsOf, serviceAccountError } from "./artifact.ts";
 
 const reference = "$(AWS_SECRET_ACCESS_KEY)";
 const s3 = {
@@ -61,5 +61,42 @@ test("passes server-side encryption and the proxy as literal environment variabl
       { name: "HTTPS_PROXY", value: "http://proxy:3128" },
       { name: "HTTP_PROXY", value: "http://proxy:3128" },
     ],
+  );
+});
+
+const azure = { account: "account", container: "backups", key: "a.db" };
+const gcs = { bucket: "backups", key: "a.db", endpoint: `https://${reference}` };
+const credentialsSecretRef = { name: "keys" };
+
+test("Azure gets only its own keys of the Secret, and Google Cloud Storage only its file", () => {
+  const onAzure = accessTo({ azure: { ...azure, credentialsSecretRef } }, { isReadOnly: true });
+  assert.deepEqual([onAzure.args, onAzure.volumes], [["azure://account/backups/a.db"], []]);
+  for (const { name, valueFrom } of onAzure.env) {
+    assert.match(name, /^AZURE_/);
+    assert.deepEqual(valueFrom, { secretKeyRef: { name: "keys", key: name, optional: true } });
+  }
+  const { args, env, volumes, mounts } = accessTo(
+    { gcs: { ...gcs, credentialsSecretRef } },
+    { isReadOnly: true },
+  );
+  assert.deepEqual(args, ["gs://backups/a.db", `--gcs-endpoint=https://$${reference}`]);
+  assert.deepEqual(env, [
+    { name: "GOOGLE_APPLICATION_CREDENTIALS", value: `${mounts[0]?.mountPath}/credentials.json` },
+  ]);
+  assert.deepEqual(
+    volumes.map(({ secret }) => secret),
+    [{ secretName: "keys", items: [{ key: "credentials.json", path: "credentials.json" }] }],
+  );
+});
+
+test("the allowlist of ServiceAccounts covers every cloud, and only Azure's identity needs a label", () => {
+  const settings = { operator: "system/operator", memberImageRepository: "etcdlike" };
+  const identity = { serviceAccountName: "backup" };
+  const sources = [{ azure: { ...azure, ...identity } }, { gcs: { ...gcs, ...identity } }];
+  for (const source of sources)
+    assert.match(serviceAccountError(source, settings) ?? "", /ServiceAccount backup/);
+  assert.deepEqual(
+    [...sources, { azure: { ...azure, credentialsSecretRef } }].map((source) => identityLabelsOf(source)),
+    [{ "azure.workload.identity/use": "true" }, {}, {}],
   );
 });

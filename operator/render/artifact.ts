@@ -6,6 +6,12 @@ import type * as k8s from "../lib/manifests.ts";
 import type { Settings } from "../model/observation.ts";
 import type { References } from "../model/references.ts";
 import type { Snapshot } from "../model/snapshot-objects.ts";
+import {
+  credentialKeys,
+  type NoOtherBackend,
+  type ObjectStorage,
+  objectStorageOf,
+} from "./object-storage.ts";
 
 /** The parts of a Pod spec that give the agent access to the storage. */
 export interface Access {
@@ -18,12 +24,9 @@ export interface Access {
   readonly identity: Pick<k8s.PodSpec, "serviceAccountName">;
 }
 
-/** Makes a new storage backend in the API a compile error until each function that uses this type handles it. */
-export type NoOtherBackend = Record<string, never>;
-
 export const identityKey = "identity";
 const artifactsDir = "/artifacts";
-const caDir = "/etc/etcdlike/s3-ca";
+const secretsDir = "/etc/etcdlike";
 
 /** Returns the snapshot file's relative path. It contains the snapshot's UID, or the original UID if a file is reused. */
 function pathOf({ metadata, spec, status }: Snapshot): string {
@@ -36,12 +39,17 @@ function pathOf({ metadata, spec, status }: Snapshot): string {
 }
 
 /** Returns the file or directory at `path` below a destination. */
-export function sourceIn({ s3, pvc, ...others }: Destination, path: string): ArtifactSource {
+export function sourceIn({ s3, azure, gcs, pvc, ...others }: Destination, path: string): ArtifactSource {
   others satisfies NoOtherBackend;
   const below = (dir: string | undefined) => (dir === undefined ? path : `${dir}/${path}`);
-  if (s3 === undefined) return { pvc: { claimName: pvc?.claimName ?? "", path: below(pvc?.subPath) } };
-  const { prefix, ...server } = s3;
-  return { s3: { ...server, key: below(prefix) } };
+  const withKey = <T extends { readonly prefix?: string }>({ prefix, ...rest }: T) => ({
+    ...rest,
+    key: below(prefix),
+  });
+  if (s3 !== undefined) return { s3: withKey(s3) };
+  if (azure !== undefined) return { azure: withKey(azure) };
+  if (gcs !== undefined) return { gcs: withKey(gcs) };
+  return { pvc: { claimName: pvc?.claimName ?? "", path: below(pvc?.subPath) } };
 }
 
 /** Returns the agent's flags that choose the newest verified snapshot in a directory. */
@@ -91,9 +99,8 @@ export function uriOf(snapshot: Snapshot): string {
   return uriOfSource(sourceOf(snapshot));
 }
 
-export function uriOfSource({ s3, pvc, sha256, ...others }: ArtifactSource): string {
-  others satisfies NoOtherBackend;
-  return s3 === undefined ? `pvc://${pvc?.claimName}/${pvc?.path}` : `s3://${s3.bucket}/${s3.key}`;
+export function uriOfSource(source: ArtifactSource): string {
+  return objectStorageOf(source)?.uri ?? `pvc://${source.pvc?.claimName}/${source.pvc?.path}`;
 }
 
 /** Returns the location of the snapshot's file. */
@@ -105,13 +112,7 @@ export function sourceOf(snapshot: Snapshot): ArtifactSource {
   };
 }
 
-const credentialKeys = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"] as const;
 const caKey = "ca.crt";
-
-/** Mounts only ca.crt, because the user chooses the Pod's image and could read any other key of the Secret. */
-function caVolumeOf(secretName: string): k8s.Volume {
-  return { name: "s3-ca", secret: { secretName, items: [{ key: caKey, path: caKey }] } };
-}
 
 /** Escapes `$`, because Kubernetes would replace $(NAME) with an environment variable, which may hold credentials. */
 function escapeDollars(text: string): string {
@@ -120,46 +121,48 @@ function escapeDollars(text: string): string {
 
 /** Returns an error unless the ServiceAccount is allowlisted, since a user-chosen image would get its permissions. */
 export function serviceAccountError(
-  { s3 }: ArtifactSource,
+  source: ArtifactSource,
   { snapshotServiceAccounts: allowed = [] }: Settings,
 ): string | undefined {
-  const name = s3?.serviceAccountName;
+  const name = objectStorageOf(source)?.serviceAccountName;
   if (name === undefined || allowed.includes(name)) return undefined;
   return `the operator does not allow ServiceAccount ${name} for snapshots (chart value snapshotServiceAccounts)`;
 }
 
+/** Returns the labels that a Pod needs for its workload identity. Azure's webhook adds a token only to labelled Pods. */
+export function identityLabelsOf({
+  azure,
+}: Pick<Destination | ArtifactSource, "azure">): Readonly<Record<string, string>> {
+  return azure?.serviceAccountName === undefined ? {} : { "azure.workload.identity/use": "true" };
+}
+
 /** Returns the Secrets and PVCs that must exist before a Pod can access the file. */
-export function referencesOf(
-  { s3, pvc, sha256, ...others }: ArtifactSource,
-  identity?: SecretRef,
-): References {
-  others satisfies NoOtherBackend;
+export function referencesOf(source: ArtifactSource, identity?: SecretRef): References {
   const keys = identity === undefined ? [] : [{ name: identity.name, keys: [identityKey] }];
-  if (s3 === undefined) {
-    return { secrets: keys, pvcs: [{ name: pvc?.claimName ?? "", foreignLabel: labels.member }] };
+  const storage = objectStorageOf(source);
+  if (storage === undefined) {
+    return { secrets: keys, pvcs: [{ name: source.pvc?.claimName ?? "", foreignLabel: labels.member }] };
   }
-  const { credentialsSecretRef, caSecretRef } = s3;
+  const { service, credentialsSecretRef, caSecretRef } = storage;
+  const required = {
+    s3: { keys: credentialKeys.s3.required },
+    azure: { keys: [], alternatives: credentialKeys.azure.alternatives },
+    gcs: { keys: [credentialKeys.gcs.file] },
+  }[service];
   return {
     secrets: [
       ...keys,
-      ...(credentialsSecretRef === undefined
-        ? []
-        : [{ name: credentialsSecretRef.name, keys: credentialKeys }]),
+      ...(credentialsSecretRef === undefined ? [] : [{ name: credentialsSecretRef.name, ...required }]),
       ...(caSecretRef === undefined ? [] : [{ name: caSecretRef.name, keys: [caKey] }]),
     ],
     pvcs: [],
   };
 }
 
-export function sseVariablesOf({ serverSideEncryption: sse }: NonNullable<ArtifactSource["s3"]>) {
-  return { ETCDLIKE_S3_SSE: sse?.algorithm, ETCDLIKE_S3_SSE_KMS_KEY_ID: sse?.kmsKeyId };
-}
-
 export function accessTo(source: ArtifactSource, options: { readonly isReadOnly: boolean }): Access {
-  const { s3, pvc, sha256, ...others } = source;
-  others satisfies NoOtherBackend;
-  if (s3 === undefined) {
-    const { claimName, path } = pvc ?? { claimName: "", path: "" };
+  const storage = objectStorageOf(source);
+  if (storage === undefined) {
+    const { claimName, path } = source.pvc ?? { claimName: "", path: "" };
     const { isReadOnly } = options;
     return {
       args: [`${artifactsDir}/${path}`],
@@ -169,30 +172,71 @@ export function accessTo(source: ArtifactSource, options: { readonly isReadOnly:
       identity: {},
     };
   }
-  const { bucket, key, endpoint, region, forcePathStyle } = s3;
-  const { credentialsSecretRef, caSecretRef, serviceAccountName } = s3;
-  const fromSecret = (name: string, more: { readonly optional?: true } = {}): readonly k8s.EnvVar[] => {
-    if (credentialsSecretRef === undefined) return [];
-    return [{ name, valueFrom: { secretKeyRef: { name: credentialsSecretRef.name, key: name, ...more } } }];
-  };
+  const { uri, flags, variables, proxyUrl, serviceAccountName } = storage;
+  const files = secretFilesOf(storage);
   return {
-    args: [
-      `s3://${bucket}/${key}`,
-      `--s3-region=${region}`,
-      ...(endpoint === undefined ? [] : [`--s3-endpoint=${endpoint}`]),
-      ...(forcePathStyle ? ["--s3-path-style"] : []),
-    ].map(escapeDollars),
+    args: [uri, ...flags].map(escapeDollars),
     env: [
-      ...credentialKeys.flatMap((name) => fromSecret(name)),
-      // Only temporary credentials have a session token.
-      ...fromSecret("AWS_SESSION_TOKEN", { optional: true }),
-      ...Object.entries({ ...sseVariablesOf(s3), HTTPS_PROXY: s3.proxyUrl, HTTP_PROXY: s3.proxyUrl }).flatMap(
+      ...credentialEnvOf(storage),
+      ...Object.entries({ ...variables, HTTPS_PROXY: proxyUrl, HTTP_PROXY: proxyUrl }).flatMap(
         ([name, value]) => (value ? [{ name, value: escapeDollars(value) }] : []),
       ),
-      ...(caSecretRef === undefined ? [] : [{ name: "NODE_EXTRA_CA_CERTS", value: `${caDir}/${caKey}` }]),
+      ...files.map(({ variable, volume, key }) => ({
+        name: variable,
+        value: `${secretsDir}/${volume}/${key}`,
+      })),
     ],
-    volumes: caSecretRef === undefined ? [] : [caVolumeOf(caSecretRef.name)],
+    // Only that key is mounted, because the user chooses the Pod's image and could read any other key of the Secret.
+    volumes: files.map(({ volume, secretName, key }) => ({
+      name: volume,
+      secret: { secretName, items: [{ key, path: key }] },
+    })),
     identity: serviceAccountName === undefined ? {} : { serviceAccountName },
-    mounts: caSecretRef === undefined ? [] : [{ name: "s3-ca", mountPath: caDir, readOnly: true }],
+    mounts: files.map(({ volume }) => ({
+      name: volume,
+      mountPath: `${secretsDir}/${volume}`,
+      readOnly: true,
+    })),
   };
+}
+
+function credentialEnvOf({ service, credentialsSecretRef }: ObjectStorage): readonly k8s.EnvVar[] {
+  if (credentialsSecretRef === undefined || service === "gcs") return [];
+  const fromSecret = (keys: readonly string[], more: { readonly optional?: true } = {}) =>
+    keys.map((key) => ({
+      name: key,
+      valueFrom: { secretKeyRef: { name: credentialsSecretRef.name, key, ...more } },
+    }));
+  const { s3, azure } = credentialKeys;
+  if (service === "s3") return [...fromSecret(s3.required), ...fromSecret(s3.optional, { optional: true })];
+  return fromSecret([...azure.alternatives.flat(), ...azure.optional], { optional: true });
+}
+
+/** A key of a Secret that the agent reads as a file, whose path is in `variable`. */
+interface SecretFile {
+  readonly volume: string;
+  readonly secretName: string;
+  readonly key: string;
+  readonly variable: string;
+}
+
+function secretFilesOf({ service, credentialsSecretRef, caSecretRef }: ObjectStorage): readonly SecretFile[] {
+  const files: SecretFile[] = [];
+  if (service === "gcs" && credentialsSecretRef !== undefined) {
+    const variable = "GOOGLE_APPLICATION_CREDENTIALS";
+    files.push({
+      volume: "gcs-credentials",
+      secretName: credentialsSecretRef.name,
+      key: credentialKeys.gcs.file,
+      variable,
+    });
+  }
+  if (caSecretRef !== undefined)
+    files.push({
+      volume: `${service}-ca`,
+      secretName: caSecretRef.name,
+      key: caKey,
+      variable: "NODE_EXTRA_CA_CERTS",
+    });
+  return files;
 }

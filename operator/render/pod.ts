@@ -19,6 +19,7 @@ import type { Cluster, Member } from "../model/objects.ts";
 import type { Observation, Settings } from "../model/observation.ts";
 import { revisionBumpOf } from "../model/revisions.ts";
 import { maxDbBytesOf, scaledTimeoutOf } from "../model/time-limits.ts";
+import { identityLabelsOf } from "./artifact.ts";
 import { hashOf } from "./hash.ts";
 import { imageOf } from "./image.ts";
 import { jwtPartsOf, jwtVolume, withJwtCopy } from "./jwt.ts";
@@ -67,16 +68,18 @@ export function podOf(
   spec = withLiveSettings(withPlacement(spec, cluster, name), observation);
   spec = withTlsKeysOnly(withVariables(spec, defaultVariablesOf(cluster)));
   spec = withCaBundles(spec, observation);
+  const identity = restoreIdentityOf(member, initialClusterState);
   return {
     apiVersion: "v1",
     kind: "Pod",
     metadata: {
       name,
       namespace: cluster.metadata.namespace,
-      labels: labelsOfPod(cluster, member),
+      labels: { ...labelsOfPod(cluster, member), ...identity.labels },
       annotations: {
         // Without this, the autoscaler never removes a node with a bare Pod. The PodDisruptionBudget protects the quorum.
         "cluster-autoscaler.kubernetes.io/safe-to-evict": "true",
+        ...identity.annotations,
         ...templateMetadata.annotations,
         ...liveSettingsOf(observation, name),
         ...caAnnotationsOf(observation),
@@ -106,6 +109,14 @@ function withTlsKeysOnly(spec: k8s.PodSpec): k8s.PodSpec {
       : { ...volume, secret: { ...volume.secret, items: tlsItems } },
   );
   return { ...spec, volumes };
+}
+
+/** Returns the metadata with which the restore init container, and not the member, gets Azure's workload identity. */
+function restoreIdentityOf({ spec }: Member, initialClusterState: "new" | "existing") {
+  const source = initialClusterState === "new" ? spec.restoreFrom?.source : undefined;
+  const needed = identityLabelsOf(source ?? {});
+  if (Object.keys(needed).length === 0) return {};
+  return { labels: needed, annotations: { "azure.workload.identity/skip-containers": memberContainer } };
 }
 
 /** Adds the restore init container to the first member. It is not in the template hash, so it triggers no update. */

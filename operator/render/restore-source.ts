@@ -4,7 +4,7 @@ import type { ArtifactSource, LatestSource, PointInTime, RestoreOrigin, SecretRe
 import { definedOf } from "../model/defined.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
-import { versionError } from "../model/releases.ts";
+import { storageVersionError, versionError } from "../model/releases.ts";
 import type { Restore, Snapshot } from "../model/snapshot-objects.ts";
 import { isUsable } from "../model/volumes.ts";
 import { archiveIn } from "./archive.ts";
@@ -108,7 +108,10 @@ function findSource(declared: SourceSpec, context: Context): SourceResult {
     isFromArchive(declared) && cluster !== undefined
       ? findArchive(declared, cluster)
       : findSnapshot(declared, context);
-  return found.ok ? { ...found, ...identityOf(declared, context) } : found;
+  if (!found.ok) return found;
+  const tooOld = cluster && storageVersionError(cluster.spec.version, found.source);
+  if (tooOld !== undefined) return { ok: false, isFinal: false, message: tooOld };
+  return { ...found, ...identityOf(declared, context) };
 }
 
 function findSnapshot(

@@ -250,3 +250,38 @@ for (const [what, plural, ofCluster, ownSpec] of [
     assert.match(conditionOf(sim, plural, "one"), /^SchedulingGated: /);
   });
 }
+
+test("takes no snapshot to Azure or Google Cloud Storage, and restores none, if spec.version is too old", async () => {
+  const access = { credentialsSecretRef: { name: "keys" } };
+  for (const storage of [
+    { azure: { account: "abc", container: "abc", ...access } },
+    { gcs: { bucket: "abc", ...access } },
+  ]) {
+    const sim = new SnapshotSimulation({
+      cluster: { ...cluster, spec: { ...cluster.spec, version: "0.5.0" } },
+    });
+    await sim.create(snapshots, "one", { spec: { ...spec, destination: storage } });
+    await sim.create(restores, "back", { spec: { ...restoreSpec, latest: storage } });
+    await reconcileRepeatedly(sim);
+    assert.match(conditionOf(sim, snapshots, "one"), /^VersionTooOld: .* Storage needs etcdlike 0.6.0/);
+    assert.match(conditionOf(sim, restores, "back"), /Storage needs etcdlike 0.6.0/);
+    assert.deepEqual(sim.names("jobs"), []);
+  }
+});
+
+test("reports an Azure Secret that has none of the kinds of credentials, with the keys that it needs", async () => {
+  const sim = new SnapshotSimulation({
+    cluster: { ...cluster, spec: { ...cluster.spec, version: "0.6.0" } },
+  });
+  const secrets = { half: { AZURE_CLIENT_ID: "YQ==" }, whole: { AZURE_STORAGE_SAS_TOKEN: "YQ==" } };
+  for (const [name, data] of Object.entries(secrets)) {
+    await sim.add("secrets", { metadata: { name }, data });
+    const azure = { account: "abc", container: "abc", credentialsSecretRef: { name } };
+    await sim.create(snapshots, name, { spec: { ...spec, destination: { azure } } });
+  }
+  await sim.until(() => conditionOf(sim, snapshots, "whole").startsWith("Stored"));
+  assert.match(
+    conditionOf(sim, snapshots, "half"),
+    /^SecretUnfit: Secret half needs AZURE_STORAGE_KEY, or AZURE_STORAGE_SAS/,
+  );
+});

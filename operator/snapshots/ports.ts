@@ -13,7 +13,7 @@ import type { Clock } from "../lib/clock.ts";
 import { loginRefOf } from "../model/accounts.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
-import { versionError } from "../model/releases.ts";
+import { storageVersionError, versionError } from "../model/releases.ts";
 import type { JobFact, Restore } from "../model/snapshot-objects.ts";
 import { referencesOf, serviceAccountError } from "../render/artifact.ts";
 import { imageError } from "../render/image.ts";
@@ -81,7 +81,9 @@ export async function findObstacle(
     return { reason: "ServiceAccountNotAllowed", message: identity, mayAppear: false };
   // An older agent would silently ignore these options.
   const option = (["serverSideEncryption", "proxyUrl"] as const).find((name) => source.s3?.[name]);
-  const tooOld = option && cluster && versionError(cluster.spec.version, "s3Options", option);
+  const version = cluster?.spec.version;
+  const tooOld =
+    version && (option ? versionError(version, "s3Options", option) : storageVersionError(version, source));
   if (tooOld !== undefined) return { reason: "VersionTooOld", message: tooOld, mayAppear: false };
   const { secrets, pvcs } = referencesOf(source, identitySecretRef);
   const broken = await findBrokenReference(client, namespace, {

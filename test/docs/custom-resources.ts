@@ -28,6 +28,8 @@ const directory: SchemaNode = destination.json;
 const sharedTypes = Object.entries<SchemaNode>({
   Destination: directory,
   S3Directory: must(directory.properties?.["s3"], "a destination can be a bucket"),
+  AzureDirectory: must(directory.properties?.["azure"], "a destination can be a container"),
+  GcsDirectory: must(directory.properties?.["gcs"], "a destination can be a bucket of Google's"),
   PvcDirectory: must(directory.properties?.["pvc"], "a destination can be a PVC"),
   Encryption: packing.encryption.optional.json,
   SnapshotFile: artifactSource.json,

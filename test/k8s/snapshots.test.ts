@@ -76,8 +76,35 @@ const cluster = (restoreFrom: object) => object("EtcdLikeCluster", "no", { boots
 const pvc = { claimName: "backups" };
 const s3 = destination.s3;
 const rejected: readonly (readonly [string, object, RegExp])[] = [
-  ["two destinations", snapshot("no", { destination: { s3, pvc } }), /exactly one of s3 and pvc must be set/],
-  ["no destination", snapshot("no", { destination: {} }), /exactly one of s3 and pvc must be set/],
+  [
+    "two destinations",
+    snapshot("no", { destination: { s3, pvc } }),
+    /exactly one of s3, azure, gcs and pvc must be set/,
+  ],
+  [
+    "no destination",
+    snapshot("no", { destination: {} }),
+    /exactly one of s3, azure, gcs and pvc must be set/,
+  ],
+  [
+    "a signed URL as Azure's endpoint",
+    snapshot("no", {
+      destination: {
+        azure: {
+          account: "abc",
+          container: "abc",
+          serviceAccountName: "a",
+          endpoint: "https://a.example/?sig=1",
+        },
+      },
+    }),
+    /azure.endpoint/,
+  ],
+  [
+    "a bucket of Google's without credentials",
+    snapshot("no", { destination: { gcs: { bucket: "abc" } } }),
+    /exactly one of credentialsSecretRef and serviceAccountName/,
+  ],
   [
     "a path that escapes its directory",
     snapshot("no", { destination: { pvc: { ...pvc, subPath: "../a" } } }),

@@ -27,6 +27,7 @@ export const stages: readonly Stage[] = [
     // The slowest files come first. A running cluster uses CPU even while its test waits, so running more files than
     // cores is slower.
     files: [
+      "clouds",
       ...["plugin", "migration", "archiver", "migration-guide", "snapshots", "manual", "restores", "archive"],
       ...["matrix-scoped", "disaster", "heal", "manual-application", "operator-kills", "changes", "day-two"],
       ...[
@@ -63,6 +64,7 @@ const nightlyFiles = [
   ...["day-two", "kube-apiserver", "cluster-chart", "release", "short", "timing", "dual-stack"],
   ...["kamaji", "matrix-scoped", "matrix-ipv4", "matrix-ipv6", "platforms", "audit-log", "upgrade-midway"],
   "kubeadm-recovery",
+  "clouds",
 ];
 
 /** Whether the name filters from the command line select this file. */

@@ -3,15 +3,19 @@
 import { type Flags, UsageError } from "../../../node/common/cli/flags.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { archiveIn } from "../../render/archive.ts";
-import { identityKey, type NoOtherBackend, sseVariablesOf } from "../../render/artifact.ts";
+import { identityKey } from "../../render/artifact.ts";
+import { objectStorageOf } from "../../render/object-storage.ts";
 import { explain } from "../api.ts";
 import type { Command, Context } from "../command.ts";
 import { privateFile, runChild } from "../connect/child.ts";
 import { secretOf } from "../connect/connection.ts";
+import { checkOwnCredentials, credentialVariablesOf } from "../connect/storage-credentials.ts";
 import { note } from "../terminal.ts";
 
 export const accessFlags: Flags = {
-  "s3-endpoint": { value: "URL", help: "address of the archive's object storage as seen from this machine" },
+  "s3-endpoint": { value: "URL", help: "address of the archive's S3 server as seen from this machine" },
+  "azure-endpoint": { value: "URL", help: "the same for Azure Blob Storage" },
+  "gcs-endpoint": { value: "URL", help: "the same for Google Cloud Storage" },
   "age-identity": {
     value: "FILE",
     help: "private key of the backup (default: the cluster's identitySecretRef)",
@@ -57,33 +61,28 @@ has to respond. "delete" needs the cluster's name and --timeline, and cannot be 
 export async function archiveAccessOf({ api, given }: Context, { metadata, spec }: Cluster) {
   const { destination, encryption } = spec.backup?.continuous ?? {};
   if (destination === undefined) throw new Error(`cluster ${metadata.name} has no spec.backup.continuous`);
-  const { s3, pvc, sha256, ...others } = archiveIn(destination, metadata);
-  others satisfies NoOtherBackend;
-  if (s3 === undefined) throw new Error("an archive on a PVC cannot be read from this machine");
-  const environment: NodeJS.ProcessEnv = sseVariablesOf(s3);
-  if (s3.credentialsSecretRef !== undefined) {
-    const keys = await secretOf(api, s3.credentialsSecretRef.name);
-    // The user's AWS profile would override these keys, and the user's session token would not match them.
-    for (const name of ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"])
-      environment[name] = keys[name];
-    environment["AWS_PROFILE"] = undefined;
+  const storage = objectStorageOf(archiveIn(destination, metadata));
+  if (storage === undefined) throw new Error("an archive on a PVC cannot be read from this machine");
+  const { service, uri, flags, credentialsSecretRef, caSecretRef } = storage;
+  const givenEndpoint = given.value(`${service}-endpoint`);
+  const environment: NodeJS.ProcessEnv = { ...storage.variables };
+  if (credentialsSecretRef === undefined) checkOwnCredentials(storage, givenEndpoint);
+  else {
+    const { name } = credentialsSecretRef;
+    Object.assign(environment, credentialVariablesOf(service, name, await secretOf(api, name)));
   }
-  if (s3.caSecretRef !== undefined)
+  if (caSecretRef !== undefined)
     environment["NODE_EXTRA_CA_CERTS"] = privateFile(
-      "s3-ca.crt",
-      (await secretOf(api, s3.caSecretRef.name))["ca.crt"] ?? "",
+      "storage-ca.crt",
+      (await secretOf(api, caSecretRef.name))["ca.crt"] ?? "",
     );
   if (encryption?.identitySecretRef !== undefined && given.text("age-identity") === undefined)
     environment["ETCDLIKE_AGE_IDENTITY"] = await secretOf(api, encryption.identitySecretRef.name).then(
       (entries) => entries[identityKey],
       (error) => void note(`Warning: encrypted files cannot be read: ${explain(error)}`),
     );
-  const args = [
-    `--s3-region=${s3.region}`,
-    ...(s3.endpoint === undefined || given.text("s3-endpoint") !== undefined
-      ? []
-      : [`--s3-endpoint=${s3.endpoint}`]),
-    ...(s3.forcePathStyle ? ["--s3-path-style"] : []),
-  ];
-  return { uri: `s3://${s3.bucket}/${s3.key}`, args, environment };
+  const args = flags.filter(
+    (flag) => givenEndpoint === undefined || !flag.startsWith(`--${service}-endpoint=`),
+  );
+  return { uri, args, environment };
 }

@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: etcdlikemembers.etcdlike.io
   annotations:
-    etcdlike.io/schema-revision: "27"
+    etcdlike.io/schema-revision: "28"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -80,10 +80,10 @@ spec:
                   properties:
                     source:
                       type: object
-                      description: Restores a snapshot file written by etcdlike or etcd. Set exactly one of s3 and pvc.
+                      description: Restores a snapshot file written by etcdlike or etcd. Set exactly one of s3, azure, gcs and pvc.
                       x-kubernetes-validations:
-                        - rule: has(self.s3) != has(self.pvc)
-                          message: exactly one of s3 and pvc must be set
+                        - rule: "[has(self.s3), has(self.azure), has(self.gcs), has(self.pvc)].exists_one(isSet, isSet)"
+                          message: exactly one of s3, azure, gcs and pvc must be set
                       properties:
                         s3:
                           type: object
@@ -100,7 +100,7 @@ spec:
                               pattern: ^[a-z0-9][a-z0-9.-]*[a-z0-9]$
                             endpoint:
                               type: string
-                              description: URL of an S3-compatible endpoint, such as https://storage.googleapis.com. If unset, AWS S3 is used.
+                              description: URL of an S3-compatible endpoint, such as https://minio.example:9000. If unset, AWS S3 is used.
                               maxLength: 512
                               pattern: ^https?://[^/ ]+$
                             region:
@@ -126,7 +126,7 @@ spec:
                                 - name
                             serviceAccountName:
                               type: string
-                              description: ServiceAccount in the same namespace that gets access to the bucket through workload identity, such as IRSA or Pod Identity on EKS. It is an alternative to credentialsSecretRef, and must be listed in the chart value snapshotServiceAccounts.
+                              description: ServiceAccount in the same namespace that gets access to the storage through workload identity, such as IRSA or Pod Identity on EKS. It is an alternative to credentialsSecretRef, and must be listed in the chart value snapshotServiceAccounts.
                               maxLength: 253
                               minLength: 1
                             caSecretRef:
@@ -167,6 +167,128 @@ spec:
                             key:
                               type: string
                               description: Key of the snapshot object in the bucket.
+                              maxLength: 1024
+                              minLength: 1
+                          required:
+                            - bucket
+                            - key
+                        azure:
+                          type: object
+                          description: A snapshot file in Azure Blob Storage. Requires spec.version 0.6.0 or newer.
+                          x-kubernetes-validations:
+                            - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
+                              message: exactly one of credentialsSecretRef and serviceAccountName must be set
+                          properties:
+                            account:
+                              type: string
+                              description: Name of the storage account.
+                              maxLength: 24
+                              pattern: ^[a-z0-9]{3,24}$
+                            container:
+                              type: string
+                              description: Name of the container.
+                              maxLength: 63
+                              minLength: 3
+                              pattern: ^[a-z0-9][a-z0-9-]*[a-z0-9]$
+                            endpoint:
+                              type: string
+                              description: URL of the account's Blob service. Defaults to https://ACCOUNT.blob.core.windows.net.
+                              maxLength: 512
+                              pattern: ^https?://[^/ ?#@]+(/[A-Za-z0-9._-]*)*$
+                            credentialsSecretRef:
+                              type: object
+                              description: Secret in the same namespace with the object storage credentials. Set exactly one of credentialsSecretRef and serviceAccountName.
+                              properties:
+                                name:
+                                  type: string
+                                  description: Name of a Secret with the key AZURE_STORAGE_KEY, or AZURE_STORAGE_SAS_TOKEN, or AZURE_TENANT_ID, AZURE_CLIENT_ID and AZURE_CLIENT_SECRET.
+                                  maxLength: 253
+                                  minLength: 1
+                              required:
+                                - name
+                            serviceAccountName:
+                              type: string
+                              description: ServiceAccount in the same namespace that gets access to the storage through Microsoft Entra Workload ID. It is an alternative to credentialsSecretRef, and must be listed in the chart value snapshotServiceAccounts.
+                              maxLength: 253
+                              minLength: 1
+                            caSecretRef:
+                              type: object
+                              description: CA certificate for verifying the endpoint's TLS certificate. It is trusted in addition to the default CAs.
+                              properties:
+                                name:
+                                  type: string
+                                  description: Name of a Secret in the same namespace with the key ca.crt.
+                                  maxLength: 253
+                                  minLength: 1
+                              required:
+                                - name
+                            proxyUrl:
+                              type: string
+                              description: URL of an HTTP proxy for the requests to the storage and to the identity provider.
+                              maxLength: 512
+                              pattern: ^https?://[^/ ]+$
+                            key:
+                              type: string
+                              description: Name of the snapshot's blob in the container.
+                              maxLength: 1024
+                              minLength: 1
+                          required:
+                            - account
+                            - container
+                            - key
+                        gcs:
+                          type: object
+                          description: A snapshot file in Google Cloud Storage. Requires spec.version 0.6.0 or newer.
+                          x-kubernetes-validations:
+                            - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
+                              message: exactly one of credentialsSecretRef and serviceAccountName must be set
+                          properties:
+                            bucket:
+                              type: string
+                              description: Name of the bucket.
+                              maxLength: 222
+                              minLength: 3
+                              pattern: ^[a-z0-9][a-z0-9._-]*[a-z0-9]$
+                            endpoint:
+                              type: string
+                              description: URL of the service, such as a Private Service Connect endpoint. Defaults to https://storage.googleapis.com.
+                              maxLength: 512
+                              pattern: ^https?://[^/ ?#@]+(/[A-Za-z0-9._-]*)*$
+                            credentialsSecretRef:
+                              type: object
+                              description: Secret in the same namespace with the object storage credentials. Set exactly one of credentialsSecretRef and serviceAccountName.
+                              properties:
+                                name:
+                                  type: string
+                                  description: Name of a Secret whose key credentials.json has the JSON key of a service account.
+                                  maxLength: 253
+                                  minLength: 1
+                              required:
+                                - name
+                            serviceAccountName:
+                              type: string
+                              description: ServiceAccount in the same namespace that gets access to the storage through Workload Identity Federation for GKE. It is an alternative to credentialsSecretRef, and must be listed in the chart value snapshotServiceAccounts.
+                              maxLength: 253
+                              minLength: 1
+                            caSecretRef:
+                              type: object
+                              description: CA certificate for verifying the endpoint's TLS certificate. It is trusted in addition to the default CAs.
+                              properties:
+                                name:
+                                  type: string
+                                  description: Name of a Secret in the same namespace with the key ca.crt.
+                                  maxLength: 253
+                                  minLength: 1
+                              required:
+                                - name
+                            proxyUrl:
+                              type: string
+                              description: URL of an HTTP proxy for the requests to the storage and to the identity provider.
+                              maxLength: 512
+                              pattern: ^https?://[^/ ]+$
+                            key:
+                              type: string
+                              description: Name of the snapshot object in the bucket.
                               maxLength: 1024
                               minLength: 1
                           required:

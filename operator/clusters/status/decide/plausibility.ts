@@ -7,6 +7,7 @@ import { amountOf, milliValueOf } from "../../../lib/quantity.ts";
 import { conditionOf } from "../../../model/conditions.ts";
 import type { Observation } from "../../../model/observation.ts";
 import { sourceIn, uriOfSource } from "../../../render/artifact.ts";
+import { objectStorageOf } from "../../../render/object-storage.ts";
 
 export function plausibilityConditionOf(
   observation: Observation,
@@ -109,6 +110,7 @@ function scheduledPlacesOf({ cluster, snapshots }: Observation): readonly string
 }
 
 function placeOf(destination: Destination): string {
-  const uri = uriOfSource(sourceIn(destination, ""));
-  return destination.s3?.endpoint === undefined ? uri : `${uri} at ${destination.s3.endpoint}`;
+  const source = sourceIn(destination, "");
+  const endpoint = objectStorageOf(source)?.endpoint;
+  return endpoint === undefined ? uriOfSource(source) : `${uriOfSource(source)} at ${endpoint}`;
 }

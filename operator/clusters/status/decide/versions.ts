@@ -28,7 +28,8 @@ function authSettingsOf({ cluster, users, roles }: Observation): readonly Settin
 /** Returns the settings that have no effect with an older spec.version. Add a row for every such field. */
 function podSettingsOf({ cluster: { spec } }: Observation): readonly Setting[] {
   const { options, backup } = spec;
-  const { serverSideEncryption, proxyUrl } = backup?.continuous?.destination.s3 ?? {};
+  const { s3, azure, gcs } = backup?.continuous?.destination ?? {};
+  const { serverSideEncryption, proxyUrl } = s3 ?? {};
   return [
     ["spec.options.compatibleVersion 3.7", "etcd37", options.compatibleVersion === "3.7"],
     ["spec.backup.continuous", "archive", backup?.continuous !== undefined],
@@ -37,6 +38,7 @@ function podSettingsOf({ cluster: { spec } }: Observation): readonly Setting[] {
       "s3Options",
       Boolean(serverSideEncryption ?? proxyUrl),
     ],
+    ["an archive in azure or gcs", "cloudStorage", (azure ?? gcs) !== undefined],
     ["spec.options.compactNearQuota", "compactNearQuota", options.compactNearQuota === true],
     ["spec.membershipProtection", "membershipProtection", spec.membershipProtection === true],
     ["spec.prefixQuotas", "liveSettings", spec.prefixQuotas !== undefined],
