@@ -124,7 +124,7 @@ test("a member accepts every command line that a page shows", () => {
 
 test("subcommands have every flag that a page shows for them", async () => {
   const shown = commands.flatMap(({ path, command }) => {
-    const match = /^etcdlike ((?:snapshot |archive |audit )?[a-z][a-z-]*)( .*)?$/.exec(command);
+    const match = /^etcdlike ((?:snapshot |archive |audit |storage )?[a-z][a-z-]*)( .*)?$/.exec(command);
     return match === null ? [] : [{ path, words: match[1] ?? "", rest: match[2] ?? "" }];
   });
   assert.ok(new Set(shown.map(({ words }) => words)).size >= 5);
