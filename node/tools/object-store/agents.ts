@@ -11,8 +11,15 @@ export const timeoutsMs = { connectionTimeout: 20_000, socketTimeout: 120_000 };
 /** A server written in Go reads at most 256 KiB of a request that it rejects, and then resets the connection. */
 export const expectContinueBytesMin = 256 << 10;
 
-/** Creates the HTTP agents. They use the proxy in the environment, unless `isDirect`. Throws if its URL is invalid. */
-export function createAgents({ isDirect = false } = {}) {
+export interface AgentOptions {
+  /** Bypasses the proxy, as a metadata server requires. */
+  readonly isDirect?: boolean;
+  /** Closes each connection after its response, for an agent that is then dropped. */
+  readonly isOneShot?: boolean;
+}
+
+/** Creates the HTTP agents, which use the proxy in the environment. Throws if its URL is invalid. */
+export function createAgents({ isDirect, isOneShot }: AgentOptions = {}) {
   // As in Go, the upper-case variables take precedence, and a domain in NO_PROXY covers its subdomains.
   const [http_proxy, https_proxy, exceptions] = ["HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY"].map(
     (name) => process.env[name] || process.env[name.toLowerCase()],
@@ -20,7 +27,7 @@ export function createAgents({ isDirect = false } = {}) {
   const proxyEnv = { http_proxy, https_proxy, no_proxy: exceptions?.replace(/[^\s,]+/g, "$&,.$&") };
   // NODE_EXTRA_CA_CERTS may hold an intermediate CA without its root.
   const options = {
-    keepAlive: true,
+    keepAlive: !isOneShot,
     maxSockets: 50,
     allowPartialTrustChain: true,
     ...(!isDirect && { proxyEnv }),

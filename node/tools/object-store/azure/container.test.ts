@@ -2,14 +2,16 @@
 
 import assert from "node:assert/strict";
 import { buffer } from "node:stream/consumers";
-import { type TestContext, test } from "node:test";
+import { beforeEach, type TestContext, test } from "node:test";
 import { utf8 } from "../../../lib/bytes.ts";
 import { openStore, parseDir } from "../location.ts";
 import { partBytes } from "../parts.ts";
 import { ColdStorageError, isRejectedCredentials, MissingArtifact, type StoreError } from "../store.ts";
 import { failureOf, type MockResponse, namesIn, type Rule, startMock } from "../testing/mock-server.ts";
 
-process.env = { AZURE_STORAGE_KEY: btoa("key") };
+beforeEach(() => {
+  process.env = { AZURE_STORAGE_KEY: btoa("key") };
+});
 
 const ok = (status: number, headers = {}, body = ""): MockResponse => ({
   status,

@@ -86,7 +86,9 @@ test("a failure of the identity provider does not count as rejected credentials,
   const responses: MockResponse[] = [{ status: 501, body: "<html></html>" }];
   const cloud = await cloudWith(t, () => responses.shift() ?? token("access"));
   const store = await cloud.open({ ...application, AZURE_CLIENT_SECRET: "secret" });
-  assert.ok(!isRejectedCredentials(await failureOf(store.exists())));
+  const error = await failureOf(store.exists());
+  assert.match(error.message, /HTTP 501/);
+  assert.ok(!isRejectedCredentials(error));
   assert.equal(await store.exists(), true);
 });
 
@@ -157,5 +159,14 @@ test("an error does not show the signature, even if the server repeats it", asyn
   const store = await cloud.open({ AZURE_STORAGE_SAS_TOKEN: "sv=1&sig=hunter2" }, echo.url);
   const error = await failureOf(store.remove());
   assert.match(error.message, /Rejected .*sig=REDACTED/);
+  assert.doesNotMatch(inspect(error), /hunter2/);
+});
+
+test("a token in place of its file's path is not printed", async (t) => {
+  const cloud = await cloudWith(t, () => token("access"));
+  const error = await failureOf(
+    (await cloud.open({ ...application, AZURE_FEDERATED_TOKEN_FILE: "hunter2" })).exists(),
+  );
+  assert.match(error.message, /AZURE_FEDERATED_TOKEN_FILE.*ENOENT/);
   assert.doesNotMatch(inspect(error), /hunter2/);
 });

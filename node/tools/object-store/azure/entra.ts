@@ -1,6 +1,5 @@
 // Gets access tokens from Microsoft Entra ID with Microsoft's library MSAL, which is loaded only for this.
 
-import { readFile } from "node:fs/promises";
 import {
   type AuthenticationResult,
   ConfidentialClientApplication,
@@ -11,6 +10,7 @@ import {
 import type { Environment } from "../../../common/cli/flags.ts";
 import { utf8 } from "../../../lib/bytes.ts";
 import { CredentialsError } from "../rest/bucket.ts";
+import { readCredentialsFile } from "../rest/credentials-file.ts";
 import { fieldsOf, HttpClient } from "../rest/http-client.ts";
 import type { Token } from "../rest/token-cache.ts";
 
@@ -30,7 +30,7 @@ export async function applicationToken(resource: string, environment: Environmen
     );
   const clientSecret = environment["AZURE_CLIENT_SECRET"]?.trim();
   const proof = clientSecret ? { clientSecret } : { clientAssertion: await federatedToken(environment) };
-  const network = new Network(new HttpClient());
+  const network = new Network(new HttpClient({ isOneShot: true }));
   const application = new ConfidentialClientApplication({
     // Without knownAuthorities, MSAL would ask the public cloud whether it knows the host.
     auth: {
@@ -63,12 +63,9 @@ function required(environment: Environment, name: string): string {
 }
 
 /** The file is read for each request, because the kubelet rotates the token. */
-async function federatedToken(environment: Environment): Promise<string> {
-  const file = required(environment, "AZURE_FEDERATED_TOKEN_FILE");
-  const token = await readFile(file, "utf8").catch((error: Error) => {
-    throw new CredentialsError(`cannot read AZURE_FEDERATED_TOKEN_FILE: ${error.message}`);
-  });
-  return token.trim();
+function federatedToken(environment: Environment): Promise<string> {
+  const variable = "AZURE_FEDERATED_TOKEN_FILE";
+  return readCredentialsFile(required(environment, variable), variable);
 }
 
 /** Sends MSAL's requests with our proxy, CAs and retries, and remembers the outcome, which MSAL's errors leave out. */
@@ -92,11 +89,15 @@ class Network implements INetworkModule {
   /** Rejects with CredentialsError if the request was rejected, and with an Error if a later one may succeed. */
   async tokenOf(request: Promise<AuthenticationResult | null>): Promise<Token> {
     const result = await request.catch((error: Error) => {
-      const text = `Microsoft Entra ID gave no token: ${(this.#error ?? error).message.split(/\s*Trace ID/)[0]}`;
+      const text = this.#failureText((this.#error ?? error).message.split(/\s*Trace ID/)[0]);
       throw [400, 401, 403].includes(this.#status ?? 0) ? new CredentialsError(text) : new Error(text);
     });
-    if (!result?.accessToken) throw new Error("Microsoft Entra ID gave no token");
+    if (!result?.accessToken) throw new Error(this.#failureText("the response has no access_token"));
     return { value: result.accessToken, expiresMs: result.expiresOn?.getTime() ?? 0 };
+  }
+
+  #failureText(reason: string | undefined): string {
+    return `Microsoft Entra ID gave no token: ${reason}${this.#status === undefined ? "" : ` (HTTP ${this.#status})`}`;
   }
 
   async #send<T>(method: "GET" | "POST", url: string, { headers = {}, body }: NetworkRequestOptions = {}) {

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { inspect } from "node:util";
 import { scratchDir } from "../../../lib/testing/scratch.ts";
+import { timeoutsMs } from "../agents.ts";
 import { openStore, parseLocation } from "../location.ts";
 import { type ArtifactStore, isRejectedCredentials } from "../store.ts";
 import { failureOf, type MockResponse, type Rule, startMock, startProxyTo } from "../testing/mock-server.ts";
@@ -24,9 +25,17 @@ const serviceAccount = {
   private_key: privateKey.export({ type: "pkcs8", format: "pem" }),
 };
 
+const federationWith = (file: string, token_url = "https://sts.googleapis.com/v1/token") => ({
+  type: "external_account",
+  audience: "pool",
+  subject_token_type: "urn:ietf:params:oauth:token-type:jwt",
+  token_url,
+  credential_source: { file },
+});
+
 /** Serves the public cloud's names behind a proxy. `issue` responds to token requests, also as the metadata server. */
 async function cloudWith(t: TestContext, issue: Rule) {
-  const hosts = [storageHost, "oauth2.googleapis.com", "sts.googleapis.com"];
+  const hosts = [storageHost, "oauth2.googleapis.com", "sts.googleapis.com", "iamcredentials.googleapis.com"];
   const mock = await startMock(
     t,
     (request) => (request.url.host === storageHost ? stored : issue(request)),
@@ -97,13 +106,7 @@ test("a service account's key signs the token request, which goes through the pr
 
 test("workload identity federation exchanges the token of another cluster", async (t) => {
   const cloud = await cloudWith(t, () => token("federated"));
-  const file = cloud.fileWith({
-    type: "external_account",
-    audience: "pool",
-    subject_token_type: "urn:ietf:params:oauth:token-type:jwt",
-    token_url: "https://sts.googleapis.com/v1/token",
-    credential_source: { file: cloud.fileWith("subject", "token") },
-  });
+  const file = cloud.fileWith(federationWith(cloud.fileWith("subject", "token")));
   const store = await cloud.open({ GOOGLE_APPLICATION_CREDENTIALS: file });
   await store.exists();
   await store.exists();
@@ -138,6 +141,7 @@ test("a malformed file is rejected without its content, and the metadata server 
     cloud.fileWith({ type: "service_account", private_key: "hunter2" }, "no-email"),
     join(cloud.dir, "missing"),
     JSON.stringify({ ...serviceAccount, private_key: "hunter2" }),
+    `hunter2${btoa(JSON.stringify(serviceAccount))}`,
   ]) {
     const error = await failureOf((await cloud.open({ GOOGLE_APPLICATION_CREDENTIALS: file })).exists());
     assert.ok(isRejectedCredentials(error), error.message);
@@ -161,4 +165,38 @@ test("no token goes to an http:// endpoint", async (t) => {
     [cloud.metadata.requests.length, plain.requests[0]?.headers.authorization],
     [0, undefined],
   );
+});
+
+test("a token request without a response times out for every kind of file, and the next one succeeds", async (t) => {
+  t.mock.property(timeoutsMs, "connectionTimeout", 200);
+  let isHanging = true;
+  const expireTime = new Date(Date.now() + 3_600_000).toISOString();
+  const issued = { status: 200, body: { access_token: "a", expires_in: 3600, accessToken: "a", expireTime } };
+  const cloud = await cloudWith(t, () => (isHanging ? "hang" : issued));
+  const impersonation = {
+    type: "impersonated_service_account",
+    source_credentials: serviceAccount,
+    service_account_impersonation_url:
+      "https://iamcredentials.googleapis.com/v1/serviceAccounts/a:generateAccessToken",
+  };
+  const stores: ArtifactStore[] = [];
+  for (const [i, content] of [
+    serviceAccount,
+    federationWith(cloud.fileWith("subject", "token")),
+    impersonation,
+  ].entries())
+    stores.push(await cloud.open({ GOOGLE_APPLICATION_CREDENTIALS: cloud.fileWith(content, String(i)) }));
+  for (const error of await Promise.all(stores.map((store) => failureOf(store.exists()))))
+    assert.ok(!isRejectedCredentials(error), error.message);
+  isHanging = false;
+  t.mock.reset();
+  for (const store of stores) assert.equal(await store.exists(), true);
+});
+
+test("a token exchange follows the same rules for the proxy as the storage", async (t) => {
+  const cloud = await cloudWith(t, () => ({ status: 400 }));
+  const direct = await startMock(t, () => token("direct"));
+  const file = cloud.fileWith(federationWith(cloud.fileWith("subject", "token"), direct.url));
+  await (await cloud.open({ GOOGLE_APPLICATION_CREDENTIALS: file, HTTP_PROXY: "" })).exists();
+  assert.deepEqual(cloud.authorizations(), ["Bearer direct"]);
 });

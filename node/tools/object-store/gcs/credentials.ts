@@ -2,11 +2,10 @@
 // gcloud, or the metadata server, which also provides GKE's workload identity. There is no fallback after an error.
 
 import { existsSync } from "node:fs";
-import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Environment } from "../../../common/cli/flags.ts";
-import { createAgents, timeoutsMs } from "../agents.ts";
 import { CredentialsError } from "../rest/bucket.ts";
+import { readCredentialsFile } from "../rest/credentials-file.ts";
 import { fieldsOf, HttpClient } from "../rest/http-client.ts";
 import { cached, type Token, type TokenSource } from "../rest/token-cache.ts";
 
@@ -35,7 +34,7 @@ async function metadataToken({ GCE_METADATA_HOST }: Environment): Promise<Token>
     path: tokenPath,
     headers: { "metadata-flavor": "Google" },
   } as const;
-  const { status, text } = await new HttpClient({ isDirect: true })
+  const { status, text } = await new HttpClient({ isDirect: true, isOneShot: true })
     .send(() => request)
     .catch((error: Error) => {
       throw new Error(
@@ -54,51 +53,10 @@ async function metadataToken({ GCE_METADATA_HOST }: Environment): Promise<Token>
 
 /** The file is read for each token, so that a rotated key takes effect. */
 async function tokenFromFile(file: string): Promise<Token> {
-  const client = await clientOf(file);
-  // The library's error is not passed on as a cause, because it holds the request with its assertion.
-  const { token } = await client.getAccessToken().catch((error: LibraryError) => {
-    const text = `Google gave no token for ${file}: ${error.message}`;
-    const status = error.status ?? error.response?.status;
-    const isTransient = status === undefined ? error.config !== undefined : status === 429 || status >= 500;
-    throw isTransient ? new Error(text) : new CredentialsError(text);
-  });
-  if (!token) throw new Error(`Google gave no token for ${file}`);
-  return { value: token, expiresMs: client.credentials.expiry_date ?? 0 };
-}
-
-interface LibraryError extends Error {
-  readonly status?: number;
-  readonly response?: { readonly status: number };
-  /** Set if the library has sent a request. */
-  readonly config?: unknown;
-}
-
-async function clientOf(file: string) {
-  // People put the key itself into the variable, and the error would then print it.
-  if (/[{\n]/.test(file))
-    throw new CredentialsError(
-      "GOOGLE_APPLICATION_CREDENTIALS must be the path of a file, and not its content",
-    );
-  const text = await readFile(file, "utf8").catch((error: Error) => {
-    throw new CredentialsError(`cannot read Google's credentials: ${error.message}`);
-  });
-  const credentials = fieldsOf(text.trim());
+  const credentials = fieldsOf(await readCredentialsFile(file, "GOOGLE_APPLICATION_CREDENTIALS"));
   if (typeof credentials["type"] !== "string")
     throw new CredentialsError(
       `${file} is not a Google credentials file: expected JSON with the field "type"`,
     );
-  const { httpAgent, httpsAgent } = createAgents();
-  const transporterOptions = {
-    agent: (url: URL) => (url.protocol === "https:" ? httpsAgent : httpAgent),
-    timeout: timeoutsMs.connectionTimeout,
-  };
-  // A token exchange or an impersonation needs the wider scope.
-  const scope = credentials["type"] === "service_account" ? "devstorage.read_write" : "cloud-platform";
-  const { GoogleAuth } = await import("google-auth-library");
-  try {
-    const auth = new GoogleAuth({ scopes: `https://www.googleapis.com/auth/${scope}` });
-    return auth.fromJSON(credentials, { transporterOptions });
-  } catch (error) {
-    throw new CredentialsError(`${file} is not a Google credentials file: ${(error as Error).message}`);
-  }
+  return (await import("./google-auth.ts")).tokenFor(credentials, file);
 }

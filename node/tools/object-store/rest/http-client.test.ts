@@ -1,14 +1,16 @@
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { buffer } from "node:stream/consumers";
-import { test } from "node:test";
+import { beforeEach, test } from "node:test";
 import { setDefaultCACertificates } from "node:tls";
 import { timeoutsMs } from "../agents.ts";
 import { openStore, parseLocation } from "../location.ts";
 import { failureOf, listen, type Rule, startMock } from "../testing/mock-server.ts";
 import { HttpClient, type Request } from "./http-client.ts";
 
-process.env = {};
+beforeEach(() => {
+  process.env = {};
+});
 
 const get = (url: string) => (): Request => ({ method: "GET", server: new URL(url), path: "/", headers: {} });
 
@@ -27,7 +29,7 @@ test("repeats a request after a lost connection and throttling, but not after a 
 test("returns the last response if the server stays busy", async (t) => {
   const { url, requests } = await startMock(t, () => ({ status: 503 }));
   t.mock.method(Math, "random", () => 0);
-  assert.deepEqual([(await new HttpClient().send(get(url))).status, requests.length], [503, 6]);
+  assert.deepEqual([(await new HttpClient().send(get(url))).status, requests.length], [503, 5]);
 });
 
 test("an abort ends the pause that the server has asked for", async (t) => {
@@ -83,9 +85,6 @@ test("the error for a tunnel that the proxy rejects does not show the proxy's pa
     AWS_ACCESS_KEY_ID: "id",
     AWS_SECRET_ACCESS_KEY: "key",
   };
-  t.after(() => {
-    process.env = {};
-  });
   const servers = { s3: { endpoint: undefined, region: "us-east-1", isPathStyle: false } };
   for (const uri of ["azure://account/backups/a", "s3://backups/a"]) {
     const error = await failureOf((await openStore(parseLocation(uri, servers))).exists());

@@ -4,11 +4,11 @@
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { request as sendRequest } from "../../../lib/net/node-http.ts";
-import { createAgents, expectContinueBytesMin, timeoutsMs } from "../agents.ts";
+import { type AgentOptions, createAgents, expectContinueBytesMin, timeoutsMs } from "../agents.ts";
 
-const attemptsMax = 6;
+const attemptsMax = 5;
 /** The pauses double, and add up to 4 to 8 s. Google Cloud Storage allows one write a second to the same name. */
-const firstPauseMs = 250;
+const firstPauseMs = 500;
 const pauseMsMax = 30_000;
 /** The limit for a response that is read whole. A page of a listing is far smaller. */
 const textBytesMax = 8 << 20;
@@ -45,8 +45,8 @@ export class HttpClient {
   readonly #agents: ReturnType<typeof createAgents>;
   #sendsExpect = true;
 
-  /** `isDirect` bypasses the proxy, as a metadata server requires. Throws if the proxy's URL is invalid. */
-  constructor(options: { readonly isDirect?: boolean } = {}) {
+  /** Throws if the proxy's URL is invalid. */
+  constructor(options: AgentOptions = {}) {
     this.#agents = createAgents(options);
   }
 

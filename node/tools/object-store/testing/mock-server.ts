@@ -28,8 +28,8 @@ export interface MockResponse {
   readonly isCutOff?: boolean;
 }
 
-/** "drop" closes the connection without a response. */
-export type Rule = (request: MockRequest) => MockResponse | "drop";
+/** "drop" closes the connection without a response, and "hang" leaves it open. */
+export type Rule = (request: MockRequest) => MockResponse | "drop" | "hang";
 
 export interface Mock {
   readonly url: string;
@@ -51,6 +51,7 @@ export async function startMock(t: TestContext, rule: Rule, tlsHosts?: readonly 
     };
     requests.push(request);
     const response = rule(request);
+    if (response === "hang") return;
     if (response === "drop") return void outgoing.destroy();
     const { status, body = "", isCutOff } = response;
     const text = typeof body === "string" ? body : JSON.stringify(body);

@@ -1,0 +1,46 @@
+// Gets access tokens for a credentials file with Google's library, which is loaded only for this.
+
+import { GoogleAuth, gaxios } from "google-auth-library";
+import { createAgents, timeoutsMs } from "../agents.ts";
+import { CredentialsError } from "../rest/bucket.ts";
+import type { Token } from "../rest/token-cache.ts";
+
+// For a token exchange or an impersonation, the library creates HTTP clients that no option reaches. They would have no
+// timeout, and their own rules for the proxy. Nothing else in this program uses the class.
+const { request } = gaxios.Gaxios.prototype;
+gaxios.Gaxios.prototype.request = function <T>(options: gaxios.GaxiosOptions = {}) {
+  const { httpAgent, httpsAgent } = createAgents({ isOneShot: true });
+  const agent = (url: URL) => (url.protocol === "https:" ? httpsAgent : httpAgent);
+  return request.bind(this)<T>({ ...options, agent, timeout: timeoutsMs.connectionTimeout });
+};
+
+interface LibraryError extends Error {
+  readonly status?: number;
+  readonly response?: { readonly status: number };
+  /** Set if the library has sent a request. */
+  readonly config?: unknown;
+}
+
+/** `credentials` is the content of `file`. Rejects with CredentialsError unless a later request may succeed. */
+export async function tokenFor(credentials: Readonly<Record<string, unknown>>, file: string): Promise<Token> {
+  const client = clientOf(credentials, file);
+  // The library's error is not passed on as a cause, because it holds the request with its assertion.
+  const { token } = await client.getAccessToken().catch((error: LibraryError) => {
+    const status = error.status ?? error.response?.status;
+    const text = `Google gave no token for ${file}: ${error.message}${status ? ` (HTTP ${status})` : ""}`;
+    const isTransient = status === undefined ? error.config !== undefined : status === 429 || status >= 500;
+    throw isTransient ? new Error(text) : new CredentialsError(text);
+  });
+  if (!token) throw new Error(`Google gave no token for ${file}`);
+  return { value: token, expiresMs: client.credentials.expiry_date ?? 0 };
+}
+
+function clientOf(credentials: Readonly<Record<string, unknown>>, file: string) {
+  // A token exchange or an impersonation needs the wider scope.
+  const scope = credentials["type"] === "service_account" ? "devstorage.read_write" : "cloud-platform";
+  try {
+    return new GoogleAuth({ scopes: `https://www.googleapis.com/auth/${scope}` }).fromJSON(credentials);
+  } catch (error) {
+    throw new CredentialsError(`${file} is not a Google credentials file: ${(error as Error).message}`);
+  }
+}
