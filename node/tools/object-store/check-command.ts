@@ -1,6 +1,7 @@
 // The command `etcdlike storage check`, which runs the storage contract against a user's own bucket or volume.
 
 import { randomBytes } from "node:crypto";
+import { constants } from "node:os";
 import { plainLine } from "../../lib/text/plain-text.ts";
 import type { Command } from "../command.ts";
 import { contractCases } from "./contract.ts";
@@ -20,30 +21,65 @@ ${storageHelp}`,
   async run({ given, words: [text = ""], write }) {
     const name = `etcdlike-check-${randomBytes(8).toString("hex")}/`;
     const location = locationIn(parseDir(text, serversOf(given)), name);
-    const dir = await openStore(location);
-    const print = (line: string) => write(1, `${plainLine(line)}\n`);
-    // Wrong credentials or a wrong address end the command here, instead of failing every check in the same way.
-    await dir.extendedBy("first").write([]);
-    print(`Checking in ${uriOf(location)}`);
-    const checks = Object.entries(contractCases).map(
-      ([title, run], i) => [title, () => run(dir.extendedBy(`${i}/`))] as const,
-    );
-    checks.push(["the test files can be deleted", () => removeAll(dir)]);
-    let failedCount = 0;
-    for (const [title, run] of checks) {
-      const error = await run().then(
-        () => undefined,
-        (cause: Error) => cause,
-      );
-      print(`${error === undefined ? "ok    " : "FAILED"}  ${title}`);
-      if (error === undefined) continue;
-      failedCount++;
-      for (const line of error.message.split("\n").filter(Boolean)) print(`          ${line}`);
+    const stop = new AbortController();
+    const dir = await openStore(location, stop.signal);
+    const print = (line: string) => void write(1, `${plainLine(line)}\n`);
+    // Files that are left would keep a location from counting as empty. A second signal ends the process at once.
+    let interruption: NodeJS.Signals | undefined;
+    const ignoreSignals = () => process.off("SIGINT", interrupt).off("SIGTERM", interrupt);
+    const interrupt = (signal: NodeJS.Signals) => {
+      ignoreSignals();
+      interruption = signal;
+      stop.abort();
+    };
+    process.on("SIGINT", interrupt).on("SIGTERM", interrupt);
+    try {
+      // Wrong credentials or a wrong address end the command here, instead of failing every check in the same way.
+      await dir.extendedBy("first").write([]);
+      print(`Checking in ${uriOf(location)}`);
+      const results = await runChecks(dir, stop.signal, print);
+      if (interruption !== undefined)
+        return {
+          exitCode: 128 + constants.signals[interruption],
+          stdout: "",
+          stderr: "The check was interrupted.\n",
+        };
+      const failedCount = results.filter((hasPassed) => !hasPassed).length;
+      print(`${results.length - failedCount} passed, ${failedCount} failed`);
+      return { exitCode: failedCount === 0 ? 0 : 1, stdout: "", stderr: "" };
+    } finally {
+      ignoreSignals();
     }
-    print(`${checks.length - failedCount} passed, ${failedCount} failed`);
-    return { exitCode: failedCount === 0 ? 0 : 1, stdout: "", stderr: "" };
   },
 };
+
+/** Prints and returns whether each check has passed. After `stop`, it only deletes the files. */
+async function runChecks(
+  dir: ArtifactStore,
+  stop: AbortSignal,
+  print: (line: string) => void,
+): Promise<readonly boolean[]> {
+  const results: boolean[] = [];
+  const report = (title: string, error: Error | undefined) => {
+    results.push(error === undefined);
+    print(`${error === undefined ? "ok    " : "FAILED"}  ${title}`);
+    for (const line of error?.message.split("\n").filter(Boolean) ?? []) print(`          ${line}`);
+  };
+  for (const [i, [title, run]] of Object.entries(contractCases).entries()) {
+    const error = await errorOf(run(dir.extendedBy(`${i}/`)));
+    if (stop.aborted) break;
+    report(title, error);
+  }
+  report("the test files can be deleted", await errorOf(removeAll(dir)));
+  return results;
+}
+
+function errorOf(work: Promise<void>): Promise<Error | undefined> {
+  return work.then(
+    () => undefined,
+    (error: Error) => error,
+  );
+}
 
 /** Deletes the files, and then the directories from the deepest up. Rejects if a file is left. */
 async function removeAll(dir: ArtifactStore): Promise<void> {

@@ -18,7 +18,7 @@ import { type Azurite, startAzurite } from "../../tools/azurite.ts";
 import { type FakeGcs, startFakeGcs } from "../../tools/fake-gcs-server.ts";
 import { type Exchange, faults, type ProxyOptions, startFaultyProxy } from "../../tools/faulty-proxy.ts";
 import { type Minio, startMinio } from "../../tools/minio.ts";
-import { runCommand } from "../support/command.ts";
+import { type Running, runCommand, startCommand } from "../support/command.ts";
 
 let minio: Minio;
 let azurite: Azurite;
@@ -92,6 +92,23 @@ test("storage check passes in a directory, and leaves only the files that were t
   const { code, stdout } = await runCommand(["storage", "check", dir]);
   assert.match(stdout, /^10 passed, 0 failed$/m);
   assert.deepEqual([code, readdirSync(dir)], [0, ["kept"]]);
+});
+
+test("an interrupted storage check deletes its files", async (t) => {
+  let check: Running | undefined;
+  const rewritePath = (path: string) => {
+    if (path.includes("&upload_id=")) {
+      check?.child.kill("SIGINT");
+      check = undefined;
+    }
+    return path;
+  };
+  const { endpoint } = await startFaultyProxy(t, gcs.endpoint, { rewritePath });
+  check = startCommand(["storage", "check", `gs://${gcs.bucket}/interrupted`, `--gcs-endpoint=${endpoint}`]);
+  const { code, stdout, stderr } = await check.finished;
+  assert.doesNotMatch(stdout, /passed/);
+  assert.match(stderr, /interrupted/);
+  assert.deepEqual([code, await gcs.names("interrupted/")], [130, []]);
 });
 
 for (const [name, serviceOf] of Object.entries(services)) {
