@@ -443,3 +443,12 @@ test("a snapshot whose manifest is in Glacier is listed with that problem, and t
   const [listed] = await listSnapshots(store.extendedBy("/"));
   assert.match(listed?.problem ?? "", /1\.db\.manifest\.json is archived/);
 });
+
+test("a web page is not read as the content of an object", async (t) => {
+  const { store } = await storeWith(t, () => ({
+    status: 200,
+    headers: { "content-type": "text/html" },
+    body: "<p>",
+  }));
+  await assert.rejects(store.read().next(), /the response is a web page/);
+});

@@ -232,8 +232,11 @@ export class S3Store implements ArtifactStore {
 
   async #get(): Promise<Readable> {
     try {
-      const { Body } = await this.#client.send(new GetObjectCommand(this.#object));
-      return Body as Readable;
+      const { Body, ETag, ContentType } = await this.#client.send(new GetObjectCommand(this.#object));
+      if (ETag !== undefined || ContentType?.includes("html") !== true) return Body as Readable;
+      // The page of a gateway or a filter would pass for a damaged file.
+      (Body as Readable).destroy();
+      throw new Error("the response is a web page, and not an S3 object");
     } catch (error) {
       const { name } = error as Error;
       if (name === "InvalidObjectState") throw new ColdStorageError(this.#uri, { cause: error });

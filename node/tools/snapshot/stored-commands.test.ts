@@ -15,6 +15,7 @@ import { freePort, scratchDir } from "../../lib/testing/scratch.ts";
 import { BoltWriter } from "../../storage/bbolt/writer.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { FileStore } from "../object-store/file-store.ts";
+import { startMock } from "../object-store/testing/mock-server.ts";
 import { runInProcess } from "../testing/run.ts";
 import { chooseMember } from "./choose-member.ts";
 
@@ -282,4 +283,20 @@ test("upload logs a warning for a mix of classic and post-quantum recipients, an
   const recipients = keys.flatMap(({ recipient }) => ["--age-recipient", recipient]);
   assert.equal((await runInProcess(["snapshot", ...argv, ...recipients], { log })).exitCode, 0);
   assert.match(warnings.join(), /not post-quantum secure/);
+});
+
+test("a download that breaks off leaves no file, and an existing --out is kept", async (t) => {
+  const headers = { "x-goog-generation": "1", "content-length": "10" };
+  const { url } = await startMock(t, (request) =>
+    request.url.searchParams.has("alt")
+      ? { status: 200, headers, body: "half", isCutOff: true }
+      : { status: 404, body: { error: { message: "No such object" } } },
+  );
+  const dir = scratchDir(t);
+  const fetchTo = (name: string) =>
+    run("fetch", "gs://backups/a.db", `--gcs-endpoint=${url}`, `--out=${join(dir, name)}`);
+  writeFileSync(join(dir, "kept"), "");
+  assert.match((await fetchTo("kept")).result.error ?? "", /EEXIST/);
+  assert.match((await fetchTo("new")).result.error ?? "", /reading gs:\/\/backups\/a.db failed/);
+  assert.deepEqual(readdirSync(dir), ["kept"]);
 });

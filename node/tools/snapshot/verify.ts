@@ -1,8 +1,7 @@
 // Verifies that a stored snapshot can be restored: it downloads the file, checks its SHA-256, restores it into a store,
 // and compares that store's revision and KV hash with the expected values.
 
-import { createWriteStream } from "node:fs";
-import { mkdir, mkdtemp, rm } from "node:fs/promises";
+import { mkdir, mkdtemp, open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import type { KvHash, Login } from "../../common/etcd-client/member-client.ts";
@@ -119,7 +118,14 @@ async function verifyIn(work: string, options: VerifyOptions): Promise<Verdict> 
 /** Writes the artifact to a file. Rejects with the store's or the disk's error. */
 export async function fetchTo(store: ArtifactStore, file: string): Promise<Digest> {
   const digest = new Digester();
-  await pipeline(digest.through(store.read()), createWriteStream(file, { flags: "wx" }));
+  const output = (await open(file, "wx")).createWriteStream();
+  try {
+    await pipeline(digest.through(store.read()), output);
+  } catch (error) {
+    // A part of the file could pass for a backup, and would make the next attempt fail.
+    await rm(file, { force: true });
+    throw error;
+  }
   return digest.result();
 }
 

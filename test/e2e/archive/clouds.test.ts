@@ -68,7 +68,7 @@ for (const [name, setUp] of Object.entries(services)) {
         member.clientUrl,
         "--compression=zstd",
       );
-      await run("verify", `${bucket}/snapshots/${day}.db`, "--record");
+      await run("verify", `${bucket}/snapshots/${day}.db`, "--record", "--scratch-dir", dir);
     }
     assert.match(await run("list", `${bucket}/snapshots`), /yes .* monday\.db\n.* yes .* tuesday\.db/);
     const dataDir = join(dir, "data");

@@ -5,6 +5,7 @@ import {
   fieldsOf,
   type Headers,
   HttpClient,
+  headerOf,
   type Request,
   type Response,
   type SendOptions,
@@ -54,16 +55,21 @@ export class GcsApi {
       const all = { ...headers, ...(token && { authorization: `Bearer ${token}` }) };
       return { method, server, path: server.pathname.replace(/\/+$/, "") + path, headers: all, body };
     }, options);
-    if (response.status >= 300 && response.status !== alsoAccepts) throw this.#errorOf(response);
+    if (response.status >= 300 && response.status !== alsoAccepts) throw this.#errorOf(response, options);
+    // Otherwise the page of a gateway or a filter would pass for a file's content, or for its removal.
+    const isPage = options.isStreamed
+      ? headerOf(response, "x-goog-generation") === undefined
+      : /^\s*</.test(response.text);
+    if (isPage) throw new Error(`the response of ${server.host} is not from Google Cloud Storage`);
     return response;
   }
 
-  #errorOf(response: Response): ServiceError {
+  #errorOf(response: Response, { isStreamed }: SendOptions): ServiceError {
     const { message, errors } = Object(fieldsOf(response.text)["error"]);
     const reason: unknown = Object(errors?.[0]).reason;
     const code = typeof reason === "string" ? reason : undefined;
     // A download reports its error as one line of plain text. Longer texts are the pages of other servers.
-    const line = /^[^<{\n]*$/.test(response.text.trim()) ? response.text.trim() : undefined;
+    const line = isStreamed && /^[^<{\n]*$/.test(response.text.trim()) ? response.text.trim() : undefined;
     let text = typeof message === "string" ? message : line;
     if (response.status === 401 && this.#tokenOf === undefined)
       text = "an http:// endpoint gets no credentials";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { createHash, randomBytes } from "node:crypto";
 import { buffer } from "node:stream/consumers";
-import { type TestContext, test } from "node:test";
+import { beforeEach, type TestContext, test } from "node:test";
 import { inspect } from "node:util";
 import { utf8 } from "../../../lib/bytes.ts";
 import { openStore, parseDir } from "../location.ts";
@@ -18,7 +18,9 @@ import {
   startMock,
 } from "../testing/mock-server.ts";
 
-process.env = {};
+beforeEach(() => {
+  process.env = {};
+});
 
 const rejected = (status: number, reason: string, message: string): MockResponse => ({
   status,
@@ -110,11 +112,11 @@ test("the error for an expired session does not show the session's ID", async (t
   const session = new Session();
   const { file } = await dirWith(t, (request) =>
     request.method === "PUT"
-      ? { status: 410, body: `${request.url.search} is gone` }
+      ? rejected(410, "gone", `${request.url.search} is gone`)
       : session.respond(request),
   );
   const error = await failureOf(file.write([large]));
-  assert.match(error.message, /is gone \(HTTP 410\)/);
+  assert.match(error.message, /is gone \(HTTP 410 gone\)/);
   assert.doesNotMatch(inspect(error), /hunter2/);
 });
 
@@ -132,9 +134,16 @@ test("a listing continues after an empty page, and leaves out the placeholders o
 
 test("a web page is neither an empty bucket nor a stored file", async (t) => {
   const { dir, file } = await dirWith(t, () => ({ status: 200, body: "<html></html>" }));
-  await assert.rejects(namesIn(dir), /is not a listing of Google Cloud Storage/);
+  await assert.rejects(namesIn(dir), /is not from Google Cloud Storage/);
   await assert.rejects(file.write([utf8("a")]), /is not from Google Cloud Storage/);
   await assert.rejects(file.exists(), /is not from Google Cloud Storage/);
+  await assert.rejects(buffer(file.read()), /is not from Google Cloud Storage/);
+  await assert.rejects(file.remove(), /is not from Google Cloud Storage/);
+});
+
+test("a removal fails on a server that does not know the path", async (t) => {
+  const { file } = await dirWith(t, () => ({ status: 404, body: "Not Found" }));
+  await assert.rejects(file.remove(), /HTTP 404/);
 });
 
 test("tells a missing object from a missing bucket, also in the plain text of a download", async (t) => {
