@@ -18,6 +18,8 @@ updates:
       - dependency-name: "@bufbuild/protoc-gen-es"
       - dependency-name: light-my-request
         update-types: ["version-update:semver-major", "version-update:semver-minor"]
+      - dependency-name: google-auth-library
+        update-types: ["version-update:semver-major"]
       - dependency-name: "@types/node"
         update-types: ["version-update:semver-major"]
 

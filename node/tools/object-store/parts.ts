@@ -5,8 +5,8 @@ import { emptyBytes } from "../../lib/bytes.ts";
 import type { Chunks } from "./store.ts";
 
 /**
- * The size of a part. One part is in memory at a time. S3's limit of 10,000 parts then allows 160 GB, and Azure's limit
- * of 50,000 blocks 800 GB. Google Cloud Storage requires a multiple of 256 KiB.
+ * The size of a part. One part is in memory at a time. S3's limit of 10,000 parts then allows 167 GB, and Azure's limit
+ * of 50,000 blocks 838 GB. Google Cloud Storage requires a multiple of 256 KiB.
  */
 export const partBytes = 16 << 20;
 
