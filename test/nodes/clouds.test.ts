@@ -151,7 +151,15 @@ for (const [name, setUpOf] of Object.entries(setUps)) {
       },
     );
     await target.waitFor("elc/example", "ArchiveReady");
-    if (setUp.pluginFlags !== undefined) {
+    const [bucket] =
+      /^azure:\/\/\w+\/\w+|^gs:\/\/[\w-]+/.exec((await target.cluster()).status?.archive?.uri ?? "") ?? [];
+    if (setUp.pluginFlags === undefined) {
+      const check = ["etcdlike", "storage", "check", `${bucket}/check`];
+      assert.match(
+        await target.kubectl("exec", "deployment/example-archiver", "--", ...check),
+        / 0 failed$/m,
+      );
+    } else {
       await untilArchived(Date.now());
       assert.match(await plugin("archive log example --prefix=c", setUp.pluginFlags), /PUT/i);
     }
