@@ -11,7 +11,13 @@ export function deployment(namespace: string, name: string, ownerReferences: rea
     apiVersion: "apps/v1",
     kind: "Deployment",
     metadata: { namespace, name, ownerReferences },
-    spec: { replicas: 2, selector: { matchLabels: { app: name } }, template: podTemplate(name) },
+    spec: {
+      replicas: 2,
+      selector: { matchLabels: { app: name } },
+      template: podTemplate(name),
+      // Without a kubelet no Pod becomes ready, so with the default a rolling update would never finish.
+      strategy: { rollingUpdate: { maxUnavailable: "100%" } },
+    },
   };
 }
 
