@@ -102,6 +102,8 @@ test("a snapshot transfer resumes where the connection broke, while clients writ
   await load.expectNoLostWrites();
   assert.equal((await follower.log()).match(/receiving database snapshot/g)?.length, 1);
   assert.ok(proxy.bytes < 1.3 * storeBytes, `${proxy.bytes} bytes were sent`);
+  // The load has dialed the follower before it listened, so that client may still be waiting to reconnect.
+  follower.closeClient();
   await expectCaughtUp(cluster, follower);
 });
 
