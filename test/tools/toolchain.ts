@@ -28,7 +28,10 @@ interface Family {
   readonly toolchain?: string;
 }
 
-/** etcd's releases are built with this one. With Go 1.27, the gateway has other JSON errors and redirects than users see. */
+/**
+ * etcd's releases are built with this one. With Go 1.27, the gateway has other JSON errors and redirects than users see,
+ * and crypto/x509 rejects certificates that etcd accepts.
+ */
 const etcdToolchain = "go1.26.12";
 
 /** The nodes run 1.34, because later kubelets reject cgroup v1. `oldest` is the lowest release that the charts accept. */
@@ -181,12 +184,13 @@ const families: Readonly<Record<string, Family>> = {
     ...kubernetesRelease("oldest", ["kube-apiserver"]),
     tags: "providerless",
   },
-  // Go's own crypto/x509, the reference for certificates.
+  // The crypto/x509 that etcd contains, the reference for certificates.
   "verify-certificates": {
     source: "go/verify-certificates",
     packages: ["."],
     renames: {},
     tools: ["verify-certificates"],
+    toolchain: etcdToolchain,
   },
   "slow-sync": {
     source: "go/slow-sync",

@@ -1,3 +1,3 @@
 module etcdlike.io/test/tools/verify-certificates
 
-go 1.27.0
+go 1.26.0
