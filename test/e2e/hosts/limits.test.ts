@@ -105,7 +105,8 @@ test("opening LMDB fails with ENOSPC on a disk that is too small for the lock fi
 
 test("on a small volume, the WAL stays within two segments under large puts", async (t) => {
   const dataDir = join(smallDisk(t, "256m"), "data");
-  const { client } = await serve(t, { dataDir });
+  // By default, two snapshots can be slightly more than a segment apart, and a third, almost empty file exists briefly.
+  const { client } = await serve(t, { dataDir, flags: ["--snapshot-count=500"] });
   let segmentsMax = 0;
   for (let i = 1; i <= 3_000; i++) {
     const revision = await put(client, "a", "v".repeat(100_000));
