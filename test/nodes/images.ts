@@ -103,7 +103,8 @@ export async function releasedImages({
       const dockerfile = await readFile(join(building, "Dockerfile"), "utf8");
       for (const [name] of dockerfile.matchAll(/node:[\d.]+-bookworm-slim/g))
         await buildah("tag", nodeBase, `docker.io/library/${name}`);
-      await buildah("tag", etcdBase, "gcr.io/etcd-development/etcd:v3.6.14");
+      for (const [name] of dockerfile.matchAll(/gcr\.io\/etcd-development\/etcd:v[\d.]+/g))
+        await buildah("tag", etcdBase, name);
       await mkdir(join(building, "archives"));
       for (const [target, current] of [
         ["node", images.member],
