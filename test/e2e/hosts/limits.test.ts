@@ -9,6 +9,7 @@ import {
   readFileSync,
   rmdirSync,
   rmSync,
+  statSync,
   truncateSync,
   writeFileSync,
 } from "node:fs";
@@ -103,18 +104,35 @@ test("opening LMDB fails with ENOSPC on a disk that is too small for the lock fi
   }
 });
 
-test("on a small volume, the WAL stays within two segments under large puts", async (t) => {
+/** Writes 300 MB to a member on a small volume. Resolves to the peak count and allocated bytes of its WAL segments. */
+async function walPeakOnSmallVolume(t: TestContext, flags: string[]) {
   const dataDir = join(smallDisk(t, "256m"), "data");
-  // By default, two snapshots can be slightly more than a segment apart, and a third, almost empty file exists briefly.
-  const { client } = await serve(t, { dataDir, flags: ["--snapshot-count=500"] });
-  let segmentsMax = 0;
+  const walDir = join(dataDir, "member", "wal");
+  const { client } = await serve(t, { dataDir, flags });
+  const peak = { segments: 0, bytes: 0 };
   for (let i = 1; i <= 3_000; i++) {
     const revision = await put(client, "a", "v".repeat(100_000));
     if (i % 50 === 0) await succeed(client, "Compact", { revision });
-    const segments = readdirSync(join(dataDir, "member", "wal")).filter((name) => name.endsWith(".wal"));
-    segmentsMax = Math.max(segmentsMax, segments.length);
+    const segments = readdirSync(walDir).filter((name) => name.endsWith(".wal"));
+    let bytes = 0;
+    for (const name of segments) {
+      bytes += 512 * (statSync(join(walDir, name), { throwIfNoEntry: false })?.blocks ?? 0);
+    }
+    peak.segments = Math.max(peak.segments, segments.length);
+    peak.bytes = Math.max(peak.bytes, bytes);
   }
-  assert.equal(segmentsMax, 2);
+  return peak;
+}
+
+test("on a small volume, the WAL stays within two segments under large puts", async (t) => {
+  const { segments } = await walPeakOnSmallVolume(t, ["--snapshot-count=500"]);
+  assert.equal(segments, 2);
+});
+
+// By default, two snapshots can be slightly more than a segment apart, and a third, almost empty file exists briefly.
+test("on a small volume with the default flags, the WAL uses little more than two segments of 64 MB", async (t) => {
+  const { bytes } = await walPeakOnSmallVolume(t, []);
+  assert.ok(bytes > 64e6 && bytes < 140e6, `the WAL used ${bytes} bytes`);
 });
 
 test("a member that starts on a full disk exits with DISK_FULL, and starts once there is space", async (t) => {
