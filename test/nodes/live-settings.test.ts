@@ -34,12 +34,13 @@ test("quotas and zones apply to running members, and compactions near the quota 
   const follower = (await pods()).find(({ metadata }) => metadata.name !== leader) ?? assert.fail();
   const preferredZones = [`zone-${nodeOf(follower).index}`];
   await patchSpec({ prefixQuotas: [{ prefix: "/t/*/", bytes: "1Ki" }], leadership: { preferredZones } });
+  // As in etcd, a write that a follower forwards during the transfer times out, so the writes come after it.
+  await poll("the preferred zone leads", async () => (await status("leader")) === follower.metadata.name);
 
   for (let i = 0; i < 40; i++) await etcdctl(["put", "history"], { input: "v".repeat(1_000_000) });
   await poll("the Event", async () =>
     (await kubectl("get", "events", "-n", namespace)).includes("CompactedNearQuota"),
   );
-  await poll("the preferred zone leads", async () => (await status("leader")) === follower.metadata.name);
   await etcdctl(["put", "/t/a/small", "v"]);
   for (let i = 0; i < 6; i++)
     await assert.rejects(etcdctl(["put", "/t/a/large", "v".repeat(2_000)]), /prefix quota exceeded/);
