@@ -17,7 +17,7 @@ export const highestDataVersion: DataVersion = "3.7.0";
 export const compatibleVersion = compatibleVersions[defaultDataVersion];
 
 /** The version of this program. `npm version` copies it here from package.json. */
-export const buildVersion = "0.6.0";
+export const buildVersion = "0.7.0";
 
 /** The file that contains `buildVersion`: this one, or the chunk of the bundle that it is a part of. */
 export const versionModuleUrl = import.meta.url;

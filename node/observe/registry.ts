@@ -1,7 +1,8 @@
 // Creates all metrics of a member: those of etcd with their names, labels and buckets, and a few of our own.
 
 import { createHistogram } from "node:perf_hooks";
-import { collectDefaultMetrics, type Gauge, Registry } from "prom-client";
+import { type Gauge, Registry } from "prom-client";
+import { addProcessMetrics } from "../common/process-metrics.ts";
 import { timerMsMax } from "../lib/clock.ts";
 import type { NodeId } from "../lib/ids.ts";
 import type { Metrics } from "../lib/metrics.ts";
@@ -139,7 +140,7 @@ function register(registry: Registry, families: readonly Family[]): void {
  * plus the observed lags since the last scrape.
  */
 function addNodeMetrics(registry: Registry): (ms: number) => void {
-  collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: timerMsMax });
+  addProcessMetrics(registry, { lagPeriodMs: timerMsMax });
   const micros = createHistogram();
   const gauge = (name: string) => registry.getSingleMetric(`nodejs_eventloop_lag_${name}seconds`) as Gauge;
   const first = gauge("") as Gauge & { collect(): void };

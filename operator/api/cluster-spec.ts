@@ -26,7 +26,7 @@ import { templateSpec } from "./template-spec.ts";
 import { tlsSpec } from "./tls-spec.ts";
 
 /** The default spec.version. The API server stores it in the object, so upgrading the operator does not change it. */
-export const defaultVersion = "0.6.0";
+export const defaultVersion = "0.7.0";
 
 const replicasMax = 9;
 

@@ -1,5 +1,6 @@
 // The operator's metrics. They have the names that controllers on Kubernetes commonly use.
-import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "prom-client";
+import { Counter, Gauge, Histogram, Registry } from "prom-client";
+import { addProcessMetrics } from "../../node/common/process-metrics.ts";
 import { registerGauge, type Series } from "./gauge.ts";
 
 export interface OperatorMetrics {
@@ -27,7 +28,7 @@ export interface MetricSources {
 
 export function createMetrics(sources: MetricSources): OperatorMetrics {
   const registry = new Registry();
-  collectDefaultMetrics({ register: registry });
+  addProcessMetrics(registry);
   const registers = [registry];
   registerSources(registry, sources);
   const requests = new Counter({

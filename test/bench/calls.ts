@@ -37,7 +37,7 @@ export class CallClient {
     this.#path = path;
     this.#authority = ca;
     socket.setNoDelay(true);
-    socket.on("data", (chunk) => this.#read(chunk));
+    socket.on("data", (chunk: Buffer) => this.#read(chunk));
     socket.on("error", (error) => this.#onError(error));
     socket.on("close", () => this.#onError(new Error("the member closed the connection")));
     const settings = Buffer.alloc(6);

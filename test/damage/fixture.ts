@@ -33,7 +33,9 @@ export const storeFile = "member/store-1/data.mdb";
 export const rootPassword = "secret";
 
 function authOperations(): Operation[] {
-  const hashedPassword = Buffer.from(hashSync(rootPassword, 4, Buffer.alloc(16))).toString("base64");
+  const hashedPassword = Buffer.from(hashSync(rootPassword, { cost: 4, salt: Buffer.alloc(16) })).toString(
+    "base64",
+  );
   const perm = { permType: 2, key: utf8("/app/"), rangeEnd: utf8("/app0") };
   return [
     ...["root", "app"].flatMap((name): Operation[] => [

@@ -78,6 +78,6 @@ function fail(error: unknown): never {
   const reason = error instanceof Error && "reason" in error ? `${String(error.reason)}: ` : "";
   const text = error instanceof Error ? error.message : String(error);
   process.send?.({ problem: `${reason}${text}`, revision: 0 } satisfies CheckResult);
-  process.disconnect();
+  process.disconnect?.();
   exitProcess(1);
 }

@@ -13,6 +13,7 @@ export const releases: readonly { readonly commit: string; readonly version: str
   { commit: "57e4b25", version: "0.3.0" },
   { commit: "0d34d0be", version: "0.4.0" },
   { commit: "5515977b", version: "0.5.0" },
+  { commit: "91226d52", version: "0.6.0" },
 ];
 
 /** Each pattern matches every copy of the version in its file. The CRDs are generated from the operator's copy. */

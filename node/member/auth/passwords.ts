@@ -50,9 +50,8 @@ export class BcryptPasswords implements Passwords {
     if (bytes.length > passwordBytesMax) {
       throw new ApiError("Unknown", `bcrypt: password length exceeds ${passwordBytesMax} bytes`);
     }
-    const text = await this.#run(({ hash }) => hash(bytes, this.#cost));
     // bcrypt hashes have several version prefixes, and etcd writes $2a$.
-    return text.replace(/^\$2[by]\$/, "$2a$");
+    return this.#run(({ hash }) => hash(bytes, { cost: this.#cost, version: "2a" }));
   }
 
   async matches(password: string, storedHash: Uint8Array | undefined, client: Client): Promise<boolean> {

@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { createServer, type ServerHttp2Stream } from "node:http2";
+import { createServer, type Http2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import type { Call } from "../../api/call.ts";
@@ -7,7 +7,7 @@ import { silentLogger } from "../../lib/log.ts";
 import { Tracer } from "./tracer.ts";
 
 test("a tracer sends its remaining spans and stops, even if the collector never responds", async (t) => {
-  const streams: ServerHttp2Stream[] = [];
+  const streams: Http2Stream[] = [];
   const collector = createServer().on("stream", (stream) => streams.push(stream.on("error", () => {})));
   await once(collector.listen(0, "127.0.0.1"), "listening");
   t.after(() => {

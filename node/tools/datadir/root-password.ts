@@ -22,7 +22,7 @@ export async function hashRootPassword(password: string): Promise<Uint8Array> {
 /** Returns the bcrypt hash as etcd stores it. */
 export async function hashPassword(password: Uint8Array): Promise<Uint8Array> {
   const { hash } = await import("@node-rs/bcrypt");
-  return utf8((await hash(password, cost)).replace(/^\$2[by]\$/, "$2a$"));
+  return utf8(await hash(password, { cost, version: "2a" }));
 }
 
 /** Returns false, and changes nothing, if the store has no root user. */

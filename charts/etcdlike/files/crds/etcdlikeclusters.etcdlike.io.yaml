@@ -83,8 +83,8 @@ spec:
                   maximum: 9
                 version:
                   type: string
-                  description: The etcdlike version of the members (x.y.z), which is also the image tag. Defaults to 0.6.0. Changing it triggers a rolling update. Once the cluster is formed, the major version cannot change and the minor version can only increase by one at a time.
-                  default: 0.6.0
+                  description: The etcdlike version of the members (x.y.z), which is also the image tag. Defaults to 0.7.0. Changing it triggers a rolling update. Once the cluster is formed, the major version cannot change and the minor version can only increase by one at a time.
+                  default: 0.7.0
                   maxLength: 32
                   minLength: 5
                   pattern: ^(0|[1-9][0-9]{0,5})\.(0|[1-9][0-9]{0,5})\.(0|[1-9][0-9]{0,5})$

@@ -121,7 +121,7 @@ export async function startSnapshotPair(
   const sender = await startMember(t, 1, { snapshots: sent, limits });
   const receiver = await startMember(t, 2, { snapshots: got, limits, clock: receiverClock });
   const forward = (from: Socket, to: Socket, direction: Parameters<Tap>[1]): void => {
-    from.on("data", (chunk) => (tap(chunk, direction) ? to.write(chunk) : from.destroy()));
+    from.on("data", (chunk: Buffer) => (tap(chunk, direction) ? to.write(chunk) : from.destroy()));
     from.on("error", () => {});
     from.on("close", () => to.end());
   };
