@@ -5,6 +5,7 @@
 import { constants, fstatSync, openSync, writeSync } from "node:fs";
 import { Socket } from "node:net";
 import type { Level } from "pino";
+import { backoffMs } from "../lib/backoff.ts";
 
 export interface LineInfo {
   readonly level: Level;
@@ -20,8 +21,7 @@ export interface LogOutput {
 /** The default size of the log buffer. It holds a few thousand lines, enough for a reader that stalls for seconds. */
 const bufferBytesMaxDefault = 1024 * 1024;
 /** A pipe takes only 64 KiB at a time, so retries are fast while its reader makes progress, and slow down otherwise. */
-const retryMsMin = 1;
-const retryMsMax = 50;
+const backoff = { firstMs: 1, maxMs: 50 };
 /** The number of flush attempts at exit, which gives a slow reader up to 1 s. */
 const exitFlushAttempts = 20;
 const lineFeed = 0x0a;
@@ -49,7 +49,7 @@ export class StreamOutput implements LogOutput {
   #bufferBytes = 0;
   #dropped = 0;
   #timer: NodeJS.Timeout | undefined;
-  #retryMs = retryMsMin;
+  #retryCount = 0;
   #flushesAtExit = false;
 
   constructor(descriptor: number, options: StreamOutputOptions) {
@@ -91,8 +91,7 @@ export class StreamOutput implements LogOutput {
       const other = midLineOutputs.get(this.#pipe);
       const isFree = other === undefined || other === this || other.#completeLine();
       if (isFree && this.#writeFirst(next.length)) continue;
-      this.#timer = setTimeout(() => this.flush(), this.#retryMs).unref();
-      this.#retryMs = Math.min(2 * this.#retryMs, retryMsMax);
+      this.#timer = setTimeout(() => this.flush(), backoffMs(++this.#retryCount, backoff)).unref();
       this.#flushesAtExit ||= process.once("exit", () => this.#flushBlocking()) === process;
       return;
     }
@@ -132,7 +131,7 @@ export class StreamOutput implements LogOutput {
       failure = error;
     }
     if (written === 0) return false;
-    this.#retryMs = retryMsMin;
+    this.#retryCount = 0;
     this.#bufferBytes -= written;
     if (written === first.length) this.#buffer.shift();
     else this.#buffer[0] = first.subarray(written);
@@ -147,7 +146,7 @@ export class StreamOutput implements LogOutput {
     const pause = new Int32Array(new SharedArrayBuffer(4));
     for (let left = exitFlushAttempts; left > 0 && this.#buffer.length > 0; left--) {
       this.flush();
-      if (this.#buffer.length > 0) Atomics.wait(pause, 0, 0, retryMsMax);
+      if (this.#buffer.length > 0) Atomics.wait(pause, 0, 0, backoff.maxMs);
     }
   }
 }

@@ -1,6 +1,7 @@
 // Lets a test poll for the effects of sockets, threads and other processes.
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { backoffMs } from "../backoff.ts";
 
 type NotYet = false | "" | undefined;
 type Check<T> = () => T | NotYet | Promise<T | NotYet>;
@@ -8,8 +9,7 @@ type Result<T> = Promise<Exclude<T, NotYet>>;
 
 /** Generous, because it only has to distinguish a hang from a slow machine. */
 const defaultTimeoutMs = 120_000;
-const firstPauseMs = 5;
-const longestPauseMs = 100;
+const backoff = { firstMs: 5, maxMs: 100 };
 
 /**
  * Polls until `check` returns a truthy value, and returns that value. Throws after the timeout; the error includes
@@ -24,10 +24,10 @@ export async function eventually<T>(
 ): Result<T> {
   const check = checkOnly ?? (whatOrCheck as Check<T>);
   const deadline = performance.now() + timeoutMs;
-  for (let pauseMs = firstPauseMs; ; pauseMs = Math.min(2 * pauseMs, longestPauseMs)) {
+  for (let attempt = 1; ; attempt++) {
     const result = await check();
     if (result) return result as Exclude<T, NotYet>;
     if (performance.now() > deadline) throw new Error(`not within ${timeoutMs / 1000} s: ${whatOrCheck}`);
-    await sleep(pauseMs);
+    await sleep(backoffMs(attempt, backoff));
   }
 }

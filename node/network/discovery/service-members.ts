@@ -3,6 +3,7 @@
 // register form the cluster; later members are rejected.
 
 import { posix } from "node:path";
+import { backoffMs } from "../../lib/backoff.ts";
 import type { Logger } from "../../lib/log.ts";
 
 export interface RegistryEntry {
@@ -43,8 +44,8 @@ interface DiscoveryStatus {
 
 /** How often a waiting member checks whether more members have registered. */
 const pollIntervalMs = 500;
-/** How many times the retry backoff may double, as in etcd. It doubles after each failure. */
-const backoffDoublingsMax = 8;
+/** The delays between retries, as in etcd. */
+const backoff = { firstMs: 2_000, maxMs: 256_000 };
 
 /** Returns the members in the form of --initial-cluster. Rejects with a DiscoveryError. */
 export async function findServiceMembers(
@@ -61,9 +62,9 @@ export async function findServiceMembers(
         return await attempt();
       } catch (error) {
         if (error instanceof DiscoveryError) throw error;
-        const backoffMs = 1000 * 2 ** Math.min(failures, backoffDoublingsMax);
-        log.warn("retry connecting to discovery service", { reason, backoff: `${backoffMs / 1000}s`, error });
-        await sleep(backoffMs);
+        const delayMs = backoffMs(failures, backoff);
+        log.warn("retry connecting to discovery service", { reason, backoff: `${delayMs / 1000}s`, error });
+        await sleep(delayMs);
       }
     }
   };

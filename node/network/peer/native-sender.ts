@@ -1,6 +1,7 @@
 // Sends a store to another etcdlike member, in the protocol of native-protocol.ts.
 
 import { randomUUID } from "node:crypto";
+import { backoffMs } from "../../lib/backoff.ts";
 import { textOf } from "../../lib/bytes.ts";
 import { hexId, type NodeId } from "../../lib/ids.ts";
 import { updateCrc32 } from "../../lib/native-crc.ts";
@@ -84,22 +85,22 @@ export class NativeSender {
       [checksumHeader]: updateCrc32(0, body),
     };
     let deadlineMs: number | undefined;
-    for (let backoffMs = limits.retryMs; ; backoffMs = Math.min(2 * backoffMs, limits.retryMsMax)) {
+    for (let attempt = 1; ; attempt++) {
       const response = await this.#request({ method: "POST", headers, idleTimeoutMs }, body).catch(
         (error: Error) => error,
       );
       const failure = response instanceof Error ? response : errorOfPost(response, () => raft.onRemoved(to));
       if (failure === undefined) return;
-      const isFirst = deadlineMs === undefined;
       deadlineMs ??= clock.nowMs() + limits.snapshotResumeMs;
       if (this.#isAborted || !isRetryable(response) || clock.nowMs() >= deadlineMs) throw failure;
-      if (isFirst)
+      if (attempt === 1)
         logger.warn("resuming an interrupted database snapshot", {
           "remote-peer-id": hexId(to),
           piece,
           error: errorText(failure),
         });
-      await new Promise<void>((resolve) => clock.after(backoffMs, resolve));
+      const delayMs = backoffMs(attempt, { firstMs: limits.retryMs, maxMs: limits.retryMsMax });
+      await new Promise<void>((resolve) => clock.after(delayMs, resolve));
     }
   }
 

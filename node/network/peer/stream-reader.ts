@@ -2,6 +2,7 @@
 // messages until the connection closes, and then reconnects.
 
 import type { ClientRequest, IncomingMessage } from "node:http";
+import { backoffMs } from "../../lib/backoff.ts";
 import { textOf } from "../../lib/bytes.ts";
 import type { Timer } from "../../lib/clock.ts";
 import { hexId, type NodeId } from "../../lib/ids.ts";
@@ -28,7 +29,8 @@ export class StreamReader {
   readonly #options: StreamReaderOptions;
   #request: ClientRequest | undefined;
   #retryTimer: Timer | undefined;
-  #backoffMs: number;
+  /** The failures in a row, which set the delay before the next dial. */
+  #failureCount = 0;
   #isStopped = false;
   #isConnected = false;
   /** True if a stream was established after the last ECONNREFUSED. The next ECONNREFUSED then means the peer exited. */
@@ -36,7 +38,6 @@ export class StreamReader {
 
   constructor(options: StreamReaderOptions) {
     this.#options = options;
-    this.#backoffMs = options.settings.limits.retryMs;
   }
 
   get isConnected(): boolean {
@@ -49,7 +50,7 @@ export class StreamReader {
 
   /** Skips any pending backoff and dials immediately. Called when the peer has connected to us, or its URLs changed. */
   retryNow(): void {
-    this.#backoffMs = this.#options.settings.limits.retryMs;
+    this.#failureCount = 0;
     if (this.#retryTimer === undefined) return;
     this.#retryTimer.cancel();
     this.#retryTimer = undefined;
@@ -128,7 +129,7 @@ export class StreamReader {
     const from = hexId(peerId);
     const decoder = newDecoder(kind, settings, peerId, (message, bytes) => {
       if (this.#isStopped) return;
-      this.#backoffMs = settings.limits.retryMs;
+      this.#failureCount = 0;
       settings.metrics.receivedBytes(from, bytes);
       this.#options.deliver(message);
     });
@@ -186,11 +187,11 @@ export class StreamReader {
     }
     status.deactivate(`${action} ${hexId(peerId)} on ${name}`, error);
     const { clock, limits } = settings;
-    this.#retryTimer = clock.after(this.#backoffMs, () => {
+    const delayMs = backoffMs(++this.#failureCount, { firstMs: limits.retryMs, maxMs: limits.retryMsMax });
+    this.#retryTimer = clock.after(delayMs, () => {
       this.#retryTimer = undefined;
       this.#dial();
     });
-    this.#backoffMs = Math.min(this.#backoffMs * 2, limits.retryMsMax);
   }
 
   /** Called on ECONNREFUSED, which means that no process is listening at the peer's address. */

@@ -2,6 +2,7 @@
 // failure, so repeated failures (a full disk, a follower that rejects snapshots) are reported with exponential backoff.
 // Success is reported immediately.
 
+import { backoffMs } from "../../../lib/backoff.ts";
 import type { Clock, Timer } from "../../../lib/clock.ts";
 import type { NodeId } from "../../../lib/ids.ts";
 
@@ -11,10 +12,8 @@ export interface SnapshotReportsOptions {
   readonly report: (peer: NodeId, ok: boolean, index?: number) => void;
 }
 
-/** The initial backoff, which delays the report of the second failure in a row. It doubles with each further failure. */
-const initialBackoffMs = 200;
-/** The maximum backoff, and so the longest that a follower waits once the cause is fixed. */
-const backoffMsMax = 5_000;
+/** Delays the reports from the second failure in a row on. A follower waits at most `maxMs` once the cause is fixed. */
+const backoff = { firstMs: 200, maxMs: 5_000 };
 
 interface Failures {
   readonly count: number;
@@ -46,7 +45,7 @@ export class SnapshotReports {
       report(peer, false);
       return;
     }
-    const delayMs = Math.min(backoffMsMax, initialBackoffMs * 2 ** (count - 2));
+    const delayMs = backoffMs(count - 1, backoff);
     this.#failures.set(peer, { count, timer: clock.after(delayMs, () => report(peer, false)) });
   }
 

@@ -3,13 +3,13 @@
 
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
+import { backoffMs } from "../../../lib/backoff.ts";
 import { request as sendRequest } from "../../../lib/net/node-http.ts";
 import { type AgentOptions, createAgents, expectContinueBytesMin, timeoutsMs } from "../agents.ts";
 
 const attemptsMax = 5;
 /** The pauses double, and add up to 4 to 8 s. Google Cloud Storage allows one write a second to the same name. */
-const firstPauseMs = 500;
-const pauseMsMax = 30_000;
+const backoff = { firstMs: 500, maxMs: 30_000, random: () => Math.random() };
 /** The limit for a response that is read whole. A page of a listing is far smaller. */
 const textBytesMax = 8 << 20;
 const transientStatuses = [408, 429, 500, 502, 503, 504];
@@ -137,9 +137,8 @@ function isPermanent(error: unknown): boolean {
 
 /** Returns an exponential pause with jitter, or the longer one that the server has asked for. */
 function pauseMsOf(attempt: number, headers: IncomingHttpHeaders | undefined): number {
-  const backOffMs = firstPauseMs * 2 ** (attempt - 1) * (0.5 + Math.random() / 2);
   const askedMs = Number(headers?.["retry-after"]) * 1000 || 0;
-  return Math.min(Math.max(backOffMs, askedMs), pauseMsMax);
+  return Math.min(Math.max(backoffMs(attempt, backoff), askedMs), backoff.maxMs);
 }
 
 /** Returns a response header that occurs once. */
