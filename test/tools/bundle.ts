@@ -15,7 +15,7 @@ const testCode = /\.test\.ts$|\/(testing|testdata)\//;
 /** Longer than any suite runs, so that no bundle is removed while it is in use. */
 const unusedMsMax = 24 * 3_600_000;
 
-export const nodePath = join(checkout, "node_modules", ".bin", "node");
+export const nodePath = process.execPath;
 /** The program that `npm start` runs. */
 export const sourceProgram = join(checkout, "node", "bin.mjs");
 
