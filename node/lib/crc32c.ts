@@ -2,16 +2,22 @@
 // several pieces equals that of one pass over the whole: updateCrc32c(updateCrc32c(0, a), b) = updateCrc32c(0, ab). It
 // behaves like the update function of Go's hash/crc32.
 
-import { crcTables, updateCrc } from "./crc-tables.ts";
-import { nativeCrc, nativeCrcBytesMin } from "./native-crc.ts";
+import { crc32c } from "node:zlib";
+import { nativeCrc } from "./native-crc.ts";
 
-const tables = crcTables(0x82f63b78);
+// @types/node lacks this function of Node 26.14.
+declare module "node:zlib" {
+  function crc32c(data: Uint8Array, value: number): number;
+}
+
+/** Below this length, zlib is as fast as the native package. At 64 kB, it takes 1.2 to 2 times as long. */
+const nativeBytesMin = 4096;
 
 /** Returns the running CRC-32C, unsigned, after `bytes`. `crc` is the value so far, 0 at first. */
 export function updateCrc32c(crc: number, bytes: Uint8Array, start = 0, end: number = bytes.length): number {
-  const native = end - start < nativeCrcBytesMin ? undefined : nativeCrc();
-  if (native === undefined) return updateCrc(tables, crc, bytes, start, end);
-  return native.crc32c(end - start === bytes.length ? bytes : bytes.subarray(start, end), crc >>> 0);
+  const part = end - start === bytes.length ? bytes : bytes.subarray(start, end);
+  const native = end - start < nativeBytesMin ? undefined : nativeCrc();
+  return native === undefined ? crc32c(part, crc >>> 0) : native.crc32c(part, crc >>> 0);
 }
 
 const batchBufferBytes = 64 * 1024;

@@ -1,5 +1,5 @@
-// Hardware-accelerated CRC-32 and CRC-32C from an optional package; Node's zlib lacks the acceleration. A native call
-// costs about 0.3 us, so the package is no faster than zlib for 300 bytes, and 40% faster for 1 kB.
+// CRC-32 and CRC-32C of long inputs from an optional package, which is faster than Node's zlib. A call costs about
+// 0.3 us, so its CRC-32 is no faster for 300 bytes, 40% faster for 1 kB, and four times as fast for 4 kB.
 
 import { createRequire } from "node:module";
 import { crc32 } from "node:zlib";
@@ -12,8 +12,8 @@ interface NativeCrc {
   readonly crc32c: CrcFunction;
 }
 
-/** The shortest input that is worth a native call. A member with only smaller values never loads the native package. */
-export const nativeCrcBytesMin = 512;
+/** The shortest input whose CRC-32 is worth a native call. A member with only smaller values never loads the native package. */
+const nativeCrcBytesMin = 512;
 
 let loaded: { readonly native: NativeCrc | undefined } | undefined;
 

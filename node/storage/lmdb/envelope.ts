@@ -11,9 +11,9 @@ import { crc32 } from "node:zlib";
 import { type Bucket, buckets } from "../../lib/backend.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { paddingBytes } from "../../lib/collections/arena.ts";
-import { crcTables, updateCrc } from "../../lib/crc-tables.ts";
 import { updateCrc32 } from "../../lib/native-crc.ts";
 import type { Page } from "./pages/page.ts";
+import { shortCrc32, shortCrcBytesMax } from "./short-crc.ts";
 
 /** The write buffer reserves this many bytes after each value, so the trailer can be written in place. */
 export const trailerBytes = paddingBytes;
@@ -35,8 +35,8 @@ export function seedOf(bucket: Bucket): number {
  */
 export function writeTrailer(bytes: Uint8Array, start: number, end: number, seed: number): void {
   const checksum =
-    end - start <= tableCrcBytesMax
-      ? checksumOf(bytes, start, end, seed)
+    end - start <= shortCrcBytesMax
+      ? shortCrc32(bytes, start, end, seed)
       : updateCrc32(seed, bytes.subarray(start, end));
   bytes[end] = checksum & 0xff;
   bytes[end + 1] = (checksum >>> 8) & 0xff;
@@ -56,8 +56,8 @@ export function checkRecord(
   const problem = checkTrailer(bytes, 0, length);
   if (problem !== undefined) return problem;
   const end = length - trailerBytes;
-  const crc = key.length <= tableCrcBytesMax ? checksumOf(key, 0, key.length, seed) : crc32(key, seed);
-  if (end <= tableCrcBytesMax) return checkChecksum(checksumOf(bytes, 0, end, crc), bytes, end);
+  const crc = key.length <= shortCrcBytesMax ? shortCrc32(key, 0, key.length, seed) : crc32(key, seed);
+  if (end <= shortCrcBytesMax) return checkChecksum(shortCrc32(bytes, 0, end, crc), bytes, end);
   // `bytes.subarray` would fail here, because the `lmdb` package overrides `length` on its buffer.
   return checkChecksum(updateCrc32(crc, new Uint8Array(bytes.buffer, bytes.byteOffset, end)), bytes, end);
 }
@@ -71,8 +71,8 @@ export function checkNode(page: Page, node: number, seed: number): string | unde
   if (problem !== undefined) return problem;
   const end = valueEnd - trailerBytes;
   const checksum =
-    end - start <= tableCrcBytesMax
-      ? checksumOf(bytes, start, end, seed)
+    end - start <= shortCrcBytesMax
+      ? shortCrc32(bytes, start, end, seed)
       : updateCrc32(seed, page.view(start, end));
   return checkChecksum(checksum, bytes, end);
 }
@@ -93,14 +93,4 @@ function checkChecksum(computed: number, bytes: Uint8Array, at: number): string 
     0;
   if (computed === stored) return undefined;
   return `the checksum is ${computed.toString(16)}, but ${stored.toString(16)} was stored`;
-}
-
-/** The length up to which a table-driven CRC beats a native call (measured for 40 bytes: 0.05 us against 0.3 us). */
-const tableCrcBytesMax = 128;
-
-const tables = crcTables(0xedb8_8320);
-
-/** Returns what zlib's crc32 returns for the bytes from `start` to `end`. */
-export function checksumOf(bytes: Uint8Array, start: number, end: number, seed: number): number {
-  return updateCrc(tables, seed, bytes, start, end);
 }

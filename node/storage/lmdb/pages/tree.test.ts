@@ -17,9 +17,9 @@ import { type Random, SeededRandom } from "../../../lib/random.ts";
 import { isFull } from "../../../lib/testing/mode.ts";
 import { nodeDisk } from "../../disk.ts";
 import { defragmented, flushed, put, recordsOf, remove } from "../../testing/engine-contract.ts";
-import { checksumOf } from "../envelope.ts";
 import { dataFileName, Environment } from "../environment.ts";
 import { StoreReader } from "../reader.ts";
+import { shortCrc32 } from "../short-crc.ts";
 import { PackageReader } from "../testing/package-reader.ts";
 import { closed, newMemberPath, openEngine, walkAndRemove } from "../testing/test-store.ts";
 import { BucketTree } from "./bucket-tree.ts";
@@ -324,6 +324,6 @@ test("the checksum of short records is the one that zlib computes", () => {
     for (let length = 0; length < 140; length++) {
       const seed = crc32(bytes.subarray(length, length + 9));
       const expected = crc32(bytes.subarray(start, start + length), seed);
-      assert.equal(checksumOf(bytes, start, start + length, seed), expected);
+      assert.equal(shortCrc32(bytes, start, start + length, seed), expected);
     }
 });

@@ -1,9 +1,25 @@
-// Computes 32-bit CRCs with reflected polynomials by slicing-by-8: eight lookup tables process eight bytes per step.
+// The CRC-32 of short records, for which a call of zlib costs more than the work. It uses slicing-by-8: eight lookup
+// tables process eight bytes per step.
 
-export type CrcTables = Int32Array;
+/** The length up to which the tables beat a native call (measured for 40 bytes: 0.05 us against 0.3 us). */
+export const shortCrcBytesMax = 128;
+
+const polynomial = 0xedb8_8320;
+const table = buildTables();
+
+/** Returns what zlib's crc32 returns for the bytes from `start` to `end`. */
+export function shortCrc32(bytes: Uint8Array, start: number, end: number, crc: number): number {
+  let c = ~crc;
+  let i = start;
+  for (const wordsEnd = end - 7; i < wordsEnd; i += 8) {
+    c = crcStep(c ^ wordAt(bytes, i), wordAt(bytes, i + 4));
+  }
+  for (; i < end; i++) c = (table[(c ^ (bytes[i] as number)) & 0xff] as number) ^ (c >>> 8);
+  return ~c >>> 0;
+}
 
 /** Builds 8 tables in one array. Table k, at index k << 8, holds the CRC of each byte followed by k zero bytes. */
-export function crcTables(polynomial: number): CrcTables {
+function buildTables(): Int32Array {
   const table = new Int32Array(8 * 256);
   for (let n = 0; n < 256; n++) {
     let c = n;
@@ -18,7 +34,7 @@ export function crcTables(polynomial: number): CrcTables {
 }
 
 /** Returns the running CRC after eight more bytes, without the final inversion. `low` is already XORed with the CRC. */
-function crcStep(table: CrcTables, low: number, high: number): number {
+function crcStep(low: number, high: number): number {
   return (
     (table[0x700 | (low & 0xff)] as number) ^
     (table[0x600 | ((low >>> 8) & 0xff)] as number) ^
@@ -31,9 +47,6 @@ function crcStep(table: CrcTables, low: number, high: number): number {
   );
 }
 
-/** The input length from which reading whole words through a DataView is worth the cost of creating the DataView. */
-const dataViewThresholdBytes = 768;
-
 function wordAt(bytes: Uint8Array, i: number): number {
   return (
     (bytes[i] as number) |
@@ -41,27 +54,4 @@ function wordAt(bytes: Uint8Array, i: number): number {
     ((bytes[i + 2] as number) << 16) |
     ((bytes[i + 3] as number) << 24)
   );
-}
-
-/** Returns the running CRC, unsigned, after the bytes from `start` to `end`. `crc` is the value so far, 0 at first. */
-export function updateCrc(
-  table: CrcTables,
-  crc: number,
-  bytes: Uint8Array,
-  start: number,
-  end: number,
-): number {
-  let c = ~crc;
-  let i = start;
-  if (end - start >= dataViewThresholdBytes) {
-    const view = new DataView(bytes.buffer, bytes.byteOffset, end);
-    for (const wordsEnd = end - 7; i < wordsEnd; i += 8) {
-      c = crcStep(table, c ^ view.getInt32(i, true), view.getInt32(i + 4, true));
-    }
-  }
-  for (const wordsEnd = end - 7; i < wordsEnd; i += 8) {
-    c = crcStep(table, c ^ wordAt(bytes, i), wordAt(bytes, i + 4));
-  }
-  for (; i < end; i++) c = (table[(c ^ (bytes[i] as number)) & 0xff] as number) ^ (c >>> 8);
-  return ~c >>> 0;
 }
