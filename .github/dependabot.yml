@@ -1,5 +1,4 @@
-# Node's version is in node/runtime/package.json, the Dockerfile and package-lock.json, and the gate fails until they agree. Combine
-# the two pull requests, and run `npm install`.
+# Node's version is in .ci/release/package.json and in the Dockerfile, and the gate fails until they agree. Combine the two pull requests.
 # docs/internals/dependencies.md has the reason for each package that is held back.
 version: 2
 updates:
@@ -15,17 +14,12 @@ updates:
     ignore:
       - dependency-name: lmdb
       - dependency-name: "@lmdb/*"
-      - dependency-name: "@bufbuild/protoc-gen-es"
-      - dependency-name: light-my-request
-        update-types: ["version-update:semver-major", "version-update:semver-minor"]
-      - dependency-name: google-auth-library
-        update-types: ["version-update:semver-major"]
       - dependency-name: "@types/node"
         update-types: ["version-update:semver-major"]
 
-  # The entry above skips the dependencies of a `file:` package.
+  # The Node of the single executable.
   - package-ecosystem: npm
-    directory: /node/runtime
+    directory: /.ci/release
     schedule:
       interval: weekly
     versioning-strategy: increase

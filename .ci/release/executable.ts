@@ -1,12 +1,10 @@
 // Builds the single executable: the pinned Node of a platform, with the bundle and the native addons as assets.
 // node/executable has the code that loads them. Stripping the result makes it crash.
-import { chmodSync, copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { withoutLibatomic } from "./libatomic.ts";
 import { downloadLocked, nodeArchOf } from "./locked-package.ts";
 import { capture, checkout } from "./run.ts";
-
-/** Node looks for this marker in its own file, which postject changes. */
-const fuse = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";
 
 export interface ExecutableOptions {
   /** The `dist` directory of node/build.mjs. */
@@ -19,9 +17,14 @@ export function buildExecutable({ dist, platform, scratch }: ExecutableOptions, 
   const arch = nodeArchOf(platform);
   const download = (name: string, path: string) => join(downloadLocked(name, scratch), path);
   const modules = readdirSync(join(dist, "node")).filter((name) => /\.js(on)?$/.test(name));
+  const node = join(scratch, `node-${arch}`);
+  writeFileSync(node, withoutLibatomic(readFileSync(download(`node-linux-${arch}`, "bin/node")), arch), {
+    mode: 0o755,
+  });
   const config = {
     main: join(dist, "executable", "main.cjs"),
-    output: join(scratch, `${arch}.blob`),
+    executable: node,
+    output: file,
     disableExperimentalSEAWarning: true,
     // A code cache belongs to one architecture and one set of V8 flags, so there is none.
     // node/executable/restart.ts cancels --jitless.
@@ -30,6 +33,7 @@ export function buildExecutable({ dist, platform, scratch }: ExecutableOptions, 
     assets: {
       ...Object.fromEntries(modules.map((name) => [name, join(dist, "node", name)])),
       "thread.cjs": join(dist, "executable", "thread.cjs"),
+      "bcrypt.cjs": join(dist, "executable", "bcrypt.cjs"),
       "koffi.node": download(`@koromix/koffi-linux-${arch}`, `linux_${arch}/koffi.node`),
       "lmdb.node": download(`@lmdb/lmdb-linux-${arch}`, "node.napi.glibc.node"),
       "bcrypt.node": download(`@node-rs/bcrypt-linux-${arch}-gnu`, `bcrypt.linux-${arch}-gnu.node`),
@@ -38,13 +42,8 @@ export function buildExecutable({ dist, platform, scratch }: ExecutableOptions, 
   };
   const configFile = join(scratch, `${arch}.json`);
   writeFileSync(configFile, JSON.stringify(config));
-  // The blob's format is that of the Node that writes it, so it must be the pinned one too.
-  const node = download(`node-linux-${process.arch}`, "bin/node");
-  capture([node, "--experimental-sea-config", configFile]);
-  copyFileSync(download(`node-linux-${arch}`, "bin/node"), file);
-  chmodSync(file, 0o755);
-  const postject = join(checkout, "node_modules", "postject", "dist", "cli.js");
-  capture([node, postject, file, "NODE_SEA_BLOB", config.output, "--sentinel-fuse", fuse]);
+  // The format of the assets is that of the Node that writes them, so it must be the pinned one too.
+  capture([download(`node-linux-${process.arch}`, "bin/node"), "--build-sea", configFile]);
 }
 
 /** Returns the license of etcdlike, and those of everything that the executable contains. */

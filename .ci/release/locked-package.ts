@@ -9,10 +9,14 @@ export function nodeArchOf(platform: string): "x64" | "arm64" {
   return platform === "linux/amd64" ? "x64" : "arm64";
 }
 
-/** Returns the directory of the unpacked package, whose version and checksum are those of the lockfile. */
+/** The lockfile beside this file pins the Node of the single executable. Nothing installs it. */
+const lockfiles = [join(checkout, "package-lock.json"), join(import.meta.dirname, "package-lock.json")];
+
+/** Returns the directory of the unpacked package, whose version and checksum are those of a lockfile. */
 export function downloadLocked(name: string, scratch: string): string {
-  const { packages } = JSON.parse(readFileSync(join(checkout, "package-lock.json"), "utf8"));
-  const { version, integrity } = packages[`node_modules/${name}`];
+  const { version, integrity } = lockfiles
+    .map((file) => JSON.parse(readFileSync(file, "utf8")).packages[`node_modules/${name}`])
+    .find((entry) => entry !== undefined);
   const flatName = name.replace("@", "").replace("/", "-");
   const dir = join(scratch, flatName);
   if (existsSync(dir)) return join(dir, "package");

@@ -15,9 +15,9 @@ import {
 } from "./chart.ts";
 import { buildHostFiles } from "./host-files.ts";
 import { imageTargets, publishImage } from "./images.ts";
-import { packNpmPackages } from "./npm-package.ts";
 import { optionsOf, usage } from "./options.ts";
 import { checkedRelease, type Release, runProgram, writeChecksums } from "./release.ts";
+import { capture } from "./run.ts";
 import { writePackageSbom } from "./sbom.ts";
 
 runProgram("release", (scratch) => {
@@ -32,7 +32,8 @@ function publish(release: Release): void {
   mkdirSync(out, { recursive: true });
 
   console.log("[1/5] npm package");
-  writePackageSbom(release, packNpmPackages(release));
+  capture(["npm", "pack", `--pack-destination=${out}`]);
+  writePackageSbom(release, join(out, `etcdlike-${version}.tgz`));
   console.log("[2/5] executables, tarballs and packages");
   buildHostFiles(release);
   console.log("[3/5] charts and install manifest");

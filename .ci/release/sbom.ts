@@ -1,6 +1,7 @@
 // Writes the SBOMs of a release in SPDX, with syft.
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
+import { unpackNpmFile } from "./locked-package.ts";
 import type { Release } from "./release.ts";
 import { checkout, run } from "./run.ts";
 
@@ -15,9 +16,10 @@ export function writeImageSboms(release: Release, { name, image }: { name: strin
   }
 }
 
-/** Lists the bundled packages and the Node in the unpacked package `dir`, and the production dependencies of the lockfile. */
-export function writePackageSbom(release: Release, dir: string): void {
-  const { version } = release;
+/** Lists the bundled packages in the packed `file`, and the production dependencies of the lockfile. */
+export function writePackageSbom(release: Release, file: string): void {
+  const { version, scratch } = release;
+  const dir = unpackNpmFile(file, join(scratch, "npm"));
   copyFileSync(join(checkout, "package-lock.json"), join(dir, "package-lock.json"));
   const source = [`dir:${dir}`, "--source-name=etcdlike", `--source-version=${version}`];
   scan(release, `etcdlike-npm-${version}`, [...source, "--select-catalogers=+sbom-cataloger"]);

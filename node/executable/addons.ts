@@ -8,8 +8,8 @@ import { dirname, join } from "node:path";
 import { getRawAsset } from "node:sea";
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
 
-const names = ["koffi", "lmdb", "bcrypt", "crc32"] as const;
-export type AddonName = (typeof names)[number];
+export const addonNames = ["koffi", "lmdb", "bcrypt", "crc32"] as const;
+type AddonName = (typeof addonNames)[number];
 
 /** Its message tells the user what to change. */
 export class AddonError extends Error {}
@@ -40,7 +40,7 @@ export function writeAddons(argv: readonly string[]): void {
   for (const directory of candidateDirectories(argv)) {
     const descriptors = new Map<AddonName, number>();
     try {
-      for (const name of names) descriptors.set(name, writeNameless(directory, name));
+      for (const name of addonNames) descriptors.set(name, writeNameless(directory, name));
       load("koffi", descriptors.get("koffi"));
       for (const [name, descriptor] of descriptors) setEnvironmentData(keyOf(name), descriptor);
       return;

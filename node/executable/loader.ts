@@ -5,24 +5,26 @@ import { createRequire, isBuiltin, registerHooks } from "node:module";
 import { basename, join } from "node:path";
 import { getAsset } from "node:sea";
 import { pathToFileURL } from "node:url";
-import { type AddonName, loadAddon } from "./addons.ts";
+import { addonNames, loadAddon } from "./addons.ts";
 
-/** The packages that the bundle leaves out. */
-const addonPackages: readonly (readonly [RegExp, AddonName])[] = [
-  [/^@koromix\/koffi-/, "koffi"],
-  [/^@lmdb\//, "lmdb"],
-  [/^@node-rs\/bcrypt$/, "bcrypt"],
-  [/^@node-rs\/crc32-/, "crc32"],
+/** The packages with a native binary, which the bundle leaves out, and the modules that stand in for them. */
+const packages: readonly (readonly [RegExp, string])[] = [
+  [/^@koromix\/koffi-/, "koffi-binary.cjs"],
+  [/^@lmdb\//, "lmdb-binary.cjs"],
+  [/^@node-rs\/crc32-/, "crc32-binary.cjs"],
+  [/^@node-rs\/bcrypt-/, "bcrypt-binary.cjs"],
+  // The package's own JavaScript, because its binary takes other arguments than its API.
+  [/^@node-rs\/bcrypt$/, "bcrypt.cjs"],
 ];
 
-const loadAddonCode = 'globalThis[Symbol.for("etcdlike.loadAddon")]';
-
-/** The modules that are not assets. The bundle imports bcrypt, and requires the other addons. */
+/** The modules that are not assets. */
 const glue: Readonly<Record<string, string>> = {
-  "koffi.cjs": `module.exports = ${loadAddonCode}("koffi");`,
-  "lmdb.cjs": `module.exports = ${loadAddonCode}("lmdb");`,
-  "crc32.cjs": `module.exports = ${loadAddonCode}("crc32");`,
-  "bcrypt.mjs": `export const { hash, verify } = ${loadAddonCode}("bcrypt");`,
+  ...Object.fromEntries(
+    addonNames.map((name) => [
+      `${name}-binary.cjs`,
+      `module.exports = globalThis[Symbol.for("etcdlike.loadAddon")]("${name}");`,
+    ]),
+  ),
   // In the main script itself, import() finds only Node's own modules.
   "import.mjs": "export const importModule = (url) => import(url);",
 };
@@ -54,8 +56,8 @@ export function serveAssets(): void {
 /** Node would look for another package in the `node_modules` above the executable, which anybody may write in /tmp. */
 function assetNameOf(specifier: string, root: string): string {
   if (specifier.startsWith("./") || specifier.startsWith(root)) return basename(specifier);
-  const addon = addonPackages.find(([pattern]) => pattern.test(specifier))?.[1];
-  if (addon !== undefined) return `${addon}.${addon === "bcrypt" ? "mjs" : "cjs"}`;
+  const name = packages.find(([pattern]) => pattern.test(specifier))?.[1];
+  if (name !== undefined) return name;
   throw Object.assign(new Error(`Cannot find module '${specifier}'`), { code: "MODULE_NOT_FOUND" });
 }
 
