@@ -5,13 +5,12 @@
 #   docker run --read-only -p 2379:2379 -v data:/var/lib/etcdlike etcdlike \
 #     --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://localhost:2379
 
-# test/dockerfile.test.ts keeps these two versions equal to those that the tests run with.
+# test/dockerfile.test.ts keeps these two versions equal to the etcd of the tests and the Node of the single executable.
 FROM gcr.io/etcd-development/etcd:v3.6.18 AS etcd
 
-FROM docker.io/library/node:24.24.0-bookworm-slim AS build
+FROM docker.io/library/node:26.15.1-trixie-slim AS build
 WORKDIR /opt/etcdlike
 COPY package.json package-lock.json .npmrc ./
-COPY node/runtime node/runtime
 # Native addons come prebuilt for this platform, so no install script has to run.
 RUN npm ci --ignore-scripts
 COPY tsconfig.json ./
@@ -28,7 +27,7 @@ RUN npm run build
 RUN npm query ':not([name^="@lmdb/"], [name^="@koromix/"], [name^="@node-rs/"])' \
   | node --print 'JSON.parse(fs.readFileSync(0)).map(({ location }) => location).filter(Boolean).join("\n")' \
   | xargs rm -rf \
-  && rm -rf node_modules/.bin node_modules/etcdlike-runtime node_modules/.cache node_modules/.package-lock.json \
+  && rm -rf node_modules/.bin node_modules/.cache node_modules/.package-lock.json \
   && find node_modules -type f \( -name '*.d.ts' -o -name '*.d.cts' -o -name '*.map' \) -delete \
   && find node_modules -type d -empty -delete
 # File modes are set here, because those of the checkout depend on its umask. `COPY --chmod` does not work: BuildKit
@@ -36,8 +35,9 @@ RUN npm query ':not([name^="@lmdb/"], [name^="@koromix/"], [name^="@node-rs/"])'
 COPY LICENSE ./
 RUN chmod -R a+rX package.json LICENSE dist node_modules node/image && chmod 755 dist/node/bin.mjs node/image/*.sh
 
-# The official Node image includes npm and yarn. Debian's has libstdc++, which is all that the node binary needs.
-FROM docker.io/library/debian:bookworm-slim AS runtime
+# The official Node image includes npm. Debian's lacks only one library that the node binary needs.
+FROM docker.io/library/debian:trixie-slim AS runtime
+RUN apt-get update && apt-get install --yes --no-install-recommends libatomic1 && rm -rf /var/lib/apt/lists/*
 COPY --from=build /usr/local/bin/node /usr/local/bin/node
 RUN install --directory --mode=755 /opt/etcdlike
 COPY --from=build /opt/etcdlike/package.json /opt/etcdlike/LICENSE /opt/etcdlike/

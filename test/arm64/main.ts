@@ -16,7 +16,7 @@ import { bundledProgram } from "../tools/bundle.ts";
 import { tool } from "../tools/etcdctl.ts";
 import { start } from "../tools/member.ts";
 import { type Input, paths, type StoreState } from "./layout.ts";
-import { npmFiles } from "./packages.ts";
+import { nodeFiles, npmFiles } from "./packages.ts";
 import { stateOf } from "./store-state.ts";
 import { runInVm } from "./vm.ts";
 
@@ -70,6 +70,7 @@ async function check({ flavor, pageKib }: Kernel, scratch: string): Promise<void
 /** Copies the member and the test program to `root`. The latter is bundled, because type stripping is slow in the VM. */
 async function install(root: string): Promise<void> {
   const installation = join(root, paths.installation);
+  await cp(await nodeFiles(), root, { recursive: true, verbatimSymlinks: true });
   await cp(await npmFiles(), installation, { recursive: true });
   await cp(dirname(bundledProgram()), join(installation, "node"), { recursive: true });
   await copyFile(join(checkout, "package.json"), join(installation, "package.json"));

@@ -54,7 +54,7 @@ export class LoopbackRegistry {
   async startBuilder(): Promise<readonly string[]> {
     await prepareBases();
     const mirrors = new Set<string>();
-    for (const image of baseImages) {
+    for (const image of Object.values(baseImages)) {
       const [host, ...path] = image.split("/");
       await run("buildah", "push", "--tls-verify=false", image, `docker://${this.address}/${path.join("/")}`);
       mirrors.add(`[registry."${host}"]\nmirrors = ["${this.address}"]\n`);

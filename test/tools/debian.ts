@@ -15,7 +15,6 @@ interface Program {
 const programs: Readonly<Record<string, Program>> = {
   "etcdctl-3.4": { path: "/usr/bin/etcdctl", debianPackage: "etcd-client" },
   musl: { path: `/lib/ld-musl-${machine}.so.1`, debianPackage: "musl" },
-  libatomic: { path: `/usr/lib/${machine}-linux-gnu/libatomic.so.1`, debianPackage: "libatomic1" },
   unzip: { path: "/usr/bin/unzip", debianPackage: "unzip" },
   strace: { path: "/usr/bin/strace", debianPackage: "strace" },
   age: { path: "/usr/bin/age", debianPackage: "age" },
