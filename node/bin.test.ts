@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
+import manifest from "../package.json" with { type: "json" };
 import { scratchDir } from "./lib/testing/scratch.ts";
 
 test("the command runs through a symlink, from any directory, with etcd's exit codes", () => {
@@ -44,7 +45,8 @@ function launch(
   mkdirSync(join(dir, "node_modules", "@koromix"), { recursive: true });
   if (options.ffi === "installed") symlinkSync(join(import.meta.dirname, "..", koffi), join(dir, koffi));
   if (options.ffi === "broken") writeFileSync(join(dir, `${koffi}.node`), "not a library");
-  copyFileSync(join(import.meta.dirname, "bin.mjs"), join(dir, "bin.mjs"));
+  for (const file of ["bin.mjs", "required-node.mjs"])
+    copyFileSync(join(import.meta.dirname, file), join(dir, file));
   writeFileSync(
     join(dir, "main.js"),
     `const status = require("node:fs").readFileSync("/proc/self/status", "latin1");
@@ -83,39 +85,19 @@ test("the launcher runs the program if the FFI package is missing or cannot be l
     assert.match(launch(t, { ffi, hugeKib: 32_768 }), /^start\na,b [01]\n$/, ffi);
 });
 
-/** Runs a copy of the launcher beside a pinned Node of this version, which prints "pinned" when it starts. */
-function launchBeside(t: TestContext, pinned: { version: string; mode?: number }): string {
-  const dir = scratchDir(t);
-  const packageDir = join(dir, "node_modules", `node-linux-${process.arch}`);
-  mkdirSync(join(packageDir, "bin"), { recursive: true });
-  writeFileSync(join(packageDir, "package.json"), JSON.stringify({ version: pinned.version }));
-  const script = `#!/bin/sh\necho pinned\nexec "${process.execPath}" "$@"\n`;
-  writeFileSync(join(packageDir, "bin", "node"), script, { mode: pinned.mode ?? 0o755 });
-  mkdirSync(join(dir, "node"));
-  copyFileSync(join(import.meta.dirname, "bin.mjs"), join(dir, "node", "bin.mjs"));
-  writeFileSync(
-    join(dir, "node", "main.js"),
-    "exports.main = (argv) => console.log(...process.execArgv, ...argv);",
-  );
-  const { status, stdout, stderr } = spawnSync(process.execPath, ["--no-deprecation", "node/bin.mjs", "a"], {
-    cwd: dir,
-    encoding: "utf8",
-    env: { ...process.env, ETCDLIKE_NODE_FOUND: undefined },
-    timeout: 120_000,
-  });
-  assert.deepEqual([status, stderr], [0, ""]);
-  return stdout;
-}
-
-test("the launcher switches once to a pinned Node that is newer, and keeps Node's options", (t) => {
-  assert.equal(launchBeside(t, { version: "99.0.0" }), "pinned\n--no-deprecation a\n");
-});
-
-test("the launcher keeps a Node that is as new as the pinned one, or if the pinned one is not executable", (t) => {
-  for (const pinned of [
-    { version: process.versions.node },
-    { version: "24.1.0" },
-    { version: "99.0.0", mode: 0o644 },
-  ])
-    assert.equal(launchBeside(t, pinned), "--no-deprecation a\n", pinned.version);
+test("a Node that is older than package.json's `engines` gets one sentence, and that version runs", () => {
+  const required = manifest.engines.node.replace(">=", "");
+  const [major = 0, minor = 0] = required.split(".").map(Number);
+  const runAs = (version: string) => {
+    const preload = `Object.defineProperty(process.versions, "node", { value: "${version}" })`;
+    const argv = [`--import=data:text/javascript,${preload}`, join(import.meta.dirname, "required-node.mjs")];
+    const { status, stderr } = spawnSync(process.execPath, argv, { encoding: "utf8", timeout: 120_000 });
+    return [status, stderr];
+  };
+  for (const version of [`${major - 1}.99.0`, `${major}.${minor - 1}.9`])
+    assert.deepEqual(runAs(version), [
+      1,
+      `etcdlike needs Node ${required} or newer, but this is Node ${version}.\n`,
+    ]);
+  for (const version of [`${required}.0`, `${major + 1}.0.0`]) assert.deepEqual(runAs(version), [0, ""]);
 });

@@ -3,19 +3,11 @@
 // The package and the images contain this output; a checkout runs from source and needs no build.
 //
 //   node node/build.mjs             builds; with --into=DIR it writes DIR/dist
-//   node node/build.mjs --pack      also adds the pinned Node, for the npm package
-//   node node/build.mjs --prepare   does that only when npm prepares a package, as for `npm pack` and for a git URL
+//   node node/build.mjs --prepare   builds only when npm prepares a package, as for `npm pack` and for a git URL
+//   node node/build.mjs --pack      builds only when another package manager does that
 
-// Where no pinned Node is installed, npm runs this file with the user's Node, which may not export globSync.
-import fs, {
-  copyFileSync,
-  cpSync,
-  existsSync,
-  mkdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+// `npm ci` runs this file with any Node, and an older one does not export globSync.
+import fs, { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { SourceMap } from "node:module";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -46,6 +38,14 @@ const lmdbPlugin = {
     return { code: withoutEval, map: null };
   },
 };
+/** The single executable has bcrypt's JavaScript, and provides the binary under this name (executable/loader.ts). */
+const bcryptPlugin = {
+  name: "bcrypt",
+  resolveId(id, importer) {
+    const isBinary = id === "./binding" && importer.includes("/@node-rs/bcrypt/");
+    return isBinary ? { id: "@node-rs/bcrypt-binary", external: true } : null;
+  },
+};
 /** The entry modules of worker threads and child processes. They are started by name, which a bundler does not follow. */
 const startedByName = "node/**/*-{worker,process}.ts";
 
@@ -57,25 +57,13 @@ const [isPrepare, isPack] = ["--prepare", "--pack"].map((flag) => process.argv.i
 // pnpm and Yarn make a package with "prepack". npm runs that too, but not for a git URL.
 if (isPrepare ? resolved !== undefined && !isLinkedByNpx : !(isPack && resolved !== undefined)) {
   await build();
-  if (isPrepare || isPack) addPinnedNode();
 } else if (process.platform === "win32") {
   console.error("etcdlike does not run on Windows. Install WSL (wsl --install), and clone it there.");
 }
 
-/** As a dependency, the platform package would put its `node` before the Node of the project that installs us. */
-function addPinnedNode() {
-  const name = `node-linux-${process.arch}`;
-  const from = join(root, "node_modules", name);
-  for (const file of existsSync(from) ? ["bin/node", "package.json", "LICENSE"] : [])
-    cpSync(join(from, file), join(dist, name, file));
-}
-
 async function build() {
-  if (fs.globSync === undefined) {
-    console.error(`Building etcdlike needs Node 24; this is ${process.versions.node}.`);
-    process.exit(1);
-  }
-  // Imported lazily, since `npm ci` also runs this file, with any Node, and needs no build.
+  // Imported lazily, since `npm ci` also runs this file, and needs no build.
+  await import("./required-node.mjs");
   const { rolldown } = await import("rolldown");
   const { isolatedDeclarationSync } = await import("rolldown/experimental");
   const { bundlePage } = await import("./tools/console/bundle-page.ts");
@@ -85,13 +73,13 @@ async function build() {
   async function bundle(input, dir, format = "es") {
     const isCommonJs = format === "cjs";
     // `run` loads the member as an ES module, from the bundle beside it.
-    const kept = input === "node/index.ts" ? [/main\.ts$/] : external;
+    const kept = input === "node/index.ts" ? [/main\.ts$/, /required-node\.mjs$/] : external;
     const bundled = await rolldown({
       cwd: root,
       input,
       external: kept,
       platform: "node",
-      plugins: [lmdbPlugin],
+      plugins: [lmdbPlugin, bcryptPlugin],
     });
     const { output } = await bundled.generate({
       format,
@@ -113,11 +101,13 @@ async function build() {
   const workerEntries = fs.globSync(startedByName, { cwd: root, exclude: ["**/testing"] });
   for (const file of workerEntries.sort()) member.push(...(await bundle(file, "node")));
   for (const file of ["main", "thread"]) await bundle(`node/executable/${file}.ts`, "executable", "cjs");
+  await bundle({ bcrypt: fileURLToPath(import.meta.resolve("@node-rs/bcrypt")) }, "executable", "cjs");
   const operator = await bundle("operator/main.ts", "operator");
   const plugin = await bundle("operator/plugin/main.ts", "plugin");
 
   const node = join(dist, "node");
-  copyFileSync(join(root, "node", "bin.mjs"), join(node, "bin.mjs"));
+  for (const file of ["bin.mjs", "required-node.mjs"])
+    copyFileSync(join(root, "node", file), join(node, file));
   const page = await bundlePage();
   writeFileSync(join(node, "console-page.json"), JSON.stringify([...page.files]));
   const callers = Object.fromEntries(member.map((chunk) => [chunk.fileName, callersIn(chunk)]));

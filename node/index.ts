@@ -1,5 +1,5 @@
-// A program that imports the package gets these exports. It may run on Node 20, so this file loads the member's code
-// only for `run`. The build derives the package's types from this file and local/types.ts alone.
+// A program that imports the package gets these exports. This file loads the member's code only for `run`, which keeps
+// it out of a test runner's sandbox. The build derives the package's types from this file and local/types.ts alone.
 
 import { launchCluster } from "./local/cluster.ts";
 import { launchMember } from "./local/single-member.ts";
@@ -15,6 +15,8 @@ export async function run(
   argv: readonly string[],
   environment: Readonly<Record<string, string | undefined>> = process.env,
 ): Promise<void> {
+  // @ts-expect-error: The file is plain JavaScript, and exports nothing.
+  await import("./required-node.mjs");
   const { main } = await import("./main.ts");
   await main(argv, environment);
 }

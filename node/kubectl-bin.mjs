@@ -1,4 +1,4 @@
 #!/usr/bin/env node
-// The kubectl-etcdlike command. It reuses the `etcdlike` launcher to find a recent Node and the plugin's entry point.
+// The kubectl-etcdlike command. It reuses the `etcdlike` launcher to load the plugin.
 
 import "./bin.mjs?kubectl";

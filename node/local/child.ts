@@ -1,5 +1,5 @@
 // Runs members as child processes, for `startMember`, `startCluster` and the demo. The code in this directory runs in the
-// caller's process, which may be Node 20 or Jest's sandbox, so it loads no package and none of the member's code. Tested
+// caller's process, which may be Jest's sandbox, so it loads no package and none of the member's code. Tested
 // in test/e2e/start-member.test.ts and start-cluster.test.ts, and from the installed package in test/install.
 
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
@@ -89,7 +89,7 @@ export function memberArgv(member: { name: string; dataDir: string; clientUrl: s
 
 function launcherPath(): string {
   const pathOf = (path: string) => fileURLToPath(new URL(path, import.meta.url).href);
-  // The launcher of a checkout or of the npm package finds the pinned Node. An image has its own beside the bundle.
+  // A checkout and the npm package have the launcher in node/. An image has it beside the bundle.
   const [installed, bundled] = [pathOf("../../node/bin.mjs"), pathOf("bin.mjs")];
   // The modules of the single executable lie below its own path.
   const isExecutable = bundled.startsWith(`${process.execPath}/`);

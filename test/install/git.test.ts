@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { checkout } from "../e2e/support/command.ts";
@@ -17,6 +16,4 @@ test("the command runs compiled code when it is installed from a git URL", async
   } = await startAsUser([command, "--version"], { cwd: project }).finished;
   assert.deepEqual([code, errors], [0, ""]);
   assert.match(stdout, /^etcd Version: /);
-  assert.ok(existsSync(join(project, `node_modules/etcdlike/dist/node-linux-${process.arch}/bin/node`)));
-  assert.ok(!existsSync(join(project, "node_modules/.bin/node")));
 });

@@ -54,7 +54,7 @@ export async function npm(
   return promisify(execFile)("npm", [...args, ...quiet], options);
 }
 
-/** Installs this Node version, or the newest of this major version, from its platform package, and returns its bin directory. */
+/** Installs this Node version from its platform package, and returns its bin directory. */
 export async function installNode(version: string): Promise<string> {
   const dir = await emptyProject();
   const name = `node-linux-${process.arch}`;

@@ -1,20 +1,15 @@
-// The package with each package manager and test runner, in a project that runs on Node 20.
+// The package with each package manager and test runner.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { existsSync } from "node:fs";
-import { readdir, writeFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { before, test } from "node:test";
-import { packNpmPackages } from "../../.ci/release/npm-package.ts";
-import manifest from "../../package.json" with { type: "json" };
 import { checkout } from "../e2e/support/command.ts";
-import { emptyProject, installNode, npm, scratch, startAsUser } from "./npm.ts";
+import { emptyProject, npm, scratch, startAsUser } from "./npm.ts";
+import { assertServes, memberFlags, pack } from "./package.ts";
 
-const { version } = manifest;
-const nodeVersion = "20.20.2";
 /** Each package manager's npm package, and its program there. */
 const managers = {
-  pnpm: ["pnpm@10.34.11", "bin/pnpm.cjs"],
   "Yarn 1": ["yarn@1.22.22", "bin/yarn.js"],
   "Yarn 4": ["@yarnpkg/cli-dist@4.19.0", "bin/yarn.js"],
 } as const;
@@ -24,21 +19,11 @@ const useCluster = `
   await cluster.stop();
   await (await startMember()).stop();`;
 
-let out: string;
 let packed: string;
-let nodeDir: string;
 let env: Record<string, string>;
 
 before(async () => {
-  out = await scratch("out");
-  packNpmPackages({
-    version,
-    out,
-    scratch: await scratch("scratch"),
-    platforms: ["linux/amd64", "linux/arm64"],
-  });
-  packed = join(out, `etcdlike-${version}.tgz`);
-  nodeDir = await installNode(nodeVersion);
+  packed = (await pack()).path;
   const registry = (await npm(checkout, "config", "get", "registry")).stdout.trim();
   env = {
     YARN_ENABLE_TELEMETRY: "0",
@@ -51,30 +36,23 @@ before(async () => {
 });
 
 async function mustRun(cwd: string, ...command: readonly string[]): Promise<string> {
-  const { code, stdout, stderr } = await startAsUser(command, { cwd, nodeDir, env }).finished;
+  const { code, stdout, stderr } = await startAsUser(command, { cwd, env }).finished;
   assert.equal(code, 0, stdout + stderr);
   return stdout;
 }
 
-test("a release has a second package, with the Node of the other architecture", async () => {
-  const other = process.arch === "x64" ? "arm64" : "x64";
-  const name = `etcdlike-${version}-linux-${other}.tgz`;
-  assert.deepEqual((await readdir(out)).sort(), [name, `etcdlike-${version}.tgz`]);
-  const listing = String(execFileSync("tar", ["-tvf", join(out, name)]));
-  assert.deepEqual(listing.match(/(?<=^-rwx.*)node-linux-\w+\/bin\/node$/gm), [
-    `node-linux-${other}/bin/node`,
-  ]);
-  const project = await emptyProject();
-  await npm(project, "install", join(out, name));
-  assert.ok(existsSync(join(project, "node_modules/etcdlike/dist/node/index.cjs")));
-});
+async function assertCommandServes(project: string): Promise<void> {
+  const { client, flags } = await memberFlags(join(project, "data"));
+  const command = [join(project, "node_modules", ".bin", "etcdlike"), ...flags];
+  await assertServes(startAsUser(command, { cwd: project }), client);
+}
 
 for (const [name, [specifier, program]] of Object.entries(managers)) {
-  test(`with ${name}, the project keeps its Node, and starts members from ES modules and CommonJS`, async () => {
+  test(`with ${name}, the project starts members from ES modules and CommonJS`, async () => {
     const [tools, project] = [await emptyProject(), await emptyProject()];
     await npm(tools, "install", specifier);
     const manager = ["node", join(tools, "node_modules", specifier.replace(/@[\d.]+$/, ""), program)];
-    const scripts = { own: "node --version", esm: "node a.mjs", cjs: "node a.cjs", bin: "etcdlike version" };
+    const scripts = { esm: "node a.mjs", cjs: "node a.cjs", bin: "etcdlike version" };
     const dependencies = { etcdlike: `file:${packed}` };
     await writeFile(
       join(project, "package.json"),
@@ -88,7 +66,6 @@ for (const [name, [specifier, program]] of Object.entries(managers)) {
       `const ${exports} = require("etcdlike");(async () => {${useCluster}})();`,
     );
     await mustRun(project, ...manager, "install");
-    assert.match(await mustRun(project, ...manager, "run", "own"), new RegExp(`^v${nodeVersion}$`, "m"));
     assert.match(await mustRun(project, ...manager, "run", "bin"), /^etcdlike version: /m);
     for (const script of ["esm", "cjs"]) await mustRun(project, ...manager, "run", script);
   });
@@ -103,7 +80,7 @@ for (const [name, add] of [
     const [tools, project] = [await emptyProject(), await emptyProject()];
     await npm(tools, "install", `${name}@latest`);
     const command = [join(tools, "node_modules", ".bin", name), add, packed];
-    const options = { cwd: project, nodeDir: dirname(process.execPath), env };
+    const options = { cwd: project, env };
     const { code, stdout, stderr } = await startAsUser(command, options).finished;
     assert.equal(code, 0, stdout + stderr);
     // npm reports the "prepare" script, which only builds the package for a git URL.
@@ -115,41 +92,31 @@ for (const [name, add] of [
       `import { startCluster, startMember } from "etcdlike";${useCluster}`,
     );
     await mustRun(project, "node", "a.mjs");
+    await assertCommandServes(project);
   });
 }
 
 test("the newest npm installs the package from a git URL with the guide's flag", async () => {
   const [tools, project] = [await emptyProject(), await emptyProject()];
   await npm(tools, "install", "npm@latest");
-  const command = [
-    join(tools, "node_modules/.bin/npm"),
-    "install",
-    "--allow-git=all",
-    `git+file://${checkout}`,
-  ];
-  const { code, stderr } = await startAsUser(command, {
-    cwd: project,
-    nodeDir: dirname(process.execPath),
-    env,
-  }).finished;
-  assert.equal(code, 0, stderr);
-  await mustRun(project, "node", "-e", 'require("etcdlike").startMember().then((member) => member.stop())');
+  const program = join(tools, "node_modules/.bin/npm");
+  await mustRun(project, program, "install", "--allow-git=all", `git+file://${checkout}`);
+  await assertCommandServes(project);
 });
 
-test("pnpm installs the package from a git URL, with the Node that it needs", async () => {
+test("the newest pnpm installs the package from a git URL, if it may build it", async () => {
   const [tools, project] = [await emptyProject(), await emptyProject()];
-  const [specifier, program] = managers.pnpm;
-  await npm(tools, "install", specifier);
-  const url = `git+file://${checkout}#${String(execFileSync("git", ["rev-parse", "HEAD"], { cwd: checkout })).trim()}`;
-  const pnpm = { onlyBuiltDependencies: [`etcdlike@${url}`] };
-  await writeFile(join(project, "package.json"), JSON.stringify({ dependencies: { etcdlike: url }, pnpm }));
-  await mustRun(project, "node", join(tools, "node_modules/pnpm", program), "install");
-  await mustRun(project, "node", "-e", 'require("etcdlike").startMember().then((member) => member.stop())');
+  await npm(tools, "install", "pnpm@latest");
+  const commit = String(execFileSync("git", ["rev-parse", "HEAD"], { cwd: checkout })).trim();
+  const url = `git+file://${checkout}#${commit}`;
+  await writeFile(join(project, "pnpm-workspace.yaml"), `allowBuilds:\n  "etcdlike@${url}": true\n`);
+  await mustRun(project, join(tools, "node_modules/.bin/pnpm"), "add", url);
+  await assertCommandServes(project);
 });
 
 test("node:test, vitest and Jest with their default settings start members", async () => {
   const project = await emptyProject();
-  await npm(project, "install", packed, "jest@30.5.2", "vitest@3.2.4");
+  await npm(project, "install", packed, "jest@30.5.2", "vitest@5.1.2");
   const body = `test("starts", async () => {${useCluster}}`;
   const imports = 'import { startCluster, startMember } from "etcdlike";';
   for (const [file, text, ...command] of [

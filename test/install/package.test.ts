@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { access, readFile, readlink, writeFile } from "node:fs/promises";
+import { access, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { before, test } from "node:test";
 import { promisify } from "node:util";
@@ -10,20 +10,14 @@ import { etcdctl } from "../tools/etcdctl.ts";
 import { emptyProject, installNode, npm, scratch, startAsUser } from "./npm.ts";
 import { assertServes, memberFlags, type Packed, pack, ready } from "./package.ts";
 
-/** The oldest supported Node. It cannot exec another program by itself. */
-const olderVersion = "20.9.0";
-
 let packed: Packed;
 /** A project that has installed the package. */
 let project: string;
-/** The bin directory of the older Node. */
-let nodeDir: string;
 
 before(async () => {
   packed = await pack();
   project = await emptyProject();
   await npm(project, "install", packed.path, `etcd3@${manifest.devDependencies.etcd3}`, "--omit=dev");
-  nodeDir = await installNode(olderVersion);
 });
 
 test("the package has compiled code, declarations, the license, the README and a systemd unit, but no test files", () => {
@@ -41,19 +35,14 @@ test("the package has compiled code, declarations, the license, the README and a
   assert.deepEqual(unwanted, []);
 });
 
-test("the package brings only native addons, and the project keeps its own Node", async () => {
+test("the package brings only native addons, and no Node", async () => {
   const alone = await emptyProject();
   await npm(alone, "install", packed.path);
-  const { stdout } = await promisify(execFile)("du", ["-sm", "--exclude=node-linux-*", "node_modules"], {
-    cwd: alone,
-  });
+  const { stdout } = await promisify(execFile)("du", ["-sm", "node_modules"], { cwd: alone });
   assert.ok(Number.parseInt(stdout, 10) < 35, stdout);
-  const script = await startAsUser(["npm", "exec", "--call", "node --version"], { cwd: alone, nodeDir })
-    .finished;
-  assert.equal(script.stdout, `v${olderVersion}\n`, script.stderr);
 });
 
-test("a CommonJS program starts a cluster with an older Node, and the package changes none of its globals", async () => {
+test("a CommonJS program starts a cluster, and the package changes none of its globals", async () => {
   const program = `const globals = () => JSON.stringify([globalThis, Reflect, process.env].map(Object.getOwnPropertyNames));
     const before = globals();
     require("etcdlike").startCluster({ size: 1, tls: true, auth: true }).then(async (cluster) => {
@@ -61,7 +50,7 @@ test("a CommonJS program starts a cluster with an older Node, and the package ch
       await cluster.stop();
     });`;
   await writeFile(join(project, "cluster.cjs"), program);
-  const result = await startAsUser(["node", "cluster.cjs"], { cwd: project, nodeDir }).finished;
+  const result = await startAsUser(["node", "cluster.cjs"], { cwd: project }).finished;
   assert.deepEqual(result, { code: 0, stdout: "m1 true\n", stderr: "" });
 });
 
@@ -76,19 +65,42 @@ test("npx runs a member, and a signal to npx stops the member", async () => {
   assert.match(stderr, /"msg":"closed etcd server"/);
 });
 
-test("with an older Node, the started process replaces itself with the packaged Node", async () => {
-  const { client, flags } = await memberFlags(join(project, "data-older"));
+test("the oldest supported Node serves etcdctl with a login", async () => {
+  const nodeDir = await installNode(`${manifest.engines.node.replace(">=", "")}.0`);
+  const { client, flags } = await memberFlags(join(project, "data-oldest"));
   const command = join(project, "node_modules", ".bin", "etcdlike");
-  const member = startAsUser([command, ...flags], { cwd: project, nodeDir });
-  await member.printed(ready);
-  const program = await readlink(`/proc/${member.child.pid}/exe`);
-  assert.ok(program.startsWith(project), `${program} is the Node that came with the package`);
-  await assertServes(member, client);
+  await assertServes(startAsUser([command, ...flags], { cwd: project, nodeDir }), client);
 });
 
-test("with an older Node the kubectl plugin runs from the package, and loads its Kubernetes client", async () => {
+test("with an older Node, both commands and the package's exports fail with one sentence", async () => {
+  const bin = (name: string) => join(project, "node_modules", ".bin", name);
+  const sentenceOf = (version: string) =>
+    `etcdlike needs Node ${manifest.engines.node.replace(">=", "")} or newer, but this is Node ${version}.`;
+  // Ubuntu 22.04 has the first, and release 0.6.0 accepted the second.
+  for (const version of ["12.22.12", "20.9.0"]) {
+    const options = { cwd: project, nodeDir: await installNode(version) };
+    const commands = [[bin("etcdlike")], [bin("kubectl-etcdlike"), "status"]];
+    if (version === "20.9.0") {
+      const start = 'require("etcdlike").startMember().catch(({ message }) => console.log(message))';
+      const { stdout } = await startAsUser(["node", "-e", start], options).finished;
+      assert.ok(stdout.endsWith(`: ${sentenceOf(version)}\n`), stdout);
+      commands.push(["node", "-e", 'require("etcdlike").run([])']);
+      commands.push(["node", "-e", 'import("etcdlike").then(({ run }) => run([]))']);
+    }
+    for (const command of commands) {
+      const result = await startAsUser(command, options).finished;
+      assert.deepEqual(
+        result,
+        { code: 1, stdout: "", stderr: `${sentenceOf(version)}\n` },
+        command.join(" "),
+      );
+    }
+  }
+});
+
+test("the kubectl plugin runs from the package, and loads its Kubernetes client", async () => {
   const command = join(project, "node_modules", ".bin", "kubectl-etcdlike");
-  const options = { cwd: project, nodeDir };
+  const options = { cwd: project };
   const help = await startAsUser([command, "--help"], options).finished;
   assert.match(help.stdout, /^Usage:\n {2}kubectl etcdlike COMMAND/, help.stderr);
   await writeFile(join(project, "kubeconfig"), "contexts: [{ name: one, context: { cluster: one } }]\n");
@@ -176,21 +188,13 @@ await startMember({ clientPort: "2379" });
   );
 });
 
-test("the manual's programs start a member and a cluster, and use them with etcd3, also with an older Node", async () => {
+test("the manual's programs start a member and a cluster, and use them with etcd3", async () => {
   const page = await readFile(join(checkout, "docs", "guides", "node.md"), "utf8");
   const [program = "", failover = ""] = [...page.matchAll(/^```js\n(.*?)^```$/gms)].map(([, code]) => code);
   await writeFile(join(project, "failover.mjs"), failover);
   await writeFile(join(project, "using.mjs"), program);
-  await writeFile(
-    join(project, "older.mjs"),
-    `${program.replace("await using", "const")}await member.stop();`,
-  );
-  for (const command of [
-    [nodePath, "using.mjs"],
-    ["node", "older.mjs"],
-    ["node", "failover.mjs"],
-  ]) {
-    const result = await startAsUser(command, { cwd: project, nodeDir }).finished;
+  for (const file of ["using.mjs", "failover.mjs"]) {
+    const result = await startAsUser(["node", file], { cwd: project }).finished;
     assert.deepEqual(result, { code: 0, stdout: "hello\n", stderr: "" });
   }
 });

@@ -35,11 +35,13 @@ export async function memberFlags(dataDir: string) {
   };
 }
 
-/** Checks that the member serves a put and a get, and exits with 0 on SIGTERM. */
+/** Checks that the member serves a put and a get with a login, and exits with 0 on SIGTERM. */
 export async function assertServes(member: Running, endpoint: string): Promise<void> {
   await member.printed(ready);
   assert.equal(await etcdctl(endpoint, "put", "greeting", "hello"), "OK\n");
-  assert.equal(await etcdctl(endpoint, "get", "greeting"), "greeting\nhello\n");
+  await etcdctl(endpoint, "user", "add", "root:secret");
+  await etcdctl(endpoint, "auth", "enable");
+  assert.equal(await etcdctl(endpoint, "--user=root:secret", "get", "greeting"), "greeting\nhello\n");
   member.child.kill("SIGTERM");
   const { code, stderr } = await member.finished;
   assert.equal(code, 0, stderr);

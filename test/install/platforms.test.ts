@@ -13,7 +13,7 @@ import { builtOnce } from "../tools/lock.ts";
 import { emptyProject, npm, startAsUser } from "./npm.ts";
 import { type Packed, pack } from "./package.ts";
 
-const muslNodeVersion = "24.19.0";
+const muslNodeVersion = "26.15.1";
 const machine = process.arch === "arm64" ? "aarch64" : "x86_64";
 const run = promisify(execFile);
 
@@ -57,11 +57,7 @@ test("members, clusters and the demo run on musl", async () => {
 test("members, clusters and the demo run without /proc, FFI and the native checksums, as on macOS", async () => {
   const project = await emptyProject();
   await npm(project, "install", packed.path);
-  for (const name of [
-    "@koromix",
-    `@node-rs/crc32-linux-${process.arch}-gnu`,
-    `etcdlike/dist/node-linux-${process.arch}`,
-  ])
+  for (const name of ["@koromix", `@node-rs/crc32-linux-${process.arch}-gnu`])
     await rm(join(project, "node_modules", name), { recursive: true });
   // The bundle chooses LMDB's binary itself, and its worker threads still see Linux. A link makes both load one copy.
   const lmdb = (platform: string) => join(project, `node_modules/@lmdb/lmdb-${platform}-${process.arch}`);

@@ -1,4 +1,4 @@
-// If the pinned Node is not installed (macOS, --omit=optional), npm runs the "prepare" script with the user's Node.
+// npm only warns about an older Node, and runs the "prepare" script with it.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { checkout } from "../e2e/support/command.ts";
@@ -9,5 +9,6 @@ test("with Node 20, the prepare step of npm ci succeeds, and a build names the N
   const prepared = await startAsUser(["node", "node/build.mjs", "--prepare"], options).finished;
   assert.deepEqual([prepared.code, prepared.stderr], [0, ""]);
   const built = await startAsUser(["node", "node/build.mjs"], options).finished;
-  assert.deepEqual([built.code, built.stderr], [1, "Building etcdlike needs Node 24; this is 20.9.0.\n"]);
+  assert.equal(built.code, 1);
+  assert.match(built.stderr, /^etcdlike needs Node 26\.\d+ or newer, but this is Node 20\.9\.0\.\n$/);
 });

@@ -26,6 +26,9 @@ export const versionPlaces: readonly { readonly file: string; readonly pattern: 
   ]),
   { file: "docs/kubernetes/cluster-chart.md", pattern: /(?<=^ +version: )\S+/gm },
   { file: "docs/kubernetes/quickstart.md", pattern: /(?<=REGISTRY\/etcdlike(?:-operator)?:)\S+/g },
+  { file: "docs/guides/kube-apiserver.md", pattern: /(?<=[: ]3\.\d+\.\d+-|build_info\{version=")[\d.]+/g },
+  { file: "docs/hosts/ansible.md", pattern: /(?<=\/etcdlike-)[\d.]+/g },
+  { file: "docs/hosts/install.md", pattern: /(?<=etcdlike_)[\d.]+(?=_)/g },
 ];
 
 export function packageVersion(): string {

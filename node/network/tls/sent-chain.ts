@@ -1,6 +1,6 @@
 // Reads and verifies the certificates that the other side of a connection has sent.
 //
-// Node 24 has two ways to read them. getPeerCertificate follows issuers, and misses CAs that are out of order or on a second
+// Node has two ways to read them. getPeerCertificate follows issuers, and misses CAs that are out of order or on a second
 // path. getPeerX509Certificate returns them all, but never frees them, so it is only the fallback.
 
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";

@@ -19,7 +19,7 @@ export function proxyOf(server: URL, configured: string | undefined, environment
 }
 
 /**
- * Node 24.24 rejects a socket with unread bytes, which on an idle connection are a stale response. On a new tunnel they are
+ * Node rejects a socket with unread bytes, which on an idle connection are a stale response. On a new tunnel they are
  * the server's TLS handshake. The agent must not reuse connections.
  */
 export function allowPendingHandshake(agent: Agent): void {

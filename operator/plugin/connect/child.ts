@@ -50,7 +50,7 @@ export async function runChild({ program, args, environment, onOutput }: Child):
       ? spawn(program, args, { env: environment, stdio: [...stdio] })
       : // With this variable and a channel, the command exits when its parent is killed.
         spawn(process.execPath, [packagePath("node/bin.mjs"), ...args], {
-          env: { ...environment, ETCDLIKE_NODE_FOUND: "1" },
+          env: { ...environment, ETCDLIKE_EXITS_WITH_PARENT: "1" },
           stdio: [...stdio, "ipc"],
         });
   await once(child, "spawn").catch((cause: NodeJS.ErrnoException) => {

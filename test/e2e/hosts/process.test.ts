@@ -106,31 +106,14 @@ test("etcdlike exits with a one-line explanation when glibc is too old for LMDB"
   assert.match(stderr, /^etcdlike needs Linux .* glibc 2\.28 or newer .*GLIBC_2\.28' not found\.\n$/);
 });
 
-test("etcdlike exits with a one-line explanation on macOS with an unsupported Node version", async (t) => {
-  const env = preloading(
-    t,
-    `Object.defineProperty(process, "platform", { value: "darwin" });
-     Object.defineProperty(process.versions, "node", { value: "20.9.0" });`,
-  );
-  const { code, stderr } = await runCommand(["--version"], { env });
-  assert.equal(code, 1);
-  assert.match(stderr, /^etcdlike needs Node 24.* on darwin.* Install Node 26\..*\n$/);
-});
-
-test("on Windows, a member points to WSL with any Node version, and creates no data", async (t) => {
+test("on Windows, a member points to WSL, and creates no data", async (t) => {
   // Only our own code sees Windows, because the native packages have no binaries for it here.
   const windows = `const isOurs = () => !/node_modules|node:/.test(new Error().stack.split("\\n")[3]);
     Object.defineProperty(process, "platform", { get: () => (isOurs() ? "win32" : "linux") });`;
   const cwd = scratchDir(t);
-  for (const version of ["20.9.0", process.versions.node]) {
-    const env = preloading(
-      t,
-      `${windows} Object.defineProperty(process.versions, "node", { value: "${version}" });`,
-    );
-    const { code, stderr } = await runCommand([], { env, cwd });
-    assert.match(stderr, /^.*embers do not run on Windows: use WSL \(wsl --install\)\.\n$/);
-    assert.deepEqual([code, readdirSync(cwd)], [1, []]);
-  }
+  const { code, stderr } = await runCommand([], { env: preloading(t, windows), cwd });
+  assert.match(stderr, /^.*embers do not run on Windows: use WSL \(wsl --install\)\.\n$/);
+  assert.deepEqual([code, readdirSync(cwd)], [1, []]);
 });
 
 test("a member ends its startup with hints on a terminal, and logs only JSON to a pipe or if it has a name", async (t) => {

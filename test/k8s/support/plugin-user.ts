@@ -49,7 +49,7 @@ export async function startPluginUser() {
   );
 
   // The layout of the npm package: the launchers beside the bundle.
-  for (const name of ["bin.mjs", "kubectl-bin.mjs"])
+  for (const name of ["bin.mjs", "kubectl-bin.mjs", "required-node.mjs"])
     await write(`package/node/${name}`, await readFile(join(checkout, "node", name), "utf8"));
   const programs = {
     "package/dist": dirname(dirname(bundledProgram())),
