@@ -2,7 +2,7 @@
 // or without a mutant.
 
 import { once } from "node:events";
-import { registerHooks } from "node:module";
+import { flushCompileCache, registerHooks } from "node:module";
 import { posix } from "node:path";
 import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
 
@@ -63,21 +63,29 @@ export interface Result {
   readonly trace: readonly string[];
 }
 
+/** Loading and optimizing a simulator costs several times as much as one seed, so such tasks reuse a thread. */
+const idleWorkers = new Map<Simulator, Worker>();
+
 export async function runSeeds(task: Task): Promise<Result> {
-  const worker = new Worker(new URL(import.meta.url), { workerData: task });
+  const { simulator } = task;
+  const sharesThread = task.seeds === 1 && task.mutant === undefined && task.isTraced !== true;
+  const idle = sharesThread ? idleWorkers.get(simulator) : undefined;
+  if (idle !== undefined) idleWorkers.delete(simulator);
+  const worker = idle ?? new Worker(new URL(import.meta.url), { workerData: task });
+  worker.ref();
+  worker.postMessage(task);
   const [result] = await once(worker, "message");
-  await worker.terminate();
+  if (sharesThread && !idleWorkers.has(simulator)) {
+    worker.unref();
+    idleWorkers.set(simulator, worker);
+  } else {
+    await worker.terminate();
+  }
   return result;
 }
 
-async function work({
-  simulator,
-  first,
-  seeds,
-  seedStep = 1,
-  mutant: name,
-  isTraced,
-}: Task): Promise<Result> {
+/** Loads the task's simulator with its mutant, and returns a function that runs seeds on it. */
+async function load({ simulator, mutant: name }: Task): Promise<(task: Task) => Promise<Result>> {
   const { sourceDir, mutants, commonEdits = [] } = await mutantsOf(simulator);
   const mutant = mutants.find((one) => one.name === name);
   const pending = new Set([...commonEdits, ...(mutant ? [mutant, ...(mutant.more ?? [])] : [])]);
@@ -95,6 +103,16 @@ async function work({
   });
   const { simulate } = await simulations[simulator]();
   for (const { file, from } of pending) throw new Error(`${file} does not have "${from}" exactly once`);
+  // An idle thread may never exit, and other threads need the cache before that.
+  flushCompileCache();
+  return (task) => work(task, simulate, mutant);
+}
+
+async function work(
+  { first, seeds, seedStep = 1, isTraced }: Task,
+  simulate: Awaited<ReturnType<(typeof simulations)[Simulator]>>["simulate"],
+  mutant: Mutant | undefined,
+): Promise<Result> {
   const result = {
     seeds: 0,
     failures: [] as string[],
@@ -119,5 +137,6 @@ async function work({
 if (!isMainThread) {
   // Stack traces of the many expected errors take a third of the time.
   if (!workerData.isTraced) Error.stackTraceLimit = 0;
-  void work(workerData).then((result) => parentPort?.postMessage(result));
+  const loaded = load(workerData);
+  parentPort?.on("message", async (task: Task) => parentPort?.postMessage(await (await loaded)(task)));
 }
