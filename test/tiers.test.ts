@@ -6,6 +6,7 @@ import { type TestContext, test } from "node:test";
 import { modeVariable } from "../node/lib/testing/mode.ts";
 import { scratchDir } from "../node/lib/testing/scratch.ts";
 import { checkout } from "./release/version.ts";
+import { batchesOf, isLongFile, longSuffix } from "./runner/selection.ts";
 import { Checkout } from "./tiers/inputs.ts";
 import { printStatus } from "./tiers/results.ts";
 import { runSuites } from "./tiers/runner.ts";
@@ -76,18 +77,55 @@ test("a suite that runs a bundled program depends on all of that program's sourc
   }
 });
 
-/** Returns the programs and test files that a suite runs, and everything that they import. */
-function codeRunBy({ name, command }: Suite): ReadonlySet<string> {
+const testFiles = [...(inputs.get("check") ?? [])].filter((file) => file.endsWith(".test.ts"));
+const textOf = (file: string): string => readFileSync(join(checkout, file), "utf8");
+
+/** Returns the test files that a suite's command selects. */
+function testsRunBy({ command }: Suite): readonly string[] {
+  if (/^npm test( -- --long)?$/.test(command)) {
+    const length = command.endsWith("--long") ? "long" : "short";
+    return batchesOf(checkout, { length, parts: [] }).flatMap(({ files }) => files);
+  }
   const [, program = "", ...args] = command.split(" ");
-  const parts = args.filter((word, i) => !word.startsWith("-") && args[i - 1] !== "--except");
-  const isSelected = (file: string) =>
-    name === "test"
-      ? /^(node\/|operator\/|test\/(sim\/|chaos\/|damage\/|soak\/|[^/]+$))/.test(file)
-      : program.endsWith("/main.ts") &&
-        file.startsWith(`${dirname(program)}/`) &&
-        (parts.length === 0 || parts.some((part) => file.includes(part)));
-  const tests = [...(inputs.get(name) ?? [])].filter((file) => file.endsWith(".test.ts") && isSelected(file));
-  return own.inputsOf({ command: [command, ...tests].join(" "), covers: [] });
+  if (program === "--test") return args;
+  // This program fails unless each file of its directory has a stage.
+  if (program === "test/nodes/main.ts") return testFiles.filter((file) => file.startsWith("test/nodes/"));
+  if (!program.endsWith("/main.ts") || !textOf(program).includes("runSuite(")) return [];
+  const except = args.filter((_, i) => args[i - 1] === "--except");
+  const parts = args.filter((word) => !word.startsWith("-") && !except.includes(word));
+  return testFiles
+    .filter((file) => file.startsWith(`${dirname(program)}/`))
+    .filter((file) => parts.length === 0 || parts.some((part) => file.includes(part)))
+    .filter((file) => !except.some((part) => file.includes(part)));
+}
+
+test("every test file belongs to a suite", () => {
+  const selected = new Set(suitesOf("nightly").flatMap(testsRunBy));
+  assert.ok(testFiles.length > 500);
+  assert.deepEqual(
+    testFiles.filter((file) => !selected.has(file)),
+    [],
+  );
+});
+
+test("the gate runs every long test", () => {
+  const selected = suitesOf("gate")
+    .filter(({ name }) => name === "long-tests")
+    .flatMap(testsRunBy);
+  const withLongTests = testFiles.filter((file) => isLongFile(file) || textOf(file).includes(longSuffix));
+  assert.ok(withLongTests.length > 10);
+  assert.deepEqual(selected.sort(), withLongTests);
+  // Node does not run a test to find its subtests, so a long subtest of a short test would never run.
+  const longSubtest = new RegExp(`\\.test\\(\\s*["\`].*${RegExp.escape(longSuffix)}`);
+  assert.deepEqual(
+    withLongTests.filter((file) => longSubtest.test(textOf(file))),
+    [],
+  );
+});
+
+/** Returns the programs and test files that a suite runs, and everything that they import. */
+function codeRunBy(suite: Suite): ReadonlySet<string> {
+  return own.inputsOf({ command: [suite.command, ...testsRunBy(suite)].join(" "), covers: [] });
 }
 
 test("the gate neither declares root nor changes owners, users, mounts or cgroups", () => {
@@ -95,9 +133,7 @@ test("the gate neither declares root nor changes owners, users, mounts or cgroup
   // The second file is a part of every member, and changes an owner only if it already runs as root.
   const harmless = ["test/tiers.test.ts", "node/member/drop-root.ts"];
   const usersOfRoot = (suite: Suite) =>
-    [...codeRunBy(suite)].filter(
-      (file) => !harmless.includes(file) && needsRoot.test(readFileSync(join(checkout, file), "utf8")),
-    );
+    [...codeRunBy(suite)].filter((file) => !harmless.includes(file) && needsRoot.test(textOf(file)));
   for (const suite of suitesOf("gate")) {
     assert.ok(!suite.needs?.includes("root"), suite.name);
     assert.deepEqual(usersOfRoot(suite), [], suite.name);
@@ -122,7 +158,7 @@ test("an edit affects exactly the suites that depend on the file", () => {
     "docs/CHANGELOG.md": ["manifests"],
     "docs/kubernetes/migration.md": ["manifests", "k8s", "nodes"],
     "node/network/tls/tls.test.ts": [],
-    "operator/clusters/scenarios/accounts.test.ts": ["operator-scenarios"],
+    "operator/clusters/scenarios/accounts.long.test.ts": [],
     "test/chaos/faults.ts": ["chaos"],
     "test/e2e/cluster/quotas.test.ts": ["e2e"],
     "test/k8s/chart.test.ts": ["k8s"],
@@ -130,7 +166,7 @@ test("an edit affects exactly the suites that depend on the file", () => {
     "test/sim/cluster/cluster.test.ts": [],
   };
   for (const [file, names] of Object.entries(expected))
-    assert.deepEqual(affected(file), ["check", "test", ...names], file);
+    assert.deepEqual(affected(file), ["check", "test", "long-tests", ...names], file);
   assert.ok(affected("test/e2e/support/clusters.ts").includes("chaos"));
   assert.ok(!affected("operator/operator.ts").includes("etcd-suites"));
   assert.ok(affected("node/main.ts").includes("etcd-suites"));

@@ -38,90 +38,12 @@ const operator = [...member, "operator/", "crds/", "charts/"];
 const procedures = ["docs/kubernetes/", "docs/examples/"];
 const everything = [""];
 
-const gate: readonly Omit<Suite, "tier">[] = [
-  {
-    name: "check",
-    checks:
-      "Biome's format and lint rules, the types, and that `proto/gen` and the CRDs match their sources.",
-    command: "npm run check",
-    minutes: 0.7,
-    covers: everything,
-  },
-  {
-    name: "test",
-    checks:
-      "Unit and property tests, slices of the simulators and the damage sweep, and the manual's links and commands.",
-    command: "npm test",
-    minutes: 4,
-    covers: everything,
-  },
-  {
-    name: "operator-scenarios",
-    checks: "The operator's long scenarios, with crashes and stale caches, in a simulated cluster.",
-    command: "node test/run.mjs operator/clusters/scenarios/",
-    minutes: 1,
-    covers: operator,
-  },
-  {
-    name: "sim-slice",
-    checks: "The first 600 seeds of the cluster simulator.",
-    command: "node test/sim/main.ts --seeds 600",
-    minutes: 1.4,
-    covers: [...core, "test/sim/"],
-    partOf: "sim",
-  },
-  {
-    name: "sim-mutants",
-    checks: "The cluster simulator finds every injected bug.",
-    command: "node test/sim/main.ts --mutants",
-    minutes: 1,
-    covers: [...core, "test/sim/"],
-    partOf: "sim",
-  },
-  {
-    name: "requests-slice",
-    checks: "A member responds to generated requests of every RPC, and survives extreme tokens and headers.",
-    command: "node --test test/requests/requests.test.ts",
-    minutes: 0.5,
-    covers: member,
-  },
-  {
-    name: "space-slice",
-    checks: "The first 6 seeds of the suite `space`.",
-    command: "node test/space/main.ts --seeds 6",
-    minutes: 0.6,
-    covers: member,
-    partOf: "space",
-  },
-  {
-    name: "gate-tools",
-    checks: "Builds etcd, Kubernetes and actionlint, so that no test waits for a build.",
-    command: "node test/tools/build.ts etcd etcd-3.5 etcd-3.7 kubernetes actionlint",
-    minutes: 0,
-    covers: [],
-    needs: ["Go"],
-    partOf: "tools",
-  },
-  {
-    name: "workflows",
-    checks: "The GitHub workflows, with actionlint.",
-    command: "node test/tools/check-workflows.ts",
-    minutes: 0.1,
-    covers: [".github/"],
-    needs: ["Go"],
-  },
-  {
-    name: "raft-transcripts",
-    checks: "Raft against the data-driven test files of the Go module etcd-io/raft.",
-    command: "node test/transcripts/main.ts",
-    minutes: 0.1,
-    covers: ["node/core/raft/"],
-    needs: ["Go"],
-  },
+/** The slowest suites come first, so that both cores stay busy to the end. */
+const lightGate: readonly Omit<Suite, "tier">[] = [
   {
     name: "package",
     checks:
-      "The npm package installs locally, globally and from a git URL, and runs with Node 20. The README's local commands work.",
+      "The npm package installs locally, globally and from a git URL. The README's local commands work.",
     command: "node test/install/main.ts --except package-managers --except platforms",
     minutes: 3,
     covers: [...operator, "README.md", "LICENSE", "docs/guides/node.md", "test/install/"],
@@ -135,17 +57,6 @@ const gate: readonly Omit<Suite, "tier">[] = [
     covers: [...member, "test/conformance/"],
     needs: ["Go"],
     partOf: "conformance",
-  },
-  {
-    name: "e2e-slice",
-    checks:
-      "Mixed clusters, undo, an archive restore, the data of earlier releases, the key commands, `startMember`, `startCluster`, and the console and the demo in a browser.",
-    command:
-      "node test/e2e/main.ts mixed/mixed archive/undo archive/point-in-time released/stored console/text console/demo kv-commands start-member start-cluster",
-    minutes: 3,
-    covers: [...member, "test/e2e/"],
-    needs: ["Go", "Chromium"],
-    partOf: "e2e",
   },
   {
     name: "k8s-slice",
@@ -165,10 +76,105 @@ const gate: readonly Omit<Suite, "tier">[] = [
     covers: [...operator, "docs/", "README.md", "test/k8s/custom-resources.test.ts"],
     needs: ["Go"],
   },
+  {
+    name: "requests-slice",
+    checks: "A member responds to generated requests of every RPC, and survives extreme tokens and headers.",
+    command: "node --test test/requests/requests.test.ts",
+    minutes: 0.5,
+    covers: member,
+  },
+  {
+    name: "workflows",
+    checks: "The GitHub workflows, with actionlint.",
+    command: "node test/tools/check-workflows.ts",
+    minutes: 0.1,
+    covers: [".github/"],
+    needs: ["Go"],
+  },
+  {
+    name: "raft-transcripts",
+    checks: "Raft against the data-driven test files of the Go module etcd-io/raft.",
+    command: "node test/transcripts/main.ts",
+    minutes: 0.1,
+    covers: ["node/core/raft/"],
+    needs: ["Go"],
+  },
 ];
 
-/** The slowest suites come first, so that both cores stay busy to the end. */
-const light: readonly Omit<Suite, "tier">[] = [
+const gate: readonly Omit<Suite, "tier">[] = [
+  {
+    name: "check",
+    checks:
+      "Biome's format and lint rules, the types, and that `proto/gen` and the CRDs match their sources.",
+    command: "npm run check",
+    minutes: 0.7,
+    covers: everything,
+  },
+  {
+    name: "test",
+    checks:
+      "Unit and property tests, short slices of the simulators and the damage sweep, and the manual's links and commands.",
+    command: "npm test",
+    minutes: 2,
+    covers: everything,
+  },
+  {
+    name: "long-tests",
+    checks:
+      "The tests that `npm test` leaves out: scenarios in simulated clusters, longer slices of the simulators, and sweeps.",
+    command: "npm test -- --long",
+    minutes: 3,
+    covers: everything,
+  },
+  {
+    name: "sim-slice",
+    checks: "The first 600 seeds of the cluster simulator.",
+    command: "node test/sim/main.ts --seeds 600",
+    minutes: 1.4,
+    covers: [...core, "test/sim/"],
+    partOf: "sim",
+  },
+  {
+    name: "sim-mutants",
+    checks: "The cluster simulator finds every injected bug.",
+    command: "node test/sim/main.ts --mutants",
+    minutes: 1,
+    covers: [...core, "test/sim/"],
+    partOf: "sim",
+  },
+  {
+    name: "space-slice",
+    checks: "The first 6 seeds of the suite `space`.",
+    command: "node test/space/main.ts --seeds 6",
+    minutes: 0.6,
+    covers: member,
+    partOf: "space",
+  },
+  {
+    name: "gate-tools",
+    checks: "Builds etcd, Kubernetes and actionlint, so that no test waits for a build.",
+    command: "node test/tools/build.ts etcd etcd-3.5 etcd-3.7 kubernetes actionlint",
+    minutes: 0,
+    covers: [],
+    needs: ["Go"],
+    partOf: "tools",
+  },
+  ...lightGate.map((suite) => ({ ...suite, isLight: true })),
+  {
+    name: "e2e-slice",
+    checks:
+      "Mixed clusters, undo, an archive restore, the data of earlier releases, the key commands, `startMember`, `startCluster`, and the console and the demo in a browser.",
+    command:
+      "node test/e2e/main.ts mixed/mixed archive/undo archive/point-in-time released/stored console/text console/demo kv-commands start-member start-cluster",
+    minutes: 3,
+    covers: [...member, "test/e2e/"],
+    needs: ["Go", "Chromium"],
+    partOf: "e2e",
+  },
+];
+
+/** Here too, the slowest suites come first. */
+const lightRelease: readonly Omit<Suite, "tier">[] = [
   {
     name: "etcd-suites",
     checks: "The `common` and `e2e` suites of etcd 3.6.",
@@ -300,7 +306,7 @@ const release: readonly Omit<Suite, "tier">[] = [
     covers: [],
     needs: ["Go"],
   },
-  ...light.map((suite) => ({ ...suite, isLight: true })),
+  ...lightRelease.map((suite) => ({ ...suite, isLight: true })),
   {
     name: "archive-sim-slice",
     checks: "The first 2,000 seeds of the archive simulator, which also finds every injected bug.",
@@ -520,14 +526,6 @@ const nightly: readonly Omit<Suite, "tier">[] = [
       "node/tools/console/web/icon.svg",
     ],
     needs: ["Chromium"],
-  },
-  {
-    name: "next-node",
-    checks: "The tests of `npm test`, and three members with TLS and authentication, on the newest Node 26.",
-    command: "node test/install/next-node.ts",
-    minutes: 6,
-    covers: everything,
-    needs: ["root"],
   },
   {
     name: "arm64",

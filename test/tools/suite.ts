@@ -1,8 +1,9 @@
 // Runs each test file in a separate process, prints one line per test, and repeats the failures at the end.
-import { globSync, readFileSync } from "node:fs";
+import { globSync } from "node:fs";
 import { join } from "node:path";
 import { run } from "node:test";
 import { exitProcess } from "../../node/lib/exit-process.ts";
+import { childrenCpuMs } from "./cpu-time.ts";
 
 /**
  * Runs every *.test.ts below `directory` whose path contains one of `parts` (any path if it is empty) and none of
@@ -80,12 +81,6 @@ async function runFile(file: string, failures: string[], write: (text: string) =
     }
   }
   return passed;
-}
-
-/** The CPU time of all descendants that have exited and were waited for: `cutime` and `cstime` of proc(5). */
-function childrenCpuMs(): number {
-  const fields = readFileSync("/proc/self/stat", "utf8").split(") ").at(-1)?.split(" ") ?? [];
-  return (Number(fields[13]) + Number(fields[14])) * 10;
 }
 
 function seconds(ms: number): string {

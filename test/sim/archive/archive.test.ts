@@ -5,7 +5,11 @@ import { runSeeds } from "../seeded/runs.ts";
 import { etcdFaultNames } from "./etcd/faults.ts";
 import { etcdSeeds } from "./etcd/seeds.ts";
 
-test("the archive keeps its invariants in simulated runs that include restores, rejected restores and pruning", async () => {
+test("the archive keeps its invariants in the first simulated runs", async () => {
+  assert.deepEqual((await runSeeds({ simulator: "archive", first: 1, seeds: 4 })).failures, []);
+});
+
+test("the archive keeps its invariants in simulated runs that include restores, rejected restores and pruning [long]", async () => {
   const { failures, counts } = await runSeeds({
     simulator: "archive",
     first: 101,
@@ -23,7 +27,7 @@ test("the archive keeps its invariants in simulated runs that include restores, 
     assert.ok(counts.has(what), `no seed has reached "${what}"`);
 });
 
-test("the archive of etcd keeps its invariants in simulated runs that reach each fault of its members", async () => {
+test("the archive of etcd keeps its invariants in simulated runs that reach each fault of its members [long]", async () => {
   const { first, step } = etcdSeeds;
   const seeds = step * etcdFaultNames.length * (isFull ? 12 : 1);
   const { failures, counts } = await runSeeds({ simulator: "archive", first, seeds, seedStep: step });

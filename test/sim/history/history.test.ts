@@ -5,7 +5,11 @@ import { isFull } from "../../../node/lib/testing/mode.ts";
 import { runSeeds } from "../seeded/runs.ts";
 import { mutants } from "./mutants.ts";
 
-test("no history loses its last good backup while clusters are deleted, applied again and restored", async () => {
+test("no history loses its last good backup in a few simulated runs", async () => {
+  assert.deepEqual((await runSeeds({ simulator: "history", first: 401, seeds: 3 })).failures, []);
+});
+
+test("no history loses its last good backup while clusters are deleted, applied again and restored [long]", async () => {
   const { failures, counts } = await runSeeds({ simulator: "history", first: 1, seeds: isFull ? 400 : 30 });
   assert.deepEqual(failures, []);
   for (const what of [

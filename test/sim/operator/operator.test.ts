@@ -7,7 +7,11 @@ import { backupSeedStep } from "./backup-mutants.ts";
 import { mutants, sourceDir } from "./mutants.ts";
 import { tlsSeedStep } from "./tls-mutants.ts";
 
-test("the operator keeps its four rules in simulated runs that include replacements, remedies and snapshots", async () => {
+test("the operator keeps its four rules in a few simulated runs", async () => {
+  assert.deepEqual((await runSeeds({ simulator: "operator", first: 501, seeds: 4 })).failures, []);
+});
+
+test("the operator keeps its four rules in simulated runs that include replacements, remedies and snapshots [long]", async () => {
   const { failures, counts } = await runSeeds({ simulator: "operator", first: 1, seeds: isFull ? 500 : 50 });
   assert.deepEqual(failures, []);
   for (const what of [
@@ -21,7 +25,7 @@ test("the operator keeps its four rules in simulated runs that include replaceme
     assert.ok(counts.has(what), `no seed has reached "${what}"`);
 });
 
-test("no member trusts a foreign CA in simulated runs that overwrite Secrets", async () => {
+test("no member trusts a foreign CA in simulated runs that overwrite Secrets [long]", async () => {
   const counted = new Set<string>();
   for (let seed = tlsSeedStep; seed <= tlsSeedStep * (isFull ? 100 : 12); seed += tlsSeedStep) {
     // These seeds are about backups, and have no client TLS.
@@ -34,7 +38,7 @@ test("no member trusts a foreign CA in simulated runs that overwrite Secrets", a
     assert.ok(counted.has(what), `no seed has reached "${what}"`);
 });
 
-test("a voter gets the quota of a removed member and of a learner without a user (seed 36749434)", async () => {
+test("a voter gets the quota of a removed member and of a learner without a user (seed 36749434) [long]", async () => {
   const { failures, counts } = await runSeeds({ simulator: "operator", first: 36749434, seeds: 1 });
   assert.deepEqual([failures, counts.has("remedy: raise the quota")], [[], false]);
 });
@@ -43,7 +47,7 @@ for (const [seed, what] of [
   [173, "a healthy member frees capacity"],
   [207, "Event: UpdateRejected"],
 ] as const) {
-  test(`keeps the rules in a run that reaches "${what}" (seed ${seed})`, async () => {
+  test(`keeps the rules in a run that reaches "${what}" (seed ${seed}) [long]`, async () => {
     const { failures, counts } = await runSeeds({ simulator: "operator", first: seed, seeds: 1 });
     assert.deepEqual([failures, counts.has(what)], [[], true]);
   });
@@ -105,7 +109,7 @@ for (const [seed, what] of [
   [331510968, "a LimitRange's default is lowered after an update was undone"],
   [17039, "a CA is rotated while authentication cannot be enabled"],
 ] as const) {
-  test(`keeps the rules when ${what} (seed ${seed})`, async () => {
+  test(`keeps the rules when ${what} (seed ${seed}) [long]`, async () => {
     assert.deepEqual((await runSeeds({ simulator: "operator", first: seed, seeds: 1 })).failures, []);
   });
 }

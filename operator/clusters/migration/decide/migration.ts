@@ -1,6 +1,7 @@
 // Migrates from a running etcd cluster, the source. status.migration records each phase before its first step, and each step
 // follows from the observation, so another operator can continue after a crash. New members join and leave by the usual
-// operations. migration-start.ts has the steps before the first change. Tested by migration.test.ts and crash-safety.test.ts.
+// operations. migration-start.ts has the steps before the first change. Tested by migration.long.test.ts and
+// crash-safety.long.test.ts.
 //
 // Until the phase Removing, only the source's member list and leader are changed, and an abort undoes both.
 

@@ -1,5 +1,5 @@
 // Tests a migration from etcd in the simulated cluster. It throws at a change that precedes the snapshot, lowers the fault
-// tolerance, or removes a source member without confirmation. crash-safety.test.ts adds the crashes.
+// tolerance, or removes a source member without confirmation. crash-safety.long.test.ts adds the crashes.
 import assert from "node:assert/strict";
 import { generateKeyPairSync, sign } from "node:crypto";
 import { test } from "node:test";
