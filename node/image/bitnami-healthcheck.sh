@@ -3,7 +3,7 @@
 urls=${ETCD_ADVERTISE_CLIENT_URLS:-http://127.0.0.1:2379}
 export ETCDCTL_ENDPOINTS="${urls%%,*}"
 password=$ETCD_ROOT_PASSWORD
-if [ -n "$ETCD_ROOT_PASSWORD_FILE" ]; then password=$(LC_ALL=C sed '1s/^\xef\xbb\xbf//; s/\r$//' "$ETCD_ROOT_PASSWORD_FILE") || exit 1; fi
+if [ -n "$ETCD_ROOT_PASSWORD_FILE" ]; then password=$(etcdlike read-text -- "$ETCD_ROOT_PASSWORD_FILE") || exit 1; fi
 if [ -n "$password" ]; then export ETCDCTL_USER=root ETCDCTL_PASSWORD="$password"; fi
 if [ -n "$ETCD_CERT_FILE" ]; then export ETCDCTL_CERT="$ETCD_CERT_FILE" ETCDCTL_KEY="$ETCD_KEY_FILE"; fi
 # Without a CA, as with ETCD_AUTO_TLS, nothing can verify the member's certificate.

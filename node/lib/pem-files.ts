@@ -7,6 +7,7 @@ import { readFileSync } from "node:fs";
 import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
 import { fileKindOf, wrongFormatText } from "./file-kind.ts";
 import { describeSystemError } from "./text/system-errors.ts";
+import { decodeLossyText } from "./text/text-file.ts";
 
 export interface FlagFile {
   /** The name of the flag without dashes. */
@@ -35,12 +36,7 @@ export interface KeyPair {
 /** Returns the chain and its key in plain PEM. Throws an Error that names the flag, the file and what is wrong with it. */
 export function readKeyPair({ certificate, key }: KeyPairFiles): KeyPair {
   const [certSource, keySource] = [readPemFile(certificate), readPemFile(key)];
-  const chainBlocks = pemBlocks(
-    { ...certSource, other: `--${key.flag}` },
-    "certificate",
-    /^(TRUSTED |X509 )?CERTIFICATE$/,
-  );
-  const chain = certificatesOf(certSource, chainBlocks);
+  const chain = chainOf({ ...certSource, other: `--${key.flag}` });
   const privateKey = privateKeyOf({ ...keySource, other: `--${certificate.flag}` });
   const position = chain.findIndex((one) => one.checkPrivateKey(privateKey));
   if (position < 0)
@@ -57,6 +53,11 @@ export function readKeyPair({ certificate, key }: KeyPairFiles): KeyPair {
     );
   }
   return { cert: pemOf(chain), key: Buffer.from(privateKey.export({ type: "pkcs8", format: "pem" })) };
+}
+
+/** Returns the certificates of a certificate file, its own first. */
+export function chainOf(source: PemSource): readonly X509Certificate[] {
+  return certificatesOf(source, pemBlocks(source, "certificate", /^(TRUSTED |X509 )?CERTIFICATE$/));
 }
 
 /** Creates a TLS context that presents the pair, if there is one. Reads its files unless it gets their `content`. */
@@ -184,7 +185,8 @@ const blockPattern = /-----BEGIN ([A-Z0-9 #]+)-----([^-]*(?:-(?!----)[^-]*)*)(--
 
 /** Returns the blocks with a wanted label. Throws an Error that says what the file holds when there is none. */
 function pemBlocks(source: PemSource, kind: string, wanted: RegExp): readonly [PemBlock, ...PemBlock[]] {
-  const text = decodeText(source.bytes);
+  // PEM is ASCII, and OpenSSL and Go skip the bytes around its blocks, such as the NUL that ends a C string.
+  const text = decodeLossyText(source.bytes).replace(/[\0\ufeff\ufffd]/g, "");
   // Line breaks may be LF, CRLF, spaces (after `echo $KEY`), or escaped as in JSON. Lines may be indented.
   const plain = text.replace(/^[ \t]*#.*/gm, "").replace(/\\[rn]/g, "\n");
   const all = [...plain.matchAll(blockPattern)].map(([, label = "", body = "", end]): PemBlock => {
@@ -212,29 +214,23 @@ function pemBlocks(source: PemSource, kind: string, wanted: RegExp): readonly [P
   if (!kind.endsWith("key")) {
     const related = new RegExp(`^(PKCS ?#?7|CMS)|${kind}$`, "i");
     const skipped = all.find(({ label }) => related.test(label) && !wanted.test(label));
-    const problem = skipped ? wrongBlockText(source, skipped.label, kind) : strayText(plain);
+    const problem = skipped ? wrongBlockText(source, skipped.label, kind) : strayText(source, plain);
     if (problem !== undefined) throw new Error(`${source.name} ${problem}`);
   }
   return [first, ...more];
 }
 
 /** Describes the remains of a block, or DER, in the text between the blocks. Other text is allowed there. */
-function strayText(text: string): string | undefined {
+function strayText({ bytes }: PemSource, text: string): string | undefined {
   const between = text.replace(blockPattern, "\n");
   const line = /--(BEGIN|END)[\w -]{0,40}|(BEGIN|END) [A-Z0-9 ]{1,40}--|-----[BEGI]+$/.exec(between)?.[0];
   if (line !== undefined) return `holds a block whose BEGIN or END line is damaged or missing, at "${line}"`;
-  return /0[\x81-\x84].{1,4}0/s.test(between)
+  // The dashes of a BEGIN line become these characters if they are decoded as UTF-16 but are not.
+  if (/[\u2d00\u2d2d]{2}/.test(between))
+    return "begins in UTF-16 and continues in another encoding: save all of it as UTF-8";
+  return /0[\x81-\x84].{1,4}0/s.test(Buffer.from(bytes).toString("latin1"))
     ? "holds both PEM and DER: convert all of it to PEM"
     : undefined;
-}
-
-/**
- * Windows PowerShell writes UTF-16 when output is redirected. PEM is ASCII, so dropping zeros and byte order marks also
- * decodes a file that was joined from parts in different encodings.
- */
-function decodeText(bytes: Uint8Array): string {
-  const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
-  return text.replaceAll("\0", "").replace(/\xef\xbb\xbf|\xff\xfe|\xfe\xff/g, "");
 }
 
 function wrongBlockText({ other }: PemSource, label: string, kind: string): string {

@@ -66,6 +66,7 @@ export const program: Program<Command> = {
     "export-datadir": async () => (await import("./datadir/commands.ts")).exportCommand,
     defrag: async () => (await import("./datadir/commands.ts")).defrag,
     hashkv: async () => (await import("./snapshot/file-commands.ts")).hashKv,
+    "read-text": async () => (await import("./read-text-command.ts")).readText,
     version: () => version,
     completion: () => completion,
   },

@@ -101,7 +101,7 @@ test("reads UTF-8 and UTF-16 with a byte-order mark, with any line endings", () 
 
 test("rejects invalid encodings and invalid YAML, and names the line", () => {
   const cases: [string | Uint8Array, RegExp][] = [
-    [Buffer.from("a: 1\nb: caf\xe9\n", "latin1"), /^line 2: the bytes are not valid UTF-8$/],
+    [Buffer.from("a: 1\nb: caf\xe9\n", "latin1"), /^line 2: the bytes are not valid UTF-8 or UTF-16$/],
     [
       Buffer.from("a: 1", "utf16le"),
       /^line 1: control characters are not allowed \(U\+0000\); use UTF-8, or UTF-16 with a byte-order mark$/,

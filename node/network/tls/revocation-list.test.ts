@@ -46,7 +46,7 @@ test("every CRL in a file counts", async (t) => {
     "no line break": [pem(a).trim(), pem(b)],
     "CRLF and byte order marks": [a, b].map((one) => `\ufeff${pem(one).replaceAll("\n", "\r\n")}`),
     "UTF-16 second": [pem(a), Buffer.from(`\ufeff${pem(b)}`, "utf16le")],
-    "UTF-16 first": [Buffer.from(`\ufeff${pem(a)}`, "utf16le"), pem(b)],
+    "UTF-16 twice": [a, b].map((one) => Buffer.from(`\ufeff${pem(one)}`, "utf16le")),
   };
   for (const [name, parts] of Object.entries(files)) assert.equal(await read(...parts), "a,b", name);
   assert.equal(await read(empty), "");
@@ -69,6 +69,14 @@ test("a file with a CRL that cannot be read is rejected with the reason", async 
     [[pem(a), pem(Buffer.alloc(0))], /CRL in position 2 that cannot be read/],
     [[pem(a), pemOf("PKCS7", b)], /PKCS #7 bundle/],
     [[pem(a), b], /both PEM and DER/],
+    [
+      [Buffer.from(`\ufeff${pem(a)}`, "utf16le"), pem(b)],
+      /begins in UTF-16 and continues in another encoding/,
+    ],
+    [
+      [Buffer.from(`\ufeff${pem(a)}`, "utf16le"), Buffer.from(`\ufeff${pem(b)}`, "utf16le").swap16()],
+      /begins in UTF-16 and continues in another encoding/,
+    ],
     [[a, pem(b)], /CRL in position 2 that cannot be read/],
     [[a, "garbage"], /CRL in position 2 that cannot be read/],
     [[a, b.subarray(0, -1)], /CRL in position 2 that cannot be read: DER: an element ends at/],

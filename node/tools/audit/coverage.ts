@@ -16,6 +16,8 @@ export class Coverage {
   /** The sum of each member's gap lines. Its time is that of the last one that may hide a deletion. */
   readonly #gaps = new Map<string, GapLine>();
   readonly #emptyInputs: string[] = [];
+  /** The number of each input's first audit line that is not valid text. */
+  readonly #invalidLines = new Map<string, number>();
   #inputHasAuditLines = false;
   #damagedCount = 0;
   #hasDroppedLinesWarning = false;
@@ -46,6 +48,10 @@ export class Coverage {
     }
   }
 
+  addInvalidText(input: string, lineNumber: number): void {
+    this.#invalidLines.getOrInsert(input, lineNumber);
+  }
+
   /** Call this after the last line of each input. */
   endInput(name: string): void {
     if (!this.#inputHasAuditLines) this.#emptyInputs.push(name);
@@ -57,12 +63,20 @@ export class Coverage {
       .sort()
       .map(([member, { first, last }]) => `Searched ${member} from ${first} to ${last}.`);
     for (const name of this.#emptyInputs) notes.push(`Warning: ${name} has no audit log lines.`);
+    for (const problem of this.encodingProblems())
+      notes.push(`Warning: ${problem}, so a deletion may be missing.`);
     if (this.#damagedCount > 0)
       notes.push(`Warning: skipped incomplete audit log lines: ${this.#damagedCount}.`);
     for (const gap of this.#gaps.values()) notes.push(gapWarningOf(gap));
     if (this.#hasDroppedLinesWarning)
       notes.push("Warning: a member has dropped audit log lines, so a deletion may be missing.");
     return notes;
+  }
+
+  encodingProblems(): readonly string[] {
+    return [...this.#invalidLines].map(
+      ([input, number]) => `${input}: line ${number} is not valid UTF-8 or UTF-16 with a byte-order mark`,
+    );
   }
 
   #extendSpan({ member, ts }: { readonly member: string; readonly ts: string }): void {

@@ -3,6 +3,7 @@
 import { createInterface } from "node:readline";
 import { pipeline, Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
+import { decodeTextStream } from "../../lib/text/text-file.ts";
 
 /** The first byte of a gzip file. It is a control character, with which no log begins. */
 const gzipFirstByte = 0x1f;
@@ -15,7 +16,7 @@ export async function* linesOf(source: AsyncIterable<Uint8Array>): AsyncIterable
   const bytes = Readable.from(prepended(first.value, chunks));
   // The pipeline passes every error to its last stream, from which the reader of the lines throws it.
   const input = first.value[0] === gzipFirstByte ? pipeline(bytes, createGunzip(), () => {}) : bytes;
-  yield* createInterface({ input });
+  yield* createInterface({ input: Readable.from(decodeTextStream(input)), crlfDelay: Infinity });
 }
 
 async function* prepended(first: Uint8Array, rest: AsyncIterator<Uint8Array>): AsyncIterable<Uint8Array> {

@@ -59,6 +59,11 @@ export function parseLine(text: string): ParsedLine {
   return wrapped === undefined ? { kind: "other" } : parseLine(wrapped);
 }
 
+/** Whether an audit line has invalid bytes, or the NULs of UTF-16 that was read as UTF-8. Other output may have any bytes. */
+export function isGarbledAuditLine(text: string): boolean {
+  return /[\0\ufffd]/.test(text) && /"audit\\?":/.test(text.replaceAll("\0", ""));
+}
+
 /** `text` must begin with a brace. Returns undefined if it is not valid JSON. */
 function parseObject(text: string): Fields | undefined {
   try {

@@ -138,8 +138,14 @@ test("fails if the input is no audit log, or cannot be read", async (t) => {
 
 const deletionLine = lineOf(deletes({ key: "/a", deleted: 1 }));
 const sorted = Object.fromEntries(Object.entries(JSON.parse(deletionLine)).sort());
+const utf16Log = Buffer.from(`\ufeff${deletionLine}\r\n`, "utf16le");
 const exported: readonly (readonly [name: string, content: string | Uint8Array])[] = [
   ["a gzip file", gzipSync(`${deletionLine}\n`)],
+  ["UTF-8 with a byte-order mark", `\ufeff${deletionLine}\r\n`],
+  ["UTF-16LE", utf16Log],
+  ["UTF-16BE", Buffer.from(utf16Log).swap16()],
+  ["UTF-16 in a gzip file", gzipSync(utf16Log)],
+  ["a line beside other output in Latin-1", Buffer.from(`café\n${deletionLine}\n`, "latin1")],
   ["Docker's json-file format", JSON.stringify({ log: `${deletionLine}\n`, stream: "stdout" })],
   ["a line in a message", JSON.stringify({ level: "info", message: `stdout F ${deletionLine}` })],
   ["the journal's JSON format", JSON.stringify({ MESSAGE: deletionLine })],
@@ -164,6 +170,21 @@ test("fails if a gzip file is incomplete", async (t) => {
   writeFileSync(path, gzipSync(`${deletionLine}\n`).subarray(0, -12));
   const { exitCode, stderr } = await runInProcess(["audit", "who-deleted", "/a", path]);
   assert.deepEqual([exitCode, stderr], [1, `Error: cannot read ${path}: unexpected end of file\n`]);
+});
+
+test("names an input whose audit lines are not valid text", async (t) => {
+  const path = join(scratchDir(t), "audit.log");
+  const line = `\n${lineOf(deletes({ key: "/café", deleted: 1 }))}\n`;
+  for (const [bytes, exitCode] of [
+    [Buffer.from(line, "latin1"), 3],
+    [Buffer.from(line, "utf16le"), 1],
+    [Buffer.concat([Buffer.from(`${deletionLine}\n`), Buffer.from(`\ufeff${line.trim()}`, "utf16le")]), 3],
+  ] as const) {
+    writeFileSync(path, bytes);
+    const result = await runInProcess(["audit", "who-deleted", "/café", path]);
+    assert.equal(result.exitCode, exitCode);
+    assert.ok(result.stderr.includes(`${path}: line 2 is not valid UTF-8 or UTF-16`), result.stderr);
+  }
 });
 
 test("names each input that has no audit line", async (t) => {

@@ -12,7 +12,7 @@ import { Coverage } from "./coverage.ts";
 import { oldestFirst } from "./deletion-order.ts";
 import { type Deletion, deletionOf } from "./deletions.ts";
 import { linesOf } from "./input-lines.ts";
-import { parseLine } from "./line-parser.ts";
+import { isGarbledAuditLine, parseLine } from "./line-parser.ts";
 
 const notFoundExitCode = 3;
 
@@ -30,8 +30,11 @@ KEY accepts the escapes of the audit log, such as \\xff. The exit code is 3 if n
       fail("expected audit log files after the key, or their lines on standard input");
     const key = keyOfText(word);
     const { deletions, coverage } = await search(key, paths.length === 0 ? ["-"] : paths);
-    if (!coverage.hasAuditLines)
-      throw new Error("the input has no audit log lines: is --audit-log-output set?");
+    if (!coverage.hasAuditLines) {
+      const [problem = "the input has no audit log lines: is --audit-log-output set?"] =
+        coverage.encodingProblems();
+      throw new Error(problem);
+    }
     const notes = coverage
       .notes()
       .map((note) => `${plainLine(note)}\n`)
@@ -58,13 +61,17 @@ async function search(key: Uint8Array, paths: readonly string[]): Promise<Search
   const coverage = new Coverage();
   const deletions: Deletion[] = [];
   for (const path of paths) {
+    const name = path === "-" ? "standard input" : path;
+    let lineNumber = 0;
     await forEachLine(path, (text) => {
+      lineNumber++;
+      if (isGarbledAuditLine(text)) coverage.addInvalidText(name, lineNumber);
       const parsed = parseLine(text);
       coverage.add(parsed);
       const deletion = parsed.kind === "request" ? deletionOf(parsed.line, key) : undefined;
       if (deletion !== undefined) deletions.push(deletion);
     });
-    coverage.endInput(path === "-" ? "standard input" : path);
+    coverage.endInput(name);
   }
   return { deletions: oldestFirst(deletions), coverage };
 }

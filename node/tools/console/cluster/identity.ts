@@ -1,11 +1,10 @@
 // Determines the console's etcd user and the keys that this user may read. The members enforce the permissions; the
 // console needs them because etcd rejects a whole range if one key in it is not readable.
 
-import { X509Certificate } from "node:crypto";
 import type { Span } from "../../../common/etcd-client/key-pages.ts";
 import { RequestError } from "../../../common/etcd-client/member-client.ts";
 import { KeyRanges } from "../../../core/auth/key-ranges.ts";
-import { readPemFile } from "../../../lib/pem-files.ts";
+import { chainOf, readPemFile } from "../../../lib/pem-files.ts";
 import { bytesOfString } from "../../../lib/text/go-string.ts";
 import { PermissionType, type Role } from "../../../wire/rpc.ts";
 import { services } from "../../../wire/services.ts";
@@ -36,8 +35,7 @@ export class Identity {
     this.#cluster = cluster;
     const { login, tls } = cluster.options.access;
     const path = tls?.certFile;
-    const subject =
-      path === undefined ? "" : new X509Certificate(readPemFile({ flag: "cert", path }).bytes).subject;
+    const subject = path === undefined ? "" : chainOf(readPemFile({ flag: "cert", path }))[0]?.subject;
     this.#name = login?.name ?? /^CN=(.*)$/m.exec(subject ?? "")?.[1];
   }
 

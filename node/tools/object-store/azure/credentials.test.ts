@@ -51,7 +51,8 @@ test("workload identity exchanges the current ServiceAccount token, and renews b
     AZURE_AUTHORITY_HOST: `https://${authority}/`,
   });
   for (const text of ["first", "second", "third"]) {
-    writeFileSync(file, text);
+    // PowerShell saves a token as UTF-16.
+    writeFileSync(file, `\ufeff${text}\r\n`, text === "second" ? "utf16le" : "utf8");
     await Promise.all([store.exists(), store.exists()]);
   }
   assert.deepEqual(

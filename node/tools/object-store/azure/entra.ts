@@ -29,7 +29,7 @@ export async function applicationToken(resource: string, environment: Environmen
       `invalid AZURE_AUTHORITY_HOST "${host}": expected a URL that begins with https://`,
     );
   const clientSecret = environment["AZURE_CLIENT_SECRET"]?.trim();
-  const proof = clientSecret ? { clientSecret } : { clientAssertion: await federatedToken(environment) };
+  const proof = clientSecret ? { clientSecret } : { clientAssertion: federatedToken(environment) };
   const network = new Network(new HttpClient({ isOneShot: true }));
   const application = new ConfidentialClientApplication({
     // Without knownAuthorities, MSAL would ask the public cloud whether it knows the host.
@@ -63,7 +63,7 @@ function required(environment: Environment, name: string): string {
 }
 
 /** The file is read for each request, because the kubelet rotates the token. */
-function federatedToken(environment: Environment): Promise<string> {
+function federatedToken(environment: Environment): string {
   const variable = "AZURE_FEDERATED_TOKEN_FILE";
   return readCredentialsFile(required(environment, variable), variable);
 }

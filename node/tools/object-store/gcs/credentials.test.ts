@@ -48,7 +48,8 @@ async function cloudWith(t: TestContext, issue: Rule) {
     metadata,
     dir,
     fileWith(content: string | object, name = "credentials.json"): string {
-      writeFileSync(join(dir, name), typeof content === "string" ? content : JSON.stringify(content));
+      const isRaw = typeof content === "string" || content instanceof Uint8Array;
+      writeFileSync(join(dir, name), isRaw ? content : JSON.stringify(content));
       return join(dir, name);
     },
     open(variables: Readonly<Record<string, string>> = {}, gcsEndpoint?: string): Promise<ArtifactStore> {
@@ -117,6 +118,56 @@ test("workload identity federation exchanges the token of another cluster", asyn
   assert.deepEqual(cloud.authorizations(), ["Bearer federated", "Bearer federated"]);
 });
 
+const impersonationOf = (source_credentials: object) => ({
+  type: "impersonated_service_account",
+  source_credentials,
+  service_account_impersonation_url:
+    "https://iamcredentials.googleapis.com/v1/serviceAccounts/a:generateAccessToken",
+});
+
+/** A response that both the token services and an impersonation accept. */
+function anyToken(): MockResponse {
+  const expireTime = new Date(Date.now() + 3_600_000).toISOString();
+  return { status: 200, body: { access_token: "a", expires_in: 3600, accessToken: "a", expireTime } };
+}
+
+test("the credentials and the token file that they name may be UTF-16, and nothing is printed", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  const cloud = await cloudWith(t, anyToken);
+  const utf16 = (text: string) => Buffer.from(`\ufeff${text}\r\n`, "utf16le");
+  const plain = federationWith(cloud.fileWith(utf16("subject"), "token"));
+  const credential_source = {
+    file: cloud.fileWith(utf16('{"id": "subject"}').swap16(), "token.json"),
+    format: { type: "json", subject_token_field_name: "id" },
+  };
+  for (const content of [plain, { ...plain, credential_source }, impersonationOf(plain)]) {
+    const file = cloud.fileWith(utf16(JSON.stringify(content)));
+    await (await cloud.open({ GOOGLE_APPLICATION_CREDENTIALS: file })).exists();
+  }
+  assert.deepEqual(
+    cloud.forms().flatMap((form) => form.getAll("subject_token")),
+    ["subject", "subject", "subject"],
+  );
+  assert.equal(warn.mock.callCount(), 0);
+});
+
+test("the error names a credentials file or a token file that cannot be used", async (t) => {
+  const cloud = await cloudWith(t, anyToken);
+  const latin1 = cloud.fileWith(Buffer.from('{"type": "café"}', "latin1"), "latin1");
+  const [empty, missing] = [cloud.fileWith("", "empty"), join(cloud.dir, "missing")];
+  for (const [file, reason] of [
+    [latin1, `${latin1}: line 1: the bytes are not valid UTF-8`],
+    [cloud.fileWith(federationWith(latin1), "1"), `${latin1}: line 1: the bytes are not valid UTF-8`],
+    [cloud.fileWith(federationWith(empty), "2"), `${empty} has no token`],
+    [cloud.fileWith(federationWith(missing), "3"), missing],
+  ] as const) {
+    const error = await failureOf((await cloud.open({ GOOGLE_APPLICATION_CREDENTIALS: file })).exists());
+    assert.ok(error.message.includes(reason), error.message);
+    assert.ok(isRejectedCredentials(error));
+  }
+  assert.deepEqual(cloud.forms(), []);
+});
+
 test("uses the login of gcloud, and does not show its refresh token once that is revoked", async (t) => {
   const cloud = await cloudWith(t, () => ({ status: 400, body: { error: "invalid_grant" } }));
   const login = {
@@ -170,20 +221,12 @@ test("no token goes to an http:// endpoint", async (t) => {
 test("a token request without a response times out for every kind of file, and the next one succeeds", async (t) => {
   t.mock.property(timeoutsMs, "connectionTimeout", 200);
   let isHanging = true;
-  const expireTime = new Date(Date.now() + 3_600_000).toISOString();
-  const issued = { status: 200, body: { access_token: "a", expires_in: 3600, accessToken: "a", expireTime } };
-  const cloud = await cloudWith(t, () => (isHanging ? "hang" : issued));
-  const impersonation = {
-    type: "impersonated_service_account",
-    source_credentials: serviceAccount,
-    service_account_impersonation_url:
-      "https://iamcredentials.googleapis.com/v1/serviceAccounts/a:generateAccessToken",
-  };
+  const cloud = await cloudWith(t, () => (isHanging ? "hang" : anyToken()));
   const stores: ArtifactStore[] = [];
   for (const [i, content] of [
     serviceAccount,
     federationWith(cloud.fileWith("subject", "token")),
-    impersonation,
+    impersonationOf(serviceAccount),
   ].entries())
     stores.push(await cloud.open({ GOOGLE_APPLICATION_CREDENTIALS: cloud.fileWith(content, String(i)) }));
   for (const error of await Promise.all(stores.map((store) => failureOf(store.exists()))))

@@ -53,7 +53,7 @@ async function metadataToken({ GCE_METADATA_HOST }: Environment): Promise<Token>
 
 /** The file is read for each token, so that a rotated key takes effect. */
 async function tokenFromFile(file: string): Promise<Token> {
-  const credentials = fieldsOf(await readCredentialsFile(file, "GOOGLE_APPLICATION_CREDENTIALS"));
+  const credentials = fieldsOf(readCredentialsFile(file, "GOOGLE_APPLICATION_CREDENTIALS"));
   if (typeof credentials["type"] !== "string")
     throw new CredentialsError(
       `${file} is not a Google credentials file: expected JSON with the field "type"`,
