@@ -14,17 +14,8 @@ import {
 } from "../object-store/store.ts";
 import { Digester } from "../snapshot/digest.ts";
 import { unpack } from "../snapshot/packing.ts";
-import {
-  ArchiveError,
-  type BaseRecord,
-  decodeSegment,
-  type LogPosition,
-  names,
-  type Period,
-  type RangeRecord,
-  type Segment,
-  type SegmentHeader,
-} from "./format.ts";
+import { ArchiveError, decodeSegment, names, type Segment } from "./format.ts";
+import type { BaseRecord, LogPosition, Period, RangeRecord, SegmentHeader } from "./records.ts";
 
 /** The maximum size of a file to read. A segment is closed at 8 MiB, but holds at least one request of any size. */
 const fileBytesMax = 1 << 30;

@@ -8,11 +8,12 @@ import type { Archive } from "./archive.ts";
 import { type Candidate, newRangeOf, survey } from "./choose-cluster.ts";
 import { hasLostPeers } from "./etcd/directories.ts";
 import { UnknownEntryError } from "./etcd/errors.ts";
-import { encodeRecord, names, type RangeRecord } from "./format.ts";
+import { encodeRecord, names } from "./format.ts";
 import { isAfterGap, lastRangesOf } from "./lineage.ts";
 import { OtherWriters, type Writers } from "./other-writers.ts";
 import { damageOf, type Overview, overviewOf, type Row, rowsOf, rowsUpTo } from "./overview.ts";
 import { writeSettleMs } from "./range-writer.ts";
+import type { RangeRecord } from "./records.ts";
 import {
   type ArchiveSettings,
   type BaseNeeds,

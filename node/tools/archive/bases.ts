@@ -6,9 +6,10 @@ import { Digester } from "../snapshot/digest.ts";
 import { type Packing, pack, packedBy } from "../snapshot/packing.ts";
 import type { Archive, Tail } from "./archive.ts";
 import { walRecordOf } from "./etcd/directories.ts";
-import { type BaseRecord, encodeRecord, names, type RangeRecord } from "./format.ts";
+import { encodeRecord, names } from "./format.ts";
 import { isBlocking } from "./overview.ts";
 import type { RangeWriter } from "./range-writer.ts";
+import type { BaseRecord, RangeRecord } from "./records.ts";
 import { type EntrySource, membersOf } from "./source.ts";
 import type { RangeState } from "./spans.ts";
 

@@ -4,24 +4,20 @@ import type { StoredFile } from "../object-store/store.ts";
 import { type Archive, asArchiveError } from "./archive.ts";
 import {
   ArchiveError,
-  type BaseRecord,
   decodeBase,
   decodeHead,
   decodeRange,
-  type HeadRecord,
   NewerFormatError,
   names,
-  type RangeRecord,
   rangeNumberOf,
   stemOf,
 } from "./format.ts";
+import { guessedRangeOf, provenSequenceOf, withGuessedTimelines } from "./legacy.ts";
+import type { BaseRecord, HeadRecord, RangeRecord } from "./records.ts";
 
 const filesMax = 100_000;
 const recordPattern = /^bases\/\d{6}-\d{16}(\.\d+)?\.json$/;
 const filePattern = /^(ranges\/\d{6}(\.head)?\.json|bases\/\d{6}-\d{16}\.[\w.]+)$/;
-
-/** The placeholder for the cluster ID of a range from release 0.2.0 whose metadata file is lost. */
-export const unknownCluster = "unknown";
 
 /** A file that is missing or damaged. */
 export interface Damage {
@@ -65,8 +61,7 @@ export async function catalogOf(archive: Archive, before: readonly Range[] = [])
     for await (const file of archive.files(dir)) {
       if (++count > filesMax) throw new ArchiveError(`the archive has more than ${filesMax} records`);
       if (!filePattern.test(file.name)) continue;
-      const number = rangeNumberOf(file.name);
-      if (byNumber.get(number)?.push(file) === undefined) byNumber.set(number, [file]);
+      byNumber.getOrInsert(rangeNumberOf(file.name), []).push(file);
     }
   }
   const lastNumber = Math.max(0, ...byNumber.keys());
@@ -145,11 +140,7 @@ async function readRange(
     damage,
     hasForeignBases: ofRange.length < intact.length,
     bases: intact.filter((base) => bases.includes(base)),
-    // Since 0.3.0, a base snapshot's record is written only after the first segment to replay on that snapshot.
-    lastSequence: Math.max(
-      named?.sequence ?? 0,
-      ...ofRange.map((base) => base.sequence - (base.range ? 0 : 1)),
-    ),
+    lastSequence: Math.max(named?.sequence ?? 0, ...ofRange.map(provenSequenceOf)),
     baseFiles: files.filter(({ name }) => name.startsWith("bases/")),
   };
 }
@@ -178,28 +169,5 @@ function sequenceBefore(name: string, range: number, bases: readonly BaseRecord[
 function standInFor(number: number, bases: readonly BaseRecord[]): RangeRecord | undefined {
   const copy = bases.findLast(({ range }) => range?.number === number)?.range;
   const [first] = bases;
-  if (copy || first === undefined) return copy ?? undefined;
-  return {
-    ...{ number, id: first.rangeId, timeline: 0, clusterId: unknownCluster, startedMs: first.mark.timeMs },
-    reason: "restore",
-    parent: "unknown",
-    members: [],
-    lastIndex: first.mark.index,
-    anchor: null,
-  };
-}
-
-/** Guesses the timeline of each range whose record is lost. Ranges on both sides of a gap share one timeline. */
-function withGuessedTimelines(ranges: readonly Range[]): readonly Range[] {
-  let highest = 0;
-  return ranges.map((range, i) => {
-    const next = ranges[i + 1]?.record;
-    const guess =
-      next?.reason === "gap"
-        ? { timeline: next.timeline, clusterId: next.clusterId }
-        : { timeline: highest + 1 };
-    const record = range.record.timeline === 0 ? { ...range.record, ...guess } : range.record;
-    highest = Math.max(highest, record.timeline);
-    return { ...range, record };
-  });
+  return copy ?? (first && guessedRangeOf(number, first));
 }

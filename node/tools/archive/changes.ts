@@ -5,10 +5,11 @@ import { emptyBytes, equalBytes } from "../../lib/bytes.ts";
 import { KeyValueScan } from "../../wire/hot-kv.ts";
 import { readCompressionFrame } from "../kubernetes/compression.ts";
 import type { Archive } from "./archive.ts";
-import { ArchiveError, type BaseRecord } from "./format.ts";
+import { ArchiveError } from "./format.ts";
 import { type Fate, fatesOf, lineageOf, provenLineageOf } from "./lineage.ts";
 import { overviewOf, rowsOf } from "./overview.ts";
 import { notFoundError } from "./points.ts";
+import type { BaseRecord } from "./records.ts";
 import { type ReplayedEntry, type Workspace, withReplay } from "./replay.ts";
 import type { RangeState } from "./spans.ts";
 

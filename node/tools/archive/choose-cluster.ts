@@ -3,7 +3,6 @@
 import type { Backup } from "../../wire/rpc.ts";
 import { directoriesOf, fitsTimeline, hasOtherDirectory, isConsistentWith } from "../snapshot/descent.ts";
 import type { Archive } from "./archive.ts";
-import { unknownCluster } from "./catalog.ts";
 import { MismatchError } from "./connection.ts";
 import { ForcedError } from "./continuity.ts";
 import {
@@ -14,9 +13,11 @@ import {
   recordedDirectoriesOf,
   rejectDirectory,
 } from "./etcd/directories.ts";
-import type { Mark, ParentTimeline, RangeRecord } from "./format.ts";
-import { abandonedByRestoreOf, endOf, lastRangesOf, looksRestored } from "./lineage.ts";
+import { unknownCluster } from "./legacy.ts";
+import { abandonedByRestoreOf, endOf, lastRangesOf } from "./lineage.ts";
 import type { Overview } from "./overview.ts";
+import type { Mark, ParentTimeline, RangeRecord } from "./records.ts";
+import { looksRestored } from "./records.ts";
 import { type EntrySource, type MemberInfo, mismatchOf } from "./source.ts";
 import type { RangeState } from "./spans.ts";
 

@@ -8,7 +8,8 @@ import { type TestContext, test } from "node:test";
 import { isFull } from "../../lib/testing/mode.ts";
 import { scratchDir } from "../../lib/testing/scratch.ts";
 import { runInProcess } from "../testing/run.ts";
-import { decodeSegment, encodeSegment, names, type SegmentHeader } from "./format.ts";
+import { decodeSegment, encodeSegment, names } from "./format.ts";
+import type { SegmentHeader } from "./records.ts";
 
 const stored = join(import.meta.dirname, "testing", "format-1");
 const baseFile = "bases/000001-0000000000000005.db.zst";

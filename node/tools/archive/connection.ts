@@ -4,7 +4,7 @@
 import { type MemberClient, RequestError } from "../../common/etcd-client/member-client.ts";
 import type { BaseResponse, EntriesResponse, Origin } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
-import type { Mark } from "./format.ts";
+import type { Mark } from "./records.ts";
 
 export interface EntriesUpdate extends EntriesResponse {
   readonly marks: readonly Mark[];

@@ -8,7 +8,7 @@ import { packedBytesOf, unpackEntries } from "../../wire/packed-entries.ts";
 import type { Entry } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import { type EntriesUpdate, MismatchError } from "./connection.ts";
-import type { Anchor, LogPosition, Mark } from "./format.ts";
+import type { Anchor, LogPosition, Mark } from "./records.ts";
 
 /** A new or restored cluster adds its members in this term. Its first leader has a higher one. */
 const bootstrapTerm = 1;

@@ -2,7 +2,8 @@
 // parent ended, and a head that went back and forth would make the parent look as if it had grown since.
 
 import type { Archive } from "./archive.ts";
-import { decodeHead, encodeRecord, type HeadRecord, names, type RangeRecord } from "./format.ts";
+import { decodeHead, encodeRecord, names } from "./format.ts";
+import type { HeadRecord, RangeRecord } from "./records.ts";
 import type { Time } from "./time.ts";
 
 export interface HeadWriterOptions {

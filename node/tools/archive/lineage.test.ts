@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { RangeRecord } from "./format.ts";
 import { lineageOf, windowStartOf } from "./lineage.ts";
+import type { RangeRecord } from "./records.ts";
 import type { RangeState } from "./spans.ts";
 
 const startedMs = 1_000_000;

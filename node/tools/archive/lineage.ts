@@ -2,8 +2,9 @@
 // window. The functions are pure, and read no clock.
 
 import { groupBySharedIds } from "../../common/lineage.ts";
-import { unknownCluster } from "./catalog.ts";
-import { type BaseRecord, headIntervalMsMax, type RangeRecord, type TimelineEnd } from "./format.ts";
+import { headIntervalMsMax } from "./format.ts";
+import { unknownCluster } from "./legacy.ts";
+import type { BaseRecord, RangeRecord, TimelineEnd } from "./records.ts";
 import type { RangeState, Span } from "./spans.ts";
 
 /** Returns the range that this range continues after a gap or a restore. `ranges` must be sorted by number. */
@@ -137,11 +138,6 @@ function archivedMsOf({ tail, spans }: RangeState): number {
 
 function archivedIndexOf({ tail, spans }: RangeState): number {
   return tail?.lastIndex ?? spans.at(-1)?.lastIndex ?? 0;
-}
-
-/** A new cluster has at least 2 more Raft entries than revisions. A restore keeps the revision but resets the log. */
-export function looksRestored({ index, revision }: Omit<BaseRecord["mark"], "timeMs">): boolean {
-  return revision > index - 2;
 }
 
 export interface WindowStart {

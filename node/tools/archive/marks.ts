@@ -3,8 +3,9 @@
 import { must } from "../../lib/assert.ts";
 import type { TimeMark } from "../../wire/rpc.ts";
 import { type Archive, asArchiveError, checkHashChain } from "./archive.ts";
-import { ArchiveError, type BaseRecord, marksOf, type RangeRecord, type SegmentHeader } from "./format.ts";
+import { ArchiveError, marksOf } from "./format.ts";
 import type { Row } from "./overview.ts";
+import type { BaseRecord, RangeRecord, SegmentHeader } from "./records.ts";
 
 /** If a segment is damaged, the search tries up to this many earlier segments. */
 const damagedSegmentsMax = 100;

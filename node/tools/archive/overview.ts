@@ -3,8 +3,9 @@
 
 import type { Archive, Tail } from "./archive.ts";
 import { type Catalog, catalogOf, type Damage } from "./catalog.ts";
-import { type BaseRecord, headIntervalMsOf, names, type RangeRecord, rangeNumberOf } from "./format.ts";
+import { headIntervalMsOf, names, rangeNumberOf } from "./format.ts";
 import { lastRangesOf, type WindowStart, windowStartOf } from "./lineage.ts";
+import type { BaseRecord, RangeRecord } from "./records.ts";
 import { type ListScope, type PeriodTimes, type RangeState, type Span, stateOf } from "./spans.ts";
 
 export interface Overview extends Pick<Catalog, "unreadable" | "lastNumber"> {

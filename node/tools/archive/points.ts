@@ -2,17 +2,12 @@
 
 import { must } from "../../lib/assert.ts";
 import type { Archive } from "./archive.ts";
-import { unknownCluster } from "./catalog.ts";
-import { ArchiveError, type BaseRecord, type RangeRecord } from "./format.ts";
-import {
-  abandonedTimelinesOf,
-  concurrentTimelinesOf,
-  firstRangeOf,
-  lineageOf,
-  looksRestored,
-} from "./lineage.ts";
+import { ArchiveError } from "./format.ts";
+import { isLegacyRestore } from "./legacy.ts";
+import { abandonedTimelinesOf, concurrentTimelinesOf, firstRangeOf, lineageOf } from "./lineage.ts";
 import { stateAt, timeOfRevision } from "./marks.ts";
 import { damageOf, type Overview, overviewOf, type Row, rowsOf, timeText } from "./overview.ts";
+import type { BaseRecord, RangeRecord } from "./records.ts";
 import type { RangeState } from "./spans.ts";
 import { clockToleranceMs } from "./time.ts";
 
@@ -161,17 +156,6 @@ function conflictingRangeOf(
   return before !== undefined && others.includes(before) && !isLegacyRestore(start, before)
     ? before
     : undefined;
-}
-
-/** Whether a timeline from release 0.2.0, which recorded no parent, appears to be a restore or continuation of `before`. */
-function isLegacyRestore({ record, bases }: RangeState, before: RangeState): boolean {
-  const [mark, end] = [bases[0]?.mark, before.spans.at(-1)];
-  if (record.parent !== "unknown" || mark === undefined) return false;
-  const isContinued = end !== undefined && mark.index >= end.lastIndex && mark.revision >= end.lastRevision;
-  return (
-    looksRestored(mark) ||
-    (isContinued && [record, before.record].some((one) => one.clusterId === unknownCluster))
-  );
 }
 
 function atPosition(

@@ -9,9 +9,11 @@ import { packEntries, unpackEntries } from "../../wire/packed-entries.ts";
 import type { Entry } from "../../wire/raft.ts";
 import { FileStore } from "../object-store/file-store.ts";
 import { Archive, checkHashChain, emptyTailOf, entriesOf } from "./archive.ts";
-import { decodeHead, legacyDefaults, names, type RangeRecord } from "./format.ts";
+import { decodeHead, names } from "./format.ts";
 import { HeadWriter } from "./head-writer.ts";
+import { legacyDefaults } from "./legacy.ts";
 import { RangeWriter, type RangeWriterOptions } from "./range-writer.ts";
+import type { RangeRecord } from "./records.ts";
 import type { Batch } from "./source.ts";
 
 const range: RangeRecord = {

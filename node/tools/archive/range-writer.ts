@@ -11,18 +11,9 @@ import { type Packing, pack, packedBy } from "../snapshot/packing.ts";
 import { asArchiveError, type Tail, tailAfter } from "./archive.ts";
 import { contradicts } from "./continuity.ts";
 import { walRecordOf } from "./etcd/directories.ts";
-import {
-  ArchiveError,
-  encodeSegment,
-  type LogPosition,
-  names,
-  type Period,
-  type Segment,
-  type SegmentHeader,
-  type StoredMark,
-  storedMarkOf,
-} from "./format.ts";
+import { ArchiveError, encodeSegment, names, type Segment, storedMarkOf } from "./format.ts";
 import { HeadWriter, type HeadWriterOptions, type Progress } from "./head-writer.ts";
+import type { LogPosition, Period, SegmentHeader, StoredMark } from "./records.ts";
 import type { Batch } from "./source.ts";
 import { clockToleranceMs, sleep, type Time } from "./time.ts";
 

@@ -35,8 +35,9 @@ import { rejectStale, withSnapshot } from "../datadir/open-snapshot.ts";
 import { checkSpaceIn } from "../snapshot/scratch-file.ts";
 import { type Archive, entriesOf } from "./archive.ts";
 import { releaseChecksOf } from "./etcd/release-checks.ts";
-import { ArchiveError, type Mark, marksOf, mayExceedLastMark, names, type Segment } from "./format.ts";
+import { ArchiveError, marksOf, mayExceedLastMark, names, type Segment } from "./format.ts";
 import type { Point } from "./points.ts";
+import type { Mark } from "./records.ts";
 
 const flushBytes = fitToMemory(16 * mebibyte);
 const compactionSlice = { recordsMax: 1_000, bytesMax: 4 * mebibyte };

@@ -22,12 +22,13 @@ import { bootstrapMember } from "../snapshot/first-member.ts";
 import * as shared from "../snapshot/flags.ts";
 import { type Result, resultFlag, withJsonResult } from "../snapshot/result.ts";
 import type { Archive } from "./archive.ts";
-import { unknownCluster } from "./catalog.ts";
 import { type ArchiveContext, checkFlags, stalenessOf, targetFlags, targetOf, withArchive } from "./flags.ts";
-import { ArchiveError, type RangeRecord } from "./format.ts";
+import { ArchiveError } from "./format.ts";
+import { unknownCluster } from "./legacy.ts";
 import { ancestryOf } from "./lineage.ts";
 import { damageOf, highestRevisionOf, type Overview, overviewOf } from "./overview.ts";
 import { findPoint, type Target } from "./points.ts";
+import type { RangeRecord } from "./records.ts";
 import { rehearse } from "./rehearse.ts";
 import type { RestoreJob, Workspace } from "./replay.ts";
 import {

@@ -5,9 +5,10 @@
 import { abandonedAfterMs } from "../object-store/store.ts";
 import type { Archive } from "./archive.ts";
 import { recordedDirectoriesOf } from "./etcd/directories.ts";
-import { type BaseRecord, names, segmentsPerFolder, sequenceOf, stemOf } from "./format.ts";
+import { names, segmentsPerFolder, sequenceOf, stemOf } from "./format.ts";
 import { windowStartOf } from "./lineage.ts";
 import type { Overview } from "./overview.ts";
+import type { BaseRecord } from "./records.ts";
 import type { RangeState } from "./spans.ts";
 
 /** Returns the number of deleted files. Deletes nothing while the newest state of `current` is not restorable. */

@@ -6,18 +6,11 @@ import type { Logger } from "../../lib/log.ts";
 import { type Packing, packedBy } from "../snapshot/packing.ts";
 import { type Archive, asArchiveError } from "./archive.ts";
 import { isBaseDue, takeBase } from "./bases.ts";
-import { unknownCluster } from "./catalog.ts";
-import {
-  ArchiveError,
-  type BaseRecord,
-  decodeRange,
-  encodeRecord,
-  headIntervalMsOf,
-  names,
-  type RangeRecord,
-} from "./format.ts";
+import { ArchiveError, decodeRange, encodeRecord, headIntervalMsOf, names } from "./format.ts";
+import { unknownCluster } from "./legacy.ts";
 import type { Overview } from "./overview.ts";
 import { RangeWriter } from "./range-writer.ts";
+import type { BaseRecord, RangeRecord } from "./records.ts";
 import { prune } from "./retention.ts";
 import { type EntrySource, type MemberInfo, membersOf } from "./source.ts";
 import type { ListScope, RangeState } from "./spans.ts";

@@ -6,7 +6,6 @@ import { clockJumpMsMin } from "../../core/replica/time-marks.ts";
 import { hexId } from "../../lib/ids.ts";
 import type { Greeting, TimeMark } from "../../wire/rpc.ts";
 import { hasOtherDirectory } from "../snapshot/descent.ts";
-import { unknownCluster } from "./catalog.ts";
 import {
   type Connection,
   type EntriesUpdate,
@@ -15,7 +14,8 @@ import {
   type WalOwner,
 } from "./connection.ts";
 import { ForcedError, type NewEntries, newEntriesOf, splitAtForcedEntries } from "./continuity.ts";
-import type { LogPosition, RangeRecord } from "./format.ts";
+import { unknownCluster } from "./legacy.ts";
+import type { LogPosition, RangeRecord } from "./records.ts";
 import { type ClockOffset, clockLeadMs, clockToleranceMs, offsetOf, sleep, type Time } from "./time.ts";
 
 /** The stream's idle timeout. A member with a quorum responds every second. Failures raise it, to allow for slow links. */

@@ -2,15 +2,8 @@
 
 import { type Archive, asArchiveError, emptyTailOf, type Tail, tailAfter } from "./archive.ts";
 import type { Damage, Range } from "./catalog.ts";
-import {
-  ArchiveError,
-  type BaseRecord,
-  mayExceedLastMark,
-  names,
-  type Period,
-  segmentsPerFolder,
-  sequenceOf,
-} from "./format.ts";
+import { ArchiveError, mayExceedLastMark, names, segmentsPerFolder, sequenceOf } from "./format.ts";
+import type { BaseRecord, Period } from "./records.ts";
 
 /** If the last segment is damaged, up to this many earlier segments are tried. */
 const damagedSegmentsMax = 100;

@@ -3,9 +3,10 @@
 
 import { type Archive, asArchiveError, checkHashChain, entriesOf } from "./archive.ts";
 import { catalogOf } from "./catalog.ts";
-import { type BaseRecord, names } from "./format.ts";
+import { names } from "./format.ts";
 import { damageOf, type Overview, overviewOf } from "./overview.ts";
 import { noArchiveText } from "./points.ts";
+import type { BaseRecord } from "./records.ts";
 import type { Workspace } from "./replay.ts";
 import type { RangeState } from "./spans.ts";
 

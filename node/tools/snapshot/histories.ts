@@ -10,6 +10,7 @@
 import { createHash } from "node:crypto";
 import { groupBySharedIds, type HistorySummary, joinLineages, type Lineage } from "../../common/lineage.ts";
 import { directoriesOf, directoryIdsOf, fitsTimeline, hasOtherDirectory, lineageIdOf } from "./descent.ts";
+import { lacksHistory } from "./legacy.ts";
 import type { Manifest, RestoredBackup } from "./manifest.ts";
 
 /** The longest NAMESPACE/NAME. A longer name could push a summary out of a container's termination message. */
@@ -46,11 +47,6 @@ export function historiesOf<T extends Described>(snapshots: readonly T[]): reado
     const ids = new Set(group.flatMap(({ manifest }) => idsOf(manifest)));
     return { id: lineages[0]?.at(-1) ?? "", ids, snapshots: group };
   });
-}
-
-/** Whether a release before 0.6.0 wrote the manifest, which then says nothing about restores. */
-export function lacksHistory({ members, lineage }: Manifest): boolean {
-  return members === undefined && lineage === undefined;
 }
 
 /** Whether the snapshot's cluster has recorded that it was restored from a backup. */

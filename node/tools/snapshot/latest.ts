@@ -8,7 +8,8 @@ import {
   type ListedSnapshot,
   type SnapshotFilter,
 } from "./catalog.ts";
-import { type History, historiesOf, lacksHistory, summaryOf } from "./histories.ts";
+import { type History, historiesOf, summaryOf } from "./histories.ts";
+import { isLegacyLocation } from "./legacy.ts";
 import { fileNameOf, ResultError, reportedHistoriesMax } from "./result.ts";
 
 export interface LatestFilter extends SnapshotFilter {
@@ -34,7 +35,7 @@ export function latestVerified(listed: readonly ListedSnapshot[], filter: Latest
   const latest = candidates.at(-1);
   if (latest === undefined) throw new Error(absenceText(listed, filter));
   // A history without a verified snapshot counts too. Otherwise damage would make an empty cluster's snapshot the only choice.
-  const isLegacy = isLegacyLocation(listed, filter);
+  const isLegacy = isLegacyLocation(listed, filter.cluster);
   if (histories.length > 1 && !isLegacy) {
     const text = `the location has snapshots of ${histories.length} unrelated histories, so choose one with --history (latest.history in a custom resource)`;
     throw choiceError(text, histories);
@@ -60,13 +61,6 @@ function wantedHistoriesOf(
   return (history === undefined ? all : [historyNamed(all, history)])
     .map((one) => ({ ...one, snapshots: one.snapshots.filter(isWanted) }))
     .filter(({ snapshots }) => snapshots.length > 0);
-}
-
-/** Whether all manifests of the cluster are from releases before 0.6.0, so that its newest snapshot is the latest. */
-export function isLegacyLocation(listed: readonly ListedSnapshot[], { cluster }: LatestFilter): boolean {
-  return describedOf(listed).every(
-    ({ manifest }) => lacksHistory(manifest) || !isOfCluster(manifest, cluster),
-  );
 }
 
 /** Returns the error for a file that may be all that is left of another history. It lists the histories that are known. */

@@ -12,7 +12,8 @@ import { snapshotStatus } from "../datadir/snapshot-status.ts";
 import type { ArtifactStore } from "../object-store/store.ts";
 import { type DescribedSnapshot, describedOf, type ListedSnapshot } from "./catalog.ts";
 import { historiesOf, wasRestored } from "./histories.ts";
-import { isLegacyLocation, type LatestFilter, unknownHistoryError } from "./latest.ts";
+import { type LatestFilter, unknownHistoryError } from "./latest.ts";
+import { isLegacyLocation } from "./legacy.ts";
 import type { Manifest } from "./manifest.ts";
 import { fetchTo, isFaultOfFile } from "./verify.ts";
 
@@ -51,7 +52,7 @@ export function unrecordedFilesOf(
 export async function rejectUnrecordedHistory(options: UnrecordedOptions): Promise<void> {
   const { listed, chosen, filter } = options;
   const isEmpty = chosen.manifest.totalKeys === 0;
-  if (filter.history !== undefined || isLegacyLocation(listed, filter)) return;
+  if (filter.history !== undefined || isLegacyLocation(listed, filter.cluster)) return;
   // A restored cluster has new IDs, so its own past would look like another history once that has expired.
   if (wasRestored(chosen.manifest) && !isEmpty) return;
   const errorOf = ({ name }: ListedSnapshot, why: string) =>

@@ -3,7 +3,8 @@
 
 import type { Archive } from "../archive.ts";
 import type { WalOwner } from "../connection.ts";
-import { names, type WalRecord } from "../format.ts";
+import { names } from "../format.ts";
+import type { WalRecord } from "../records.ts";
 import type { MemberInfo } from "../source.ts";
 import type { RangeState } from "../spans.ts";
 

@@ -5,14 +5,9 @@ import { dirname, join } from "node:path";
 import type { SeededRandom } from "../../../lib/random.ts";
 import type { TimeMark } from "../../../wire/rpc.ts";
 import { emptyTailOf, type Tail, tailAfter } from "../archive.ts";
-import {
-  encodeRecord,
-  encodeSegment,
-  legacyDefaults,
-  names,
-  type RangeRecord,
-  type SegmentHeader,
-} from "../format.ts";
+import { encodeRecord, encodeSegment, names } from "../format.ts";
+import { legacyDefaults } from "../legacy.ts";
+import type { RangeRecord, SegmentHeader } from "../records.ts";
 
 const plain = { compression: "none", encryption: "none" } as const;
 export const rangeCount = 3;

@@ -5,11 +5,11 @@ import {
   decodeBase,
   decodeRange,
   decodeSegment,
-  type Mark,
   marksOf,
   names,
   rangeNumberOf,
 } from "../../../../node/tools/archive/format.ts";
+import type { Mark } from "../../../../node/tools/archive/records.ts";
 import { unpackEntries } from "../../../../node/wire/packed-entries.ts";
 import type { Committed, History } from "../cluster.ts";
 import type { Process, SimEnvironment } from "../environment.ts";
