@@ -2,6 +2,7 @@
 // and finds the cluster that continues it (choose-cluster.ts). It then runs a session for that range (session.ts) until
 // no member can continue the range. Member and storage failures are retried, and show up as lag.
 
+import { backoffMs } from "../../lib/backoff.ts";
 import type { Logger } from "../../lib/log.ts";
 import { isRejectedCredentials } from "../object-store/store.ts";
 import type { Archive } from "./archive.ts";
@@ -28,7 +29,7 @@ import { StorageProbe } from "./storage-probe.ts";
 import { clockToleranceMs, sleep } from "./time.ts";
 import { Turn } from "./turns.ts";
 
-const backoffMs = { first: 250, max: 5_000 };
+const backoff = { firstMs: 250, maxMs: 5_000 };
 /** The wait before archiving another cluster while an endpoint, possibly of the archived cluster, does not respond. */
 const takeoverDelayMs = 30_000;
 /** How often an archiver that leaves the archive to others looks whether they still write it. */
@@ -166,7 +167,7 @@ export class Archiver {
           choice,
           stop,
         );
-      await sleep(time, backoffMs.first, stop);
+      await sleep(time, backoff.firstMs, stop);
     }
   }
 
@@ -240,7 +241,11 @@ export class Archiver {
       );
       this.#report("member", verdict === "archive" ? undefined : (rejections[0] ?? failures[0]));
       if (isYielding) {
-        await sleep(time, Math.min(backoffMs.first * 1.5 ** attempts, yieldingIntervalMs), stop);
+        await sleep(
+          time,
+          backoffMs(attempts + 1, { ...backoff, factor: 1.5, maxMs: yieldingIntervalMs }),
+          stop,
+        );
         continue;
       }
       if (best !== undefined && verdict === "archive") {
@@ -259,7 +264,8 @@ export class Archiver {
       } else if (rejections[0] !== undefined && (!mayWait || rejections.length === endpoints.length)) {
         onRejected(rejections[0]);
       }
-      await sleep(time, Math.min(backoffMs.first * 1.5 ** attempts, isOffline ? 2_000 : backoffMs.max), stop);
+      const maxMs = isOffline ? 2_000 : backoff.maxMs;
+      await sleep(time, backoffMs(attempts + 1, { ...backoff, factor: 1.5, maxMs }), stop);
     }
     return undefined;
   }
@@ -386,7 +392,7 @@ export class Archiver {
         return result;
       } catch (error) {
         this.#report("storage", error as Error);
-        await sleep(this.#options.time, Math.min(backoffMs.first * 2 ** failures, backoffMs.max), stop);
+        await sleep(this.#options.time, backoffMs(failures + 1, backoff), stop);
       }
     }
   }

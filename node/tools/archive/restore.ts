@@ -2,7 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { appendFile, mkdtemp, rm } from "node:fs/promises";
+import { appendFile, mkdtempDisposable } from "node:fs/promises";
 import { join } from "node:path";
 import type { HashKv } from "../../core/mvcc/hash-kv.ts";
 import { writeBump } from "../../core/mvcc/record-import.ts";
@@ -92,17 +92,16 @@ export function trialRestore(
 /** Returns the number of keys at a restore point. Returns undefined if the replay would take long, or if it fails. */
 export async function countKeys({ archive, point, workspace }: RestoreJob): Promise<number | undefined> {
   const { range, base, lastSequence } = point;
-  const directory = await mkdtemp(join(workspace.directory, "count-"));
+  await using scratch = await mkdtempDisposable(join(workspace.directory, "count-"));
   try {
     const last = lastSequence < base.sequence ? base : (await archive.segment(range, lastSequence)).header;
     const isLong = base.snapshotBytes + last.totalBytes - base.totalBytes > countKeysBytesMax;
     if (isLong || lastSequence - base.sequence > countKeysSegmentsMax) return undefined;
-    return (await trialRestore({ archive, point, workspace: { ...workspace, directory } })).totalKeys;
+    return (await trialRestore({ archive, point, workspace: { ...workspace, directory: scratch.path } }))
+      .totalKeys;
   } catch (error) {
     asArchiveError(error);
     return undefined;
-  } finally {
-    await rm(directory, { recursive: true, force: true });
   }
 }
 

@@ -2,6 +2,7 @@
 // archive is still restorable, take base snapshots (bases.ts), and apply retention.
 
 import { must } from "../../lib/assert.ts";
+import { backoffMs } from "../../lib/backoff.ts";
 import type { Logger } from "../../lib/log.ts";
 import { type Packing, packedBy } from "../snapshot/packing.ts";
 import { type Archive, asArchiveError } from "./archive.ts";
@@ -17,7 +18,7 @@ import type { ListScope, RangeState } from "./spans.ts";
 import { sleep, type Time } from "./time.ts";
 
 /** The retry backoff for base snapshots. It is long, because even a failed snapshot is expensive for the member. */
-const baseBackoffMs = { first: 1_000, max: 300_000 };
+const baseBackoff = { firstMs: 1_000, maxMs: 300_000 };
 /** How often an archiver that waits for its turn looks for another archiver's base snapshot. */
 const turnCheckMs = 5_000;
 /** The time that a rolling update of the archivers gets, in segment intervals: 10 minutes by default. */
@@ -251,11 +252,7 @@ async function takeBases(context: Context): Promise<never> {
         failures++;
       }
     } else report("base snapshot", undefined);
-    await sleep(
-      time,
-      Math.min(baseBackoffMs.first * 2 ** failures, baseBackoffMs.max, Math.max(1_000, intervalMs / 4)),
-      stop,
-    );
+    await sleep(time, Math.min(backoffMs(failures + 1, baseBackoff), Math.max(1_000, intervalMs / 4)), stop);
   }
 }
 

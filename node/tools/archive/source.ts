@@ -3,6 +3,7 @@
 
 import { RequestError } from "../../common/etcd-client/member-client.ts";
 import { clockJumpMsMin } from "../../core/replica/time-marks.ts";
+import { backoffMs } from "../../lib/backoff.ts";
 import { hexId } from "../../lib/ids.ts";
 import type { Greeting, TimeMark } from "../../wire/rpc.ts";
 import { hasOtherDirectory } from "../snapshot/descent.ts";
@@ -22,7 +23,7 @@ import { type ClockOffset, clockLeadMs, clockToleranceMs, offsetOf, sleep, type 
 const idleTimeoutMs = { first: 3_000, max: 30_000 };
 /** The backoff level (a failure count) that gives a probe a longer idle timeout, as it is not retried immediately. */
 const probeBackoff = 6;
-const backoffMs = { first: 50, max: 2_000 };
+const backoff = { firstMs: 50, maxMs: 2_000, factor: 1.5 };
 /** How often to try another member when a member has a wrong clock, or no timestamps for the next entries. */
 const memberSkipsMax = 3;
 /** The longest gap between two progress reports that counts as archived time. The rest of a gap is an outage. */
@@ -176,7 +177,7 @@ export class EntrySource {
       const [next = ""] = await this.endpointsFrom(this.#endpointIndex + 1);
       this.#endpointIndex =
         [...endpoints, ...endpoints].indexOf(next, this.#endpointIndex + 1) % endpoints.length;
-      await sleep(time, Math.min(backoffMs.first * 1.5 ** failures, backoffMs.max), stop);
+      await sleep(time, backoffMs(failures + 1, backoff), stop);
     }
   }
 

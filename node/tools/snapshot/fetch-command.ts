@@ -1,7 +1,7 @@
 // The command `snapshot fetch`.
 
 import { createReadStream, existsSync } from "node:fs";
-import { mkdir, mkdtemp, rm } from "node:fs/promises";
+import { mkdir, mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { buffer } from "node:stream/consumers";
@@ -66,23 +66,19 @@ async function fetchUnpacked(context: Context, chosen: ChosenSnapshot, out: stri
   const identities = identitiesOf(context);
   const parent = context.given.value("scratch-dir") || dirname(out);
   await mkdir(parent, { recursive: true });
-  const scratchDir = await mkdtemp(join(parent, "fetch-"));
-  try {
-    const path = join(scratchDir, "snapshot");
-    const result = await download(context, chosen, path);
-    if ("error" in result) return result;
-    const { hasChecksum } = await writePlainCopy({ path, scratchDir, identities }, out).catch(
-      (cause: Error) => {
-        // The temporary file is gone when the message is read.
-        throw new Error(cause.message.replaceAll(path, chosen.artifact.uri), { cause });
-      },
-    );
-    if (!hasChecksum)
-      context.log.warn("the file has no checksum, so etcdutl needs --skip-hash-check", { out });
-    return result;
-  } finally {
-    await rm(scratchDir, { recursive: true, force: true });
-  }
+  await using scratch = await mkdtempDisposable(join(parent, "fetch-"));
+  const scratchDir = scratch.path;
+  const path = join(scratchDir, "snapshot");
+  const result = await download(context, chosen, path);
+  if ("error" in result) return result;
+  const { hasChecksum } = await writePlainCopy({ path, scratchDir, identities }, out).catch(
+    (cause: Error) => {
+      // The temporary file is gone when the message is read.
+      throw new Error(cause.message.replaceAll(path, chosen.artifact.uri), { cause });
+    },
+  );
+  if (!hasChecksum) context.log.warn("the file has no checksum, so etcdutl needs --skip-hash-check", { out });
+  return result;
 }
 
 /** The result describes the stored file, and has an error if that is damaged. */

@@ -1,7 +1,7 @@
 // Reads the files without a manifest that are older than the history which --latest has chosen. They are usually earlier
 // snapshots of the same cluster, as from etcdctl, or no snapshots at all. But they may be all that is left of the real backups.
 
-import { mkdir, mkdtemp, rm } from "node:fs/promises";
+import { mkdir, mkdtempDisposable } from "node:fs/promises";
 import { join } from "node:path";
 import { contentsOfBolt, summaryOf } from "../../datadir/store-summary.ts";
 import type { Logger } from "../../lib/log.ts";
@@ -96,19 +96,16 @@ async function inspect(
   const [parent, identities] = [options.scratchDir(), options.identities()];
   options.log.info("checking the history of an older file without a manifest", { file: name });
   await mkdir(parent, { recursive: true });
-  const scratchDir = await mkdtemp(join(parent, "inspect-"));
-  try {
-    const path = join(scratchDir, "snapshot");
-    const digest = await fetchTo(options.dir.extendedBy(name), path);
-    const content = await withSnapshot({ path, scratchDir, identities }, contentOf).catch((error: Error) => {
-      if (isFaultOfFile(error)) return undefined;
-      throw new Error(error.message.replaceAll(path, "the file"));
-    });
-    const takenAt = new Date(modifiedMs).toISOString();
-    return content && { ...content, ...digest, takenAt, release: buildVersion, verified: false };
-  } finally {
-    await rm(scratchDir, { recursive: true, force: true });
-  }
+  await using scratch = await mkdtempDisposable(join(parent, "inspect-"));
+  const scratchDir = scratch.path;
+  const path = join(scratchDir, "snapshot");
+  const digest = await fetchTo(options.dir.extendedBy(name), path);
+  const content = await withSnapshot({ path, scratchDir, identities }, contentOf).catch((error: Error) => {
+    if (isFaultOfFile(error)) return undefined;
+    throw new Error(error.message.replaceAll(path, "the file"));
+  });
+  const takenAt = new Date(modifiedMs).toISOString();
+  return content && { ...content, ...digest, takenAt, release: buildVersion, verified: false };
 }
 
 function contentOf({ file }: OpenedSnapshot) {

@@ -1,7 +1,7 @@
 // Verifies that a stored snapshot can be restored: it downloads the file, checks its SHA-256, restores it into a store,
 // and compares that store's revision and KV hash with the expected values.
 
-import { mkdir, mkdtemp, open, rm } from "node:fs/promises";
+import { mkdir, mkdtempDisposable, open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import type { KvHash, Login } from "../../common/etcd-client/member-client.ts";
@@ -86,12 +86,8 @@ export interface VerifyOptions {
 /** Verifies the snapshot. Rejects with an Error if it cannot be checked, such as when the storage is unreachable. */
 export async function verify(options: VerifyOptions): Promise<Verdict> {
   await mkdir(options.scratchDir, { recursive: true });
-  const work = await mkdtemp(join(options.scratchDir, "verify-"));
-  try {
-    return await verifyIn(work, options);
-  } finally {
-    await rm(work, { recursive: true, force: true });
-  }
+  await using work = await mkdtempDisposable(join(options.scratchDir, "verify-"));
+  return await verifyIn(work.path, options);
 }
 
 async function verifyIn(work: string, options: VerifyOptions): Promise<Verdict> {

@@ -2,6 +2,7 @@
 
 import { type DecodedEntry, isV2Write, readEntry } from "../../../core/apply/entry.ts";
 import { must } from "../../../lib/assert.ts";
+import { backoffMs } from "../../../lib/backoff.ts";
 import { FatalError } from "../../../lib/fatal.ts";
 import { hexId } from "../../../lib/ids.ts";
 import type { Logger } from "../../../lib/log.ts";
@@ -22,7 +23,7 @@ const batchBytesMax = 1 << 20;
 /** etcd does not report its minimum lease TTL. This is the default, and a restored member raises shorter TTLs itself. */
 const minLeaseTtlSeconds = 2;
 /** The pause after a snapshot that was not used to its end. Even that costs the member a read of its whole store. */
-const snapshotPauseMs = { first: 2_000, max: 300_000 };
+const snapshotPause = { firstMs: 2_000, maxMs: 300_000 };
 /** The time that one archiver gets for a base snapshot before the next one starts its own. */
 const baseTurn = { minMs: 15_000, bytesPerMs: 10_000 };
 
@@ -171,7 +172,7 @@ export class WalSource implements LocalMember {
     const member = this.#member;
     const { time } = member.options;
     const count = this.#unusedSnapshotCount;
-    const pauseMs = count === 0 ? 0 : Math.min(snapshotPauseMs.first * 2 ** (count - 1), snapshotPauseMs.max);
+    const pauseMs = count === 0 ? 0 : backoffMs(count, snapshotPause);
     await sleep(time, Math.max(0, this.#lastSnapshotMs + pauseMs - time.nowMs()), stop);
     const { client, marks, status } = member;
     const { restartCount } = member.wal;
