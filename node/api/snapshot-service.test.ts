@@ -110,7 +110,7 @@ test("aborts a snapshot whose client reads nothing for 60 s", async () => {
   assert.equal(clock.timers.size, 0);
 });
 
-test("aborts a slow snapshot client (one chunk every 10 s) only if another snapshot is waiting", async () => {
+test("aborts a slow snapshot client (one chunk every 10 s) only if another snapshot is waiting [long]", async () => {
   const { service, clock } = setUp({ pieces: [new Uint8Array(1000 * chunkBytes)] });
   let nowMs = 0;
   clock.nowMs = () => nowMs;

@@ -348,7 +348,7 @@ test("every method of the .proto files is served and has a row in the permission
   assert.deepEqual([...table.keys()].sort(), paths);
 });
 
-test("every gRPC method accepts exactly the clients that have permission to call it", async (t) => {
+test("every gRPC method accepts exactly the clients that have permission to call it [long]", async (t) => {
   let callCount = 0;
   for (const method of methods) {
     const { path } = method;

@@ -54,5 +54,6 @@ export function batchesOf(root: string, { length, parts }: Selection): Batch[] {
   const longFiles = split(files.filter(isLongFile), longBatchFilesMax, []);
   if (length === "any") return [...longFiles, ...split(others, batchFilesMax, [])];
   const withLongTests = others.filter((file) => textOf(file).includes(longSuffix));
-  return [...longFiles, ...split(withLongTests, longBatchFilesMax, [`--test-name-pattern=${suffixPattern}`])];
+  // These start first, each in its own process, because the simulators are among them and take longest.
+  return [...split(withLongTests, 1, [`--test-name-pattern=${suffixPattern}`]), ...longFiles];
 }

@@ -118,7 +118,7 @@ async function freezeBudget(t: TestContext): Promise<void> {
   t.mock.method(performance, "now", () => nowMs);
 }
 
-test("WebSocket: pings do not use up the memory budget", async (t) => {
+test("WebSocket: pings do not use up the memory budget [long]", async (t) => {
   await freezeBudget(t);
   const sockets: WebSocket[] = [];
   for (let i = 0; i < 40; i++) assert.equal(await sendUnfinished(sockets), undefined);

@@ -62,7 +62,7 @@ test("a CA file with two cross-signed CAs does not hang the server", async (t) =
 });
 
 // This test must run last, because it uses up the process's leak budget.
-test("rejected clients can make a member leak only a bounded amount of memory", async (t) => {
+test("rejected clients can make a member leak only a bounded amount of memory [long]", async (t) => {
   const leaking = t.mock.method(TLSSocket.prototype, "getPeerX509Certificate");
   const harness = await createHarness(t);
   const port = await serve(t, harness);

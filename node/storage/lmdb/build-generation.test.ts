@@ -37,7 +37,7 @@ async function finish(memberPath: string): Promise<void> {
 }
 
 for (const before of [undefined, "before"])
-  test(`a crash at any step leaves ${before === undefined ? "no store" : "the previous store"} or the complete new store`, async () => {
+  test(`a crash at any step leaves ${before === undefined ? "no store" : "the previous store"} or the complete new store [long]`, async () => {
     const seen = new Set<string | undefined>();
     // Unless the full suite runs, each of the two tests covers every other step.
     const [first, stride] = isFull ? [0, 1] : [before === undefined ? 0 : 1, 2];

@@ -83,7 +83,7 @@ async function allPages(engine: LmdbEngine): Promise<Uint8Array> {
   return concatBytes(pieces);
 }
 
-test("the received store is writable and equals the sender's store at the end of the copy, despite concurrent writes", async (t) => {
+test("the received store is writable and equals the sender's store at the end of the copy, despite concurrent writes [long]", async (t) => {
   for (const [seed, count] of [1, 800, 800].entries()) {
     const random = new SeededRandom(seed);
     const [source, target] = [startStore(t), startStore(t)];

@@ -126,7 +126,7 @@ const faults: readonly (readonly [string, (segment: Path, location: string) => v
 ];
 
 for (const [index, [name, damage, message]] of faults.entries()) {
-  test(`verify and restore fail on ${name}, name the file and write nothing`, async (t) => {
+  test(`verify and restore fail on ${name}, name the file and write nothing [long]`, async (t) => {
     const { dir, location } = copy(t);
     damage((sequence) => join(location, names.segment(1, sequence)), location);
     const restores = [
@@ -185,7 +185,7 @@ test("archive delete rejects deleting the only restorable timeline", async (t) =
   assert.equal((await archive("verify", location)).exitCode, 0);
 });
 
-test("points in time before a missing segment can still be restored", async (t) => {
+test("points in time before a missing segment can still be restored [long]", async (t) => {
   for (const sequence of [3, 5]) {
     const { location } = copy(t);
     rmSync(join(location, names.segment(1, sequence)));

@@ -27,7 +27,7 @@ function shorten(path: string) {
   return dropped;
 }
 
-test("a time is rejected, and never restored without its writes, if two versions of the segments meet there", async (t) => {
+test("a time is rejected, and never restored without its writes, if two versions of the segments meet there [long]", async (t) => {
   let rejectedCount = 0;
   for (let seed = 0; seed < 8; seed++) {
     const dir = scratchDir(t);

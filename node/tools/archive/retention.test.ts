@@ -20,7 +20,7 @@ async function pruneWith(archive: Archive, windowMs: number): Promise<number> {
   return prune(archive, overview, { current, windowMs, stop: new AbortController().signal });
 }
 
-test("pruning deletes old archive files, and every point in time in the recovery window stays restorable", async (t) => {
+test("pruning deletes old archive files, and every point in time in the recovery window stays restorable [long]", async (t) => {
   let deletedCount = 0;
   for (let seed = 0; seed < (isFull ? 12 : 3); seed++) {
     const dir = scratchDir(t);

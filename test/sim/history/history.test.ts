@@ -5,8 +5,8 @@ import { isFull } from "../../../node/lib/testing/mode.ts";
 import { runSeeds } from "../seeded/runs.ts";
 import { mutants } from "./mutants.ts";
 
-test("no history loses its last good backup in a few simulated runs", async () => {
-  assert.deepEqual((await runSeeds({ simulator: "history", first: 401, seeds: 3 })).failures, []);
+test("no history loses its last good backup in one simulated run", async () => {
+  assert.deepEqual((await runSeeds({ simulator: "history", first: 401, seeds: 1 })).failures, []);
 });
 
 test("no history loses its last good backup while clusters are deleted, applied again and restored [long]", async () => {

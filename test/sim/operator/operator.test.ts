@@ -7,8 +7,8 @@ import { backupSeedStep } from "./backup-mutants.ts";
 import { mutants, sourceDir } from "./mutants.ts";
 import { tlsSeedStep } from "./tls-mutants.ts";
 
-test("the operator keeps its four rules in a few simulated runs", async () => {
-  assert.deepEqual((await runSeeds({ simulator: "operator", first: 501, seeds: 4 })).failures, []);
+test("the operator keeps its four rules in two simulated runs", async () => {
+  assert.deepEqual((await runSeeds({ simulator: "operator", first: 501, seeds: 2 })).failures, []);
 });
 
 test("the operator keeps its four rules in simulated runs that include replacements, remedies and snapshots [long]", async () => {

@@ -169,7 +169,7 @@ function batchBytes(engine: MemoryEngine): number {
   return bytes;
 }
 
-test("the stored batches of postponed index changes stay bounded in size for any key order, even with frequent crashes", () => {
+test("the stored batches of postponed index changes stay bounded in size for any key order, even with frequent crashes [long]", () => {
   const small = { changesMin: 3, filterMissesMin: 3, roundBytes: 20_000 };
   for (const [name, keyOf] of Object.entries(orders)) {
     for (const flushesPerCrash of [Number.POSITIVE_INFINITY, 7]) {

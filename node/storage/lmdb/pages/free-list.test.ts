@@ -42,7 +42,7 @@ function hasFreeList(path: string): boolean {
   }
 }
 
-test("a data file truncated at any page is either rejected as damaged, or opens and accepts writes", async () => {
+test("a data file truncated at any page is either rejected as damaged, or opens and accepts writes [long]", async () => {
   const intact = newMemberPath();
   const copy = `${newMemberPath()}/member`;
   await fill(intact);
