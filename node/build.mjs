@@ -9,7 +9,7 @@
 // `npm ci` runs this file with any Node, and an older one does not export globSync.
 import fs, { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { SourceMap } from "node:module";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
@@ -17,6 +17,8 @@ const dist = join(process.argv.find((word) => word.startsWith("--into="))?.slice
 
 /** Packages with native binaries, which they load from their own directory. */
 const external = [/^@koromix\//, /^@node-rs\//];
+/** In CommonJS, `run` loads these as ES modules, from the files beside it. */
+const loadedByRun = /\/(main\.ts|required-node\.mjs)$/;
 /** Bundles lmdb's JavaScript without the two packages that have install scripts. */
 const lmdbPlugin = {
   name: "lmdb",
@@ -72,8 +74,7 @@ async function build() {
   /** Bundles the entry points and returns the chunks. Separately bundled entries share no chunks. */
   async function bundle(input, dir, format = "es") {
     const isCommonJs = format === "cjs";
-    // `run` loads the member as an ES module, from the bundle beside it.
-    const kept = input === "node/index.ts" ? [/main\.ts$/, /required-node\.mjs$/] : external;
+    const kept = input === "node/index.ts" ? [loadedByRun] : external;
     const bundled = await rolldown({
       cwd: root,
       input,
@@ -83,7 +84,7 @@ async function build() {
     });
     const { output } = await bundled.generate({
       format,
-      paths: (id) => (id.endsWith("main.ts") ? "./main.js" : id),
+      paths: (id) => (loadedByRun.test(id) ? `./${basename(id).replace(/\.ts$/, ".js")}` : id),
       entryFileNames: isCommonJs ? "[name].cjs" : "[name].js",
       chunkFileNames: "[name]-[hash].js",
       comments: { legal: true, annotation: false, jsdoc: false },
