@@ -1,5 +1,5 @@
 // Parses the file of `--prefix-quota-file`: a YAML list such as `- {prefix: /a/, bytes: 10MiB, keys: 1000}`.
-// Mistakes that release 0.3.0 accepted are warnings, because an upgrade must not keep a member from starting.
+// Mistakes that every release has accepted are warnings, because an upgrade must not keep a member from starting.
 
 import type { PrefixQuota } from "../lib/prefix-quota.ts";
 import { keyOfText, keyText } from "../lib/text/key-text.ts";

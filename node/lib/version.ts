@@ -7,7 +7,7 @@ export const compatibleVersions = { "3.6.0": "3.6.18", "3.7.0": "3.7.5" } as con
 /** The cluster version, which also determines the layout of the members' stores. */
 export type DataVersion = keyof typeof compatibleVersions;
 
-/** The version of a new cluster. etcd 3.6 and etcdlike 0.1.0 can read its data. */
+/** The version of a new cluster. etcd 3.6 can read its data. */
 export const defaultDataVersion: DataVersion = "3.6.0";
 
 /** The highest supported cluster version. A store with a higher version is rejected. */

@@ -54,11 +54,6 @@ export function fail(text: string): never {
   throw new UsageError(text);
 }
 
-/** Declares flags that take a value, from space-separated names, for a command's `ignores`. */
-export function ignoredFlags(names: string): Flags {
-  return Object.fromEntries(names.split(" ").map((name) => [name, { value: "VALUE", help: "" }]));
-}
-
 /** Parses a number as etcdutl does, accepting Go's base prefixes such as 0x. Returns 0 for an absent flag. */
 export function uintOf(given: Arguments, name: string): number {
   const text = given.text(name) ?? "0";

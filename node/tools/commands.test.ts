@@ -10,7 +10,6 @@ import { silentLogger } from "../lib/log.ts";
 import { scratchDir } from "../lib/testing/scratch.ts";
 import { buildVersion } from "../lib/version.ts";
 import { program, runTool } from "./commands.ts";
-import { releasedFlags } from "./testing/released-flags.ts";
 import { runInProcess } from "./testing/run.ts";
 
 test("version prints the etcd, API and etcdlike versions", async () => {
@@ -117,25 +116,19 @@ test("a command's flags may precede the command name, and values of server flags
     assert.equal(await runTool(line.split(" "), terminal), undefined, line);
 });
 
-test("a flag that has no effect on a command but was accepted by an earlier release causes only a warning", async (t) => {
+test("a flag of another command is rejected before the command does anything", async (t) => {
   const path = join(scratchDir(t), "a.db");
   writeFileSync(path, "");
   const { exitCode, stderr } = await runInProcess(["snapshot", "delete", path, "--bump-revision", "5"]);
-  assert.deepEqual([exitCode, stderr], [0, 'Warning: --bump-revision has no effect on "snapshot delete"\n']);
-  assert.equal(existsSync(path), false);
+  assert.equal(exitCode, 2);
+  assert.match(stderr, /unknown flag: --bump-revision/);
+  assert.equal(existsSync(path), true);
 });
 
-test("each command accepts every flag that it accepted in release 0.2.0", async () => {
-  for (const [names, flags] of releasedFlags) {
-    for (const name of names) {
-      const found = await findCommand(program, name.split(" "));
-      assert.deepEqual(
-        flags.split(" ").filter((flag) => found?.flags[flag] === undefined),
-        [],
-        name,
-      );
-    }
-  }
+test("a flag of etcdutl that has no effect causes only a warning", async (t) => {
+  const path = join(scratchDir(t), "missing.db");
+  const { stderr } = await runInProcess(["snapshot", "restore", path, "--initial-memory-map-size=1"]);
+  assert.match(stderr, /^Warning: --initial-memory-map-size has no effect on "snapshot restore"\n/);
 });
 
 test("every command that connects to a cluster reads the same flags and variables", async (t) => {

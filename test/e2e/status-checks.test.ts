@@ -4,11 +4,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { runInProcess } from "../../node/tools/testing/run.ts";
-import type { Message } from "../conformance/messages.ts";
 import { etcdctlLines } from "../tools/etcdctl.ts";
 import { type MemberOptions, startMember } from "../tools/member.ts";
 import { freePort } from "../tools/ports.ts";
-import { releasedProgram } from "../tools/released.ts";
 import { api, startConsole } from "./console/support.ts";
 import { TestCluster } from "./support/clusters.ts";
 import { clientOf, revisionOf, succeed } from "./support/kv.ts";
@@ -125,20 +123,6 @@ test("the quota of etcd 3.4 is checked for a client with a name, although authen
   const { exitCode, stdout } = await status(member, "--user=healthcheck:unused");
   assert.match(stdout, / 0% of 2\.1 GB /);
   assert.equal(exitCode, 0);
-});
-
-test("etcdlike 0.5.0, which lists alarms without a Raft entry, is shown to commit another one", async (t) => {
-  const member = await startMember(t, { kind: "etcdlike", program: await releasedProgram("5515977b") });
-  const client = clientOf(t, member);
-  const position = async () => {
-    const { raftIndex, header } = await succeed(client, "Status", {});
-    return { index: Number(raftIndex), revision: (header as Message)["revision"] };
-  };
-  const before = await position();
-  assert.equal((await status(member)).exitCode, 0);
-  const after = await position();
-  assert.ok(after.index > before.index);
-  assert.equal(after.revision, before.revision);
 });
 
 test("the console reuses a test entry for several polls", async (t) => {

@@ -106,7 +106,7 @@ export class AuthService {
   async userAdd(request: AuthUserAddRequest, call: Call): Promise<AuthUserAddResponse> {
     checkName(request);
     const hasPassword = request.options?.noPassword !== true;
-    // A noPassword user's password is not proposed: it is a secret, and release 0.1.0 crashes on such an entry.
+    // A noPassword user's password is not proposed, because it is a secret.
     const hashed = hasPassword
       ? await this.#hashPassword(request, { authUserAdd: request }, call)
       : { password: "", hashedPassword: "" };

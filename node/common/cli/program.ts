@@ -17,7 +17,7 @@ export interface Declaration {
   /** The arguments are a user's data, so "-h" beside them may be a key or a value. */
   readonly takesData?: true;
   readonly flags: Flags;
-  /** Flags that earlier releases accepted, and that have no effect on this command. They cause a warning. */
+  /** Flags that etcdutl accepts, and that have no effect on this command. They cause a warning. */
   readonly ignores?: Flags;
 }
 

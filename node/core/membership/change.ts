@@ -10,7 +10,7 @@ import { decodeMember, encodeMember, type Member } from "./member.ts";
 import type { Members } from "./members.ts";
 
 export type MembershipChange =
-  /** `learnersMax` is the proposer's `--max-learners`. Entries from etcd and from etcdlike 0.1.0 do not carry it. */
+  /** `learnersMax` is the proposer's `--max-learners`. Entries from etcd, and old ones in a WAL, do not carry it. */
   | { readonly kind: "add"; readonly member: Member; readonly learnersMax?: number }
   | { readonly kind: "promote"; readonly id: NodeId }
   | { readonly kind: "remove"; readonly id: NodeId }

@@ -27,7 +27,7 @@ export class SimpleTokenProvider implements Tokens {
   }
 
   read(token: string, authRevision: number): Requester | undefined {
-    const username = this.#tokens.use(token) ?? this.#tokens.use(fromRelease010(token));
+    const username = this.#tokens.use(token);
     return username === undefined ? undefined : { username, authRevision };
   }
 
@@ -38,9 +38,4 @@ export class SimpleTokenProvider implements Tokens {
     }
     return this.#last.index;
   }
-}
-
-/** Converts a token of release 0.1.0, which ends with the index of the Authenticate entry itself, to the current format. */
-function fromRelease010(token: string): string {
-  return token.replace(/(?<=\.)\d{1,15}$/, (index) => String(Number(index) - 1));
 }

@@ -1,4 +1,4 @@
-// The native snapshot transfer between two etcdlike members. etcd and etcdlike 0.1.0 return 404 for its path, and get a
+// The native snapshot transfer between two etcdlike members. etcd returns 404 for its path, and gets a
 // bbolt file on /raft/snapshot instead.
 //
 // A GET request returns the largest piece that the receiver accepts, in bytes. The sender then posts numbered pieces, one

@@ -71,7 +71,7 @@ export class PeerCalls {
 
   /**
    * Requests a peer's KV hash. With `isLongRunning`, the timeout is long enough to hash a very large store. `first`
-   * requests only the part from that revision on; etcd and etcdlike 0.2.0 ignore it.
+   * requests only the part from that revision on; etcd ignores it.
    */
   async hashKv(
     url: URL,
@@ -136,7 +136,7 @@ export class PeerCalls {
     return (await batch.results)?.[position] ?? this.#renewOne(url, id);
   }
 
-  /** Returns undefined if the leader is etcd, or a release before 0.5.0. */
+  /** Returns undefined if the leader is etcd. */
   async #renewAll(url: URL, ids: readonly LeaseId[]): Promise<readonly RenewResult[] | undefined> {
     const reply = await this.#callLease(url, batchPath, new Uint8Array(BigInt64Array.from(ids).buffer));
     return typeof reply === "string" ? undefined : (jsonOf(url, reply)["results"] as RenewResult[]);

@@ -167,7 +167,7 @@ function generations(): StoreDir {
 }
 
 function announce({ dir, index, hasPostponed }: Extract<StoreRequest, { kind: "announce" }>): string {
-  // The pages may come from a member of an earlier version.
+  // The pages come from another member, so check their free list as at a start.
   prepareFreeList(nodeDisk, `${dir}/${dataFileName}`);
   // Create the lock file here, so that the main thread does not have to write it when it opens the store.
   createLockFile(`${dir}/${lockFileName}`);

@@ -304,7 +304,7 @@ export class Archiver {
     const isShared = this.#options.local !== undefined || option.fork?.isForced === true;
     const ownId = isShared ? undefined : this.#session?.record.id;
     const ranges = lastRangesOf(this.#overview.ranges).filter(({ record }) => record.id !== ownId);
-    const clocks = { memberMs: greeting?.nowMs ?? 0, monotonicMs: this.#options.time.nowMs() };
+    const clocks = { memberMs: greeting.nowMs, monotonicMs: this.#options.time.nowMs() };
     return this.#watched.others.observe(ranges, clocks);
   }
 

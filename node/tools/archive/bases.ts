@@ -77,8 +77,9 @@ export async function takeBase(options: BaseOptions): Promise<BaseRecord> {
       throw new Error(`${name} exists`);
     const { sha256, sizeBytes } = digest.result();
     const { period, coveredMs } = await reached;
-    const ids = member.greeting?.members;
-    const known = range.members.filter((one) => ids?.includes(one.split(":")[0] as string) ?? true);
+    const known = range.members.filter((one) =>
+      member.greeting.members.includes(one.split(":")[0] as string),
+    );
     const base: BaseRecord = {
       rangeId: range.id,
       ...named,

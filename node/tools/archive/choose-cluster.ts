@@ -87,7 +87,7 @@ export async function survey(
         if (isBest(option) || (overview.ranges.length === 0 && adopted === undefined))
           return { options: [option], failures: [] };
         options.push(option);
-        const unseen = (member.greeting?.members.length ?? 3) - seen.length - 1;
+        const unseen = member.greeting.members.length - seen.length - 1;
         rounds =
           endpoints.length === 1 && unseen > 0 && source.local === undefined
             ? requestsPerMember * Math.min(7, unseen + seen.length + 1)
@@ -118,7 +118,7 @@ async function candidateOf(
 ): Promise<Candidate> {
   const lastRanges = newestFirst(ranges);
   const sameIds = lastRanges.filter(({ record }) => mismatchOf(member, record) === undefined);
-  const sourceRange = ranges.find(({ record }) => record.id === member.greeting?.origin?.restoredFrom?.range);
+  const sourceRange = ranges.find(({ record }) => record.id === member.greeting.origin?.restoredFrom?.range);
   let afterGap: Candidate | undefined;
   for (const range of sameIds) {
     const isNewest = range === lastRanges[0];
@@ -221,7 +221,7 @@ async function restoreOf(
   { local }: EntrySource,
   stop: AbortSignal,
 ): Promise<{ readonly restoredFrom?: Backup | undefined; readonly restoreId?: string }> {
-  const restoredFrom = greeting?.origin?.restoredFrom;
+  const restoredFrom = greeting.origin?.restoredFrom;
   if (restoredFrom !== undefined || local === undefined || ranges.length === 0) return { restoredFrom };
   const stored = await local.storedOrigin(stop);
   // Every later snapshot of the restored cluster has the record too, so it is true only of the first timeline with it.

@@ -71,6 +71,6 @@ function entriesErrorOf(error: RequestError, endpoint: string): Error {
     return new MismatchError("history", endpoint, details);
   if (status !== "UNIMPLEMENTED") return error;
   return new Error(
-    `${message}: the member is not etcdlike 0.2.0 or newer. To archive etcd, run the archiver on its host with --etcd-data-dir`,
+    `${message}: the member is not etcdlike. To archive etcd, run the archiver on its host with --etcd-data-dir`,
   );
 }

@@ -53,7 +53,7 @@ export class OtherWriters {
   }
 }
 
-/** Returns the longest time between the writes of the range's archiver, unless that has stopped cleanly or is older than 0.6.0. */
+/** Returns the longest time between the writes of the range's archiver, or undefined if the head records none, as after a clean stop. */
 export function writeIntervalMsOf({ head }: RangeState): number | undefined {
   return head instanceof Error ? undefined : (head?.intervalMs ?? undefined);
 }

@@ -101,7 +101,6 @@ export const bootstrap = withArchive({
       help: "count --bump-revision from the highest revision of any timeline",
     },
   },
-  ignores: { ...shared.restoreFlags, ...shared.ignoredByRestore, ...workspaceFlags },
   run: withJsonResult(runBootstrap),
 });
 
@@ -146,7 +145,7 @@ async function runRestore(context: ArchiveContext): Promise<CommandResult> {
   return withWorkspace(context, restoreIn, nearestDirectory(dirname(resolve(output))));
 }
 
-/** Earlier releases ignore --mark-compacted beside --out, so it is not rejected without a bump. */
+/** Unlike for a data directory, --mark-compacted is accepted without a bump, and then has no effect. */
 function snapshotBumpOf(given: Arguments): number {
   const bumpRevision = uintOf(given, "bump-revision");
   if (bumpRevision > 0 && !given.isSet("mark-compacted")) fail("--bump-revision needs --mark-compacted");

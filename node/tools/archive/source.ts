@@ -36,9 +36,10 @@ export interface MemberInfo extends LogPosition {
   readonly memberId: string;
   readonly revision: number;
   readonly wal: WalOwner | undefined;
-  /** The data directory's ID, and the details in the member's first response. Release 0.2.0 sends neither. */
+  /** The data directory's ID, if the member knows it. */
   readonly directory: string | undefined;
-  readonly greeting: Greeting | undefined;
+  /** The details in the member's first response. */
+  readonly greeting: Greeting;
 }
 
 /** The last archived position, and the cluster that it belongs to. */
@@ -205,16 +206,10 @@ export class EntrySource {
     const wallClock = () => offsetOf(time, time.wallMs());
     let stream: { readonly clock: ClockOffset; readonly leadMs: number; readonly skewMs: number } | undefined;
     let confirmedMs: number | undefined;
-    for await (const { member, clock: reported, response, part } of this.#verified(
-      client,
-      progress,
-      failures,
-      stop,
-    )) {
-      const { oldestMark, members = [] } = member.greeting ?? {};
+    for await (const { member, clock, response, part } of this.#verified(client, progress, failures, stop)) {
+      const { oldestMark, members } = member.greeting;
       let isAfterJump = false;
       if (stream === undefined) {
-        const clock = reported ?? this.#clock ?? wallClock();
         const storageClock = this.#options.storageClock() ?? wallClock();
         // The times of a local member are from this host's clock, so only the storage's can confirm them.
         const references = local === undefined ? [wallClock(), storageClock] : [storageClock];
@@ -254,17 +249,16 @@ export class EntrySource {
         progress.coveredMs += Math.min(time.nowMs() - (confirmedMs ?? time.nowMs()), progressGapMsMax);
         confirmedMs = time.nowMs();
       }
-      // Drop future time marks: a member of release 0.2.0 keeps the marks that it recorded while its clock was wrong.
-      const marks = part.marks.filter((mark) => mark.timeMs <= this.nowMs + clockToleranceMs);
-      isAfterJump ||= marks.length < part.marks.length;
-      for (const timeMs of [...marks.map((mark) => mark.timeMs), ...(completeMs > 0 ? [completeMs] : [])]) {
+      for (const timeMs of [
+        ...part.marks.map((mark) => mark.timeMs),
+        ...(completeMs > 0 ? [completeMs] : []),
+      ]) {
         isAfterJump ||= timeMs < progress.lastMs - 2 * clockToleranceMs;
         progress.lastMs = timeMs;
       }
       Object.assign(progress, { lastIndex: part.lastIndex, anchor: part.anchor });
       yield {
         ...part,
-        marks,
         completeMs,
         coveredMs: Math.floor(progress.coveredMs),
         keyCount: totals?.keyCount ?? null,
@@ -283,15 +277,14 @@ export class EntrySource {
     const { time } = this.#options;
     const sentMs = time.nowMs();
     let position: LogPosition = { lastIndex: from.lastIndex, anchor: from.anchor };
-    let first: { readonly member: MemberInfo; readonly clock: ClockOffset | undefined } | undefined;
+    let first: { readonly member: MemberInfo; readonly clock: ClockOffset } | undefined;
     const startIndex = from.anchor?.index ?? from.lastIndex + 1;
     for await (const response of this.#responses(client, { startIndex, failures }, stop)) {
       if (first === undefined) {
         const member = { ...identityOf(response), ...position, endpoint };
         const difference = mismatchOf(member, from);
         if (difference !== undefined) throw new MismatchError("history", endpoint, difference);
-        const timeMs = response.greeting?.nowMs ?? response.completeMs;
-        first = { member, clock: timeMs > 0 ? offsetOf(time, timeMs, sentMs) : undefined };
+        first = { member, clock: offsetOf(time, member.greeting.nowMs, sentMs) };
       }
       const { common, forced } = splitAtForcedEntries(response, position);
       const part = newEntriesOf(common, position, endpoint);
@@ -341,10 +334,7 @@ export function isRejectedLogin(error: unknown): boolean {
 
 /** Returns the member IDs and the data directory ID that a member reports, in the form of `RangeRecord.members`. */
 export function membersOf({ memberId, directory, greeting }: MemberInfo): readonly string[] {
-  return [
-    ...(greeting?.members ?? [memberId]),
-    ...(directory === undefined ? [] : [`${memberId}:${directory}`]),
-  ];
+  return [...greeting.members, ...(directory === undefined ? [] : [`${memberId}:${directory}`])];
 }
 
 /** Returns why a member does not belong to the archived cluster (another cluster ID or data directory), or undefined. */
@@ -360,11 +350,12 @@ export function mismatchOf(
 }
 
 function identityOf({ header, greeting, wal }: EntriesUpdate) {
+  if (greeting === undefined) throw new Error("the member is too old: upgrade it to etcdlike 0.6.0 or newer");
   const { clusterId = 0n, memberId = 0n, revision = 0 } = header ?? {};
   return {
     clusterId: hexId(clusterId),
     memberId: hexId(memberId),
-    directory: greeting?.origin?.directory,
+    directory: greeting.origin?.directory,
     revision,
     wal,
     greeting,

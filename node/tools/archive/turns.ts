@@ -66,7 +66,7 @@ export class Turn {
 
 /** A member that was started with --force-new-cluster lists no peers, although they may still be archived. */
 function hasPeers({ member, range }: Candidate): boolean {
-  const listed = member.greeting?.members ?? [];
+  const listed = member.greeting.members;
   return listed.length > 1 || (range !== undefined && archivedPeersOf(member, range).length > 0);
 }
 
@@ -75,5 +75,5 @@ function handicapOf({ range, member, blocker }: Candidate, hasOddClock: boolean)
   if (blocker !== undefined) return "gap";
   if (range.lastSequence === 0) return undefined;
   if (hasOddClock) return "clock";
-  return (member.greeting?.oldestMark?.index ?? 0) > (range.tail?.lastIndex ?? 0) ? "times" : undefined;
+  return (member.greeting.oldestMark?.index ?? 0) > (range.tail?.lastIndex ?? 0) ? "times" : undefined;
 }

@@ -13,7 +13,6 @@ import { bootstrapMember } from "../snapshot/first-member.ts";
 import { firstMemberFlags, firstMemberOf } from "../snapshot/flags.ts";
 import { inheritanceOfDataDir } from "../snapshot/provenance.ts";
 import { type Result, ResultError, resultFlag, withJsonResult } from "../snapshot/result.ts";
-import { legacyFlags } from "../snapshot/stored-commands.ts";
 import { defaultListPaths, type FindingList, ListFile, listOnStandardError } from "./report/list.ts";
 import { Report } from "./report/report.ts";
 import { type Summary, summaryText } from "./report/summary.ts";
@@ -63,7 +62,6 @@ of losses to a file. Otherwise the result is one line of JSON, and the list goes
     },
     ...resultFlag,
   },
-  ignores: legacyFlags,
   run,
 };
 

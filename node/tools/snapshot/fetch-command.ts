@@ -21,7 +21,7 @@ import {
   selectSnapshot,
   warningOfReplacedFile,
 } from "./selection.ts";
-import { legacyFlags, locationHelp } from "./stored-commands.ts";
+import { locationHelp } from "./stored-commands.ts";
 import { digestFault, fetchTo } from "./verify.ts";
 
 export const fetchCommand: Command = {
@@ -44,7 +44,6 @@ export const fetchCommand: Command = {
     ...resultFlag,
     ...storageFlags,
   },
-  ignores: legacyFlags,
   run: withJsonResult(async (context) => {
     const { given } = context;
     const chosen = await selectSnapshot(context, () => given.value("scratch-dir") || tmpdir());

@@ -6,7 +6,7 @@ import { parseInitialCluster } from "../../config/member-config.ts";
 import { parseUrls } from "../../config/values.ts";
 import { checkRecipients, parseIdentities } from "../../lib/age.ts";
 import { readTextFile } from "../../lib/text/text-file.ts";
-import { type Context, fail, formatFlag, ignoredFlags, uintOf } from "../command.ts";
+import { type Context, fail, formatFlag, uintOf } from "../command.ts";
 import type { RestoreOptions } from "../datadir/snapshot-restore.ts";
 import type { FirstMemberOptions } from "./first-member.ts";
 import { compressions, type Packing } from "./packing.ts";
@@ -84,7 +84,10 @@ export const restoreFlags: Flags = {
 };
 
 /** etcdutl accepts these flags for a restore. etcdlike has no bbolt memory map for --initial-memory-map-size. */
-export const ignoredByRestore: Flags = { ...formatFlag, ...ignoredFlags("initial-memory-map-size") };
+export const ignoredByRestore: Flags = {
+  ...formatFlag,
+  "initial-memory-map-size": { value: "BYTES", help: "" },
+};
 
 /** Parses the restore flags. Throws `ErrorClass` if only one of --bump-revision and --mark-compacted is set. */
 export function restoreOptionsOf(

@@ -1,31 +1,14 @@
 // The commands `snapshot list|bootstrap|delete`, and helpers that they share with the other snapshot commands.
 
 import { dirname, join } from "node:path";
-import type { Flags } from "../../common/cli/flags.ts";
-import {
-  type Command,
-  type Context,
-  fail,
-  formatFlag,
-  ignoredFlags,
-  printed,
-  wantsJson,
-} from "../command.ts";
+import { type Command, type Context, fail, formatFlag, printed, wantsJson } from "../command.ts";
 import { bucketForms, serversOf, storageFlags, storageHelp } from "../object-store/flags.ts";
 import { isEmptyDir, openStore, parseDir, parseLocation } from "../object-store/location.ts";
 import { type ArtifactStore, uriOf } from "../object-store/store.ts";
 import { type DescribedSnapshot, describedOf, isOfCluster, listSnapshots } from "./catalog.ts";
 import type { Digest } from "./digest.ts";
 import { bootstrapMember, type SnapshotFile } from "./first-member.ts";
-import {
-  allowEmptyFlag,
-  firstMemberFlags,
-  firstMemberOf,
-  identitiesOf,
-  identityFlag,
-  loginCheckFlag,
-  packingFlags,
-} from "./flags.ts";
+import { allowEmptyFlag, firstMemberFlags, firstMemberOf, identitiesOf, identityFlag } from "./flags.ts";
 import { historiesOf, type Inheritance, inheritanceOf } from "./histories.ts";
 import { clusterNamesOf, historyNamed } from "./latest.ts";
 import { snapshotJson, snapshotTable } from "./list-output.ts";
@@ -45,16 +28,6 @@ import { digestFault, fetchTo, hashCheckOf } from "./verify.ts";
 
 export const locationHelp = `LOCATION is the snapshot file: s3://BUCKET/KEY, gs://BUCKET/KEY, azure://ACCOUNT/CONTAINER/KEY or a local path.\nThe result is one line of JSON.\n${storageHelp}`;
 
-/** Flags that each of the 7 commands for stored snapshots still accepts, for compatibility with release 0.2.0. */
-export const legacyFlags: Flags = {
-  ...{ ...storageFlags, ...packingFlags, ...identityFlag, ...firstMemberFlags, ...formatFlag, ...resultFlag },
-  ...ignoredFlags(
-    "endpoints trusted-ca-file cert-file key-file user password scratch-dir sha256 revision hash",
-  ),
-  ...ignoredFlags("cluster reuse-before out initial-cluster"),
-  ...{ ...loginCheckFlag, record: { help: "" } },
-};
-
 export const list: Command = {
   synopsis: "FOLDER [flags]",
   summary: "Lists the snapshots in a folder, oldest first, with the details from their manifests.",
@@ -67,7 +40,6 @@ export const list: Command = {
     ...formatFlag,
     ...storageFlags,
   },
-  ignores: { ...legacyFlags, ...selectionFlags },
   async run({ given, words: [dir = ""] }) {
     const format = wantsJson(given) ? snapshotJson : snapshotTable;
     const listed = await listSnapshots(await openStore(parseDir(dir, serversOf(given))));
@@ -88,7 +60,6 @@ export const bootstrapCommand: Command = {
     ...resultFlag,
     ...storageFlags,
   },
-  ignores: legacyFlags,
   run: withJsonResult(runBootstrap),
 };
 
@@ -162,7 +133,6 @@ export const deleteCommand: Command = {
     ...resultFlag,
     ...storageFlags,
   },
-  ignores: legacyFlags,
   run: withJsonResult(async (context) => {
     const { given, words } = context;
     if (given.has("history")) return deleteHistory(context);

@@ -34,7 +34,7 @@ import {
   warningOfReplacedFile,
 } from "./selection.ts";
 import { isEtcdlike } from "./server-kind.ts";
-import { legacyFlags, locationHelp } from "./stored-commands.ts";
+import { locationHelp } from "./stored-commands.ts";
 import { type Survey, surveyOf } from "./survey.ts";
 import { type EtcdSize, upload } from "./upload.ts";
 import { type Verdict, verify } from "./verify.ts";
@@ -80,7 +80,6 @@ A snapshot of etcd is first downloaded to --scratch-dir or $TMPDIR, so that slow
     },
     ...verifyFlags,
   },
-  ignores: legacyFlags,
   run: withJsonResult(runUpload),
 };
 
@@ -95,7 +94,6 @@ export const verifyCommand: Command = {
     ...verifyFlags,
     ...selectionFlags,
   },
-  ignores: legacyFlags,
   run: withJsonResult(async (context) => {
     const { given } = context;
     const chosen = await selectSnapshot(context, () => given.required("scratch-dir"));

@@ -163,7 +163,7 @@ async function collect<Page extends { readonly nextKey: Uint8Array }, Row>(
 
 function withHint(error: Error): Error {
   if (error instanceof RequestError && error.status === "UNIMPLEMENTED") {
-    error.message = `${error.message}. The member is etcd or an older etcdlike, and this command needs etcdlike's Usage service`;
+    error.message = `${error.message}. The member is etcd, and this command needs etcdlike's Usage service`;
   }
   return error;
 }

@@ -100,7 +100,7 @@ export type EntriesResponse = Message<"etcdlikepb.EntriesResponse"> & {
   completeMs: bigint;
 
   /**
-   * Only in the first response of a stream, from 0.3.0 on.
+   * Only in the first response of a stream.
    *
    * @generated from field: etcdlikepb.Greeting greeting = 6;
    */
@@ -346,7 +346,7 @@ export type RevisionAtResponse = Message<"etcdlikepb.RevisionAtResponse"> & {
   revisionMs: bigint;
 
   /**
-   * The member's clock; 0 before 0.3.0.
+   * The member's clock.
    *
    * @generated from field: int64 now_ms = 4;
    */

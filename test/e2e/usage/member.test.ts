@@ -189,7 +189,7 @@ test("the usage and top commands fail against etcd with an error that says that 
   for (const command of ["usage", "top"]) {
     const { code, stdout, stderr } = await runCommand([command, etcd.at]);
     assert.deepEqual([code, stdout], [1, ""]);
-    assert.match(stderr, /^Error: .* is etcd or an older etcdlike.*\n$/);
+    assert.match(stderr, /^Error: .* is etcd, and.*\n$/);
   }
   await put(ours.client, "key", "value");
   assert.equal((await usageJson([etcd.at, ours.at])).total.keyCount, 1);

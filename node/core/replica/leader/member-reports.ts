@@ -7,9 +7,9 @@ import type { NodeId } from "../../../lib/ids.ts";
 import type { Message } from "../../../wire/raft.ts";
 import type { Members } from "../../membership/members.ts";
 
-/** A wanted defragmentation waits while the quorum depends on its member. 0.3.0 neither sends nor grants that state. */
+/** A wanted defragmentation waits while the quorum depends on its member. */
 export const defragmentationStates = { none: 0, needed: 1, running: 2, wanted: 3 } as const;
-/** Who has the permit to defragment, as a heartbeat's `index` tells its receiver. Up to 0.4.0, `taken` is not sent. */
+/** Who has the permit to defragment, as a heartbeat's `index` tells its receiver. */
 export const permitStates = { unused: 0, yours: 1, taken: 2 } as const;
 
 export interface MemberReport {

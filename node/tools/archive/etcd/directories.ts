@@ -59,13 +59,13 @@ export function isOfOtherForcedCluster({ wal, greeting }: MemberInfo, range: Ran
     return false;
   const hasRequestId = tail?.anchor?.index !== record.anchor?.index && tail?.anchor?.requestId !== "0";
   if (hasRequestId || record.reason !== "restore") return false;
-  return !archivedMembersOf(range).some((id) => greeting?.members.includes(id));
+  return !archivedMembersOf(range).some((id) => greeting.members.includes(id));
 }
 
 /** Whether a member of etcd has none of its archived peers left. --force-new-cluster removes them, but keeps the directory. */
 export function hasLostPeers(member: MemberInfo, range: RangeState): boolean {
   const peers = member.wal === undefined ? [] : archivedPeersOf(member, range);
-  return peers.length > 0 && !peers.some((id) => member.greeting?.members.includes(id));
+  return peers.length > 0 && !peers.some((id) => member.greeting.members.includes(id));
 }
 
 /** Withdraws the rejections of a directory that has continued the timeline again, as after its right data was put back. */

@@ -110,23 +110,10 @@ export class MemberChecks {
     const { header } = await client.call(services.maintenance.alarm, listAlarms, this.#timeoutMs);
     // etcd 3.4 does not name the member in its Alarm response.
     if (header?.memberId && !isFrom(voter, header)) return { ...otherMember, commitIndex: 0 };
-    let after = await client.call(services.maintenance.status, {}, this.#timeoutMs);
-    if (after.raftIndex <= before.raftIndex) {
-      await this.#revokeNoLease(client);
-      after = await client.call(services.maintenance.status, {}, this.#timeoutMs);
-    }
+    const after = await client.call(services.maintenance.status, {}, this.#timeoutMs);
     if (!isFrom(voter, after.header)) return { ...otherMember, commitIndex: 0 };
     if (after.raftIndex > before.raftIndex) return { ...passed, commitIndex: after.raftIndex };
     return { ...skipped("the server's commit index did not advance with the test requests"), commitIndex: 0 };
-  }
-
-  /** etcdlike 0.5.0 and earlier list alarms without a Raft entry. No lease has the ID 0, so this entry changes nothing either. */
-  async #revokeNoLease(client: MemberClient): Promise<void> {
-    try {
-      await client.call(services.lease.leaseRevoke, codecs.LeaseRevokeRequest.create(), this.#timeoutMs);
-    } catch (error) {
-      if (!(error instanceof RequestError) || error.status !== "NOT_FOUND") throw error;
-    }
   }
 
   /** A learner rejects proposals, so it must apply the entries that were committed through the voters. */

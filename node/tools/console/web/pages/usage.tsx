@@ -149,10 +149,7 @@ function TopLists({ top }: { readonly top: Top }) {
       {top.missing.map(({ endpoint, isSupported }) => (
         <Notice key={endpoint} tone="warning">
           The traffic of {endpoint} is missing, because{" "}
-          {isSupported
-            ? "it did not respond"
-            : "it is etcd or an older etcdlike, which does not count traffic"}
-          .
+          {isSupported ? "it did not respond" : "it is etcd, which does not count traffic"}.
         </Notice>
       ))}
       {top.unaskedCount > 0 && (
