@@ -1,15 +1,18 @@
 // Members under writes that LMDB cannot put into its pages.
 
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
 import { test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
+import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import { assertPagesAccounted } from "../../node/storage/lmdb/testing/page-accounts.ts";
 import { inspectDataDir } from "../../node/tools/datadir/inspect.ts";
 import { dataFileOf } from "../tools/data-file.ts";
-import { releasedProgram } from "../tools/released.ts";
+import { startMember } from "../tools/member.ts";
 import { scrape } from "./observe/exposition.ts";
 import { expectAgreement, TestCluster, type TestMember } from "./support/clusters.ts";
-import { keyValue, put, revisionOf, succeed } from "./support/kv.ts";
+import { clientOf, keyValue, put, succeed } from "./support/kv.ts";
 
 const longBytes = 458;
 
@@ -46,29 +49,23 @@ async function restartAll(cluster: TestCluster): Promise<void> {
   await Promise.all(cluster.members.map((member) => member.start()));
 }
 
-test("a store on which 0.4.0 exits at every start opens with all acknowledged writes, and 0.4.0 can use it again", {
-  timeout: 300_000,
-}, async (t) => {
-  const released = await releasedProgram("0d34d0be");
-  const cluster = await TestCluster.start(t, { kinds: ["etcdlike"], program: released });
-  const member = cluster.member(0);
-  await fillHardPages(member);
-  await restartAll(cluster);
-  const success = [keyThatSplits(3), "other"].map((key) => ({ request_put: { key, value: "acknowledged" } }));
-  const revision = revisionOf(await succeed(member.client, "Txn", { success }));
-  assert.match((await member.ended()).log, /MDB_PAGE_FULL/);
-  assert.match(await member.logOfFailedStart(), /MDB_PAGE_FULL/);
-
-  for (const [i, program] of [undefined, released].entries()) {
-    member.program = program;
-    await member.start();
-    assert.equal(await keyValue(member.client, keyThatSplits(3)), "acknowledged");
-    assert.equal(await keyValue(member.client, "other"), "acknowledged");
-    assert.equal(await put(member.client, "later", ""), revision + 1 + i);
-    await member.stop();
-    assertPagesAccounted(dataFileOf(member));
-    assert.deepEqual(inspectDataDir(member.dataDir).problems, []);
-  }
+// 0.4.0 wrote the sample: `fillHardPages`, a restart, and then an acknowledged transaction with the two keys.
+test("a store on which 0.4.0 exits at every start opens with all acknowledged writes", async (t) => {
+  const dataDir = scratchDir(t);
+  execFileSync("tar", [
+    "-xJf",
+    join(import.meta.dirname, "released/0d34d0be-page-full.tar.xz"),
+    "-C",
+    dataDir,
+  ]);
+  const member = await startMember(t, { kind: "etcdlike", dataDir });
+  const client = clientOf(t, member);
+  assert.equal(await keyValue(client, keyThatSplits(3)), "acknowledged");
+  assert.equal(await keyValue(client, "other"), "acknowledged");
+  assert.equal(await put(client, "later", ""), 11);
+  await member.stop();
+  assertPagesAccounted(dataFileOf(member));
+  assert.deepEqual(inspectDataDir(dataDir).problems, []);
 });
 
 test("three members keep serving a client that makes LMDB fail at every flush, also across a kill and a defragmentation", async (t) => {

@@ -1,16 +1,18 @@
-// Installs the member of a released commit from git history into the tool cache, once.
+// Installs the last release, the only one that is upgraded in place, from git history into the tool cache, once.
+import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { mkdtemp, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { checkout } from "../release/version.ts";
+import { checkout, releases } from "../release/version.ts";
 import { exclusively, toolCache } from "./lock.ts";
 
 const run = promisify(execFile);
+const lastRelease = releases.at(-1) ?? assert.fail("there is no release");
 
-/** Returns the path of that commit's `bin.mjs`. Rejects in a clone that lacks the commit. */
-export async function releasedProgram(commit: string): Promise<string> {
+/** Returns the path of that release's `bin.mjs`. Rejects in a clone that lacks its commit. */
+export async function releasedProgram(commit = lastRelease.commit): Promise<string> {
   const target = join(toolCache, `etcdlike-${commit}`);
   await exclusively(`etcdlike-${commit}`, async () => {
     if (existsSync(target)) return;

@@ -2,6 +2,7 @@
 // the combinations.
 
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { globSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -12,8 +13,7 @@ import { debianTool } from "../../tools/debian.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
 import { freePort } from "../../tools/ports.ts";
-import { releasedProgram } from "../../tools/released.ts";
-import { nodePath, Running, runCommand } from "../support/command.ts";
+import { runCommand } from "../support/command.ts";
 import {
   connect,
   mustRun,
@@ -252,23 +252,10 @@ test("the archiver reports and repairs lost files, survives `auth enable`, and s
 test("the archiver continues an archive of version 0.2.0 without a gap, even after a restore and a lost metadata file", async (t) => {
   const dir = scratchDir(t);
   const location = join(dir, "archive");
-  const member = await startMember(t, { kind: "etcdlike" });
-  const args = [location, "--endpoints", member.clientUrl];
-  const program = await releasedProgram("1b8264f");
-  const released = new Running([nodePath, program, "archive", "run", ...args, "--segment-interval=200ms"], {
-    timeoutMs: 300_000,
-  });
-  t.after(() => released.child.kill("SIGKILL"));
-  await untilArchived([location], 1);
-  for (const key of "abcdefg") await put(connect(t, member.clientUrl), key, "old");
-  await untilArchived([location], 8);
-  await member.kill();
-  const [dataDir, peerUrl] = [join(dir, "data"), `http://127.0.0.1:${member.ports.peer}`];
-  const identity = [`--initial-cluster=default=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`];
-  await mustRun(["archive", "restore", location, "--to-revision=7", "--data-dir", dataDir, ...identity]);
-  await startMember(t, { kind: "etcdlike", dataDir, ports: member.ports });
-  await statusWhen([location], ({ ranges }) => ranges.length === 2);
-  await stopArchiver(released);
+  // 0.2.0 archived revisions 1 to 8, and then a member that was restored to revision 7, whose data is in the sample too.
+  execFileSync("tar", ["-xJf", join(import.meta.dirname, "../released/1b8264f-restored.tar.xz"), "-C", dir]);
+  const member = await startMember(t, { kind: "etcdlike", dataDir: join(dir, "data") });
+  const args = [location, "--endpoints", member.clientUrl, "--window=36500d"];
   assert.equal((await verdictOf(location)).timeline, 2);
 
   rmSync(join(location, "ranges/000002.json"));
@@ -280,6 +267,5 @@ test("the archiver continues an archive of version 0.2.0 without a gap, even aft
   const { ranges, gaps } = await untilArchived([location], revision);
   assert.deepEqual([ranges.map(({ timeline }) => timeline), gaps], [[1, 2], []]);
   await stopArchiver(archiver);
-  const { stdout } = await new Running([nodePath, program, "archive", "rehearse", location]).finished;
-  assert.equal(JSON.parse(stdout).verification.revision, revision, "0.2.0 still reads it");
+  assert.equal((await verdictOf(location)).revision, revision);
 });

@@ -10,7 +10,6 @@ import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import type { Message } from "../../conformance/messages.ts";
 import { etcdctl, tool } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
-import { releasedProgram } from "../../tools/released.ts";
 import { clusterVersionIs, exportInPlace, fill } from "../datadir/support.ts";
 import { scrape } from "../observe/exposition.ts";
 import { hashKv } from "../snapshot/support.ts";
@@ -75,29 +74,21 @@ test("the cluster version rises to 3.7 when all members opt in, and returns to 3
   assert.equal(await hashKv(await startMember(t, { kind: "etcd", dataDir })), await hashKv(first.process));
 });
 
-test("after a downgrade from 3.7, etcdlike 0.1.0 starts on the data directory, and etcd 3.6 starts on its export", {
+test("after a downgrade from 3.7, etcd 3.6 starts on the export of the data directory", {
   timeout,
 }, async (t) => {
   const dataDir = join(scratchDir(t), "data");
-  const program = await releasedProgram("2a818f9");
   const raised = await startMember(t, { kind: "etcdlike", dataDir, flags: optInto37 });
   const { ports } = raised;
   await fill(raised);
   await clusterVersionIs(raised, "3.7.0");
   const hash = await hashKv(raised);
   await raised.stop();
-  await assert.rejects(
-    startMember(t, { kind: "etcdlike", dataDir, ports, program }),
-    /downgrade enable 3\.6/,
-  );
 
   const lowered = await startMember(t, { kind: "etcdlike", dataDir, ports });
   await etcdctl(lowered, "downgrade", "enable", "3.6");
   await clusterVersionIs(lowered, "3.6.0");
   await lowered.stop();
-  const released = await startMember(t, { kind: "etcdlike", dataDir, ports, program });
-  assert.equal(await hashKv(released), hash);
-  await released.stop();
   await exportInPlace({ dataDir });
   assert.equal(await hashKv(await startMember(t, { kind: "etcd", dataDir, ports })), hash);
 });

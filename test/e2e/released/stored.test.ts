@@ -34,6 +34,14 @@ const directories = [
     lease: "3311640c332cdbf5",
     user: "root:root-password",
   },
+  { name: "91226d52-stopped", hash: 137830309, revision: 265, lease: "19b5362f421bc077" },
+  {
+    name: "91226d52-killed",
+    hash: 3297123001,
+    revision: 265,
+    lease: "343adfa2258b6757",
+    user: "root:root-password",
+  },
 ];
 
 for (const { name, hash, revision, lease, user } of directories) {
