@@ -35,7 +35,7 @@ const uri = (key: string) => `s3://${minio.bucket}/${key}`;
 
 /** Runs `etcdlike snapshot` against MinIO. A non-zero exit code is returned, not thrown. */
 async function agent(...args: readonly string[]): Promise<Result & { readonly code: number }> {
-  const s3 = ["--s3-endpoint", minio.endpoint, "--s3-path-style"];
+  const s3 = args[0] === "salvage" ? [] : ["--s3-endpoint", minio.endpoint, "--s3-path-style"];
   const env = { ...process.env, AWS_ACCESS_KEY_ID: minio.accessKey, AWS_SECRET_ACCESS_KEY: minio.secretKey };
   return new Promise((resolve, reject) => {
     execFile(
