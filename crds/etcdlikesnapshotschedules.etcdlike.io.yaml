@@ -154,7 +154,7 @@ spec:
                                 - name
                             serverSideEncryption:
                               type: object
-                              description: Requests server-side encryption of new files. Requires spec.version 0.3.0 or newer.
+                              description: Requests server-side encryption of new files.
                               x-kubernetes-validations:
                                 - rule: "!has(self.kmsKeyId) || self.algorithm == 'aws:kms'"
                                   message: kmsKeyId needs the algorithm aws:kms
@@ -173,7 +173,7 @@ spec:
                                 - algorithm
                             proxyUrl:
                               type: string
-                              description: URL of an HTTP proxy for the requests to the bucket. Requires spec.version 0.3.0 or newer.
+                              description: URL of an HTTP proxy for the requests to the bucket.
                               maxLength: 512
                               pattern: ^https?://[^/ ]+$
                             prefix:
@@ -186,7 +186,7 @@ spec:
                             - bucket
                         azure:
                           type: object
-                          description: A container in Azure Blob Storage. Requires spec.version 0.6.0 or newer.
+                          description: A container in Azure Blob Storage.
                           x-kubernetes-validations:
                             - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
                               message: exactly one of credentialsSecretRef and serviceAccountName must be set
@@ -250,7 +250,7 @@ spec:
                             - container
                         gcs:
                           type: object
-                          description: A bucket in Google Cloud Storage. Requires spec.version 0.6.0 or newer.
+                          description: A bucket in Google Cloud Storage.
                           x-kubernetes-validations:
                             - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
                               message: exactly one of credentialsSecretRef and serviceAccountName must be set
@@ -331,7 +331,7 @@ spec:
                       description: Compression of the stored files. If unset, they are not compressed.
                     encryption:
                       type: object
-                      description: Encrypts the stored files with age. Requires spec.version 0.2.0 or newer.
+                      description: Encrypts the stored files with age.
                       properties:
                         recipients:
                           type: array

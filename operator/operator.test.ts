@@ -1,4 +1,4 @@
-// Runs the whole operator against an API server that has only the first release's CRDs and forbids one namespace.
+// Runs the whole operator against an API server that lacks the CRDs of users and roles, and forbids one namespace.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, type IncomingMessage } from "node:http";
@@ -8,6 +8,7 @@ import { test } from "node:test";
 import { KubeConfig } from "@kubernetes/client-node";
 import { eventually } from "../node/lib/testing/eventually.ts";
 import { freePort } from "../node/lib/testing/scratch.ts";
+import { schemaRevision, schemaRevisionAnnotation } from "./api/group.ts";
 import { observationOf } from "./clusters/decide/testing/situation.ts";
 import { MemoryApi } from "./clusters/testing/memory-api.ts";
 import { ApiError, type ApiRequest } from "./kube/client.ts";
@@ -23,7 +24,7 @@ async function responseOf(api: MemoryApi, request: IncomingMessage): Promise<unk
   const url = new URL(request.url ?? "", "http://server");
   const name = /\/customresourcedefinitions\/etcdlike(\w+)\./.exec(url.pathname)?.[1];
   if (name !== undefined && crds.includes(name)) {
-    return { metadata: { name, annotations: { "etcdlike.io/schema-revision": "4" } } };
+    return { metadata: { name, annotations: { [schemaRevisionAnnotation]: String(schemaRevision) } } };
   }
   if (name !== undefined || unknown.test(url.pathname)) {
     throw new ApiError({ status: 404, reason: "NotFound", message: `${url.pathname} is not there` });

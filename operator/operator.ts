@@ -4,17 +4,18 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { createPki } from "../node/common/pki/issuer.ts";
 import { type Caches, createCaches } from "./caches.ts";
-import { CrdRevision, problemOfCrds } from "./clusters/crds.ts";
+import { InstalledCrds } from "./clusters/crds.ts";
 import { ReconcileMemory } from "./clusters/memory.ts";
 import { readCaches, readFresh, readRemainingObjects } from "./clusters/readers.ts";
 import { type ReconcilePorts, reconcile } from "./clusters/reconcile.ts";
 import { SecretReader } from "./clusters/secret-reader.ts";
+import { tooOldOf } from "./clusters/too-old.ts";
 import type { ApiAccess } from "./kube/access.ts";
 import type { KubeClient } from "./kube/client.ts";
 import { kinds } from "./kube/objects.ts";
 import { createTransport } from "./kube/transport.ts";
 import { pause } from "./lib/clock.ts";
-import type { Logger } from "./lib/log.ts";
+import { describeError, type Logger } from "./lib/log.ts";
 import { realClock as clock } from "./lib/real-clock.ts";
 import { GrpcMembers } from "./member/grpc-members.ts";
 import { fetchPage } from "./member/metrics-page.ts";
@@ -36,6 +37,7 @@ import { unsyncedRetryMs, type Watched } from "./runtime/watched.ts";
 import { WorkQueue } from "./runtime/work-queue.ts";
 import type { Scope } from "./scope.ts";
 import type { OperatorSettings } from "./settings.ts";
+import type { BackupPorts } from "./snapshots/controller.ts";
 
 /** The liveness probe fails if a watch receives no data for this long, far beyond the reflector's own timeout. */
 const watchStallMs = 300_000;
@@ -94,12 +96,13 @@ export async function runOperator(
   });
   const reflectorsDone = scope.run({ client, clock, log }, shutdown.signal);
   try {
-    await waitForCrds(client, log, shutdown.signal);
+    const crds = new InstalledCrds(client, clock);
+    await waitForCrds(crds, log, shutdown.signal);
     if (!(await election.acquire(shutdown.signal))) return "stopped";
     log.info("leading", { identity, namespaces: settings.namespaces });
     const outcome = election.keep(shutdown.signal).finally(end);
     await lead(
-      { settings, log, client, identity, election, queue, scope, snapshots, metrics },
+      { settings, log, client, crds, identity, election, queue, scope, snapshots, metrics },
       shutdown.signal,
     );
     return await outcome;
@@ -111,10 +114,12 @@ export async function runOperator(
   }
 }
 
-interface Parts extends Caches {
+/** Everything that runs before the election, and that the leader's controllers need. */
+interface Standby extends Caches {
   readonly settings: OperatorSettings;
   readonly log: Logger;
   readonly client: KubeClient;
+  readonly crds: InstalledCrds;
   readonly identity: string;
   readonly election: LeaderElection;
   readonly queue: WorkQueue;
@@ -122,13 +127,13 @@ interface Parts extends Caches {
 }
 
 /** Runs the controllers of clusters and of backups until the signal is aborted. */
-async function lead(parts: Parts, signal: AbortSignal): Promise<void> {
-  const { log, client, identity, queue, scope, snapshots, metrics } = parts;
-  const { leaseNamespace, leaseName, namespaces, workers } = parts.settings;
+async function lead(standby: Standby, signal: AbortSignal): Promise<void> {
+  const { log, client, crds, identity, queue, scope, snapshots, metrics } = standby;
+  const { leaseNamespace, leaseName, namespaces, workers } = standby.settings;
   while (!signal.aborted && scope.problem !== undefined) await pause(clock, 50, signal);
   const shared = {
-    client: fencedClient(client, parts.election, clock),
-    settings: { ...parts.settings, operator: `${leaseNamespace}/${leaseName}` },
+    client: fencedClient(client, standby.election, clock),
+    settings: { ...standby.settings, operator: `${leaseNamespace}/${leaseName}` },
     fetchPage,
   };
   const source = { component: "etcdlike-operator", instance: identity };
@@ -141,7 +146,7 @@ async function lead(parts: Parts, signal: AbortSignal): Promise<void> {
     // The password has 32 characters, none of which is special in URLs, shells or YAML.
     generatePassword: () => randomBytes(24).toString("base64url"),
     secrets: new SecretReader(client, clock),
-    crdRevision: new CrdRevision(client, clock),
+    crds,
     clock,
     holder: identity,
     memory: new ReconcileMemory(),
@@ -167,8 +172,16 @@ async function lead(parts: Parts, signal: AbortSignal): Promise<void> {
     return namespaces.length === 0 || namespaces.includes(namespace) ? unsyncedRetryMs : undefined;
   };
   const onReconcile = metrics.reconcile;
+  const backupPorts: BackupPorts = {
+    ...shared,
+    recordEvent: (...event) => void recorder.recordEvent(...event),
+    async tooOldOf({ namespace, name }) {
+      const { oldCrd } = await crds.read({ isFresh: false });
+      return tooOldOf({ ...ports.readCached(namespace, name), oldCrd });
+    },
+  };
   await Promise.all([
-    snapshots.run({ ...shared, recordEvent: (...event) => void recorder.recordEvent(...event) }, signal),
+    snapshots.run(backupPorts, signal),
     runController({ queue, workers, clock, log, onReconcile, fieldsOf, reconcile: reconcileKey }, signal),
   ]).finally(() => members.close());
 }
@@ -203,12 +216,16 @@ function stalledWatchError(watched: readonly Watched[]): string | undefined {
     : `watches without recent data: ${silent.map(({ name }) => name).join(", ")}`;
 }
 
-/** Waits until the installed CRDs have all fields that this operator depends on. */
-async function waitForCrds(client: KubeClient, log: Logger, signal: AbortSignal): Promise<void> {
+/** Waits until the CRDs exist. Old ones do not delay the start, because the clusters' conditions have to report them. */
+async function waitForCrds(crds: InstalledCrds, log: Logger, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
-    const found = await problemOfCrds(client);
-    if (found === undefined) return;
-    log.error("a CRD does not match this version of the operator", { ...found });
+    try {
+      const { oldCrd } = await crds.read({ isFresh: true });
+      if (oldCrd !== undefined) log.error("a CRD is too old, so no cluster is managed", { ...oldCrd });
+      return;
+    } catch (error) {
+      log.error("cannot read the CRDs", { error: describeError(error) });
+    }
     await pause(clock, crdPollMs, signal);
   }
 }

@@ -20,7 +20,7 @@ export interface NamespaceCaches {
   /** The caches that every reconcile needs. */
   readonly watched: readonly Watched[];
   readonly accounts: AuthCaches<Watched>;
-  /** The cache of the Namespace object. It stays empty with RBAC roles before 0.4.0, which forbid the watch. */
+  /** The cache of the Namespace object. */
   readonly self: Reflector<KubeObject> | undefined;
 }
 

@@ -103,7 +103,7 @@ const s3Server = {
         kmsKeyId: optional(string({ description: "ID, ARN or alias of the KMS key.", maxLength: 2048 })),
       },
       {
-        description: "Requests server-side encryption of new files. Requires spec.version 0.3.0 or newer.",
+        description: "Requests server-side encryption of new files.",
         rules: [
           {
             rule: "!has(self.kmsKeyId) || self.algorithm == 'aws:kms'",
@@ -113,9 +113,7 @@ const s3Server = {
       },
     ),
   ),
-  proxyUrl: proxyUrl(
-    "URL of an HTTP proxy for the requests to the bucket. Requires spec.version 0.3.0 or newer.",
-  ),
+  proxyUrl: proxyUrl("URL of an HTTP proxy for the requests to the bucket."),
 };
 
 const tokenProxyUrl = proxyUrl(
@@ -167,8 +165,6 @@ const gcsBucket = {
   proxyUrl: tokenProxyUrl,
 };
 
-const needsCloudStorage = "Requires spec.version 0.6.0 or newer.";
-
 const subPath = (description: string) =>
   string({
     description,
@@ -193,7 +189,7 @@ const directoryFields = {
         ...azureContainer,
         prefix: optional(subPath("Prefix of the blob names in the container, such as backups/etcd.")),
       },
-      { description: `A container in Azure Blob Storage. ${needsCloudStorage}`, rules: credentialRules },
+      { description: "A container in Azure Blob Storage.", rules: credentialRules },
     ),
   ),
   gcs: optional(
@@ -202,7 +198,7 @@ const directoryFields = {
         ...gcsBucket,
         prefix: optional(subPath("Prefix of the object names in the bucket, such as backups/etcd.")),
       },
-      { description: `A bucket in Google Cloud Storage. ${needsCloudStorage}`, rules: credentialRules },
+      { description: "A bucket in Google Cloud Storage.", rules: credentialRules },
     ),
   ),
   pvc: optional(
@@ -258,7 +254,7 @@ export const packing = {
           ),
         ),
       },
-      { description: "Encrypts the stored files with age. Requires spec.version 0.2.0 or newer." },
+      { description: "Encrypts the stored files with age." },
     ),
   ),
 };
@@ -342,7 +338,7 @@ const snapshotFilter = {
   history: optional(
     historyId(
       "The history to restore. It is required only if the destination has snapshots of unrelated clusters, " +
-        "which the error then lists. Requires spec.version 0.6.0 or newer.",
+        "which the error then lists.",
     ),
   ),
 };
@@ -353,7 +349,7 @@ export const latestSource = object(
   {
     description:
       "Restores the newest verified snapshot in a destination. Set s3, azure, gcs or pvc as in the schedule that " +
-      "took the snapshots. Requires a cluster with spec.version 0.2.0 or newer.",
+      "took the snapshots.",
     rules: oneBackendRules,
   },
 );
@@ -375,7 +371,7 @@ export const artifactSource = object(
       object(
         { ...azureContainer, key: objectKey("Name of the snapshot's blob in the container.") },
         {
-          description: `A snapshot file in Azure Blob Storage. ${needsCloudStorage}`,
+          description: "A snapshot file in Azure Blob Storage.",
           rules: credentialRules,
         },
       ),
@@ -384,7 +380,7 @@ export const artifactSource = object(
       object(
         { ...gcsBucket, key: objectKey("Name of the snapshot object in the bucket.") },
         {
-          description: `A snapshot file in Google Cloud Storage. ${needsCloudStorage}`,
+          description: "A snapshot file in Google Cloud Storage.",
           rules: credentialRules,
         },
       ),
@@ -436,7 +432,7 @@ export const ifNoBackup = oneOf(["Wait", "StartEmpty"], {
   description:
     "What happens if the location of latest or archive holds no backup. Wait (the default): the cluster waits " +
     "for one. StartEmpty: it starts without data, but only if the location can be listed and is empty. " +
-    "StartEmpty uses only backups of the cluster's own namespace and name, and only the newest. Requires spec.version 0.6.0 or newer.",
+    "StartEmpty uses only backups of the cluster's own namespace and name, and only the newest.",
 });
 
 /** The source of a member's initial data. It is fixed when the member is created. */

@@ -28,7 +28,6 @@ export const auditLogSpec = object(
     ),
   },
   {
-    description:
-      "The members' audit log. It needs spec.version 0.6.0 or newer. A change triggers a rolling update.",
+    description: "The members' audit log. A change triggers a rolling update.",
   },
 );

@@ -28,8 +28,7 @@ const continuous = object(
   },
   {
     description:
-      "Archives every committed write, for point-in-time recovery. Changing it restarts no member. " +
-      "Requires spec.version 0.2.0 or newer.",
+      "Archives every committed write, for point-in-time recovery. Changing it restarts no member.",
     rules: [
       {
         rule: "!has(self.rehearsal) || !has(self.encryption) || has(self.encryption.identitySecretRef)",
@@ -86,8 +85,7 @@ export const archiveStatus = object(
     lastGapAt: optional(dateTime("Time when the archiver last found that entries were missing.")),
     isRestorable: optional(
       boolean({
-        description:
-          "Whether the latest archived state can be restored. Unset while no archiver of 0.3.0 or newer reports.",
+        description: "Whether the latest archived state can be restored. Unset while no archiver reports.",
       }),
     ),
     damage: optional(

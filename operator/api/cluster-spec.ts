@@ -355,7 +355,7 @@ export const clusterSpec = object(
       boolean({
         description:
           "Whether members reject additions, removals and promotions that do not come from the operator. " +
-          "If unset, status.membershipProtection applies. It needs spec.version 0.3.0 or newer. Changing " +
+          "If unset, status.membershipProtection applies. Changing " +
           "it triggers a rolling update.",
       }),
     ),
@@ -392,10 +392,6 @@ export const clusterSpec = object(
     description: "Desired state of the cluster.",
     default: {},
     rules: [
-      {
-        rule: "!(has(self.prefixQuotas) || has(self.leadership)) || !self.version.matches('^0[.][0-2][.]')",
-        message: "prefixQuotas and leadership need version 0.3.0 or newer",
-      },
       {
         rule:
           "!(has(self.backup) && has(self.backup.continuous) && has(self.bootstrap) && has(self.bootstrap.restoreFrom) && " +

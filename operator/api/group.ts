@@ -7,30 +7,10 @@ export const apiVersion = `${group}/${version}`;
 /** The revision of the CRD schemas. Increment it with every schema change. */
 export const schemaRevision = 28;
 /**
- * The oldest supported CRD schema revision, that of the first release. The operator does not act on older CRDs, which
- * would prune required fields such as status.operation. Fields added by later revisions are optional.
+ * The oldest supported CRD schema revision, that of 0.6.0. Older CRDs would silently prune records such as status.lineage, so the
+ * operator leaves every cluster alone while one of them is installed.
  */
-export const schemaRevisionMin = 4;
-/** The first CRD schema revision with status.accounts. Without that field, the operator changes no user or role. */
-export const accountsRevision = 7;
-/** The first CRD schema revision that fits the conditions ArchiveReady and SpecPlausible. Older CRDs allow only 16 conditions. */
-export const archiveConditionRevision = 18;
-/** The first CRD schema revision that accepts LoginRefused as a member's health. */
-export const loginHealthRevision = 18;
-/** The first CRD schema revision with status.secretCopies, status.aliases and the UpgradeHook and Hashes checks. */
-export const takeoverRevision = 19;
-/** The first CRD schema revision with status.createdByRelease. */
-export const createdByRevision = 22;
-/** The first CRD schema revision with status.interruptedAt. */
-export const interruptionRevision = 22;
-/** The first CRD schema revision with status.operation.makesRoom and isSecured. A bootstrap in one wave requires it too. */
-export const operationFlagsRevision = 23;
-/** The first CRD schema revision with the records of trusted CAs, of lineages and of damaged snapshots. */
-export const recordsRevision = 24;
-/** The first CRD schema revision with status.deliveries of clusters and members, and with status.hasBindingSecret of users. */
-export const bindingRecordsRevision = 25;
-/** The first CRD schema revision with status.stage, the codes of causes, the phase of an operation, and a member's standing. */
-export const causesRevision = 27;
+export const schemaRevisionMin = 28;
 export const schemaRevisionAnnotation = `${group}/schema-revision`;
 
 /** Kind, plural and short name of every custom resource. */
@@ -65,7 +45,7 @@ export const labels = {
   scrape: `${group}/scrape`,
   /** On backup Jobs, Deployments and their Pods: the name of their snapshot or restore, or CLUSTER.archive. */
   snapshot: `${group}/snapshot`,
-  /** On an archive's workloads and Pods: `archive` or `rehearse`. Jobs created by operator 0.2.0 lack this label. */
+  /** On an archive's workloads and Pods: `archive` or `rehearse`. */
   task: `${group}/task`,
   /** On snapshots: the schedule that created them. */
   schedule: `${group}/schedule`,

@@ -28,7 +28,7 @@ export const prefixQuotasSpec = list(
   {
     description:
       "Storage limits for key prefixes. Members reject a write that would grow a prefix beyond its limit. " +
-      "It needs spec.version 0.3.0 or newer. A change restarts no member.",
+      "A change restarts no member.",
     maxItems: 500,
     keys: ["prefix"],
     rules: [
@@ -50,7 +50,6 @@ export const leadershipSpec = object(
     }),
   },
   {
-    description:
-      "Placement of the leader. It needs spec.version 0.3.0 or newer. A change restarts no member.",
+    description: "Placement of the leader. A change restarts no member.",
   },
 );

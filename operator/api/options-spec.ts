@@ -49,7 +49,7 @@ export const optionsSpec = object(
     compatibleVersion: optional(
       oneOf(["3.6", "3.7"], {
         description:
-          "The etcd version that the cluster moves to (--compatible-version). With 3.7, etcd 3.6 and etcdlike 0.1.0 can no " +
+          "The etcd version that the cluster moves to (--compatible-version). With 3.7, etcd 3.6 can no " +
           "longer read its data or snapshots. Defaults to 3.6. A cluster whose data are at 3.7 stays there " +
           "until you run etcdctl downgrade.",
       }),
@@ -66,8 +66,7 @@ export const optionsSpec = object(
             integer({
               description:
                 "Interval at which the leader compares the KV hashes of all members, in seconds " +
-                "(--corrupt-check-time). 0 disables the check. Defaults to 21600 (6 hours) with spec.version " +
-                "0.2.0 or newer.",
+                "(--corrupt-check-time). 0 disables the check. Defaults to 21600 (6 hours).",
               minimum: 0,
               maximum: 2_592_000,
             }),
@@ -76,15 +75,14 @@ export const optionsSpec = object(
             boolean({
               description:
                 "Whether the leader compares the KV hashes of the members after each compaction (feature gate " +
-                "CompactHashCheck), or hourly if the store exceeds 64 MiB. Defaults to true with spec.version 0.2.0 " +
-                "or newer.",
+                "CompactHashCheck), or hourly if the store exceeds 64 MiB. Defaults to true.",
             }),
           ),
         },
         {
           description:
-            "Data corruption checks, which raise the CORRUPT alarm if the members' data differs. With " +
-            "spec.version 0.2.0 or newer, both checks are enabled by default.",
+            "Data corruption checks, which raise the CORRUPT alarm if the members' data differs. Both " +
+            "checks are enabled by default.",
         },
       ),
     ),
@@ -92,7 +90,7 @@ export const optionsSpec = object(
       boolean({
         description:
           "Whether the members compact the oldest history, defragment and disarm NOSPACE when the database nears " +
-          "its quota (--compact-near-quota). It needs spec.version 0.3.0 or newer. Defaults to true, except on " +
+          "its quota (--compact-near-quota). Defaults to true, except on " +
           "clusters that were created by an operator before 0.3.0, and during a migration from etcd.",
       }),
     ),

@@ -28,6 +28,10 @@ export const rejectionReasons = [
   "Refused",
 ] as const;
 
+/** The reasons why the operator leaves a cluster alone. Available, Progressing and Ready then have the same reason. */
+export const tooOldReasons = ["CrdsTooOld", "MemberTooOld", "StatusTooOld"] as const;
+export type TooOldReason = (typeof tooOldReasons)[number];
+
 const alarms = ["AlarmNoSpace", "AlarmCorrupt"] as const;
 
 /** The reasons of a cluster's conditions, by the type of the condition. */
@@ -75,7 +79,7 @@ export const clusterReasons = {
     "Alarm",
   ],
   AllMembersUpdated: ["Updated", "Outdated"],
-  VersionsCompatible: ["Compatible", "OperatorTooOld", "MemberTooOld"],
+  VersionsCompatible: ["Compatible", "OperatorTooOld", ...tooOldReasons],
   SpecPlausible: ["Plausible", "TinyQuantity", "ZoneWithoutMembers", "BackupsElsewhere"],
   AuthReady: ["Enabled", "Disabled", "Changing", "SecretMissing", "SecretUnfit", "LoginRefused", "Unknown"],
   CertificatesReady: ["Valid", "Issuing", "Problem", "Overwritten", "TrustUnknown"],
@@ -141,7 +145,6 @@ export const snapshotReasons = [
   "ClaimInUse",
   "ImageNotAllowed",
   "ServiceAccountNotAllowed",
-  "VersionTooOld",
   "JobFailed",
   "NotSound",
   "DigestDiffers",

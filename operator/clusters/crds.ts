@@ -1,51 +1,33 @@
-// Checks that the installed CRDs are compatible with this operator. They may be from an earlier release, because an administrator
-// may install them separately.
-import {
-  accountsRevision,
-  group,
-  schemaRevision,
-  schemaRevisionAnnotation,
-  schemaRevisionMin,
-} from "../api/group.ts";
+// Reads the schema revisions of the installed CRDs. They may be from another release, because an administrator may install them
+// separately.
+import { group, schemaRevisionAnnotation, schemaRevisionMin } from "../api/group.ts";
 import { isStatus, type KubeClient } from "../kube/client.ts";
 import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
 import type { Clock } from "../lib/clock.ts";
 import { describeError } from "../lib/log.ts";
 
-/** The user and role kinds. They were added after the first release, and clusters work without their CRDs. */
+/** The user and role kinds. Clusters keep running while their CRDs are missing. */
 export const accountKinds: readonly Resource[] = [kinds.user, kinds.role];
 
-const neededKinds: readonly Resource[] = [
-  ...[kinds.cluster, kinds.member, kinds.snapshot, kinds.schedule, kinds.restore, kinds.defrag],
+const otherKinds = [
+  kinds.member,
+  kinds.snapshot,
+  kinds.schedule,
+  kinds.restore,
+  kinds.defrag,
+  ...accountKinds,
 ];
 
-export interface CrdProblem {
-  readonly definition: string;
-  readonly problem: string;
+/** A CRD whose schema revision is below `schemaRevisionMin`. */
+export interface OldCrd {
+  readonly name: string;
+  readonly revision: number;
 }
 
-/** Returns why the operator cannot work with the installed CRDs, or undefined if it can. */
-export async function problemOfCrds(client: KubeClient): Promise<CrdProblem | undefined> {
-  const revisions: number[] = [];
-  for (const resource of neededKinds) {
-    const definition = nameOf(resource);
-    try {
-      const { revision } = await readCrd(client, resource);
-      if (!(revision >= schemaRevisionMin)) {
-        const problem = `its schema revision is ${revision}, but at least ${schemaRevisionMin} is required`;
-        return { definition, problem };
-      }
-      revisions.push(revision);
-    } catch (error) {
-      return { definition, problem: describeError(error) };
-    }
-  }
-  // The cluster CRD must be as new as the other CRDs, because the cluster's status has fields for the other kinds.
-  const [clusterRevision = 0] = revisions;
-  const newest = Math.min(schemaRevision, Math.max(...revisions));
-  if (clusterRevision >= newest) return undefined;
-  const problem = `its schema revision is ${clusterRevision}, but other CRDs already have ${newest}`;
-  return { definition: nameOf(kinds.cluster), problem };
+export interface CrdVersions {
+  /** The schema revision of the cluster CRD. */
+  readonly revision: number;
+  readonly oldCrd: OldCrd | undefined;
 }
 
 /**
@@ -60,10 +42,8 @@ export async function accountsObstacleOf(
     [...accountKinds, kinds.cluster].map(async (resource) => {
       const name = nameOf(resource);
       try {
-        const { revision, isTerminating } = await readCrd(client, resource, signal);
-        if (isTerminating) return `the CRD ${name} is being deleted`;
-        if (revision >= accountsRevision) return undefined;
-        return `the CRD ${name} has schema revision ${revision}, but ${accountsRevision} is required`;
+        const { isTerminating } = await readCrd(client, resource, signal);
+        return isTerminating ? `the CRD ${name} is being deleted` : undefined;
       } catch (error) {
         if (isForbiddenOrMissing(error)) return `the CRD ${name} cannot be read: ${describeError(error)}`;
         throw error;
@@ -75,11 +55,11 @@ export async function accountsObstacleOf(
 
 const revisionCacheTtlMs = 10_000;
 
-/** Tracks the schema revision of the cluster CRD, which may be upgraded while the operator runs. */
-export class CrdRevision {
+/** Tracks the schema revisions of the CRDs, which may be upgraded or rolled back while the operator runs. */
+export class InstalledCrds {
   readonly #client: KubeClient;
   readonly #clock: Pick<Clock, "nowMs">;
-  #revision: number | undefined;
+  #versions: CrdVersions | undefined;
   #readAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(client: KubeClient, clock: Pick<Clock, "nowMs">) {
@@ -88,18 +68,34 @@ export class CrdRevision {
   }
 
   /**
-   * Returns the schema revision, cached for up to 10 s unless `isFresh` is set. If the CRD cannot be read, returns the
-   * last known revision; with `isFresh`, errors other than 403 and 404 are thrown instead.
+   * Returns the revisions, cached for up to 10 s unless `isFresh` is set. It rejects until the CRDs have been read once. After that,
+   * it returns the last known revisions if they cannot be read; with `isFresh`, only if the error is a 403 or 404.
    */
-  async read({ isFresh }: { readonly isFresh: boolean }): Promise<number | undefined> {
-    if (!isFresh && this.#clock.nowMs() - this.#readAtMs < revisionCacheTtlMs) return this.#revision;
-    try {
-      this.#revision = (await readCrd(this.#client, kinds.cluster)).revision;
-    } catch (error) {
-      if (isFresh && !isForbiddenOrMissing(error)) throw error;
-    }
+  async read({ isFresh }: { readonly isFresh: boolean }): Promise<CrdVersions> {
+    const known = this.#versions;
+    if (known !== undefined && !isFresh && this.#clock.nowMs() - this.#readAtMs < revisionCacheTtlMs)
+      return known;
+    this.#versions = await this.#readAfter(known).catch((error: unknown) => {
+      if (known === undefined || (isFresh && !isForbiddenOrMissing(error))) throw error;
+      return known;
+    });
     this.#readAtMs = this.#clock.nowMs();
-    return this.#revision;
+    return this.#versions;
+  }
+
+  /** CRDs are applied together, so an idle operator reads only that of clusters. */
+  async #readAfter(known: CrdVersions | undefined): Promise<CrdVersions> {
+    const { revision } = await readCrd(this.#client, kinds.cluster);
+    if (revision < schemaRevisionMin) return { revision, oldCrd: { name: nameOf(kinds.cluster), revision } };
+    if (known?.revision === revision && known.oldCrd === undefined) return known;
+    for (const resource of otherKinds) {
+      const crd = await readCrd(this.#client, resource).catch((error: unknown) => {
+        if (!accountKinds.includes(resource) || !isForbiddenOrMissing(error)) throw error;
+      });
+      if (crd !== undefined && crd.revision < schemaRevisionMin)
+        return { revision, oldCrd: { name: nameOf(resource), revision: crd.revision } };
+    }
+    return { revision, oldCrd: undefined };
   }
 }
 
@@ -123,7 +119,7 @@ async function readCrd(
   const request = { method: "GET" as const, path, accept, ...(signal === undefined ? {} : { signal }) };
   const { metadata } = (await client.request(request)) as KubeObject;
   return {
-    revision: Number(metadata.annotations?.[schemaRevisionAnnotation]),
+    revision: Number(metadata.annotations?.[schemaRevisionAnnotation]) || 0,
     isTerminating: metadata.deletionTimestamp !== undefined,
   };
 }

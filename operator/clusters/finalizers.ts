@@ -4,7 +4,6 @@ import { ApiError } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
 import { blocksDeletion, migrationOf } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
-import { supports } from "../model/releases.ts";
 import { ignoreGone, patch } from "./requests.ts";
 import type { LastWritePorts } from "./restore/last-writes.ts";
 
@@ -19,16 +18,14 @@ function desiredFinalizersOf(cluster: Cluster): readonly string[] {
   if (metadata.deletionTimestamp !== undefined)
     return blocksDeletion(cluster) ? (metadata.finalizers ?? []) : [];
   return [
-    ...(spec.backup?.continuous !== undefined && supports(spec.version, "writeFence")
-      ? [archiveFinalizer]
-      : []),
+    ...(spec.backup?.continuous === undefined ? [] : [archiveFinalizer]),
     ...(migrationOf(cluster) === undefined ? [] : [migrationFinalizer]),
   ];
 }
 
 /**
- * Adds or removes the finalizers, and resolves to true if it has changed the cluster. A rejection, for example by the RBAC rules
- * of an earlier release, only causes a warning.
+ * Adds or removes the finalizers, and resolves to true if it has changed the cluster. A rejection, for example by an admission
+ * policy, only causes a warning.
  */
 export async function updateFinalizers(
   ports: Pick<LastWritePorts, "client" | "recordEvent">,

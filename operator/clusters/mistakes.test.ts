@@ -11,11 +11,11 @@ function progressing(run: Run) {
 }
 
 test("a new cluster with a wrong version forms once the version is corrected", async () => {
-  const run = new Run({ spec: { version: "0.1.9" } });
-  run.sim.pods.missingImages.add("etcdlike:0.1.9");
+  const run = new Run({ spec: { version: "0.6.9" } });
+  run.sim.pods.missingImages.add("etcdlike:0.6.9");
   await run.until(() => progressing(run)?.reason === "ImagePullBackOff", 30);
   assert.match(progressing(run)?.message ?? "", /its image etcdlike:0\.1\.9 cannot be pulled/);
-  run.set({ version: "0.1.0" });
+  run.set({ version: "0.6.0" });
   await run.until(() => run.isReady(), 60);
 });
 
@@ -23,7 +23,7 @@ test("a wrong storage size and StorageClass can be corrected until the cluster i
   const run = new Run({
     spec: { storage: { size: "100Ti", storageClassName: "fast", reclaimPolicy: "Delete" } },
   });
-  run.sim.pods.missingImages.add("etcdlike:0.2.0");
+  run.sim.pods.missingImages.add("etcdlike:0.6.0");
   await run.until(() => progressing(run)?.reason === "ImagePullBackOff", 30);
   run.set({ storage: { size: "1Gi", storageClassName: null } });
   run.sim.pods.missingImages.clear();
@@ -52,16 +52,16 @@ test("a joining member whose PVC is too large gets a new PVC once the size is co
 });
 
 test("reverting a wrong image restarts only the member that was updated to it", async () => {
-  const run = new Run({ spec: { version: "0.1.0" } });
+  const run = new Run({ spec: { version: "0.6.0" } });
   await run.until(() => run.isReady());
-  run.sim.pods.missingImages.add("etcdlike:0.2.0");
-  run.set({ version: "0.2.0" });
+  run.sim.pods.missingImages.add("etcdlike:0.7.0");
+  run.set({ version: "0.7.0" });
   await run.until(() => progressing(run)?.reason === "ImagePullBackOff", 60);
   // This field lets the API server accept the lower minor version again.
-  assert.equal(run.cluster().status?.settledVersion, "0.1.0");
+  assert.equal(run.cluster().status?.settledVersion, "0.6.0");
   const uids = () => new Map(run.sim.api.all("pods").map(({ metadata }) => [metadata.name, metadata.uid]));
   const before = uids();
-  run.set({ version: "0.1.0" });
+  run.set({ version: "0.6.0" });
   await run.until(() => run.isReady(), 60);
   assert.equal([...uids()].filter(([name, uid]) => before.get(name) === uid).length, 2);
 });
@@ -72,8 +72,8 @@ test("bootstrapping and scaling cause no warnings, and a problem causes no dupli
   run.set({ replicas: 5 });
   await run.until(() => run.isReady() && run.sim.entries.length === 5);
   assert.deepEqual(run.warnings, []);
-  run.sim.pods.missingImages.add("etcdlike:0.2.1");
-  run.set({ version: "0.2.1" });
+  run.sim.pods.missingImages.add("etcdlike:0.6.1");
+  run.set({ version: "0.6.1" });
   await run.until(() => progressing(run)?.reason === "ImagePullBackOff", 60);
   await run.runFor(30);
   assert.equal(new Set(run.warnings).size, run.warnings.length);
@@ -115,7 +115,7 @@ test("the conditions name a member's failing init container", () => {
 });
 
 test("a quantity in milli-units gets one Event and a condition, which clears once it is corrected", async () => {
-  const run = new Run({ spec: { version: "0.3.0", prefixQuotas: [{ prefix: "/a", bytes: "100m" }] } });
+  const run = new Run({ spec: { prefixQuotas: [{ prefix: "/a", bytes: "100m" }] } });
   await run.until(() => run.isReady());
   await run.runFor(20);
   const message = "spec.prefixQuotas[0].bytes is 100m, which is 0.1 bytes: use a unit such as Mi or Gi";

@@ -1,7 +1,6 @@
 // Reads everything that a decision about one cluster needs into an Observation.
 
 import { must } from "../../node/common/lib.ts";
-import { takeoverRevision } from "../api/group.ts";
 import { kinds } from "../kube/objects.ts";
 import type { Clock } from "../lib/clock.ts";
 import type * as k8s from "../lib/manifests.ts";
@@ -9,10 +8,9 @@ import { definedOf } from "../model/defined.ts";
 import { migrationOf } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Observation, Settings } from "../model/observation.ts";
-import { withCodes } from "../model/older-status.ts";
 import { readJwtKey } from "./accounts/jwt.ts";
 import { observeAuth, observePasswords } from "./accounts/observe.ts";
-import type { CrdRevision } from "./crds.ts";
+import type { InstalledCrds } from "./crds.ts";
 import { endpointOf } from "./endpoint.ts";
 import { hasUnscheduledPods, listIfAllowed, readZones } from "./members/capacity.ts";
 import { hashesOf, memberListOf, observeMembers, probeAll } from "./members/observe.ts";
@@ -34,7 +32,7 @@ export interface ObservePorts extends MemberPorts {
   readonly settings: Settings;
   readonly memory: ReconcileMemory;
   readonly secrets: SecretReader;
-  readonly crdRevision: Pick<CrdRevision, "read">;
+  readonly crds: Pick<InstalledCrds, "read">;
   /** Returns the latest status of the cluster's archive, if it is known. */
   readonly archiveOf?: (cluster: Cluster) => Observation["archive"];
 }
@@ -42,17 +40,13 @@ export interface ObservePorts extends MemberPorts {
 export async function observe(ports: ObservePorts, state: ClusterState): Promise<Observation> {
   const stored = must(state.cluster, "a cluster that is observed exists");
   // A spec change bypasses the cache, because the new spec may use a field from CRDs that were just upgraded.
-  const crdRevision = await ports.crdRevision.read({
+  const { revision: crdRevision } = await ports.crds.read({
     isFresh: stored.metadata.generation !== stored.status?.observedGeneration,
   });
   const readSecret = async (name: string) =>
     state.secrets.find(({ metadata }) => metadata.name === name) ??
     ports.secrets.read(stored.metadata.namespace, name);
-  const parsed = withCodes(stored);
-  const { cluster, outdatedCopies } =
-    (crdRevision ?? takeoverRevision) < takeoverRevision
-      ? { cluster: parsed, outdatedCopies: [] }
-      : await observeCopies(parsed, state.secrets, readSecret);
+  const { cluster, outdatedCopies } = await observeCopies(stored, state.secrets, readSecret);
   const own = await observeMembers(ports.client, state, cluster);
   const { members, pods } = own;
   const volumes = [

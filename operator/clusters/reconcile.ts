@@ -1,6 +1,7 @@
 // One reconcile of one cluster: observe, decide, write the status, act. An operation is recorded in the status before its first
 // step, with the resourceVersion that was read, so two operators never both start one.
 //
+// - A cluster that is too old (too-old.ts) only gets conditions that say so. It can still be deleted.
 // - Only objects that the cluster owns are changed. A name is reserved by creating the object, and every change carries the
 //   observed UID.
 // - Defaults that a cluster gets at creation (its quota, which clients may connect) are recorded in its status, so that a newer
@@ -17,8 +18,11 @@ import { kinds, resourcePath } from "../kube/objects.ts";
 import { isApplied, mergePatch, writeStatus } from "../kube/requests.ts";
 import { describeError } from "../lib/log.ts";
 import { isWithin } from "../lib/time.ts";
+import { releaseIn } from "../member/release.ts";
+import { conditionOf } from "../model/conditions.ts";
 import { definedOf } from "../model/defined.ts";
 import { blocksDeletion } from "../model/migration.ts";
+import { hostPort, metricsPort } from "../model/names.ts";
 import type { Cluster, Defrag, Member } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
 import { isOwnedBy } from "../model/owner.ts";
@@ -30,6 +34,7 @@ import { isDestructive } from "./base/action-table.ts";
 import { actionsOf, type ClusterEvent, type Decision } from "./base/decision.ts";
 import { decide } from "./decide/decide.ts";
 import { hasOwnFinalizer, updateFinalizers } from "./finalizers.ts";
+import { isMemberPod } from "./members/observe.ts";
 import { compareMembers } from "./migration/observe.ts";
 import { type ObservePorts, observe } from "./observe.ts";
 import type { RemainingObjects } from "./readers.ts";
@@ -38,6 +43,7 @@ import { stopMembers, warnUnarchived } from "./restore/last-writes.ts";
 import type { ClusterState } from "./state.ts";
 import { nearQuotaEventsOf } from "./status/decide/events.ts";
 import { statusWithoutCluster } from "./storage/decide/defragment.ts";
+import { statusWhileTooOld, type TooOld, tooOldOf, type VersionRecords } from "./too-old.ts";
 
 export interface ReconcilePorts extends ObservePorts, ActPorts {
   /** The Kubernetes client. It rejects writes while this operator is not the leader. */
@@ -51,6 +57,7 @@ export interface ReconcilePorts extends ObservePorts, ActPorts {
 const notYetRetryMs = 1_000;
 const rejectedRetryMs = 10_000;
 const otherOperatorRetryMs = 30_000;
+const tooOldPollMs = 10_000;
 /** How long failed requests are retried during a cluster's deletion, before its finalizers are removed anyway. */
 const finalizeTimeoutMs = 60_000;
 
@@ -73,10 +80,24 @@ export async function reconcile(
   }
   const other = otherOperatorOf(ports, cached.cluster);
   if (other !== undefined) return otherOperatorRetryMs;
-  if (cached.cluster !== undefined && (await updateFinalizers(ports, cached.cluster))) return 0;
   await releaseMembers(ports, membersOfPreviousCluster(cached));
+  const cluster = must(cached.cluster, "a cluster that is not gone exists");
+  const records = await readVersionRecords(ports, cached);
+  const tooOld = tooOldOf(records);
+  if (tooOld !== undefined) return leaveAlone(ports, cluster, tooOld);
+  if (await updateFinalizers(ports, cluster)) return 0;
+  return takeStep(ports, { ...cached, cluster }, records);
+}
+
+/** Observes a cluster that this operator manages, decides, writes the status, and acts. */
+async function takeStep(
+  ports: ReconcilePorts,
+  cached: ClusterState & { readonly cluster: Cluster },
+  records: VersionRecords,
+): Promise<number | undefined> {
+  const { namespace, name } = cached.cluster.metadata;
   // Status changes are computed against the stored object, because `observe` has already updated its copy's status.
-  let stored = must(cached.cluster, "a cluster that is not gone exists");
+  let stored = cached.cluster;
   const record = (events: Iterable<ClusterEvent>) => {
     for (const event of events) ports.recordEvent(stored, event);
   };
@@ -101,6 +122,11 @@ export async function reconcile(
     decision = decide(observation);
     stored = fresh.cluster ?? stored;
   }
+  // The probes or the uncached read may have shown what the caches did not. The releases are recorded for the other controllers.
+  const probed = { ...stored, status: definedOf({ ...stored.status, members: decision.status.members }) };
+  const { oldCrd } = await ports.crds.read({ isFresh: false });
+  const tooOld = tooOldOf({ ...records, cluster: probed, oldCrd });
+  if (tooOld !== undefined) return leaveAlone(ports, stored, tooOld, probed);
   const cluster = await writeStatus(ports.client, kinds.cluster, stored, decision.status);
   if (cluster === undefined) return 0;
   await Promise.all(
@@ -117,6 +143,39 @@ export async function reconcile(
   // No action may outlive its reconcile, even if another one fails.
   await Promise.allSettled(acting);
   return Math.min(...(await Promise.all(acting)));
+}
+
+/** Asks the members for their releases if the records say that they are too old, because one may have been updated since. */
+async function readVersionRecords(ports: ReconcilePorts, state: ClusterState): Promise<VersionRecords> {
+  const { oldCrd } = await ports.crds.read({ isFresh: false });
+  const records = { ...state, oldCrd };
+  if (tooOldOf(records)?.reason !== "MemberTooOld") return records;
+  const reported = new Map<string, string>();
+  await Promise.all(
+    state.pods.filter(isMemberPod).map(async ({ metadata, status }) => {
+      const metrics =
+        status?.podIP && (await ports.fetchPage(hostPort(status.podIP, metricsPort), "/metrics"));
+      const release = releaseIn(metrics ?? "");
+      if (release !== undefined) reported.set(metadata.name, release);
+    }),
+  );
+  return { ...records, reported };
+}
+
+/** Writes the conditions of a cluster that is too old. `known` is the cluster with what this reconcile has learned about it. */
+async function leaveAlone(
+  ports: ReconcilePorts,
+  stored: Cluster,
+  tooOld: TooOld,
+  known = stored,
+): Promise<number> {
+  const status = statusWhileTooOld(known, tooOld, ports.clock.wallMs());
+  const written = await writeStatus(ports.client, kinds.cluster, stored, status);
+  if (written === undefined) return 0;
+  const { message = "" } = conditionOf(written, "VersionsCompatible") ?? {};
+  if (message !== conditionOf(stored, "VersionsCompatible")?.message)
+    ports.recordEvent(written, { type: "Warning", reason: tooOld.reason, message });
+  return tooOldPollMs;
 }
 
 /** Stops the members of a cluster that is being deleted while its archiver still runs, and then removes the finalizers. */

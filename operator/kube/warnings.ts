@@ -3,7 +3,7 @@
 import type * as k8s from "../lib/manifests.ts";
 import type { KubeClient } from "./client.ts";
 import { kinds, type Resource } from "./objects.ts";
-import { ignoreStatuses, listObjects } from "./requests.ts";
+import { listObjects } from "./requests.ts";
 
 /** Event reasons that report a problem despite having type Normal, as for a PVC that has no StorageClass. */
 const normalTypeFailures = ["FailedBinding"];
@@ -16,9 +16,9 @@ export async function lastWarningOf(
 ): Promise<string | undefined> {
   const fields = { kind, name, ...(uid === undefined ? {} : { uid }) };
   const selector = Object.entries(fields).map(([field, value]) => `involvedObject.${field}=${value}`);
-  const request = listObjects(client, kinds.event, { namespace, fieldSelector: selector.join() });
-  // The RBAC roles of the first release do not allow listing Events.
-  const warnings = ((await ignoreStatuses<readonly k8s.StoredEvent[]>([403], request)) ?? []).filter(
+  const fieldSelector = selector.join();
+  const events = await listObjects<k8s.StoredEvent>(client, kinds.event, { namespace, fieldSelector });
+  const warnings = events.filter(
     ({ type, reason = "" }) => type !== "Normal" || normalTypeFailures.includes(reason),
   );
   const last = warnings

@@ -83,6 +83,7 @@ export class GrpcMembers implements Members {
       const status = await this.#call(at, Maintenance.method.status, {}, probeTimeoutMs);
       const memberList = await this.#memberList(at, status.errors);
       const needsLastLog = memberList === undefined && at.metricsAddress !== undefined;
+      const lastLog = needsLastLog ? await readLastLog(at.metricsAddress) : undefined;
       const release =
         at.metricsAddress === undefined
           ? undefined
@@ -102,7 +103,7 @@ export class GrpcMembers implements Members {
         isParticipating: memberList !== undefined,
         raftIndex: Number(status.raftIndex),
         revision: Number(status.header?.revision ?? 0n),
-        ...(needsLastLog ? await readLastLog(at.metricsAddress) : {}),
+        ...(lastLog === undefined ? {} : { lastLog }),
         version: status.version,
         ...(release === undefined ? {} : { release }),
         dbSizeBytes: Number(status.dbSize),

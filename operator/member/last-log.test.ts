@@ -8,7 +8,7 @@ test("reads a member's last Raft log term and index from its metrics", async (t)
   const pages: Readonly<Record<string, string>> = {
     complete:
       "# TYPE etcdlike_raft_last_log_term gauge\netcdlike_raft_last_log_term 3\netcdlike_raft_last_log_index 1200345\n",
-    "an older release": "etcd_server_proposals_committed_total 7\n",
+    "other metrics": "etcd_server_proposals_committed_total 7\n",
     "half of it": "etcdlike_raft_last_log_index 7\n",
     "no number": "etcdlike_raft_last_log_term NaN\netcdlike_raft_last_log_index 7\n",
     "without end": `${" ".repeat(5 << 20)}\netcdlike_raft_last_log_term 3\netcdlike_raft_last_log_index 7\n`,
@@ -21,13 +21,13 @@ test("reads a member's last Raft log term and index from its metrics", async (t)
   const results: Record<string, unknown> = {};
   for (page of Object.keys(pages)) results[page] = await readLastLog(address);
   assert.deepEqual(results, {
-    complete: { lastLog: { term: 3, index: 1_200_345 } },
-    "an older release": {},
-    "half of it": { isLastLogUnknown: true },
-    "no number": { isLastLogUnknown: true },
-    "without end": { isLastLogUnknown: true },
+    complete: { term: 3, index: 1_200_345 },
+    "other metrics": undefined,
+    "half of it": undefined,
+    "no number": undefined,
+    "without end": undefined,
   });
   server.close();
   server.closeAllConnections();
-  assert.deepEqual(await readLastLog(address), { isLastLogUnknown: true }, "nobody listens any more");
+  assert.deepEqual(await readLastLog(address), undefined, "nobody listens any more");
 });

@@ -1,6 +1,5 @@
 // Finds out which etcdlike release a member runs. etcd's Status only has the etcd version that it is compatible with.
 import type { Clock } from "../lib/clock.ts";
-import { firstRelease } from "../model/releases.ts";
 import { fetchPage } from "./metrics-page.ts";
 
 /** The retry delay after a failed metrics request, so that a blocked metrics port does not slow every reconcile. */
@@ -24,14 +23,13 @@ export class ReleaseCache {
       this.#cached =
         metrics === undefined
           ? { run, release: undefined, untilMs: this.#clock.nowMs() + retryMs }
-          : { run, release: releaseOf(metrics), untilMs: Number.POSITIVE_INFINITY };
+          : { run, release: releaseIn(metrics), untilMs: Number.POSITIVE_INFINITY };
     }
     return this.#cached.release;
   }
 }
 
-function releaseOf(metrics: string): string | undefined {
-  const version = /^etcdlike_build_info\{version="(\d+\.\d+\.\d+[\w.+-]{0,32})"\} 1$/m.exec(metrics)?.[1];
-  // Two builds report version 0.1.0. Only the second build exports the last-log metrics.
-  return version === "0.1.0" && !metrics.includes("etcdlike_raft_last_log_") ? firstRelease : version;
+/** Returns the release that a member's /metrics page names. */
+export function releaseIn(metrics: string): string | undefined {
+  return /^etcdlike_build_info\{version="(\d+\.\d+\.\d+[\w.+-]{0,32})"\} 1$/m.exec(metrics)?.[1];
 }

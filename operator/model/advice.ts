@@ -89,13 +89,10 @@ function offer({ obstacle, cluster, namespace }: Risk, risk: string, annotation:
   return safe === undefined ? risky : `${safe}. Or ${risky}`;
 }
 
-/** Returns the advice for the reason of a condition, which may be one of another release. */
+/** Returns the advice for the reason of a condition, if it has any. */
 export function adviceOnReason(reason: string): string | undefined {
   return Object.hasOwn(plainAdvice, reason) ? adviceOn({ code: reason as PlainCode }) : undefined;
 }
-
-/** The plugins of 0.5.0 and earlier split a message here. */
-export const adviceSeparator = ". To fix this, ";
 
 /** Builds the sentence: what has happened, and then the advice on its cause, if there is any. */
 export function explain({
@@ -106,5 +103,5 @@ export function explain({
   readonly cause?: Cause | undefined;
 }): string {
   const advice = cause && adviceOn(cause);
-  return advice === undefined ? message : `${message.replace(/\.$/, "")}${adviceSeparator}${advice}`;
+  return advice === undefined ? message : `${message.replace(/\.$/, "")}. To fix this, ${advice}`;
 }

@@ -35,8 +35,8 @@ export interface Observation extends MemberFacts, TlsFacts, AccountFacts, Migrat
   /** The Services, PodDisruptionBudgets and NetworkPolicies under the names that this cluster uses, keyed by KIND/NAME. */
   readonly objects: Readonly<Record<string, ObjectFact>>;
   readonly settings: Settings;
-  /** The schema revision of the installed CRDs; undefined when it could not be read. */
-  readonly crdRevision?: number | undefined;
+  /** The schema revision of the cluster CRD. */
+  readonly crdRevision: number;
   /** The actions that were rejected and have not succeeded since, oldest first. */
   readonly rejections?: readonly RejectedAction[];
   /** When the members rejected the last action, because a voter is down. */
@@ -188,7 +188,7 @@ export interface PodFact {
   readonly resourceVersion?: string;
   /** Set if the Pod has lost the labels by which the operator lists it. */
   readonly isUnlabelled?: true;
-  /** The UID of the Pod's cluster. It is missing on Pods that older operators created. */
+  /** The UID of the Pod's cluster, from its label. */
   readonly clusterUid?: string;
   readonly phase: string;
   readonly isTerminating: boolean;
@@ -319,10 +319,8 @@ export type Probe =
       /** The member's commit index. */
       readonly raftIndex: number;
       readonly revision?: number;
-      /** The last Raft log entry, read only while the member has no quorum. Undefined if its release does not report it. */
+      /** The last Raft log entry of a member without quorum. If it could not be read, the log may extend far beyond `raftIndex`. */
       readonly lastLog?: LogPosition;
-      /** Set if the request for `lastLog` failed. The log may then extend far beyond `raftIndex`. */
-      readonly isLastLogUnknown?: true;
       /** The etcd version that the member is compatible with. */
       readonly version: string;
       /** The member's etcdlike release, if known. */

@@ -20,20 +20,3 @@ export function isSuperseded(
   // Names break ties, except after a rejection, when lastRestore's name and createdAt belong to different restores.
   return lastRestore.refusal !== undefined || metadata.name < lastRestore.name;
 }
-
-/**
- * Fills in the creation time of the last restore, which older operators did not record. If its object is gone, every restore that
- * was created before it finished counts as older.
- */
-export function withLastRestoreTime(cluster: Cluster, restores: readonly Restore[]): Cluster {
-  const { lastRestore, clusterToken } = cluster.status ?? {};
-  if (lastRestore === undefined || lastRestore.createdAt !== undefined) return cluster;
-  // Only a restore that ran is in the cluster token. `refusal` cannot tell, as the first release's CRDs prune it.
-  if (clusterToken?.endsWith(`-${lastRestore.uid}`) !== true) return cluster;
-  const createdAt = creationTimeOf(restores, lastRestore.uid) ?? lastRestore.completedAt;
-  return { ...cluster, status: { ...cluster.status, lastRestore: { ...lastRestore, createdAt } } };
-}
-
-export function creationTimeOf(restores: readonly Restore[], uid: string): string | undefined {
-  return restores.find(({ metadata }) => metadata.uid === uid)?.metadata.creationTimestamp;
-}

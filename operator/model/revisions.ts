@@ -12,7 +12,7 @@ const ceilingStep = 1_000_000;
 /** Returns status.revisionCeiling, which never decreases. It is undefined until a revision is known. */
 export function revisionCeilingOf({ cluster, probes, restores }: Observation): number | undefined {
   const { spec, status = {} } = cluster;
-  // Operators before 0.3.0 kept no ceiling. Each of their restores may have added the default bump.
+  // A cluster that has lost its status has no ceiling. Each of its restores may have added the default bump.
   const isUnrecorded = status.revisionCeiling === undefined && status.clusterId !== undefined;
   const restoreCount = (status.restored?.length ?? 0) + (spec.bootstrap?.restoreFrom === undefined ? 0 : 1);
   const known = [
@@ -34,7 +34,7 @@ export function revisionCeilingOf({ cluster, probes, restores }: Observation): n
 }
 
 /**
- * Returns the --bump-revision for the in-place restore in progress, raised to clear the revision ceiling. Every release
+ * Returns the --bump-revision for the in-place restore in progress, raised to clear the revision ceiling. The restore
  * treats the flag as an increment. Call this after the old members stop, so the ceiling covers their last writes.
  */
 export function revisionBumpOf(observation: Observation, bumpRevision: number): number {

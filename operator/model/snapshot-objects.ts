@@ -77,14 +77,12 @@ export interface ArchiverFact {
   readonly problem: string | undefined;
 }
 
-/** A pending or running archiver Pod, from a Deployment or (in 0.2.0) a Job. Only one is scheduled at a time. */
+/** A pending or running archiver Pod. Only one is scheduled at a time. */
 export interface ArchiverPod {
   readonly name: string;
   readonly uid: string;
-  readonly ownerUid: string | undefined;
-  /** The Pod's template hash; undefined for a Job's Pod. */
+  /** The Pod's template hash. */
   readonly hash: string | undefined;
-  readonly args: readonly string[];
   readonly address: string | undefined;
   /** The end of the grace period, set while the Pod is being deleted. */
   readonly graceEndsAt: string | undefined;

@@ -35,18 +35,6 @@ const cases: readonly {
     rejected: {},
   },
   {
-    title: "uses the commit index of an older release that does not report its log",
-    left: [member("old", 21), member("new", 20, [2, 25])],
-    chosen: "new",
-    rejected: { old: /old: committed up to index 21, end of its log unknown/ },
-  },
-  {
-    title: "chooses an older release's member if its commit index exceeds the others' logs",
-    left: [member("new", 20, [2, 25]), member("old", 26)],
-    chosen: "old",
-    rejected: { new: /new is behind old/ },
-  },
-  {
     title: "chooses no member automatically while one is unreachable, and rejects that one",
     left: [member("a"), member("b", 3, [1, 3])],
     chosen: undefined,

@@ -7,7 +7,7 @@ export interface Candidate {
   readonly name: string;
   /** The commit index; undefined while neither the member nor its volume reports it. */
   readonly raftIndex: number | undefined;
-  /** The last Raft log entry, with index 0 on an empty disk. Undefined if unknown or not reported by this release. */
+  /** The last Raft log entry, with index 0 on an empty disk. Undefined if `raftIndex` is, and for a member with quorum. */
   readonly lastLog?: LogPosition | undefined;
   /** Whether the member has quorum, and so had every committed entry when it was probed. */
   readonly isCurrent: boolean;
@@ -78,22 +78,19 @@ function mostUpToDateOf(candidates: readonly Candidate[]): Candidate | undefined
   const byIndex = (a: Candidate, b: Candidate) => indexOf(b) - indexOf(a);
   const responding = candidates.filter((one) => one.raftIndex !== undefined && one.lastLog?.index !== 0);
   const [current] = responding.filter(({ isCurrent }) => isCurrent).toSorted(byIndex);
-  if (current !== undefined) return current;
-  const [reportingLog] = responding
-    .filter(({ lastLog }) => lastLog !== undefined)
-    .toSorted((a, b) => (b.lastLog?.term ?? 0) - (a.lastLog?.term ?? 0) || byIndex(a, b));
-  const [withoutLog] = responding.filter(({ lastLog }) => lastLog === undefined).toSorted(byIndex);
-  if (reportingLog === undefined || withoutLog === undefined) return reportingLog ?? withoutLog;
-  return isBehind(reportingLog, withoutLog) ? withoutLog : reportingLog;
+  const byLog = (a: Candidate, b: Candidate) => termOf(b) - termOf(a) || byIndex(a, b);
+  return current ?? responding.toSorted(byLog)[0];
 }
 
 /** Whether `other` has, or may have, entries that `one` lacks. */
 function isBehind(one: Candidate, other: Candidate): boolean {
   if (other.raftIndex === undefined || one.isCurrent) return false;
   if (other.isCurrent || one.raftIndex === undefined) return true;
-  const isTermKnown = one.lastLog !== undefined && other.lastLog !== undefined;
-  if (isTermKnown && one.lastLog.term !== other.lastLog.term) return one.lastLog.term < other.lastLog.term;
-  return indexOf(one) < indexOf(other);
+  return termOf(one) === termOf(other) ? indexOf(one) < indexOf(other) : termOf(one) < termOf(other);
+}
+
+function termOf({ lastLog }: Candidate): number {
+  return lastLog?.term ?? 0;
 }
 
 /** Returns the highest index that the member is known to have. */
@@ -106,10 +103,9 @@ export function positionsOf(candidates: readonly Candidate[]): string {
   return candidates.map((one) => `${one.name}: ${positionOf(one)}`).join(", ");
 }
 
-function positionOf({ lastLog, raftIndex, isCurrent }: Candidate): string {
+function positionOf({ lastLog, raftIndex }: Candidate): string {
   if (raftIndex === undefined) return "no response";
   if (lastLog?.index === 0) return "an empty disk";
   if (lastLog !== undefined) return `log up to term ${lastLog.term}, index ${lastLog.index}`;
-  if (isCurrent) return raftIndex === 0 ? "with a quorum" : `index ${raftIndex}, with a quorum`;
-  return `committed up to index ${raftIndex}, end of its log unknown`;
+  return raftIndex === 0 ? "with a quorum" : `index ${raftIndex}, with a quorum`;
 }

@@ -206,7 +206,7 @@ function statusIn(situation: Situation, more: Partial<StatusFacts> = {}) {
 
 const mebibyte = 2 ** 20;
 const quota = { options: { quotaBackendBytes: 100 * mebibyte } };
-const compacting = { version: "0.3.0", options: { ...quota.options, compactNearQuota: true } };
+const compacting = { options: { ...quota.options, compactNearQuota: true } };
 const all = ["c-0", "c-1", "c-2"];
 
 const rows: readonly (readonly [string, Situation, string, readonly string[], RegExp])[] = [
@@ -371,7 +371,7 @@ test("the status command reports NoBackup only if it could list the schedules", 
 
 test("the status command reports a lagging archive and an expiring certificate", () => {
   const base = clusterIn({
-    spec: { version: "0.3.0", backup: { continuous: { destination: { s3: { bucket: "b" } } } } },
+    spec: { backup: { continuous: { destination: { s3: { bucket: "b" } } } } },
   });
   const archive = { uri: "s3://b/a", enabledAt: secondTime(0), archivedUntil: secondTime(nowMs - 130_000) };
   const certificates = [
@@ -394,7 +394,7 @@ const branched: ArchiveStatus = {
   ],
 };
 const archived = (archive: ArchiveStatus): Situation => ({
-  spec: { version: "0.3.0", backup: { continuous: { destination: { s3: { bucket: "b" } } } } },
+  spec: { backup: { continuous: { destination: { s3: { bucket: "b" } } } } },
   status: { quotaBackendBytes: 2 ** 28, archive },
 });
 

@@ -232,7 +232,7 @@ export function agentPodOf({
   };
 }
 
-/** Returns the snapshot manifest's settings as environment variables, which older agents ignore, unlike flags. */
+/** Returns the snapshot manifest's settings as environment variables. */
 function manifestEnvOf({ task, recordsAs, reuseBefore, lineage = [] }: AgentJob): readonly k8s.EnvVar[] {
   if (recordsAs === undefined || task === "Delete") return [];
   return [

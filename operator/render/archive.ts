@@ -26,7 +26,7 @@ export interface ArchiveConfig {
   readonly settings: Settings;
 }
 
-/** The variable that lets the archiver switch to a new cluster ID. It is not a flag, so that version 0.2.0 ignores it. */
+/** The variable that lets the archiver switch to a new cluster ID. */
 export const adoptClusterVariable = "ETCDLIKE_ADOPT_CLUSTER";
 
 const labelSuffix = ".archive";
@@ -64,11 +64,6 @@ export function archiverOf(config: ArchiveConfig, adoptableClusterId?: string) {
   return { name: archiverNameOf(config.cluster), hash, body };
 }
 
-/** Returns the agent's argument that names the archive. */
-export function locationArgOf({ cluster, spec }: ArchiveConfig): string | undefined {
-  return accessTo(archiveIn(spec.destination, cluster.metadata), { isReadOnly: false }).args[0];
-}
-
 function deploymentOf(config: ArchiveConfig, hash: string, env: readonly k8s.EnvVar[]): k8s.Deployment {
   const { cluster, spec } = config;
   const args = [`--window=${spec.window}`, `--base-interval=${spec.baseInterval}`, ...packingArgsOf(spec)];
@@ -78,7 +73,7 @@ function deploymentOf(config: ArchiveConfig, hash: string, env: readonly k8s.Env
   const { metadata, podMetadata } = agentMetadataOf(owned, { isSafeToEvict: true });
   const hashAnnotation = { [annotations.templateHash]: hash };
   // `Recreate` covers only updates: a deleted or evicted Pod is replaced while it still runs. All nodes have the same
-  // OS, so this anti-affinity keeps the new Pod pending until the old Pod, or the archiver Job of 0.2.0, is gone.
+  // OS, so this anti-affinity keeps the new Pod pending until the old Pod is gone.
   const labelSelector: k8s.LabelSelector = {
     matchLabels: { [labels.snapshot]: archiveLabelOf(cluster.metadata.name) },
     matchExpressions: [{ key: labels.task, operator: "NotIn", values: ["rehearse"] }],
@@ -116,10 +111,9 @@ export function rehearsalJobOf(config: ArchiveConfig, dueMs: number): ArchiveJob
   };
 }
 
-/** Parses a rehearsal Job's scheduled time from its name; undefined for the archiver Job of operator 0.2.0. */
-export function dueMsOfJob(cluster: Cluster, name: string): number | undefined {
-  const prefix = rehearsalPrefixOf(cluster);
-  return name.startsWith(prefix) ? Number(name.slice(prefix.length)) * 60_000 : undefined;
+/** Parses a rehearsal Job's scheduled time from its name. */
+export function dueMsOfJob(cluster: Cluster, name: string): number {
+  return Number(name.slice(rehearsalPrefixOf(cluster).length)) * 60_000;
 }
 
 function rehearsalPrefixOf({ metadata }: Cluster): string {

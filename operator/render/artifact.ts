@@ -64,7 +64,7 @@ export function latestArgsOf(latest: RestoreOrigin["latest"]): readonly string[]
   ];
 }
 
-/** Names the files that `--latest` skips. It is a variable, which older agents ignore, unlike a flag. */
+/** Names the files that `--latest` skips. */
 export function damagedEnvOf(files: readonly string[]): readonly k8s.EnvVar[] {
   return files.length === 0 ? [] : [{ name: "ETCDLIKE_SKIP_DAMAGED", value: escapeDollars(files.join(",")) }];
 }
@@ -82,7 +82,7 @@ export function pointArgsOf({
   );
 }
 
-/** Returns the compression and encryption flags. An older agent fails on them, instead of storing unencrypted data. */
+/** Returns the compression and encryption flags. */
 export function packingArgsOf({ compression, encryption }: Packing): readonly string[] {
   const recipients = (encryption?.recipients ?? []).map((key) => `--age-recipient=${key}`);
   return [...(compression === "Zstd" ? ["--compression=zstd"] : []), ...recipients];

@@ -6,12 +6,12 @@ import type { ClusterSpec } from "../api/cluster-spec.ts";
 import { observationOf } from "../clusters/decide/testing/situation.ts";
 import { podOf, templateHashOf } from "./pod.ts";
 
-function observed(auditLog: ClusterSpec["auditLog"], version = "0.6.0") {
-  return observationOf({ spec: { version, ...(auditLog && { auditLog }) } });
+function observed(auditLog: ClusterSpec["auditLog"]) {
+  return observationOf({ spec: auditLog === undefined ? {} : { auditLog } });
 }
 
-function variablesOf(auditLog: ClusterSpec["auditLog"], version?: string): Record<string, string> {
-  const { env = [] } = podOf(observed(auditLog, version), "c-0", "new").spec.containers[0] ?? {};
+function variablesOf(auditLog: ClusterSpec["auditLog"]): Record<string, string> {
+  const { env = [] } = podOf(observed(auditLog), "c-0", "new").spec.containers[0] ?? {};
   const audit = env.filter(({ name }) => name.startsWith("ETCD_AUDIT_"));
   return Object.fromEntries(audit.map(({ name, value = "" }) => [name, value]));
 }
@@ -36,8 +36,4 @@ test("enabling the audit log triggers a rolling update, and a disabled one chang
   assert.notEqual(hashOf({ enabled: true }), without);
   assert.equal(hashOf({ enabled: false, reads: true, prefixes: ["/a"] }), without);
   assert.deepEqual(variablesOf({ enabled: true }), { ETCD_AUDIT_LOG_OUTPUT: "stdout" });
-});
-
-test("members of a version without an audit log get none of its variables", () => {
-  assert.deepEqual(variablesOf({ enabled: true, reads: true }, "0.5.0"), {});
 });

@@ -6,7 +6,6 @@ import { annotations } from "../api/group.ts";
 import type * as k8s from "../lib/manifests.ts";
 import { amountOf } from "../lib/quantity.ts";
 import type { Observation } from "../model/observation.ts";
-import { supports } from "../model/releases.ts";
 import { withVariables } from "./member-env.ts";
 
 export const settingsVolume = "live-settings";
@@ -21,7 +20,6 @@ export function liveSettingsOf(
   { cluster: { spec }, zones }: Observation,
   name: string,
 ): Record<string, string> {
-  if (!supports(spec.version, "liveSettings")) return {};
   const limit = (value: string | number | undefined) =>
     value === undefined ? undefined : Math.max(0, Math.min(limitMax, Math.floor(amountOf(value))));
   const quotas = (spec.prefixQuotas ?? []).map(({ prefix, bytes, keys }) => ({
@@ -38,8 +36,7 @@ export function liveSettingsOf(
 }
 
 /** Mounts the files, which are empty while their annotations are missing. */
-export function withLiveSettings(spec: k8s.PodSpec, { cluster }: Observation): k8s.PodSpec {
-  if (!supports(cluster.spec.version, "liveSettings")) return spec;
+export function withLiveSettings(spec: k8s.PodSpec): k8s.PodSpec {
   const item = (path: string, annotation: string) => ({
     path,
     fieldRef: { fieldPath: `metadata.annotations['${annotation}']` },

@@ -1,35 +1,31 @@
-// Settings that members get as environment variables rather than flags. An older image ignores an unknown variable, and
-// spec.template.pod can override a variable, whereas a member rejects a flag and a variable for the same setting.
+// Settings that members get as environment variables rather than flags. The previous release's image ignores an unknown variable,
+// and spec.template.pod can override a variable, whereas a member rejects a flag and a variable for the same setting.
 
 import { must } from "../../node/common/lib.ts";
 import type * as k8s from "../lib/manifests.ts";
 import { isJoined } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
-import { createdByReleaseOf, supports } from "../model/releases.ts";
+import { createdByReleaseOf } from "../model/releases.ts";
 import { sourcePeerUrlsOf } from "./migration.ts";
 
 type Variables = Readonly<Record<string, string | undefined>>;
 
 export const learnersVariable = "ETCD_MAX_LEARNERS";
 
-/** It deletes history, so it is not the default for a cluster of an older operator, or for a migration's source. */
+/** It deletes history, so it is not the default for a cluster that was created before 0.3.0, or for a migration's source. */
 export function compactsNearQuota(cluster: Cluster): boolean {
   const { spec } = cluster;
   const isDefault = createdByReleaseOf(cluster) !== undefined && !isJoined(cluster);
-  return (spec.options.compactNearQuota ?? isDefault) && supports(spec.version, "compactNearQuota");
+  return spec.options.compactNearQuota ?? isDefault;
 }
 
 /** Returns the variables that follow from the spec. Changing one triggers a rolling update. */
 export function declaredVariablesOf(cluster: Cluster): Variables {
   const { metadata, spec, status } = cluster;
-  const isProtected =
-    (spec.membershipProtection ?? status?.membershipProtection) === true &&
-    supports(spec.version, "membershipProtection");
+  const isProtected = (spec.membershipProtection ?? status?.membershipProtection) === true;
   // A derived quota is a share of the volume. Clusters that were created before 0.3.0 keep their size and their Pods.
   const countsPadding =
-    spec.options.quotaBackendBytes === undefined &&
-    createdByReleaseOf(cluster) !== undefined &&
-    supports(spec.version, "quotaCountsPadding");
+    spec.options.quotaBackendBytes === undefined && createdByReleaseOf(cluster) !== undefined;
   const manager = `EtcdLikeCluster ${metadata.namespace}/${metadata.name}: change its spec.replicas, or delete an EtcdLikeMember to replace it`;
   const {
     logLevel,
@@ -48,8 +44,8 @@ export function declaredVariablesOf(cluster: Cluster): Variables {
   };
 }
 
-function auditVariablesOf({ spec: { auditLog, version } }: Cluster): Variables {
-  if (auditLog?.enabled !== true || !supports(version, "auditLog")) return {};
+function auditVariablesOf({ spec: { auditLog } }: Cluster): Variables {
+  if (auditLog?.enabled !== true) return {};
   const { reads, prefixes = [] } = auditLog;
   return {
     ETCD_AUDIT_LOG_OUTPUT: "stdout",
@@ -73,13 +69,13 @@ export function defaultVariablesOf(cluster: Cluster): Variables {
     ETCD_EXIT_ON_CLUSTER_MISMATCH: "true",
     // Replacing a lost member starts by adding a learner, even if one more voter failure would break quorum.
     ETCD_STRICT_LEARNER_CHECK: "false",
-    // Also needed after a rollback to 0.1.0, which checks its own learner limit when it replays the Raft log.
+    // A single voter grows with two learners at once.
     [learnersVariable]: "2",
     // Blocks the removed members of a migration's source, which some Helm charts' start scripts add again.
     ETCD_BLOCKED_PEER_URLS: sourcePeerUrlsOf(cluster),
   };
   // Corruption checks stay off during a migration, because an alarm would stop writes to the source cluster.
-  if (!supports(cluster.spec.version, "defaultCorruptionChecks") || isJoined(cluster)) return always;
+  if (isJoined(cluster)) return always;
   return {
     ...always,
     ETCD_CORRUPT_CHECK_TIME: "6h",

@@ -101,7 +101,7 @@ function metadataOf(
 
 /**
  * Selects this cluster's Pods by UID, to exclude those of a previous cluster with the same name. The UID is only used
- * once all Pods have the label, which older operators did not set, so that no Service loses its endpoints.
+ * once all adopted Pods have it in their label, so that no Service loses its endpoints.
  */
 function selectorOf({ cluster, members, pods }: Observation): Readonly<Record<string, string>> {
   const { name, uid } = cluster.metadata;

@@ -31,7 +31,7 @@ test("adds containers, environment variables, mounts and a ServiceAccount", () =
     spec.containers.map(({ name }) => name),
     ["etcdlike", "log"],
   );
-  assert.equal(spec.containers[0]?.image, "etcdlike:0.1.0");
+  assert.equal(spec.containers[0]?.image, "etcdlike:0.6.0");
   assert.ok(spec.containers[0].env?.some(({ name }) => name === "GOGC"));
   assert.deepEqual([spec.serviceAccountName, spec.securityContext?.runAsUser], ["db", 1_000]);
   assert.equal(spec.securityContext?.runAsNonRoot, true);

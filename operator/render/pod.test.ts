@@ -34,7 +34,7 @@ const s3 = {
   caSecretRef: { name: "ca" },
 };
 const fullSpec = {
-  version: "0.3.0",
+  version: "0.6.0",
   image: { repository: "r.example/e", pullPolicy: "Always", pullSecrets: ["pull"] },
   tls: tlsOf("Mutual", "Server", { allowPlaintext: true }),
   auth: { enabled: true, jwt: { secretName: "jwt", key: "k", signMethod: "RS256", ttlSeconds: 300 } },
@@ -93,7 +93,7 @@ test("the template hash changes only with fields that require a rolling update",
     templateHashOf(observationOf(situation), "c-0");
   const plain = hash({});
   for (const spec of [
-    { version: "0.2.0" },
+    { version: "0.7.0" },
     { options: { snapshotCount: 5_000 } },
     { template: { terminationGracePeriodSeconds: 31 } },
     { template: { terminationGracePeriodSeconds: 30, labels: { team: "a" } } },
@@ -117,7 +117,7 @@ test("configures members to exit on a cluster ID mismatch, and to accept learner
 
 test("counts padding toward a derived quota, except on clusters that an earlier release has created", () => {
   const countsPadding = (spec: object, status: ClusterStatus) => {
-    const observation = observationOf({ spec: { version: "0.3.0", ...spec } });
+    const observation = observationOf({ spec: spec });
     const cluster = { ...observation.cluster, status: { ...observation.cluster.status, ...status } };
     const [container] = podOf({ ...observation, cluster }, "c-0", "existing").spec.containers;
     return container?.env?.some(({ name }) => name === "ETCD_QUOTA_COUNTS_PADDING");
@@ -256,7 +256,7 @@ test("turns options into etcd's flags, and omits those that are unset", () => {
 });
 
 test("the image reference is the repository with either the version or the digest", () => {
-  assert.equal(containerOf({}).image, "etcdlike:0.1.0");
+  assert.equal(containerOf({}).image, "etcdlike:0.6.0");
   const image = { repository: "r.example/e", digest: `sha256:${"0".repeat(64)}`, pullPolicy: "Always" };
   assert.equal(containerOf({ spec: { image } }).image, `r.example/e@sha256:${"0".repeat(64)}`);
 });

@@ -24,7 +24,7 @@ import { hashOf } from "./hash.ts";
 import { imageOf } from "./image.ts";
 import { jwtPartsOf, jwtVolume, withJwtCopy } from "./jwt.ts";
 import { liveSettingsOf, withLiveSettings } from "./live-settings.ts";
-import { loginEnvOf, rootPasswordEnvOf } from "./login.ts";
+import { rootPasswordEnvOf } from "./login.ts";
 import { declaredVariablesOf, defaultVariablesOf, withVariables } from "./member-env.ts";
 import { migrationListenerOf, sourcePeerUrlsOf } from "./migration.ts";
 import {
@@ -65,7 +65,7 @@ export function podOf(
   const startSeconds = scaledTimeoutOf(startSecondsMax, maxDbBytesOf(cluster));
   // None of these additions is part of the template hash.
   let spec = withJwtCopy(podSpecOf(observation, member, startSeconds), cluster);
-  spec = withLiveSettings(withPlacement(spec, cluster, name), observation);
+  spec = withLiveSettings(withPlacement(spec, cluster, name));
   spec = withTlsKeysOnly(withVariables(spec, defaultVariablesOf(cluster)));
   spec = withCaBundles(spec, observation);
   const identity = restoreIdentityOf(member, initialClusterState);
@@ -151,8 +151,6 @@ function withRestore(
       { name: "AWS_EC2_METADATA_DISABLED", value: "true" },
       ...access.env,
       ...(bumpsFromArchive ? [{ name: "ETCDLIKE_BUMP_FROM_HIGHEST", value: "true" }] : []),
-      // Before version 0.3.0, the restore command needs credentials to read a surviving member's data.
-      ...(restoreFrom.survivor === undefined ? [] : loginEnvOf(cluster, passwords)),
       ...rootPasswordEnvOf(cluster, passwords),
     ],
     resources: agentResourcesOf(cluster),

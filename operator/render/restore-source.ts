@@ -4,7 +4,6 @@ import type { ArtifactSource, LatestSource, PointInTime, RestoreOrigin, SecretRe
 import { definedOf } from "../model/defined.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
-import { storageVersionError, versionError } from "../model/releases.ts";
 import type { Restore, Snapshot } from "../model/snapshot-objects.ts";
 import { isUsable } from "../model/volumes.ts";
 import { archiveIn } from "./archive.ts";
@@ -71,12 +70,11 @@ function findArchive(
   { archive, toTime, toRevision, timeline }: SourceSpec,
   { metadata, spec }: Cluster,
 ): SourceResult {
-  const waiting = (message: string) => ({ ok: false, isFinal: false, message }) as const;
-  const tooOld = versionError(spec.version, "archive", "an archive");
-  if (tooOld !== undefined) return waiting(tooOld);
   const destination = archive ?? spec.backup?.continuous?.destination;
-  if (destination === undefined)
-    return waiting("the cluster has no spec.backup.continuous, so the restore needs spec.archive");
+  if (destination === undefined) {
+    const message = "the cluster has no spec.backup.continuous, so the restore needs spec.archive";
+    return { ok: false, isFinal: false, message };
+  }
   const [name = metadata.name, namespace = metadata.namespace] = archive?.cluster?.split("/").reverse() ?? [];
   const point = {
     ...(toTime && { toTime }),
@@ -91,13 +89,8 @@ function snapshotDirOf({ cluster }: LatestSource, ownName: string): string {
   return cluster?.split("/").at(-1) ?? ownName;
 }
 
-function findLatest(latest: LatestSource, { metadata, spec }: Cluster): SourceResult {
+function findLatest(latest: LatestSource, { metadata }: Cluster): SourceResult {
   const { cluster = metadata.name, before, history } = latest;
-  const message =
-    history === undefined
-      ? versionError(spec.version, "latestSnapshot", "latest")
-      : versionError(spec.version, "histories", "latest.history");
-  if (message !== undefined) return { ok: false, isFinal: false, message };
   const source = sourceIn(latest, snapshotDirOf(latest, metadata.name));
   return { ok: true, source, latest: { cluster, ...definedOf({ before, history }) } };
 }
@@ -108,10 +101,7 @@ function findSource(declared: SourceSpec, context: Context): SourceResult {
     isFromArchive(declared) && cluster !== undefined
       ? findArchive(declared, cluster)
       : findSnapshot(declared, context);
-  if (!found.ok) return found;
-  const tooOld = cluster && storageVersionError(cluster.spec.version, found.source);
-  if (tooOld !== undefined) return { ok: false, isFinal: false, message: tooOld };
-  return { ...found, ...identityOf(declared, context) };
+  return found.ok ? { ...found, ...identityOf(declared, context) } : found;
 }
 
 function findSnapshot(
@@ -145,17 +135,12 @@ export function originOfRestore(
   const { survivor, bumpRevision } = restore.spec;
   const { members, volumes } = observation;
   if (survivor === undefined) return withBump(findSourceOfRestore(restore, observation), bumpRevision);
-  // Older operators did not record the chosen member, because spec.survivor.member was required.
   const name = chosen ?? survivor.member;
   const member = members.find(({ metadata }) => metadata.name === name);
   const volume = volumes.find((one) => one.name === member?.spec.volumeName);
   if (!isUsable(volume)) {
     return { ok: false, isFinal: true, message: `there is no member ${name} with a volume` };
   }
-  const tooOld =
-    survivor.acceptLoss &&
-    versionError(observation.cluster.spec.version, "acceptLoss", "survivor.acceptLoss");
-  if (tooOld) return { ok: false, isFinal: true, message: tooOld };
   const consent = survivor.acceptLoss === true && { acceptLoss: true };
   return { ok: true, origin: { survivor: { volumeName: volume.name, ...consent }, bumpRevision } };
 }
@@ -166,14 +151,12 @@ export type DataSourceResult =
 
 /** Returns the source of a new cluster's data. The origin is undefined for a cluster that starts empty. */
 export function originOf(observation: Observation): DataSourceResult {
-  const { bootstrap, version } = observation.cluster.spec;
+  const { bootstrap } = observation.cluster.spec;
   const { namespace, name } = observation.cluster.metadata;
   const declared = bootstrap?.restoreFrom;
   if (declared === undefined) return { ok: true, origin: undefined };
   const found = withBump(findSource(declared, observation), declared.bumpRevision);
   if (!found.ok || declared.ifNoBackup !== "StartEmpty") return found;
-  const message = versionError(version, "histories", "ifNoBackup: StartEmpty");
-  if (message !== undefined) return { ok: false, message };
   // Such a manifest is also applied to create a cluster, which must not get the data of its namesake in another namespace.
   const latest = found.origin.latest && { ...found.origin.latest, cluster: `${namespace}/${name}` };
   return { ok: true, origin: { ...found.origin, ...(latest && { latest }), ifNoBackup: "StartEmpty" } };

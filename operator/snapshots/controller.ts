@@ -18,12 +18,20 @@ import { runController } from "../runtime/controller.ts";
 import { Reflector } from "../runtime/reflector.ts";
 import { unsyncedRetryMs, type Watched } from "../runtime/watched.ts";
 import { WorkQueue } from "../runtime/work-queue.ts";
+import { isLeftAlone, type TooOldCheck } from "./left-alone.ts";
 import type { ArchiveStatusCache, SnapshotPorts } from "./ports.ts";
 import { reconcileRestore, reconcileSchedule, reconcileSnapshot } from "./reconcile.ts";
 import { cachedArchiveStatus, reconcileArchive } from "./reconcile-archive.ts";
 import { reconcilePod } from "./reconcile-pod.ts";
 
 const workers = 2;
+/** How often the objects of a cluster that is too old are looked at again. */
+const tooOldPollMs = 10_000;
+
+/** The dependencies that the controller gets once this operator leads. */
+export interface BackupPorts extends Omit<SnapshotPorts, "caches" | "clock" | "archives"> {
+  readonly tooOldOf: TooOldCheck;
+}
 
 export interface SnapshotControllerOptions {
   readonly client: KubeClient;
@@ -85,7 +93,7 @@ export class SnapshotController {
   }
 
   /** Runs until the signal is aborted. The caches must have synced before it is called. */
-  async run(ports: Omit<SnapshotPorts, "caches" | "clock" | "archives">, signal: AbortSignal): Promise<void> {
+  async run(ports: BackupPorts, signal: AbortSignal): Promise<void> {
     const { clock, log, clusters, mayReconcile } = this.#options;
     const all =
       <R extends Resource>(kind: R) =>
@@ -99,7 +107,7 @@ export class SnapshotController {
       jobs: all(kinds.job),
       pods: all(kinds.pod),
     };
-    const given: SnapshotPorts = { ...ports, caches, clock, archives: this.#archives };
+    const given = { ...ports, caches, clock, archives: this.#archives };
     await runController(
       {
         queue: this.#queue,
@@ -113,6 +121,7 @@ export class SnapshotController {
         reconcile: async (key) => {
           const [kind = "", namespace = "", name = ""] = key.split("/");
           if (!mayReconcile(namespace)) return unsyncedRetryMs;
+          if (await isLeftAlone(given, kind, { namespace, name })) return tooOldPollMs;
           const reconcile = must(reconcilers[kind], "a key begins with a kind that is worked on", { key });
           return reconcile(given, namespace, name);
         },

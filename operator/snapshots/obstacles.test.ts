@@ -199,17 +199,6 @@ test("does not create a snapshot Job when the credentials Secret belongs to anot
   assert.deepEqual(sim.names("jobs"), []);
 });
 
-test("does not take a snapshot with server-side encryption if spec.version is too old to support it", async () => {
-  const sim = new SnapshotSimulation({
-    cluster: { ...cluster, spec: { ...cluster.spec, version: "0.2.0" } },
-  });
-  const encrypted = { s3: { ...destination.s3, serverSideEncryption: { algorithm: "AES256" } } };
-  await sim.create(snapshots, "one", { spec: { ...spec, destination: encrypted } });
-  await reconcileRepeatedly(sim);
-  assert.match(conditionOf(sim, snapshots, "one"), /^VersionTooOld: .* spec.version is 0.2.0/);
-  assert.deepEqual(sim.names("jobs"), []);
-});
-
 const gated = {
   phase: "Pending",
   conditions: [{ type: "PodScheduled", status: "False", reason: "SchedulingGated", message: "blocked" }],
@@ -250,24 +239,6 @@ for (const [what, plural, ofCluster, ownSpec] of [
     assert.match(conditionOf(sim, plural, "one"), /^SchedulingGated: /);
   });
 }
-
-test("takes no snapshot to Azure or Google Cloud Storage, and restores none, if spec.version is too old", async () => {
-  const access = { credentialsSecretRef: { name: "keys" } };
-  for (const storage of [
-    { azure: { account: "abc", container: "abc", ...access } },
-    { gcs: { bucket: "abc", ...access } },
-  ]) {
-    const sim = new SnapshotSimulation({
-      cluster: { ...cluster, spec: { ...cluster.spec, version: "0.5.0" } },
-    });
-    await sim.create(snapshots, "one", { spec: { ...spec, destination: storage } });
-    await sim.create(restores, "back", { spec: { ...restoreSpec, latest: storage } });
-    await reconcileRepeatedly(sim);
-    assert.match(conditionOf(sim, snapshots, "one"), /^VersionTooOld: .* Storage needs etcdlike 0.6.0/);
-    assert.match(conditionOf(sim, restores, "back"), /Storage needs etcdlike 0.6.0/);
-    assert.deepEqual(sim.names("jobs"), []);
-  }
-});
 
 test("reports an Azure Secret that has none of the kinds of credentials, with the keys that it needs", async () => {
   const sim = new SnapshotSimulation({

@@ -13,7 +13,6 @@ import type { Clock } from "../lib/clock.ts";
 import { loginRefOf } from "../model/accounts.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
-import { storageVersionError, versionError } from "../model/releases.ts";
 import type { JobFact, Restore } from "../model/snapshot-objects.ts";
 import { referencesOf, serviceAccountError } from "../render/artifact.ts";
 import { imageError } from "../render/image.ts";
@@ -79,12 +78,6 @@ export async function findObstacle(
   const identity = serviceAccountError(source, settings);
   if (identity !== undefined)
     return { reason: "ServiceAccountNotAllowed", message: identity, mayAppear: false };
-  // An older agent would silently ignore these options.
-  const option = (["serverSideEncryption", "proxyUrl"] as const).find((name) => source.s3?.[name]);
-  const version = cluster?.spec.version;
-  const tooOld =
-    version && (option ? versionError(version, "s3Options", option) : storageVersionError(version, source));
-  if (tooOld !== undefined) return { reason: "VersionTooOld", message: tooOld, mayAppear: false };
   const { secrets, pvcs } = referencesOf(source, identitySecretRef);
   const broken = await findBrokenReference(client, namespace, {
     secrets: [...secrets, ...loginReferenceOf(cluster)],

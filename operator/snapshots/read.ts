@@ -5,7 +5,6 @@ import type { KubeObject, OwnerReference } from "../kube/objects.ts";
 import type * as k8s from "../lib/manifests.ts";
 import { damageReportsOf } from "../model/history.ts";
 import type { Cluster } from "../model/objects.ts";
-import { withCodes } from "../model/older-status.ts";
 import { containerOf, type Pod, problemOfPod, unschedulableText } from "../model/pod-problems.ts";
 import {
   type ArchiverFact,
@@ -51,8 +50,7 @@ export function clusterOf(
   caches: Caches,
   { metadata, spec }: Snapshot | Schedule | Restore,
 ): Cluster | undefined {
-  const cluster = findIn(caches.clusters(), { namespace: metadata.namespace, name: spec.clusterRef.name });
-  return cluster && withCodes(cluster);
+  return findIn(caches.clusters(), { namespace: metadata.namespace, name: spec.clusterRef.name });
 }
 
 export function snapshotsIn(caches: Caches, namespace: string): readonly Snapshot[] {
@@ -130,9 +128,8 @@ export function archiverPodsOf(caches: Caches, at: ObjectKey): readonly Archiver
       const { name, uid = "", deletionTimestamp: graceEndsAt } = pod.metadata;
       const lastState = containerOf(pod.status?.containerStatuses, agentContainer)?.lastState;
       return {
-        ...{ name, uid, graceEndsAt, ownerUid: controllerOf(pod)?.uid, address: pod.status?.podIP },
+        ...{ name, uid, graceEndsAt, address: pod.status?.podIP },
         hash: pod.metadata.annotations?.[annotations.templateHash],
-        args: agentOf(pod.spec)?.args ?? [],
         problem: agentResultOf(lastState?.terminated?.message ?? "")?.error ?? problemOf(pod)?.message,
       };
     });

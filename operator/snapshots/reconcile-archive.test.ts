@@ -1,4 +1,4 @@
-// Reconciles a continuous archive against a simulated API server: the upgrade from the Job of 0.2.0, adoption, and health.
+// Reconciles a continuous archive against a simulated API server: its start, adoption, and health.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { generateX25519Identity, identityToRecipient } from "age-encryption";
@@ -11,7 +11,6 @@ import { archiveMetricValues } from "../object-metrics.ts";
 import { SnapshotSimulation } from "./testing/simulation.ts";
 
 const observation = observationOf({});
-const label = { "etcdlike.io/snapshot": "c.archive" };
 const [own, other] = ["a1", "b2"];
 
 class ArchiveSimulation extends SnapshotSimulation {
@@ -32,7 +31,7 @@ class ArchiveSimulation extends SnapshotSimulation {
     };
     this.cluster = {
       ...this.cluster,
-      spec: { ...this.cluster.spec, version: "0.3.0", backup: { continuous } },
+      spec: { ...this.cluster.spec, backup: { continuous } },
     };
   }
 
@@ -48,16 +47,6 @@ class ArchiveSimulation extends SnapshotSimulation {
       ...template,
       metadata: { ...template.metadata, name: "archiver" },
       status: { podIP: "10.0.0.1" },
-    });
-  }
-
-  async addJobOf020(name: string, command: string): Promise<void> {
-    await this.add("jobs", { metadata: { name, labels: label } });
-    const ownerReferences = [{ uid: this.api.get("jobs", name)?.metadata.uid, controller: true }];
-    await this.add("pods", {
-      metadata: { name, labels: label, ownerReferences },
-      spec: { containers: [{ name: "agent", args: ["archive", command, "/artifacts/default.c.archive"] }] },
-      status: { podIP: "10.0.0.2" },
     });
   }
 
@@ -97,9 +86,9 @@ class ArchiveSimulation extends SnapshotSimulation {
   }
 
   /** Returns the status and the reason of ArchiveReady, and the metric. */
-  health(crdRevision?: number): string {
+  health(): string {
     const { cluster, nowMs, archive } = this;
-    const { status } = decide({ ...observation, cluster, nowMs, archive, crdRevision });
+    const { status } = decide({ ...observation, cluster, nowMs, archive });
     const condition = status.conditions?.find(({ type }) => type === "ArchiveReady");
     return `${condition?.status} ${condition?.reason} ${archiveMetricValues({ ...cluster, status }, nowMs)?.isRestorable}`;
   }
@@ -117,30 +106,19 @@ async function started(change: Partial<ContinuousSpec> = {}): Promise<ArchiveSim
   return sim;
 }
 
-test("deletes the archiver Job of version 0.2.0 only after the new Deployment has a Pod and no trial restore is running", async () => {
+test("reports why the archiver's Deployment or its Pod is rejected", async () => {
   const sim = new ArchiveSimulation();
-  await sim.addJobOf020("c-archive-x", "run");
-  await sim.addJobOf020("c-rehearse-7", "rehearse");
-  const old = () => ({ completeAt: secondTime(sim.nowMs) });
   sim.onRequest = () => {
     throw new ApiError({ status: 403, reason: "Forbidden", message: 'cannot create resource "deployments"' });
   };
-  await sim.run(30, old);
+  await sim.run(30);
   assert.match(sim.archive?.message ?? "", /cannot create resource "deployments"/);
-  assert.equal(sim.archive?.archivedUntil, secondTime(sim.nowMs));
   sim.onRequest = () => {};
-  await sim.run(15, old);
+  await sim.run(15);
   const conditions = [{ type: "ReplicaFailure", status: "True", message: "exceeded quota" }];
   sim.api.edit("deployments", "c-archiver", { status: { conditions } });
-  await sim.run(30, old);
+  await sim.run(30);
   assert.equal(sim.archive?.message, "the archiver's Pod is rejected: exceeded quota");
-  assert.deepEqual(sim.names("jobs"), ["c-archive-x", "c-rehearse-7"]);
-  await sim.startPod();
-  await sim.run(15, old);
-  assert.deepEqual(sim.names("jobs"), ["c-archive-x"]);
-  sim.api.erase("pods", "c-rehearse-7");
-  await sim.run(15, old);
-  assert.deepEqual(sim.names("jobs"), []);
   assert.equal(sim.health(), "Unknown NoReport undefined");
 });
 
@@ -226,7 +204,6 @@ test("reports archive damage in the status, a metric and one Event, and keeps it
   const sim = await started();
   await sim.run(15, () => sim.written(own));
   assert.equal(sim.health(), "True Restorable true");
-  assert.equal(sim.health(16), "undefined undefined true", "the CRDs of 0.2.0 allow no further condition");
   const found = { damage: ["bases/1.db is missing"], lastDamageAt: secondTime(sim.nowMs) };
   await sim.run(30, () => ({ isRestorable: false, ranges: [], ...found }));
   assert.deepEqual(
@@ -295,8 +272,8 @@ function declare(
 
 const digest = `sha256:${"a".repeat(64)}`;
 for (const [change, image] of [
-  [{ version: "0.3.9" }, "etcdlike:0.3.9"],
-  [{ image: { pullPolicy: "IfNotPresent", repository: "registry:5000/other" } }, "registry:5000/other:0.3.0"],
+  [{ version: "0.6.9" }, "etcdlike:0.6.9"],
+  [{ image: { pullPolicy: "IfNotPresent", repository: "registry:5000/other" } }, "registry:5000/other:0.6.0"],
   [{ image: { pullPolicy: "IfNotPresent", digest } }, `etcdlike@${digest}`],
 ] as const) {
   test(`the archiver keeps running with its image until a member is healthy with ${image}`, async () => {
@@ -313,28 +290,24 @@ for (const [change, image] of [
     declare(sim, change, 1, 3);
     await sim.run(15);
     assert.equal(archiverImageOf(sim), image);
-    declare(sim, { version: "0.3.10", image: { pullPolicy: "IfNotPresent" } }, 1, 2);
+    declare(sim, { version: "0.6.10", image: { pullPolicy: "IfNotPresent" } }, 1, 2);
     await sim.run(15);
     assert.equal(archiverImageOf(sim), image);
   });
 }
 
-test("the archiver gets other changes while it keeps its image, except those that this image would ignore", async () => {
+test("the archiver gets other changes while it keeps its image", async () => {
   const sim = new ArchiveSimulation();
-  declare(sim, { version: "0.2.0" }, 3, 3);
+  declare(sim, {}, 3, 3);
   await sim.run(15);
   const deployment = () => JSON.stringify(sim.api.get("deployments", "c-archiver"));
   sim.set({ window: "3d" });
-  declare(sim, {}, 1, 2);
+  declare(sim, { version: "0.7.0" }, 1, 2);
   await sim.run(15);
-  assert.deepEqual([archiverImageOf(sim), deployment().includes("--window=3d")], ["etcdlike:0.2.0", true]);
-  const s3 = { bucket: "backups", credentialsSecretRef: { name: "keys" }, proxyUrl: "http://proxy:3128" };
-  sim.set({ destination: { s3: { ...s3, region: "eu-central-1", forcePathStyle: true } } });
-  await sim.run(15);
-  assert.doesNotMatch(deployment(), /s3:/);
+  assert.deepEqual([archiverImageOf(sim), deployment().includes("--window=3d")], ["etcdlike:0.6.0", true]);
   declare(sim, {}, 1, 3);
   await sim.run(15);
-  assert.deepEqual([archiverImageOf(sim), deployment().includes("s3:")], ["etcdlike:0.3.0", true]);
+  assert.equal(archiverImageOf(sim), "etcdlike:0.7.0");
 });
 
 test("the archiver runs without its anti-affinity only where a policy rejects that", async () => {

@@ -14,7 +14,7 @@ import { type ArchiverReport, archiverReportOf } from "../model/archiver-report.
 import { hostPort, metricsPort } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { ArchiverPod } from "../model/snapshot-objects.ts";
-import { archiveIn, archiveLabelOf, archiverNameOf, archiverOf, locationArgOf } from "../render/archive.ts";
+import { archiveIn, archiveLabelOf, archiverNameOf, archiverOf } from "../render/archive.ts";
 import { identityKey } from "../render/artifact.ts";
 import { type ArchiveObservation, decideArchive, withMessage } from "./decide/decide-archive.ts";
 import { type ArchiveAction, withWorkingImage } from "./decide/decide-archiver.ts";
@@ -104,7 +104,7 @@ async function observe(ports: SnapshotPorts, declared: Cluster): Promise<Archive
   };
 }
 
-/** Reads the archiver's Deployment without a watch, so that the operator still works with the RBAC role of 0.2.0. */
+/** Reads the archiver's Deployment without a watch, because the archive is polled anyway. */
 async function deploymentOf(
   { client }: SnapshotPorts,
   cluster: Cluster,
@@ -112,7 +112,7 @@ async function deploymentOf(
   const { namespace, name } = cluster.metadata;
   const path = resourcePath(kinds.deployment, { namespace, name: archiverNameOf(cluster) });
   const deployment = await ignoreStatuses<k8s.StoredDeployment>(
-    [403, 404],
+    [404],
     client.request({ method: "GET", path }),
   );
   const isOurs = deployment?.metadata.labels?.[labels.snapshot] === archiveLabelOf(name);
@@ -138,12 +138,8 @@ async function reportOf(
 ): Promise<ArchiverReport | undefined> {
   const spec = cluster.spec.backup?.continuous;
   if (spec === undefined) return undefined;
-  const config = { cluster, spec, settings };
-  const isCurrent = ({ hash, args: [, command, location] }: ArchiverPod) =>
-    hash === undefined
-      ? command === "run" && location === locationArgOf(config)
-      : hash === archiverOf(config).hash;
-  const address = pods.find((pod) => pod.address && !pod.graceEndsAt && isCurrent(pod))?.address;
+  const { hash } = archiverOf({ cluster, spec, settings });
+  const address = pods.find((pod) => pod.address && !pod.graceEndsAt && pod.hash === hash)?.address;
   if (address === undefined) return undefined;
   const text = await fetchPage(hostPort(address, metricsPort), "/status");
   return text === undefined ? undefined : archiverReportOf(text);

@@ -9,10 +9,7 @@ import type * as k8s from "../lib/manifests.ts";
 import { isOwnedBy } from "../model/owner.ts";
 import type { Restore, Snapshot, StoredMeta } from "../model/snapshot-objects.ts";
 
-/**
- * Writes the annotation etcdlike.io/origin, unless `text` is undefined, and returns the current object. A 403 under an
- * older RBAC role is ignored: the etcdlike.io/record annotation on the PVCs still keeps a restore from running twice.
- */
+/** Writes the annotation etcdlike.io/origin, unless `text` is undefined, and returns the current object. */
 export async function withOrigin<T extends Snapshot | Restore>(
   client: KubeClient,
   resource: Resource,
@@ -23,7 +20,7 @@ export async function withOrigin<T extends Snapshot | Restore>(
   if (text === undefined || deletionTimestamp !== undefined) return object;
   const metadata = { resourceVersion, annotations: { [annotations.origin]: text } };
   const patched = mergePatch(client, resourcePath(resource, { namespace, name }), { metadata });
-  return (await ignoreStatuses<T>([403, 404, 409], patched)) ?? object;
+  return (await ignoreStatuses<T>([404, 409], patched)) ?? object;
 }
 
 /** Creates a Job for a snapshot, a restore or an archive. Rejects if another owner's Job has the name. */

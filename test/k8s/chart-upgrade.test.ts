@@ -1,9 +1,9 @@
-// `helm upgrade` from the chart of every release, and `helm rollback`, on a real API server. The released charts come
+// `helm upgrade` from the chart of the last release, and `helm rollback`, on a real API server. The released charts come
 // from git history.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
-import { after, before, test } from "node:test";
+import { after, before, type TestContext, test } from "node:test";
 import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import { checkout, packageVersion, releases } from "../release/version.ts";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
@@ -22,7 +22,7 @@ before(async () => {
   plane = await startControlPlane();
   kubectl = await kubectlFor(plane.adminKubeconfig);
   helm = await helmFor(plane.adminKubeconfig, plane.dir);
-  // The NetworkPolicies of the released charts have a named port.
+  // The NetworkPolicy of the first chart has a named port.
   const metadata = { name: "system", labels: exemptionFrom("numeric-ports") };
   await apply(kubectl, { apiVersion: "v1", kind: "Namespace", metadata });
 });
@@ -33,19 +33,27 @@ function operatorImage(): Promise<string> {
   return kubectl("get", "deployments", ...inNamespace, "-o", `jsonpath=${path}`);
 }
 
-for (const { commit, version } of releases) {
-  test(`the chart of ${commit} is upgraded to the same objects with and without --reuse-values, and rolled back`, async (t) => {
-    const released = scratchDir(t);
-    const archive = execFileSync("git", ["archive", commit, chart], { cwd: checkout, maxBuffer: 1 << 26 });
-    execFileSync("tar", ["-x", "-C", released], { input: archive });
-    await helm("install", "one", join(released, chart), ...inNamespace, ...values);
+function chartOf(t: TestContext, { commit }: (typeof releases)[number]): string {
+  const directory = scratchDir(t);
+  const archive = execFileSync("git", ["archive", commit, chart], { cwd: checkout, maxBuffer: 1 << 26 });
+  execFileSync("tar", ["-x", "-C", directory], { input: archive });
+  return join(directory, chart);
+}
+
+const [oldest = assert.fail(), previous = assert.fail()] = [releases[0], releases.at(-1)];
+
+// --reuse-values keeps the values of the first installation, without the defaults that later charts have added.
+for (const installed of [previous, oldest]) {
+  test(`the chart of ${previous.version} with the values of ${installed.version} is upgraded to the same objects with and without --reuse-values, and rolled back`, async (t) => {
+    await helm("install", "one", chartOf(t, installed), ...inNamespace, ...values);
+    await helm("upgrade", "one", chartOf(t, previous), ...inNamespace, "--reuse-values");
     const manifests: string[] = [];
     for (const flags of [["--reuse-values"], values]) {
       await helm("upgrade", "one", join(checkout, chart), ...inNamespace, ...flags);
       assert.equal(await operatorImage(), `registry.example/operator:${packageVersion()}`);
       manifests.push(await helm("get", "manifest", "one", ...inNamespace));
-      await helm("rollback", "one", "1", ...inNamespace);
-      assert.equal(await operatorImage(), `registry.example/operator:${version}`);
+      await helm("rollback", "one", "2", ...inNamespace);
+      assert.equal(await operatorImage(), `registry.example/operator:${previous.version}`);
     }
     assert.equal(manifests[0], manifests[1]);
     await helm("uninstall", "one", ...inNamespace);

@@ -241,7 +241,7 @@ async function usedBySnapshots(): Promise<readonly string[]> {
     };
     sim.cluster = {
       ...sim.cluster,
-      spec: { ...sim.cluster.spec, version: "0.2.0", backup: continuous || {} },
+      spec: { ...sim.cluster.spec, backup: continuous || {} },
     };
     await sim.reconcileArchive();
   }
@@ -313,7 +313,7 @@ async function usedByReconciles(): Promise<Set<string>> {
   await run.until(() => run.isReady());
   run.sim.nowMs += 86_400_000;
   await run.until(() => runs() === 0);
-  run.set({ version: "0.3.0", backup: { continuous: { destination: { pvc: { claimName: "backups" } } } } });
+  run.set({ backup: { continuous: { destination: { pvc: { claimName: "backups" } } } } });
   await run.reconcileUntilIdle();
   return used;
 }

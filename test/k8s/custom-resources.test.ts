@@ -78,11 +78,6 @@ const rejectedAtCreation: readonly { readonly what: string; readonly spec: objec
     { what: "too many members", spec: { replicas: 11 }, text: "should be less than or equal to 9" },
     { what: "a version without a patch number", spec: { version: "1.2" }, text: "spec.version" },
     {
-      what: "prefix quotas for a version that lacks them",
-      spec: { version: "0.2.0", prefixQuotas: [{ prefix: "/a/", keys: 1 }] },
-      text: "prefixQuotas and leadership need version 0.3.0 or newer",
-    },
-    {
       what: "a size that is not a quantity",
       spec: { storage: { size: "8 gigabytes" } },
       text: "spec.storage.size",

@@ -8,7 +8,7 @@ import { eventually } from "../../node/lib/testing/eventually.ts";
 import { freePort, scratchDir } from "../../node/lib/testing/scratch.ts";
 import { buildVersion } from "../../node/lib/version.ts";
 import { GrpcMembers } from "../../operator/member/grpc-members.ts";
-import { firstRelease } from "../../operator/model/releases.ts";
+import { releases } from "../release/version.ts";
 import { type MemberKind, start } from "../tools/member.ts";
 import { releasedProgram } from "../tools/released.ts";
 
@@ -122,14 +122,14 @@ for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
   });
 }
 
+const previous = releases.at(-1) ?? assert.fail();
 for (const [build, release] of [
-  ["82b1ff0", firstRelease],
-  ["2a818f9", "0.1.0"],
+  [previous.commit, previous.version],
   ["this checkout", buildVersion],
   ["etcd", undefined],
 ] as const) {
   test(`the operator's probe reports ${release ?? "no version"} as the etcdlike version of a member that runs ${build}`, async (t) => {
-    const program = /^[0-9a-f]{7}$/.test(build) ? { program: await releasedProgram(build) } : {};
+    const program = build === previous.commit ? { program: await releasedProgram(build) } : {};
     const member = await start({ kind: build === "etcd" ? "etcd" : "etcdlike", ...program });
     const members = new GrpcMembers();
     t.after(async () => {

@@ -106,12 +106,12 @@ async function waitForAdmission(text: string, { labels = {}, securityContext = {
 }
 
 test("a new cluster whose version has no image reports the pull error, and correcting the version replaces the Pod", async () => {
-  await declare("typo", { version: "0.1.9" });
-  const waiting = { reason: "ImagePullBackOff", message: 'Back-off pulling image "etcdlike:0.1.9"' };
+  await declare("typo", { version: "0.6.9" });
+  const waiting = { reason: "ImagePullBackOff", message: 'Back-off pulling image "etcdlike:0.6.9"' };
   await setPodStatus("typo", { containerStatuses: [containerStatus("etcdlike", { waiting })] });
   await waitForStatusText("typo", "ImagePullBackOff");
-  await declare("typo", { version: "0.1.0" });
-  await eventually(async () => (await ofPod("typo", ".spec.containers[0].image")) === "etcdlike:0.1.0");
+  await declare("typo", { version: "0.6.0" });
+  await eventually(async () => (await ofPod("typo", ".spec.containers[0].image")) === "etcdlike:0.6.0");
 });
 
 test("Pods are admitted on a platform that rejects explicit user and group IDs", async () => {

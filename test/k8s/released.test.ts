@@ -1,4 +1,4 @@
-// Manifests that use every released field. The API server must neither reject nor prune any of them.
+// Manifests of the first releases, which are still stored. The API server must neither reject nor prune any of their fields.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";

@@ -37,7 +37,13 @@ before(async () => {
   );
   const settings = { memberImageRepository: "etcdlike", operator: "system/operator" };
   const reconciling = controller.run(
-    { client, settings, fetchPage: async () => undefined, recordEvent: () => {} },
+    {
+      client,
+      settings,
+      fetchPage: async () => undefined,
+      recordEvent: () => {},
+      tooOldOf: async () => undefined,
+    },
     stop.signal,
   );
   running = Promise.all([...reflecting, reconciling]);

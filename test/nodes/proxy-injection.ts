@@ -25,13 +25,6 @@ export function proxyInjection(directHosts: readonly string[]): readonly object[
       resourceRules: [{ apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"], resources: ["pods"] }],
       objectSelector: { matchLabels: { "app.kubernetes.io/name": "etcdlike" } },
     },
-    matchConditions: [
-      // The releases before 0.4.0 do not work with these variables.
-      {
-        name: "current",
-        expression: "!object.spec.containers.exists(one, one.image.matches(':0[.][123][.]'))",
-      },
-    ],
     failurePolicy: "Fail",
     reinvocationPolicy: "Never",
     mutations,

@@ -11,7 +11,7 @@ import { ClusterUnderTest } from "./cluster-under-test.ts";
 import { applyObjects, kubectl } from "./first-cluster.ts";
 import { importImage, nodes } from "./harness.ts";
 import { releasedImages } from "./images.ts";
-import { chart, createNamespaces, exemptFrom, helm, operatorPods } from "./install.ts";
+import { chart, createNamespaces, helm, operatorPods } from "./install.ts";
 import { namespace, operatorNamespace } from "./namespaces.ts";
 import { poll } from "./poll.ts";
 import { run } from "./shell.ts";
@@ -90,7 +90,6 @@ const isNotFrozen = `request.namespace != '${namespace}' || !has(oldObject.statu
 test("every kind of operation that the last release has begun is finished after an upgrade", async (t) => {
   const released = releases.at(-1) ?? assert.fail();
   await createNamespaces();
-  await exemptFrom("numeric-ports", "anti-affinity", "scratch-space");
   for (const archive of await releasedImages(released))
     for (const node of nodes) await importImage(node, archive);
   const directory = scratchDir(t);

@@ -1,12 +1,9 @@
-// Tests `helm upgrade` and `helm rollback` from the last released chart (in the full form, from every release),
-// with that release's real images and under continuous write load. The members are updated last. From 0.2.0 on, the
-// cluster has a continuous archive and a snapshot.
+// Tests `helm upgrade` and `helm rollback` from the last released chart, with that release's real images and under continuous
+// write load. The cluster has a continuous archive and a snapshot. Its members are updated last.
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { before, type TestContext, test } from "node:test";
-import { isFull } from "../../node/lib/testing/mode.ts";
 import { scratchDir } from "../../node/lib/testing/scratch.ts";
-import { firstRelease, supports } from "../../operator/model/releases.ts";
 import type { Snapshot } from "../../operator/model/snapshot-objects.ts";
 import { checkout, packageVersion, releases } from "../release/version.ts";
 import { startMinio } from "../tools/minio.ts";
@@ -44,26 +41,28 @@ const values = [
 
 before(async () => {
   await createNamespaces();
-  // The released operators break these rules, and the test watches the effect of the archiver's anti-affinity.
-  await exemptFrom("numeric-ports", "anti-affinity", "scratch-space");
+  // The test watches the effect of the archiver's anti-affinity.
+  await exemptFrom("anti-affinity");
 });
 
-/**
- * Waits until the only operator Pod has this version, holds the Lease, and has written the cluster's status. `newField` is a
- * field of the status that no released operator writes.
- */
-async function untilOperator(t: TestContext, version: string, newField: string): Promise<void> {
-  const isCurrent = version === packageVersion();
-  await untilReady(t, `operator ${version}`, performance.now(), async () => {
-    const items = await operatorPods();
+/** Waits until the only operator Pod has this version and holds the Lease, and until it has found the cluster Ready. */
+async function untilOperator(t: TestContext, version: string): Promise<void> {
+  const startedMs = performance.now();
+  await poll(`only operator ${version} runs, and leads`, async () => {
+    const [pod, another] = await operatorPods();
     const holder = select(await read(operatorNamespace, "leases"), ".items[*].spec.holderIdentity");
-    const [pod] = items;
     return (
-      items.length === 1 &&
+      another === undefined &&
       pod?.spec.containers[0]?.image === `localhost/etcdlike-operator:${version}` &&
-      holder.startsWith(pod.metadata.name) &&
-      ((await status(newField)) !== "") === isCurrent &&
-      (!isCurrent || (await condition("VersionsCompatible")) === "True")
+      holder.startsWith(pod.metadata.name)
+    );
+  });
+  // Both operators write the same status, so only a new generation shows which of them has written it. This field restarts nothing.
+  await patchSpec({ progressDeadlineSeconds: (await first.cluster()).spec.progressDeadlineSeconds + 1 });
+  await untilReady(t, `operator ${version}`, startedMs, async () => {
+    const { metadata, status } = await first.cluster();
+    return (
+      status?.observedGeneration === metadata.generation && (await condition("VersionsCompatible")) === "True"
     );
   });
 }
@@ -72,12 +71,12 @@ async function containers(): Promise<readonly (string | undefined)[]> {
   return (await pods()).map(({ status }) => status.containerStatuses?.[0]?.containerID).sort();
 }
 
-/** Waits until the only archiver Pod belongs to the named controller and has stored new writes. */
-async function untilArchivedBy(controller: "first-archive-" | "first-archiver-"): Promise<void> {
-  await first.until(`${controller} is the only archiver`, async () => {
+/** Waits until there is one archiver Pod, which has this version and has stored new writes. */
+async function untilArchivedBy(version: string): Promise<void> {
+  await first.until(`the only archiver has version ${version}`, async () => {
     const [pod, another] = await archiverPods();
     return (
-      pod?.metadata.name.startsWith(controller) === true &&
+      pod?.spec.containers[0]?.image === `localhost/etcdlike:${version}` &&
       pod.status.podIP !== undefined &&
       another === undefined
     );
@@ -95,104 +94,71 @@ async function takeSnapshot(name: string, destination: object): Promise<Snapshot
   return first.read(`els/${name}`);
 }
 
-for (const released of isFull ? releases : releases.slice(-1)) {
+const released = releases.at(-1) ?? assert.fail();
+
+test(`the operator and the members of ${released.version} are upgraded under write load`, async (t) => {
   const { commit, version } = released;
-  test(`the release ${commit} is upgraded and rolled back under write load`, async (t) => {
-    const later = releases.slice(releases.findLastIndex((one) => one.version === version) + 1);
-    for (const each of [released, ...later]) {
-      for (const archive of await releasedImages(each)) {
-        for (const node of nodes) await importImage(node, archive);
-      }
-    }
-    const directory = scratchDir(t);
-    await run("git", "-C", checkout, "archive", "--output", join(directory, "chart.tar"), commit, "charts");
-    await run("tar", "-xf", join(directory, "chart.tar"), "-C", directory);
-    await helm("install", "one", join(directory, "charts", "etcdlike"), ...values);
-    await applyObjects(firstCluster({ storage: { size: "1Gi", reclaimPolicy: "Delete" } }));
-    const hasArchive = supports(version, "archive");
-    const hasArchiveJob = version === "0.2.0";
-    const until = (wanted: string) => untilOperator(t, wanted, "lineage[*]");
-    await until(version);
-    let destination: object = {};
-    if (hasArchive) {
-      const minio = await startMinio(gatewayOf("ipv4"));
-      t.after(() => minio.stop());
-      destination = { s3: await first.useBucket(minio) };
-      await patchSpec({ backup: { continuous: { destination } } });
-      await takeSnapshot("released", destination);
-      await untilArchivedBy(hasArchiveJob ? "first-archive-" : "first-archiver-");
-    }
-    const scheduledCount = hasArchive ? await watchArchivers(t) : undefined;
-    const load = await startLoad(t);
-    const running = await containers();
+  const current = packageVersion();
+  for (const archive of await releasedImages(released)) {
+    for (const node of nodes) await importImage(node, archive);
+  }
+  const directory = scratchDir(t);
+  await run("git", "-C", checkout, "archive", "--output", join(directory, "chart.tar"), commit, "charts");
+  await run("tar", "-xf", join(directory, "chart.tar"), "-C", directory);
+  await helm("install", "one", join(directory, "charts", "etcdlike"), ...values);
+  await applyObjects(firstCluster({ storage: { size: "1Gi", reclaimPolicy: "Delete" } }));
+  await untilOperator(t, version);
+  const minio = await startMinio(gatewayOf("ipv4"));
+  t.after(() => minio.stop());
+  const destination = { s3: await first.useBucket(minio) };
+  await patchSpec({ backup: { continuous: { destination } } });
+  await takeSnapshot("released", destination);
+  await untilArchivedBy(version);
+  const scheduledCount = await watchArchivers(t);
+  const load = await startLoad(t);
+  const running = await containers();
 
-    await helm("upgrade", "one", chart, "--reuse-values");
-    await until(packageVersion());
-    if (hasArchive) await untilArchivedBy("first-archiver-");
-    await helm("rollback", "one", "1");
-    await until(version);
-    if (hasArchiveJob) {
-      await first.until("the Job has a Pod too", async () => (await archiverPods()).length === 2);
-      await first.kubectl("delete", "deployment", "first-archiver");
-      await first.kubectl("delete", "pods", "-l", "etcdlike.io/snapshot=first.archive");
-      await untilArchivedBy("first-archive-");
-    }
-    await helm("upgrade", "one", chart, ...values);
-    await until(packageVersion());
-    if (hasArchive) await untilArchivedBy("first-archiver-");
-    await kubectl("wait", "-n", namespace, "--for=condition=BindingsReady", "elc/first", "--timeout=5m");
-    await poll("the volumes have their records", async () => {
-      const records = await get("pvc", ".items[*].metadata.annotations.etcdlike\\.io/record");
-      return records.split('"isOpen"').length - 1 === 3;
-    });
-    await poll("the NetworkPolicy has port numbers", async () =>
-      /^2379( \d+)+$/.test(
-        await first.kubectl(
-          "get",
-          "networkpolicies",
-          "-o=jsonpath={.items[*].spec.ingress[*].ports[*].port}",
-        ),
-      ),
-    );
-    assert.deepEqual(await containers(), running, "no member was restarted");
-    assert.equal(await get("elc/first", ".spec.version"), version);
-    const release = commit === "82b1ff0" ? firstRelease : version;
-    assert.match(await kubectl("get", "elc", "-n", namespace), new RegExp(`RELEASE\\n.* ${release}\\n$`));
+  await helm("upgrade", "one", chart, "--reuse-values");
+  await untilOperator(t, current);
+  await untilArchivedBy(version);
+  await helm("rollback", "one", "1");
+  await untilOperator(t, version);
+  await helm("upgrade", "one", chart, ...values);
+  await untilOperator(t, current);
+  await untilArchivedBy(version);
+  await first.waitFor("elc/first", "BindingsReady");
+  assert.deepEqual(await containers(), running, "no member was restarted");
+  assert.deepEqual(
+    [await get("elc/first", ".spec.version"), await status("currentRelease")],
+    [version, version],
+  );
 
-    if (release === firstRelease) {
-      await patchSpec({ auth: { enabled: true } });
-      await poll(
-        "MemberTooOld is reported",
-        async () => (await condition("Ready", "reason")) === "MemberTooOld",
-      );
-      await patchSpec({ auth: null });
-    }
-    // The API server rejects a version that skips a minor release.
-    for (const next of [...later.map((one) => one.version), packageVersion()]) {
-      await patchSpec({ version: next });
-      await untilReady(t, `members updated to ${next}`, performance.now(), async () => {
-        return (await status("currentRelease")) === next && (await status("settledVersion")) === next;
-      });
-    }
-    assert.equal(await verifyLoad(t, load), 0);
-    if (hasArchive) {
-      await first.waitFor("elc/first", "ArchiveReady");
-      const { ranges = [], lastGapAt } = (await first.cluster()).status?.archive ?? {};
-      assert.deepEqual([ranges.length, lastGapAt], [1, undefined], "the archive has no gap");
-      // Each update of spec.version replaces the Deployment's Pod. 0.2.0 adds two Jobs and a second Deployment.
-      assert.equal(scheduledCount?.(), (hasArchiveJob ? 5 : 2) + later.length);
-      assert.equal(await first.kubectl("get", "jobs", "-o", "name"), "");
-      assert.equal(await status("lastBackup.name"), "released");
-      const { status: upgraded } = await takeSnapshot("upgraded", destination);
-      assert.deepEqual(upgraded?.otherHistories, [], "the released snapshot belongs to the same history");
-      await first.waitFor("elc/first", "SingleHistory");
-      await first.kubectl("delete", "els", "--all");
-    }
-
-    await deleteCluster();
-    await helm("uninstall", "one");
-    assert.match(await kubectl("get", "crd", "-o", "name"), /etcdlikeclusters\.etcdlike\.io/);
-    await kubectl("delete", "-f", join(checkout, "crds"));
-    await kubectl("delete", "leases", "--all", "-n", operatorNamespace);
+  await patchSpec({ version: current });
+  await untilReady(t, `members updated to ${current}`, performance.now(), async () => {
+    return (await status("currentRelease")) === current && (await status("settledVersion")) === current;
   });
-}
+  const { members = [], createdByRelease } = (await first.cluster()).status ?? {};
+  assert.deepEqual(
+    [members.map(({ release }) => release), createdByRelease],
+    [[current, current, current], version],
+  );
+  await untilArchivedBy(current);
+  assert.equal(await verifyLoad(t, load), 0);
+
+  await first.waitFor("elc/first", "ArchiveReady");
+  const { ranges = [], lastGapAt } = (await first.cluster()).status?.archive ?? {};
+  assert.deepEqual([ranges.length, lastGapAt], [1, undefined], "the archive has no gap");
+  assert.equal(scheduledCount(), 2, "only the update of spec.version has replaced the archiver's Pod");
+  assert.equal(await first.kubectl("get", "jobs", "-o", "name"), "");
+  assert.equal(await status("lastBackup.name"), "released");
+  const { status: upgraded } = await takeSnapshot("upgraded", destination);
+  assert.deepEqual(upgraded?.otherHistories, [], "the released snapshot belongs to the same history");
+  await first.waitFor("elc/first", "SingleHistory");
+  await first.kubectl("delete", "els", "--all");
+
+  await deleteCluster();
+  await helm("uninstall", "one");
+  assert.match(await kubectl("get", "crd", "-o", "name"), /etcdlikeclusters\.etcdlike\.io/);
+  await kubectl("delete", "-f", join(checkout, "crds"));
+  await kubectl("delete", "leases", "--all", "-n", operatorNamespace);
+});

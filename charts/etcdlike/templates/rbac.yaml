@@ -48,7 +48,7 @@ roleRef:
 subjects: {{- $subject | nindent 2 }}
 {{- end }}
 ---
-# The operator reads the CRDs, because it does not reconcile while they are older than itself.
+# The operator reads the CRDs, because it leaves all clusters alone while one of them is too old.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -1,7 +1,6 @@
 // Finds out from a member's Pod, PVC and probe whether it is healthy, and why not.
 
 import type { MemberStatus } from "../../api/cluster-status.ts";
-import { loginHealthRevision } from "../../api/group.ts";
 import type { HealthCode, Problem } from "../../model/causes.ts";
 import type {
   MemberListEntry,
@@ -68,9 +67,7 @@ export function healthOf(of: {
   if (pod.exit?.reason !== undefined) return unhealthy("Failed", pod.exit.reason, pod.exit.reason);
   if (probe?.hasResponded === true) return healthByProbe(observation, probe, entry);
   if (probe?.isLoginRejected === true) {
-    const { crdRevision = loginHealthRevision } = observation;
-    const health = crdRevision >= loginHealthRevision ? "LoginRefused" : "Starting";
-    return unhealthy(health, "LoginRefused", `it rejects the operator's login: ${probe.error}`);
+    return unhealthy("LoginRefused", "LoginRefused", `it rejects the operator's login: ${probe.error}`);
   }
   if (problem !== undefined) {
     const cause = waitsForCordonedNode(pod, node) ? "NodeCordoned" : problem.reason;

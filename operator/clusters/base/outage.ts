@@ -2,14 +2,12 @@
 // or log in, or the quorum is lost. It also keeps the time of an outage from counting against the members.
 
 import type { ClusterStatus } from "../../api/cluster-status.ts";
-import { interruptionRevision } from "../../api/group.ts";
 import { secondTime } from "../../lib/time.ts";
 import { credentialsRefOf, passwordKeyOf, rootPasswordRefOf } from "../../model/accounts.ts";
 import { type Cause, causeOfProblem } from "../../model/causes.ts";
 import { isHibernating } from "../../model/migration.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
-import { reportedOutageOf } from "../../model/older-status.ts";
 import { joinerOf } from "../../model/operation.ts";
 import { quorumOf } from "../../model/quorum.ts";
 import { isOverdue } from "../../model/time-limits.ts";
@@ -183,14 +181,9 @@ function isOperating(observation: Observation): boolean {
 
 /** Returns status.interruptedAt. */
 export function interruptionRecordOf(observation: Observation): Pick<ClusterStatus, "interruptedAt"> {
-  const { cluster, nowMs, crdRevision = interruptionRevision } = observation;
-  if (
-    isOperating(observation) ||
-    cluster.status?.clusterId === undefined ||
-    crdRevision < interruptionRevision
-  )
-    return {};
-  return { interruptedAt: cluster.status.interruptedAt ?? reportedOutageOf(cluster) ?? secondTime(nowMs) };
+  const { cluster, nowMs } = observation;
+  if (isOperating(observation) || cluster.status?.clusterId === undefined) return {};
+  return { interruptedAt: cluster.status.interruptedAt ?? secondTime(nowMs) };
 }
 
 /**

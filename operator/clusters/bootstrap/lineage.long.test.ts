@@ -107,13 +107,6 @@ test("with read-only credentials, a new cluster skips each file that it has foun
   }
 });
 
-test("a cluster whose image cannot tell an empty location from a failure does not start", async () => {
-  const run = new Run({ spec: { version: "0.5.0", bootstrap } });
-  await run.runFor(10);
-  assert.match(run.condition("Progressing")?.message ?? "", /StartEmpty needs etcdlike 0.6.0/);
-  assert.deepEqual(run.sim.podNames(), []);
-});
-
 test("adding that bootstrap to a running cluster restarts no member", async () => {
   const run = new Run({ spec: { version: "0.6.0" } });
   await run.until(() => run.isReady());

@@ -6,7 +6,6 @@ import { blocksDeletion, migrationOf } from "../../model/migration.ts";
 import { initialClusterOf, memberOfPeerUrl, schemeOf } from "../../model/names.ts";
 import type { Observation } from "../../model/observation.ts";
 import type { RestoreOperation } from "../../model/operation.ts";
-import { withLastRestoreTime } from "../../model/restore-order.ts";
 import { liveAnnotations, liveSettingsOf } from "../../render/live-settings.ts";
 import { originOf } from "../../render/restore-source.ts";
 import { stepsToAccounts } from "../accounts/decide/auth.ts";
@@ -56,7 +55,7 @@ import { stepsToStandby, withStandby } from "../tls/decide/standby.ts";
 import { stepOfOperation } from "./operations.ts";
 
 export function decide(observed: Observation): Decision {
-  const restored = withRestoreHistory(withLastRestoreTime(observed.cluster, observed.restores), observed);
+  const restored = withRestoreHistory(observed.cluster, observed);
   const cluster = withNewAttempt(withoutInterruption(restored, observed), observed.nowMs);
   const view = viewOf({ ...observed, cluster });
   const postponed = new StepRetryQueue(view);
@@ -247,7 +246,7 @@ function stepsWhileRestoreBlocked(view: View, operation: RestoreOperation, step:
   return stepsToRecreatePods({ ...view, members }, undefined);
 }
 
-/** Migrates labels from older operators: adds the cluster UID to Pods, and removes the instance label from PVCs. */
+/** Corrects the labels of adopted objects: Pods get this cluster's UID, and PVCs lose the instance label that early operators set. */
 function stepToLabel(view: View): Step | undefined {
   const { observation, members } = view;
   const marked = observation.volumes.find(

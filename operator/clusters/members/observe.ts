@@ -108,7 +108,7 @@ function isFinalized({ metadata: { deletionTimestamp, finalizers = [] } }: Membe
 }
 
 /** Whether an EtcdLikeMember owns the Pod. The cluster label is not enough, as application Pods may carry it too. */
-function isMemberPod({ metadata }: KubeObject): boolean {
+export function isMemberPod({ metadata }: KubeObject): boolean {
   return metadata.ownerReferences?.some(({ kind }) => kind === kinds.member.kind) === true;
 }
 

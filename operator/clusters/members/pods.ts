@@ -10,7 +10,7 @@ import { foundersOf } from "../../model/names.ts";
 import type { Observation } from "../../model/observation.ts";
 import { ownerRefTo } from "../../model/owner.ts";
 import { fitsQuotas } from "../../model/quota-headroom.ts";
-import { createdByReleaseOf, firstRelease, supports } from "../../model/releases.ts";
+import { createdByReleaseOf, supports } from "../../model/releases.ts";
 import { podLabels, podOf } from "../../render/pod.ts";
 import { restoredPodOf } from "../../render/restored-pod.ts";
 import type { ActionOf } from "../base/action-table.ts";
@@ -168,7 +168,7 @@ const defaultRequests = { cpu: "100m", memory: "256Mi" };
 async function podWithRequestsOf(client: KubeClient, ...of: Parameters<typeof podOf>): Promise<k8s.Pod> {
   const [pod, { cluster }] = [podOf(...of), of[0]];
   const [member, ...others] = pod.spec.containers;
-  const isNew = supports(createdByReleaseOf(cluster) ?? firstRelease, "defaultRequests");
+  const isNew = supports(createdByReleaseOf(cluster), "defaultRequests");
   if (member === undefined || !isNew || (member.resources ?? pod.spec.resources) !== undefined) return pod;
   const ranges = await listIfAllowed<{ readonly spec?: object }>(client, kinds.limitRange, cluster);
   const requests = Object.entries(defaultRequests).filter(([name]) =>

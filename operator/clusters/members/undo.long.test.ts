@@ -142,10 +142,10 @@ for (const replicas of [1, 3])
     assert.deepEqual([run.isReady(), pools], [true, Array(replicas).fill("new")]);
   });
 
-test("the member comes back with the CRDs of 0.5.0, and while the operator keeps crashing", async () => {
+test("the member comes back while the operator keeps crashing", async () => {
   let count = 0;
   const crash = () => (++count % 40 === 0 ? "after" : "no");
-  await updateUntilStopped((run) => byWebhook(Object.assign(run, { crdRevision: 23 })), { crash });
+  await updateUntilStopped(byWebhook, { crash });
 });
 
 for (const [what, forge] of [

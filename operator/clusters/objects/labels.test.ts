@@ -56,20 +56,3 @@ test("does not relabel a root password Secret without an owner reference, becaus
   await run.runFor(3);
   assert.deepEqual(run.sim.api.get("secrets", "c-root-login")?.metadata.labels, {});
 });
-
-test("does not duplicate a PodDisruptionBudget or NetworkPolicy that has the legacy name and has lost its labels", async () => {
-  const run = await settled();
-  const { api } = run.sim;
-  const plurals = ["poddisruptionbudgets", "networkpolicies"];
-  for (const plural of plurals) {
-    const created = api.get(plural, "c-etcdlike") as StoredObject;
-    api.erase(plural, "c-etcdlike");
-    const body = { ...created, metadata: { ...created.metadata, name: "c" } };
-    await api.request({ method: "POST", path: `/api/v1/namespaces/default/${plural}`, body });
-  }
-  await run.runFor(70);
-  const before = labelledOf(run);
-  for (const plural of plurals) unlabel(run, `${plural}/c`);
-  await run.runFor(3);
-  assert.deepEqual(labelledOf(run), before);
-});

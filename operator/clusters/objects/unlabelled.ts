@@ -2,7 +2,7 @@
 // belong to this cluster.
 
 import { annotations, labels } from "../../api/group.ts";
-import { isStatus, type KubeClient } from "../../kube/client.ts";
+import type { KubeClient } from "../../kube/client.ts";
 import { appliedResourceOf, type KubeObject, kinds } from "../../kube/objects.ts";
 import { listByName } from "../../kube/requests.ts";
 import type { Cluster, Member, User } from "../../model/objects.ts";
@@ -60,31 +60,18 @@ export async function unlabelledObjects(
   for (const { kind, name } of objectRefsOf(observation)) {
     if (objects[`${kind}/${name}`] !== undefined) continue;
     const resource = appliedResourceOf(kind);
-    const { namespace, name: legacyName } = cluster.metadata;
-    const [object] = await listByName<KubeObject>(client, resource, { namespace, name }).catch(
-      (error: unknown) => {
-        // The RBAC roles of earlier releases do not cover EndpointSlices. The error is reported when a creation fails.
-        if (resource === kinds.endpointSlice && isStatus(error, 403)) return [];
-        throw error;
-      },
-    );
-    if (object !== undefined) {
-      // EndpointSlices are never listed by label, so a slice that a previous cluster orphaned is recognized here.
-      const { ownerReferences = [], labels: labelSet } = object.metadata;
-      const isOrphaned =
-        resource === kinds.endpointSlice &&
-        ownerReferences.length === 0 &&
-        labelSet?.[labels.cluster] === legacyName;
-      found[`${kind}/${name}`] = {
-        ...objectFactOf({ ...object, kind }, cluster),
-        ...(isOrphaned && { owner: "Ours" }),
-      };
-    } else if (resource === kinds.disruptionBudget || resource === kinds.networkPolicy) {
-      const [former] = await listByName<KubeObject>(client, resource, { namespace, name: legacyName });
-      const fact = former && objectFactOf({ ...former, kind }, cluster);
-      // The legacy name is the bare cluster name, which applications often use too, so the owner is checked.
-      if (fact?.owner === "Ours") found[`${kind}/${legacyName}`] = fact;
-    }
+    const [object] = await listByName<KubeObject>(client, resource, { ...cluster.metadata, name });
+    if (object === undefined) continue;
+    // EndpointSlices are never listed by label, so a slice that a previous cluster orphaned is recognized here.
+    const { ownerReferences = [], labels: labelSet } = object.metadata;
+    const isOrphaned =
+      resource === kinds.endpointSlice &&
+      ownerReferences.length === 0 &&
+      labelSet?.[labels.cluster] === cluster.metadata.name;
+    found[`${kind}/${name}`] = {
+      ...objectFactOf({ ...object, kind }, cluster),
+      ...(isOrphaned && { owner: "Ours" }),
+    };
   }
   return found;
 }

@@ -9,7 +9,7 @@ const backup = { continuous: { destination: { pvc: { claimName: "backups" } } } 
 
 /** Returns a cluster whose archiver lags by `lagMs`. `stops` has the archived revision at each Pod deletion. */
 async function archived(lagMs: number, spec: object = {}) {
-  const run = new Run({ spec: { version: "0.3.0", backup, ...spec } });
+  const run = new Run({ spec: { backup, ...spec } });
   await run.until(() => run.isReady());
   const { sim } = run;
   const revisionAt = (timeMs: number) => 100 + run.fences.filter(({ atMs }) => atMs <= timeMs).length;
@@ -97,12 +97,11 @@ test("a deletion proceeds with a warning when the operator cannot delete Pods", 
   assert.match(warnings(), /Pods are protected/);
 });
 
-test("only a cluster that has an archive and supports the write fence gets the archive finalizer", async () => {
+test("only a cluster that has an archive gets the archive finalizer", async () => {
   const { run } = await archived(0, { replicas: 1 });
   for (const [spec, isHeld] of [
     [{ backup: null }, false],
     [{ backup }, true],
-    [{ version: "0.2.0" }, false],
   ] as const) {
     run.set(spec);
     await run.reconcileUntilIdle();
@@ -111,7 +110,7 @@ test("only a cluster that has an archive and supports the write fence gets the a
 });
 
 test("a cluster becomes Ready even if the operator may not add the finalizer", async () => {
-  const run = new Run({ spec: { replicas: 1, version: "0.3.0", backup } });
+  const run = new Run({ spec: { replicas: 1, backup } });
   const { api } = run.sim;
   const check = api.beforeChange;
   api.beforeChange = (request) => {

@@ -12,7 +12,6 @@ import { hostPort, metricsPort } from "../../model/names.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
 import type { Pod } from "../../model/pod-problems.ts";
-import { versionError } from "../../model/releases.ts";
 import { archiveLabelOf } from "../../render/archive.ts";
 import type { ClusterEvent } from "../base/decision.ts";
 import { endpointOf } from "../endpoint.ts";
@@ -61,8 +60,6 @@ async function archiveLastWrites(
 ): Promise<string | undefined> {
   const { clock, members } = ports;
   const { cluster, probes, memberList } = observation;
-  const tooOld = versionError(cluster.spec.version, "writeFence", "fencing writes");
-  if (tooOld !== undefined) return tooOld;
   if (memberList === undefined) return "the cluster has no quorum, or rejects the operator's login";
   const voters = Object.entries(probes).filter(([, probe]) => probe.hasResponded && !probe.isLearner);
   const revisions = voters.map(([name]) => members.fenceWrites(endpointOf(observation, name), fenceSeconds));

@@ -2,8 +2,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ApiError } from "../../kube/client.ts";
-import { decide } from "../decide/decide.ts";
-import { observationOf } from "../decide/testing/situation.ts";
 import { Run } from "../testing/run.ts";
 
 const base64 = (text: string) => Buffer.from(text).toString("base64");
@@ -48,15 +46,6 @@ test("members that reject the operator's credentials are reported as LoginRefuse
   assert.doesNotMatch(JSON.stringify(status), /unreachable|starting/i);
 });
 
-test("the status has no member health value that the CRDs of 0.2.0 would reject", () => {
-  const probes = { "c-0": { hasResponded: false, error: "wrong password", isLoginRejected: true } } as const;
-  const [member] = decide({ ...observationOf({}), probes, crdRevision: 16 }).status.members ?? [];
-  assert.deepEqual(
-    [member?.health, member?.reason],
-    ["Starting", "it rejects the operator's login: wrong password"],
-  );
-});
-
 test("a restore waits while members reject the operator's credentials", async () => {
   const run = await lockedOut();
   const { accounts } = run.sim;
@@ -77,11 +66,11 @@ test("a restore waits for the Secret with root's new password", async () => {
 test("a restore waits while the image of spec.version cannot be pulled", async () => {
   const run = new Run({ spec: { healing: { replaceAfterSeconds: 600, maintenanceSeconds: 600 } } });
   await run.until(() => run.isReady());
-  run.sim.pods.missingImages.add("etcdlike:0.2.1");
-  run.set({ version: "0.2.1" });
+  run.sim.pods.missingImages.add("etcdlike:0.6.1");
+  run.set({ version: "0.6.1" });
   await run.until(() => run.condition("Progressing")?.reason === "ImagePullBackOff");
-  await assertWaits(run, /could not start.*etcdlike:0.2.1 cannot be pulled/, () =>
-    run.set({ version: "0.2.0" }),
+  await assertWaits(run, /could not start.*etcdlike:0.6.1 cannot be pulled/, () =>
+    run.set({ version: "0.6.0" }),
   );
 });
 

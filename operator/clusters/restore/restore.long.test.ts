@@ -6,22 +6,18 @@ import { ApiError, type ApiRequest } from "../../kube/client.ts";
 import { Run, snapshotFile } from "../testing/run.ts";
 
 test("a blocked restore does not run after a newer restore has run", async () => {
-  for (const isUpgraded of [false, true]) {
-    const run = new Run({ spec: { replicas: 1 } });
-    const { api } = run.sim;
-    await run.until(() => run.isReady());
-    const release = await blockedRestore(run, "older");
-    await run.restore("newer");
-    await run.until(() => run.cluster().status?.lastRestore?.name === "newer" && run.isReady());
-    const pods = run.sim.podNames();
-    // The older restore's trial Job can be scheduled now. The newer restore's object may be gone.
-    api.erase("etcdlikerestores", "newer");
-    // Older operators did not record the restore's creation time.
-    if (isUpgraded) api.edit("etcdlikeclusters", "c", { status: { lastRestore: { createdAt: null } } });
-    release();
-    await run.runFor(60);
-    assert.deepEqual([run.cluster().status?.lastRestore?.name, run.sim.podNames()], ["newer", pods]);
-  }
+  const run = new Run({ spec: { replicas: 1 } });
+  const { api } = run.sim;
+  await run.until(() => run.isReady());
+  const release = await blockedRestore(run, "older");
+  await run.restore("newer");
+  await run.until(() => run.cluster().status?.lastRestore?.name === "newer" && run.isReady());
+  const pods = run.sim.podNames();
+  // The older restore's trial Job can be scheduled now. The newer restore's object may be gone.
+  api.erase("etcdlikerestores", "newer");
+  release();
+  await run.runFor(60);
+  assert.deepEqual([run.cluster().status?.lastRestore?.name, run.sim.podNames()], ["newer", pods]);
 });
 
 test("a queued restore still runs if the preceding EtcdLikeRestore is deleted just as it finishes", async () => {
@@ -168,14 +164,4 @@ test("a restore whose first member cannot start reports a lost quorum, so that t
   await run.restore("back");
   await run.until(() => run.condition("Available")?.reason === "Restarting");
   await run.until(() => run.condition("Available")?.reason === "QuorumLost", 30);
-});
-
-test("a restore that accepts a loss stops no member whose version cannot salvage a damaged volume", async () => {
-  const run = new Run({ spec: { replicas: 1, version: "0.3.0" } });
-  await run.until(() => run.isReady());
-  const [member] = run.sim.podNames();
-  await run.restore("rescue", { survivor: { member, acceptLoss: true } });
-  await run.runFor(30);
-  assert.match(run.condition("Progressing")?.message ?? "", /survivor.acceptLoss needs etcdlike 0.4.0/);
-  assert.ok(run.sim.hasQuorum);
 });

@@ -99,7 +99,7 @@ test("a restore from a surviving member bumps the revision to just above the hig
 
 test("the first member salvages a survivor with --accept-loss only if the restore sets acceptLoss", async () => {
   for (const consent of [{}, { acceptLoss: true }]) {
-    const run = new Run({ spec: { replicas: 1, version: "0.4.0" } });
+    const run = new Run({ spec: { replicas: 1 } });
     await run.until(() => run.isReady());
     const before = run.sim.podNames();
     await run.restore("back", { survivor: { member: before[0] ?? "", ...consent } });
@@ -109,7 +109,7 @@ test("the first member salvages a survivor with --accept-loss only if the restor
   }
 });
 
-test("a restore bumps the revision past the bumps of restores that an older operator version ran", async () => {
+test("a restore bumps the revision past the bumps of restores that ran before the status was lost", async () => {
   const { run } = await readyAt(1_000_000_600);
   const { api } = run.sim;
   // The second of these three, whose objects are gone, restored a snapshot of the first one's timeline.

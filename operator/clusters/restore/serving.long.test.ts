@@ -6,7 +6,7 @@ import { Run } from "../testing/run.ts";
 
 /** Starts a cluster, and makes the kubelets of all members but a follower late. */
 async function withLateKubelets(spec: object) {
-  const run = new Run({ spec: { version: "0.4.0", ...spec } });
+  const run = new Run({ spec: spec });
   const { sim } = run;
   sim.pods.nodes.all = Array.from({ length: 5 }, (_, i) => ({ name: `node-${i}` }));
   await run.until(() => run.isReady());

@@ -256,7 +256,7 @@ test("keeps etcd users and roles in sync with EtcdLikeUsers and EtcdLikeRoles, a
   await run.until(() => isDeepStrictEqual(roles.get("orders"), changed));
   await run.until(() => users.get("shop")?.password === "changed");
 
-  // This is the status after an older operator without user support has run.
+  // A backup of the objects drops this record.
   run.sim.api.edit("etcdlikeclusters", "c", { status: { accounts: null } });
   await run.until(() => run.cluster().status?.accounts?.users.some(({ name }) => name === "shop") === true);
   assert.equal(readyOf(run, "User", "shop")[0], "True");

@@ -66,15 +66,6 @@ test("scaling from one member to three keeps the quorum when the node of either 
   }
 });
 
-test("a cluster of version 0.1.0 scales out one learner at a time", async () => {
-  const run = await ready({ replicas: 1, version: "0.1.0" });
-  run.set({ replicas: 3 });
-  await run.until(() => {
-    assert.ok(run.sim.entries.filter(({ isLearner }) => isLearner).length <= 1);
-    return run.isReady();
-  });
-});
-
 for (const [what, change] of Object.entries({
   "a declared restart": { restartedAt: "now" },
   "another log level": { options: { logLevel: "warn" } },
@@ -111,7 +102,7 @@ test("a StorageClass that does not exist removes no member, and can be corrected
   );
 });
 
-test("corruption checks are enabled from 0.2.0 on, and the spec or the Pod template overrides them", async () => {
+test("corruption checks are enabled by default, and the spec or the Pod template overrides them", async () => {
   const checks = async (spec: object) => {
     const { sim } = await ready({ replicas: 1, ...spec });
     const [container] = sim.api.all("pods").map((pod) => containerOf(pod));
@@ -122,7 +113,6 @@ test("corruption checks are enabled from 0.2.0 on, and the spec or the Pod templ
     );
   };
   assert.deepEqual(await checks({}), ["6h", "CompactHashCheck=true"]);
-  assert.deepEqual(await checks({ version: "0.1.0" }), [undefined, undefined]);
   const corruptionCheck = { intervalSeconds: 0, afterCompaction: false };
   assert.deepEqual(await checks({ options: { corruptionCheck } }), ["0s", "CompactHashCheck=false"]);
   const pod = { containers: [{ name: "etcdlike", env: [{ name: "ETCD_CORRUPT_CHECK_TIME", value: "1h" }] }] };

@@ -118,7 +118,7 @@ test("warns when a source member is removed externally during a migration, but n
 
 test("new and migrated clusters have membership protection, even after their status is lost", async () => {
   for (const isTakeover of [false, true]) {
-    const run = new Run({ spec: { version: "0.3.0" } });
+    const run = new Run({ spec: {} });
     if (isTakeover) new OldCluster(run).setGoal("Complete");
     await run.until(() => run.isReady());
     const uids = () => run.sim.api.all("pods").map(({ metadata }) => metadata.uid);
@@ -136,7 +136,7 @@ test("an existing cluster only gets membership protection if its spec enables it
   const run = new Run({ spec: {} });
   await run.until(() => run.isReady());
   run.sim.api.edit("etcdlikeclusters", "c", { status: { membershipProtection: null } });
-  run.set({ version: "0.3.0" });
+  run.set({ version: "0.7.0" });
   await run.until(() => run.isReady());
   assert.equal(protectedCount(run), 0);
   run.set({ membershipProtection: true });

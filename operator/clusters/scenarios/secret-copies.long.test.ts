@@ -67,20 +67,6 @@ test("a migrated cluster stays Ready after the source cluster's Secrets, spec.bo
   assert.deepEqual([podUids(run), mountedKeys(run)], [before, Array(3).fill('"c-jwt-copy"')]);
 });
 
-test("copies the source Secrets of a cluster that an older operator migrated, without restarting running Pods", async () => {
-  const run = await takenOver((one) => Object.assign(one, { crdRevision: 18 }));
-  assert.deepEqual([copiedPassword(run), mountedKeys(run)], [undefined, Array(3).fill('"key"')]);
-  const before = podUids(run);
-  run.crdRevision = undefined;
-  await run.runFor(60);
-  assert.deepEqual([copiedPassword(run), podUids(run)], ["secret", before]);
-  run.sim.api.erase("secrets", "key");
-  const [name = ""] = run.sim.podNames();
-  run.sim.kill(name);
-  run.sim.api.edit("pods", name, { status: { containerStatuses: [] } });
-  await run.until(() => mountedKeys(run)?.includes('"c-jwt-copy"') === true && run.isReady());
-});
-
 test("updates its copy of the source's password Secret only when the members reject the copied password", async () => {
   const run = await takenOver();
   run.sim.api.edit("secrets", "old", { data: { "etcd-root-password": btoa("generated") } });

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createPki } from "../../../node/common/pki/issuer.ts";
-import { annotations, labels, recordsRevision } from "../../api/group.ts";
+import { annotations, labels } from "../../api/group.ts";
 import { fingerprintsOf } from "../../model/trust.ts";
 import { casOf } from "../../pki/read.ts";
 import { mountCasFromSecrets, removeTrustRecord } from "../testing/before-trust-record.ts";
@@ -185,12 +185,6 @@ const recreations: Readonly<Record<string, (run: Run, meanwhile: () => void) => 
     meanwhile();
     await run.runFor(3);
     await restore("etcdlikemembers", "etcdlikeusers");
-  },
-  "a restart with older CRDs": async (run, meanwhile) => {
-    run.crdRevision = recordsRevision - 1;
-    await run.reconcileUntilIdle();
-    assert.ok(run.cluster().status?.certificates?.every(({ trust }) => trust === undefined));
-    meanwhile();
   },
 };
 

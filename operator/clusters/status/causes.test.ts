@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ApiError } from "../../kube/client.ts";
-import { withCodes } from "../../model/older-status.ts";
 import { failToPull } from "../testing/kubelet.ts";
 import { Run } from "../testing/run.ts";
 
@@ -31,27 +30,9 @@ test("an image that other members run is not blamed on the spec", async () => {
   const [pod] = run.sim.pods.all;
   assert.ok(pod !== undefined);
   run.sim.kill(pod.metadata.name);
-  failToPull(run.sim.api, pod, "etcdlike:0.2.0");
+  failToPull(run.sim.api, pod, "etcdlike:0.6.0");
   await run.reconcileUntilIdle();
   const { code, member, advice = "" } = causeIn(run, "Degraded") ?? {};
   assert.deepEqual([code, member], ["ImageNotPulledOnNode", pod.metadata.name]);
   assert.match(advice, /^(?!.*spec.version)check that node node-a can reach the registry/);
-});
-
-test("with older CRDs, the status stays stable, and the codes that decisions need follow from its sentences", async () => {
-  const run = new Run({ spec: {} });
-  run.crdRevision = 23;
-  const derived = () => withCodes(run.cluster()).status;
-  await run.reconcileUntilIdle();
-  assert.equal(derived()?.stage, "Forming");
-  await run.until(() => run.isReady());
-  const [name] = run.sim.podNames();
-  run.sim.isReachable = (one) => one !== name;
-  await run.runFor(90);
-  assert.deepEqual([derived()?.stage, derived()?.members?.[0]?.cause], ["Running", "CutOff"]);
-  assert.doesNotMatch(JSON.stringify(run.cluster().status), /"(stage|causes?|standing)"/);
-  assert.ok(await run.isStable());
-  run.set({ replicas: 0 });
-  await run.runFor(10);
-  assert.equal(derived()?.stage, "Hibernated");
 });

@@ -1,9 +1,11 @@
 // A test harness that reconciles one simulated cluster, and can crash the operator at a chosen change.
 
+import { basename } from "node:path/posix";
 import { must } from "../../../node/common/lib.ts";
 import { isFull } from "../../../node/lib/testing/mode.ts";
 import type { Condition } from "../../api/conditions.ts";
-import { labels } from "../../api/group.ts";
+import { labels, schemaRevision } from "../../api/group.ts";
+import type { ApiRequest } from "../../kube/client.ts";
 import { kinds } from "../../kube/objects.ts";
 import type * as k8s from "../../lib/manifests.ts";
 import type { Endpoint } from "../../member/port.ts";
@@ -12,6 +14,7 @@ import type { Cluster, Defrag, Member, Role, User } from "../../model/objects.ts
 import type { HashResult } from "../../model/observation.ts";
 import type { Pod } from "../../model/pod-problems.ts";
 import type { Restore, Snapshot } from "../../model/snapshot-objects.ts";
+import type { OldCrd } from "../crds.ts";
 import { ReconcileMemory } from "../memory.ts";
 import { type ReconcilePorts, reconcile } from "../reconcile.ts";
 import { SecretReader } from "../secret-reader.ts";
@@ -42,7 +45,7 @@ export interface RunOptions {
 
 const defaults = {
   replicas: 3,
-  version: "0.2.0",
+  version: "0.6.0",
   image: { pullPolicy: "IfNotPresent" },
   storage: { size: "1Gi", reclaimPolicy: "Delete" },
   template: { terminationGracePeriodSeconds: 30 },
@@ -81,8 +84,8 @@ export class Run {
   readonly fences: { readonly address: string; readonly atMs: number }[] = [];
   holder = 0;
   hashOf: (member: string) => HashResult = () => ({ hash: "right" });
-  /** The schema revision of the CRDs; undefined for the current one. */
-  crdRevision: number | undefined;
+  /** An installed CRD that is too old. */
+  oldCrd: OldCrd | undefined;
   /** Why users and roles cannot be listed. */
   accountsObstacle: string | undefined;
   fetchPage: ReconcilePorts["fetchPage"] = async () => undefined;
@@ -106,34 +109,42 @@ export class Run {
     this.#options = options;
     void this.#declare({ ...defaults, ...options.spec });
     this.sim.api.beforeChange = (request) => {
-      const name = request.path.split("/").at(-1) ?? "";
-      const { sim } = this;
       // Only the operator's create requests name a field manager.
       const isExternal = request.method === "POST" && request.query === undefined;
       if (request.query?.["dryRun"] !== undefined || isExternal) return;
-      if (request.path.includes("/secrets") && request.method !== "DELETE") {
-        const secret = request.body as Secret;
-        sim.certificates.checkSecretWrite(secret.metadata.name ?? name, secret);
-      }
-      if (request.method === "POST" && request.path.endsWith("/pods")) {
-        // With a stale cache, the operator cannot know of a deleted Secret. The Pod then waits for the new one.
-        if (this.frozen.secrets === undefined)
-          sim.certificates.checkPodCreation(request.body as StoredObject);
-        checkPodCreation(sim, request.body as StoredObject);
-      }
-      if (request.method === "DELETE" && request.path.includes("/pods/")) {
-        const { metadata, spec, status } = this.cluster();
-        const isDeleted = metadata.deletionTimestamp !== undefined;
-        const isDiscarded =
-          status?.operation?.type === "Restore" || status?.clusterId === undefined || isDeleted;
-        checkPodDeletion(sim, name, isDiscarded ? "Discard" : spec.replicas === 0 ? "Hibernate" : "None");
-      }
-      if (request.method === "DELETE" && request.path.includes("/etcdlikemembers/"))
-        checkFounderDeletion(sim, name);
-      if (request.method === "DELETE" && request.path.includes("/persistentvolumeclaims/")) {
-        if (sim.api.get("persistentvolumeclaims", name) !== undefined) sim.checkVolumeDeletion(name);
-      }
+      if (request.method === "DELETE") this.#checkDeletion(request.path);
+      else this.#checkWrite(request);
     };
+  }
+
+  #checkWrite({ method, path, body }: ApiRequest): void {
+    const { sim } = this;
+    if (path.includes("/secrets")) {
+      const secret = body as Secret;
+      sim.certificates.checkSecretWrite(secret.metadata.name ?? basename(path), secret);
+    }
+    if (method !== "POST" || !path.endsWith("/pods")) return;
+    // With a stale cache, the operator cannot know of a deleted Secret. The Pod then waits for the new one.
+    if (this.frozen.secrets === undefined) sim.certificates.checkPodCreation(body as StoredObject);
+    checkPodCreation(sim, body as StoredObject);
+  }
+
+  #checkDeletion(path: string): void {
+    const { sim } = this;
+    const name = basename(path);
+    if (path.includes("/pods/")) {
+      const { metadata, spec, status } = this.cluster();
+      const isDeleted = metadata.deletionTimestamp !== undefined;
+      const isDiscarded =
+        status?.operation?.type === "Restore" || status?.clusterId === undefined || isDeleted;
+      checkPodDeletion(sim, name, isDiscarded ? "Discard" : spec.replicas === 0 ? "Hibernate" : "None");
+    }
+    if (path.includes("/etcdlikemembers/")) checkFounderDeletion(sim, name);
+    if (
+      path.includes("/persistentvolumeclaims/") &&
+      sim.api.get("persistentvolumeclaims", name) !== undefined
+    )
+      sim.checkVolumeDeletion(name);
   }
 
   cluster(): Cluster {
@@ -392,7 +403,7 @@ export class Run {
       pki,
       generatePassword: () => `password-${++this.#passwords}`,
       secrets: this.#secrets,
-      crdRevision: { read: async () => this.crdRevision },
+      crds: { read: async () => ({ revision: schemaRevision, oldCrd: this.oldCrd }) },
       fetchPage: this.fetchPage,
       clock: {
         nowMs: () => sim.nowMs,

@@ -53,6 +53,8 @@ export class SimulatedCluster
       this.hasQuorum && this.voters.some(({ id }) => id === this.#running.get(uid)?.memberId),
     eraseDisk: (uid) => void this.#disks.delete(uid),
   });
+  /** The etcdlike release that the members report, if any. */
+  release: string | undefined;
   /** Whether the operator's connections reach the Pod with this name. */
   isReachable: (podName: string) => boolean = () => true;
   #formations = 0;
@@ -356,6 +358,7 @@ export class SimulatedCluster
     if (entry === undefined) return { probe: { hasResponded: false, error: "removed" } };
     const isParticipating = !entry.isLearner && this.hasQuorum;
     const hasCaughtUp = !entry.isLearner || this.#tick - running.startedTick >= catchUpTicks;
+    const raftIndex = hasCaughtUp ? 1_000 : 10;
     const probe = {
       hasResponded: true as const,
       clusterId: this.#clusterId,
@@ -363,8 +366,10 @@ export class SimulatedCluster
       leaderId: this.hasQuorum ? this.#leaderId : "0",
       isLearner: entry.isLearner,
       isParticipating,
-      raftIndex: hasCaughtUp ? 1_000 : 10,
-      version: this.source?.version ?? "0.1.0",
+      raftIndex,
+      ...(!isParticipating && { lastLog: { term: 1, index: raftIndex } }),
+      version: this.source?.version ?? "3.6.0",
+      ...(this.release !== undefined && { release: this.release }),
       dbSizeBytes: this.#diskOfId(entry.id)?.dbSizeBytes ?? dbInUseBytes,
       dbInUseBytes,
       dbQuotaBytes,

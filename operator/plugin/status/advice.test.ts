@@ -153,7 +153,7 @@ test("the status command does not suggest adopting quarantined PVCs", () => {
 });
 
 const archived: Situation = {
-  spec: { version: "0.3.0", backup: { continuous: { destination: { s3: { bucket: "b" } } } } },
+  spec: { backup: { continuous: { destination: { s3: { bucket: "b" } } } } },
 };
 const down: Situation = { unreachable: ["c-1", "c-2"], hasQuorum: false };
 

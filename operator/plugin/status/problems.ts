@@ -3,13 +3,13 @@
 
 import { alarmEffects, alerts } from "../../../node/common/alerts.ts";
 import type { MemberStatus } from "../../api/cluster-status.ts";
+import { tooOldReasons } from "../../api/reasons.ts";
 import { secondTime } from "../../lib/time.ts";
 import { adviceOn, adviceOnReason } from "../../model/advice.ts";
 import { causeOf } from "../../model/causes.ts";
 import { remedies } from "../../model/exits.ts";
 import { isInPhase, isJoined, migrationOf } from "../../model/migration.ts";
 import type { Cluster } from "../../model/objects.ts";
-import { withCodes } from "../../model/older-status.ts";
 import { quorumOf } from "../../model/quorum.ts";
 import { compactsNearQuota } from "../../render/member-env.ts";
 import { adviceSentenceOf, bytesText, countText, durationText, sentenceOf, timeText } from "../text.ts";
@@ -36,8 +36,14 @@ const cutOffAdvice = `If this lasts, ${adviceOn({ code: "CutOff" })}.`;
 const severities = ["Critical", "Warning", "Notice"];
 
 /** Returns the problems, the most severe first. */
-export function problemsOf(given: StatusFacts): readonly Problem[] {
-  const facts = { ...given, cluster: withCodes(given.cluster) };
+export function problemsOf(facts: StatusFacts): readonly Problem[] {
+  const { reason = "", message = "" } = conditionOf(facts.cluster, "VersionsCompatible") ?? {};
+  // The rest of the status is outdated, and the operator would do nothing that the other advice promises.
+  if (tooOldReasons.some((one) => one === reason)) {
+    const advice =
+      "Until then, the members are neither healed nor checked, and no scheduled snapshot is taken.";
+    return [warning(reason, sentenceOf(message), advice)];
+  }
   const finders = [
     ...[operatorProblems, availabilityProblems, memberProblems, sourceProblems, progressProblems],
     ...[quotaProblems, backupProblems, certificateProblems, conditionProblems],
@@ -257,7 +263,6 @@ function* progressProblems({ cluster }: StatusFacts): Generator<Problem> {
   const { spec, status: { members = [], updatedReplicas = 0, operation } = {} } = cluster;
   const { status, reason = "Idle", message: text = "" } = conditionOf(cluster, "Progressing") ?? {};
   const cause = causeOf(cluster, "Progressing");
-  // An older operator gives no advice.
   const { message = text, advice: known = adviceOnReason(reason) } = cause ?? {};
   const { reason: availability = "" } = conditionOf(cluster, "Available") ?? {};
   if (outages.includes(availability) && operation?.type !== "Restore") return;
@@ -354,7 +359,7 @@ function* certificateProblems({ cluster, nowMs }: StatusFacts): Generator<Proble
 const otherConditions: Readonly<Record<string, readonly [advice: string, ...benign: string[]]>> = {
   CertificatesReady: ["Follow the steps in the cause, or correct the Secret that it names.", "Issuing"],
   AuthReady: ["Correct the Secret with root's password.", "Changing", "Disabled", "LoginRefused", "Unknown"],
-  VersionsCompatible: ["Upgrade the operator, or raise spec.version, as the cause says."],
+  VersionsCompatible: ["Upgrade the operator."],
   SpecPlausible: ["Correct the field that the cause names."],
   StorageReady: [
     "Check the PVCs' Events, the StorageClass and the ResourceQuota.",

@@ -30,7 +30,7 @@ function clusterWith(change: Partial<Cluster["spec"]> = {}, status: Cluster["sta
   const { cluster } = observation;
   return {
     ...cluster,
-    spec: { ...cluster.spec, version: "0.2.0", backup: { continuous: spec }, ...change },
+    spec: { ...cluster.spec, backup: { continuous: spec }, ...change },
     status: { ...cluster.status, ...status },
   };
 }
@@ -55,7 +55,7 @@ const deployment = {
   uid: "d",
   resourceVersion: "1",
   hash,
-  image: "etcdlike:0.2.0",
+  image: "etcdlike:0.6.0",
   hasOneReplica: true,
   adoptableClusterId: undefined,
   problem: undefined,
@@ -63,9 +63,7 @@ const deployment = {
 const pod = {
   name: "p",
   uid: "p",
-  ownerUid: "r",
   hash,
-  args: [],
   address: "a",
   graceEndsAt: undefined,
   problem: undefined,
@@ -111,12 +109,6 @@ test("an outdated archiver is updated and an unwanted one is deleted, unless the
   );
   const hibernated = clusterWith({ replicas: 0 }, { readyReplicas: 0 });
   assert.equal(decided({ cluster: hibernated }).did, deleted);
-  const jobs = [job("c-archive-x")];
-  assert.equal(decided({ cluster: hibernated, deployment: undefined, jobs }).did, "Delete c-archive-x");
-  assert.match(
-    decided({ cluster: clusterWith({ version: "0.1.0" }) }).status?.message ?? "",
-    /needs etcdlike 0\.2\.0/,
-  );
   const off = decided({ cluster: clusterWith({ backup: {} }) });
   assert.deepEqual([off.did, off.status], [deleted, undefined]);
   assert.equal(decided({ cluster: clusterWith({ backup: {}, paused: true }) }).did, undefined);

@@ -5,7 +5,6 @@ import { secondTime } from "../../lib/time.ts";
 import { toStatusText } from "../../model/archiver-report.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { Settings } from "../../model/observation.ts";
-import { versionError } from "../../model/releases.ts";
 import type { JobFact } from "../../model/snapshot-objects.ts";
 import { type ArchiveConfig, archiveIn, dueMsOfJob, rehearsalJobOf } from "../../render/archive.ts";
 import { uriOfSource } from "../../render/artifact.ts";
@@ -23,6 +22,8 @@ import {
 export interface ArchiveObservation extends ArchiverObservation {
   readonly cluster: Cluster;
   readonly settings: Settings;
+  /** The rehearsal Jobs that are not being deleted. */
+  readonly jobs: readonly JobFact[];
   /** The archive status from the previous reconcile. The copy in the cluster's status may be older. */
   readonly before: ArchiveStatus | undefined;
   /** The public keys of the encryption.identitySecretRef Secret, or an error message; undefined if the field is unset. */
@@ -40,9 +41,10 @@ export function decideArchive(observation: ArchiveObservation): ArchiveDecision 
   const { cluster, settings, report, nowMs, jobs, deployment } = observation;
   const spec = cluster.spec.backup?.continuous;
   const mayAct = !cluster.spec.paused && cluster.metadata.deletionTimestamp === undefined;
-  const stopping = (unwanted: JobFact | undefined) =>
-    deletionOf("deployment", deployment) ?? deletionOf("job", unwanted);
-  if (spec === undefined) return { status: undefined, action: mayAct ? stopping(jobs[0]) : undefined };
+  if (spec === undefined) {
+    const action = deletionOf("deployment", deployment) ?? deletionOf("job", jobs[0]);
+    return { status: undefined, action: mayAct ? action : undefined };
+  }
   const config = { cluster, spec, settings };
   const uri = uriOfSource(archiveIn(spec.destination, cluster.metadata));
   const before = observation.before?.uri === uri ? observation.before : { uri, enabledAt: secondTime(nowMs) };
@@ -54,10 +56,7 @@ export function decideArchive(observation: ArchiveObservation): ArchiveDecision 
   const archiver =
     reason === undefined
       ? decideArchiver(config, observation, adoptableClusterId)
-      : {
-          action: stopping(jobs.find(({ name }) => dueMsOfJob(cluster, name) === undefined)),
-          report: notRunning(reason),
-        };
+      : { action: deletionOf("deployment", deployment), report: notRunning(reason) };
   const rehearsal = decideRehearsal(config, own, status, nowMs);
   const message = archiver.report ?? rehearsal.report;
   return {
@@ -89,8 +88,6 @@ function keyStatusOf(
 
 /** Returns why neither the archiver nor a rehearsal may run. */
 function reasonNotToRun({ spec, status }: Cluster): string | undefined {
-  const tooOld = versionError(spec.version, "archive", "an archive");
-  if (tooOld !== undefined) return tooOld;
   if (spec.replicas === 0 && (status?.readyReplicas ?? 0) === 0) return "the cluster is hibernated";
   return status?.clusterId === undefined ? "waiting for the cluster to be formed" : undefined;
 }
@@ -102,7 +99,7 @@ function rehearsalStatusOf(
   { rehearsal, enabledAt }: ArchiveStatus,
   nowMs: number,
 ): Pick<ArchiveStatus, "rehearsal"> {
-  const dueMsOf = ({ name }: JobFact) => dueMsOfJob(cluster, name) ?? 0;
+  const dueMsOf = ({ name }: JobFact) => dueMsOfJob(cluster, name);
   const job = jobs
     .filter(
       (one) => one.outcome !== "Active" && dueMsOf(one) > Date.parse(rehearsal?.scheduledAt ?? enabledAt),
@@ -133,18 +130,17 @@ function decideRehearsal(
   nowMs: number,
 ): Step {
   const { cluster, spec } = config;
-  const rehearsals = jobs.filter(({ name }) => dueMsOfJob(cluster, name) !== undefined);
   // A Job is only deleted once the cluster's status has its result. A failed Job is kept for a while for its logs.
   const storedMs = Date.parse(cluster.status?.archive?.rehearsal?.scheduledAt ?? "");
-  const disposable = rehearsals.find(
-    ({ name, outcome }) => outcome === "Complete" && (dueMsOfJob(cluster, name) ?? 0) <= storedMs,
+  const disposable = jobs.find(
+    ({ name, outcome }) => outcome === "Complete" && dueMsOfJob(cluster, name) <= storedMs,
   );
   if (disposable !== undefined) return { action: deletionOf("job", disposable) };
   if (spec.rehearsal === undefined) return {};
   const blocked = (message: string): Step => ({ report: { cause: "RehearsalNotRunning", message } });
   const cron = parseCron(spec.rehearsal.schedule, spec.rehearsal.timeZone);
   if (!cron.ok) return blocked(`rehearsal.schedule is invalid: ${cron.message}`);
-  const active = rehearsals.find(({ outcome }) => outcome === "Active");
+  const active = jobs.find(({ outcome }) => outcome === "Active");
   if (active !== undefined)
     return active.problem ? blocked(`the rehearsal does not run: ${active.problem.message}`) : {};
   const dueMs = cron.schedule.lastAt(nowMs) ?? 0;

@@ -5,8 +5,8 @@ import type { ArchiverReport } from "../../model/archiver-report.ts";
 import type { ArchiveCode } from "../../model/causes.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { Settings } from "../../model/observation.ts";
-import type { ArchiverFact, ArchiverPod, JobFact } from "../../model/snapshot-objects.ts";
-import { type ArchiveConfig, type ArchiveJob, archiverOf, dueMsOfJob } from "../../render/archive.ts";
+import type { ArchiverFact, ArchiverPod } from "../../model/snapshot-objects.ts";
+import { type ArchiveConfig, type ArchiveJob, archiverOf } from "../../render/archive.ts";
 import { repositoryOf } from "../../render/image.ts";
 
 export type ArchiveAction =
@@ -42,8 +42,6 @@ export interface ArchiverObservation {
   readonly nowMs: number;
   readonly deployment: ArchiverFact | undefined;
   readonly pods: readonly ArchiverPod[];
-  /** The Jobs with the archive's label that are not being deleted. */
-  readonly jobs: readonly JobFact[];
   /** The archiver's status report; undefined if no archiver has responded. */
   readonly report: ArchiverReport | undefined;
   /** Set if an admission policy has just denied the Deployment with its anti-affinity. */
@@ -57,7 +55,7 @@ const starting = notRunning("starting the archiver");
 /** Decides the next action for the archiver. `adoptableClusterId` is a new cluster ID that it must switch to. */
 export function decideArchiver(
   config: ArchiveConfig,
-  { nowMs, deployment, pods, jobs, report, isAffinityDenied }: ArchiverObservation,
+  { nowMs, deployment, pods, report, isAffinityDenied }: ArchiverObservation,
   adoptableClusterId: string | undefined,
 ): Step {
   // Force-delete a Pod on a lost node, because the anti-affinity would keep its replacement Pending.
@@ -80,12 +78,6 @@ export function decideArchiver(
         ? notRunning(`the archiver's Pod is rejected: ${deployment.problem}`)
         : starting,
     };
-  // Once the new Pod exists, delete operator 0.2.0's Jobs, whose Pods block it. A deleted rehearsal reruns later.
-  const old =
-    jobs.find(
-      (job) => dueMsOfJob(config.cluster, job.name) && pods.some(({ ownerUid }) => ownerUid === job.uid),
-    ) ?? jobs.find((job) => dueMsOfJob(config.cluster, job.name) === undefined);
-  if (old !== undefined) return { action: deletionOf("job", old), report: starting };
   if (report === undefined) {
     const why = pod.problem ?? `see the logs of Deployment ${name}`;
     return { report: notRunning(`the archiver does not respond: ${why}`) };

@@ -90,11 +90,7 @@ function decideProgress(observation: RestoreObservation): RestoreDecision {
     );
   }
   if (cluster.status?.lastRestore?.uid === restore.metadata.uid) {
-    const {
-      completedAt,
-      warning,
-      refusal = inferredRejection(restore, cluster),
-    } = cluster.status.lastRestore;
+    const { completedAt, warning, refusal } = cluster.status.lastRestore;
     if (refusal !== undefined) return failed(observation, "SurvivorRefused", refusal);
     const done = complete(
       "True",
@@ -175,13 +171,6 @@ function cleanUp(observation: RestoreObservation): RestoreDecision | undefined {
 
 function deletingJob(observation: RestoreObservation, { name, uid }: JobFact): RestoreDecision {
   return { ...polling(observation), action: { kind: "DeleteJob", name, uid } };
-}
-
-/** Infers a rejection when old CRDs have pruned its reason: a completed restore puts its UID in the cluster token. */
-function inferredRejection({ metadata, spec }: Restore, { status }: Cluster): string | undefined {
-  const isFormedByThisRestore = status?.clusterToken?.endsWith(`-${metadata.uid}`) === true;
-  if (spec.survivor === undefined || isFormedByThisRestore) return undefined;
-  return "the selected member may be behind another; the EtcdLikeCluster CRD is too old to record the reason";
 }
 
 function decideTrialRestore(observation: RestoreObservation): RestoreDecision {

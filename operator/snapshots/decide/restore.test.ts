@@ -137,7 +137,7 @@ test("fails a restore that is older than its cluster", () => {
 
 test("with spec.latest, the restore uses exactly the snapshot file that its trial restore selected", () => {
   const spec = { latest: { pvc: { claimName: "backups", subPath: "etcd" }, before: made } };
-  const cluster = { spec: { version: "0.2.0" } };
+  const cluster = { spec: { version: "0.6.0" } };
   assert.deepEqual(decided({ spec, cluster }).action, {
     kind: "CreateJob",
     source: { pvc: { claimName: "backups", path: "etcd/c" } },
@@ -157,7 +157,6 @@ test("with spec.latest, the restore uses exactly the snapshot file that its tria
     ok: true,
     origin: { source: { pvc: { claimName: "backups", path: "etcd/c/b.db" }, sha256 }, bumpRevision: 1_000 },
   });
-  assert.match(decided({ spec }).status.conditions?.[0]?.message ?? "", /needs etcdlike 0\.2\.0/);
   for (const skipped of [{ damaged: ["c.db"] }, { unverified: ["c.db"] }]) {
     const older = decided({ spec, cluster, jobs: [{ result: { ...result, ...skipped } }] });
     assert.equal(conditionOf(older, "Verified"), "True RestoredOlder");
@@ -198,13 +197,12 @@ test("a restore reports the cluster's progress and its own completion", () => {
   const lastRestore = { name: "back", uid: "uid-r", completedAt: later };
   const after = decided({ cluster: { status: { lastRestore } } });
   assert.deepEqual([after.status.phase, after.status.completedAt], ["Succeeded", later]);
-  // An old cluster CRD prunes the reason for a rejection.
-  const spec = { survivor: { member: "c-1" } };
-  const rejected = decided({ spec, cluster: { status: { lastRestore } } });
+  const refused = { ...lastRestore, refusal: "c-1 is behind c-0" };
+  const rejected = decided({
+    spec: { survivor: { member: "c-1" } },
+    cluster: { status: { lastRestore: refused } },
+  });
   assert.deepEqual([rejected.status.phase, conditionOf(rejected)], ["Failed", "False SurvivorRefused"]);
-  const clusterToken = "default-c-uid-uid-r";
-  const done = decided({ spec, cluster: { status: { lastRestore, clusterToken } } });
-  assert.equal(done.status.phase, "Succeeded");
 });
 
 const verifiedRestore = { phase: "Verifying", conditions: [verified("True")] } as const;
@@ -254,16 +252,6 @@ test("a restore fails once a newer restore has run, and the cluster does not sta
   assert.equal(ended({ ...newer, createdAt: later }), "False Overtaken");
   assert.equal(ended({ ...newer, name: "a", createdAt: later }), false);
   assert.equal(ended({ ...newer, refusal: "it is behind another" }), false);
-});
-
-test("a rejected restore does not supersede older restores, even if an old CRD dropped the rejection from the status", () => {
-  const other = restoreOf({ spec: { survivor: { member: "c-1" } }, status: { phase: "Failed" } });
-  const rejected = { ...other, metadata: { ...other.metadata, name: "refused", uid: "uid-n" } };
-  const lastRestore = { name: "refused", uid: "uid-n", completedAt: later };
-  const last = (clusterToken: string) =>
-    decide(observationOf({ restores: [rejected], status: { lastRestore, clusterToken } })).status.lastRestore;
-  assert.deepEqual(last("default-c-uid"), lastRestore);
-  assert.deepEqual(last("default-c-uid-uid-n"), { ...lastRestore, createdAt: later });
 });
 
 test("a restore from a survivor requires an existing member, and creates the first new member from the survivor's PVC", () => {
@@ -357,7 +345,7 @@ test("only the bootstrapping Pod has the restore container, which does not chang
 
 test("a point-in-time restore uses exactly the archive position that its trial restore verified", () => {
   const toTime = "2026-01-01T11:15:00Z";
-  const cluster = { spec: { version: "0.2.0" } };
+  const cluster = { spec: { version: "0.6.0" } };
   assert.equal(conditionOf(decided({ spec: { toTime }, cluster })), "False SnapshotNotUsable");
   const identitySecretRef = { name: "age" };
   const spec = { archive: { pvc: { claimName: "backups" }, cluster: "old/db" }, toTime, identitySecretRef };
@@ -391,21 +379,18 @@ function clusterWith(spec: object, outage?: string): Situation {
 
 test("a restore fails while members reject the operator's credentials, unless it can reset root's password or test them first", () => {
   const sources = { survivor: { survivor: {} }, snapshot: { source } };
-  for (const [version, enabled, from, isRejected] of [
-    ["0.3.0", false, "survivor", true],
-    ["0.3.0", true, "survivor", false],
-    ["0.2.0", true, "survivor", true],
-    ["0.3.0", false, "snapshot", false],
-    ["0.2.0", false, "snapshot", true],
-    ["0.2.0", true, "snapshot", false],
-    ["0.1.0", true, "snapshot", true],
+  for (const [enabled, from, isRejected] of [
+    [false, "survivor", true],
+    [true, "survivor", false],
+    [false, "snapshot", false],
+    [true, "snapshot", false],
   ] as const) {
-    const cluster = clusterWith({ version, auth: { enabled } }, "LoginRefused");
+    const cluster = clusterWith({ auth: { enabled } }, "LoginRefused");
     const decision = decided({ spec: sources[from], cluster });
     assert.deepEqual(
       [decision.status.phase === "Failed", conditionOf(decision) === "False LoginRefused"],
       [isRejected, isRejected],
-      `${version} ${enabled} ${from}`,
+      `${enabled} ${from}`,
     );
   }
 });

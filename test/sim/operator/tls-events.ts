@@ -1,6 +1,6 @@
 // What happens to the Secrets of a cluster with TLS. The simulated members and clients check at every step of time that they
 // trust each other (operator/clusters/testing/certificates.ts).
-import { annotations, recordsRevision } from "../../../operator/api/group.ts";
+import { annotations } from "../../../operator/api/group.ts";
 import { restoreSecret } from "../../../operator/clusters/testing/certificates.ts";
 import type { StoredObject } from "../../../operator/clusters/testing/memory-api.ts";
 import {
@@ -110,12 +110,6 @@ export const tlsFaults: readonly [string, (world: World) => unknown][] = [
     (world) => {
       void world.run.recreateWithOrphans();
       return world.oneIn(2) ? overwrite(world, /-ca$|-tls$/) : loseCa(world);
-    },
-  ],
-  [
-    "user: installs older CRDs",
-    ({ run }) => {
-      if (run.isReady()) run.crdRevision = recordsRevision - 1;
     },
   ],
   ["user: starts a Velero restore", restoreWithVelero],

@@ -10,6 +10,7 @@ import type { SimulatedCluster } from "../../../operator/clusters/testing/simula
 import { ApiError } from "../../../operator/kube/client.ts";
 import { canonical } from "../../../operator/lib/canonical.ts";
 import { MemberError } from "../../../operator/member/port.ts";
+import { releaseMin } from "../../../operator/model/releases.ts";
 import { type Choices, choicesOf } from "../choices.ts";
 import { backupSeedStep } from "./backup-mutants.ts";
 import { Backups } from "./backups.ts";
@@ -98,7 +99,7 @@ export class World {
     const replicas = this.pick(this.isAboutBackups ? [1, 1, 3] : [1, 3, 3, 3, 3, 5]);
     const spec = {
       replicas,
-      version: this.pick([defaultVersion, defaultVersion, "0.4.0", "0.2.0"]),
+      version: this.pick([defaultVersion, defaultVersion, releaseMin, releaseMin]),
       // Certificates take most of the time of a seed that has them.
       ...(!this.oneIn(25) && { tls: plaintext }),
       ...(this.isAboutTls && { tls: { ...plaintext, peer: mutual, client: mutual } }),
@@ -133,7 +134,7 @@ export class World {
       pods.nodes.quota.memory = 256 * (replicas + this.pick([0, 1]));
     if (!this.isQuiet && this.oneIn(6)) for (const node of pods.nodes.all) node.slots = 1;
     if (oneIn(3)) pods.nodes.all.push({ name: "full", slots: 0 });
-    // A scoped install may lack the first permission, and the RBAC rules of 0.4.0 lack all.
+    // A scoped install may lack the first permission, and roles that an administrator has written may lack all.
     for (const plural of ["nodes", "resourcequotas", "limitranges"].slice(0, this.pick([0, 0, 0, 0, 1, 3])))
       pods.nodes.forbidden.add(plural);
     [pods.startMs, pods.stopMs] = [this.pick([0, 2_000, 6_000]), this.pick([0, 0, 4_000])];

@@ -66,8 +66,6 @@ spec:
               description: Desired state of the cluster.
               default: {}
               x-kubernetes-validations:
-                - rule: "!(has(self.prefixQuotas) || has(self.leadership)) || !self.version.matches('^0[.][0-2][.]')"
-                  message: prefixQuotas and leadership need version 0.3.0 or newer
                 - rule: "!(has(self.backup) && has(self.backup.continuous) && has(self.bootstrap) && has(self.bootstrap.restoreFrom) && has(self.bootstrap.restoreFrom.latest) && has(self.bootstrap.restoreFrom.ifNoBackup) && self.bootstrap.restoreFrom.ifNoBackup == 'StartEmpty')"
                   message: "with backup.continuous and ifNoBackup: StartEmpty, restoreFrom needs archive in place of latest, because only the archive has the writes since the last snapshot"
               properties:
@@ -734,7 +732,7 @@ spec:
                       enum:
                         - "3.6"
                         - "3.7"
-                      description: The etcd version that the cluster moves to (--compatible-version). With 3.7, etcd 3.6 and etcdlike 0.1.0 can no longer read its data or snapshots. Defaults to 3.6. A cluster whose data are at 3.7 stays there until you run etcdctl downgrade.
+                      description: The etcd version that the cluster moves to (--compatible-version). With 3.7, etcd 3.6 can no longer read its data or snapshots. Defaults to 3.6. A cluster whose data are at 3.7 stays there until you run etcdctl downgrade.
                     logLevel:
                       type: string
                       enum:
@@ -745,20 +743,20 @@ spec:
                       description: Log level of the members (--log-level). Defaults to info.
                     corruptionCheck:
                       type: object
-                      description: Data corruption checks, which raise the CORRUPT alarm if the members' data differs. With spec.version 0.2.0 or newer, both checks are enabled by default.
+                      description: Data corruption checks, which raise the CORRUPT alarm if the members' data differs. Both checks are enabled by default.
                       properties:
                         intervalSeconds:
                           type: integer
                           format: int32
-                          description: Interval at which the leader compares the KV hashes of all members, in seconds (--corrupt-check-time). 0 disables the check. Defaults to 21600 (6 hours) with spec.version 0.2.0 or newer.
+                          description: Interval at which the leader compares the KV hashes of all members, in seconds (--corrupt-check-time). 0 disables the check. Defaults to 21600 (6 hours).
                           minimum: 0
                           maximum: 2592000
                         afterCompaction:
                           type: boolean
-                          description: Whether the leader compares the KV hashes of the members after each compaction (feature gate CompactHashCheck), or hourly if the store exceeds 64 MiB. Defaults to true with spec.version 0.2.0 or newer.
+                          description: Whether the leader compares the KV hashes of the members after each compaction (feature gate CompactHashCheck), or hourly if the store exceeds 64 MiB. Defaults to true.
                     compactNearQuota:
                       type: boolean
-                      description: Whether the members compact the oldest history, defragment and disarm NOSPACE when the database nears its quota (--compact-near-quota). It needs spec.version 0.3.0 or newer. Defaults to true, except on clusters that were created by an operator before 0.3.0, and during a migration from etcd.
+                      description: Whether the members compact the oldest history, defragment and disarm NOSPACE when the database nears its quota (--compact-near-quota). Defaults to true, except on clusters that were created by an operator before 0.3.0, and during a migration from etcd.
                     autoCompaction:
                       type: object
                       description: Automatic compaction of the key history by the members. If unset, the history grows until a client compacts it, as kube-apiserver does, or until compactNearQuota applies.
@@ -783,7 +781,7 @@ spec:
                         - retention
                 prefixQuotas:
                   type: array
-                  description: Storage limits for key prefixes. Members reject a write that would grow a prefix beyond its limit. It needs spec.version 0.3.0 or newer. A change restarts no member.
+                  description: Storage limits for key prefixes. Members reject a write that would grow a prefix beyond its limit. A change restarts no member.
                   x-kubernetes-validations:
                     - rule: self.filter(one, one.prefix.contains('*')).size() <= 16
                       message: at most 16 prefixes may contain *
@@ -821,7 +819,7 @@ spec:
                       - prefix
                 leadership:
                   type: object
-                  description: Placement of the leader. It needs spec.version 0.3.0 or newer. A change restarts no member.
+                  description: Placement of the leader. A change restarts no member.
                   properties:
                     preferredZones:
                       type: array
@@ -837,7 +835,7 @@ spec:
                     - preferredZones
                 auditLog:
                   type: object
-                  description: The members' audit log. It needs spec.version 0.6.0 or newer. A change triggers a rolling update.
+                  description: The members' audit log. A change triggers a rolling update.
                   properties:
                     enabled:
                       type: boolean
@@ -961,7 +959,7 @@ spec:
                   properties:
                     continuous:
                       type: object
-                      description: Archives every committed write, for point-in-time recovery. Changing it restarts no member. Requires spec.version 0.2.0 or newer.
+                      description: Archives every committed write, for point-in-time recovery. Changing it restarts no member.
                       x-kubernetes-validations:
                         - rule: "!has(self.rehearsal) || !has(self.encryption) || has(self.encryption.identitySecretRef)"
                           message: the rehearsal of an encrypted archive needs encryption.identitySecretRef
@@ -1030,7 +1028,7 @@ spec:
                                     - name
                                 serverSideEncryption:
                                   type: object
-                                  description: Requests server-side encryption of new files. Requires spec.version 0.3.0 or newer.
+                                  description: Requests server-side encryption of new files.
                                   x-kubernetes-validations:
                                     - rule: "!has(self.kmsKeyId) || self.algorithm == 'aws:kms'"
                                       message: kmsKeyId needs the algorithm aws:kms
@@ -1049,7 +1047,7 @@ spec:
                                     - algorithm
                                 proxyUrl:
                                   type: string
-                                  description: URL of an HTTP proxy for the requests to the bucket. Requires spec.version 0.3.0 or newer.
+                                  description: URL of an HTTP proxy for the requests to the bucket.
                                   maxLength: 512
                                   pattern: ^https?://[^/ ]+$
                                 prefix:
@@ -1062,7 +1060,7 @@ spec:
                                 - bucket
                             azure:
                               type: object
-                              description: A container in Azure Blob Storage. Requires spec.version 0.6.0 or newer.
+                              description: A container in Azure Blob Storage.
                               x-kubernetes-validations:
                                 - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
                                   message: exactly one of credentialsSecretRef and serviceAccountName must be set
@@ -1126,7 +1124,7 @@ spec:
                                 - container
                             gcs:
                               type: object
-                              description: A bucket in Google Cloud Storage. Requires spec.version 0.6.0 or newer.
+                              description: A bucket in Google Cloud Storage.
                               x-kubernetes-validations:
                                 - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
                                   message: exactly one of credentialsSecretRef and serviceAccountName must be set
@@ -1219,7 +1217,7 @@ spec:
                           description: Compression of the stored files. If unset, they are not compressed.
                         encryption:
                           type: object
-                          description: Encrypts the stored files with age. Requires spec.version 0.2.0 or newer.
+                          description: Encrypts the stored files with age.
                           properties:
                             recipients:
                               type: array
@@ -1427,7 +1425,7 @@ spec:
                                     - name
                                 serverSideEncryption:
                                   type: object
-                                  description: Requests server-side encryption of new files. Requires spec.version 0.3.0 or newer.
+                                  description: Requests server-side encryption of new files.
                                   x-kubernetes-validations:
                                     - rule: "!has(self.kmsKeyId) || self.algorithm == 'aws:kms'"
                                       message: kmsKeyId needs the algorithm aws:kms
@@ -1446,7 +1444,7 @@ spec:
                                     - algorithm
                                 proxyUrl:
                                   type: string
-                                  description: URL of an HTTP proxy for the requests to the bucket. Requires spec.version 0.3.0 or newer.
+                                  description: URL of an HTTP proxy for the requests to the bucket.
                                   maxLength: 512
                                   pattern: ^https?://[^/ ]+$
                                 prefix:
@@ -1459,7 +1457,7 @@ spec:
                                 - bucket
                             azure:
                               type: object
-                              description: A container in Azure Blob Storage. Requires spec.version 0.6.0 or newer.
+                              description: A container in Azure Blob Storage.
                               x-kubernetes-validations:
                                 - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
                                   message: exactly one of credentialsSecretRef and serviceAccountName must be set
@@ -1523,7 +1521,7 @@ spec:
                                 - container
                             gcs:
                               type: object
-                              description: A bucket in Google Cloud Storage. Requires spec.version 0.6.0 or newer.
+                              description: A bucket in Google Cloud Storage.
                               x-kubernetes-validations:
                                 - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
                                   message: exactly one of credentialsSecretRef and serviceAccountName must be set
@@ -1717,7 +1715,7 @@ spec:
                                     - name
                                 serverSideEncryption:
                                   type: object
-                                  description: Requests server-side encryption of new files. Requires spec.version 0.3.0 or newer.
+                                  description: Requests server-side encryption of new files.
                                   x-kubernetes-validations:
                                     - rule: "!has(self.kmsKeyId) || self.algorithm == 'aws:kms'"
                                       message: kmsKeyId needs the algorithm aws:kms
@@ -1736,7 +1734,7 @@ spec:
                                     - algorithm
                                 proxyUrl:
                                   type: string
-                                  description: URL of an HTTP proxy for the requests to the bucket. Requires spec.version 0.3.0 or newer.
+                                  description: URL of an HTTP proxy for the requests to the bucket.
                                   maxLength: 512
                                   pattern: ^https?://[^/ ]+$
                                 key:
@@ -1749,7 +1747,7 @@ spec:
                                 - key
                             azure:
                               type: object
-                              description: A snapshot file in Azure Blob Storage. Requires spec.version 0.6.0 or newer.
+                              description: A snapshot file in Azure Blob Storage.
                               x-kubernetes-validations:
                                 - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
                                   message: exactly one of credentialsSecretRef and serviceAccountName must be set
@@ -1813,7 +1811,7 @@ spec:
                                 - key
                             gcs:
                               type: object
-                              description: A snapshot file in Google Cloud Storage. Requires spec.version 0.6.0 or newer.
+                              description: A snapshot file in Google Cloud Storage.
                               x-kubernetes-validations:
                                 - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
                                   message: exactly one of credentialsSecretRef and serviceAccountName must be set
@@ -1894,7 +1892,7 @@ spec:
                               pattern: ^[0-9a-f]{64}$
                         latest:
                           type: object
-                          description: Restores the newest verified snapshot in a destination. Set s3, azure, gcs or pvc as in the schedule that took the snapshots. Requires a cluster with spec.version 0.2.0 or newer.
+                          description: Restores the newest verified snapshot in a destination. Set s3, azure, gcs or pvc as in the schedule that took the snapshots.
                           x-kubernetes-validations:
                             - rule: "[has(self.s3), has(self.azure), has(self.gcs), has(self.pvc)].exists_one(isSet, isSet)"
                               message: exactly one of s3, azure, gcs and pvc must be set
@@ -1956,7 +1954,7 @@ spec:
                                     - name
                                 serverSideEncryption:
                                   type: object
-                                  description: Requests server-side encryption of new files. Requires spec.version 0.3.0 or newer.
+                                  description: Requests server-side encryption of new files.
                                   x-kubernetes-validations:
                                     - rule: "!has(self.kmsKeyId) || self.algorithm == 'aws:kms'"
                                       message: kmsKeyId needs the algorithm aws:kms
@@ -1975,7 +1973,7 @@ spec:
                                     - algorithm
                                 proxyUrl:
                                   type: string
-                                  description: URL of an HTTP proxy for the requests to the bucket. Requires spec.version 0.3.0 or newer.
+                                  description: URL of an HTTP proxy for the requests to the bucket.
                                   maxLength: 512
                                   pattern: ^https?://[^/ ]+$
                                 prefix:
@@ -1988,7 +1986,7 @@ spec:
                                 - bucket
                             azure:
                               type: object
-                              description: A container in Azure Blob Storage. Requires spec.version 0.6.0 or newer.
+                              description: A container in Azure Blob Storage.
                               x-kubernetes-validations:
                                 - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
                                   message: exactly one of credentialsSecretRef and serviceAccountName must be set
@@ -2052,7 +2050,7 @@ spec:
                                 - container
                             gcs:
                               type: object
-                              description: A bucket in Google Cloud Storage. Requires spec.version 0.6.0 or newer.
+                              description: A bucket in Google Cloud Storage.
                               x-kubernetes-validations:
                                 - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
                                   message: exactly one of credentialsSecretRef and serviceAccountName must be set
@@ -2136,7 +2134,7 @@ spec:
                               description: If set, only snapshots taken before this time (RFC 3339) are considered.
                             history:
                               type: string
-                              description: The history to restore. It is required only if the destination has snapshots of unrelated clusters, which the error then lists. Requires spec.version 0.6.0 or newer.
+                              description: The history to restore. It is required only if the destination has snapshots of unrelated clusters, which the error then lists.
                               maxLength: 16
                               pattern: ^[0-9a-f]+$
                         archive:
@@ -2203,7 +2201,7 @@ spec:
                                     - name
                                 serverSideEncryption:
                                   type: object
-                                  description: Requests server-side encryption of new files. Requires spec.version 0.3.0 or newer.
+                                  description: Requests server-side encryption of new files.
                                   x-kubernetes-validations:
                                     - rule: "!has(self.kmsKeyId) || self.algorithm == 'aws:kms'"
                                       message: kmsKeyId needs the algorithm aws:kms
@@ -2222,7 +2220,7 @@ spec:
                                     - algorithm
                                 proxyUrl:
                                   type: string
-                                  description: URL of an HTTP proxy for the requests to the bucket. Requires spec.version 0.3.0 or newer.
+                                  description: URL of an HTTP proxy for the requests to the bucket.
                                   maxLength: 512
                                   pattern: ^https?://[^/ ]+$
                                 prefix:
@@ -2235,7 +2233,7 @@ spec:
                                 - bucket
                             azure:
                               type: object
-                              description: A container in Azure Blob Storage. Requires spec.version 0.6.0 or newer.
+                              description: A container in Azure Blob Storage.
                               x-kubernetes-validations:
                                 - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
                                   message: exactly one of credentialsSecretRef and serviceAccountName must be set
@@ -2299,7 +2297,7 @@ spec:
                                 - container
                             gcs:
                               type: object
-                              description: A bucket in Google Cloud Storage. Requires spec.version 0.6.0 or newer.
+                              description: A bucket in Google Cloud Storage.
                               x-kubernetes-validations:
                                 - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
                                   message: exactly one of credentialsSecretRef and serviceAccountName must be set
@@ -2408,7 +2406,7 @@ spec:
                           enum:
                             - Wait
                             - StartEmpty
-                          description: "What happens if the location of latest or archive holds no backup. Wait (the default): the cluster waits for one. StartEmpty: it starts without data, but only if the location can be listed and is empty. StartEmpty uses only backups of the cluster's own namespace and name, and only the newest. Requires spec.version 0.6.0 or newer."
+                          description: "What happens if the location of latest or archive holds no backup. Wait (the default): the cluster waits for one. StartEmpty: it starts without data, but only if the location can be listed and is empty. StartEmpty uses only backups of the cluster's own namespace and name, and only the newest."
                         bumpRevision:
                           type: integer
                           format: int64
@@ -2418,7 +2416,7 @@ spec:
                           maximum: 1000000000000
                 membershipProtection:
                   type: boolean
-                  description: Whether members reject additions, removals and promotions that do not come from the operator. If unset, status.membershipProtection applies. It needs spec.version 0.3.0 or newer. Changing it triggers a rolling update.
+                  description: Whether members reject additions, removals and promotions that do not come from the operator. If unset, status.membershipProtection applies. Changing it triggers a rolling update.
                 restartedAt:
                   type: string
                   description: Set this to a new value, usually the current time, to trigger a rolling restart of the members.
@@ -3236,7 +3234,7 @@ spec:
                       description: Time when the archiver last found that entries were missing.
                     isRestorable:
                       type: boolean
-                      description: Whether the latest archived state can be restored. Unset while no archiver of 0.3.0 or newer reports.
+                      description: Whether the latest archived state can be restored. Unset while no archiver reports.
                     damage:
                       type: array
                       description: Some of the files inside the window that are missing or damaged.

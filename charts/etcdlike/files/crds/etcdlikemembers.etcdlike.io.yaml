@@ -142,7 +142,7 @@ spec:
                                 - name
                             serverSideEncryption:
                               type: object
-                              description: Requests server-side encryption of new files. Requires spec.version 0.3.0 or newer.
+                              description: Requests server-side encryption of new files.
                               x-kubernetes-validations:
                                 - rule: "!has(self.kmsKeyId) || self.algorithm == 'aws:kms'"
                                   message: kmsKeyId needs the algorithm aws:kms
@@ -161,7 +161,7 @@ spec:
                                 - algorithm
                             proxyUrl:
                               type: string
-                              description: URL of an HTTP proxy for the requests to the bucket. Requires spec.version 0.3.0 or newer.
+                              description: URL of an HTTP proxy for the requests to the bucket.
                               maxLength: 512
                               pattern: ^https?://[^/ ]+$
                             key:
@@ -174,7 +174,7 @@ spec:
                             - key
                         azure:
                           type: object
-                          description: A snapshot file in Azure Blob Storage. Requires spec.version 0.6.0 or newer.
+                          description: A snapshot file in Azure Blob Storage.
                           x-kubernetes-validations:
                             - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
                               message: exactly one of credentialsSecretRef and serviceAccountName must be set
@@ -238,7 +238,7 @@ spec:
                             - key
                         gcs:
                           type: object
-                          description: A snapshot file in Google Cloud Storage. Requires spec.version 0.6.0 or newer.
+                          description: A snapshot file in Google Cloud Storage.
                           x-kubernetes-validations:
                             - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
                               message: exactly one of credentialsSecretRef and serviceAccountName must be set
@@ -332,7 +332,7 @@ spec:
                           description: If set, only snapshots taken before this time (RFC 3339) are considered.
                         history:
                           type: string
-                          description: The history to restore. It is required only if the destination has snapshots of unrelated clusters, which the error then lists. Requires spec.version 0.6.0 or newer.
+                          description: The history to restore. It is required only if the destination has snapshots of unrelated clusters, which the error then lists.
                           maxLength: 16
                           pattern: ^[0-9a-f]+$
                     archive:
@@ -375,7 +375,7 @@ spec:
                       enum:
                         - Wait
                         - StartEmpty
-                      description: "What happens if the location of latest or archive holds no backup. Wait (the default): the cluster waits for one. StartEmpty: it starts without data, but only if the location can be listed and is empty. StartEmpty uses only backups of the cluster's own namespace and name, and only the newest. Requires spec.version 0.6.0 or newer."
+                      description: "What happens if the location of latest or archive holds no backup. Wait (the default): the cluster waits for one. StartEmpty: it starts without data, but only if the location can be listed and is empty. StartEmpty uses only backups of the cluster's own namespace and name, and only the newest."
                     survivor:
                       type: object
                       description: The surviving member of the previous cluster whose data is restored.

@@ -142,7 +142,7 @@ spec:
                             - name
                         serverSideEncryption:
                           type: object
-                          description: Requests server-side encryption of new files. Requires spec.version 0.3.0 or newer.
+                          description: Requests server-side encryption of new files.
                           x-kubernetes-validations:
                             - rule: "!has(self.kmsKeyId) || self.algorithm == 'aws:kms'"
                               message: kmsKeyId needs the algorithm aws:kms
@@ -161,7 +161,7 @@ spec:
                             - algorithm
                         proxyUrl:
                           type: string
-                          description: URL of an HTTP proxy for the requests to the bucket. Requires spec.version 0.3.0 or newer.
+                          description: URL of an HTTP proxy for the requests to the bucket.
                           maxLength: 512
                           pattern: ^https?://[^/ ]+$
                         key:
@@ -174,7 +174,7 @@ spec:
                         - key
                     azure:
                       type: object
-                      description: A snapshot file in Azure Blob Storage. Requires spec.version 0.6.0 or newer.
+                      description: A snapshot file in Azure Blob Storage.
                       x-kubernetes-validations:
                         - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
                           message: exactly one of credentialsSecretRef and serviceAccountName must be set
@@ -238,7 +238,7 @@ spec:
                         - key
                     gcs:
                       type: object
-                      description: A snapshot file in Google Cloud Storage. Requires spec.version 0.6.0 or newer.
+                      description: A snapshot file in Google Cloud Storage.
                       x-kubernetes-validations:
                         - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
                           message: exactly one of credentialsSecretRef and serviceAccountName must be set
@@ -319,7 +319,7 @@ spec:
                       pattern: ^[0-9a-f]{64}$
                 latest:
                   type: object
-                  description: Restores the newest verified snapshot in a destination. Set s3, azure, gcs or pvc as in the schedule that took the snapshots. Requires a cluster with spec.version 0.2.0 or newer.
+                  description: Restores the newest verified snapshot in a destination. Set s3, azure, gcs or pvc as in the schedule that took the snapshots.
                   x-kubernetes-validations:
                     - rule: "[has(self.s3), has(self.azure), has(self.gcs), has(self.pvc)].exists_one(isSet, isSet)"
                       message: exactly one of s3, azure, gcs and pvc must be set
@@ -381,7 +381,7 @@ spec:
                             - name
                         serverSideEncryption:
                           type: object
-                          description: Requests server-side encryption of new files. Requires spec.version 0.3.0 or newer.
+                          description: Requests server-side encryption of new files.
                           x-kubernetes-validations:
                             - rule: "!has(self.kmsKeyId) || self.algorithm == 'aws:kms'"
                               message: kmsKeyId needs the algorithm aws:kms
@@ -400,7 +400,7 @@ spec:
                             - algorithm
                         proxyUrl:
                           type: string
-                          description: URL of an HTTP proxy for the requests to the bucket. Requires spec.version 0.3.0 or newer.
+                          description: URL of an HTTP proxy for the requests to the bucket.
                           maxLength: 512
                           pattern: ^https?://[^/ ]+$
                         prefix:
@@ -413,7 +413,7 @@ spec:
                         - bucket
                     azure:
                       type: object
-                      description: A container in Azure Blob Storage. Requires spec.version 0.6.0 or newer.
+                      description: A container in Azure Blob Storage.
                       x-kubernetes-validations:
                         - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
                           message: exactly one of credentialsSecretRef and serviceAccountName must be set
@@ -477,7 +477,7 @@ spec:
                         - container
                     gcs:
                       type: object
-                      description: A bucket in Google Cloud Storage. Requires spec.version 0.6.0 or newer.
+                      description: A bucket in Google Cloud Storage.
                       x-kubernetes-validations:
                         - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
                           message: exactly one of credentialsSecretRef and serviceAccountName must be set
@@ -561,7 +561,7 @@ spec:
                       description: If set, only snapshots taken before this time (RFC 3339) are considered.
                     history:
                       type: string
-                      description: The history to restore. It is required only if the destination has snapshots of unrelated clusters, which the error then lists. Requires spec.version 0.6.0 or newer.
+                      description: The history to restore. It is required only if the destination has snapshots of unrelated clusters, which the error then lists.
                       maxLength: 16
                       pattern: ^[0-9a-f]+$
                 archive:
@@ -628,7 +628,7 @@ spec:
                             - name
                         serverSideEncryption:
                           type: object
-                          description: Requests server-side encryption of new files. Requires spec.version 0.3.0 or newer.
+                          description: Requests server-side encryption of new files.
                           x-kubernetes-validations:
                             - rule: "!has(self.kmsKeyId) || self.algorithm == 'aws:kms'"
                               message: kmsKeyId needs the algorithm aws:kms
@@ -647,7 +647,7 @@ spec:
                             - algorithm
                         proxyUrl:
                           type: string
-                          description: URL of an HTTP proxy for the requests to the bucket. Requires spec.version 0.3.0 or newer.
+                          description: URL of an HTTP proxy for the requests to the bucket.
                           maxLength: 512
                           pattern: ^https?://[^/ ]+$
                         prefix:
@@ -660,7 +660,7 @@ spec:
                         - bucket
                     azure:
                       type: object
-                      description: A container in Azure Blob Storage. Requires spec.version 0.6.0 or newer.
+                      description: A container in Azure Blob Storage.
                       x-kubernetes-validations:
                         - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
                           message: exactly one of credentialsSecretRef and serviceAccountName must be set
@@ -724,7 +724,7 @@ spec:
                         - container
                     gcs:
                       type: object
-                      description: A bucket in Google Cloud Storage. Requires spec.version 0.6.0 or newer.
+                      description: A bucket in Google Cloud Storage.
                       x-kubernetes-validations:
                         - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
                           message: exactly one of credentialsSecretRef and serviceAccountName must be set
@@ -971,7 +971,7 @@ spec:
                                 - name
                             serverSideEncryption:
                               type: object
-                              description: Requests server-side encryption of new files. Requires spec.version 0.3.0 or newer.
+                              description: Requests server-side encryption of new files.
                               x-kubernetes-validations:
                                 - rule: "!has(self.kmsKeyId) || self.algorithm == 'aws:kms'"
                                   message: kmsKeyId needs the algorithm aws:kms
@@ -990,7 +990,7 @@ spec:
                                 - algorithm
                             proxyUrl:
                               type: string
-                              description: URL of an HTTP proxy for the requests to the bucket. Requires spec.version 0.3.0 or newer.
+                              description: URL of an HTTP proxy for the requests to the bucket.
                               maxLength: 512
                               pattern: ^https?://[^/ ]+$
                             key:
@@ -1003,7 +1003,7 @@ spec:
                             - key
                         azure:
                           type: object
-                          description: A snapshot file in Azure Blob Storage. Requires spec.version 0.6.0 or newer.
+                          description: A snapshot file in Azure Blob Storage.
                           x-kubernetes-validations:
                             - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
                               message: exactly one of credentialsSecretRef and serviceAccountName must be set
@@ -1067,7 +1067,7 @@ spec:
                             - key
                         gcs:
                           type: object
-                          description: A snapshot file in Google Cloud Storage. Requires spec.version 0.6.0 or newer.
+                          description: A snapshot file in Google Cloud Storage.
                           x-kubernetes-validations:
                             - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
                               message: exactly one of credentialsSecretRef and serviceAccountName must be set

@@ -337,7 +337,7 @@ class Planner {
     }
   }
 
-  /** Whether the PVCs or its status mark the account as managed. Backups and older operators drop status.accounts. */
+  /** Whether the PVCs or its status mark the account as managed. Backups drop status.accounts. */
   #isManaged(kind: "User" | "Role", { status }: User | Role, name: string): boolean {
     if (this.#recordedHashes.has(accountHashOf(kind, name))) return true;
     return status?.clusterId === this.#before.clusterId && status.name === name;

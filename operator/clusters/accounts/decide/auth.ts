@@ -6,7 +6,6 @@ import { act, type Step, wait } from "../../base/decision.ts";
 import { lockoutOf } from "../../base/outage.ts";
 import { rejectionOfStep } from "../../base/rejected-steps.ts";
 import type { View } from "../../base/view.ts";
-import { memberTooOldOf } from "../../status/decide/versions.ts";
 import { accountsPlanOf } from "./accounts.ts";
 
 export function* stepsToAccounts(view: View): Generator<Step> {
@@ -19,8 +18,7 @@ export function* stepsToAccounts(view: View): Generator<Step> {
 /** Yields one step for auth changes and one for a missing password Secret, so a failure of one does not block the other. */
 function* stepsToChangeAuth(view: View): Generator<Step> {
   const { observation, hasQuorum } = view;
-  // A member release without authentication support exits on the first auth entry in its Raft log.
-  if (!hasQuorum || memberTooOldOf(view) !== undefined) return;
+  if (!hasQuorum) return;
   const { missing, changes, recordAfter: record } = accountsPlanOf(observation);
   const [first] = changes;
   if (first !== undefined) {
@@ -41,10 +39,7 @@ export function stepBeforeServing(view: View): Step | undefined {
   // A failed change to a user or role does not delay serving clients. It is retried later.
   if (next !== undefined || !isAuthPending || !view.hasQuorum) return next;
   if (steps.length > 0) return steps[0];
-  const why =
-    memberTooOldOf(view) ??
-    accountsPlanOf(view.observation).problem?.message ??
-    "cannot list users on any member";
+  const why = accountsPlanOf(view.observation).problem?.message ?? "cannot list users on any member";
   return wait(
     `the cluster does not serve clients until authentication is enabled: ${why}`,
     "CredentialsMissing",

@@ -1,7 +1,6 @@
 // Keeps the binding Secrets up to date. A failed write blocks nothing else, and the BindingsReady condition reports it.
 import { deliveriesMax } from "../../../api/binding.ts";
 import type { ClusterStatus } from "../../../api/cluster-status.ts";
-import { bindingRecordsRevision } from "../../../api/group.ts";
 import type { ClusterConditionOf } from "../../../api/reasons.ts";
 import { canonical } from "../../../lib/canonical.ts";
 import type { AccountReport } from "../../../model/accounts.ts";
@@ -83,7 +82,7 @@ export function stepToWriteBinding(
 
 /** Records the cluster's binding Secret and the copies, so that a restarted operator still knows them without their labels. */
 export function bindingStatusOf(observation: Observation): Pick<ClusterStatus, "binding" | "deliveries"> {
-  const { cluster, bindings, crdRevision = bindingRecordsRevision } = observation;
+  const { cluster, bindings } = observation;
   const own = { namespace: cluster.metadata.namespace, name: clusterBindingNameOf(cluster) };
   const existing = bindings?.existing ?? [];
   const deliveries = existing
@@ -93,16 +92,15 @@ export function bindingStatusOf(observation: Observation): Pick<ClusterStatus, "
     .slice(0, deliveriesMax);
   return {
     ...(existing.some((one) => keyOf(one) === keyOf(own)) && { binding: { name: own.name } }),
-    ...(deliveries.length > 0 && crdRevision >= bindingRecordsRevision && { deliveries }),
+    ...(deliveries.length > 0 && { deliveries }),
   };
 }
 
 /** Adds to the report on each user whether its binding Secret exists, for the same purpose. */
 export function withBindingRecords(
-  { cluster, bindings, crdRevision = bindingRecordsRevision }: Observation,
+  { cluster, bindings }: Observation,
   reports: readonly AccountReport[],
 ): readonly AccountReport[] {
-  if (crdRevision < bindingRecordsRevision) return reports;
   const { namespace } = cluster.metadata;
   const existing = new Set(bindings?.existing.map(keyOf));
   return reports.map((report) => {

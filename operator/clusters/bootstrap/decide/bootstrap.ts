@@ -2,7 +2,6 @@
 // backup has one founder, and the others join it. `bootstrapPhaseOf` names the phase, and each phase has one function.
 // docs/internals/operator.md has the diagram.
 
-import { operationFlagsRevision } from "../../../api/group.ts";
 import { definedOf } from "../../../model/defined.ts";
 import { foundersOf, peerUrlOf } from "../../../model/names.ts";
 import type { BootstrapOperation } from "../../../model/operation.ts";
@@ -66,12 +65,11 @@ function stepToStart(view: View, operation: BootstrapOperation): Step {
 /** Creates the EtcdLikeMembers. The first one that exists fixes the names of the others. */
 function stepToCreateFounders(view: View, operation: BootstrapOperation): Step | undefined {
   const { observation } = view;
-  const { cluster, finalizedMemberNames, crdRevision = operationFlagsRevision } = observation;
+  const { cluster, finalizedMemberNames } = observation;
   const [first] = foundersIn(view, operation);
   const found = originOf(observation);
   if (!found.ok) return first === undefined ? wait(found.message, "RestoreRefused") : undefined;
-  const isWave =
-    found.origin === undefined && operation.isPreparing === true && crdRevision >= operationFlagsRevision;
+  const isWave = found.origin === undefined && operation.isPreparing === true;
   const names =
     first !== undefined
       ? foundersOf(first.member)

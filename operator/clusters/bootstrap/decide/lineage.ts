@@ -2,7 +2,6 @@
 // replaced at any time, so the status keeps the lineage, and the PVCs have a copy.
 import { joinLineages, type Lineage, lineageMax } from "../../../../node/common/lineage.ts";
 import type { ClusterStatus } from "../../../api/cluster-status.ts";
-import { recordsRevision } from "../../../api/group.ts";
 import { lineageOfSnapshot } from "../../../model/history.ts";
 import type { Member } from "../../../model/objects.ts";
 import type { Observation } from "../../../model/observation.ts";
@@ -13,8 +12,8 @@ export function lineageRecordOf(
   observation: Observation,
   { clusterId, clusterToken }: Pick<ClusterStatus, "clusterId" | "clusterToken">,
 ): Pick<ClusterStatus, "lineage"> {
-  const { members, crdRevision = recordsRevision } = observation;
-  if (clusterId === undefined || crdRevision < recordsRevision) return {};
+  const { members } = observation;
+  if (clusterId === undefined) return {};
   const known = recordedLineageOf(observation, clusterId);
   const seed = members.find(
     ({ spec }) => spec.restoreFrom !== undefined && spec.clusterToken === clusterToken,
@@ -41,7 +40,7 @@ function lineageOfSource({ pods, volumes, snapshots }: Observation, { metadata, 
   }
   const result = pods.find(({ name }) => name === metadata.name)?.restoreResult;
   if (result?.lineage !== undefined) return result.lineage;
-  // Agents before 0.6.0 report no lineage, and a file may lack its manifest.
+  // The file may lack its manifest, or have one from before 0.6.0, which has no lineage.
   const uri = source && uriOfSource(source);
   const snapshot = snapshots.find(({ status }) => uri !== undefined && status?.artifact?.uri === uri);
   return snapshot === undefined ? [] : lineageOfSnapshot(snapshot);

@@ -1,7 +1,6 @@
 // Keeps the record on the members' PVCs (model/volume-record.ts) in sync with the status, and recovers the status from it.
 import { defaultVersion } from "../../../api/cluster-spec.ts";
 import { accountsMax, type ClusterStatus, restoreHistoryMax } from "../../../api/cluster-status.ts";
-import { createdByRevision } from "../../../api/group.ts";
 import { canonical } from "../../../lib/canonical.ts";
 import { definedOf } from "../../../model/defined.ts";
 import type { Cluster } from "../../../model/objects.ts";
@@ -30,7 +29,7 @@ export function withRestoreHistory(cluster: Cluster, { restores, volumes }: Obse
 
 /** Returns the status fields that are set with a cluster's first member. They are recovered from the PVCs if lost. */
 export function creationRecordOf(
-  { cluster, volumes, crdRevision = createdByRevision }: Observation,
+  { cluster, volumes }: Observation,
   step: Step,
 ): Pick<ClusterStatus, "createdByRelease" | "membershipProtection"> {
   const { clusterId, membershipProtection, createdByRelease } = cluster.status ?? {};
@@ -48,7 +47,7 @@ export function creationRecordOf(
       records.map((one) => one.createdByRelease).find(Boolean) ??
       createdByReleaseOf(cluster));
   return {
-    ...(release !== undefined && crdRevision >= createdByRevision && { createdByRelease: release }),
+    ...(release !== undefined && { createdByRelease: release }),
     ...(isProtected && { membershipProtection: true }),
   };
 }

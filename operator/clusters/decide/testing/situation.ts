@@ -1,6 +1,7 @@
 // Builds observations for tests: a healthy cluster named c with members c-0, c-1, ..., changed as a Situation describes.
 
 import type { ClusterStatus } from "../../../api/cluster-status.ts";
+import { schemaRevision } from "../../../api/group.ts";
 import type { TrustRecord } from "../../../api/tls-status.ts";
 import type { AuthState, PasswordFact } from "../../../model/accounts.ts";
 import type { SecretFact } from "../../../model/certificates.ts";
@@ -112,9 +113,9 @@ export function observationOf(situation: Situation): Observation {
   const running = names.filter((name) => situation.withoutPod?.includes(name) !== true);
   const [dbSizeBytes, dbInUseBytes, dbQuotaBytes] = situation.sizes ?? [1, 1, 0];
   const lastLogOf = (name: string) => {
-    if (situation.withoutLastLog?.includes(name) === true) return { isLastLogUnknown: true as const };
-    const [term, index] = situation.lastLogs?.[name] ?? [];
-    return term === undefined || index === undefined ? {} : { lastLog: { term, index } };
+    if (hasQuorum || situation.withoutLastLog?.includes(name) === true) return {};
+    const [term = 1, index = situation.raftIndexes?.[name] ?? 100] = situation.lastLogs?.[name] ?? [];
+    return { lastLog: { term, index } };
   };
   const probeOf = (name: string): Probe =>
     unreachable.has(name)
@@ -128,7 +129,7 @@ export function observationOf(situation: Situation): Observation {
           isParticipating: hasQuorum,
           raftIndex: situation.raftIndexes?.[name] ?? 100,
           ...lastLogOf(name),
-          version: "0.1.0",
+          version: "3.6.0",
           ...(situation.releases?.[name] === undefined ? {} : { release: situation.releases[name] }),
           dbSizeBytes,
           dbInUseBytes,
@@ -176,6 +177,7 @@ export function observationOf(situation: Situation): Observation {
     auth: situation.auth,
     ...(situation.hashes === undefined ? {} : { hashes: new Map(Object.entries(situation.hashes)) }),
     settings: { memberImageRepository: "etcdlike", operator: "system/operator" },
+    crdRevision: schemaRevision,
   };
   const observation = { ...withoutTrust, trust: trustsOf(withoutTrust, situation) };
   const voters = hasQuorum ? entries.length : 0;
@@ -296,7 +298,7 @@ function clusterOf(situation: Situation, names: readonly string[]): Cluster {
     },
     spec: {
       replicas: situation.replicas ?? 3,
-      version: "0.1.0",
+      version: "0.6.0",
       image: { pullPolicy: "IfNotPresent" },
       storage: { size: "1Gi", accessMode: "ReadWriteOnce", reclaimPolicy: "Retain" },
       template: { terminationGracePeriodSeconds: 30 },

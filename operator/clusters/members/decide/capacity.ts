@@ -3,7 +3,6 @@
 // A member without a vote to lose does so whenever that may help. A healthy one does so only for a quota, whose figures show that it
 // helps, and only while no Pod waits for a node. The capacity of a full node cannot be reserved, so there a user must accept the risk.
 
-import { operationFlagsRevision } from "../../../api/group.ts";
 import type { Cause } from "../../../model/causes.ts";
 import { meetsConstraints } from "../../../model/node-constraints.ts";
 import { fitsQuotas } from "../../../model/quota-headroom.ts";
@@ -62,7 +61,6 @@ export function canStopForSuccessor(view: View, old: MemberView): boolean {
 export function withOfferToFreeCapacity(view: View, obstacle: Cause): Cause {
   const { operation, observation } = view;
   if (operation?.type !== "Replace" || operation.makesRoom === true) return obstacle;
-  if ((observation.crdRevision ?? operationFlagsRevision) < operationFlagsRevision) return obstacle;
   const [old, successor] = [findMember(view, operation.member), findMember(view, operation.replacement)];
   if (old === undefined || successor === undefined || !mayFreeCapacity(view, old, successor)) return obstacle;
   const { name: cluster, namespace } = observation.cluster.metadata;

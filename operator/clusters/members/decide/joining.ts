@@ -12,13 +12,11 @@ import {
 } from "../../../model/names.ts";
 import type { Observation } from "../../../model/observation.ts";
 import { quorumOf } from "../../../model/quorum.ts";
-import { supports } from "../../../model/releases.ts";
 import { isUsable } from "../../../model/volumes.ts";
 import { act, begin, type Step, wait, waitForHealth } from "../../base/decision.ts";
 import { causeOfFailure, waitForQuorum } from "../../base/outage.ts";
 import { exceededQuotaOf } from "../../base/rejected-steps.ts";
 import { hasLastingCopy, hasLeft, isVoter, type MemberView, type View } from "../../base/view.ts";
-import { releaseOf } from "../../status/decide/versions.ts";
 import { stepToWaitForRetry } from "./retries.ts";
 
 /** Begins to replace a member, unless the last new member has only just failed to join. */
@@ -100,10 +98,9 @@ function voterWithoutQuota(view: View): MemberView | undefined {
  * fails, so it must not stay at two while a third member copies the data.
  */
 export function needsTwoLearners(view: View): boolean {
-  const { replicas, version } = view.observation.cluster.spec;
+  const { replicas } = view.observation.cluster.spec;
   const voter = view.members.find(isVoter);
-  if (view.voters.length !== 1 || replicas < 3 || voter?.pod?.allowsTwoLearners !== true) return false;
-  return supports(version, "twoLearners") && supports(releaseOf(view, voter) ?? version, "twoLearners");
+  return view.voters.length === 1 && replicas >= 3 && voter?.pod?.allowsTwoLearners === true;
 }
 
 /**

@@ -8,7 +8,7 @@ import { decide } from "../../decide/decide.ts";
 import { observationOf } from "../../decide/testing/situation.ts";
 
 const [quotas, priority] = ["etcdlike.io/prefix-quotas", "etcdlike.io/leader-priority"];
-const version = "0.3.0";
+const version = "0.6.0";
 const prefixQuotas = [
   { prefix: "/t/*/", bytes: "1Mi" },
   { prefix: "/few/", keys: 3 },
@@ -61,7 +61,7 @@ test("removed quotas are removed from the Pods, but priorities stay while the zo
   assert.deepEqual(settled({ ...observation, pods, zones: {} }), [{}, {}, {}]);
 });
 
-test("compacts near the quota by default only in clusters that this operator has created", () => {
+test("compacts near the quota by default only in clusters that were created since 0.3.0", () => {
   const isOn = (spec: object, status: object) =>
     podOf(
       observationOf({ spec: { version, ...spec }, status }),
@@ -69,10 +69,7 @@ test("compacts near the quota by default only in clusters that this operator has
       "existing",
     ).spec.containers[0]?.env?.some(({ name }) => name === "ETCD_COMPACT_NEAR_QUOTA");
   const created = { createdByRelease: "0.4.0" };
-  assert.deepEqual(
-    [isOn({}, created), isOn({}, {}), isOn({ version: "0.2.0" }, created)],
-    [true, false, false],
-  );
+  assert.deepEqual([isOn({}, created), isOn({}, {})], [true, false]);
   assert.deepEqual(
     [
       isOn({ options: { compactNearQuota: true } }, {}),

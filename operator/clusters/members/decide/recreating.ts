@@ -4,7 +4,6 @@
 // members get capacity in the order of their last known standing.
 
 import type { MemberStatus } from "../../../api/cluster-status.ts";
-import { causesRevision } from "../../../api/group.ts";
 import { joinerOf, type Operation } from "../../../model/operation.ts";
 import { isUsable } from "../../../model/volumes.ts";
 import { act, type Step } from "../../base/decision.ts";
@@ -51,9 +50,6 @@ export function* stepsToRecreatePods(view: View, operation: Operation | undefine
 function* stepsToYieldCapacity(view: View, one: MemberView, waiting: MemberView): Generator<Step> {
   const { name, pod } = one;
   if (pod === undefined || isLosingVolume(one) || !mayHoldCapacityOf(view, one, waiting)) return;
-  // The standing of a member that has exited is lost with its Pod, unless the CRDs can store it.
-  const { crdRevision = causesRevision } = view.observation;
-  if (crdRevision < causesRevision && name !== joinerOf(view.operation)) return;
   yield act({
     kind: "DeletePod",
     name,

@@ -2,7 +2,7 @@
 // phase has one function. docs/internals/operator.md has the diagram.
 
 import { must } from "../../../../node/common/lib.ts";
-import { annotations, operationFlagsRevision } from "../../../api/group.ts";
+import { annotations } from "../../../api/group.ts";
 import { secondTime } from "../../../lib/time.ts";
 import type { ReplaceOperation } from "../../../model/operation.ts";
 import { act, type Step, wait } from "../../base/decision.ts";
@@ -251,9 +251,9 @@ function isRiskAccepted({ observation: { cluster } }: View, successor: MemberVie
 
 function stepToBeginFreeingCapacity({ view, operation, old, successor }: Replacement): Step | undefined {
   if (old === undefined || successor === undefined || !lacksCapacity(view, successor)) return undefined;
-  const { nowMs, crdRevision = operationFlagsRevision } = view.observation;
+  const { nowMs } = view.observation;
   const isWanted = isRiskAccepted(view, successor) || isSafeToFreeCapacity(view, old, successor);
-  if (!isWanted || !canStopForSuccessor(view, old) || crdRevision < operationFlagsRevision) return undefined;
+  if (!isWanted || !canStopForSuccessor(view, old)) return undefined;
   const why = `the Pod of ${successor.name} needs its capacity`;
   // The data on a PVC that is being deleted is lost with the Pod, so that member has to go anyway.
   if (isLosingVolume(old)) {

@@ -16,7 +16,6 @@ import {
 import { externalMemberNameOf, ordinalNamesOf } from "../../../model/names.ts";
 import type { HookFact, MemberListEntry, Observation, Probe } from "../../../model/observation.ts";
 import { quorumOf } from "../../../model/quorum.ts";
-import { versionError } from "../../../model/releases.ts";
 import { hasTls } from "../../../model/tls-names.ts";
 import { trialAliasOf, trialHostOf } from "../../../render/aliases.ts";
 import { imageError } from "../../../render/image.ts";
@@ -49,7 +48,7 @@ export function sourceChecksOf(observation: Observation, spec: MigrationSpec): r
   const alarms = [...new Set(source.memberList.alarms.map(({ alarm }) => alarm))];
   return [
     checkOf("Connection", passed(`the source is cluster ${source.memberList.clusterId}`)),
-    checkOf("Versions", versionCheckOf(observation, results)),
+    checkOf("Versions", versionCheckOf(results)),
     checkOf("Health", healthCheckOf(observation, entries)),
     checkOf(
       "Alarms",
@@ -104,9 +103,7 @@ function loginProblemOf({ cluster, passwords }: Observation): string | undefined
 
 type SuccessfulProbe = Probe & { readonly hasResponded: true };
 
-function versionCheckOf({ cluster: { spec } }: Observation, results: readonly SuccessfulProbe[]): Result {
-  const tooOld = versionError(spec.version, "migration", "a migration");
-  if (tooOld !== undefined) return failed(tooOld);
+function versionCheckOf(results: readonly SuccessfulProbe[]): Result {
   const versions = [...new Set(results.map(({ version }) => version))].toSorted();
   const text = `the source runs etcd ${versions.join(" and ")}`;
   const minors = new Set(versions.map((version) => /^3\.[5-7](?=\.)/.exec(version)?.[0]));

@@ -1,7 +1,6 @@
 // The part of a migration that changes nothing in the source: the checks and the snapshot.
 
 import type { ClusterStatus } from "../../../api/cluster-status.ts";
-import { takeoverRevision } from "../../../api/group.ts";
 import type { MigrationSpec } from "../../../api/migration-spec.ts";
 import { type Migration, type MigrationCheck, sourceMembersMax } from "../../../api/migration-status.ts";
 import { secondTime } from "../../../lib/time.ts";
@@ -141,7 +140,7 @@ function checksOf(observation: Observation, spec: MigrationSpec): readonly Migra
 /** Returns status.migration as it is after the step. */
 export function migrationRecordOf(view: View, step: Step): Pick<ClusterStatus, "migration"> {
   const { observation } = view;
-  const { cluster, crdRevision = takeoverRevision } = observation;
+  const { cluster } = observation;
   const migration = step.kind === "Migrate" ? step.migration : cluster.status?.migration;
   const spec = migrationOf(cluster);
   if (migration === undefined || (spec === undefined && migration.phase !== "Completed")) return {};
@@ -153,6 +152,6 @@ export function migrationRecordOf(view: View, step: Step): Pick<ClusterStatus, "
       ({ name }) => name !== hashes?.name,
     ),
     ...(hashes === undefined ? [] : [hashes]),
-  ].filter(({ name }) => crdRevision >= takeoverRevision || (name !== "Hashes" && name !== "UpgradeHook"));
+  ];
   return { migration: checks.length === 0 ? migration : { ...migration, checks } };
 }

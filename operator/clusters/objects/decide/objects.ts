@@ -2,7 +2,7 @@
 // an object that the cluster does not own is never changed.
 
 import type { ClusterStatus } from "../../../api/cluster-status.ts";
-import { annotations, labels, takeoverRevision } from "../../../api/group.ts";
+import { annotations, labels } from "../../../api/group.ts";
 import type { ClusterConditionOf } from "../../../api/reasons.ts";
 import type { Json } from "../../../api/schema.ts";
 import { canonical } from "../../../lib/canonical.ts";
@@ -73,11 +73,11 @@ export function* stepsToObjects(view: View): Generator<Step> {
 
 /** Records the addresses of alias Services, so that they can be restored after a deletion, as by `helm uninstall`. */
 export function aliasRecordOf({ observation }: View): Pick<ClusterStatus, "aliases"> {
-  const { cluster, crdRevision = takeoverRevision } = observation;
+  const { cluster } = observation;
   const aliases = (cluster.spec.services.aliases ?? []).flatMap(
     (one) => aliasStatusOf(observation, one) ?? [],
   );
-  return aliases.length === 0 || crdRevision < takeoverRevision ? {} : { aliases };
+  return aliases.length === 0 ? {} : { aliases };
 }
 
 function* stepsToDeleteAliases({ observation: { cluster, objects } }: View): Generator<Step> {

@@ -4,7 +4,6 @@
 // survivor has served a linearizable read, which shows that it has the earlier writes too.
 
 import type { OperationRecord } from "../../../api/cluster-status.ts";
-import { operationFlagsRevision } from "../../../api/group.ts";
 import type { PodFact } from "../../../model/observation.ts";
 import type { RestoreOperation } from "../../../model/operation.ts";
 import { quorumOf } from "../../../model/quorum.ts";
@@ -20,7 +19,7 @@ export const survivorTimeoutMs = 60_000;
 /** Returns the members that have data. An unreachable member's log position comes from the restore's status. */
 export function candidatesOf({ members, observation }: View, { status }: Restore): readonly Candidate[] {
   const positionOf = ({ name, probe }: MemberView) => {
-    if (probe !== undefined && probe.isLastLogUnknown !== true)
+    if (probe !== undefined && (probe.isParticipating || probe.lastLog !== undefined))
       return { raftIndex: probe.raftIndex, lastLog: probe.lastLog, isCurrent: probe.isParticipating };
     const { raftIndex, lastLogTerm, lastLogIndex } = status?.members?.find((one) => one.name === name) ?? {};
     const given = observation.probes[name];
@@ -45,7 +44,7 @@ export function stepToSecureSurvivor(
   const { survivor: name, isLossless, isSecured, reason: why } = operation;
   const survivor = findMember(view, name);
   if (survivor === undefined || restore.spec.survivor === undefined) return undefined;
-  const { cluster, nowMs, crdRevision = operationFlagsRevision } = view.observation;
+  const { cluster, nowMs } = view.observation;
   const candidates = candidatesOf(view, restore);
   const isCurrent = (one: MemberView) => candidates.some((each) => each.name === one.name && each.isCurrent);
   if (!isCurrent(survivor) || survivor.pod?.isTerminating !== false) {
@@ -70,7 +69,7 @@ export function stepToSecureSurvivor(
     .slice(0, Math.max(0, quorumOf(voterCount) - 1 - view.sources.filter(isVoter).length));
   const first = old.filter((pod) => ![survivor, ...partners].some((one) => one.name === pod.name));
   const stopping = stepToStop(view, first, why, { keepsQuorum: true });
-  if (stopping !== undefined || isSecured === true || crdRevision < operationFlagsRevision) return stopping;
+  if (stopping !== undefined || isSecured === true) return stopping;
   return { kind: "UpdateOperation", operation: { ...operation, isSecured: true } };
 }
 

@@ -1,7 +1,6 @@
 // Computes the parts of a cluster's status that describe its snapshots and its archive.
 import { alerts } from "../../../../node/common/alerts.ts";
 import type { ClusterStatus } from "../../../api/cluster-status.ts";
-import { archiveConditionRevision, recordsRevision } from "../../../api/group.ts";
 import { damagedSnapshotsMax } from "../../../api/history.ts";
 import type { ClusterConditionOf } from "../../../api/reasons.ts";
 import { isWithin, secondTime } from "../../../lib/time.ts";
@@ -41,8 +40,7 @@ function lastBackupOf(observation: Observation, identity: ClusterStatus): Cluste
 
 /** Records the damaged files that the restore init container has found, because its Pod does not last. */
 function damagedSnapshotsOf(observation: Observation): ClusterStatus["damagedSnapshots"] {
-  const { cluster, pods, nowMs, crdRevision = recordsRevision } = observation;
-  if (crdRevision < recordsRevision) return undefined;
+  const { cluster, pods, nowMs } = observation;
   const before = cluster.status?.damagedSnapshots;
   const found = pods.map(({ restoreResult }) => restoreResult?.damaged).find((one) => one !== undefined);
   // Each attempt of a bootstrap finds one more file, and must also skip those of the attempts before it.
@@ -57,10 +55,10 @@ const lagMsMax = alerts.ArchiveLagging.threshold * 1000;
 const damageWindowMs = 6 * 3_600_000;
 
 export function archiveConditionOf(
-  { cluster, nowMs, crdRevision = archiveConditionRevision }: Observation,
+  { cluster, nowMs }: Observation,
   { archive }: ClusterStatus,
 ): readonly ClusterConditionOf<"ArchiveReady">[] {
-  if (cluster.spec.backup?.continuous === undefined || crdRevision < archiveConditionRevision) return [];
+  if (cluster.spec.backup?.continuous === undefined) return [];
   const { isRestorable, archivedUntil = "", damage = [], lastDamageAt = "" } = archive ?? {};
   const { keyProblem, otherCluster, message } = archive ?? {};
   const update = (reason: ClusterConditionOf<"ArchiveReady">["reason"], ...parts: (string | undefined)[]) => {
@@ -69,7 +67,7 @@ export function archiveConditionOf(
   };
   if (keyProblem !== undefined) return update("KeyUnfit", keyProblem);
   if (isRestorable === undefined)
-    return update("NoReport", message ?? "only an archiver of etcdlike 0.3.0 or newer checks the archive");
+    return update("NoReport", message ?? "the archiver has not checked the archive yet");
   if (otherCluster?.unchangedSince !== undefined) {
     const text = otherCluster.isLive
       ? "another cluster writes to the location: choose another destination"

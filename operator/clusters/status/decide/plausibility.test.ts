@@ -50,7 +50,7 @@ function withZones(
   zones: readonly string[],
   replicas = zones.length,
 ): Observation {
-  const observation = observationOf({ replicas, spec: { version: "0.3.0", leadership: { preferredZones } } });
+  const observation = observationOf({ replicas, spec: { leadership: { preferredZones } } });
   return { ...observation, zones: Object.fromEntries(zones.map((zone, slot) => [`c-${slot}`, zone])) };
 }
 
@@ -85,10 +85,6 @@ test("the result for the zones stays the same while a member's zone is unknown",
     conditionIn({ ...wrong, cluster: { ...corrected, metadata }, zones: undefined })?.status,
     "True",
   );
-});
-
-test("leaves the condition out with CRDs that allow only 16 conditions", () => {
-  assert.equal(conditionIn({ ...observationOf({}), crdRevision: 16 }), undefined);
 });
 
 test("reports a bootstrap for recovery that reads another place than the backups go to", () => {

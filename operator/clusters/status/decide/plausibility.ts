@@ -1,7 +1,7 @@
 // Finds values in the spec that are valid but probably not meant. They are only reported, and still apply as written.
 import type { Destination } from "../../../api/artifact.ts";
 import type { ClusterSpec } from "../../../api/cluster-spec.ts";
-import { archiveConditionRevision, labels } from "../../../api/group.ts";
+import { labels } from "../../../api/group.ts";
 import type { ClusterConditionOf } from "../../../api/reasons.ts";
 import { amountOf, milliValueOf } from "../../../lib/quantity.ts";
 import { conditionOf } from "../../../model/conditions.ts";
@@ -13,8 +13,7 @@ export function plausibilityConditionOf(
   observation: Observation,
 ): readonly ClusterConditionOf<"SpecPlausible">[] {
   const type = "SpecPlausible";
-  const { cluster, crdRevision = archiveConditionRevision } = observation;
-  if (crdRevision < archiveConditionRevision) return [];
+  const { cluster } = observation;
   const tiny = tinyQuantitiesOf(cluster.spec).join("; ");
   if (tiny !== "") return [{ type, isTrue: false, reason: "TinyQuantity", message: tiny }];
   const zone = zoneMistakeOf(observation);

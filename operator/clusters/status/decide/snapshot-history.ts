@@ -1,6 +1,5 @@
 // Reports backups of unrelated clusters at this cluster's destinations, because they make `latest` ambiguous.
 import type { ClusterStatus } from "../../../api/cluster-status.ts";
-import { recordsRevision } from "../../../api/group.ts";
 import type { ClusterConditionOf } from "../../../api/reasons.ts";
 import { lineageOfCluster } from "../../../model/history.ts";
 import type { Observation } from "../../../model/observation.ts";
@@ -16,11 +15,11 @@ const describedMax = 10;
 
 /** `status` is the status that the cluster is about to get. The condition is absent until a destination has been listed. */
 export function singleHistoryConditionOf(
-  { cluster: stored, snapshots, crdRevision = recordsRevision }: Observation,
+  { cluster: stored, snapshots }: Observation,
   status: ClusterStatus,
 ): readonly ClusterConditionOf<"SingleHistory">[] {
   const type = "SingleHistory";
-  if (status.clusterId === undefined || crdRevision < recordsRevision) return [];
+  if (status.clusterId === undefined) return [];
   const cluster = { ...stored, status };
   const histories = snapshotHistoriesOf(cluster, snapshots);
   const others = otherHistoryTextsOf(cluster, histories);

@@ -1,13 +1,12 @@
 // Reports whether the cluster survives the drain or loss of one node, and the loss of one zone.
 
-import { archiveConditionRevision } from "../../../api/group.ts";
 import type { Finding } from "../../../model/causes.ts";
 import { quorumOf } from "../../../model/quorum.ts";
 import { isVoter, type MemberView, type View, zoneOf } from "../../base/view.ts";
 import { type Explained, reportOf } from "./findings.ts";
 
 export function spreadConditionsOf(view: View): readonly Explained[] {
-  const { cluster, crdRevision = archiveConditionRevision } = view.observation;
+  const { cluster } = view.observation;
   const voters = view.members.filter((one) => (view.hasQuorum ? isVoter(one) : one.pod?.role === "voter"));
   if (Math.max(view.voters.length, cluster.spec.replicas) === 1) {
     // The PodDisruptionBudget lets a sole member be evicted, so that drains never hang.
@@ -24,12 +23,7 @@ export function spreadConditionsOf(view: View): readonly Explained[] {
     reason: inNode === undefined ? "SeveralMembers" : "QuorumOnOneNode",
     ...reportOf(inNode ?? { message: "node drains evict one member at a time" }),
   };
-  if (
-    voters.length < 3 ||
-    !voters.every((one) => zoneOf(view, one)) ||
-    crdRevision < archiveConditionRevision
-  )
-    return [drain];
+  if (voters.length < 3 || !voters.every((one) => zoneOf(view, one))) return [drain];
   const reason = inZone === undefined ? "SeveralZones" : "QuorumInOneZone";
   const report = reportOf(inZone ?? { message: "the loss of one zone leaves a quorum" });
   return [drain, { type: "SurvivesZoneLoss", isTrue: inZone === undefined, reason, ...report }];

@@ -3,7 +3,7 @@
 
 import { plainLine } from "../../../../node/common/lib.ts";
 import type { ClusterStatus, MemberStatus, OperationRecord } from "../../../api/cluster-status.ts";
-import { causesRevision, labels } from "../../../api/group.ts";
+import { labels } from "../../../api/group.ts";
 import { isWithin, secondTime } from "../../../lib/time.ts";
 import { explain } from "../../../model/advice.ts";
 import { definedOf } from "../../../model/defined.ts";
@@ -11,7 +11,6 @@ import { isJoined, joinedPhases } from "../../../model/migration.ts";
 import { clusterTokenOf } from "../../../model/names.ts";
 import type { Cluster } from "../../../model/objects.ts";
 import { parseOperation } from "../../../model/operation.ts";
-import { creationTimeOf } from "../../../model/restore-order.ts";
 import { revisionCeilingOf } from "../../../model/revisions.ts";
 import { hasTls } from "../../../model/tls-names.ts";
 import { accountsPlanOf } from "../../accounts/decide/accounts.ts";
@@ -114,30 +113,13 @@ export function statusOf(
   const { conditions, causes } = conditionsOf(view, reported, withoutConditions, report);
   const status = { ...withoutConditions, conditions, ...(causes.length > 0 && { causes }) };
   return {
-    status: asStored(view, status),
+    status,
     members: memberStatusesOf(view.observation, status),
     events: [...eventsOf(stored, status, step), ...restoreEventsOf(view.observation, stored, status)],
     action: step.kind === "Act" ? step.action : undefined,
     step,
     accounts: withBindingRecords(view.observation, accounts.reports),
     requeueAfterMs: step.kind === "Idle" ? idleRequeueMs : step.kind === "Wait" ? waitMsOf(view, step) : 0,
-  };
-}
-
-/** Leaves out the fields that older CRDs would prune, because the status would then be written in every reconcile. */
-function asStored(
-  { observation: { crdRevision = causesRevision } }: View,
-  status: ClusterStatus,
-): ClusterStatus {
-  if (crdRevision >= causesRevision) return status;
-  const { stage: _stage, causes: _causes, members = [], operation, archive, ...rest } = status;
-  const withoutCause = <T extends { readonly cause?: string }>({ cause: _, ...kept }: T) => kept;
-  const withoutPhase = ({ phase: _phase, ...kept }: OperationRecord) => kept;
-  return {
-    ...rest,
-    members: members.map(({ standing: _, ...one }) => withoutCause(one)),
-    ...(operation && { operation: withoutPhase(operation) }),
-    ...(archive && { archive: withoutCause(archive) }),
   };
 }
 
@@ -205,7 +187,7 @@ function plaintextMembersOf({ observation, members }: View): Pick<ClusterStatus,
 }
 
 function lastRestoreOf({ observation }: View, step: Step): ClusterStatus["lastRestore"] {
-  const { cluster, nowMs, restores } = observation;
+  const { cluster, nowMs } = observation;
   const { operation, lastRestore: before } = cluster.status ?? {};
   const completedAt = secondTime(nowMs);
   if (step.kind === "RejectRestore") {
@@ -213,9 +195,7 @@ function lastRestoreOf({ observation }: View, step: Step): ClusterStatus["lastRe
     return { name, uid, completedAt, refusal, ...(before?.createdAt && { createdAt: before.createdAt }) };
   }
   if (step.kind === "Finish" && operation?.runUid !== undefined && operation.isAbandoned !== true) {
-    const { run: name = "", runUid: uid, runCreatedAt, startedAt } = operation;
-    // Older operators did not record runCreatedAt. If the EtcdLikeRestore is gone too, the start time is used.
-    const createdAt = runCreatedAt ?? creationTimeOf(restores, uid) ?? startedAt;
+    const { run: name = "", runUid: uid, startedAt, runCreatedAt: createdAt = startedAt } = operation;
     return { name, uid, completedAt, createdAt, ...definedOf({ warning: lossWarningOf(operation) }) };
   }
   return before;

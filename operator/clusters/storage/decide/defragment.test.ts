@@ -165,7 +165,7 @@ test("a finished defragmentation reports the reclaimed space, and disarms NOSPAC
   assert.equal(whole.status.conditions?.[0]?.type, "Complete");
   assert.deepEqual(end({ alarms, sizes: [95, 40, 100] }, "Defragmented", "Skipped", "Skipped").disarm, []);
   assert.deepEqual(end({ alarms, sizes: [40, 40, 100] }, "Skipped", "Skipped", "Skipped").disarm, []);
-  const spec = { version: "0.4.0", options: { compactNearQuota: true } };
+  const spec = { options: { compactNearQuota: true } };
   assert.deepEqual(
     end({ alarms, sizes: [40, 40, 100], spec }, "Defragmented").disarm,
     [],

@@ -1,7 +1,7 @@
 // Describes the certificates for status.certificates and the CertificatesReady condition.
 
 import { plainLine } from "../../../../node/common/lib.ts";
-import { annotations, recordsRevision } from "../../../api/group.ts";
+import { annotations } from "../../../api/group.ts";
 import type { CertificateStatus } from "../../../api/tls-status.ts";
 import { secondTime } from "../../../lib/time.ts";
 import { phaseOf, type SecretFact } from "../../../model/certificates.ts";
@@ -46,7 +46,7 @@ export function certificatesReportOf(observation: Observation): CertificatesRepo
 }
 
 function reportOf(observation: Observation, plane: Plane) {
-  const { cluster, crdRevision = recordsRevision } = observation;
+  const { cluster } = observation;
   const trust = observation.trust?.[plane];
   const { source, secretName: given } = cluster.spec.tls[plane];
   const name = caSecretNameOf(cluster, plane);
@@ -80,7 +80,7 @@ function reportOf(observation: Observation, plane: Plane) {
       authorityExpiresAt: ca?.certificate && secondTime(ca.certificate.notAfterMs),
       authorityPhase: phase,
       phaseSince: end && writtenMsOf(ca) > 0 ? secondTime(writtenMsOf(ca)) : undefined,
-      trust: crdRevision < recordsRevision ? undefined : trust?.record,
+      trust: trust?.record,
       message: message && plainLine(message).slice(0, 1_024),
     }),
   };

@@ -1,42 +1,13 @@
-// Tests a new operator with the CRDs and RBAC roles of the first release, which an administrator installs separately.
+// Users and roles whose objects cannot be listed, for example while their CRDs are being deleted.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ApiError, type ApiRequest, type KubeClient } from "../kube/client.ts";
-import { kinds } from "../kube/objects.ts";
-import { readFresh, readRemainingObjects } from "./readers.ts";
-import { Run } from "./testing/run.ts";
-
-type Fields = Readonly<Record<string, unknown>>;
-
-/** The first cluster CRD silently prunes the fields that it does not know. */
-function pruned(status: Fields): Fields {
-  const { operator, quotaBackendBytes, storageSize, accessFrom, accounts, ...known } = status;
-  const members = (known["members"] ?? []) as readonly Fields[];
-  const without = ({ lastLogTerm, lastLogIndex, seenAt, ...member }: Fields) => member;
-  return { ...known, members: members.map(without) };
-}
+import { ApiError, type KubeClient } from "../../kube/client.ts";
+import { kinds } from "../../kube/objects.ts";
+import { readFresh, readRemainingObjects } from "../readers.ts";
+import { Run } from "../testing/run.ts";
 
 const forbidden = (path: string) =>
   new ApiError({ status: 403, reason: "Forbidden", message: `cannot get ${path}` });
-
-test("forms, scales and heals a cluster with the CRDs and RBAC roles of the first release", async () => {
-  const run = new Run({ spec: {} });
-  const { api } = run.sim;
-  const request = api.request.bind(api);
-  const rejected = /\/(events|(services|poddisruptionbudgets|networkpolicies)\/[^/]+)$/;
-  api.request = async (asked: ApiRequest) => {
-    if (asked.method === "GET" && rejected.test(asked.path)) throw forbidden(asked.path);
-    if (asked.method !== "PUT" || !asked.path.endsWith("/c/status")) return request(asked);
-    const body = asked.body as { readonly status: Fields };
-    return request({ ...asked, body: { ...body, status: pruned(body.status) } });
-  };
-  await run.until(() => run.isReady());
-  run.set({ replicas: 5 });
-  await run.until(() => run.isReady() && run.sim.entries.length === 5);
-  const [first = ""] = run.sim.podNames();
-  run.sim.damage(first);
-  await run.until(() => run.isReady() && !run.sim.podNames().includes(first));
-});
 
 test("etcd users and roles are not deleted while EtcdLikeUsers and EtcdLikeRoles cannot be listed", async () => {
   const run = new Run({ spec: {} });
@@ -69,8 +40,7 @@ function clientOf(reject: (path: string) => void, definition: object = {}): Kube
     async request({ path }) {
       reject(path);
       if (path.includes("/customresourcedefinitions/")) {
-        const annotations = { "etcdlike.io/schema-revision": "7" };
-        return { metadata: { name: path, annotations, ...definition } };
+        return { metadata: { name: path, ...definition } };
       }
       return path.endsWith("/etcdlikeclusters/c")
         ? { metadata: { name: "c", namespace: "apps" }, spec: {} }
@@ -95,8 +65,6 @@ test("distinguishes a failure to list EtcdLikeUsers or EtcdLikeRoles from an emp
   }
   const leaving = { deletionTimestamp: "2026-01-01T00:00:00Z" };
   assert.match((await obstacleOf(() => {}, leaving)) ?? "", /is being deleted/);
-  const older = { annotations: { "etcdlike.io/schema-revision": "4" } };
-  assert.match((await obstacleOf(() => {}, older)) ?? "", /schema revision 4/);
 });
 
 test("reads a deleted cluster's remaining objects even if users cannot be listed", async () => {

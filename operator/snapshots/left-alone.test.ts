@@ -1,0 +1,69 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { labels } from "../api/group.ts";
+import { isLeftAlone } from "./left-alone.ts";
+import type { Caches } from "./read.ts";
+
+const namespace = "default";
+const deletionTimestamp = "2026-01-01T00:00:00Z";
+
+function backup(name: string, cluster: string, { metadata = {}, status = {} } = {}) {
+  return { metadata: { namespace, name, ...metadata }, spec: { clusterRef: { name: cluster } }, status };
+}
+
+function pod(name: string, owner: string) {
+  return { metadata: { namespace, name, labels: { [labels.snapshot]: owner } } };
+}
+
+const caches = {
+  clusters: () => ["old", "new"].map((name) => ({ metadata: { namespace, name } })),
+  snapshots: () => [
+    backup("due", "old"),
+    backup("stored", "old", { status: { completedAt: deletionTimestamp } }),
+    backup("deleted", "old", { metadata: { deletionTimestamp } }),
+    backup("current", "new"),
+    backup("kept", "gone"),
+    backup("released", "gone", { metadata: { deletionTimestamp } }),
+  ],
+  schedules: () => [backup("nightly", "old")],
+  restores: () => [backup("back", "old")],
+  pods: () => [
+    pod("take", "due"),
+    pod("verify", "back"),
+    pod("archiver", "old.archive"),
+    pod("other", "current"),
+  ],
+} as unknown as Caches;
+
+/** Returns the objects that are left alone, and those that get an Event. */
+async function leftAloneIf(isTooOld: (cluster: string) => boolean) {
+  const [held, warned]: [string[], string[]] = [[], []];
+  const ports: Parameters<typeof isLeftAlone>[0] = {
+    caches,
+    recordEvent: (_, { metadata }) => void warned.push(metadata.name),
+    tooOldOf: async ({ name }) => (isTooOld(name) ? { reason: "TooOld", message: "upgrade" } : undefined),
+  };
+  for (const [plural, all] of Object.entries({
+    etcdlikeclusters: caches.clusters,
+    etcdlikesnapshots: caches.snapshots,
+    etcdlikesnapshotschedules: caches.schedules,
+    etcdlikerestores: caches.restores,
+    pods: caches.pods,
+  })) {
+    for (const { metadata } of all())
+      if (await isLeftAlone(ports, plural, { namespace, name: metadata.name })) held.push(metadata.name);
+  }
+  return { held, warned };
+}
+
+test("leaves the archive, snapshots, schedules, restores and agents of an old cluster alone, and no others", async () => {
+  assert.deepEqual(await leftAloneIf((cluster) => cluster === "old"), {
+    held: ["old", "due", "stored", "deleted", "nightly", "back", "take", "verify", "archiver"],
+    warned: ["due", "deleted", "nightly", "back"],
+  });
+});
+
+test("with old CRDs, a deleted snapshot whose cluster is gone still loses its finalizer", async () => {
+  const { held } = await leftAloneIf(() => true);
+  assert.deepEqual([held.includes("kept"), held.includes("released")], [true, false]);
+});

@@ -1,0 +1,71 @@
+// Keeps the snapshot controller away from the backups of a cluster that is too old for this operator (clusters/too-old.ts).
+
+import { labels } from "../api/group.ts";
+import { type KubeObject, kinds, type Resource } from "../kube/objects.ts";
+import type { Restore, Schedule, Snapshot } from "../model/snapshot-objects.ts";
+import { clusterOfArchiveLabel } from "../render/archive.ts";
+import type { SnapshotPorts } from "./ports.ts";
+import { type Caches, clusterOf, findIn, type ObjectKey } from "./read.ts";
+
+/** Returns why the operator leaves a cluster alone, or undefined if it does not. */
+export type TooOldCheck = (
+  cluster: ObjectKey,
+) => Promise<{ readonly reason: string; readonly message: string } | undefined>;
+
+/** Whether the object with this plural and key must not be reconciled. Users get an Event on the objects that they create. */
+export async function isLeftAlone(
+  {
+    caches,
+    recordEvent,
+    tooOldOf,
+  }: Pick<SnapshotPorts, "caches" | "recordEvent"> & { tooOldOf: TooOldCheck },
+  plural: string,
+  key: ObjectKey,
+): Promise<boolean> {
+  const { namespace } = key;
+  const backup = backupOf(caches, plural, key);
+  const name = backup?.object.spec.clusterRef.name ?? clusterNameOf(caches, plural, key);
+  if (name === undefined) return false;
+  // Once its cluster is gone, a snapshot's finalizer must not hold up the deletion of the namespace.
+  const isDeleted = backup?.object.metadata.deletionTimestamp !== undefined;
+  if (isDeleted && clusterOf(caches, backup.object) === undefined) return false;
+  const tooOld = await tooOldOf({ namespace, name });
+  if (tooOld === undefined) return false;
+  if (backup !== undefined && isWaiting(backup.object)) {
+    const message = `EtcdLikeCluster ${name}: ${tooOld.message}`;
+    recordEvent(backup.resource, backup.object, { type: "Warning", reason: tooOld.reason, message });
+  }
+  return true;
+}
+
+type Backup = Snapshot | Schedule | Restore;
+
+function backupOf(
+  caches: Caches,
+  plural: string,
+  key: ObjectKey,
+): { readonly resource: Resource; readonly object: Backup } | undefined {
+  const sources = [
+    [kinds.snapshot, caches.snapshots],
+    [kinds.schedule, caches.schedules],
+    [kinds.restore, caches.restores],
+  ] as const;
+  const [resource, all] = sources.find(([one]) => one.plural === plural) ?? [];
+  const object = all && findIn<Backup>(all(), key);
+  return resource && object && { resource, object };
+}
+
+/** Returns the cluster of an archive, or of an agent's Pod. */
+function clusterNameOf(caches: Caches, plural: string, key: ObjectKey): string | undefined {
+  if (plural === kinds.cluster.plural) return findIn(caches.clusters(), key)?.metadata.name;
+  if (plural !== kinds.pod.plural) return undefined;
+  const name = findIn<KubeObject>(caches.pods(), key)?.metadata.labels?.[labels.snapshot];
+  if (name === undefined) return undefined;
+  const owner = findIn<Backup>([...caches.snapshots(), ...caches.restores()], { ...key, name });
+  return owner?.spec.clusterRef.name ?? clusterOfArchiveLabel(name);
+}
+
+/** Whether the operator has work to do on the object. A schedule has no end. */
+function isWaiting({ metadata, status = {} }: Backup): boolean {
+  return metadata.deletionTimestamp !== undefined || !("completedAt" in status);
+}
