@@ -1,5 +1,6 @@
 // Caches of EtcdLikeUser and EtcdLikeRole objects. Clusters do not need these kinds, so the operator keeps working while their
 // CRDs are missing or RBAC forbids listing them. It polls, and starts watching once it can. Tested in auth-caches.test.ts.
+import { backoffMs } from "../node/common/lib.ts";
 import { accountsObstacleOf, isForbiddenOrMissing } from "./clusters/crds.ts";
 import type { KubeClient } from "./kube/client.ts";
 import type { KubeObject } from "./kube/objects.ts";
@@ -7,9 +8,8 @@ import { type Clock, pause } from "./lib/clock.ts";
 import { describeError, type Logger } from "./lib/log.ts";
 import type { Reflector } from "./runtime/reflector.ts";
 
-/** The initial poll interval. It is short because CRDs and RBAC roles installed with the operator may appear late. */
-const initialPollMs = 1_000;
-const maxPollMs = 60_000;
+/** The poll interval. It starts short because CRDs and RBAC roles installed with the operator may appear late. */
+const polling = { firstMs: 1_000, maxMs: 60_000 };
 
 export interface AuthCachesOptions<W extends Cache> {
   readonly client: KubeClient;
@@ -61,7 +61,7 @@ export class AuthCaches<W extends Cache> {
     const { clock, log } = this.#options;
     let stopped = new AbortController();
     let watching: Promise<unknown> = Promise.resolve();
-    let pollMs = initialPollMs;
+    let responseCount = 0;
     while (!signal.aborted) {
       const found = await this.#poll(signal);
       if (found.hasResponded && !(this.#hasPolled && found.obstacle === this.#obstacle)) {
@@ -87,8 +87,7 @@ export class AuthCaches<W extends Cache> {
           this.#obstacle = undefined;
         }
       }
-      await pause(clock, found.hasResponded ? pollMs : initialPollMs, signal);
-      if (found.hasResponded) pollMs = Math.min(2 * pollMs, maxPollMs);
+      await pause(clock, backoffMs(found.hasResponded ? ++responseCount : 1, polling), signal);
     }
     await watching;
   }

@@ -66,14 +66,15 @@ for (const signal of ["SIGTERM", "SIGINT"] as const) {
 
 try {
   const [word, ...flags] = process.argv.slice(2);
+  const access = defaultAccess(process.env["KUBECONFIG"]);
   if (word === "remove-all") {
     const { namespaces } = settingsOf(flags);
-    const client = createTransport(defaultAccess(), { userAgent: "etcdlike-operator" });
+    const client = createTransport(access, { userAgent: "etcdlike-operator" });
     await removeAll({ client, clock: realClock, log, namespaces }, stop.signal);
     exitProcess(stop.signal.aborted ? 1 : 0);
   }
   const settings = settingsOf(process.argv.slice(2), process.env["KUBERNETES_SERVICE_HOST"]);
-  const outcome = await runOperator(settings, defaultAccess(), log, stop.signal);
+  const outcome = await runOperator(settings, access, log, stop.signal);
   // A process that has lost leadership exits, so that it never acts on stale in-memory state.
   exitProcess(outcome === "stopped" ? 0 : 1);
 } catch (error) {

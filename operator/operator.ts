@@ -114,8 +114,8 @@ export async function runOperator(
   }
 }
 
-/** Everything that runs before the election, and that the leader's controllers need. */
-interface Standby extends Caches {
+/** What is set up before the election, and what the leader's controllers then use. */
+interface LeaderContext extends Caches {
   readonly settings: OperatorSettings;
   readonly log: Logger;
   readonly client: KubeClient;
@@ -127,13 +127,13 @@ interface Standby extends Caches {
 }
 
 /** Runs the controllers of clusters and of backups until the signal is aborted. */
-async function lead(standby: Standby, signal: AbortSignal): Promise<void> {
-  const { log, client, crds, identity, queue, scope, snapshots, metrics } = standby;
-  const { leaseNamespace, leaseName, namespaces, workers } = standby.settings;
+async function lead(context: LeaderContext, signal: AbortSignal): Promise<void> {
+  const { log, client, crds, identity, queue, scope, snapshots, metrics } = context;
+  const { leaseNamespace, leaseName, namespaces, workers } = context.settings;
   while (!signal.aborted && scope.problem !== undefined) await pause(clock, 50, signal);
   const shared = {
-    client: fencedClient(client, standby.election, clock),
-    settings: { ...standby.settings, operator: `${leaseNamespace}/${leaseName}` },
+    client: fencedClient(client, context.election, clock),
+    settings: { ...context.settings, operator: `${leaseNamespace}/${leaseName}` },
     fetchPage,
   };
   const source = { component: "etcdlike-operator", instance: identity };

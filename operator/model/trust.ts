@@ -5,7 +5,7 @@ import { formerCasMax, type TrustRecord, trustedCasMax } from "../api/tls-status
 import type { CaCertificate, SecretFact } from "./certificates.ts";
 import type { Cluster } from "./objects.ts";
 
-/** The trust of peer or client TLS, for source Auto. */
+/** The CAs that peer or client TLS trusts, where the operator issues the certificates (`source: Auto` in spec.tls). */
 export interface Trust {
   /** The record, including what the CA Secret and the cluster's annotations change in it. Undefined before the first CA. */
   readonly record: TrustRecord | undefined;

@@ -53,9 +53,7 @@ const bindingCache = new WeakMap<Observation, readonly DesiredBinding[]>();
 
 /** Returns the cluster's binding first, then those of its users, then the copies. */
 export function desiredBindingsOf(observation: Observation): readonly DesiredBinding[] {
-  const wanted = bindingCache.get(observation) ?? render(observation);
-  bindingCache.set(observation, wanted);
-  return wanted;
+  return bindingCache.getOrInsertComputed(observation, render);
 }
 
 function render(observation: Observation): readonly DesiredBinding[] {

@@ -1,11 +1,12 @@
 // Caches all objects of one kind with a paginated list followed by a watch, like client-go's Reflector. It resumes a broken
 // watch, relists when the resourceVersion has expired, and retries forever. It knows nothing about the objects' meaning. Tested
 // with a scripted API (reflector.test.ts) and against a real API server (test/k8s/reflector.test.ts).
+
+import { backoffMs } from "../../node/common/lib.ts";
 import { ApiError, apiErrorOf, isStatus, type KubeClient, type WatchEvent } from "../kube/client.ts";
 import type { KubeObject } from "../kube/objects.ts";
 import { type Clock, pause, type Random } from "../lib/clock.ts";
 import { describeError, type Logger } from "../lib/log.ts";
-import { backoffMs } from "./backoff.ts";
 
 export interface ReflectorOptions<T extends KubeObject> {
   readonly client: KubeClient;

@@ -1,7 +1,8 @@
 // A deduplicating work queue, like client-go's. A key that is added while a worker processes it is queued again afterwards, so no
 // change is missed, and no two workers ever process the same key.
+
+import { backoffMs } from "../../node/common/lib.ts";
 import type { Clock, Random } from "../lib/clock.ts";
-import { backoffMs } from "./backoff.ts";
 
 export interface WorkQueueOptions {
   readonly clock: Clock;

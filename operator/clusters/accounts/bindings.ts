@@ -25,9 +25,7 @@ const entriesCache = new WeakMap<Secret, Entries>();
 function entriesOf(secret: Secret): Entries {
   const pairs = () =>
     bindingKeys.map((key) => [key, textOf(secret, key)]).filter(([, text]) => text !== undefined);
-  const entries = entriesCache.get(secret) ?? (Object.fromEntries(pairs()) as Entries);
-  entriesCache.set(secret, entries);
-  return entries;
+  return entriesCache.getOrInsertComputed(secret, () => Object.fromEntries(pairs()) as Entries);
 }
 
 /** Decodes the existing binding Secrets and `certificates`, the usable TLS Secrets. `caPem` takes the place of their ca.crt. */

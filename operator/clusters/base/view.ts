@@ -77,11 +77,8 @@ export function viewOf(observation: Observation): View {
   const entries = memberList?.members ?? [];
   const voters = entries.filter((entry) => !entry.isLearner);
   const hashes = new Map<string, string>();
-  const templateHash = (member: string) => {
-    const hash = hashes.get(member) ?? templateHashOf(observation, member);
-    hashes.set(member, hash);
-    return hash;
-  };
+  const templateHash = (member: string) =>
+    hashes.getOrInsertComputed(member, () => templateHashOf(observation, member));
   return {
     observation,
     operation: cluster.status?.operation && parseOperation(cluster.status.operation),

@@ -32,7 +32,7 @@ import {
   stepToRemoveLeftover,
   stepToScale,
 } from "../members/decide/scaling.ts";
-import { stepsToRecordPods } from "../members/decide/undoing.ts";
+import { stepsToSavePodsForUndo } from "../members/decide/undoing.ts";
 import { stepsToReplaceBrokenPods, stepToUpdate } from "../members/decide/updating.ts";
 import {
   blocksRestore,
@@ -117,7 +117,7 @@ function* stepsToDependencies(view: View): Generator<Step | undefined> {
   yield stepToLatch(view);
   yield stepToClusterBinding(view);
   yield* stepsToLiveSettings(view);
-  yield* stepsToRecordPods(view);
+  yield* stepsToSavePodsForUndo(view);
 }
 
 function mainStep(view: View, postponed: StepRetryQueue): Step {

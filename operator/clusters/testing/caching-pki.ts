@@ -6,10 +6,7 @@ export function cachingPki(): Pki {
   const pki = createPki();
   const issued = new Map<string, Promise<KeyPair>>();
   const remember = (key: unknown, make: () => Promise<KeyPair>): Promise<KeyPair> => {
-    const text = JSON.stringify(key);
-    const pair = issued.get(text) ?? make();
-    issued.set(text, pair);
-    return pair;
+    return issued.getOrInsertComputed(JSON.stringify(key), make);
   };
   return {
     createCa: (...request) => remember(request, () => pki.createCa(...request)),

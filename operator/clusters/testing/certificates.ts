@@ -118,8 +118,7 @@ export class Certificates {
   tick(running: readonly StoredObject[], nowMs: number): void {
     for (const pod of running) this.mount(pod, nowMs);
     this.#tickedAtMs = nowMs;
-    for (const { metadata } of this.#api.all("secrets"))
-      if (!this.#uids.has(metadata.name)) this.#uids.set(metadata.name, metadata.uid);
+    for (const { metadata } of this.#api.all("secrets")) this.#uids.getOrInsert(metadata.name, metadata.uid);
     for (const secret of this.#api.all("secrets"))
       if (secret.metadata.name.endsWith("-ca") && isReplacement(caFactOf(secret as Secret)))
         this.#replacedCas.add(secret.metadata.name);

@@ -165,7 +165,7 @@ export class MemoryApi implements KubeClient {
       metadata: { ...object.metadata, resourceVersion: String(++this.#revision) },
     } as StoredObject;
     this.#objects.set(`${plural}/${object.metadata.name}`, stored);
-    this.#byKind.set(plural, (this.#byKind.get(plural) ?? new Map()).set(object.metadata.name, stored));
+    this.#byKind.getOrInsertComputed(plural, () => new Map()).set(object.metadata.name, stored);
     return stored;
   }
 

@@ -148,8 +148,7 @@ export class SimulatedCluster
   }
 
   #start(pod: StoredObject, pvcUid: string): string | undefined {
-    const disk = this.#disks.get(pvcUid) ?? { dbSizeBytes: 1_000_000 };
-    this.#disks.set(pvcUid, disk);
+    const disk = this.#disks.getOrInsert(pvcUid, { dbSizeBytes: 1_000_000 });
     const outcome = this.#boot(pod, disk);
     if (typeof outcome === "string") return outcome;
     this.#running.set(pod.metadata.uid, { ...outcome, disk, startedMs: this.nowMs });

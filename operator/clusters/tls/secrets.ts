@@ -36,11 +36,7 @@ export function encodeData(entries: Readonly<Record<string, string>>): Record<st
 /** Caches what is read from a Secret, as parsing certificates costs more than the rest of a reconcile. Secrets are immutable. */
 export function cached<T>(read: (secret: Secret) => T): (secret: Secret) => T {
   const cache = new WeakMap<Secret, T>();
-  return (secret) => {
-    const value = cache.get(secret) ?? read(secret);
-    cache.set(secret, value);
-    return value;
-  };
+  return (secret) => cache.getOrInsertComputed(secret, read);
 }
 
 /** Parses a Secret whose certificate must be signed by a CA in its own ca.crt. */

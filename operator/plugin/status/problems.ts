@@ -175,36 +175,40 @@ function* memberProblems({ cluster, nodeProblems, nowMs }: StatusFacts): Generat
   if ([...outages, "Bootstrapping", "Restarting"].includes(availability)) return;
   if (operation?.type === "Restore" && !operation.isPreparing) return;
   for (const member of members) {
-    const { name, health, reason, since } = member;
+    const { name, health } = member;
     const node = nodeText(member, nodeProblems);
     // The operator is starting or restarting this member. If that gets stuck, the Progressing condition reports it.
     const isExpected = name === (operation?.type === "Replace" ? operation.replacement : operation?.member);
     if (health === "Healthy" || (isExpected && health !== "Failed" && node === undefined)) continue;
     // An aborted migration has removed this member from the member list.
     if (member.role === undefined && isInPhase(cluster, "Aborting")) continue;
-    if (health === "Fenced") {
-      const advice = `Start it again with ${commandText(cluster, "unfence", name)}.`;
-      yield warning("MemberFenced", `Member ${name} is fenced. ${toleranceText(cluster)}`, advice);
-      continue;
-    }
-    if (node === undefined && member.cause === "CutOff") {
-      yield warning("MemberUnreachable", `Member ${name} may be serving: ${reason}`, cutOffAdvice);
-      continue;
-    }
-    const why = node === undefined ? reason : `${node} (${reason})`;
-    const cause = `Member ${name} has been down for ${durationText(nowMs - Date.parse(since))}: ${why}. ${toleranceText(cluster)}`;
-    const isRecreated =
-      health === "Stopped" && !cluster.spec.paused && !isPastGracePeriod(cluster, name, nowMs);
-    const back = node?.endsWith("is not ready") ? [`Bring node ${member.nodeName} back.`] : [];
-    const advice =
-      node === undefined && isRecreated
-        ? ["The operator recreates its Pod."]
-        : [
-            ...(node === undefined ? [diagnosisOf(cluster, member)] : back),
-            ...healingAdvice(cluster, member, nowMs),
-          ];
-    yield warning("MemberDown", cause, ...advice);
+    yield problemOfMember(cluster, member, node, nowMs);
   }
+}
+
+/** Explains a member that is not healthy. `node` is the problem of its node, if that has one. */
+function problemOfMember(
+  cluster: Cluster,
+  member: MemberStatus,
+  node: string | undefined,
+  nowMs: number,
+): Problem {
+  const { name, health, reason, since } = member;
+  if (health === "Fenced") {
+    const advice = `Start it again with ${commandText(cluster, "unfence", name)}.`;
+    return warning("MemberFenced", `Member ${name} is fenced. ${toleranceText(cluster)}`, advice);
+  }
+  if (node === undefined && member.cause === "CutOff")
+    return warning("MemberUnreachable", `Member ${name} may be serving: ${reason}`, cutOffAdvice);
+  const why = node === undefined ? reason : `${node} (${reason})`;
+  const cause = `Member ${name} has been down for ${durationText(nowMs - Date.parse(since))}: ${why}. ${toleranceText(cluster)}`;
+  const isRecreated =
+    health === "Stopped" && !cluster.spec.paused && !isPastGracePeriod(cluster, name, nowMs);
+  if (node === undefined && isRecreated)
+    return warning("MemberDown", cause, "The operator recreates its Pod.");
+  const back = node?.endsWith("is not ready") ? [`Bring node ${member.nodeName} back.`] : [];
+  const first = node === undefined ? [diagnosisOf(cluster, member)] : back;
+  return warning("MemberDown", cause, ...first, ...healingAdvice(cluster, member, nowMs));
 }
 
 /** Returns troubleshooting advice for an unhealthy member on a healthy node: check its Pod, or read its log. */

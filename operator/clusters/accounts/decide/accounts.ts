@@ -52,9 +52,7 @@ const planCache = new WeakMap<Observation, AccountsPlan>();
 
 /** Returns the plan, cached per observation because the next step, the status and the reports all need it. */
 export function accountsPlanOf(observation: Observation): AccountsPlan {
-  const plan = planCache.get(observation) ?? new Planner(observation).plan();
-  planCache.set(observation, plan);
-  return plan;
+  return planCache.getOrInsertComputed(observation, () => new Planner(observation).plan());
 }
 
 /** A desired user. `name` is its name in the cluster. */
@@ -327,7 +325,7 @@ class Planner {
     const declaredRoles = new Set(roles.map((role) => role.spec.name ?? role.metadata.name));
     for (const { name, ...record } of this.#before.users) {
       if (name === rootUser || name === operatorUser) {
-        if (!this.#users.has(name)) this.#users.set(name, record);
+        this.#users.getOrInsert(name, record);
       } else if (!declaredUsers.has(name) && live.users.has(name)) {
         this.#changes.push({ kind: "DeleteUser", user: name });
       }
@@ -388,7 +386,7 @@ class Planner {
       const former = live.users.has(name) ? this.#recreatedUsers.get(name) : undefined;
       if (this.#users.has(name) || live.users.has(name)) users.set(name, former ?? record);
     }
-    for (const name of this.#users.keys()) if (!users.has(name)) users.set(name, {});
+    for (const name of this.#users.keys()) users.getOrInsert(name, {});
     for (const change of changes) {
       const isSet = change.kind === "AddUser" || change.kind === "SetPassword";
       if (isSet) users.set(change.user, this.#users.get(change.user) ?? {});

@@ -45,7 +45,7 @@ export function cannotReturn({ observation }: View, { name, member, pod, node }:
   return !meetsConstraints(node, podOf(observation, name, "existing").spec);
 }
 
-/** Whether stopping the healthy `old` member may free capacity for its successor, and leaves a quorum to admit that. */
+/** Whether stopping the healthy `old` member may free capacity for its successor, and leaves a quorum that can add and promote the successor. */
 export function mayFreeCapacity(view: View, old: MemberView, successor: MemberView): boolean {
   const isOnUsableNode = exceededQuotaOf(view, successor) !== undefined || !cannotReturn(view, old);
   return canStopForSuccessor(view, old) && mayHoldCapacityOf(view, old, successor) && isOnUsableNode;

@@ -1,5 +1,6 @@
 // Limits the attempts to add a member. The pause after each failure doubles. The last new member is not removed again, so that
 // it joins whenever its obstacle is gone, and a user can read its log.
+import { backoffMs } from "../../../../node/common/lib.ts";
 import type { ClusterStatus } from "../../../api/cluster-status.ts";
 import { secondTime } from "../../../lib/time.ts";
 import type { Cluster } from "../../../model/objects.ts";
@@ -22,7 +23,10 @@ export function failJoin(
   return {
     kind: "UpdateOperation",
     operation: { ...operation, isAbandoned: true },
-    retryAfterMs: Math.min(pauseMsMax, firstPauseMs * 2 ** (cluster.status?.failedJoins ?? 0)),
+    retryAfterMs: backoffMs((cluster.status?.failedJoins ?? 0) + 1, {
+      firstMs: firstPauseMs,
+      maxMs: pauseMsMax,
+    }),
     warning: { reason: "JoinFailed", message },
   };
 }

@@ -60,7 +60,7 @@ export function waitIfUpdateRejected(view: View): Step | undefined {
 }
 
 /** Records the up-to-date Pod of each healthy or new member, and lets an update continue once its obstacle may be gone. */
-export function* stepsToRecordPods(view: View): Generator<Step> {
+export function* stepsToSavePodsForUndo(view: View): Generator<Step> {
   for (const one of view.members) {
     const { name, pod } = one;
     if (pod === undefined || pod.isTerminating) continue;
@@ -68,7 +68,7 @@ export function* stepsToRecordPods(view: View): Generator<Step> {
       const why = "the spec or a ResourceQuota has changed since its update was rejected";
       yield act({ kind: "UpdatePod", name, liveSettings: { [annotations.rejectedUpdate]: null }, why });
     }
-    const step = one.health === "Healthy" || isNew(one) ? stepToRecordPod(view, one, pod) : undefined;
+    const step = one.health === "Healthy" || isNew(one) ? stepToSavePodForUndo(view, one, pod) : undefined;
     if (step !== undefined) yield step;
   }
 }
@@ -79,7 +79,11 @@ function isNew({ member, entry, volume }: MemberView): boolean {
   return (isFounder || entry?.isLearner === true) && volume?.bound !== undefined;
 }
 
-function stepToRecordPod(view: View, { name, member, volume }: MemberView, pod: PodFact): Step | undefined {
+function stepToSavePodForUndo(
+  view: View,
+  { name, member, volume }: MemberView,
+  pod: PodFact,
+): Step | undefined {
   const templateHash = view.templateHash(name);
   if (member === undefined || !isUsable(volume) || pod.templateHash !== templateHash) return undefined;
   const containers = [...(pod.spec?.initContainers ?? []), ...(pod.spec?.containers ?? [])];

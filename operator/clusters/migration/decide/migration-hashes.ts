@@ -17,7 +17,7 @@ export function hashCheckOf({
     const [name, result] = [displayNameOf(one), comparison.get(one.name)];
     if (result === undefined) skipped.push(name);
     else if (result.hash === undefined) return fail(`cannot read the KV hash of ${name}: ${result.error}`);
-    else groups.set(result.hash, [...(groups.get(result.hash) ?? []), name]);
+    else groups.getOrInsert(result.hash, []).push(name);
   }
   if (sources.length > 0 && !sources.some(({ name }) => comparison.has(name)))
     return fail("no member of the source responds");

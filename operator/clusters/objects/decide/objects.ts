@@ -32,9 +32,7 @@ const diffCache = new WeakMap<View, readonly ObjectDiff[]>();
 
 /** Compares desired and actual objects. The result is cached, because the next step and the condition both need it. */
 function objectDiffsOf(view: View): readonly ObjectDiff[] {
-  const all = diffCache.get(view) ?? compare(view);
-  diffCache.set(view, all);
-  return all;
+  return diffCache.getOrInsertComputed(view, compare);
 }
 
 function compare({ observation, voters }: View): readonly ObjectDiff[] {

@@ -1,6 +1,7 @@
 // Decides the Events of a cluster: an operation that started or ended, a condition that changed its status, a new problem.
 
 import type { ClusterStatus } from "../../../api/cluster-status.ts";
+import type { Condition } from "../../../api/conditions.ts";
 import { explain } from "../../../model/advice.ts";
 import { conditionOf } from "../../../model/conditions.ts";
 import type { Cluster } from "../../../model/objects.ts";
@@ -55,62 +56,90 @@ function hasNewFailure({ status: before }: Cluster, now: ClusterStatus): boolean
 /** Yields the Events for the change from the stored `cluster` to `status`. */
 export function* eventsOf(cluster: Cluster, status: ClusterStatus, step: Step): Generator<ClusterEvent> {
   if (step.warning !== undefined) yield { type: "Warning", ...step.warning };
+  const ofStep = eventOfStep(cluster, status, step);
+  if (ofStep !== undefined) yield ofStep;
+  yield* eventsOfRecords(cluster.status ?? {}, status);
+  for (const condition of status.conditions ?? []) {
+    const before = conditionOf(cluster, condition.type);
+    const { reason, message } = condition;
+    if (isNewWarning(before, condition)) yield { type: "Warning", reason, message };
+    if (before === undefined || !hasChanged(before, condition, () => hasNewFailure(cluster, status)))
+      continue;
+    const ofChange = eventOfChange(condition, status);
+    if (ofChange !== undefined) yield ofChange;
+  }
+}
+
+function eventOfStep(cluster: Cluster, status: ClusterStatus, step: Step): ClusterEvent | undefined {
+  const { operation, migration } = cluster.status ?? {};
   if (step.kind === "Begin") {
     const { type, member, reason } = step.operation;
-    yield { type: "Normal", reason: `${type}Started`, message: `${member}: ${reason}` };
-  } else if (step.kind === "Finish" && cluster.status?.operation !== undefined) {
-    const { type, member, isAbandoned } = cluster.status.operation;
+    return { type: "Normal", reason: `${type}Started`, message: `${member}: ${reason}` };
+  }
+  if (step.kind === "Finish" && operation !== undefined) {
+    const { type, member, isAbandoned } = operation;
     const reason = `${type}${isAbandoned === true || step.isUndone === true ? "Abandoned" : "Finished"}`;
-    yield { type: "Normal", reason, message: member };
-  } else if (step.kind === "Migrate" && step.migration.phase !== cluster.status?.migration?.phase) {
+    return { type: "Normal", reason, message: member };
+  }
+  if (step.kind === "Migrate" && step.migration.phase !== migration?.phase) {
     const { phase } = step.migration;
-    yield {
-      type: "Normal",
-      reason: `Migration${phase}`,
-      message: `the migration is in phase ${phase}`,
-    };
-  } else if (step.kind === "Wait" && isUnreported(cluster, status, step)) {
-    yield { type: "Warning", reason: step.reason, message: explain(step) };
+    return { type: "Normal", reason: `Migration${phase}`, message: `the migration is in phase ${phase}` };
   }
-  if (step.kind === "Act" && step.action.kind === "RotateAuthority") {
-    yield { type: "Normal", reason: "RotatingAuthority", message: step.action.why };
-  } else if (step.kind === "Act" && step.action.kind === "IssueCertificate") {
-    yield { type: "Normal", reason: "IssuingCertificate", message: step.action.why };
-  }
-  const { files = [], foundAt } = status.damagedSnapshots ?? {};
-  if (foundAt !== cluster.status?.damagedSnapshots?.foundAt && files.length > 0) {
+  if (step.kind === "Wait" && isUnreported(cluster, status, step))
+    return { type: "Warning", reason: step.reason, message: explain(step) };
+  if (step.kind !== "Act") return undefined;
+  const { kind, why: message } = step.action;
+  if (kind === "RotateAuthority") return { type: "Normal", reason: "RotatingAuthority", message };
+  return kind === "IssueCertificate" ? { type: "Normal", reason: "IssuingCertificate", message } : undefined;
+}
+
+/** Warns of the damaged snapshots and deleted Secrets that the status has just recorded. */
+function* eventsOfRecords(before: ClusterStatus, now: ClusterStatus): Generator<ClusterEvent> {
+  const { files = [], foundAt } = now.damagedSnapshots ?? {};
+  if (foundAt !== before.damagedSnapshots?.foundAt && files.length > 0) {
     const message = `the restore cannot use these snapshots, because they are damaged or missing: ${files.join(", ")}`;
     yield { type: "Warning", reason: "SnapshotDamaged", message };
   }
-  for (const { name, missingOriginal } of status.secretCopies ?? []) {
-    const before = cluster.status?.secretCopies?.find((one) => one.name === name);
-    if (missingOriginal === undefined || missingOriginal === before?.missingOriginal) continue;
+  for (const { name, missingOriginal } of now.secretCopies ?? []) {
+    const known = before.secretCopies?.find((one) => one.name === name);
+    if (missingOriginal === undefined || missingOriginal === known?.missingOriginal) continue;
     const message = `Secret ${missingOriginal} was deleted. The cluster is not affected, because it uses the copy ${name}`;
     yield { type: "Warning", reason: "OriginalSecretDeleted", message };
   }
-  for (const { type, status: now, reason, message } of status.conditions ?? []) {
-    const isAdvice = type === "SpecPlausible" || type === "SingleHistory";
-    if (isAdvice && now === "False" && message !== conditionOf(cluster, type)?.message)
-      yield { type: "Warning", reason, message };
-    const before = conditionOf(cluster, type);
-    if (reason !== before?.reason && (reason === "Overwritten" || reason === "TrustUnknown"))
-      yield { type: "Warning", reason, message };
-    const hasWorsened = type === "Available" && now !== "True" && reason !== before?.reason;
-    const namesCause = type === "Degraded" && message !== before?.message && hasNewFailure(cluster, status);
-    if (before === undefined || (before.status === now && !hasWorsened && !namesCause)) continue;
-    // Available only returns to Bootstrapping after an aborted migration, which has a separate Event.
-    if (type === "Available" && reason !== "Bootstrapping") {
-      const isFine = now === "True" || reason === "Hibernated" || reason === "Restarting";
-      yield { type: isFine ? "Normal" : "Warning", reason, message };
-    } else if (type === "AuthReady") {
-      // Without a quorum the users cannot be listed, which the Available condition reports.
-      const isFine =
-        now === "True" || reason === "Changing" || (reason === "Unknown" && status.leader === undefined);
-      yield { type: isFine ? "Normal" : "Warning", reason: `Auth${reason}`, message };
-    } else if ((type === "Degraded" && now === "True") || (type === "HistoryCompacted" && now === "False")) {
-      yield { type: "Warning", reason, message };
-    }
+}
+
+/** Whether the condition has a new problem that needs a user, and that is also reported if the condition itself is new. */
+function isNewWarning(before: Condition | undefined, { type, status, reason, message }: Condition): boolean {
+  if (type === "SpecPlausible" || type === "SingleHistory")
+    return status === "False" && message !== before?.message;
+  return reason !== before?.reason && (reason === "Overwritten" || reason === "TrustUnknown");
+}
+
+/** Whether the condition has another status, or reports another outage or another failure of a member. */
+function hasChanged(before: Condition, now: Condition, isNewFailure: () => boolean): boolean {
+  if (before.status !== now.status) return true;
+  if (now.type === "Available") return now.status !== "True" && now.reason !== before.reason;
+  return now.type === "Degraded" && now.message !== before.message && isNewFailure();
+}
+
+function eventOfChange(
+  { type, status, reason, message }: Condition,
+  { leader }: ClusterStatus,
+): ClusterEvent | undefined {
+  // Available only returns to Bootstrapping after an aborted migration, which has a separate Event.
+  if (type === "Available" && reason !== "Bootstrapping") {
+    const isFine = status === "True" || reason === "Hibernated" || reason === "Restarting";
+    return { type: isFine ? "Normal" : "Warning", reason, message };
   }
+  if (type === "AuthReady") {
+    // Without a quorum the users cannot be listed, which the Available condition reports.
+    const isFine =
+      status === "True" || reason === "Changing" || (reason === "Unknown" && leader === undefined);
+    return { type: isFine ? "Normal" : "Warning", reason: `Auth${reason}`, message };
+  }
+  const isProblem =
+    (type === "Degraded" && status === "True") || (type === "HistoryCompacted" && status === "False");
+  return isProblem ? { type: "Warning", reason, message } : undefined;
 }
 
 /** Reports what the restore init container has decided, when the status records its result. Its Pod does not last. */

@@ -29,9 +29,9 @@ export function singleHistoryConditionOf(
       ? "Another cluster has used this folder. If it still exists, give one of the two another prefix"
       : "Otherwise delete them, or a restore of the latest backup will ask you to choose";
     const message =
-      `there are backups that this cluster (history ${lineageOfCluster(cluster).at(-1)}) is not known to descend from: ` +
+      `either this cluster (history ${lineageOfCluster(cluster).at(-1)}) or the backups of another history may hold your newest data: ` +
       `${others.slice(0, describedMax).join("; ")}. Its own backups continue, and retention keeps the others. ` +
-      `If they hold your data, restore from them. ${advice}`;
+      `If those hold it, restore from them. ${advice}`;
     return [{ type, isTrue: false, reason: "OtherHistory", message }];
   }
   const isArchived = status.archive?.ranges?.some(({ clusterId }) => clusterId === status.clusterId) === true;

@@ -1,12 +1,12 @@
 // Paces the corrections of TLS and binding Secrets that another controller keeps overwriting, and reports that controller.
 
+import { backoffMs } from "../../../../node/common/lib.ts";
 import type { Overwrite } from "../../../model/certificates.ts";
 import type { Observation } from "../../../model/observation.ts";
 import { act, type Step } from "../../base/decision.ts";
 
 /** The delay before the second correction. It doubles with each further one, except while a member waits for the Secret. */
-const backoffMsMin = 10_000;
-const backoffMsMax = 5 * 60_000;
+const backoff = { firstMs: 10_000, maxMs: 5 * 60_000 };
 /** With this many corrections, a Secret is also reported between two overwrites, so that the condition does not flap. */
 const contestedCountMin = 3;
 const reportedSecretsMax = 3;
@@ -28,7 +28,7 @@ function overwriteOf(
 export function isBackingOff(observation: Observation, ref: SecretRef, { isUrgent = false } = {}): boolean {
   const { count = 0, correctedAtMs = 0, isChanged = false } = overwriteOf(observation, ref) ?? {};
   if (count === 0 || !isChanged) return false;
-  const delayMs = isUrgent ? backoffMsMin : Math.min(backoffMsMax, backoffMsMin * 2 ** (count - 1));
+  const delayMs = backoffMs(isUrgent ? 1 : count, backoff);
   return Math.abs(observation.nowMs - correctedAtMs) < delayMs;
 }
 
@@ -36,7 +36,7 @@ export function isBackingOff(observation: Observation, ref: SecretRef, { isUrgen
 export function isContested(observation: Observation, ref: SecretRef): boolean {
   const { count = 0, correctedAtMs = 0 } = overwriteOf(observation, ref) ?? {};
   // The margin lets the next correction happen first.
-  const isRecent = observation.nowMs - correctedAtMs < backoffMsMax + 6 * backoffMsMin;
+  const isRecent = observation.nowMs - correctedAtMs < backoff.maxMs + 6 * backoff.firstMs;
   return (count >= contestedCountMin && isRecent) || isBackingOff(observation, ref);
 }
 
