@@ -29,12 +29,20 @@ test("starts watching EtcdLikeUsers once they can be listed, and clears their ca
   const note = (message: string) => void messages.push(message);
   const log = { ...silentLogger, info: note, warn: note };
   const caches = new AuthCaches({
-    ...{ client, clock, log, paths: ["/users"] },
+    client,
+    clock,
+    log,
+    paths: ["/users"],
     createCaches: () => [
       {
         name: "users",
         reflector: new Reflector({
-          ...{ client, clock, log: silentLogger, path: "/users", random: () => 0, onChange: () => {} },
+          client,
+          clock,
+          log: silentLogger,
+          path: "/users",
+          random: () => 0,
+          onChange: () => {},
         }),
       },
     ],

@@ -31,7 +31,11 @@ export interface Caches {
 export function createCaches(ports: Ports, namespaces: readonly string[]): Caches {
   const { client, log } = ports;
   const snapshots: SnapshotController = new SnapshotController({
-    ...{ client, namespaces, clock, random: Math.random, log },
+    client,
+    namespaces,
+    clock,
+    random: Math.random,
+    log,
     clusters: () => objectsOf(scope.accessible, kinds.cluster),
     mayReconcile: (namespace) => scope.mayReconcile(namespace),
   });

@@ -17,7 +17,8 @@ export const clusterRefWith = (description: string) =>
 
 export const stringMap = (description: string, rules?: readonly Rule[]) =>
   map(string({ description: "Value of the label or annotation.", maxLength: 4096 }), {
-    ...{ description, maxProperties: 64 },
+    description,
+    maxProperties: 64,
     ...(rules === undefined ? {} : { rules }),
   });
 

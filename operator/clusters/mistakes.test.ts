@@ -87,7 +87,9 @@ test("reads the status of the member's container, and ignores sidecars", () => {
       containerStatuses: [
         { name: "istio-proxy", restartCount: 0, state: { running: {} } },
         {
-          ...{ name: "etcdlike", restartCount: 3, lastState: { terminated } },
+          name: "etcdlike",
+          restartCount: 3,
+          lastState: { terminated },
           state: { waiting: { reason: "CrashLoopBackOff" } },
         },
       ],

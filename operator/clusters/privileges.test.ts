@@ -14,7 +14,8 @@ test("members get no Secret that belongs to another cluster or holds a CA's key"
   const { cluster } = observationOf({});
   const secretOf = (uid: string, annotations = {}) => ({
     metadata: {
-      ...{ name: "given", annotations },
+      name: "given",
+      annotations,
       ownerReferences: [{ apiVersion: "etcdlike.io/v1alpha1", kind: "EtcdLikeCluster", name: "x", uid }],
     },
   });

@@ -29,8 +29,20 @@ import { globalFlags, timeLimitMsOf } from "./flags.ts";
 import { note, print } from "./terminal.ts";
 
 const commands = {
-  ...{ status, etcdctl, console: consoleCommand, logs, backup, backups, archive },
-  ...{ usage, restore, undo, restart, fence, unfence, report },
+  status,
+  etcdctl,
+  console: consoleCommand,
+  logs,
+  backup,
+  backups,
+  archive,
+  usage,
+  restore,
+  undo,
+  restart,
+  fence,
+  unfence,
+  report,
 };
 
 export const program: Program<Command> = {

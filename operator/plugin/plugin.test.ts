@@ -386,7 +386,10 @@ const moment = (minutesAgo: number, revision: number) => ({
   revision,
 });
 const branched: ArchiveStatus = {
-  ...{ uri: "s3://b/a", enabledAt: secondTime(0), archivedUntil: secondTime(nowMs), isRestorable: true },
+  uri: "s3://b/a",
+  enabledAt: secondTime(0),
+  archivedUntil: secondTime(nowMs),
+  isRestorable: true,
   ranges: [
     { timeline: 1, clusterId: "a1", first: moment(50, 1), last: moment(40, 5) },
     { timeline: 1, clusterId: "a1", first: moment(30, 8), last: moment(20, 9) },

@@ -142,7 +142,11 @@ function podOf(
   const access = accessTo(archiveIn(spec.destination, cluster.metadata), { isReadOnly: isRehearsal });
   const host = `${clientServiceName(cluster)}.${cluster.metadata.namespace}.svc`;
   return agentPodOf({
-    ...{ cluster, settings, access, env, ...(isRehearsal && { dbBytes: 0 }) },
+    cluster,
+    settings,
+    access,
+    env,
+    ...(isRehearsal && { dbBytes: 0 }),
     args: ["archive", command, ...access.args, ...args],
     // The archiver gets only the public keys.
     identitySecretRef: isRehearsal ? spec.encryption?.identitySecretRef : undefined,

@@ -5,14 +5,13 @@ import { accessTo, identityLabelsOf, serviceAccountError } from "./artifact.ts";
 
 const reference = "$(AWS_SECRET_ACCESS_KEY)";
 const s3 = {
-  ...{
-    bucket: "abc",
-    key: `k/${reference}`,
-    region: reference,
-    endpoint: `http://${reference}`,
-    forcePathStyle: false,
-  },
-  ...{ credentialsSecretRef: { name: "keys" }, caSecretRef: { name: "authority" } },
+  bucket: "abc",
+  key: `k/${reference}`,
+  region: reference,
+  endpoint: `http://${reference}`,
+  forcePathStyle: false,
+  credentialsSecretRef: { name: "keys" },
+  caSecretRef: { name: "authority" },
 };
 
 test("does not expand variable references in keys, regions and endpoints", () => {

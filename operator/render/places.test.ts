@@ -39,7 +39,9 @@ test("the restore container has default resources, which the spec can override",
 
 test("Job Pods get agentLabels and agentAnnotations, but not the labels of member Pods", () => {
   const template = {
-    ...{ labels: { app: "shop" }, agentLabels: { team: "shop" }, agentAnnotations: { inject: "no" } },
+    labels: { app: "shop" },
+    agentLabels: { team: "shop" },
+    agentAnnotations: { inject: "no" },
     terminationGracePeriodSeconds: 30,
   };
   const { cluster } = observationOf({ spec: { template } });

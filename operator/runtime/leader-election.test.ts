@@ -74,9 +74,7 @@ test("a candidate waits a full Lease duration on its own clock before it takes o
   const [api, clock, signal] = [new LeaseApi(), new ManualClock(), new AbortController().signal];
   api.lease = {
     metadata: { name: "operator", resourceVersion: "old" },
-    ...{
-      spec: { holderIdentity: "gone", leaseDurationSeconds: 15, renewTime: "1999-01-01T00:00:00.000000Z" },
-    },
+    spec: { holderIdentity: "gone", leaseDurationSeconds: 15, renewTime: "1999-01-01T00:00:00.000000Z" },
   };
   let leads = false;
   void candidate(api, clock, "second")
@@ -112,7 +110,7 @@ test("a leader pauses while it cannot renew the Lease, and resumes only if no ot
   await clock.advance(20_000);
   const { metadata } = api.lease ?? assert.fail("there is a Lease");
   const spec = { holderIdentity: "", leaseDurationSeconds: 1, leaseTransitions: 1 };
-  api.lease = { metadata, ...{ spec } };
+  api.lease = { metadata, spec };
   api.isDown = false;
   await clock.advance(3_000);
   assert.equal(outcome, "lost", "somebody had it meanwhile, and gave it up");
@@ -150,7 +148,7 @@ test("loses leadership immediately when another candidate holds the Lease", asyn
   await settled();
   api.lease = {
     metadata: { name: "operator", resourceVersion: "999" },
-    ...{ spec: { holderIdentity: "second", leaseDurationSeconds: 15 } },
+    spec: { holderIdentity: "second", leaseDurationSeconds: 15 },
   };
   await clock.advance(2_000);
   assert.equal(outcome, "lost");

@@ -12,8 +12,13 @@ const templateOf = (claimName: string) => ({
   activeDeadlineSeconds: 3_600,
 });
 const spec = {
-  ...{ clusterRef: { name: "c" }, schedule: "0 12 * * *", timeZone: "Etc/UTC", suspend: false },
-  ...{ concurrencyPolicy: "Forbid", template: templateOf("backups"), retention: {} },
+  clusterRef: { name: "c" },
+  schedule: "0 12 * * *",
+  timeZone: "Etc/UTC",
+  suspend: false,
+  concurrencyPolicy: "Forbid",
+  template: templateOf("backups"),
+  retention: {},
 };
 const dayMs = 86_400_000;
 

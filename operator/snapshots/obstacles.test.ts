@@ -13,7 +13,10 @@ const [snapshots, schedules, restores] = [
 const s3 = { bucket: "backups", region: "us-east-1", forcePathStyle: true };
 const destination = { s3: { ...s3, credentialsSecretRef: { name: "keys" } } };
 const spec = {
-  ...{ clusterRef: { name: "c" }, destination, deletionPolicy: "Retain", activeDeadlineSeconds: 3_600 },
+  clusterRef: { name: "c" },
+  destination,
+  deletionPolicy: "Retain",
+  activeDeadlineSeconds: 3_600,
 };
 
 function conditionOf(sim: SnapshotSimulation, plural: string, name: string, type = "Complete"): string {
@@ -139,12 +142,13 @@ test("a restore clears SecretMissing once the Secret exists", async () => {
 
 const { clusterRef: _, ...template } = spec;
 const scheduleSpec = {
-  ...{ clusterRef: { name: "c" }, schedule: "0 3 * * *", timeZone: "Etc/UTC", suspend: false },
-  ...{
-    concurrencyPolicy: "Forbid",
-    template,
-    retention: { keepLast: 1 },
-  },
+  clusterRef: { name: "c" },
+  schedule: "0 3 * * *",
+  timeZone: "Etc/UTC",
+  suspend: false,
+  concurrencyPolicy: "Forbid",
+  template,
+  retention: { keepLast: 1 },
 };
 
 test("a schedule's retention ignores snapshots of another cluster, even if they have the schedule's label", async () => {

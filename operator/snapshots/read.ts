@@ -110,7 +110,10 @@ export function hasLiveAgent(pods: readonly Pod[], nowMs: number): boolean {
 export function archiverFactOf({ metadata, spec, status }: k8s.StoredDeployment): ArchiverFact {
   const { name, uid = "", resourceVersion = "" } = metadata;
   return {
-    ...{ name, uid, resourceVersion, hash: metadata.annotations?.[annotations.templateHash] },
+    name,
+    uid,
+    resourceVersion,
+    hash: metadata.annotations?.[annotations.templateHash],
     image: agentOf(spec?.template?.spec)?.image ?? "",
     hasOneReplica: spec?.replicas === 1,
     adoptableClusterId: agentOf(spec?.template?.spec)?.env?.find((one) => one.name === adoptClusterVariable)
@@ -128,7 +131,10 @@ export function archiverPodsOf(caches: Caches, at: ObjectKey): readonly Archiver
       const { name, uid = "", deletionTimestamp: graceEndsAt } = pod.metadata;
       const lastState = containerOf(pod.status?.containerStatuses, agentContainer)?.lastState;
       return {
-        ...{ name, uid, graceEndsAt, address: pod.status?.podIP },
+        name,
+        uid,
+        graceEndsAt,
+        address: pod.status?.podIP,
         hash: pod.metadata.annotations?.[annotations.templateHash],
         problem: agentResultOf(lastState?.terminated?.message ?? "")?.error ?? problemOf(pod)?.message,
       };

@@ -98,7 +98,13 @@ async function observe(ports: SnapshotPorts, declared: Cluster): Promise<Archive
     reportOf(ports, cluster, pods),
   ]);
   return {
-    ...{ nowMs: clock.wallMs(), cluster, settings, pods, deployment, publicKeys, report },
+    nowMs: clock.wallMs(),
+    cluster,
+    settings,
+    pods,
+    deployment,
+    publicKeys,
+    report,
     jobs: jobs.filter(({ isTerminating }) => !isTerminating),
     before: cachedArchiveStatus(archives, cluster) ?? cluster.status?.archive,
   };

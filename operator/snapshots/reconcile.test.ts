@@ -7,7 +7,10 @@ import { SnapshotSimulation } from "./testing/simulation.ts";
 
 const { cluster } = observationOf({});
 const s3 = {
-  ...{ bucket: "backups", region: "us-east-1", forcePathStyle: true, credentialsSecretRef: { name: "keys" } },
+  bucket: "backups",
+  region: "us-east-1",
+  forcePathStyle: true,
+  credentialsSecretRef: { name: "keys" },
 };
 const spec = {
   clusterRef: { name: "c" },

@@ -181,7 +181,10 @@ async function actOnSnapshot(
           snapshot.spec.activeDeadlineSeconds,
           snapshot.status?.artifact?.sizeBytes ?? (maxDbBytesOf(cluster) || dbBytesBoundOf(cluster)),
         ),
-        ...{ cluster, endpoints, ...tlsOf(cluster), settings },
+        cluster,
+        endpoints,
+        ...tlsOf(cluster),
+        settings,
         ...(task === "Delete" && deleteJobLimitsOf(observation)),
       });
       await createJob(client, body, snapshot);

@@ -30,7 +30,10 @@ after(async () => {
 });
 
 const objectOf = (kind: string, name: string, spec: object) => ({
-  ...{ apiVersion: "etcdlike.io/v1alpha1", kind, metadata: { name, namespace: "default" }, spec },
+  apiVersion: "etcdlike.io/v1alpha1",
+  kind,
+  metadata: { name, namespace: "default" },
+  spec,
 });
 
 async function declare(kind: string, name: string, spec: object): Promise<void> {
@@ -54,7 +57,9 @@ function etcdctl(login: string | undefined, ...args: readonly string[]): Promise
 
 test("a cluster with spec.auth.enabled requires passwords from the start", async () => {
   await declare("EtcdLikeCluster", "db", {
-    ...{ replicas: 1, tls: { peer: { mode: "None" } }, auth: { enabled: true } },
+    replicas: 1,
+    tls: { peer: { mode: "None" } },
+    auth: { enabled: true },
   });
   member = await startFirstMember(kubectl, "db");
   await until("AuthReady", "elc/db");

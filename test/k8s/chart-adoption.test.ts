@@ -21,10 +21,14 @@ const notAdopted = /EtcdLikeCluster shop-etcd is not part of this release yet/;
 
 /** The values of the old release, with the two that the migration's first step adds. */
 const values = {
-  ...{ replicaCount: 3, autoCompactionRetention: "1h", persistence: { size: "10Gi" } },
-  ...{ service: { type: "NodePort" }, podAnnotations: { note: "it's $HOME" } },
+  replicaCount: 3,
+  autoCompactionRetention: "1h",
+  persistence: { size: "10Gi" },
+  service: { type: "NodePort" },
+  podAnnotations: { note: "it's $HOME" },
   updateStrategy: { type: "OnDelete" },
-  ...{ preUpgradeJob: { enabled: false }, commonAnnotations: { "helm.sh/resource-policy": "keep" } },
+  preUpgradeJob: { enabled: false },
+  commonAnnotations: { "helm.sh/resource-policy": "keep" },
 };
 
 let plane: ControlPlane;
@@ -210,7 +214,8 @@ test("the chart rejects adoption while a migration is in progress, and rejects v
   assert.deepEqual(
     await problemsOf({
       auth: { rbac: { create: false }, client: { secureTransport: true } },
-      ...{ persistence: { storageClass: "slow" }, service: { port: 12_379 } },
+      persistence: { storageClass: "slow" },
+      service: { port: 12_379 },
     }),
     [
       "- auth.rbac.create is true in the cluster, and false in the values",

@@ -119,7 +119,10 @@ test("values that parent charts commonly set are mapped to the EtcdLikeCluster's
       { name: "ETCD_HEARTBEAT_INTERVAL", value: 500 },
       { name: "ETCD_ELECTION_TIMEOUT", value: "2500" },
     ],
-    ...{ resources, podLabels: { team: "a" }, podAntiAffinityPreset: "hard", clusterDomain: "cluster.local" },
+    resources,
+    podLabels: { team: "a" },
+    podAntiAffinityPreset: "hard",
+    clusterDomain: "cluster.local",
     spec: { storage: { reclaimPolicy: "Delete" } },
   };
   await install("search", values, {
@@ -139,7 +142,9 @@ test("values that parent charts commonly set are mapped to the EtcdLikeCluster's
   });
   assert.deepEqual([services.aliases?.[0]?.type, services.aliases?.[0]?.port], ["NodePort", 12_379]);
   assert.deepEqual(options, {
-    ...{ quotaBackendBytes: 2 ** 32, heartbeatIntervalMs: 500, electionTimeoutMs: 2_500 },
+    quotaBackendBytes: 2 ** 32,
+    heartbeatIntervalMs: 500,
+    electionTimeoutMs: 2_500,
     autoCompaction: { mode: "revision", retention: "1000000" },
   });
   assert.deepEqual(
@@ -190,7 +195,10 @@ async function dataOf(kind: "configmap" | "secret", name: string): Promise<Recor
 
 test("with APISIX's values, the chart creates the Service and the root password Secret that the parent chart refers to", async () => {
   const values = (create: boolean) => ({
-    ...{ replicaCount: 3, service: { port: 2379 }, prefix: "/routes", timeout: 30 },
+    replicaCount: 3,
+    service: { port: 2379 },
+    prefix: "/routes",
+    timeout: 30,
     image: { registry: "registry.example.com", repository: "mirror/etcd", tag: "3.6" },
     auth: { rbac: { create, rootPassword: "" }, token: simple, tls: { enabled: false, verify: true } },
     containerSecurityContext: { enabled: false },
@@ -212,10 +220,14 @@ test("with APISIX's values, the chart creates the Service and the root password 
 
 test("with Milvus' values, the chart provides the per-member host names that the parent chart refers to", async () => {
   await install("vectors", {
-    ...{ name: "etcd", replicaCount: 3, service: { port: 2379, peerPort: 2380 }, pdb: { create: false } },
+    name: "etcd",
+    replicaCount: 3,
+    service: { port: 2379, peerPort: 2380 },
+    pdb: { create: false },
     image: { repository: "vendor/etcd", tag: "3.5", pullPolicy: "IfNotPresent" },
     auth: { rbac: { enabled: false, create: false }, token: { enabled: false } },
-    ...{ livenessProbe: { enabled: true, timeoutSeconds: 10 }, readinessProbe: { periodSeconds: 20 } },
+    livenessProbe: { enabled: true, timeoutSeconds: 10 },
+    readinessProbe: { periodSeconds: 20 },
   });
   const { replicas, services } = await specOf("vectors-etcd");
   const { name, ordinals } = services.aliases?.[1] ?? {};
@@ -274,8 +286,11 @@ test("the chart renders templates in the same values as Bitnami's chart, and app
     {
       commonLabels: { team: release, tier: "common" },
       commonAnnotations: { owner: '{{ include "common.names.fullname" . }}', note: "common" },
-      ...{ podLabels: { tier: `pod-${release}` }, podAnnotations: { revision: "{{ .Release.Revision }}" } },
-      ...{ nodeSelector: `pool: ${release}`, tolerations: [{ key: release }], affinity: near(release) },
+      podLabels: { tier: `pod-${release}` },
+      podAnnotations: { revision: "{{ .Release.Revision }}" },
+      nodeSelector: `pool: ${release}`,
+      tolerations: [{ key: release }],
+      affinity: near(release),
       resources: { limits: { memory: "{{ .Values.global.memory }}" } },
       service: { annotations: { note: release }, headless: { annotations: { more: release } } },
       extraEnvVars: [{ name: "ETCD_SNAPSHOT_COUNT", value: "{{ mul 2 500 }}" }],
@@ -294,12 +309,12 @@ test("the chart renders templates in the same values as Bitnami's chart, and app
   );
   const { template, services, options, tls, objectLabels } = await specOf("tpl-etcd");
   assert.deepEqual(template, {
-    ...{ labels: { team: "tpl", tier: "pod-tpl" }, annotations: { revision: "1" }, affinity: near("tpl") },
-    ...{
-      nodeSelector: { pool: "tpl" },
-      tolerations: [{ key: "tpl" }],
-      resources: { limits: { memory: "1Gi" } },
-    },
+    labels: { team: "tpl", tier: "pod-tpl" },
+    annotations: { revision: "1" },
+    affinity: near("tpl"),
+    nodeSelector: { pool: "tpl" },
+    tolerations: [{ key: "tpl" }],
+    resources: { limits: { memory: "1Gi" } },
     terminationGracePeriodSeconds: 30,
   });
   assert.deepEqual(

@@ -387,7 +387,9 @@ test("an EtcdLikeDefrag needs exactly one kind of rule, and its spec is immutabl
 
 test("users and roles cannot use reserved names, and a permission has exactly one of key, prefix and range", async () => {
   const account = (kind: string, name: string, spec: object) => ({
-    ...{ apiVersion: "etcdlike.io/v1alpha1", kind, metadata: { name, namespace: "default" } },
+    apiVersion: "etcdlike.io/v1alpha1",
+    kind,
+    metadata: { name, namespace: "default" },
     spec: { clusterRef: { name: "c" }, ...spec },
   });
   const roleOf = (permission: object) => account("EtcdLikeRole", "r", { permissions: [permission] });

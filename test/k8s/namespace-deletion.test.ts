@@ -50,7 +50,10 @@ const allFinalizers = ["etcdlike.io/archive", "etcdlike.io/member", "etcdlike.io
 async function fill(namespace: string): Promise<void> {
   const destination = { pvc: { claimName: "backups" } };
   const object = (kind: string, name: string, spec: object) => ({
-    ...{ apiVersion: "etcdlike.io/v1alpha1", kind, metadata: { name, namespace }, spec },
+    apiVersion: "etcdlike.io/v1alpha1",
+    kind,
+    metadata: { name, namespace },
+    spec,
   });
   const snapshot = { clusterRef: { name: "example" }, destination, deletionPolicy: "Delete" };
   const outcome = await apply(

@@ -24,7 +24,9 @@ after(async () => {
 });
 
 const cluster = (name: string, namespace = "default") => ({
-  ...{ apiVersion: "etcdlike.io/v1alpha1", kind: "EtcdLikeCluster", metadata: { name, namespace } },
+  apiVersion: "etcdlike.io/v1alpha1",
+  kind: "EtcdLikeCluster",
+  metadata: { name, namespace },
   spec: { replicas: 1, storage: { size: "1Gi", reclaimPolicy: "Delete" } },
 });
 
@@ -38,15 +40,21 @@ test("existing objects with conflicting names are not modified, and outlive the 
   const web = { app: "web" };
   const theirs = [
     {
-      ...{ apiVersion: "v1", kind: "Service", metadata: meta("shop-client") },
+      apiVersion: "v1",
+      kind: "Service",
+      metadata: meta("shop-client"),
       spec: { selector: web, ports: [{ name: "http", port: 80 }] },
     },
     {
-      ...{ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata: meta("shop") },
+      apiVersion: "networking.k8s.io/v1",
+      kind: "NetworkPolicy",
+      metadata: meta("shop"),
       spec: { podSelector: { matchLabels: web }, policyTypes: ["Ingress"] },
     },
     {
-      ...{ apiVersion: "policy/v1", kind: "PodDisruptionBudget", metadata: meta("shop") },
+      apiVersion: "policy/v1",
+      kind: "PodDisruptionBudget",
+      metadata: meta("shop"),
       spec: { minAvailable: 1, selector: { matchLabels: web } },
     },
   ];
@@ -98,17 +106,25 @@ test("spec.objectLabels satisfies an admission policy that requires a label on e
     ["networking.k8s.io", "networkpolicies"],
   ];
   const resourceRules = kinds.map(([of, plural]) => ({
-    ...{ apiGroups: [of], apiVersions: ["v1"], operations: ["CREATE"], resources: [plural] },
+    apiGroups: [of],
+    apiVersions: ["v1"],
+    operations: ["CREATE"],
+    resources: [plural],
   }));
   const expression = "has(object.metadata.labels) && 'team' in object.metadata.labels";
   const policy = {
-    ...{ apiVersion, kind: "ValidatingAdmissionPolicy", metadata: { name: "team" } },
+    apiVersion,
+    kind: "ValidatingAdmissionPolicy",
+    metadata: { name: "team" },
     spec: { matchConstraints: { resourceRules }, validations: [{ expression }] },
   };
   const binding = {
-    ...{ apiVersion, kind: "ValidatingAdmissionPolicyBinding", metadata: { name: "team" } },
+    apiVersion,
+    kind: "ValidatingAdmissionPolicyBinding",
+    metadata: { name: "team" },
     spec: {
-      ...{ policyName: "team", validationActions: ["Deny"] },
+      policyName: "team",
+      validationActions: ["Deny"],
       matchResources: { namespaceSelector: { matchLabels: { "kubernetes.io/metadata.name": "strict" } } },
     },
   };
@@ -207,7 +223,8 @@ test("a namespace with an EtcdLikeSnapshot can be deleted, and an Event names th
   await kubectl("create", "namespace", "gone");
   const destination = { pvc: { claimName: "backups" } };
   const snapshot = {
-    ...{ apiVersion: "etcdlike.io/v1alpha1", kind: "EtcdLikeSnapshot" },
+    apiVersion: "etcdlike.io/v1alpha1",
+    kind: "EtcdLikeSnapshot",
     metadata: { name: "kept", namespace: "gone", finalizers: ["etcdlike.io/snapshot"] },
     spec: { clusterRef: { name: "c" }, destination, deletionPolicy: "Delete" },
   };

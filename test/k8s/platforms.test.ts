@@ -172,7 +172,9 @@ test("a member's Pod is created and its termination reason is reported even if a
   await create(admission, "MutatingWebhookConfiguration", "mesh", {
     webhooks: [
       {
-        ...{ name: "inject.mesh.example", admissionReviewVersions: ["v1"], sideEffects: "None" },
+        name: "inject.mesh.example",
+        admissionReviewVersions: ["v1"],
+        sideEffects: "None",
         clientConfig: { url, caBundle: btoa(plane.ca) },
         rules: podCreations,
         objectSelector: { matchLabels: { mesh: "on" } },

@@ -34,7 +34,9 @@ printf '%s\\n' "$first"
 /** Writes a kubeconfig whose credential plugin returns these statuses, one per run. */
 async function loginWith(statuses: readonly object[], { exec = {}, cluster = {}, fields = {} } = {}) {
   const own = {
-    ...{ apiVersion, command: "tools/login", interactiveMode: "IfAvailable" },
+    apiVersion,
+    command: "tools/login",
+    interactiveMode: "IfAvailable",
     args: [await write("credentials", statuses.map(credentialOf).join("\n"))],
     env: [{ name: "RUNS", value: await write("runs", "") }],
   };
@@ -193,7 +195,8 @@ test("an expired token of the oidc auth-provider is refreshed, and the kubeconfi
   const config = {
     "idp-issuer-url": `http://127.0.0.1:${(issuer.address() as AddressInfo).port}`,
     "id-token": ["{}", '{"exp":1}', "x"].map((part) => Buffer.from(part).toString("base64url")).join("."),
-    ...{ "client-id": "kubectl", "refresh-token": "first" },
+    "client-id": "kubectl",
+    "refresh-token": "first",
   };
   const variables = {
     KUBECONFIG: await write("oidc", configOf({ "auth-provider": { name: "oidc", config } })),

@@ -15,8 +15,12 @@ before(async () => {
 after(() => plane.stop());
 
 const server = {
-  ...{ bucket: "backups", endpoint: "https://minio.example:9000", region: "eu-central-1" },
-  ...{ forcePathStyle: true, credentialsSecretRef: { name: "keys" }, caSecretRef: { name: "authority" } },
+  bucket: "backups",
+  endpoint: "https://minio.example:9000",
+  region: "eu-central-1",
+  forcePathStyle: true,
+  credentialsSecretRef: { name: "keys" },
+  caSecretRef: { name: "authority" },
 };
 const sha256 = "a".repeat(64);
 const inStore = { s3: { ...server, key: "etcd.db" }, sha256 };
@@ -32,7 +36,9 @@ const fullCluster = {
   paused: true,
   progressDeadlineSeconds: 900,
   image: {
-    ...{ repository: "registry.example/etcdlike", digest: `sha256:${sha256}`, pullPolicy: "Always" },
+    repository: "registry.example/etcdlike",
+    digest: `sha256:${sha256}`,
+    pullPolicy: "Always",
     pullSecrets: ["registry"],
   },
   storage: { size: "1Gi", storageClassName: "fast", accessMode: "ReadWriteOncePod", reclaimPolicy: "Delete" },
@@ -76,8 +82,12 @@ const fullCluster = {
 };
 
 const schedule = {
-  ...{ clusterRef, schedule: "30 3 * * *", timeZone: "Europe/Berlin", suspend: true },
-  ...{ concurrencyPolicy: "Replace", startingDeadlineSeconds: 600 },
+  clusterRef,
+  schedule: "30 3 * * *",
+  timeZone: "Europe/Berlin",
+  suspend: true,
+  concurrencyPolicy: "Replace",
+  startingDeadlineSeconds: 600,
   retention: { keepLast: 14, maxAgeSeconds: 1_000_000 },
 };
 const taking = { deletionPolicy: "Delete", activeDeadlineSeconds: 600 };
@@ -114,7 +124,9 @@ const manifests: readonly (readonly [string, string, object])[] = [
     "EtcdLikeRole",
     "orders",
     {
-      ...{ clusterRef, name: "Orders", adopt: true },
+      clusterRef,
+      name: "Orders",
+      adopt: true,
       permissions: [
         { access: "ReadWrite", prefix: "" },
         { access: "Read", key: "/flags" },
@@ -127,7 +139,11 @@ const manifests: readonly (readonly [string, string, object])[] = [
     "EtcdLikeUser",
     "shop",
     {
-      ...{ clusterRef, name: "Shop", roles: ["Orders"], authentication: "Password", adopt: true },
+      clusterRef,
+      name: "Shop",
+      roles: ["Orders"],
+      authentication: "Password",
+      adopt: true,
       passwordSecretRef: { name: "shop" },
     },
   ],
@@ -166,7 +182,10 @@ function assertKept(found: unknown, wanted: unknown, path: string): void {
 
 test("the current CRDs accept and store every spec field of earlier releases", async () => {
   const items = manifests.map(([kind, name, spec]) => ({
-    ...{ apiVersion: "etcdlike.io/v1alpha1", kind, metadata: { name, namespace: "default" }, spec },
+    apiVersion: "etcdlike.io/v1alpha1",
+    kind,
+    metadata: { name, namespace: "default" },
+    spec,
   }));
   const list = JSON.stringify({ apiVersion: "v1", kind: "List", items });
   const outcome = await kubectl.withInput(list, "apply", "--validate=strict", "-f", "-");

@@ -27,7 +27,11 @@ before(async () => {
   const client = createTransport(config, { userAgent: "etcdlike-test" });
   const { cluster } = observationOf({});
   const controller = new SnapshotController({
-    ...{ client, namespaces: ["default"], clock: realClock, random: Math.random, log: silentLogger },
+    client,
+    namespaces: ["default"],
+    clock: realClock,
+    random: Math.random,
+    log: silentLogger,
     mayReconcile: () => true,
     clusters: () => [cluster as never],
   });
@@ -64,18 +68,27 @@ const destination = {
   },
 };
 const object = (kind: string, name: string, spec: object) => ({
-  ...{ apiVersion: "etcdlike.io/v1alpha1", kind, metadata: { name, namespace: "default" }, spec },
+  apiVersion: "etcdlike.io/v1alpha1",
+  kind,
+  metadata: { name, namespace: "default" },
+  spec,
 });
 const snapshot = (name: string, spec: object = {}) =>
   object("EtcdLikeSnapshot", name, { clusterRef: { name: "c" }, destination, ...spec });
 const schedule = (name: string, spec: object = {}) =>
   object("EtcdLikeSnapshotSchedule", name, {
-    ...{ clusterRef: { name: "c" }, schedule: "0 3 * * *", template: { destination }, ...spec },
+    clusterRef: { name: "c" },
+    schedule: "0 3 * * *",
+    template: { destination },
+    ...spec,
   });
 
 const restore = (spec: object) =>
   object("EtcdLikeRestore", "no", {
-    ...{ clusterRef: { name: "c" }, consent: "c", snapshotRef: { name: "s" }, ...spec },
+    clusterRef: { name: "c" },
+    consent: "c",
+    snapshotRef: { name: "s" },
+    ...spec,
   });
 const cluster = (restoreFrom: object) => object("EtcdLikeCluster", "no", { bootstrap: { restoreFrom } });
 

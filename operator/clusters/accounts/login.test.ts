@@ -79,14 +79,17 @@ test("the Job that takes a snapshot gets the etcd credentials, and the Job that 
   const envOf = (task: Task): string => {
     const metadata = { name: "s", namespace: "n", uid: "u" };
     const job = agentJobOf({
-      ...{ name: "s-job", task, owner: { kind: "EtcdLikeSnapshot", metadata }, cluster, settings },
-      ...{
-        source: { pvc: { claimName: "p", path: "a.db" } },
-        known: {},
-        dbBytes: 0,
-        activeDeadlineSeconds: 60,
-      },
-      ...{ endpoints: ["http://c-0:2379"], tlsSecret: undefined },
+      name: "s-job",
+      task,
+      owner: { kind: "EtcdLikeSnapshot", metadata },
+      cluster,
+      settings,
+      source: { pvc: { claimName: "p", path: "a.db" } },
+      known: {},
+      dbBytes: 0,
+      activeDeadlineSeconds: 60,
+      endpoints: ["http://c-0:2379"],
+      tlsSecret: undefined,
     });
     return JSON.stringify(job);
   };
@@ -100,21 +103,18 @@ test("the trial restore's Job checks the operator's credentials, unless the rest
     const { cluster, settings } = observationOf({ spec });
     const owner = { kind: "EtcdLikeRestore", metadata: { name: "r", namespace: "n", uid: "u" } };
     const job = agentJobOf({
-      ...{
-        name: "r-verify",
-        task: "Verify",
-        owner,
-        cluster,
-        settings,
-        checksLogin: needsLoginCheck(cluster),
-      },
-      ...{
-        source: { pvc: { claimName: "p", path: "a.db" } },
-        known: {},
-        dbBytes: 0,
-        activeDeadlineSeconds: 60,
-      },
-      ...{ endpoints: [], tlsSecret: undefined },
+      name: "r-verify",
+      task: "Verify",
+      owner,
+      cluster,
+      settings,
+      checksLogin: needsLoginCheck(cluster),
+      source: { pvc: { claimName: "p", path: "a.db" } },
+      known: {},
+      dbBytes: 0,
+      activeDeadlineSeconds: 60,
+      endpoints: [],
+      tlsSecret: undefined,
     });
     return JSON.stringify(job);
   };

@@ -33,7 +33,10 @@ test("orphaned members keep serving under the recreated cluster", async () => {
   await run.until(() => run.isReady());
   const uids = () => api.all("pods").map(({ metadata }) => metadata.uid);
   const kept = ({ clusterId, clusterToken, quotaBackendBytes, accessFrom } = run.cluster().status ?? {}) => ({
-    ...{ clusterId, clusterToken, accessFrom, hasQuota: quotaBackendBytes !== undefined },
+    clusterId,
+    clusterToken,
+    accessFrom,
+    hasQuota: quotaBackendBytes !== undefined,
   });
   const before = [uids(), kept(), run.certificates()];
   await run.recreateWithOrphans();

@@ -21,8 +21,13 @@ test("replaces a member whose KV hash differs from the majority's", () => {
 
 const differs = { "c-0": "x", "c-1": "y", "c-2": "z", "c-3": "x", "c-4": "x" };
 const operation: Operation = {
-  ...{ type: "Replace", member: "c-2", replacement: "c-9", order: "LearnerFirst" },
-  ...{ reason: "its data differ", startedAt: new Date(nowMs).toISOString(), holder: "operator" },
+  type: "Replace",
+  member: "c-2",
+  replacement: "c-9",
+  order: "LearnerFirst",
+  reason: "its data differ",
+  startedAt: new Date(nowMs).toISOString(),
+  holder: "operator",
 };
 
 test("moves leadership to a member with the majority's KV hash before it adds a learner", () => {

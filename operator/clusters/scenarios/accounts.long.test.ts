@@ -361,7 +361,7 @@ test("creates etcd roles even while the API server rejects new Pods and Secrets"
 test("converges without locking anyone out when the operator crashes at any change", async () => {
   const play = async (crashAt?: { readonly change: number; readonly isDone: boolean }) => {
     const run = new Run({
-      ...{ spec: { replicas: 1, auth: { enabled: true } } },
+      spec: { replicas: 1, auth: { enabled: true } },
       ...(crashAt === undefined ? {} : { crashAt }),
     });
     await declare(run, "Role", "orders", { permissions: [{ access: "Read", prefix: "" }] });

@@ -94,7 +94,8 @@ function configureAgent(options: RequestOptions, cluster: Fields, server: URL, p
     cert: options.cert,
     key: options.key,
     ca: separateCas(options.ca),
-    ...{ servername: isIP(name) === 0 ? name : "", allowPartialTrustChain: true },
+    servername: isIP(name) === 0 ? name : "",
+    allowPartialTrustChain: true,
     // client-node's HTTP proxy agent needs the brackets around an IPv6 address.
     ...(proxy?.startsWith("http") && { host: server.hostname }),
     checkServerIdentity: (_: string, shown: tls.PeerCertificate) => tls.checkServerIdentity(name, shown),
@@ -141,7 +142,8 @@ function readToken(file: string, fallback: string | undefined): string {
 function clusterInfoOf({ "certificate-authority": _, extensions, ...cluster }: Fields, ca: unknown): object {
   const own = extensions?.find(({ name }) => name === "client.authentication.k8s.io/exec");
   return {
-    ...{ ...cluster, config: own?.extension ?? null },
+    ...cluster,
+    config: own?.extension ?? null,
     "insecure-skip-tls-verify": isTrue(cluster["insecure-skip-tls-verify"]) || undefined,
     "certificate-authority-data": (ca as Buffer | undefined)?.toString("base64"),
   };

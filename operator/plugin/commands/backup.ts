@@ -158,7 +158,10 @@ export const backups: Command = {
                 : phase,
         history: historyIds.get(snapshot),
         schedule: metadata.labels?.[labels.schedule],
-        ...{ revision, totalKeys, sizeBytes: artifact?.sizeBytes, uri: artifact?.uri },
+        revision,
+        totalKeys,
+        sizeBytes: artifact?.sizeBytes,
+        uri: artifact?.uri,
         problem: failureOf(snapshot),
       };
     });

@@ -173,12 +173,10 @@ async function createTlsProxy(api: Api, cluster: Cluster, entries: Entries) {
           socket: await openTunnel(api, member, clientPort),
           servername: hostOf(cluster, member),
           ALPNProtocols: [client.alpnProtocol || "http/1.1"],
-          ...{
-            ca: entries["ca.crt"],
-            cert: entries["tls.crt"],
-            key: entries["tls.key"],
-            allowPartialTrustChain: true,
-          },
+          ca: entries["ca.crt"],
+          cert: entries["tls.crt"],
+          key: entries["tls.key"],
+          allowPartialTrustChain: true,
         });
         await once(upstream, "secureConnect", { signal: AbortSignal.timeout(api.timeoutMs) }).catch(
           (error) => {

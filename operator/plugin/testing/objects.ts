@@ -20,7 +20,10 @@ export function scheduleNamed(name: string): Schedule {
   return {
     metadata: { name, namespace: "apps", uid: name },
     spec: {
-      ...{ clusterRef: { name: "c" }, schedule: "0 3 * * *", timeZone: "Etc/UTC", suspend: false },
+      clusterRef: { name: "c" },
+      schedule: "0 3 * * *",
+      timeZone: "Etc/UTC",
+      suspend: false,
       concurrencyPolicy: "Forbid",
       template: storedAs(name),
       retention: {},
@@ -42,7 +45,10 @@ export function snapshotNamed(name: string, options: SnapshotOptions): Snapshot 
   const { ageMinutes, failure, isRunning, labels = {}, cluster = "c", clusterId = "0" } = options;
   const creationTimestamp = secondTime(nowMs - ageMinutes * 60_000);
   const condition = (type: string, status: Condition["status"], reason: string, message = "") => ({
-    ...{ type, status, reason, message },
+    type,
+    status,
+    reason,
+    message,
     lastTransitionTime: creationTimestamp,
   });
   const snapshot = {

@@ -3,7 +3,7 @@ import type { KubeObject } from "../../kube/objects.ts";
 
 /** The part of an API server that a Lease needs, with optimistic locking. Tests can make it fail. */
 export class LeaseApi implements KubeClient {
-  lease: KubeObject | undefined;
+  lease: (KubeObject & { readonly spec?: object }) | undefined;
   /** Requests fail while this is true. */
   isDown = false;
   #revision = 0;

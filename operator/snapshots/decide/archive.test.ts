@@ -15,7 +15,9 @@ const observation = observationOf({});
 const { settings } = observation;
 const nowMs = Date.parse("2026-01-01T12:00:30Z");
 const spec: ContinuousSpec = {
-  ...{ destination: { pvc: { claimName: "backups" } }, window: "7d", baseInterval: "24h" },
+  destination: { pvc: { claimName: "backups" } },
+  window: "7d",
+  baseInterval: "24h",
   encryption: { recipients: ["age1public"], identitySecretRef: { name: "age" } },
   rehearsal: { schedule: "0 * * * *", timeZone: "Etc/UTC" },
 };
@@ -73,8 +75,16 @@ const report = archiverReportOf(JSON.stringify({ first: { time: known.firstRecov
 
 function decided(change: Partial<ArchiveObservation>) {
   const { status, action } = decideArchive({
-    ...{ nowMs, cluster: clusterWith(), settings, deployment, pods: [pod], jobs: [], before: known },
-    ...{ report, publicKeys: ["age1public"], ...change },
+    nowMs,
+    cluster: clusterWith(),
+    settings,
+    deployment,
+    pods: [pod],
+    jobs: [],
+    before: known,
+    report,
+    publicKeys: ["age1public"],
+    ...change,
   });
   const target =
     action?.kind === "CreateJob" ? action.job.name : action?.kind === "Delete" ? action.name : archiver;
@@ -181,16 +191,23 @@ test("parsing the archiver's report rounds the recovery window inward to whole s
         timeline: -1,
         completeAt: "+275760-01-01",
         problems: [1],
-        ...{ isRestorable: "yes", foreignCluster: "$(X)", recipients: 1 },
+        isRestorable: "yes",
+        foreignCluster: "$(X)",
+        recipients: 1,
         ranges: [null, { timeline: 1, clusterId: "a", first: moment }],
       }),
     ),
     {
       reported: {
-        ...{ firstRecoverableTime: "2026-01-01T12:00:01Z", firstRecoverableRevision: 3 },
-        ...{ lastRecoverableTime: "2026-01-01T12:00:00Z", lastRecoverableRevision: 3, ranges: [] },
+        firstRecoverableTime: "2026-01-01T12:00:01Z",
+        firstRecoverableRevision: 3,
+        lastRecoverableTime: "2026-01-01T12:00:00Z",
+        lastRecoverableRevision: 3,
+        ranges: [],
       },
-      ...{ problems: [], foreignCluster: undefined, recipients: [] },
+      problems: [],
+      foreignCluster: undefined,
+      recipients: [],
     },
   );
   assert.equal(archiverReportOf("<html>"), undefined);

@@ -25,7 +25,11 @@ const sha256 = "a".repeat(64);
 const source = { pvc: { claimName: "backups", path: "a.db" } };
 const [made, later] = ["2026-01-01T11:00:00Z", "2026-01-01T11:30:00Z"];
 const verified = (status: "True" | "False") => ({
-  ...{ type: "Verified", status, reason: "Restored", message: "other bytes", lastTransitionTime: later },
+  type: "Verified",
+  status,
+  reason: "Restored",
+  message: "other bytes",
+  lastTransitionTime: later,
 });
 
 function snapshotOf(status: SnapshotStatus): Snapshot {
@@ -60,7 +64,10 @@ function restoreOf({ spec = { source }, status, createdAt = later }: Given): Res
   return {
     metadata: { name: "back", namespace: "default", uid: "uid-r", creationTimestamp: createdAt },
     spec: {
-      ...{ clusterRef: { name: "c" }, consent: "c", bumpRevision: 1_000, activeDeadlineSeconds: 60 },
+      clusterRef: { name: "c" },
+      consent: "c",
+      bumpRevision: 1_000,
+      activeDeadlineSeconds: 60,
       ...spec,
     },
     ...(status === undefined ? {} : { status }),
@@ -70,8 +77,14 @@ function restoreOf({ spec = { source }, status, createdAt = later }: Given): Res
 function decided(given: Given): RestoreDecision {
   const { cluster } = observationOf(given.cluster ?? {});
   const job: JobFact = {
-    ...{ name: "back-verify", uid: "job", ownerUid: "uid-r", isTerminating: false },
-    ...{ outcome: "Complete", message: "", isRunning: false, result: undefined },
+    name: "back-verify",
+    uid: "job",
+    ownerUid: "uid-r",
+    isTerminating: false,
+    outcome: "Complete",
+    message: "",
+    isRunning: false,
+    result: undefined,
   };
   const born = { ...cluster, metadata: { ...cluster.metadata, creationTimestamp: made } };
   return decideRestore({
@@ -188,8 +201,14 @@ test("a recreated EtcdLikeRestore does not run again, and reports whether the or
 
 test("a restore reports the cluster's progress and its own completion", () => {
   const operation: Operation = {
-    ...{ type: "Restore", member: "c-0-n", run: "back", runUid: "uid-r", startedAt: later, holder: "o" },
-    ...{ reason: "EtcdLikeRestore back", message: "a Pod is waited for" },
+    type: "Restore",
+    member: "c-0-n",
+    run: "back",
+    runUid: "uid-r",
+    startedAt: later,
+    holder: "o",
+    reason: "EtcdLikeRestore back",
+    message: "a Pod is waited for",
   };
   const during = decided({ cluster: { status: { operation } } });
   assert.equal(during.status.phase, "Restoring");
@@ -218,7 +237,11 @@ test("the cluster starts the oldest verified restore, even during another operat
   assert.deepEqual(begun({ restores }), ["Restore", "uid-r"]);
   assert.deepEqual(begun({ restores, hasQuorum: false }), ["Restore", "uid-r"]);
   const operation: Operation = {
-    ...{ type: "Update", member: "c-1", startedAt: later, holder: "o", reason: "r" },
+    type: "Update",
+    member: "c-1",
+    startedAt: later,
+    holder: "o",
+    reason: "r",
   };
   assert.deepEqual(begun({ restores, status: { operation } }), ["Restore", "uid-r"]);
   const lastRestore = { name: "back", uid: "uid-r", completedAt: later };
@@ -279,13 +302,18 @@ test("a restore from a survivor requires an existing member, and creates the fir
 
 test("reads the volumes of unreachable members before a survivor is chosen", () => {
   const member = (name: string, more: object) => ({
-    ...{ name, health: "Lagging" as const, since: later, ...more },
+    name,
+    health: "Lagging" as const,
+    since: later,
+    ...more,
   });
   const members = [member("c-0", { raftIndex: 7, lastLogTerm: 2, lastLogIndex: 9 }), member("c-1", {})];
   const volume = { member: "c-1", volumeName: "data-c-1" };
   const unreachable = {
-    ...{ spec: { survivor: {} }, createdAt: "2026-01-01T11:59:00Z" },
-    ...{ cluster: { status: { members } }, unreachableVolumes: [volume] },
+    spec: { survivor: {} },
+    createdAt: "2026-01-01T11:59:00Z",
+    cluster: { status: { members } },
+    unreachableVolumes: [volume],
   };
   const first = decided(unreachable);
   assert.deepEqual(first.action, { kind: "InspectVolume", volume });

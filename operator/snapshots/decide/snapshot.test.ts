@@ -17,7 +17,10 @@ const nowMs = Date.parse("2026-01-01T12:00:00Z");
 const now = "2026-01-01T12:00:00Z";
 const sha256 = "a".repeat(64);
 const s3 = {
-  ...{ bucket: "backups", region: "us-east-1", forcePathStyle: true, credentialsSecretRef: { name: "keys" } },
+  bucket: "backups",
+  region: "us-east-1",
+  forcePathStyle: true,
+  credentialsSecretRef: { name: "keys" },
 };
 
 interface Given {
@@ -34,7 +37,10 @@ interface Given {
 function snapshotOf(given: Given): Snapshot {
   return {
     metadata: {
-      ...{ name: "nightly", namespace: "default", uid: "uid-1", generation: 1 },
+      name: "nightly",
+      namespace: "default",
+      uid: "uid-1",
+      generation: 1,
       ...(given.finalizers === undefined ? {} : { finalizers: given.finalizers }),
       ...(given.isDeleted === true ? { deletionTimestamp: now } : {}),
       ...(given.verify === undefined ? {} : { annotations: { [annotations.verify]: given.verify } }),
@@ -57,8 +63,14 @@ function decide(given: Given): SnapshotDecision {
 }
 
 const baseJob: JobFact = {
-  ...{ name: "nightly-take", uid: "job-1", ownerUid: "uid-1", isTerminating: false },
-  ...{ outcome: "Active", message: "", isRunning: true, result: undefined },
+  name: "nightly-take",
+  uid: "job-1",
+  ownerUid: "uid-1",
+  isTerminating: false,
+  outcome: "Active",
+  message: "",
+  isRunning: true,
+  result: undefined,
 };
 
 const sound: AgentResult = {
@@ -69,8 +81,11 @@ const sound: AgentResult = {
 };
 const ended = { outcome: "Complete", isRunning: false } as const;
 const taken: SnapshotStatus = {
-  ...{ phase: "Succeeded", startedAt: now, artifact: { uri: "s3://x", sizeBytes: 5, sha256 } },
-  ...{ revision: 7, hash: 99 },
+  phase: "Succeeded",
+  startedAt: now,
+  artifact: { uri: "s3://x", sizeBytes: 5, sha256 },
+  revision: 7,
+  hash: 99,
 };
 
 function conditionOf({ status }: SnapshotDecision, type: string): string | undefined {
@@ -111,7 +126,12 @@ test("records the agent's result in the status", () => {
     completedAt: now,
     verifiedAt: now,
     artifact: { uri: "s3://backups/a/b/c/nightly-uid-1.db", sizeBytes: 5, sha256 },
-    ...{ revision: 7, hash: 99, totalKeys: 3, storageVersion: "3.6.0", clusterId: "c1", member: "c-2" },
+    revision: 7,
+    hash: 99,
+    totalKeys: 3,
+    storageVersion: "3.6.0",
+    clusterId: "c1",
+    member: "c-2",
   });
   assert.equal(conditionOf(done, "Complete"), "True Stored");
   assert.equal(conditionOf(done, "Verified"), "True Restored");

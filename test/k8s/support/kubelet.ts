@@ -23,7 +23,9 @@ export async function startFirstMember(kubectl: Cli, cluster: string): Promise<M
   const args = await kubectl("get", "pod", name, "-o", "jsonpath={.spec.containers[0].args[*]}");
   const quota = args.split(" ").filter((arg) => arg.startsWith("--quota-backend-bytes="));
   const member = await start({
-    ...{ kind: "etcdlike", host, ports },
+    kind: "etcdlike",
+    host,
+    ports,
     flags: [
       ...[
         "--name",
@@ -40,7 +42,10 @@ export async function startFirstMember(kubectl: Cli, cluster: string): Promise<M
   const state = { running: { startedAt: new Date().toISOString() } };
   const container = { name: "etcdlike", image: "etcdlike", imageID: "", restartCount: 0, ready: true, state };
   const status = {
-    ...{ phase: "Running", podIP: host, podIPs: [{ ip: host }], containerStatuses: [container] },
+    phase: "Running",
+    podIP: host,
+    podIPs: [{ ip: host }],
+    containerStatuses: [container],
     conditions: [{ type: "Ready", status: "True" }],
   };
   const patch = JSON.stringify({ status });

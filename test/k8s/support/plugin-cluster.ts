@@ -35,14 +35,18 @@ export async function startPluginCluster(kubectl: Cli, serving: KeyPair): Promis
     { apiVersion: "v1", kind: "ServiceAccount", metadata: { name: "default" } },
     { apiVersion: "v1", kind: "Node", metadata: { name: "node" } },
     {
-      ...{ apiVersion: "v1", kind: "Pod", metadata: { name: "first-0", labels } },
+      apiVersion: "v1",
+      kind: "Pod",
+      metadata: { name: "first-0", labels },
       spec: {
         nodeName: "node",
         containers: [{ name: "etcdlike", image: "etcdlike", securityContext: restricted }],
       },
     },
     {
-      ...{ apiVersion: "etcdlike.io/v1alpha1", kind: "EtcdLikeCluster", metadata: { name: "first" } },
+      apiVersion: "etcdlike.io/v1alpha1",
+      kind: "EtcdLikeCluster",
+      metadata: { name: "first" },
       spec: { replicas: 1, storage: { size: "1Gi" }, tls: { client: { mode: "None" } } },
     },
   );

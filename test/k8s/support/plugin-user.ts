@@ -80,11 +80,19 @@ export async function startPluginUser() {
   const trusted = { server: plane.server, "certificate-authority-data": btoa(plane.ca) };
 
   return {
-    ...{ home, plane, admin, ca, certificateOf, write, start },
+    home,
+    plane,
+    admin,
+    ca,
+    certificateOf,
+    write,
+    start,
 
     /** Returns a kubeconfig whose cluster has these fields on top of the API server's address and CA. */
     configOf: (user: object = { token: plane.adminToken }, cluster: object = {}) => ({
-      ...{ apiVersion: "v1", kind: "Config", "current-context": "main" },
+      apiVersion: "v1",
+      kind: "Config",
+      "current-context": "main",
       clusters: [{ name: "main", cluster: { ...trusted, ...cluster } }],
       users: [{ name: "main", user }],
       contexts: [{ name: "main", context: { cluster: "main", user: "main" } }],

@@ -36,7 +36,10 @@ export function scraped({ metadata, spec }: PodMonitor, target: Target, series: 
   const { namespace, pod, cluster = "", node = "", phase = "Running" } = target;
   const { relabelings, metricRelabelings } = spec.podMetricsEndpoints[0] ?? {};
   const discovered = {
-    ...{ job: `${metadata.namespace}/${metadata.name}`, namespace, pod, instance: `address of ${pod}` },
+    job: `${metadata.namespace}/${metadata.name}`,
+    namespace,
+    pod,
+    instance: `address of ${pod}`,
     __meta_kubernetes_pod_label_etcdlike_io_cluster: cluster,
     __meta_kubernetes_pod_node_name: node,
     __meta_kubernetes_pod_phase: phase,

@@ -107,7 +107,9 @@ export async function enforcePlatformRules(kubectl: Cli, apiVersion: string): Pr
     return [
       { apiVersion, kind: "ValidatingAdmissionPolicy", metadata, spec: { matchConstraints, validations } },
       {
-        ...{ apiVersion, kind: "ValidatingAdmissionPolicyBinding", metadata },
+        apiVersion,
+        kind: "ValidatingAdmissionPolicyBinding",
+        metadata,
         spec: { policyName: metadata.name, validationActions: ["Deny"] },
       },
     ];

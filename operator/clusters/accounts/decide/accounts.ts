@@ -255,7 +255,10 @@ class Planner {
       const isRejected =
         ref === own && live.authenticatedAs !== undefined && live.authenticatedAs !== own.user;
       this.#planUser(live, {
-        ...{ name: ref.user, ref, roles: [rootUser], revokesOthers: false },
+        name: ref.user,
+        ref,
+        roles: [rootUser],
+        revokesOthers: false,
       });
       const isSet = this.#changes
         .slice(count)

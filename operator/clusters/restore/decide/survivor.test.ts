@@ -17,7 +17,10 @@ function restoreOf(
   return {
     metadata: { name: "go-on", namespace: "default", uid: "uid-r", creationTimestamp },
     spec: {
-      ...{ clusterRef: { name: "c" }, consent: "c", bumpRevision: 1, activeDeadlineSeconds: 60 },
+      clusterRef: { name: "c" },
+      consent: "c",
+      bumpRevision: 1,
+      activeDeadlineSeconds: 60,
       ...(survivor === undefined ? {} : { survivor }),
     },
     status: {
@@ -26,7 +29,10 @@ function restoreOf(
       }),
       conditions: [
         {
-          ...{ type: "Verified", status: "Unknown", reason: "Survivor", message: "" },
+          type: "Verified",
+          status: "Unknown",
+          reason: "Survivor",
+          message: "",
           lastTransitionTime: creationTimestamp,
         },
       ],
@@ -36,7 +42,8 @@ function restoreOf(
 
 // c-0 has the higher commit index, but c-1 has the longer log.
 const left: Situation = {
-  ...{ hasQuorum: false, unreachable: ["c-2"] },
+  hasQuorum: false,
+  unreachable: ["c-2"],
   raftIndexes: { "c-0": 24, "c-1": 20 },
   lastLogs: { "c-0": [2, 24], "c-1": [2, 121] },
 };
@@ -96,7 +103,10 @@ test("accepts a lagging member as the survivor while the cluster has a quorum", 
 
 test("after quorum loss, the cluster's status and a rejected restore's message show each member's Raft log position", () => {
   const before = ["c-0", "c-1", "c-2"].map((name) => ({
-    ...{ name, health: "Healthy" as const, since: "2026-01-01T11:00:00Z", raftIndex: 20 },
+    name,
+    health: "Healthy" as const,
+    since: "2026-01-01T11:00:00Z",
+    raftIndex: 20,
   }));
   const { status } = stepFor({ member: "c-0" }, { ...left, status: { members: before } });
   assert.deepEqual(
@@ -109,13 +119,11 @@ test("after quorum loss, the cluster's status and a rejected restore's message s
   );
   const observation = observationOf({ status });
   const reported = decideRestore({
-    ...{
-      nowMs,
-      restore: restoreOf({ member: "c-0" }),
-      cluster: observation.cluster,
-      snapshots: [],
-      jobs: [],
-    },
+    nowMs,
+    restore: restoreOf({ member: "c-0" }),
+    cluster: observation.cluster,
+    snapshots: [],
+    jobs: [],
   }).status;
   assert.equal(reported.phase, "Failed");
   const complete = reported.conditions?.find(({ type }) => type === "Complete");

@@ -90,7 +90,10 @@ test("a cluster that adopts PVCs gets a larger backend quota if their database i
 
 const claimed = (volume: VolumeFact, slot: number): VolumeFact => ({
   ...volume,
-  ...{ clusterToken: "token", clusterUid: "uid", member: `c-${slot}`, slot },
+  clusterToken: "token",
+  clusterUid: "uid",
+  member: `c-${slot}`,
+  slot,
 });
 
 test("a cluster keeps a backend quota of 8 GiB, the former maximum, even if its volumes allow more", () => {
