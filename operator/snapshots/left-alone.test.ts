@@ -16,13 +16,21 @@ function pod(name: string, owner: string) {
 }
 
 const caches = {
-  clusters: () => ["old", "new"].map((name) => ({ metadata: { namespace, name } })),
+  clusters: () => [
+    { metadata: { namespace, name: "old" } },
+    { metadata: { namespace, name: "new" } },
+    {
+      metadata: { namespace, name: "foreign" },
+      status: { operator: "other/operator", lastProbeTime: deletionTimestamp },
+    },
+  ],
   snapshots: () => [
     backup("due", "old"),
     backup("stored", "old", { status: { completedAt: deletionTimestamp } }),
     backup("deleted", "old", { metadata: { deletionTimestamp } }),
     backup("current", "new"),
     backup("kept", "gone"),
+    backup("elsewhere", "foreign"),
     backup("released", "gone", { metadata: { deletionTimestamp } }),
   ],
   schedules: () => [backup("nightly", "old")],
@@ -40,6 +48,11 @@ async function leftAloneIf(isTooOld: (cluster: string) => boolean) {
   const [held, warned]: [string[], string[]] = [[], []];
   const ports: Parameters<typeof isLeftAlone>[0] = {
     caches,
+    client: { request: () => assert.fail(), watch: () => assert.fail() },
+    clock: { nowMs: () => 0, wallMs: () => Date.parse(deletionTimestamp), after: () => assert.fail() },
+    settings: { operator: "system/operator", memberImageRepository: "etcdlike" },
+    archives: new Map(),
+    fetchPage: () => assert.fail(),
     recordEvent: (_, { metadata }) => void warned.push(metadata.name),
     tooOldOf: async ({ name }) => (isTooOld(name) ? { reason: "TooOld", message: "upgrade" } : undefined),
   };
@@ -66,4 +79,11 @@ test("leaves the archive, snapshots, schedules, restores and agents of an old cl
 test("with old CRDs, a deleted snapshot whose cluster is gone still loses its finalizer", async () => {
   const { held } = await leftAloneIf(() => true);
   assert.deepEqual([held.includes("kept"), held.includes("released")], [true, false]);
+});
+
+test("the backups of an old cluster get no Event while another operator manages it", async () => {
+  assert.deepEqual(await leftAloneIf((cluster) => cluster === "foreign"), {
+    held: ["foreign", "elsewhere"],
+    warned: [],
+  });
 });

@@ -4,8 +4,8 @@ import { labels } from "../api/group.ts";
 import { type KubeObject, kinds, type Resource } from "../kube/objects.ts";
 import type { Restore, Schedule, Snapshot } from "../model/snapshot-objects.ts";
 import { clusterOfArchiveLabel } from "../render/archive.ts";
-import type { SnapshotPorts } from "./ports.ts";
-import { type Caches, clusterOf, findIn, type ObjectKey } from "./read.ts";
+import { isManagedByOtherOperator, type SnapshotPorts } from "./ports.ts";
+import { type Caches, findIn, type ObjectKey } from "./read.ts";
 
 /** Returns why the operator leaves a cluster alone, or undefined if it does not. */
 export type TooOldCheck = (
@@ -14,24 +14,22 @@ export type TooOldCheck = (
 
 /** Whether the object with this plural and key must not be reconciled. Users get an Event on the objects that they create. */
 export async function isLeftAlone(
-  {
-    caches,
-    recordEvent,
-    tooOldOf,
-  }: Pick<SnapshotPorts, "caches" | "recordEvent"> & { tooOldOf: TooOldCheck },
+  ports: SnapshotPorts & { readonly tooOldOf: TooOldCheck },
   plural: string,
   key: ObjectKey,
 ): Promise<boolean> {
+  const { caches, recordEvent, tooOldOf } = ports;
   const { namespace } = key;
   const backup = backupOf(caches, plural, key);
   const name = backup?.object.spec.clusterRef.name ?? clusterNameOf(caches, plural, key);
   if (name === undefined) return false;
   // Once its cluster is gone, a snapshot's finalizer must not hold up the deletion of the namespace.
   const isDeleted = backup?.object.metadata.deletionTimestamp !== undefined;
-  if (isDeleted && clusterOf(caches, backup.object) === undefined) return false;
+  const cluster = findIn(caches.clusters(), { namespace, name });
+  if (isDeleted && cluster === undefined) return false;
   const tooOld = await tooOldOf({ namespace, name });
   if (tooOld === undefined) return false;
-  if (backup !== undefined && isWaiting(backup.object)) {
+  if (backup !== undefined && isWaiting(backup.object) && !isManagedByOtherOperator(ports, cluster)) {
     const message = `EtcdLikeCluster ${name}: ${tooOld.message}`;
     recordEvent(backup.resource, backup.object, { type: "Warning", reason: tooOld.reason, message });
   }

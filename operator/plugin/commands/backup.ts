@@ -16,7 +16,7 @@ import {
 import { type Schedule, type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
 import { namesOf } from "../api.ts";
 import { type Command, finish, waitFlags, waitFor, waitMsOf } from "../command.ts";
-import { commandText, conditionOf, failureOf, newestFirst } from "../status/facts.ts";
+import { assertNotTooOld, commandText, conditionOf, failureOf, newestFirst } from "../status/facts.ts";
 import { timelineLines, windowText } from "../status/page.ts";
 import { note } from "../terminal.ts";
 import { bytesText, countText, durationText, tableLines } from "../text.ts";
@@ -41,6 +41,7 @@ its newest good snapshot. No retention policy deletes the snapshot.`,
     const [waitMs, name, claimName] = [waitMsOf(given), given.text("name"), given.text("pvc")];
     given.oneOf("schedule", "pvc");
     const cluster = await api.cluster(words[0]);
+    assertNotTooOld(cluster);
     const { origin, ...storage } =
       claimName === undefined
         ? storageOf(cluster, {

@@ -6,7 +6,7 @@ import type { Cluster } from "../../model/objects.ts";
 import { quorumOf } from "../../model/quorum.ts";
 import { type Command, type Context, finish, waitFlags, waitFor, waitMsOf } from "../command.ts";
 import { memberNamed } from "../connect/connection.ts";
-import { commandText } from "../status/facts.ts";
+import { assertNotTooOld, commandText } from "../status/facts.ts";
 import { isClusterReady, progressOf } from "../status/page.ts";
 import { countText } from "../text.ts";
 
@@ -14,7 +14,10 @@ import { countText } from "../text.ts";
 const attemptsMax = 10;
 
 /** Throws an Error if the operator would not act on a request for this cluster. */
-export function assertManaged({ metadata: { name }, spec }: Cluster): void {
+export function assertManaged(cluster: Cluster): void {
+  assertNotTooOld(cluster);
+  const { spec } = cluster;
+  const { name } = cluster.metadata;
   if (spec.paused) throw new Error(`the operator does not change cluster ${name} while spec.paused is set`);
   if (spec.replicas === 0) throw new Error(`cluster ${name} is hibernated: raise spec.replicas first`);
 }

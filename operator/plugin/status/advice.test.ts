@@ -9,6 +9,7 @@ import { Run } from "../../clusters/testing/run.ts";
 import { addressOfOld, OldCluster } from "../../clusters/testing/source.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { Cluster } from "../../model/objects.ts";
+import { assertManaged } from "../commands/members.ts";
 import { clusterIn, scheduleNamed, snapshotNamed } from "../testing/objects.ts";
 import type { StatusFacts } from "./facts.ts";
 import { pageLines, pageOf } from "./page.ts";
@@ -221,4 +222,14 @@ test("the status command prints a command in the advice so that it can be copied
   run.sim.api.delete("etcdlikemembers", run.sim.podNames()[0] ?? "");
   await run.runFor(60);
   assert.match(statusIn(run).text, /free-capacity-for=c-0-\w+$/m);
+});
+
+test("a cluster that is too old has that as its only problem, and commands that need the operator reject it", async () => {
+  const run = new Run({ spec: {} });
+  await run.until(() => run.isReady());
+  run.set({ version: "0.5.0" });
+  await run.runFor(600);
+  const { summary, text } = statusIn(run);
+  assert.deepEqual(summary, ["Unknown", "Warning MemberTooOld"], text);
+  assert.throws(() => assertManaged(run.cluster()), /is not managed: spec.version is 0.5.0/);
 });

@@ -1,6 +1,7 @@
 // The types for the status page's inputs and for the problems that it reports.
 
 import type { Condition } from "../../api/conditions.ts";
+import { tooOldReasons } from "../../api/reasons.ts";
 import { etcdDefaultQuotaBytes } from "../../model/disk-space.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { type Restore, type Schedule, type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
@@ -64,4 +65,16 @@ export function failureOf(snapshot: Snapshot): string | undefined {
   return complete?.status === "False" && complete.reason !== "Running"
     ? `cannot be taken: ${complete.message}`
     : undefined;
+}
+
+/** Returns the condition that says why the operator leaves the cluster alone, if it does. */
+export function tooOldConditionOf(cluster: Cluster): Condition | undefined {
+  const condition = conditionOf(cluster, "VersionsCompatible");
+  return tooOldReasons.some((reason) => reason === condition?.reason) ? condition : undefined;
+}
+
+/** Throws an Error if the operator leaves the cluster alone. A request would wait, and then run unexpectedly after the upgrade. */
+export function assertNotTooOld(cluster: Cluster): void {
+  const { message } = tooOldConditionOf(cluster) ?? {};
+  if (message !== undefined) throw new Error(`cluster ${cluster.metadata.name} is not managed: ${message}`);
 }

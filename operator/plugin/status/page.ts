@@ -6,7 +6,7 @@ import type { Migration } from "../../api/migration-status.ts";
 import type { CertificateStatus } from "../../api/tls-status.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { bytesText, durationText, tableLines, timeText } from "../text.ts";
-import { conditionOf, type Problem, quotaBytesOf, type StatusFacts } from "./facts.ts";
+import { conditionOf, type Problem, quotaBytesOf, type StatusFacts, tooOldConditionOf } from "./facts.ts";
 import { problemsOf } from "./problems.ts";
 
 /** The data that `kubectl etcdlike status` shows. Times are RFC 3339, and missing values are null. */
@@ -69,6 +69,7 @@ export function pageOf(facts: StatusFacts): StatusPage {
 function stateOf(cluster: Cluster, problems: readonly Problem[]): StatusPage["state"] {
   const has = (wanted: string) =>
     problems.some(({ code, severity }) => code === wanted || severity === wanted);
+  if (tooOldConditionOf(cluster) !== undefined) return "Unknown";
   if (has("OperatorSilent") || has("MembersUnreachable") || has("LoginRefused")) return "Unknown";
   if (has("Hibernated")) return "Hibernated";
   if (has("MigrationPaused") && !has("Warning") && !has("Critical")) return "Paused";

@@ -3,7 +3,6 @@
 
 import { alarmEffects, alerts } from "../../../node/common/alerts.ts";
 import type { MemberStatus } from "../../api/cluster-status.ts";
-import { tooOldReasons } from "../../api/reasons.ts";
 import { secondTime } from "../../lib/time.ts";
 import { adviceOn, adviceOnReason } from "../../model/advice.ts";
 import { causeOf } from "../../model/causes.ts";
@@ -21,6 +20,7 @@ import {
   type Problem,
   quotaBytesOf,
   type StatusFacts,
+  tooOldConditionOf,
   warning,
 } from "./facts.ts";
 
@@ -37,12 +37,12 @@ const severities = ["Critical", "Warning", "Notice"];
 
 /** Returns the problems, the most severe first. */
 export function problemsOf(facts: StatusFacts): readonly Problem[] {
-  const { reason = "", message = "" } = conditionOf(facts.cluster, "VersionsCompatible") ?? {};
+  const tooOld = tooOldConditionOf(facts.cluster);
   // The rest of the status is outdated, and the operator would do nothing that the other advice promises.
-  if (tooOldReasons.some((one) => one === reason)) {
+  if (tooOld !== undefined) {
     const advice =
       "Until then, the members are neither healed nor checked, and no scheduled snapshot is taken.";
-    return [warning(reason, sentenceOf(message), advice)];
+    return [warning(tooOld.reason, sentenceOf(tooOld.message), advice)];
   }
   const finders = [
     ...[operatorProblems, availabilityProblems, memberProblems, sourceProblems, progressProblems],
