@@ -14,7 +14,7 @@ test("a new cluster with a wrong version forms once the version is corrected", a
   const run = new Run({ spec: { version: "0.6.9" } });
   run.sim.pods.missingImages.add("etcdlike:0.6.9");
   await run.until(() => progressing(run)?.reason === "ImagePullBackOff", 30);
-  assert.match(progressing(run)?.message ?? "", /its image etcdlike:0\.1\.9 cannot be pulled/);
+  assert.match(progressing(run)?.message ?? "", /its image etcdlike:0\.6\.9 cannot be pulled/);
   run.set({ version: "0.6.0" });
   await run.until(() => run.isReady(), 60);
 });

@@ -51,7 +51,8 @@ async function assertLeftAlone(run: Run, reason: string, message: RegExp): Promi
   assert.deepEqual(green, [], "no condition claims what the operator has not checked");
   assert.deepEqual(objectsOf(run), before);
   assert.equal(run.changes - changes, 1, "the conditions are written once");
-  assert.equal(run.warnings.filter((one) => one.startsWith(reason) && message.test(one)).length, 1);
+  const warning = `${reason}: ${run.condition("Ready")?.message}`;
+  assert.equal(run.warnings.filter((one) => one === warning).length, 1);
 }
 
 test("old CRDs stop all work on a cluster, which continues once they are upgraded", async () => {
@@ -202,7 +203,7 @@ test("the deletion of an old cluster in a migration waits, until the user forces
   const { api } = run.sim;
   recordReleases(run, "0.5.0", "0.5.0", "0.5.0");
   run.set({ bootstrap: { migrateFrom: { endpoints: ["http://etcd:2379"] } } });
-  editStatus(run, { migration: { phase: "Paused" } });
+  editStatus(run, { migration: { phase: "Paused", clusterId: run.cluster().status?.clusterId } });
   api.edit("etcdlikeclusters", "c", { metadata: { finalizers: ["etcdlike.io/migration"] } });
   await api.request({ method: "DELETE", path: clusterPath });
   await assertLeftAlone(run, "MemberTooOld", /deletion is on hold.*etcdlike.io\/force-delete=true/);
