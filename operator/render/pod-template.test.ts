@@ -35,7 +35,7 @@ test("adds containers, environment variables, mounts and a ServiceAccount", () =
   assert.ok(spec.containers[0].env?.some(({ name }) => name === "GOGC"));
   assert.deepEqual([spec.serviceAccountName, spec.securityContext?.runAsUser], ["db", 1_000]);
   assert.equal(spec.securityContext?.runAsNonRoot, true);
-  assert.deepEqual(spec.volumes?.map(({ name }) => name).toSorted(), ["data", "tmp", "x"]);
+  assert.deepEqual(spec.volumes?.map(({ name }) => name).toSorted(), ["data", "live-settings", "tmp", "x"]);
   assert.notEqual(templateHashOf(observation, "c-0"), templateHashOf(observationOf({}), "c-0"));
 });
 

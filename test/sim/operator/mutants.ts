@@ -152,7 +152,7 @@ const guessingMutants: readonly Mutant[] = [
   {
     name: "no Warning follows when the cause is known",
     breaks: "rule 3: no Warning says",
-    ...edit("status/decide/events", " && !namesCause", ""),
+    ...edit("status/decide/events", " && isNewFailure()", " && false"),
   },
 ];
 
