@@ -345,14 +345,8 @@ export class SimulatedCluster
     }
     if (!this.accounts.admits(at)) {
       const isCurrent = this.hasQuorum && entry?.isLearner === false;
-      return {
-        probe: {
-          hasResponded: false,
-          error: "wrong password",
-          isLoginRejected: true,
-          ...(isCurrent && { isCurrent }),
-        },
-      };
+      const probe = { hasResponded: false, error: "wrong password", isLoginRejected: true } as const;
+      return { probe: isCurrent ? { ...probe, isCurrent } : probe };
     }
     if (entry === undefined) return { probe: { hasResponded: false, error: "removed" } };
     const isParticipating = !entry.isLearner && this.hasQuorum;
