@@ -3,10 +3,11 @@
 // no other process can replace a file. The descriptors stay open, so that all threads load the same copy: two copies
 // of LMDB must not open one store.
 
-import { closeSync, fchmodSync, openSync, readFileSync, unlinkSync, writeFileSync } from "node:fs";
+import { closeSync, fchmodSync, openSync, unlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { getRawAsset } from "node:sea";
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
+import { readTextFile } from "../lib/text/text-file.ts";
 
 export const addonNames = ["koffi", "lmdb", "bcrypt", "crc32"] as const;
 type AddonName = (typeof addonNames)[number];
@@ -92,7 +93,7 @@ function dataDirOf(argv: readonly string[]): string | undefined {
   // Reading a pipe would take its content away from the program.
   if (!configFile || /^\/(dev|proc)\//.test(configFile)) return settingOf("data-dir", "ETCD_DATA_DIR");
   try {
-    return /^["']?data-dir["']?: *["']?([^"'\r\n]+)/m.exec(readFileSync(configFile, "utf8"))?.[1]?.trim();
+    return /^["']?data-dir["']?: *["']?([^"'\n]+)/m.exec(readTextFile(configFile))?.[1]?.trim();
   } catch {
     return undefined;
   }
