@@ -24,7 +24,7 @@ const backEnds = new Map<string, BackEnd>([
       pattern: /^([^/]+)\/?(.*)$/s,
       endpointFlag: "--s3-endpoint",
       endpointOf: ({ s3 }) => s3.endpoint,
-      open: async (location, stop) => new (await import("./s3-store.ts")).S3Store(location, stop),
+      open: async (location, stop) => (await import("./s3/bucket.ts")).openS3(location, stop),
     },
   ],
   [

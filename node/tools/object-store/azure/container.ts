@@ -108,7 +108,7 @@ class AzureContainer implements Bucket {
     await this.#send({ method: "DELETE", key, headers: { "x-ms-delete-snapshots": "include" } });
   }
 
-  async deleteVersions(key: string): Promise<void> {
+  async deleteLeftovers(key: string): Promise<void> {
     const listing = await ifAllowed(this.#list({ prefix: key, include: "versions" }));
     for (const { name, versionId } of listing?.blobs ?? []) {
       if (name !== key || versionId === undefined) continue;

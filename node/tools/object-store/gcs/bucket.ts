@@ -72,7 +72,7 @@ class GcsBucket implements Bucket {
     await this.#delete(key, undefined);
   }
 
-  async deleteVersions(key: string): Promise<void> {
+  async deleteLeftovers(key: string): Promise<void> {
     const listing = await ifAllowed(this.#list({ prefix: key, versions: "true" }));
     for (const { name, generation } of listing?.items ?? []) {
       if (name === key && generation !== undefined) await ifAllowed(this.#delete(key, generation));

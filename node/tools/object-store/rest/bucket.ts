@@ -1,4 +1,5 @@
-// What a store needs from Azure Blob Storage and Google Cloud Storage, which it reaches through their REST APIs.
+// The requests that a store sends to object storage, and their errors. S3, Azure Blob Storage and Google Cloud Storage each
+// implement `Bucket`.
 
 import { withoutSecrets } from "../agents.ts";
 import type { StoredFile } from "../store.ts";
@@ -22,11 +23,15 @@ export interface Write {
   readonly key: string;
   /** If set, the object is created with this ID, and only if it does not exist. Otherwise it is overwritten. */
   readonly writeId: string | undefined;
+  /** Whether the object exists, and this write only tests that the service rejects it. */
+  readonly isProbe?: boolean;
   readonly signal?: AbortSignal;
 }
 
 /** The methods reject with a ServiceError if the service has responded, and with another Error if it has not. */
 export interface Bucket {
+  /** Whether a create-only `put` may overwrite an object, so that the store must look for the object first. */
+  readonly mayIgnoreCondition?: boolean;
   stat(key: string): Promise<ObjectFacts>;
   get(key: string): Promise<AsyncIterable<Uint8Array>>;
   /** Writes an object with one request. */
@@ -34,10 +39,15 @@ export interface Bucket {
   /** Writes an object in parts, all but the last of `partBytes`. The object appears atomically at the end. */
   upload(write: Write & { readonly writeId: string }, parts: AsyncIterable<Uint8Array>): Promise<void>;
   delete(key: string): Promise<void>;
-  /** Deletes the old versions of a deleted object, among the first 1,000. */
-  deleteVersions(key: string): Promise<void>;
+  /** Deletes a deleted object's old versions, among the first 1,000, and its unfinished uploads if the service lists them. */
+  deleteLeftovers(key: string): Promise<void>;
   /** Deletes the directory of a prefix that ends with a slash, if the service has one, and only if it is empty. */
-  deleteDirectory(prefix: string): Promise<void>;
+  deleteDirectory(prefix: string, isPermanent: boolean): Promise<void>;
+  /**
+   * Aborts the uploads under a prefix that are older than `abandonedAfterMs`. Azure and Google discard an unfinished upload
+   * after a week, and neither can remove just those of other processes.
+   */
+  abortAbandonedUploads?(prefix: string): Promise<void>;
   list(prefix: string, token: string | undefined): Promise<Page>;
 }
 
@@ -65,24 +75,48 @@ export class ServiceError extends Error {
     this.status = status;
     this.wasRetried = wasRetried;
   }
+
+  get isAboutCredentials(): boolean {
+    return this.failure === "credentials";
+  }
+
+  /** Whether `stat` fails in this way for an object that does not exist. */
+  get mayBeMissing(): boolean {
+    return this.failure === "missing";
+  }
+
+  /** Whether the service does not allow or does not implement the request. */
+  get isNotAllowed(): boolean {
+    return [400, 403, 404, 405, 409, 412, 501].includes(this.status);
+  }
 }
 
 /** The credentials are missing or malformed, or the identity provider has rejected them. A retry does not help. */
 export class CredentialsError extends Error {}
 
-/** Resolves to undefined if the request fails in one of these ways. */
-export function unless<T>(failures: readonly Failure[], request: Promise<T>): Promise<T | undefined> {
+/** Returns the HTTP status of a request's error, or undefined if the service has not responded. */
+export function statusOf(error: unknown): number | undefined {
+  return error instanceof ServiceError ? error.status : undefined;
+}
+
+/** Returns the message of a request's error. The error for a host with several addresses has only a code. */
+export function textOf(error: unknown): string {
+  const { message, code } = Object(error) as NodeJS.ErrnoException;
+  return message || code || String(error);
+}
+
+/** Resolves to undefined if the service rejects the request in an expected way. */
+export function unless<T>(
+  isExpected: (error: ServiceError) => boolean,
+  request: Promise<T>,
+): Promise<T | undefined> {
   return request.catch((error: unknown) => {
-    if (error instanceof ServiceError && failures.includes(error.failure)) return undefined;
+    if (error instanceof ServiceError && isExpected(error)) return undefined;
     throw error;
   });
 }
 
 /** For optional cleanup: resolves to undefined if the service does not allow or does not implement the request. */
 export function ifAllowed<T>(request: Promise<T>): Promise<T | undefined> {
-  return request.catch((error: unknown) => {
-    const status = error instanceof ServiceError ? error.status : 0;
-    if ([400, 403, 404, 405, 409, 412, 501].includes(status)) return undefined;
-    throw error;
-  });
+  return unless((error) => error.isNotAllowed, request);
 }

@@ -1,5 +1,5 @@
-// Stores an artifact as an object in Azure Blob Storage or Google Cloud Storage. A small artifact is written with one
-// request, and a large one in parts. Both services create an object atomically, and only if it does not exist.
+// Stores an artifact as an object in S3, Azure Blob Storage or Google Cloud Storage. A small artifact is written with one
+// request, and a large one in parts. Each service creates an object atomically, and only if it does not exist.
 
 import { emptyBytes } from "../../../lib/bytes.ts";
 import { withoutSecrets } from "../agents.ts";
@@ -23,6 +23,8 @@ import {
   ifAllowed,
   type ObjectFacts,
   ServiceError,
+  statusOf,
+  textOf,
   unless,
 } from "./bucket.ts";
 
@@ -81,19 +83,24 @@ export class RestStore implements ArtifactStore {
   async remove({ isPermanent } = { isPermanent: false }): Promise<void> {
     const key = this.#key;
     if (key === "") return;
-    if (key.endsWith("/")) return this.#withContext("removing", this.#bucket.deleteDirectory(key));
-    await this.#withContext("removing", unless(["missing"], this.#bucket.delete(key)));
-    if (isPermanent) await this.#withContext("cleaning up", this.#bucket.deleteVersions(key));
+    if (key.endsWith("/"))
+      return this.#withContext("removing", this.#bucket.deleteDirectory(key, isPermanent));
+    const deleted = unless(({ failure }) => failure === "missing", this.#bucket.delete(key));
+    await this.#withContext("removing", deleted);
+    if (isPermanent) await this.#withContext("cleaning up", this.#bucket.deleteLeftovers(key));
   }
 
-  /** Both services discard an unfinished upload after a week, and neither can remove just those of other processes. */
-  async removeUnfinished(): Promise<void> {}
+  async removeUnfinished(): Promise<void> {
+    const aborted = this.#bucket.abortAbandonedUploads?.(this.#key);
+    if (aborted !== undefined) await this.#withContext("cleaning up", aborted);
+  }
 
   async probe(): Promise<ProbeResult> {
     const body = Uint8Array.of(0);
     await this.write([body]);
     try {
-      return { isExclusive: !(await this.write([body])), modifiedMs: await this.modifiedMs() };
+      const isExclusive = await this.#withContext("writing", this.#rejectsOverwrite(body));
+      return { isExclusive, modifiedMs: await this.modifiedMs() };
     } finally {
       await this.#withContext("cleaning up", ifAllowed(this.#bucket.delete(this.#key)));
     }
@@ -131,26 +138,36 @@ export class RestStore implements ArtifactStore {
   }
 
   #stat(): Promise<ObjectFacts | undefined> {
-    return unless(["missing"], this.#bucket.stat(this.#key));
+    return unless((error) => error.mayBeMissing, this.#bucket.stat(this.#key));
   }
 
   async #writeParts(parts: AsyncGenerator<Uint8Array>, writeId: string): Promise<boolean> {
     const write = { key: this.#key, writeId, signal: this.#stop };
     const first = await parts.next();
     const firstPart = first.done === true ? emptyBytes : first.value;
-    if (firstPart.length < partBytes) {
-      await this.#bucket.put(write, firstPart);
-      return true;
-    }
-    // The condition is checked only at the end, so this avoids a useless large upload.
-    if ((await this.#stat()) !== undefined) return false;
-    await this.#bucket.upload(write, prepend(firstPart, parts));
+    const isSmall = firstPart.length < partBytes;
+    // An upload's condition is checked only at its end, so this also avoids a useless large upload.
+    const looksFirst = !isSmall || this.#bucket.mayIgnoreCondition;
+    if (looksFirst && (await this.#stat()) !== undefined) return false;
+    if (isSmall) await this.#bucket.put(write, firstPart);
+    else await this.#bucket.upload(write, prepend(firstPart, parts));
     return true;
+  }
+
+  /** Creates the object, which exists, once more. Status 501 means that the service does not implement the condition. */
+  async #rejectsOverwrite(body: Uint8Array): Promise<boolean> {
+    const writeId = newWriteId();
+    try {
+      await this.#bucket.put({ key: this.#key, writeId, isProbe: true, signal: this.#stop }, body);
+      return false;
+    } catch (error) {
+      return statusOf(error) !== 501 && !(await this.#outcomeOf(error, writeId));
+    }
   }
 
   /**
    * Returns whether a rejected write has created the object all the same, or false if another write has. A service can
-   * report an existing object in many ways: as immutable, as a missing block, or as an upload that has ended.
+   * report an existing object in many ways: as immutable or locked, as a missing block, or as an upload that has ended.
    */
   async #outcomeOf(error: unknown, writeId: string): Promise<boolean> {
     if (!(error instanceof ServiceError)) throw error;
@@ -171,9 +188,8 @@ export class RestStore implements ArtifactStore {
 
   #storeError(action: string, cause: unknown): StoreError {
     const failure = failureOf(cause);
-    const { message, code } = Object(cause) as NodeJS.ErrnoException;
-    const text = withoutSecrets(message || code || String(cause));
-    const options = { cause, isAboutCredentials: failure === "credentials" };
+    const text = withoutSecrets(textOf(cause));
+    const options = { cause, isAboutCredentials: isAboutCredentials(cause) };
     return new StoreError(`${action} ${uriOf(this.#location)} failed: ${text}`, reasons[failure], options);
   }
 }
@@ -181,6 +197,11 @@ export class RestStore implements ArtifactStore {
 function failureOf(error: unknown): Failure {
   if (error instanceof CredentialsError) return "credentials";
   return error instanceof ServiceError ? error.failure : "failed";
+}
+
+function isAboutCredentials(error: unknown): boolean {
+  if (error instanceof ServiceError) return error.isAboutCredentials;
+  return error instanceof CredentialsError || (error instanceof Error && isAboutCredentials(error.cause));
 }
 
 async function* prepend(first: Uint8Array, rest: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {

@@ -9,12 +9,12 @@ import { pipeline } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { setDefaultCACertificates } from "node:tls";
-import { hostLookups } from "../../lib/net/host-lookups.ts";
-import { installLookup } from "../../lib/net/lookup.ts";
-import { scratchDir } from "../../lib/testing/scratch.ts";
-import { TestCa } from "../../network/tls/testing/test-ca.ts";
-import { S3Store } from "./s3-store.ts";
-import { listen } from "./testing/mock-server.ts";
+import { hostLookups } from "../../../lib/net/host-lookups.ts";
+import { installLookup } from "../../../lib/net/lookup.ts";
+import { scratchDir } from "../../../lib/testing/scratch.ts";
+import { TestCa } from "../../../network/tls/testing/test-ca.ts";
+import { listen } from "../testing/mock-server.ts";
+import { openS3 } from "./bucket.ts";
 
 /** For bodies of 2 MiB or more, the SDK opens a separate connection unless it has been given an agent. */
 const largeBody = new Uint8Array(3 << 20);
@@ -49,7 +49,7 @@ async function serverBehindProxy(t: TestContext, scheme: "http" | "https", host 
   const server = { endpoint: `${scheme}://${host}:${port}`, region: "us-east-1", isPathStyle: true };
   async function writeWith(variables: Readonly<Record<string, string>>): Promise<readonly string[]> {
     process.env = { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret", ...variables };
-    const store = new S3Store(
+    const store = openS3(
       { scheme: "s3", bucket: "backups", key: "a", servers: { s3: server } },
       new AbortController().signal,
     );
@@ -116,7 +116,7 @@ test("an upload that a gateway rejects with 417 is repeated without the Expect h
     isPathStyle: true,
   };
   process.env = { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret" };
-  const store = new S3Store(
+  const store = openS3(
     { scheme: "s3", bucket: "backups", key: "a", servers: { s3: server } },
     new AbortController().signal,
   );

@@ -7,11 +7,11 @@ import { getEventListeners } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
-import { concatBytes, utf8 } from "../../lib/bytes.ts";
-import { eventually } from "../../lib/testing/eventually.ts";
-import { listSnapshots } from "../snapshot/catalog.ts";
-import { S3Store } from "./s3-store.ts";
-import { type ArtifactStore, isRejectedCredentials, MissingArtifact } from "./store.ts";
+import { concatBytes, utf8 } from "../../../lib/bytes.ts";
+import { eventually } from "../../../lib/testing/eventually.ts";
+import { listSnapshots } from "../../snapshot/catalog.ts";
+import { type ArtifactStore, isRejectedCredentials, isUnlistable, MissingArtifact } from "../store.ts";
+import { openS3 } from "./bucket.ts";
 
 process.env["AWS_ACCESS_KEY_ID"] = "id";
 process.env["AWS_SECRET_ACCESS_KEY"] = "secret";
@@ -69,7 +69,9 @@ async function storeWith(
       headers: more,
       body,
     } = respond({
-      ...{ method, headers, body: concatBytes(chunks) },
+      method,
+      headers,
+      body: concatBytes(chunks),
       url: new URL(url, "http://localhost"),
     });
     response.writeHead(status, { "content-type": "application/xml", ...more });
@@ -83,7 +85,7 @@ async function storeWith(
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const at = { scheme: "s3", bucket: "backups", key: "a.db" } as const;
   const location = { ...at, servers: { s3: { endpoint, region: "us-east-1", isPathStyle: true } } };
-  return { store: new S3Store(location, stop ?? new AbortController().signal), objects, requestLog };
+  return { store: openS3(location, stop ?? new AbortController().signal), objects, requestLog };
 }
 
 async function* bytes(text: string): AsyncGenerator<Uint8Array> {
@@ -389,7 +391,11 @@ test("distinguishes wrong and expired credentials from other errors", async (t) 
     const { store } = await storeWith(t, ({ method }) =>
       method === "HEAD" ? undefined : failure(status, code),
     );
-    const requests = [() => readAll(store), () => store.write(bytes("a")), () => store.list().next()];
+    const requests = [
+      () => readAll(store),
+      () => store.write(bytes("a")),
+      () => Array.fromAsync(store.list()),
+    ];
     for (const request of requests)
       await assert.rejects(request, (error: Error) => isRejectedCredentials(error) === isRejected, code);
   }
@@ -450,5 +456,44 @@ test("a web page is not read as the content of an object", async (t) => {
     headers: { "content-type": "text/html" },
     body: "<p>",
   }));
-  await assert.rejects(store.read().next(), /the response is a web page/);
+  await assert.rejects(readAll(store), /the response is a web page/);
+});
+
+test("a write whose response is lost recognizes its own object", async (t) => {
+  let writeId: string | undefined;
+  const { store } = await storeWith(t, ({ method, headers }) => {
+    if (writeId === undefined && method === "PUT") {
+      writeId = String(headers["x-amz-meta-etcdlikewrite"]);
+      return failure(503, "SlowDown");
+    }
+    if (writeId === undefined) return undefined;
+    return method === "PUT"
+      ? { status: 412 }
+      : { status: 200, headers: { "x-amz-meta-etcdlikewrite": writeId } };
+  });
+  assert.equal(await store.write(bytes("a")), true);
+});
+
+test("a listing that fails with an expired token is not taken for a denied one", async (t) => {
+  for (const [response, isDenied] of [
+    [failure(400, "ExpiredToken"), false],
+    [failure(403, "AccessDenied"), true],
+  ] as const) {
+    const { store } = await storeWith(t, () => response);
+    await assert.rejects(Array.fromAsync(store.list()), (error: Error) => isUnlistable(error) === isDenied);
+  }
+});
+
+test("a failed upload that cannot be aborted reports both errors, and that the credentials were rejected", async (t) => {
+  const begun = "<InitiateMultipartUploadResult><UploadId>u</UploadId></InitiateMultipartUploadResult>";
+  const { store } = await storeWith(t, ({ method }) => {
+    if (method === "HEAD") return undefined;
+    return method === "POST" ? { status: 200, body: begun } : failure(400, "ExpiredToken");
+  });
+  const written = store.write([new Uint8Array(17 << 20)]);
+  await assert.rejects(
+    written,
+    /ExpiredToken \(HTTP 400\); the parts already uploaded could not be removed: ExpiredToken/,
+  );
+  await assert.rejects(written, isRejectedCredentials);
 });
