@@ -13,7 +13,7 @@ import { ConfigError, type Notice, type Settings } from "./sources.ts";
 import { buildGates, checkSupport } from "./support.ts";
 import { buildClientTls, buildPeerTls, type TlsConfig } from "./tls-config.ts";
 import { buildTracing, type TracingConfig } from "./tracing-config.ts";
-import { type EndpointUrl, isBindable, parseDurationMs, parseUrls, withLowerScheme } from "./values.ts";
+import { type EndpointUrl, isBindable, parseGoDurationMs, parseUrls, withLowerScheme } from "./values.ts";
 
 export type AutoCompaction =
   | { readonly mode: "periodic"; readonly retentionMs: number }
@@ -401,7 +401,7 @@ function buildAutoCompaction(mode: string, retention: string): AutoCompaction | 
   }
   if (retention === "") return undefined;
   const isCount = /^\+?\d+$/.test(retention);
-  const duration = isCount ? undefined : parseDurationMs(retention);
+  const duration = isCount ? undefined : parseGoDurationMs(retention);
   if (duration?.ok === false) {
     throw new ConfigError(`error parsing CompactionRetention: time: invalid duration "${retention}"`);
   }

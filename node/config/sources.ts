@@ -10,7 +10,7 @@ import {
   int64,
   type Parsed,
   parseBoolean,
-  parseDurationMs,
+  parseGoDurationMs,
   parseInteger,
   parseUrls,
   parseWords,
@@ -51,7 +51,7 @@ export function parseValue(spec: FlagSpec, text: string): Parsed<FlagValue> {
     case "int":
       return parseInteger(text, int64);
     case "duration":
-      return parseDurationMs(text);
+      return parseGoDurationMs(text);
     case "urls":
       return parseUrls(text);
     case "words":

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { int64, parseDurationMs, parseInteger, parseUrls, uint32, uint64 } from "./values.ts";
+import { int64, parseGoDurationMs, parseInteger, parseUrls, uint32, uint64 } from "./values.ts";
 
 test("parses durations in Go's syntax", () => {
   const cases: [string, number | undefined][] = [
@@ -17,7 +17,7 @@ test("parses durations in Go's syntax", () => {
     ["s", undefined],
   ];
   for (const [text, expected] of cases) {
-    const parsed = parseDurationMs(text);
+    const parsed = parseGoDurationMs(text);
     assert.equal(parsed.ok ? parsed.value : undefined, expected, text);
   }
 });

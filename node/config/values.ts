@@ -59,7 +59,7 @@ const unitMs = new Map([
 ]);
 
 /** Parses a duration as Go writes it ("1m30s", "100ms", "0") and returns milliseconds. */
-export function parseDurationMs(text: string): Parsed<number> {
+export function parseGoDurationMs(text: string): Parsed<number> {
   const match = /^([+-]?)((?:(?:\d+\.?\d*|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))+|0)$/.exec(text);
   if (match === null) return failed("parse error");
   let totalMs = 0;

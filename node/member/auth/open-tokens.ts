@@ -2,7 +2,7 @@
 
 import type { Tokens } from "../../api/auth/tokens.ts";
 import type { MemberConfig } from "../../config/member-config.ts";
-import { parseDurationMs } from "../../config/values.ts";
+import { parseGoDurationMs } from "../../config/values.ts";
 import { SimpleTokens } from "../../core/auth/simple-tokens.ts";
 import type { Logger } from "../../lib/log.ts";
 import { readBytes } from "../../lib/pem-files.ts";
@@ -48,7 +48,7 @@ function openJwt(authToken: string, options: ReadonlyMap<string, string>, log: L
   };
   try {
     const ttl = options.get("ttl") ?? "";
-    const ttlMs = ttl === "" ? { ok: true as const, value: jwtTtlMsDefault } : parseDurationMs(ttl);
+    const ttlMs = ttl === "" ? { ok: true as const, value: jwtTtlMsDefault } : parseGoDurationMs(ttl);
     if (!ttlMs.ok) throw new Error(`time: invalid duration "${ttl}"`);
     const signing = openSigning(options.get("sign-method") ?? "", {
       publicKey: fileOf("pub-key"),

@@ -6,7 +6,7 @@
 //   action  = "off" | "return" | "sleep" | "panic" | "print"
 //   value   = "()" | "(" integer | quoted text | "true" | "false" ")"
 
-import { parseDurationMs } from "../../config/values.ts";
+import { parseGoDurationMs } from "../../config/values.ts";
 import { returnValueLengthMax } from "../../lib/failpoints.ts";
 
 export type TermValue = string | number | boolean | undefined;
@@ -113,7 +113,7 @@ function actionOf(name: string, value: TermValue): FailpointAction {
 }
 
 function sleepMsOf(value: TermValue): number {
-  const duration = typeof value === "string" ? parseDurationMs(value) : undefined;
+  const duration = typeof value === "string" ? parseGoDurationMs(value) : undefined;
   const ms = duration?.ok === true ? duration.value : value;
   if (typeof ms === "number" && ms >= 0) return ms;
   throw new Error(`sleep needs milliseconds or a duration such as "100ms", got ${JSON.stringify(value)}`);
