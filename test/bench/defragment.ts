@@ -1,11 +1,11 @@
 // Defragments a large store while clients write. Measures the pause in writes, the extra disk space needed, and the
 // space reclaimed. Runs once on a full store, and once after 90 % of the keys were deleted and compacted.
-import { readdir, stat } from "node:fs/promises";
-import { join } from "node:path";
+
 import { setTimeout as delay } from "node:timers/promises";
 import { TestClient } from "../conformance/client.ts";
 import type { Message } from "../conformance/messages.ts";
 import { deleteAll } from "../scale/bulk.ts";
+import { allocatedBytesOf } from "../tools/disk-usage.ts";
 import { type Member, start } from "../tools/member.ts";
 import type { Contender } from "./contenders.ts";
 import { Puts } from "./puts.ts";
@@ -52,7 +52,7 @@ async function defragment(member: Member, client: TestClient): Promise<Record<st
   const hash = await hashAt(client, revision);
   await delay(settleMs);
   const sizeBefore = Number((await call(client, "Status", {}))["dbSize"]);
-  const diskBefore = await diskBytes(member.dataDir);
+  const diskBefore = await allocatedBytesOf(member.dataDir);
   const puts = new Puts(member);
   const disk = new DiskWatch(member.dataDir);
   await delay(settleMs);
@@ -85,7 +85,7 @@ class DiskWatch {
   async #watch(dir: string): Promise<number> {
     let most = 0;
     while (!this.#isStopped) {
-      most = Math.max(most, await diskBytes(dir));
+      most = Math.max(most, await allocatedBytesOf(dir));
       await delay(pollIntervalMs);
     }
     return most;
@@ -95,19 +95,6 @@ class DiskWatch {
     this.#isStopped = true;
     return this.#watching;
   }
-}
-
-/** Returns the allocated bytes of the files in a directory. Files may be created or deleted meanwhile. */
-async function diskBytes(dir: string): Promise<number> {
-  let bytes = 0;
-  // The old store's directory may be deleted while it is listed. The next poll then gives the result.
-  const entries = await readdir(dir, { recursive: true, withFileTypes: true }).catch(() => []);
-  for (const entry of entries) {
-    if (!entry.isFile()) continue;
-    const file = await stat(join(entry.parentPath, entry.name)).catch(() => undefined);
-    bytes += (file?.blocks ?? 0) * 512;
-  }
-  return bytes;
 }
 
 async function hashAt(client: TestClient, revision: number): Promise<unknown> {

@@ -1,6 +1,7 @@
 // Reads the metrics and resource usage of a running process.
-import { readdir, readFile, stat } from "node:fs/promises";
-import { join } from "node:path";
+
+import { readdir, readFile } from "node:fs/promises";
+import { allocatedBytesOf } from "../tools/disk-usage.ts";
 
 /** Returns the sum of the samples whose line starts with the given text, such as a metric's name, or 0 if none does. */
 export type Metrics = (start: string) => number;
@@ -47,11 +48,6 @@ export async function resourcesOf(pid: number): Promise<Resources | undefined> {
 }
 
 /** Returns the disk usage of the matching files below a directory. Files may be deleted while it runs. */
-export async function diskMibOf(directory: string, isChosen: (path: string) => boolean = () => true) {
-  const paths = await readdir(directory, { recursive: true }).catch(() => []);
-  let blocks = 0;
-  for (const path of paths.filter(isChosen)) {
-    blocks += (await stat(join(directory, path)).catch(() => undefined))?.blocks ?? 0;
-  }
-  return blocks / 2048;
+export async function diskMibOf(directory: string, isChosen?: (path: string) => boolean) {
+  return (await allocatedBytesOf(directory, isChosen)) / 2 ** 20;
 }

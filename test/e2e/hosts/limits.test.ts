@@ -9,7 +9,6 @@ import {
   readFileSync,
   rmdirSync,
   rmSync,
-  statSync,
   truncateSync,
   writeFileSync,
 } from "node:fs";
@@ -22,6 +21,7 @@ import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { Environment } from "../../../node/storage/lmdb/environment.ts";
 import { sourceProgram } from "../../tools/bundle.ts";
 import { cgroupPrefix } from "../../tools/cgroup.ts";
+import { allocatedBytesOf } from "../../tools/disk-usage.ts";
 import { type MemberOptions, start, startMember } from "../../tools/member.ts";
 import { MemoryGroup } from "../../tools/memory-group.ts";
 import { logLines, runCommand } from "../support/command.ts";
@@ -109,17 +109,13 @@ async function walPeakOnSmallVolume(t: TestContext, flags: string[]) {
   const dataDir = join(smallDisk(t, "256m"), "data");
   const walDir = join(dataDir, "member", "wal");
   const { client } = await serve(t, { dataDir, flags });
+  const isSegment = (name: string) => name.endsWith(".wal");
   const peak = { segments: 0, bytes: 0 };
   for (let i = 1; i <= 3_000; i++) {
     const revision = await put(client, "a", "v".repeat(100_000));
     if (i % 50 === 0) await succeed(client, "Compact", { revision });
-    const segments = readdirSync(walDir).filter((name) => name.endsWith(".wal"));
-    let bytes = 0;
-    for (const name of segments) {
-      bytes += 512 * (statSync(join(walDir, name), { throwIfNoEntry: false })?.blocks ?? 0);
-    }
-    peak.segments = Math.max(peak.segments, segments.length);
-    peak.bytes = Math.max(peak.bytes, bytes);
+    peak.segments = Math.max(peak.segments, readdirSync(walDir).filter(isSegment).length);
+    peak.bytes = Math.max(peak.bytes, await allocatedBytesOf(walDir, isSegment));
   }
   return peak;
 }
