@@ -1,6 +1,7 @@
 // The test harness: a three-node Kubernetes cluster on this machine, with IPv4, IPv6 or both. The control plane listens
 // on a bridge, and each node is a network namespace with its own containerd, kubelet and kube-proxy. It needs root. All
 // state, including a PID file for each process, is in one directory, so that another process can tear the cluster down.
+
 import { generateKeyPairSync, randomBytes } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { access, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
@@ -10,7 +11,7 @@ import { freePort } from "../../node/lib/testing/scratch.ts";
 import { kubeconfigText } from "../k8s/support/control-plane.ts";
 import { kubectlFor } from "../k8s/support/kubectl.ts";
 import { enforcePlatformRules, strictAdmissionFlags } from "../k8s/support/strictness.ts";
-import { type Background, startInBackground } from "../tools/background.ts";
+import { awaitStartup, type Background, startInBackground } from "../tools/background.ts";
 import { debianTool } from "../tools/debian.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";
 import { toolPath } from "../tools/toolchain.ts";
@@ -43,7 +44,6 @@ export const nodes: readonly KubeNode[] = [1, 2, 3].map((index) => ({
 
 /** The user that members run as. */
 const memberUser = 65_532;
-const readyTimeoutMs = 180_000;
 
 /** The first family is the primary one: the API server uses it, and it is the default for Services. */
 type Families = readonly [Family, ...Family[]];
@@ -204,14 +204,14 @@ async function startControlPlane(ipFamilies: Families): Promise<void> {
     ...[...(await strictAdmissionFlags(harnessDir)), ...proxyInjectionFlags],
   ]);
   const certificate = join(harnessDir, "certs", "apiserver.crt");
-  await until("the API server's certificate", apiServer, () => exists(certificate));
+  await awaitStartup("the API server's certificate", apiServer, () => exists(certificate));
   const ca = await readFile(certificate, "utf8");
   const server = `https://${inUrl(gateway)}:${apiPort}`;
   for (const { name, token } of users) {
     const text = kubeconfigText({ server, token, ca });
     await writeFile(join(harnessDir, `${name}.kubeconfig`), text, { mode: 0o600 });
   }
-  await until(
+  await awaitStartup(
     "the API server",
     apiServer,
     async () => (await kubectl("get", "--raw=/readyz").catch(() => "")) === "ok",
@@ -278,7 +278,11 @@ export async function prepareNode(
       join(node.directory, "containerd.toml"),
     ]),
   );
-  await until("containerd", containerd, async () => (await attempt("ctr", "-a", socket, "version")) !== "");
+  await awaitStartup(
+    "containerd",
+    containerd,
+    async () => (await attempt("ctr", "-a", socket, "version")) !== "",
+  );
   for (const archive of archives) await importImage(node, archive);
 
   await createNodeCgroups(node.name);
@@ -349,7 +353,7 @@ export async function startKubelet(node: KubeNode): Promise<void> {
       "--housekeeping-interval=5m",
     ]),
   );
-  await until(`${node.name} is Ready`, kubelet, async () =>
+  await awaitStartup(`${node.name} is Ready`, kubelet, async () =>
     / Ready[ ,]/.test(await kubectl("get", `node/${node.name}`, "--no-headers").catch(() => "")),
   );
 }
@@ -477,17 +481,6 @@ async function kubectlApply(object: object): Promise<void> {
   const file = join(harnessDir, "object.json");
   await writeFile(file, JSON.stringify(object));
   await kubectl("apply", "-f", file);
-}
-
-async function until(what: string, running: Background, check: () => Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + readyTimeoutMs;
-  while (!(await check())) {
-    if (!running.isRunning()) throw new Error(`${what}: the process exited:\n${running.tail()}`);
-    if (performance.now() > deadline) {
-      throw new Error(`not within ${readyTimeoutMs / 1000} s: ${what}\n${running.tail()}`);
-    }
-    await sleep(200);
-  }
 }
 
 async function exists(path: string): Promise<boolean> {

@@ -1,7 +1,9 @@
 // Runs a program in the background with its output in a log file. Unless it is detached, it is killed when this process
 // exits.
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, openSync, readFileSync } from "node:fs";
+import { eventually } from "../../node/lib/testing/eventually.ts";
 
 export interface Background {
   readonly pid: number;
@@ -81,4 +83,24 @@ export function startInBackground(
     },
     tail: () => readFileSync(options.logFile, "utf8").slice(-tailBytes),
   };
+}
+
+const startupTimeoutMs = 180_000;
+
+/** Waits until `check` passes. Fails as soon as the process exits, and shows the end of its output. */
+export async function awaitStartup(
+  what: string,
+  running: Background,
+  check: () => Promise<boolean>,
+): Promise<void> {
+  const hasStarted = async () => {
+    if (await check()) return true;
+    if (!running.isRunning()) throw new Error(`${what}: the process exited`);
+    return false;
+  };
+  await eventually(what, hasStarted, { timeoutMs: startupTimeoutMs, pauseMsMax: 200 }).catch(
+    (cause: Error) => {
+      throw new Error(`${cause.message}\n${running.tail()}`, { cause });
+    },
+  );
 }

@@ -12,12 +12,14 @@
 //
 // The network has no route to the outside, so build and install tools before `runInside`. Everything disappears with
 // the process that `runInside` started. Dropped packets are counted, so a test can prove that a fault took effect.
+
 import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { setPriority, tmpdir } from "node:os";
 import { join } from "node:path";
 import { must } from "../../node/lib/assert.ts";
 import { exitProcess } from "../../node/lib/exit-process.ts";
+import { eventually } from "../../node/lib/testing/eventually.ts";
 import type { Host } from "./cluster.ts";
 import { debianTool } from "./debian.ts";
 
@@ -133,10 +135,8 @@ export class Network {
     this.#holders.push(holder);
     const pid = must(holder.pid, "a started process has an id");
     const ownNamespace = run("readlink", ["/proc/self/ns/net"]);
-    await until(
-      () => run("readlink", [`/proc/${pid}/ns/net`]) !== ownNamespace,
-      "cannot create a network namespace, which needs root",
-    );
+    const isInside = () => run("readlink", [`/proc/${pid}/ns/net`]) !== ownNamespace;
+    await eventually("a new network namespace, which needs root", isInside, setupTimeoutMs);
     const [outside, inside] = [`v${number}`, `e${number}`];
     const link = new Link(`${prefix}.${number}`, pid, outside);
     if (wire === undefined) run("ip", ["link", "add", outside, "type", "veth", "peer", "name", inside]);
@@ -175,7 +175,7 @@ export class Network {
     this.#holders.push(wirefilter);
     setPriority(must(wirefilter.pid, "a started process has an id"), wirePriority);
     for (const device of [outside, inside]) {
-      await until(() => deviceExists(device), `wirefilter did not create the device ${device}`);
+      await eventually(`wirefilter creates the device ${device}`, () => deviceExists(device), setupTimeoutMs);
       run("ip", ["link", "set", device, "txqueuelen", String(wireQueuePackets)]);
     }
   }
@@ -185,16 +185,7 @@ export class Network {
 const wireQueuePackets = 10_000;
 /** wirefilter runs at a high priority, because waiting for the CPU would slow the link down. */
 const wirePriority = -10;
-const attempts = 500;
-const attemptMs = 10;
-
-async function until(isTrue: () => boolean, problem: string): Promise<void> {
-  for (let attempt = 0; attempt < attempts; attempt++) {
-    if (isTrue()) return;
-    await new Promise((resolve) => setTimeout(resolve, attemptMs));
-  }
-  throw new Error(problem);
-}
+const setupTimeoutMs = 5_000;
 
 function deviceExists(device: string): boolean {
   return spawnSync("ip", ["link", "show", "dev", device], { stdio: "ignore" }).status === 0;

@@ -1,8 +1,10 @@
 // Lets a real kube-apiserver fill a member, and copies the member's directory at many moments.
+
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Random } from "../../../node/lib/random.ts";
+import { eventually } from "../../../node/lib/testing/eventually.ts";
 import type { Member } from "../../tools/member.ts";
 import { type Backend, segmentsIn, snapshotCount } from "./backends.ts";
 import { type Commit, CommitRecorder, staleCommitsMax } from "./commit-recorder.ts";
@@ -39,7 +41,8 @@ const parts: readonly (readonly Occasion[])[] = [
 /** After this pause, the member has committed every write. */
 const idleMs = 400;
 /** etcd purges its WAL every 30 s. */
-const waitMsMax = 90_000;
+/** The polls are frequent, because a copy must follow its event within a few commits. */
+const waitLimits = { timeoutMs: 90_000, pauseMsMax: 5 };
 
 export async function recordHistory(options: HistoryOptions): Promise<Copy[]> {
   await options.workload.fill();
@@ -69,7 +72,7 @@ async function at(stage: Stage, occasion: Occasion, copy: () => void): Promise<v
     if (occasion === "under load") await sleep(random.below(100));
     if (occasion === "after a compaction") {
       const before = recorder.finishedCompaction;
-      await until("a compaction", () => recorder.finishedCompaction > before);
+      await eventually("a compaction", () => recorder.finishedCompaction > before, waitLimits);
       await untilCommits(recorder, random.below(3));
     }
     if (occasion === "after the defragmentation") {
@@ -95,7 +98,7 @@ async function purgeWal({ member, workload }: Stage): Promise<void> {
   while (segmentsIn(member.dataDir).at(-1) === last) await post(member, "kv/txn", filler);
   // A segment is released only after the next Raft snapshot.
   for (let i = 0; i < 1.5 * snapshotCount; i++) await workload.write();
-  await until("the purge of the WAL", () => !segmentsIn(member.dataDir).includes(last));
+  await eventually("the purge of the WAL", () => !segmentsIn(member.dataDir).includes(last), waitLimits);
 }
 
 function copyMember({ backend, member, recorder }: Stage, dir: string): void {
@@ -132,15 +135,7 @@ function whileStopped(pid: number, action: () => void): void {
   }
 }
 
-function untilCommits(recorder: CommitRecorder, count: number): Promise<void> {
+async function untilCommits(recorder: CommitRecorder, count: number): Promise<void> {
   const target = recorder.seenCount + count;
-  return until("a commit", () => recorder.seenCount >= target);
-}
-
-async function until(event: string, hasHappened: () => boolean): Promise<void> {
-  const deadline = performance.now() + waitMsMax;
-  while (!hasHappened()) {
-    if (performance.now() > deadline) throw new Error(`${event} did not happen within ${waitMsMax} ms`);
-    await sleep(5);
-  }
+  await eventually("a commit", () => recorder.seenCount >= target, waitLimits);
 }
