@@ -133,7 +133,7 @@ export class ArchiveService {
   ): AsyncGenerator<MessagePiece> {
     const { api } = this.#options;
     const { clock } = api.options;
-    const { applier, timeMarks, members } = api.replica;
+    const { applier, timeMarks } = api.replica;
     const { auth } = applier;
     let unsent: Watermark | undefined = first;
     let isFirst = true;
@@ -172,22 +172,34 @@ export class ArchiveService {
       const isSearching = step.kind === "entries" && clock.nowMs() - sentMs >= watermarkIntervalMs;
       const isUpToDate = step.kind === "upToDate" || feed.nextIndex > api.replica.appliedIndex;
       if (entries.length > 0 || completeMs > 0 || isSearching) {
-        const greeting = isFirst
-          ? {
-              nowMs,
-              oldestMark: timeMarks.oldest,
-              members: members.list().map(({ id }) => hexId(id)),
-              origin,
-            }
-          : undefined;
+        const greeting = isFirst ? this.#greetingOf(nowMs, origin) : undefined;
         isFirst = false;
-        const keyCount = feed.nextIndex > api.replica.appliedIndex ? api.replica.store.keyCount : undefined;
-        const totals = keyCount === undefined ? undefined : { keyCount };
-        yield* this.#send({ startIndex, completeMs, greeting, totals }, entries, call);
+        yield* this.#send(
+          { startIndex, completeMs, greeting, totals: this.#totalsAfter(feed) },
+          entries,
+          call,
+        );
         sentMs = clock.nowMs();
       }
       await (isUpToDate ? api.delay(pollMs) : api.takeTurn());
     }
+  }
+
+  #greetingOf(nowMs: number, origin: Origin | undefined): EntriesResponse["greeting"] {
+    const { timeMarks, members } = this.#options.api.replica;
+    return {
+      nowMs,
+      oldestMark: timeMarks.oldest,
+      members: members.list().map(({ id }) => hexId(id)),
+      origin,
+    };
+  }
+
+  /** The store's totals describe the entries that were read only if the feed has reached the applied index. */
+  #totalsAfter(feed: EntryFeed): EntriesResponse["totals"] {
+    const { replica } = this.#options.api;
+    const keyCount = feed.nextIndex > replica.appliedIndex ? replica.store.keyCount : undefined;
+    return keyCount === undefined ? undefined : { keyCount };
   }
 
   *#send(

@@ -64,31 +64,27 @@ export class WatchService {
     try {
       while (true) {
         const response = stream.next();
-        if (response !== undefined) {
-          // The watch was cancelled, but its cancel response cannot be sent in the middle of a gRPC message.
-          if (session.isMidMessage && response.canceled) throw interruptedError(response);
-          session.isMidMessage = response.totalBytes > 0 && response.fragment;
-          const startedMs = this.#api.replica.members.isAt37 ? this.#api.options.clock.nowMs() : undefined;
-          if (failpoints.active !== undefined) await this.#pause(failpoints.active);
-          const eventBytes = watchEventsSize(response.events);
-          this.#traffic.events(stream, response.watchId, eventBytes);
-          if (piece === undefined && !session.isMidMessage && eventBytes <= copiedBytesMax) {
-            if (response.cancelReason === cancelReasons.revisionTooLarge) this.#logTooLarge(response, call);
-            yield this.#toOutgoing(response);
-          } else {
-            if (piece === undefined) {
-              piece = this.#firstPiece(response);
-              yield piece;
-            }
-            piece = piece.followedBy(encodedEvents(response.events));
-            yield piece;
-            if (piece.isLast) piece = undefined;
-          }
-          if (startedMs !== undefined) this.#measure(response, startedMs);
-          signal.notifySent();
-        } else if (failure !== undefined) throw failure.error;
-        else if (isDone) return;
-        else await signal.wait();
+        if (response === undefined) {
+          if (failure !== undefined) throw failure.error;
+          if (isDone) return;
+          await signal.wait();
+          continue;
+        }
+        // The watch was cancelled, but its cancel response cannot be sent in the middle of a gRPC message.
+        if (session.isMidMessage && response.canceled) throw interruptedError(response);
+        session.isMidMessage = response.totalBytes > 0 && response.fragment;
+        const startedMs = this.#api.replica.members.isAt37 ? this.#api.options.clock.nowMs() : undefined;
+        if (failpoints.active !== undefined) await this.#pause(failpoints.active);
+        const eventBytes = watchEventsSize(response.events);
+        this.#traffic.events(stream, response.watchId, eventBytes);
+        if (piece === undefined && !session.isMidMessage && eventBytes <= copiedBytesMax) {
+          if (response.cancelReason === cancelReasons.revisionTooLarge) this.#logTooLarge(response, call);
+          yield this.#toOutgoing(response);
+        } else {
+          piece = yield* this.#sendPieces(response, piece);
+        }
+        if (startedMs !== undefined) this.#measure(response, startedMs);
+        signal.notifySent();
       }
     } finally {
       session.isMidMessage = false;
@@ -106,6 +102,18 @@ export class WatchService {
       times.events.observe(seconds);
       times.perEvent.observe(seconds / events.length);
     }
+  }
+
+  /** Sends a response as a part of a large message, which `previous` has begun. Returns its piece if more must follow. */
+  *#sendPieces(
+    response: WatchResponse,
+    previous: MessagePiece | undefined,
+  ): Generator<MessagePiece, MessagePiece | undefined> {
+    const before = previous ?? this.#firstPiece(response);
+    if (previous === undefined) yield before;
+    const piece = before.followedBy(encodedEvents(response.events));
+    yield piece;
+    return piece.isLast ? undefined : piece;
   }
 
   /** Encodes the first piece of a large message: every field except `events`, which comes last on the wire. */

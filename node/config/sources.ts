@@ -98,9 +98,8 @@ export function readArguments(argv: readonly string[]): Arguments {
       throw new UsageError(`bad flag syntax: ${argument}`);
     }
     const name = match[1] as string;
-    let text = match[2];
     if (name === "version") {
-      wantsVersion = isTrue("version", text ?? "true");
+      wantsVersion = isTrue("version", match[2] ?? "true");
       continue;
     }
     const spec = flagTable.get(name);
@@ -110,25 +109,25 @@ export function readArguments(argv: readonly string[]): Arguments {
       }
       throw new UsageError(`flag provided but not defined: -${name}`);
     }
-    if (text === undefined) {
-      const next = argv[i + 1];
-      if (spec.kind === "boolean") text = "true";
-      else if (spec.kind === "ignored" && (next === undefined || next.startsWith("-"))) text = "";
-      else {
-        i += 1;
-        text = argv[i];
-        if (text === undefined) throw new UsageError(`flag needs an argument: -${name}`);
-      }
-    }
-    const parsed = parseValue(spec, text);
-    if (!parsed.ok) {
-      const what = spec.kind === "boolean" ? "boolean value" : "value";
-      const flagText = spec.kind === "boolean" ? `-${name}` : `flag -${name}`;
-      throw new UsageError(`invalid ${what} "${text}" for ${flagText}: ${parsed.error}`);
-    }
-    values.set(name, parsed.value);
+    const text = match[2] ?? impliedText(spec, argv[i + 1]) ?? argv[++i];
+    if (text === undefined) throw new UsageError(`flag needs an argument: -${name}`);
+    values.set(name, flagValueOf(spec, name, text));
   }
   return { values, positional: undefined, wantsHelp: false, wantsVersion };
+}
+
+/** Returns the value of a flag without "=", or undefined if the flag takes the next argument as its value. */
+function impliedText(spec: FlagSpec, next: string | undefined): string | undefined {
+  if (spec.kind === "boolean") return "true";
+  return spec.kind === "ignored" && (next === undefined || next.startsWith("-")) ? "" : undefined;
+}
+
+function flagValueOf(spec: FlagSpec, name: string, text: string): FlagValue {
+  const parsed = parseValue(spec, text);
+  if (parsed.ok) return parsed.value;
+  const what = spec.kind === "boolean" ? "boolean value" : "value";
+  const flagText = spec.kind === "boolean" ? `-${name}` : `flag -${name}`;
+  throw new UsageError(`invalid ${what} "${text}" for ${flagText}: ${parsed.error}`);
 }
 
 function isTrue(name: string, text: string): boolean {

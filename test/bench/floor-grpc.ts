@@ -52,6 +52,11 @@ export function serve(
       return true;
     };
   };
+  const acceptSettings = (payload: Buffer): void => {
+    if (payload.length > 0 && payload.readUInt16BE(0) === initialWindowSetting)
+      initialWindow = payload.readUInt32BE(2);
+    socket.write(frame(frameType.settings, flags.ack, 0, noBytes));
+  };
   socket.on("error", () => socket.destroy());
   socket.on("data", (chunk: Buffer) => {
     const bytes = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
@@ -65,11 +70,7 @@ export function serve(
       else if (type === frameType.data && end - start < 100) onStream?.(openStream(id));
       else if (type === frameType.windowUpdate && id > 0) unacknowledgedBytes -= bytes.readUInt32BE(start);
       else if (type === frameType.ping) socket.write(frame(type, flags.ack, 0, bytes.subarray(start, end)));
-      else if (type === frameType.settings && flag === 0) {
-        if (end > start && bytes.readUInt16BE(start) === initialWindowSetting)
-          initialWindow = bytes.readUInt32BE(start + 2);
-        socket.write(frame(type, flags.ack, 0, noBytes));
-      }
+      else if (type === frameType.settings && flag === 0) acceptSettings(bytes.subarray(start, end));
       at = end;
     }
     rest = bytes.subarray(at);

@@ -70,19 +70,7 @@ export async function sweepEtcd(options: EtcdSweepOptions): Promise<void> {
     try {
       writeFiles(dataDir, files);
       const result = withoutOtherVersions(await salvage({ scratch, release, dataDir }, started), expected);
-      const isEarlier = ["earlier block", "torn copy"].includes(kind);
-      const lacksEntries = path.endsWith(".wal") || (isEarlier && walKind === "no WAL");
-      const unreported = unreportedKeys(expected, result, lacksEntries);
-      // A WAL whose last block is zeroed looks as it does after a power cut.
-      const isLastBlock = path.endsWith(".wal") && !files.get(path)?.subarray(offset).some(Boolean);
-      const mayHide = isLastBlock || isEarlier || kind === "bit flip";
-      if (!mayHide) assert.deepEqual(unreported, [], "wrong keys are not reported");
-      const wrong = wrongKeys(expected, result.keys);
-      const isUnverified = result.listed.some(
-        ({ kind, key = "" }) => valueDoubts.includes(kind) && wrong.includes(key),
-      );
-      // If a value is changed into other data, nothing says whether it or an older copy is right.
-      const isUnseen = unreported.length > 0 || (isUnverified && damage.bytes.some(Boolean));
+      const { outcome, isUnseen } = judge(result, { expected, damage, files, walKind });
       const damaged =
         path === dbFile
           ? { block: Math.floor(offset / 4096), page: pageOf(fixture.files.get(path) as Buffer, offset) }
@@ -93,26 +81,55 @@ export async function sweepEtcd(options: EtcdSweepOptions): Promise<void> {
           { expected, keys: result.keys },
           new SeededRandom(i),
         );
-      const outcome =
-        unreported.length > 0
-          ? "wrong keys, not reported"
-          : wrong.length > 0
-            ? `wrong keys, ${isUnverified ? "listed as damaged or unverified" : "reported"}`
-            : "all keys";
       onOutcome(`${name}: salvage: ${outcome}`, shareOf(result.keys));
       if (!options.withSurgery || kind !== "zeros" || path !== dbFile) continue;
       const keys = await keysAfterSurgery(
         { scratch, release, expected },
         { intact: fixture.files.get(path) as Buffer, files, offset },
       );
-      const repaired =
-        keys === undefined ? "no start" : wrongKeys(expected, keys).length > 0 ? "wrong keys" : "all keys";
-      onOutcome(`${name}: surgery: ${repaired}`, shareOf(keys));
+      onOutcome(`${name}: surgery: ${surgeryOutcomeOf(expected, keys)}`, shareOf(keys));
     } catch (error) {
       options.onFailure(`--only ${i}: ${name} at ${offset}`, error);
     }
   }
   rmSync(scratch, { recursive: true });
+}
+
+interface Trial {
+  readonly expected: Keys;
+  readonly damage: Damage;
+  /** The damaged directory. */
+  readonly files: ReadonlyMap<string, Uint8Array>;
+  readonly walKind: EtcdSweepOptions["walKind"];
+}
+
+/** Throws if wrong keys are not reported although the damage shows. `isUnseen` means that salvage could not see all of it. */
+function judge(
+  result: Recovered,
+  { expected, damage, files, walKind }: Trial,
+): { readonly outcome: string; readonly isUnseen: boolean } {
+  const { kind, path, offset } = damage;
+  const isEarlier = ["earlier block", "torn copy"].includes(kind);
+  const lacksEntries = path.endsWith(".wal") || (isEarlier && walKind === "no WAL");
+  const unreported = unreportedKeys(expected, result, lacksEntries);
+  // A WAL whose last block is zeroed looks as it does after a power cut.
+  const isLastBlock = path.endsWith(".wal") && !files.get(path)?.subarray(offset).some(Boolean);
+  const mayHide = isLastBlock || isEarlier || kind === "bit flip";
+  if (!mayHide) assert.deepEqual(unreported, [], "wrong keys are not reported");
+  if (unreported.length > 0) return { outcome: "wrong keys, not reported", isUnseen: true };
+  const wrong = wrongKeys(expected, result.keys);
+  if (wrong.length === 0) return { outcome: "all keys", isUnseen: false };
+  const isUnverified = result.listed.some(
+    ({ kind, key = "" }) => valueDoubts.includes(kind) && wrong.includes(key),
+  );
+  if (!isUnverified) return { outcome: "wrong keys, reported", isUnseen: false };
+  // If a value is changed into other data, nothing says whether it or an older copy is right.
+  return { outcome: "wrong keys, listed as damaged or unverified", isUnseen: damage.bytes.some(Boolean) };
+}
+
+function surgeryOutcomeOf(expected: Keys, keys: Keys | undefined): string {
+  if (keys === undefined) return "no start";
+  return wrongKeys(expected, keys).length > 0 ? "wrong keys" : "all keys";
 }
 
 /** Drops the doubts about the value of a key that came back in another version, which they do not cover. */

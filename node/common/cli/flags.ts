@@ -61,26 +61,8 @@ export class Arguments {
         break;
       }
       if (token.kind !== "option") continue;
-      const { name, rawName, inlineValue } = token;
-      const isShort = !rawName.startsWith("--");
-      if (!Object.hasOwn(flags, name)) {
-        const word = argv[token.index] ?? "";
-        if (!/^(-[a-z]$|--[a-z][\w-]*(=|$))/i.test(word))
-          throw new UsageError(`unknown flag: "${word}"; put "--" before arguments that start with "-"`);
-        const nearest = name.length > 3 ? closest(name, Object.keys(flags)) : undefined;
-        throw new UsageError(
-          `unknown flag: ${rawName}${nearest === undefined ? "" : `; did you mean --${nearest}?`}`,
-        );
-      }
-      const value = isShort && inlineValue ? token.value?.replace(/^=/, "") : token.value;
-      const placeholder = flags[name]?.value;
-      // Without this check, `--prefix --dry-run` would take "--dry-run" as the prefix and run for real.
-      const isNextFlag = !inlineValue && Object.hasOwn(flags, /^--([^=]+)/.exec(value ?? "")?.[1] ?? "");
-      if (placeholder !== undefined && (value === undefined || isNextFlag))
-        throw new UsageError(`flag needs an argument: ${rawName} ${placeholder}`);
-      if (placeholder === undefined && !booleanPattern.test(value ?? "true"))
-        throw new UsageError(`${rawName} must be true or false, not "${value}"`);
-      this.#values.set(name, [...this.list(name), checkedText(value, rawName) ?? "true"]);
+      if (!Object.hasOwn(flags, token.name)) throw unknownFlagError(token, argv[token.index] ?? "", flags);
+      this.#values.set(token.name, [...this.list(token.name), checkedValueOf(token, flags)]);
     }
     this.positionals = positionals;
   }
@@ -193,4 +175,31 @@ export function tokenize(argv: readonly string[], flags: Flags) {
     ]),
   );
   return parseArgs({ args: [...argv], options, strict: false, allowPositionals: true, tokens: true }).tokens;
+}
+
+type OptionToken = Extract<ReturnType<typeof tokenize>[number], { readonly kind: "option" }>;
+
+/** `word` is the whole argument, which may hold several short flags. */
+function unknownFlagError({ name, rawName }: OptionToken, word: string, flags: Flags): UsageError {
+  if (!/^(-[a-z]$|--[a-z][\w-]*(=|$))/i.test(word))
+    return new UsageError(`unknown flag: "${word}"; put "--" before arguments that start with "-"`);
+  const nearest = name.length > 3 ? closest(name, Object.keys(flags)) : undefined;
+  return new UsageError(
+    `unknown flag: ${rawName}${nearest === undefined ? "" : `; did you mean --${nearest}?`}`,
+  );
+}
+
+/** Returns the value of a known flag. A boolean flag without a value is "true". */
+function checkedValueOf(token: OptionToken, flags: Flags): string {
+  const { name, rawName, inlineValue } = token;
+  const isShort = !rawName.startsWith("--");
+  const value = isShort && inlineValue ? token.value?.replace(/^=/, "") : token.value;
+  const placeholder = flags[name]?.value;
+  // Without this check, `--prefix --dry-run` would take "--dry-run" as the prefix and run for real.
+  const isNextFlag = !inlineValue && Object.hasOwn(flags, /^--([^=]+)/.exec(value ?? "")?.[1] ?? "");
+  if (placeholder !== undefined && (value === undefined || isNextFlag))
+    throw new UsageError(`flag needs an argument: ${rawName} ${placeholder}`);
+  if (placeholder === undefined && !booleanPattern.test(value ?? "true"))
+    throw new UsageError(`${rawName} must be true or false, not "${value}"`);
+  return checkedText(value, rawName) ?? "true";
 }

@@ -83,32 +83,33 @@ function record(client: Client, response: WatchResponse): void {
   }
   const watch = client.live.get(response.watchId);
   assert.ok(watch !== undefined, "responses belong to a watch that is open");
-  if (response.canceled) {
-    client.live.delete(response.watchId);
-    // Discard a partly received response.
-    while (watch.isInFragments && watch.events.at(-1)?.batch === watch.batch) watch.events.pop();
-    watch.isInFragments = false;
-    assert.equal(response.revision === 0, response.compactRevision !== 0);
-    if (response.compactRevision !== 0) client.compacted.add(response.watchId);
-    watch.end = response.compactRevision === 0 ? "canceled" : { compactRevision: response.compactRevision };
-  } else if (response.events.length === 0) {
-    bookmark(watch, response);
-  } else {
-    if (!watch.isInFragments) watch.batch++;
-    watch.batchBytes = (watch.isInFragments ? watch.batchBytes : 0) + eventsSize(response.events);
-    if (!watch.request.fragment && (watch.isInFragments || response.fragment)) {
-      const fits = response.fragment
-        ? watch.batchBytes < response.totalBytes
-        : watch.batchBytes === response.totalBytes;
-      assert.ok(fits, "unrequested parts form one message");
-    }
-    watch.isInFragments = response.fragment;
-    for (const bytes of response.events) watch.events.push(decode(bytes, watch.batch));
-    assert.ok(
-      (watch.events.at(-1)?.revision ?? 0) <= response.revision,
-      "the header is not behind its events",
-    );
+  if (response.canceled) recordCancel(client, watch, response);
+  else if (response.events.length === 0) bookmark(watch, response);
+  else recordEvents(watch, response);
+}
+
+function recordCancel(client: Client, watch: Record, response: WatchResponse): void {
+  client.live.delete(response.watchId);
+  // Discard a partly received response.
+  while (watch.isInFragments && watch.events.at(-1)?.batch === watch.batch) watch.events.pop();
+  watch.isInFragments = false;
+  assert.equal(response.revision === 0, response.compactRevision !== 0);
+  if (response.compactRevision !== 0) client.compacted.add(response.watchId);
+  watch.end = response.compactRevision === 0 ? "canceled" : { compactRevision: response.compactRevision };
+}
+
+function recordEvents(watch: Record, response: WatchResponse): void {
+  if (!watch.isInFragments) watch.batch++;
+  watch.batchBytes = (watch.isInFragments ? watch.batchBytes : 0) + eventsSize(response.events);
+  if (!watch.request.fragment && (watch.isInFragments || response.fragment)) {
+    const fits = response.fragment
+      ? watch.batchBytes < response.totalBytes
+      : watch.batchBytes === response.totalBytes;
+    assert.ok(fits, "unrequested parts form one message");
   }
+  watch.isInFragments = response.fragment;
+  for (const bytes of response.events) watch.events.push(decode(bytes, watch.batch));
+  assert.ok((watch.events.at(-1)?.revision ?? 0) <= response.revision, "the header is not behind its events");
 }
 
 function bookmark(watch: Record, { revision }: WatchResponse): void {
@@ -306,6 +307,15 @@ function run(seed: number, coverage: Coverage): void {
     harness.hub.notifyUnbuffered(history.commit(changes).revision);
     coverage.unbuffered++;
   };
+  const restore = () => {
+    for (let i = random.below(10); i > 0; i--) history.commit(transaction());
+    harness.hub.restored();
+    coverage.restores++;
+  };
+  const compact = () => {
+    const revision = history.compactRevision() + 1 + random.below(10);
+    if (revision > 0 && revision <= history.currentRevision()) harness.compact(revision);
+  };
   const readBias = pick([2, 10, 30]);
   for (let step = 0; step < 400; step++) {
     const client = pick(clients);
@@ -327,12 +337,9 @@ function run(seed: number, coverage: Coverage): void {
     } else if (action < 97) {
       harness.hub.tick(step * 100);
     } else if (action < 98) {
-      for (let i = random.below(10); i > 0; i--) history.commit(transaction());
-      harness.hub.restored();
-      coverage.restores++;
+      restore();
     } else {
-      const revision = history.compactRevision() + 1 + random.below(10);
-      if (revision > 0 && revision <= history.currentRevision()) harness.compact(revision);
+      compact();
     }
     coverage.held += history.holds.count;
     coverage.lagged += harness.hub.laggingCount;
@@ -351,19 +358,27 @@ function run(seed: number, coverage: Coverage): void {
   for (const { pending, records } of clients) {
     assert.equal(pending.length, 0, "every request gets a response");
     for (const watch of records) {
-      for (const [name, holds] of Object.entries(guarantees)) {
-        try {
-          holds(watch, history);
-        } catch (cause) {
-          throw new Error(`seed ${seed}: guarantee "${name}" is broken`, { cause });
-        }
-      }
-      if (watch.end === "canceled") coverage.canceled++;
-      else if (watch.end !== "open") coverage.compacted++;
-      coverage.bookmarks += watch.bookmarks.length;
-      for (const { previous } of watch.events) if (previous !== undefined) coverage.previous++;
+      checkGuarantees(watch, history, seed);
+      addCoverage(coverage, watch);
     }
   }
+}
+
+function checkGuarantees(watch: Record, history: PlainHistory, seed: number): void {
+  for (const [name, holds] of Object.entries(guarantees)) {
+    try {
+      holds(watch, history);
+    } catch (cause) {
+      throw new Error(`seed ${seed}: guarantee "${name}" is broken`, { cause });
+    }
+  }
+}
+
+function addCoverage(coverage: Coverage, watch: Record): void {
+  if (watch.end === "canceled") coverage.canceled++;
+  else if (watch.end !== "open") coverage.compacted++;
+  coverage.bookmarks += watch.bookmarks.length;
+  for (const { previous } of watch.events) if (previous !== undefined) coverage.previous++;
 }
 
 test("etcd's nine watch guarantees hold over random histories, and every watch is complete or canceled", () => {

@@ -79,9 +79,8 @@ function* blocksOf(disk: Disk, segments: readonly OpenSegment[]): Generator<read
         const next: number | undefined = crc === undefined ? frame.crc : checkedCrc(crc, block, frame);
         if (next === undefined) break;
         crc = next;
-        const data = block.subarray(frame.dataStart, frame.dataEnd);
-        if (frame.type === recordTypes.entry) records.push(entryOfRecord(data));
-        if (frame.type === recordTypes.snapshot) records.push(raftCodecs.WalSnapshot.decode(data));
+        const record = itemOf(block, frame);
+        if (record !== undefined) records.push(record);
       }
       yield records;
       position += at;
@@ -93,6 +92,13 @@ function* blocksOf(disk: Disk, segments: readonly OpenSegment[]): Generator<read
       }
     }
   }
+}
+
+/** Decodes an entry or a snapshot. Returns undefined for the other types of record. */
+function itemOf(block: Uint8Array, frame: Frame): WalItem | undefined {
+  const data = block.subarray(frame.dataStart, frame.dataEnd);
+  if (frame.type === recordTypes.entry) return entryOfRecord(data);
+  return frame.type === recordTypes.snapshot ? raftCodecs.WalSnapshot.decode(data) : undefined;
 }
 
 /** The terms of the consecutive entries that remain in the Raft log after the records read so far. */

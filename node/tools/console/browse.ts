@@ -44,10 +44,10 @@ export async function* scan(
   }
 }
 
-export async function listChildren(
-  { prefix, separator, start, revision }: Parent & { readonly start: Uint8Array; readonly revision: number },
-  { source, stop }: Task,
-): Promise<Page<Child>> {
+type Listing = Parent & { readonly start: Uint8Array; readonly revision: number };
+
+export async function listChildren(listing: Listing, task: Task): Promise<Page<Child>> {
+  const { prefix, separator, start, revision } = listing;
   const request = codecs.ChildrenRequest.create({
     prefix,
     separator,
@@ -55,11 +55,14 @@ export async function listChildren(
     view: ChildrenView.NAMES,
     limit: pageSize,
   });
-  const response = revision === 0 ? await source.children(request, stop) : undefined;
-  if (response !== undefined) {
-    const items = response.children.map(({ key, isPrefix }) => ({ key: keyText(key), isPrefix }));
-    return { items, next: keyText(response.nextKey) };
-  }
+  const response = revision === 0 ? await task.source.children(request, task.stop) : undefined;
+  if (response === undefined) return childrenByRanges(listing, task);
+  const items = response.children.map(({ key, isPrefix }) => ({ key: keyText(key), isPrefix }));
+  return { items, next: keyText(response.nextKey) };
+}
+
+async function childrenByRanges(listing: Listing, { source, stop }: Task): Promise<Page<Child>> {
+  const { prefix, start, revision } = listing;
   const items: Child[] = [];
   const deadline = performance.now() + listTimeoutMs;
   // The first key that no listed child covers yet; undefined after the last key.
@@ -80,15 +83,25 @@ export async function listChildren(
           items.length === pageSize ||
           (items.length > 0 && key === kvs[0]?.key && performance.now() > deadline);
         if (isFull) return { items, next: keyText(key) };
-        const at = Buffer.from(key).indexOf(separator, prefix.length);
-        const child = at < 0 ? key : key.subarray(0, at + 1);
-        items.push({ key: keyText(child), isPrefix: at >= 0 });
-        next = at < 0 ? successor(key) : spanOfPrefix(child).end;
+        const { child, end } = childOf(key, listing);
+        items.push(child);
+        next = end;
       }
       if (!more) break;
     }
   }
   return { items, next: "" };
+}
+
+/** Returns the child that covers a key, and the first key after that child. */
+function childOf(
+  key: Uint8Array,
+  { prefix, separator }: Parent,
+): { readonly child: Child; readonly end: Uint8Array | undefined } {
+  const at = Buffer.from(key).indexOf(separator, prefix.length);
+  if (at < 0) return { child: { key: keyText(key), isPrefix: false }, end: successor(key) };
+  const childPrefix = key.subarray(0, at + 1);
+  return { child: { key: keyText(childPrefix), isPrefix: true }, end: spanOfPrefix(childPrefix).end };
 }
 
 /** A pattern with * or ? is a glob for the whole key, and any other is a substring. */

@@ -3,6 +3,7 @@
 import { rangeOf, spanOfPrefix } from "../../common/etcd-client/key-pages.ts";
 import { keyText } from "../../lib/text/key-text.ts";
 import { codecs } from "../../wire/codecs.ts";
+import type { KeyValue } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
 import type { Change, ChangeList, Version, Versions } from "./calls.ts";
 import { CompactedError, spanOf, type Task } from "./source.ts";
@@ -67,29 +68,27 @@ export async function recent(prefix: Uint8Array, task: Task): Promise<ChangeList
   for (let lookback = 2 * recentMax; ; lookback *= 10) {
     const start = Math.max(1, current - lookback);
     const found = new Map<number, Change>();
-    for (const span of spans) {
-      for await (const { key, modRevision: revision, version } of task.source.changesOf(
-        span,
-        start,
-        task.stop,
-      )) {
-        const { keys = [], keyCount = 0, deletedCount = 0 } = found.get(revision) ?? {};
-        found.set(revision, {
-          revision,
-          keys: keyCount < keysPerChangeMax ? [...keys, { key: keyText(key), version }] : keys,
-          keyCount: keyCount + 1,
-          deletedCount: deletedCount + (version === 0 ? 1 : 0),
-        });
-        if (found.size > 2 * recentMax)
-          for (const old of newestFirst(found).slice(recentMax + 1)) found.delete(old.revision);
-      }
-    }
+    for (const span of spans)
+      for await (const kv of task.source.changesOf(span, start, task.stop)) addChange(found, kv);
     const items = newestFirst(found).slice(0, recentMax);
     if (found.size > recentMax) return { items, end: "more" };
     if ((await keyAt(key, start, task).catch(ignoreCompacted)) === undefined)
       return { items, end: "compacted" };
     if (start === 1) return { items, end: "created" };
   }
+}
+
+/** Adds a key to the change of its revision, and drops the oldest changes once there are far more than a page shows. */
+function addChange(found: Map<number, Change>, { key, modRevision: revision, version }: KeyValue): void {
+  const { keys = [], keyCount = 0, deletedCount = 0 } = found.get(revision) ?? {};
+  found.set(revision, {
+    revision,
+    keys: keyCount < keysPerChangeMax ? [...keys, { key: keyText(key), version }] : keys,
+    keyCount: keyCount + 1,
+    deletedCount: deletedCount + (version === 0 ? 1 : 0),
+  });
+  if (found.size > 2 * recentMax)
+    for (const old of newestFirst(found).slice(recentMax + 1)) found.delete(old.revision);
 }
 
 function newestFirst(found: ReadonlyMap<number, Change>): Change[] {

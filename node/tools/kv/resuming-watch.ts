@@ -24,6 +24,16 @@ interface WatchOptions {
   readonly onLost: (error: RequestError) => void;
 }
 
+/** A watch, and how far it has come on all endpoints. */
+interface Watch {
+  readonly connection: Connection;
+  readonly request: WatchCreateRequest;
+  readonly output: Output;
+  /** The first revision whose events have not been yielded, or 0 while that is the current one. */
+  startRevision: number;
+  state: "new" | "watching" | "lost";
+}
+
 /**
  * Yields every event once, and the cancellation if a member cancels the watch. Rejects if no endpoint creates the
  * watch at first. After that, it reconnects until the caller stops or the output ends.
@@ -33,52 +43,66 @@ export async function* resumingWatch(
   request: WatchCreateRequest,
   { output, onLost }: WatchOptions,
 ): AsyncGenerator<WatchResponse> {
-  const timeoutMs = shortTimeoutMs(connection);
-  let { startRevision } = request;
-  let state: "new" | "watching" | "lost" = "new";
+  const watch: Watch = { connection, request, output, startRevision: request.startRevision, state: "new" };
   for (;;) {
     const reasons: string[] = [];
     for (const endpoint of await resolvableFirst(connection.endpoints)) {
       if (output.isFull) await output.drained();
       if (output.ended.aborted) return;
-      const client = new MemberClient(endpoint, connection.access);
-      const stop = new AbortController();
-      const timer = setTimeout(
-        () => stop.abort(new Error(`no response within ${timeoutMs / 1000} s`)),
-        timeoutMs,
-      );
-      const create: WatchRequest = {
-        requestUnion: { case: "createRequest", value: { ...request, startRevision } },
-      };
-      const signal = AbortSignal.any([stop.signal, output.ended]);
-      try {
-        for await (const response of client.stream(services.watch.watch, create, signal, [], requireLeader)) {
-          clearTimeout(timer);
-          state = "watching";
-          startRevision ||= (response.header?.revision ?? 0) + 1;
-          const last = response.events.at(-1)?.kv;
-          if (last !== undefined) startRevision = last.modRevision + 1;
-          if (last !== undefined || response.canceled) yield response;
-          if (output.isFull && !(await drainsSoon(output))) break;
-        }
-      } catch (error) {
-        if (!(error instanceof RequestError)) throw error;
-        if (output.ended.aborted) return;
-        // A member that shuts down cancels its streams.
-        const isOutage = ["UNAVAILABLE", "CANCELLED", "DEADLINE_EXCEEDED"].includes(error.status);
-        if (!isOutage && !stop.signal.aborted) throw error;
-        reasons.push(error.message);
-        if (state === "watching") {
-          state = "lost";
-          onLost(error);
-        }
-      } finally {
-        clearTimeout(timer);
-        client.close();
+      const outage = yield* watchOn(endpoint, watch);
+      if (outage === undefined) continue;
+      if (output.ended.aborted) return;
+      reasons.push(outage.message);
+      if (watch.state === "watching") {
+        watch.state = "lost";
+        onLost(outage);
       }
     }
-    if (state === "new") throw new Error(reasons.join("; "));
+    if (watch.state === "new") throw new Error(reasons.join("; "));
     await sleep(retryIntervalMs);
+  }
+}
+
+/**
+ * Continues the watch on one endpoint, until its stream ends or the output falls behind. Returns the error if the member is
+ * unavailable or the output has ended, and rejects with any other error.
+ */
+async function* watchOn(
+  endpoint: string,
+  watch: Watch,
+): AsyncGenerator<WatchResponse, RequestError | undefined> {
+  const { connection, request, output, startRevision } = watch;
+  const timeoutMs = shortTimeoutMs(connection);
+  const client = new MemberClient(endpoint, connection.access);
+  const stop = new AbortController();
+  const timer = setTimeout(
+    () => stop.abort(new Error(`no response within ${timeoutMs / 1000} s`)),
+    timeoutMs,
+  );
+  const create: WatchRequest = {
+    requestUnion: { case: "createRequest", value: { ...request, startRevision } },
+  };
+  const signal = AbortSignal.any([stop.signal, output.ended]);
+  try {
+    for await (const response of client.stream(services.watch.watch, create, signal, [], requireLeader)) {
+      clearTimeout(timer);
+      watch.state = "watching";
+      watch.startRevision ||= (response.header?.revision ?? 0) + 1;
+      const last = response.events.at(-1)?.kv;
+      if (last !== undefined) watch.startRevision = last.modRevision + 1;
+      if (last !== undefined || response.canceled) yield response;
+      if (output.isFull && !(await drainsSoon(output))) break;
+    }
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof RequestError)) throw error;
+    // A member that shuts down cancels its streams.
+    const isOutage = ["UNAVAILABLE", "CANCELLED", "DEADLINE_EXCEEDED"].includes(error.status);
+    if (!isOutage && !signal.aborted) throw error;
+    return error;
+  } finally {
+    clearTimeout(timer);
+    client.close();
   }
 }
 

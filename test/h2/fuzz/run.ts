@@ -35,18 +35,19 @@ export async function runFuzz(report: Report, { seconds, isMerging }: FuzzOption
       failure ??= `${error instanceof Error ? error.stack : error}\nseed ${seed}, input ${Buffer.from(input).toString("hex")}`;
     }
   };
+  const keepIfNew = async (input: Buffer): Promise<void> => {
+    await check(input);
+    const ranges = coverage.newRanges();
+    if (ranges.length === 0) return;
+    coverage.markSeen(ranges);
+    corpus.push(input);
+  };
   for (const input of corpus) await check(input);
   coverage.markSeen(coverage.newRanges());
   report(`fuzz: the corpus of ${committed} inputs`, failure);
 
   failure = undefined;
-  for (const input of readInputs(findsFile)) {
-    await check(input);
-    const ranges = coverage.newRanges();
-    if (ranges.length === 0) continue;
-    coverage.markSeen(ranges);
-    corpus.push(input);
-  }
+  for (const input of readInputs(findsFile)) await keepIfNew(input);
   const kept = corpus.length - committed;
   if (kept > 0 || failure !== undefined) report(`fuzz: ${kept} inputs that earlier runs found`, failure);
 
@@ -60,13 +61,7 @@ export async function runFuzz(report: Report, { seconds, isMerging }: FuzzOption
       const group = batch.slice(offset, offset + groupInputs);
       for (const input of group) await check(input);
       if (coverage.newRanges().length === 0) continue;
-      for (const input of group) {
-        await check(input);
-        const ranges = coverage.newRanges();
-        if (ranges.length === 0) continue;
-        coverage.markSeen(ranges);
-        corpus.push(input);
-      }
+      for (const input of group) await keepIfNew(input);
     }
   }
   if (isMerging && failure === undefined) writeCorpus(await minimizeCorpus(corpus, coverage));

@@ -13,6 +13,23 @@ import { KeyCounts } from "./key-counts.ts";
 
 const name = (i: number): string => `k${String(i).padStart(5, "0")}`;
 
+/** Puts or deletes ten adjacent keys in one transaction, and updates the counts and the model. */
+function writeRandomKeys(random: SeededRandom, store: Store, counts: KeyCounts, live: Set<string>): void {
+  const txn = store.beginWrite();
+  const base = random.below(300);
+  for (let i = 0; i < 10; i++) {
+    const key = name(base + i);
+    const isDelete = random.below(3) === 0;
+    if (isDelete) txn.deleteRange({ key: utf8(key), rangeEnd: utf8("") });
+    else txn.put({ key: utf8(key), value: utf8("v"), lease: noLease });
+    if (isDelete === live.has(key)) counts.change(utf8(key), isDelete ? -1 : 1);
+    if (isDelete) live.delete(key);
+    else live.add(key);
+  }
+  txn.end();
+  counts.publish();
+}
+
 test("key counts of ranges match a reference model at current and past revisions, under random writes", () => {
   let checked = 0;
   for (let seed = 1; seed <= 20; seed++) {
@@ -26,19 +43,7 @@ test("key counts of ranges match a reference model at current and past revisions
     for (let step = 0; step < 300; step++) {
       const action = random.below(10);
       if (action < 4) {
-        const txn = store.beginWrite();
-        const base = random.below(300);
-        for (let i = 0; i < 10; i++) {
-          const key = name(base + i);
-          const isDelete = random.below(3) === 0;
-          if (isDelete) txn.deleteRange({ key: utf8(key), rangeEnd: utf8("") });
-          else txn.put({ key: utf8(key), value: utf8("v"), lease: noLease });
-          if (isDelete === live.has(key)) counts.change(utf8(key), isDelete ? -1 : 1);
-          if (isDelete) live.delete(key);
-          else live.add(key);
-        }
-        txn.end();
-        counts.publish();
+        writeRandomKeys(random, store, counts, live);
         history.set(store.currentRevision, [...live]);
       } else if (action < 8) counts.countMore(store.currentRevision);
       else {

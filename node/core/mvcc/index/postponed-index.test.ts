@@ -22,83 +22,123 @@ function recordsOf(model: ReadonlyMap<string, string>): string[] {
   return [...model].sort(([a], [b]) => (a < b ? -1 : 1)).map(([key, value]) => `${key}=${value}`);
 }
 
+/** An overlay under random changes, flushes and crashes, beside a model of its index. */
+class RandomHistory {
+  readonly #random: SeededRandom;
+  #finishing: (() => void)[] = [];
+  #engine = this.#openEngine();
+  #overlay = new Overlay(this.#engine, postponing);
+  #model = new Map<string, string>();
+  /** The state after a crash, without and with the flush in progress. */
+  #stored = this.#model;
+  #flushing: Map<string, string> | undefined;
+
+  constructor(seed: number) {
+    this.#random = new SeededRandom(seed);
+  }
+
+  get hasPostponed(): boolean {
+    return this.#overlay.hasPostponed;
+  }
+
+  act(step: number, where: string): void {
+    const random = this.#random;
+    const key = this.#randomKey();
+    const action = random.below(40);
+    if (action < 28) {
+      this.#overlay.put("index", utf8(key), utf8(`${step}`));
+      this.#model.set(key, `${step}`);
+    } else if (action < 32) {
+      this.#overlay.delete("index", utf8(key));
+      this.#model.delete(key);
+    } else if (action < 35 && this.#flushing === undefined) this.#beginFlush();
+    else if (action < 38) this.#finishFlush();
+    else if (random.below(8) === 0) this.#flushUntilMerged();
+    else if (random.below(20) === 0) this.#crash(where);
+  }
+
+  checkKey(where: string): void {
+    const probe = this.#randomKey();
+    const found = this.#overlay.get("index", utf8(probe));
+    assert.equal(found === undefined ? undefined : sortKeyOf(found), this.#model.get(probe), where);
+  }
+
+  checkRange(): void {
+    const [start, end] = [this.#randomKey(), this.#randomKey()];
+    const expected = recordsOf(new Map([...this.#model].filter(([k]) => k >= start && k < end)));
+    assert.deepEqual(indexOf(this.#overlay, start, end), expected);
+    assert.deepEqual(indexOf(this.#overlay, start, end, true), expected.reverse());
+  }
+
+  checkFinalMerge(where: string): void {
+    this.#finishFlush();
+    this.#overlay.endPostponing();
+    do {
+      this.#overlay.flush(() => {});
+      this.#finishFlush();
+    } while (this.#overlay.hasMoreToMerge);
+    assert.deepEqual(indexOf(this.#engine), recordsOf(this.#model), `${where}: all changes are merged`);
+    assert.equal(this.#engine.cursor("index_chunks", { start: utf8("") }).next(), false, "no batch is left");
+  }
+
+  #randomKey(): string {
+    return `k${this.#random.below(1500)}`;
+  }
+
+  #openEngine(image?: ReturnType<MemoryEngine["image"]>): MemoryEngine {
+    this.#finishing = [];
+    const options = { complete: (finish: () => void) => this.#finishing.push(finish) };
+    return new MemoryEngine(image === undefined ? options : { ...options, image });
+  }
+
+  #beginFlush(): void {
+    const flushed = new Map(this.#model);
+    this.#flushing = flushed;
+    this.#overlay.flush(() => {
+      this.#stored = flushed;
+      this.#flushing = undefined;
+    });
+  }
+
+  #finishFlush(): void {
+    this.#finishing.shift()?.();
+  }
+
+  /** With nothing to write, flushes continue until every change is merged. */
+  #flushUntilMerged(): void {
+    for (this.#finishFlush(); this.#overlay.hasPostponed; this.#finishFlush()) this.#overlay.flush(() => {});
+    this.#stored = new Map(this.#model);
+    this.#overlay.flush(() => {});
+    this.#finishFlush();
+  }
+
+  #crash(where: string): void {
+    const isWritten = this.#flushing !== undefined && this.#random.below(2) === 0;
+    this.#model = new Map(isWritten ? this.#flushing : this.#stored);
+    this.#engine = this.#openEngine(isWritten ? this.#engine.imageWithFlushUnderWay() : this.#engine.image());
+    this.#overlay = new Overlay(this.#engine, postponing);
+    this.#stored = new Map(this.#model);
+    this.#flushing = undefined;
+    assert.deepEqual(indexOf(this.#overlay), recordsOf(this.#model), `${where}, after a crash`);
+  }
+}
+
 test("postponed index changes are readable, survive crashes, and are eventually merged into the index", () => {
   let postponedTimes = 0;
   let settledTimes = 0;
   const seeds = isFull ? 12 : 3;
   for (let seed = 1; seed <= seeds; seed++) {
-    const random = new SeededRandom(seed);
-    let finishing: (() => void)[] = [];
-    const open = (image?: ReturnType<MemoryEngine["image"]>) => {
-      finishing = [];
-      const options = { complete: (finish: () => void) => finishing.push(finish) };
-      const engine = new MemoryEngine(image === undefined ? options : { ...options, image });
-      return { engine, overlay: new Overlay(engine, postponing) };
-    };
-    let { engine, overlay } = open();
-    let model = new Map<string, string>();
-    /** The state after a crash, without and with the flush in progress. */
-    let stored = model;
-    let flushing: Map<string, string> | undefined;
-    let wasPostponed = false;
+    const history = new RandomHistory(seed);
     for (let step = 0; step < 3000; step++) {
-      const key = `k${random.below(1500)}`;
-      const action = random.below(40);
-      if (action < 28) {
-        overlay.put("index", utf8(key), utf8(`${step}`));
-        model.set(key, `${step}`);
-      } else if (action < 32) {
-        overlay.delete("index", utf8(key));
-        model.delete(key);
-      } else if (action < 35 && flushing === undefined) {
-        const flushed = new Map(model);
-        flushing = flushed;
-        overlay.flush(() => {
-          stored = flushed;
-          flushing = undefined;
-        });
-      } else if (action < 38) {
-        finishing.shift()?.();
-      } else if (random.below(8) === 0) {
-        // With nothing to write, flushes continue until every change is merged.
-        for (finishing.shift()?.(); overlay.hasPostponed; finishing.shift()?.()) overlay.flush(() => {});
-        stored = new Map(model);
-        overlay.flush(() => {});
-        finishing.shift()?.();
-      } else if (random.below(20) === 0) {
-        const isWritten = flushing !== undefined && random.below(2) === 0;
-        model = new Map(isWritten ? flushing : stored);
-        ({ engine, overlay } = open(isWritten ? engine.imageWithFlushUnderWay() : engine.image()));
-        stored = new Map(model);
-        flushing = undefined;
-        assert.deepEqual(indexOf(overlay), recordsOf(model), `seed ${seed}, step ${step}, after a crash`);
-      }
-      if (overlay.hasPostponed !== wasPostponed) {
-        if (wasPostponed) settledTimes++;
-        else postponedTimes++;
-        wasPostponed = overlay.hasPostponed;
-      }
-      const probe = `k${random.below(1500)}`;
-      const found = overlay.get("index", utf8(probe));
-      assert.equal(
-        found === undefined ? undefined : sortKeyOf(found),
-        model.get(probe),
-        `seed ${seed}, step ${step}`,
-      );
-      if (step % 100 > 0) continue;
-      const [start, end] = [`k${random.below(1500)}`, `k${random.below(1500)}`];
-      const expected = recordsOf(new Map([...model].filter(([k]) => k >= start && k < end)));
-      assert.deepEqual(indexOf(overlay, start, end), expected);
-      assert.deepEqual(indexOf(overlay, start, end, true), expected.reverse());
+      const where = `seed ${seed}, step ${step}`;
+      const wasPostponed = history.hasPostponed;
+      history.act(step, where);
+      if (!wasPostponed && history.hasPostponed) postponedTimes++;
+      if (wasPostponed && !history.hasPostponed) settledTimes++;
+      history.checkKey(where);
+      if (step % 100 === 0) history.checkRange();
     }
-    finishing.shift()?.();
-    overlay.endPostponing();
-    do {
-      overlay.flush(() => {});
-      finishing.shift()?.();
-    } while (overlay.hasMoreToMerge);
-    assert.deepEqual(indexOf(engine), recordsOf(model), `seed ${seed}: all changes are merged`);
-    assert.equal(engine.cursor("index_chunks", { start: utf8("") }).next(), false, "no batch is left");
+    history.checkFinalMerge(`seed ${seed}`);
   }
   assert.ok(postponedTimes > (5 * seeds) / 3, `changes were postponed ${postponedTimes} times`);
   assert.ok(settledTimes > (5 * seeds) / 6, `all changes were merged ${settledTimes} times`);

@@ -30,6 +30,30 @@ function randomKey(random: SeededRandom, paddingBytes: number): Uint8Array {
   return concatBytes([some(3), new Uint8Array(random.below(2) * paddingBytes), some(5)]);
 }
 
+/** Null is a tombstone. */
+function randomValue(random: SeededRandom, step: number): string | null {
+  return random.below(8) === 0 ? null : `${step}`.repeat(random.below(10));
+}
+
+/** Takes up to `count` records, and returns them. `expected` holds all records from `start` on. */
+function checkTake(map: PackedMap, start: Uint8Array, count: number, expected: readonly Pair[]): Pair[] {
+  const taken: Pair[] = [];
+  const next = map.take(start, count, (key, value) => taken.push(pairOf(key, value)));
+  assert.deepEqual(taken, expected.slice(0, count));
+  assert.equal(textOf(next), expected[count]?.[0]);
+  return taken;
+}
+
+function checkCursors(
+  map: PackedMap,
+  range: { start: Uint8Array; end?: Uint8Array },
+  fromStart: readonly Pair[],
+): void {
+  const expected = fromStart.filter(([key]) => range.end === undefined || key < sortKeyOf(range.end));
+  assert.deepEqual(pairsOf(map.cursor(range)), expected);
+  assert.deepEqual(pairsOf(map.cursor({ ...range, reverse: true })), expected.reverse());
+}
+
 test("a packed map behaves as a plain map that is sorted on every read", () => {
   let mostPages = 0;
   for (let seed = 1; seed <= (isFull ? 12 : 4); seed++) {
@@ -43,23 +67,17 @@ test("a packed map behaves as a plain map that is sorted on every read", () => {
       const key = nextKey();
       const action = random.below(100);
       if (action < 75) {
-        const value = random.below(8) === 0 ? null : `${step}`.repeat(random.below(10));
+        const value = randomValue(random, step);
         map.set(key, value === null ? null : bytesOfSortKey(value));
         model.set(sortKeyOf(key), value);
       } else if (action < 96) {
         assert.equal(textOf(map.delete(key)), model.get(sortKeyOf(key)));
         model.delete(sortKeyOf(key));
       } else if (action < 97) {
-        const [count, expected, taken] = [random.below(60), from(key), [] as Pair[]];
-        const next = map.take(key, count, (one, value) => taken.push(pairOf(one, value)));
-        assert.deepEqual(taken, expected.slice(0, count));
-        assert.equal(textOf(next), expected[count]?.[0]);
-        for (const [one] of taken) model.delete(one);
+        for (const [one] of checkTake(map, key, random.below(60), from(key))) model.delete(one);
       } else {
         const range = random.below(3) === 0 ? { start: key } : { start: key, end: nextKey() };
-        const expected = from(key).filter(([one]) => range.end === undefined || one < sortKeyOf(range.end));
-        assert.deepEqual(pairsOf(map.cursor(range)), expected);
-        assert.deepEqual(pairsOf(map.cursor({ ...range, reverse: true })), expected.reverse());
+        checkCursors(map, range, from(key));
       }
       const probe = nextKey();
       assert.equal(textOf(map.get(probe)), model.get(sortKeyOf(probe)), `seed ${seed}, step ${step}`);

@@ -125,18 +125,25 @@ function checkPageUse(file: TreeFile, list: FreeList, readsMax: number): void {
   const roots = buckets.flatMap((bucket) => file.root(bucket) ?? []);
   const unread = roots.map((root) => ({ root, pages: [use(root.page, 1)] }));
   const block = pageBuffer(1);
+  const useChildren = (branch: number, children: number[]): void => {
+    const page = file.page(branch, file.read(branch, 1, block), 0, "branch");
+    for (let i = 0; i < page.count; i++) children.push(use(page.child(i), 1));
+  };
+  const useOverflowPages = (leaf: number): void => {
+    const page = file.page(leaf, file.read(leaf, 1, block), 0, "leaf");
+    for (let i = 0; i < page.count; i++) {
+      const first = page.overflowPageOf(page.node(i));
+      if (first !== undefined) use(first, page.overflowCountOf(page.node(i)));
+    }
+  };
   let readsLeft = readsMax;
   for (let height = depthMax; height > 0; height--) {
     for (const tree of unread) {
       if (height > tree.root.depth || (height === 1 && tree.root.overflowPages === 0)) continue;
       for (const number of tree.pages.splice(0)) {
         if (readsLeft-- === 0) return;
-        const page = file.page(number, file.read(number, 1, block), 0, height > 1 ? "branch" : "leaf");
-        for (let i = 0; i < page.count; i++) {
-          const first = height > 1 ? undefined : page.overflowPageOf(page.node(i));
-          if (height > 1) tree.pages.push(use(page.child(i), 1));
-          else if (first !== undefined) use(first, page.overflowCountOf(page.node(i)));
-        }
+        if (height > 1) useChildren(number, tree.pages);
+        else useOverflowPages(number);
       }
     }
   }

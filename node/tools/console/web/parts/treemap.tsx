@@ -49,6 +49,17 @@ function tileOf(whole: UsageNode, bytesMin: number): Tile {
   return { ...node, isOthers: false, children };
 }
 
+function linkOf({ key, isPrefix, isOthers, keyCount }: Tile): string {
+  if (isPrefix) return linkTo(isOthers ? "keys" : "usage", { prefix: key });
+  return linkTo(keyCount > 0 ? "keys" : "history", { key });
+}
+
+function tooltipOf({ key, isOthers, keyCount, liveBytes, historyBytes }: Tile): string {
+  const history = historyBytes > 0 ? `, ${bytesText(historyBytes)} of history` : "";
+  const figures = `${countText(keyCount, "key")}, ${bytesText(liveBytes)} live${history}`;
+  return `${isOthers ? "Others in " : ""}${key.slice(0, 500)}\n${figures}`;
+}
+
 export function Treemap({ root }: { readonly root: UsageNode }) {
   const box = useRef<HTMLDivElement>(null);
   const [width, setWidth] = useState(0);
@@ -69,21 +80,16 @@ export function Treemap({ root }: { readonly root: UsageNode }) {
     .round(true)(tree);
   const tiles = (node: HierarchyRectangularNode<Tile>, hue: number): preact.JSX.Element[] => {
     const { x0, x1, y0, y1, data, parent } = node;
-    const { key, isPrefix, isOthers, keyCount, liveBytes, historyBytes } = data;
+    const { key, isPrefix, isOthers, historyBytes } = data;
     if (x1 - x0 < 2 || y1 - y0 < 2) return [];
     const inner = x1 - x0 > 70 && y1 - y0 > 3 * titlePixels ? (node.children ?? []) : [];
     const label = isOthers ? "others" : relativeName(parent?.data.key ?? "", key).slice(0, 200) || "All keys";
-    const figures = `${countText(keyCount, "key")}, ${bytesText(liveBytes)} live${historyBytes > 0 ? `, ${bytesText(historyBytes)} of history` : ""}`;
     return [
       <a
         key={`${isOthers} ${isPrefix} ${key}`}
         class={inner.length > 0 ? "tile group" : isOthers && node.depth === 1 ? "tile rest" : "tile"}
-        href={
-          isPrefix
-            ? linkTo(isOthers ? "keys" : "usage", { prefix: key })
-            : linkTo(keyCount > 0 ? "keys" : "history", { key })
-        }
-        title={`${isOthers ? "Others in " : ""}${key.slice(0, 500)}\n${figures}`}
+        href={linkOf(data)}
+        title={tooltipOf(data)}
         style={{
           left: `${x0}px`,
           top: `${y0}px`,
