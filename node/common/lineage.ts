@@ -35,8 +35,7 @@ export function groupBySharedIds<T>(
   const holders = new Map<string, number>();
   for (const [index, item] of items.entries()) {
     for (const id of idsOf(item)) {
-      const holder = holders.get(id) ?? index;
-      holders.set(id, holder);
+      const holder = holders.getOrInsert(id, index);
       parents[rootOf(index)] = rootOf(holder);
     }
   }

@@ -59,11 +59,7 @@ export class SameUrls {
   async #resolve(url: string): Promise<string> {
     const [, scheme, host, port] = /^(https?:\/\/)\[?(.+?)\]?:(\d+)$/.exec(url) ?? [];
     if (host === undefined || host === "localhost") return url;
-    let address = this.#addresses.get(host);
-    if (address === undefined) {
-      address = this.#find(host, url);
-      this.#addresses.set(host, address);
-    }
+    const address = this.#addresses.getOrInsertComputed(host, () => this.#find(host, url));
     return `${scheme}${await address}:${port}`;
   }
 

@@ -38,12 +38,15 @@ export function healthMetrics({ families, counter }: MetricFactory): HealthMetri
       (isHealthy ? successes : failures).increment();
     },
     check(type, name, isOk) {
-      const key = `${type} ${name}`;
-      const result = results.get(key) ?? { labels: { name, type }, isOk, passed: 0, failed: 0 };
+      const result = results.getOrInsert(`${type} ${name}`, {
+        labels: { name, type },
+        isOk,
+        passed: 0,
+        failed: 0,
+      });
       result.isOk = isOk;
       if (isOk) result.passed += 1;
       else result.failed += 1;
-      results.set(key, result);
     },
   };
 }

@@ -112,11 +112,11 @@ export class LogLimiter {
 
   #kindOf(message: string, { rate }: Rule, error: string | undefined): Kind {
     const name = error === undefined ? message : `${message}: ${error}`;
-    let kind = this.#kinds.get(name);
-    if (kind === undefined) {
-      kind = { message, error, count: 0, bucket: new TokenBucket(rate, this.#clock.nowMs()) };
-      this.#kinds.set(name, kind);
-    }
-    return kind;
+    return this.#kinds.getOrInsertComputed(name, () => ({
+      message,
+      error,
+      count: 0,
+      bucket: new TokenBucket(rate, this.#clock.nowMs()),
+    }));
   }
 }

@@ -171,9 +171,7 @@ const nonBlockingDescriptors = new Map<number, number>();
  * user, cannot be reopened; but service managers and container runtimes do not share those with other processes.
  */
 export function nonBlocking(descriptor: 1 | 2): number {
-  const opened = nonBlockingDescriptors.get(descriptor) ?? openNonBlocking(descriptor);
-  nonBlockingDescriptors.set(descriptor, opened);
-  return opened;
+  return nonBlockingDescriptors.getOrInsertComputed(descriptor, () => openNonBlocking(descriptor));
 }
 
 function openNonBlocking(descriptor: 1 | 2): number {

@@ -20,12 +20,11 @@ export const realClock: Clock = {
 function atNextTick(periodMs: number, fn: () => void): Timer {
   const nowMs = performance.now();
   const dueMs = nextTickMs(nowMs, periodMs);
-  const tick = ticks.get(dueMs) ?? {
+  const tick = ticks.getOrInsertComputed(dueMs, () => ({
     timer: setTimeout(runTick, Math.ceil(dueMs - nowMs), dueMs),
     calls: new Set(),
-  };
+  }));
   const call = (): void => fn();
-  ticks.set(dueMs, tick);
   tick.calls.add(call);
   return {
     cancel() {

@@ -312,8 +312,7 @@ test("a watcher gets each event of a long-running request once and in order, eve
   while (!member.hub.syncStep());
   const seen = new Map<bigint, string[]>();
   for (let next = stream.next(); next !== undefined; next = stream.next()) {
-    const list = seen.get(next.watchId) ?? [];
-    seen.set(next.watchId, list);
+    const list = seen.getOrInsert(next.watchId, []);
     for (const event of next.events) list.push(textOf(codecs.Event.decode(event).kv?.key ?? emptyBytes));
   }
   assert.equal(seen.size, turns + 1);

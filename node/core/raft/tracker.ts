@@ -93,7 +93,7 @@ export class Tracker implements AckedIndexer {
 
   /** Records a vote. Only the first response of a voter counts, later ones are ignored. */
   recordVote(voter: NodeId, granted: boolean): void {
-    if (!this.#votes.has(voter)) this.#votes.set(voter, granted);
+    this.#votes.getOrInsert(voter, granted);
   }
 
   /** Counts the votes of current voters, and returns the result of the election by the quorum rules. */

@@ -46,8 +46,7 @@ export class CompactionHolds {
 
   /** Makes later compactions keep the history that the stream needs, until the stream has caught up. */
   protect(stream: WatchStream): void {
-    if (this.#streams.has(stream)) return;
-    this.#streams.set(stream, { consumedCount: stream.consumedCount, idleMs: 0, hold: undefined });
+    this.#streams.getOrInsert(stream, { consumedCount: stream.consumedCount, idleMs: 0, hold: undefined });
   }
 
   /** Returns the revision from which the watchers of the stream can read history. */

@@ -173,8 +173,7 @@ const guarantees: { [name: string]: (watch: Record, history: PlainHistory) => vo
   atomic(watch) {
     const batches = new Map<number, number>();
     for (const { revision, batch } of watch.events) {
-      assert.equal(batches.get(revision) ?? batch, batch);
-      batches.set(revision, batch);
+      assert.equal(batches.getOrInsert(revision, batch), batch);
     }
     assert.ok(!watch.isInFragments, "fragments end");
   },

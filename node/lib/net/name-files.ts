@@ -29,9 +29,8 @@ function hostsOf(text: string): ReadonlyMap<string, readonly string[]> {
     // An IPv6 address has several spellings, and callers have the one that a socket reports.
     const isRespelled = isIPv6(written) && !written.includes("%");
     const address = isRespelled ? new SocketAddress({ address: written, family: "ipv6" }).address : written;
-    const known = hosts.get(address) ?? [];
+    const known = hosts.getOrInsert(address, []);
     for (const name of names) known.push(name.toLowerCase().replace(/\.$/, ""));
-    hosts.set(address, known);
   }
   return hosts;
 }

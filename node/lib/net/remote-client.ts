@@ -15,12 +15,11 @@ const clients = new WeakMap<Socket, RemoteClient>();
 
 /** Returns the same object for every call with a socket. A closed socket tells nothing, so call it early. */
 export function remoteClientOf(socket: Socket): RemoteClient {
-  let client = clients.get(socket);
-  if (client === undefined) {
-    client = { remote: remoteOf(socket), commonName: commonNameOf(socket) };
-    clients.set(socket, client);
-  }
-  return client;
+  return clients.getOrInsertComputed(socket, readClient);
+}
+
+function readClient(socket: Socket): RemoteClient {
+  return { remote: remoteOf(socket), commonName: commonNameOf(socket) };
 }
 
 function remoteOf(socket: Socket): string {
@@ -31,7 +30,7 @@ function remoteOf(socket: Socket): string {
 }
 
 /** The common name of each socket. It is cached, because parsing a certificate costs as much CPU as many requests. */
-const commonNames = new WeakMap<Socket, string | undefined>();
+const commonNames = new WeakMap<TLSSocket, string | undefined>();
 
 /**
  * Returns the common name, an empty string for a certificate that has none, or undefined when there is no certificate
@@ -39,8 +38,7 @@ const commonNames = new WeakMap<Socket, string | undefined>();
  */
 export function commonNameOf(socket: Socket): string | undefined {
   if (!(socket instanceof TLSSocket)) return undefined;
-  if (!commonNames.has(socket)) commonNames.set(socket, readCommonName(socket));
-  return commonNames.get(socket);
+  return commonNames.getOrInsertComputed(socket, readCommonName);
 }
 
 function readCommonName(socket: TLSSocket): string | undefined {

@@ -251,9 +251,7 @@ export class HashCheck {
         continue;
       }
       checkedCount++;
-      const same = idsByHash.get(result.hash);
-      if (same === undefined) idsByHash.set(result.hash, [id]);
-      else same.push(id);
+      idsByHash.getOrInsert(result.hash, []).push(id);
     }
     if (idsByHash.size > 1) {
       this.#raiseAlarms(own, idsByHash, quorumOf(peers));

@@ -72,7 +72,7 @@ function readHead(request: RequestHead, targets: ReadonlyMap<string, Target>): H
       if (isBase64(value)) continue;
       const [what, where] = [JSON.stringify(asUtf8(value)), JSON.stringify(name)];
       malformedBinary ??= `malformed binary metadata ${what} in header ${where}: illegal base64 data`;
-    } else if (!metadata.has(name)) metadata.set(name, value);
+    } else metadata.getOrInsert(name, value);
   }
   const contentType = responseContentType(metadata.get("content-type") ?? "");
   if (contentType === undefined) return { kind: "http" };

@@ -95,12 +95,6 @@ class IndexTable<T> {
   }
 
   of(value: T): number {
-    const key = this.#keyOf(value);
-    let number = this.#numbers.get(key);
-    if (number === undefined) {
-      number = this.all.push(value) - 1;
-      this.#numbers.set(key, number);
-    }
-    return number;
+    return this.#numbers.getOrInsertComputed(this.#keyOf(value), () => this.all.push(value) - 1);
   }
 }

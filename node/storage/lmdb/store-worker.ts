@@ -137,12 +137,10 @@ function execute(id: number, request: StoreRequest): void {
 }
 
 function openStore(dir: string): OpenStore {
-  const known = stores.get(dir);
-  if (known !== undefined) return known;
-  const environment = new Environment(dir, { syncs });
-  const store = { environment, flusher: new StoreFlusher(dir, environment) };
-  stores.set(dir, store);
-  return store;
+  return stores.getOrInsertComputed(dir, () => {
+    const environment = new Environment(dir, { syncs });
+    return { environment, flusher: new StoreFlusher(dir, environment) };
+  });
 }
 
 function write({ dir, arena, hasPostponed, flushLogPath }: WriteRequest): FlushResult {

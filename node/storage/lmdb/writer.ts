@@ -97,8 +97,7 @@ export class StoreWriter {
   #writeDirectly(arena: Uint8Array): PageUsage {
     const changes = new Map<Bucket, Change[]>();
     this.#apply(arena, (bucket) => {
-      const ofBucket = changes.get(bucket) ?? [];
-      changes.set(bucket, ofBucket);
+      const ofBucket = changes.getOrInsert(bucket, []);
       const add = (key: Uint8Array, value?: Uint8Array): boolean => ofBucket.push({ key, value }) > 0;
       return { putSync: add, removeSync: add };
     });

@@ -50,9 +50,7 @@ function expectKept(options: LogOptions, model: Model, what: string): ReturnType
 }
 
 function noteAppended(model: Model, each: Entry): void {
-  const versions = model.appended.get(each.index);
-  if (versions === undefined) model.appended.set(each.index, [each]);
-  else versions.push(each);
+  model.appended.getOrInsert(each.index, []).push(each);
 }
 
 /** Everything appended is durable now: only the last entry at each index may ever be seen again. */

@@ -82,9 +82,7 @@ function warning(text: string, alert: string): Problem {
 function groupsOf(checks: readonly Check[], result: Check["result"]) {
   const groups = new Map<string, Pick<Check, "kind" | "reason"> & { readonly members: Set<string> }>();
   for (const { kind, reason, member } of checks.filter((check) => check.result === result)) {
-    const group = groups.get(`${kind} ${reason}`) ?? { kind, reason, members: new Set<string>() };
-    group.members.add(member);
-    groups.set(`${kind} ${reason}`, group);
+    groups.getOrInsert(`${kind} ${reason}`, { kind, reason, members: new Set() }).members.add(member);
   }
   return [...groups.values()].map(({ members, ...group }) => ({ ...group, names: [...members].join(", ") }));
 }

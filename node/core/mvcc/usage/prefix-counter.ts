@@ -124,11 +124,9 @@ export class PrefixCounter {
     let totals: Totals[] = [];
     const visitor = {
       key(key: Uint8Array): boolean {
-        totals = table.usesOf(key).map((use) => {
-          const sums = scanned.get(use) ?? { bytes: 0, keys: 0, historyBytes: 0 };
-          scanned.set(use, sums);
-          return sums;
-        });
+        totals = table
+          .usesOf(key)
+          .map((use) => scanned.getOrInsert(use, { bytes: 0, keys: 0, historyBytes: 0 }));
         return true;
       },
       version(version: RecordId, isLive: boolean): void {

@@ -114,8 +114,7 @@ export class PlainHistory implements WatchHistory {
   }
 
   #apply(key: string, value: string | undefined): WatchEvent {
-    const states = this.#states.get(key) ?? [];
-    this.#states.set(key, states);
+    const states = this.#states.getOrInsert(key, []);
     const last = states.at(-1);
     const revision = this.#current;
     if (value === undefined) {

@@ -170,9 +170,8 @@ export class RawClient {
 
   #readFields({ streamId, payload }: Frame): void {
     const { fields } = this.#decoder.decode(payload, 0, payload.length);
-    const known = this.#fields.get(streamId) ?? {};
+    const known = this.#fields.getOrInsert(streamId, {});
     for (let i = 0; i < fields.length; i += 2) known[fields[i] as string] = fields[i + 1] as string;
-    this.#fields.set(streamId, known);
   }
 
   #wake(): void {

@@ -69,7 +69,7 @@ export function fieldsOf(bytes: Buffer): Fields {
     };
     const value = values[tag & 7] ?? assert.fail(`wire type ${tag & 7}`);
     const number = tag >> 3;
-    fields.set(number, [...(fields.get(number) ?? []), value()]);
+    fields.getOrInsert(number, []).push(value());
   }
   return fields;
 }

@@ -333,7 +333,7 @@ function targetsOf(probes: readonly Probe[], members: readonly MemberRow[]): Tar
     if (status === undefined) continue;
     const id = hexId(status.header?.memberId ?? 0n);
     const name = members.find((row) => row.id === id)?.name ?? client.endpoint;
-    if (!targets.has(id)) targets.set(id, { name, client, status });
+    targets.getOrInsert(id, { name, client, status });
   }
   return [...targets.values()].sort((a, b) => a.name.localeCompare(b.name));
 }

@@ -56,8 +56,7 @@ export class Report {
         lastRevision,
         details: text,
       });
-      const ofKind = lossesByKind.get(kind) ?? { count: 0, first: [] };
-      lossesByKind.set(kind, ofKind);
+      const ofKind = lossesByKind.getOrInsert(kind, { count: 0, first: [] });
       const shown = name === undefined ? text : `key ${name.slice(0, shownCharsMax / 2)}: ${text}`;
       for (const tally of [this.lost, ofKind])
         if (tally.count++ < shownLossesMax) tally.first.push(shown.slice(0, shownCharsMax));
