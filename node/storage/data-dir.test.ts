@@ -89,7 +89,7 @@ test("the same process can reopen the directory only after unlocking it", () =>
     openDataDir(dataDir, silentLogger).unlock();
   }));
 
-test("taking the lock suppresses Node's warning that SQLite is experimental, but no other warning", () =>
+test("taking the lock prints no warning about SQLite", () =>
   withTempDir(async (dataDir) => {
     const { stdout, stderr } = spawnSync(process.execPath, nodeArguments(dataDir, holderScript), {
       encoding: "utf8",

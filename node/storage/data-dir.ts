@@ -12,11 +12,11 @@
 // it.
 
 import { existsSync, statSync } from "node:fs";
-import type { DatabaseSync } from "node:sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { FatalError, fatalOfSystemError } from "../lib/fatal.ts";
 import type { Logger } from "../lib/log.ts";
 import { ensureDir, nodeDisk } from "./disk.ts";
-import { isBusy, sqlite } from "./sqlite.ts";
+import { isBusy } from "./sqlite.ts";
 
 export interface DataDirPaths {
   readonly member: string;
@@ -86,8 +86,7 @@ function warnIfPermissive(dataDir: string, log: Logger): void {
 }
 
 function takeLock(path: string, { readOnly }: { readonly readOnly: boolean }): () => void {
-  const { DatabaseSync: Database } = sqlite();
-  const database = new Database(path, { readOnly, timeout: 0 });
+  const database = new DatabaseSync(path, { readOnly, timeout: 0 });
   try {
     // Nothing is ever written to this file. With the journal in memory, no journal file appears beside it.
     database.exec(

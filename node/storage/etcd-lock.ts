@@ -3,10 +3,11 @@
 // one, which would make an etcd fail that starts at this moment.
 
 import { closeSync, openSync } from "node:fs";
+import { DatabaseSync } from "node:sqlite";
 import { FatalError } from "../lib/fatal.ts";
 import { systemFunction } from "../lib/system-library.ts";
 import type { Disk } from "./disk.ts";
-import { isBusy, sqlite } from "./sqlite.ts";
+import { isBusy } from "./sqlite.ts";
 import { listSegments, segmentName } from "./wal/segments.ts";
 
 /** Linux's constants, and the size of its `struct flock`, whose first field is the lock's type. */
@@ -42,15 +43,12 @@ function askKernel(file: string): boolean | undefined {
 
 /** SQLite's record locks conflict with etcd's. If the file is not locked, SQLite has a read lock for a moment. */
 function isBusyForSqlite(file: string): boolean {
-  const { DatabaseSync: Database } = sqlite();
-  const database = new Database(file, { readOnly: true, timeout: 0 });
+  using database = new DatabaseSync(file, { readOnly: true, timeout: 0 });
   try {
     database.exec("PRAGMA schema_version");
     return false;
   } catch (error) {
     // Any other error says that the file is not a database, so SQLite has read it, and there was no lock.
     return isBusy(error);
-  } finally {
-    database.close();
   }
 }
