@@ -37,12 +37,8 @@ export function readEtcdStore(path: string): EtcdStore {
 
 /** Opens the file, calls `read`, and closes the file again. */
 export function withBolt<T>(path: string, read: (reader: BoltReader) => T): T {
-  const file = new StoredSnapshot(path);
-  try {
-    return read(new BoltReader(file));
-  } finally {
-    file.close();
-  }
+  using file = new StoredSnapshot(path);
+  return read(new BoltReader(file));
 }
 
 /** Returns the FatalError for an etcd store that cannot be read or copied. */

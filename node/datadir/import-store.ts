@@ -57,7 +57,7 @@ export async function takeOver(memberPath: string, takeover: Takeover, log: Logg
   const { store, term } = takeover;
   const fields = { path: store.path, "consistent-index": store.index };
   log.info("taking over the store of a real etcd", fields);
-  const file = new StoredSnapshot(store.path);
+  using file = new StoredSnapshot(store.path);
   try {
     const reader = new BoltReader(file);
     await buildGeneration(memberPath, (generation) =>
@@ -74,8 +74,6 @@ export async function takeOver(memberPath: string, takeover: Takeover, log: Logg
     );
   } catch (error) {
     throw etcdStoreError(store.path, error);
-  } finally {
-    file.close();
   }
   log.info("took over the store of a real etcd", fields);
 }

@@ -1,6 +1,6 @@
 // The command `etcdlike check-peers`. The operator runs it before a migration.
 
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buildSecondaryPeerTls } from "../config/tls-config.ts";
@@ -46,20 +46,16 @@ async function check({ given, words, log }: Context): Promise<readonly string[]>
   if ((listenUrl.scheme === "https") !== (config.certFile !== "" || config.isAuto)) {
     fail("--listen-url must use https with --cert-file or --auto-tls, and only then");
   }
-  const fixturesPath = mkdtempSync(join(tmpdir(), "etcdlike-check-peers-"));
-  try {
-    return await checkPeers({
-      peerUrls,
-      listenUrl,
-      advertiseUrl,
-      tlsConfig: config,
-      fixturesPath,
-      timeoutMs,
-      log,
-    });
-  } finally {
-    rmSync(fixturesPath, { recursive: true, force: true });
-  }
+  using fixtures = mkdtempDisposableSync(join(tmpdir(), "etcdlike-check-peers-"));
+  return await checkPeers({
+    peerUrls,
+    listenUrl,
+    advertiseUrl,
+    tlsConfig: config,
+    fixturesPath: fixtures.path,
+    timeoutMs,
+    log,
+  });
 }
 
 function urlOf(what: string, given: string): EndpointUrl {

@@ -43,23 +43,19 @@ build().then(
 async function build(): Promise<void> {
   const store = readEtcdStore(file);
   checkReceivedStore(store, state.index);
-  const source = new StoredSnapshot(file);
-  try {
-    await loadStore(generation, new BoltReader(source), {
-      onProgress: () => checkFreeSpace(generation, { what: fileDescription, wantedBytes: 0 }),
-      complete(backend) {
-        writeDurableState(backend, state);
-        if (store.storageVersion === undefined && hasStorageVersion(store.clusterVersion))
-          backend.put(
-            "meta",
-            utf8(metaKeys.storageVersion),
-            utf8(dataVersionOf(store.clusterVersion, undefined)),
-          );
-      },
-    });
-  } finally {
-    source.close();
-  }
+  using source = new StoredSnapshot(file);
+  await loadStore(generation, new BoltReader(source), {
+    onProgress: () => checkFreeSpace(generation, { what: fileDescription, wantedBytes: 0 }),
+    complete(backend) {
+      writeDurableState(backend, state);
+      if (store.storageVersion === undefined && hasStorageVersion(store.clusterVersion))
+        backend.put(
+          "meta",
+          utf8(metaKeys.storageVersion),
+          utf8(dataVersionOf(store.clusterVersion, undefined)),
+        );
+    },
+  });
 }
 
 function respond(message: FromReceivedWorker): void {

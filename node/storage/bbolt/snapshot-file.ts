@@ -68,4 +68,8 @@ export class StoredSnapshot implements ByteSource {
   close(): void {
     nodeDisk.close(this.#file);
   }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
 }

@@ -73,12 +73,8 @@ export async function withSnapshot<T>(
 
 /** Throws if the file is a stale etcd store. Any other problem is reported when the file is read. */
 export function rejectStaleFile(path: string): void {
-  const file = new StoredSnapshot(path);
-  try {
-    rejectStale(checkStale(file, path));
-  } finally {
-    file.close();
-  }
+  using file = new StoredSnapshot(path);
+  rejectStale(checkStale(file, path));
 }
 
 export function rejectStale({ isStale, warning }: Omit<OpenedSnapshot, "file">): void {

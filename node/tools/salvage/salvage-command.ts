@@ -1,6 +1,6 @@
 // The command `snapshot salvage`. It writes the recovered store as a snapshot, and keeps that file or restores it.
 
-import { createReadStream, existsSync, mkdtempSync, realpathSync, rmSync } from "node:fs";
+import { createReadStream, existsSync, mkdtempDisposableSync, realpathSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { type Logger, silentLogger } from "../../lib/log.ts";
 import { plainLine } from "../../lib/text/plain-text.ts";
@@ -174,18 +174,14 @@ async function createDataDir(context: SalvageContext): Promise<Result> {
 
 async function createFile(context: SalvageContext, target: string): Promise<Result> {
   if (existsSync(target)) throw new Error(`nothing was salvaged, because --snapshot-file ${target} exists`);
-  const scratchDir = mkdtempSync(`${target}.salvaging-`);
-  try {
-    const { path } = await writeSnapshot(context, { scratchDir, isRestored: false });
-    const file = nodeDisk.open(path, "readOnly");
-    nodeDisk.fdatasync(file);
-    nodeDisk.close(file);
-    nodeDisk.rename(path, target);
-    nodeDisk.fsyncDir(dirname(target));
-    return { snapshotFile: target, ...(await digestOf(createReadStream(target))) };
-  } finally {
-    rmSync(scratchDir, { recursive: true, force: true });
-  }
+  using scratch = mkdtempDisposableSync(`${target}.salvaging-`);
+  const { path } = await writeSnapshot(context, { scratchDir: scratch.path, isRestored: false });
+  const file = nodeDisk.open(path, "readOnly");
+  nodeDisk.fdatasync(file);
+  nodeDisk.close(file);
+  nodeDisk.rename(path, target);
+  nodeDisk.fsyncDir(dirname(target));
+  return { snapshotFile: target, ...(await digestOf(createReadStream(target))) };
 }
 
 function rejectOverlap(

@@ -78,12 +78,8 @@ function* copyBuckets(old: TreeFile, file: BulkFile, { disk, source, batchBytes 
  */
 export function checkRecordCounts({ disk, source, meta, target }: Omit<CopyOptions, "batchBytes">): void {
   const countsOf = (path: string, state: Meta): readonly number[] => {
-    const file = new TreeFile(disk, disk.open(path, "readOnly"), state);
-    try {
-      return buckets.map((bucket) => file.recordCount(bucket));
-    } finally {
-      file.close();
-    }
+    using file = new TreeFile(disk, disk.open(path, "readOnly"), state);
+    return buckets.map((bucket) => file.recordCount(bucket));
   };
   const [expected, got] = [countsOf(source, meta), countsOf(target, readDataFile(disk, target).newest)];
   for (const [i, bucket] of buckets.entries()) {

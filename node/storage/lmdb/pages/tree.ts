@@ -107,6 +107,10 @@ export class TreeFile {
     this.#disk.close(this.#file);
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   root(bucket: Bucket): Root | undefined {
     const { roots } = this.#view;
     const known = roots.get(bucket);
@@ -243,12 +247,8 @@ export function withTreeFile<T>(
   read: (file: TreeFile) => T,
   checked?: CheckedPages,
 ): T {
-  const file = TreeFile.open(disk, path, checked);
-  try {
-    return read(file);
-  } finally {
-    file.close();
-  }
+  using file = TreeFile.open(disk, path, checked);
+  return read(file);
 }
 
 function viewOf(meta: Meta): View {

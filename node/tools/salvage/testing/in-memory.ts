@@ -1,6 +1,6 @@
 // Runs a salvage into a store in memory, which needs no threads, for tests that try thousands of damaged directories.
 
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Lessor } from "../../../core/lease/lessor.ts";
@@ -31,14 +31,10 @@ export const withStore: NonNullable<SalvageOptions["withStore"]> =
 
 /** Returns the losses and the recovered store, before the revision is bumped. */
 export async function salvageInMemory(from: string, walDir?: string, base?: string) {
-  const scratchDir = mkdtempSync(join(tmpdir(), "etcdlike-test-"));
-  try {
-    return await withSalvagedStore({ from, walDir, base, scratchDir, withStore }, (salvaged) => ({
-      ...salvaged,
-      unverified: [...salvaged.unverifiedKeys()],
-      losses: [...salvaged.losses],
-    }));
-  } finally {
-    rmSync(scratchDir, { recursive: true });
-  }
+  using scratch = mkdtempDisposableSync(join(tmpdir(), "etcdlike-test-"));
+  return await withSalvagedStore({ from, walDir, base, scratchDir: scratch.path, withStore }, (salvaged) => ({
+    ...salvaged,
+    unverified: [...salvaged.unverifiedKeys()],
+    losses: [...salvaged.losses],
+  }));
 }
