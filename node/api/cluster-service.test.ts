@@ -21,7 +21,10 @@ for (const outcome of [{ ok: true }, { ok: false, reason: "leaderChanged" }] sat
     const api = memberApiOf(replica, clock);
     const calls: Pick<LeaderCalls, "promote"> = { promote: async () => ({ ok: true, membersJson: "[]" }) };
     const service = new ClusterService({
-      ...{ api, isStrict: true, isStrictWithLearners: true, nowSeconds: () => 0 },
+      api,
+      isStrict: true,
+      isStrictWithLearners: true,
+      nowSeconds: () => 0,
       leader: new LeaderClient({ replica: api.replica, clock }),
       calls: calls as LeaderCalls,
       removeSelf: (remove) => remove(),

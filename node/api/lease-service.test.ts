@@ -19,7 +19,8 @@ function openStream(isLeader = true) {
   const service = new LeaseService({
     api: memberApiOf(replica, new ManualClock()),
     leader: { send: () => new Promise((done) => barriers.push(done)) } as unknown as LeaderClient,
-    ...{ calls: {} as LeaderCalls, newLeaseId: () => 1n },
+    calls: {} as LeaderCalls,
+    newLeaseId: () => 1n,
   });
   const requests = new PassThrough({ objectMode: true });
   const received: (number | string)[] = [];

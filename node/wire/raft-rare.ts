@@ -140,7 +140,10 @@ const [index, term, ids] = [counter("an index"), counter("a term"), repeated(nod
 const type = oneOf(confChangeTypes, "configuration change type");
 
 export const confState = message<raft.ConfState>({
-  ...{ voters: ids, learners: ids, votersOutgoing: ids, learnersNext: ids },
+  voters: ids,
+  learners: ids,
+  votersOutgoing: ids,
+  learnersNext: ids,
   autoLeave: numeric(false, Number, (reader) => reader.bool()),
 });
 export const snapshotMetadata = message<raft.SnapshotMetadata>({ confState: nested(confState), index, term });

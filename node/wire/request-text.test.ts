@@ -11,8 +11,15 @@ const { PutRequest, RangeRequest, InternalRaftRequest } = codecs;
 // The expected texts are those of a real etcd 3.6.14 for the same requests.
 test("prints the fields of a range, and escapes keys as Go's text format does", () => {
   const range = RangeRequest.create({
-    ...{ key, rangeEnd: utf8("b"), limit: 5, revision: 2, sortOrder: 1, sortTarget: 2 },
-    ...{ serializable: true, keysOnly: true, minModRevision: 1 },
+    key,
+    rangeEnd: utf8("b"),
+    limit: 5,
+    revision: 2,
+    sortOrder: 1,
+    sortTarget: 2,
+    serializable: true,
+    keysOnly: true,
+    minModRevision: 1,
   });
   assert.equal(
     requestText(rpc.RangeRequestSchema, RangeRequest.encode(range)),

@@ -138,8 +138,11 @@ export class UsageService {
     return fullestFirst(this.#api.replica.store.prefixes.uses.filter(isShown))
       .slice(0, limitOf(limit, pageLimits))
       .map(({ prefix, bytes, keys, quota }) => ({
-        ...{ prefix, liveBytes: bytes, keyCount: keys },
-        ...{ bytesLimit: shownLimit(quota.bytesMax), keyLimit: shownLimit(quota.keysMax) },
+        prefix,
+        liveBytes: bytes,
+        keyCount: keys,
+        bytesLimit: shownLimit(quota.bytesMax),
+        keyLimit: shownLimit(quota.keysMax),
       }));
   }
 

@@ -164,14 +164,19 @@ test("discovery checks an IP address against the certificate, and does not send 
     }),
   );
   const client = new RegistryClient({
-    ...{ kind: "service", token: "t", endpoints: [await listening(t, server)], login: undefined },
-    ...{
-      dialTimeoutMs: 60_000,
-      requestTimeoutMs: 60_000,
-      keepaliveTimeMs: 60_000,
-      keepaliveTimeoutMs: 60_000,
-    },
-    ...{ usesTls: true, checksCertificate: true, caFile, certFile: "", keyFile: "" },
+    kind: "service",
+    token: "t",
+    endpoints: [await listening(t, server)],
+    login: undefined,
+    dialTimeoutMs: 60_000,
+    requestTimeoutMs: 60_000,
+    keepaliveTimeMs: 60_000,
+    keepaliveTimeoutMs: 60_000,
+    usesTls: true,
+    checksCertificate: true,
+    caFile,
+    certFile: "",
+    keyFile: "",
   });
   t.after(() => client.close());
   const failure = client.get("a").catch((error: Error) => error.message);

@@ -49,7 +49,10 @@ class TestMember {
     const { lessor, store } = this;
     this.hub = new WatchHub({ history: store.history, random: new SeededRandom(1), onSyncWanted() {} });
     this.applier = new Applier({
-      ...{ store, lessor, backend, hub: this.hub },
+      store,
+      lessor,
+      backend,
+      hub: this.hub,
       members: new Members(backend),
       nowMs: () => 0,
       metrics: silentMetrics,
@@ -299,8 +302,13 @@ test("a watcher gets each event of a long-running request once and in order, eve
   const stream = member.hub.openStream(() => {}, 0);
   const watch = () =>
     stream.create({
-      ...{ ...range, startRevision: 0, progressNotify: false, filters: [], prevKv: false },
-      ...{ watchId: 0n, fragment: false },
+      ...range,
+      startRevision: 0,
+      progressNotify: false,
+      filters: [],
+      prevKv: false,
+      watchId: 0n,
+      fragment: false,
     });
   watch();
   let turns = 0;
@@ -332,8 +340,14 @@ test("watchers stay synced when they are created after a long-running request th
   assert.equal(member.store.currentRevision, 31);
   const stream = member.hub.openStream(() => {}, 0);
   stream.create({
-    ...{ key: utf8("other"), rangeEnd: emptyBytes, startRevision: 0, progressNotify: false, filters: [] },
-    ...{ prevKv: false, watchId: 0n, fragment: false },
+    key: utf8("other"),
+    rangeEnd: emptyBytes,
+    startRevision: 0,
+    progressNotify: false,
+    filters: [],
+    prevKv: false,
+    watchId: 0n,
+    fragment: false,
   });
   member.apply({ deleteRange: deleteAll });
   assert.equal(member.store.currentRevision, 32);

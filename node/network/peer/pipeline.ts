@@ -57,7 +57,11 @@ export class Pipeline {
     const pending = call(
       dialer,
       {
-        ...{ url, path: "/raft", method: "POST", headers, pool: "request" },
+        url,
+        path: "/raft",
+        method: "POST",
+        headers,
+        pool: "request",
         dialTimeoutMs: limits.dialTimeoutMs,
         idleTimeoutMs: limits.readTimeoutMs,
       },

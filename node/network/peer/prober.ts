@@ -42,7 +42,11 @@ export class Prober {
     const remote = hexId(this.#peerId);
     try {
       this.#inFlight = call(dialer, {
-        ...{ url: this.#picker.get(), path: "/raft/probing", method: "GET", headers: {}, pool: "request" },
+        url: this.#picker.get(),
+        path: "/raft/probing",
+        method: "GET",
+        headers: {},
+        pool: "request",
         dialTimeoutMs: limits.dialTimeoutMs,
         idleTimeoutMs: limits.readTimeoutMs,
       });

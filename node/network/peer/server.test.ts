@@ -88,7 +88,10 @@ test("an endless body is aborted at the size limit", async (t) => {
   let status: number | undefined;
   let written = 0;
   const request = httpRequest({
-    ...{ host: "127.0.0.1", port: one.port, path: "/raft", method: "POST" },
+    host: "127.0.0.1",
+    port: one.port,
+    path: "/raft",
+    method: "POST",
     headers: headersOf(2),
   });
   const isOver = new Promise<void>((resolve) => {

@@ -84,7 +84,10 @@ test("an empty queue accepts a message above its byte limit, since Raft would ot
   const small = { ...settings, limits: { ...defaultLimits, queueBytesMax: mib / 2 } };
   const status = new PeerStatus(small, follower);
   const writer = new StreamWriter({
-    ...{ settings: small, kind: "append", peerId: follower, status },
+    settings: small,
+    kind: "append",
+    peerId: follower,
+    status,
     onLost() {},
   });
   const { response, turns } = quickConnection();

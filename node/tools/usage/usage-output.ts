@@ -93,8 +93,11 @@ export function topOutput(top: ClusterTop): Output {
     rewrittenKeys: top.rewrittenKeys.map(keyLoadJson),
     largestKeys: top.largestKeys.map(keyLoadJson),
     slowWatchers: top.slowWatchers.map(({ user, address, key, rangeEnd, lagRevisions }) => ({
-      ...{ user, address, lagRevisions },
-      ...{ key: keyText(key), rangeEnd: keyText(rangeEnd) },
+      user,
+      address,
+      lagRevisions,
+      key: keyText(key),
+      rangeEnd: keyText(rangeEnd),
     })),
     failures: top.failures.map(({ endpoint, error }) => ({ endpoint, error: error.details })),
   };

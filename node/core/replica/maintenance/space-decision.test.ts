@@ -227,10 +227,23 @@ test("free pages count not at all up to a tenth of the quota or two flushes, and
 });
 
 const full: SpaceState = {
-  ...{ nowMs: 0, quotaBytes, sizeBytes: quotaBytes, sizeInUseBytes: quotaBytes, usedBytes: quotaBytes },
-  ...{ currentRevision: 9, compactRevision: 0, compactedLast: false, compactsNearQuota: false },
-  ...{ write: { bytes: 1, sinceMs: 0 }, requestTimeoutMs, isCompacting: false, defragmenter: "ready" },
-  ...{ isLeader: true, hasAlarm: false, scan: undefined, trend: initialTrend },
+  nowMs: 0,
+  quotaBytes,
+  sizeBytes: quotaBytes,
+  sizeInUseBytes: quotaBytes,
+  usedBytes: quotaBytes,
+  currentRevision: 9,
+  compactRevision: 0,
+  compactedLast: false,
+  compactsNearQuota: false,
+  write: { bytes: 1, sinceMs: 0 },
+  requestTimeoutMs,
+  isCompacting: false,
+  defragmenter: "ready",
+  isLeader: true,
+  hasAlarm: false,
+  scan: undefined,
+  trend: initialTrend,
 };
 
 // A compaction may have thinned out the pages while the last defragmentation copied them.

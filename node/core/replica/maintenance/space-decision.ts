@@ -166,8 +166,13 @@ function isNear(now: Measurement): boolean {
 const noSample = { bytes: 0, sizeInUseBytes: -Infinity, compactRevision: 0 };
 
 export const initialTrend: Trend = {
-  ...{ atMs: 0, sizeInUseBytes: Infinity, recentGrowthBytes: 0, growthBytes: 0 },
-  ...{ sample: noSample, errorBytes: 0, restsUntilMs: 0 },
+  atMs: 0,
+  sizeInUseBytes: Infinity,
+  recentGrowthBytes: 0,
+  growthBytes: 0,
+  sample: noSample,
+  errorBytes: 0,
+  restsUntilMs: 0,
 };
 
 /** Adds a measurement. `sparseBytes` samples the pages, and is called only if the result matters and may have changed. */

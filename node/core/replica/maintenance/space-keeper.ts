@@ -174,7 +174,10 @@ export class SpaceKeeper {
       const wantedBytes = excessBytesOf(this.#measure());
       this.#scan = {
         plan: profile.plan({ wantedBytes, keptBytes: space.bytes("keptHistory"), revisionMax }),
-        ...{ startedMs, tookMs: clock.nowMs() - startedMs, sizeInUseBytes, compactRevision },
+        startedMs,
+        tookMs: clock.nowMs() - startedMs,
+        sizeInUseBytes,
+        compactRevision,
         coveredRevision: Math.min(currentRevision, revisionMax),
       };
       this.#advance();

@@ -106,7 +106,9 @@ test("large Raft log entries are retained up to the byte limit, and trigger the 
 test("a Raft log that exceeds the byte limit at startup is compacted after the first flush", () => {
   const storage = new MemoryStorage();
   const entries = Array.from({ length: 99 }, (_, i) => ({
-    ...{ type: "EntryNormal" as const, term: 1, index: i + 1 },
+    type: "EntryNormal" as const,
+    term: 1,
+    index: i + 1,
     data: new Uint8Array(10 * kilobyte),
   }));
   storage.append(entries);
