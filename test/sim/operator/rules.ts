@@ -3,6 +3,7 @@
 import type { ClusterStatus } from "../../../operator/api/cluster-status.ts";
 import type { StoredObject } from "../../../operator/clusters/testing/memory-api.ts";
 import { tooLittleCpu } from "../../../operator/clusters/testing/pods.ts";
+import type { ApiRequest } from "../../../operator/kube/client.ts";
 import type { ObjectMeta } from "../../../operator/kube/objects.ts";
 import { volumeNameOf } from "../../../operator/model/names.ts";
 import { problemsOf } from "../../../operator/plugin/status/problems.ts";
@@ -36,38 +37,10 @@ export class Rules implements Observer {
     this.#world = world;
     this.#truth = new Truth(world);
     const { run, sim } = world;
-    const wrote = (what: string) => {
-      world.lastWrite = { atMs: sim.nowMs, what };
-      world.trace(what);
-    };
     const { beforeChange } = sim.api;
     sim.api.beforeChange = (request) => {
       beforeChange(request);
-      const { method, path, query, body } = request;
-      if (method === "POST" && path.endsWith("/pods")) world.capacity.noteRequest(body as StoredObject);
-      if (query?.["dryRun"] !== undefined) return;
-      const last = path.split("/").at(-1) ?? "";
-      if (method === "DELETE" && path.includes("/etcdlikemembers/")) world.capacity.noteDeletion(last);
-      if (method === "DELETE" && path.includes("/pods/") && checkStop(world, last))
-        this.#stopped.set(last, {
-          pod: sim.api.get("pods", last) as StoredObject,
-          admission: this.#admissionText(),
-        });
-      const { status, metadata } = (body ?? {}) as { status?: ClusterStatus; metadata?: Partial<ObjectMeta> };
-      if (path.includes("/secrets") && method !== "DELETE")
-        world.tlsRules.beforeWrite(metadata?.name ?? path.split("/").at(-1) ?? "", metadata?.resourceVersion);
-      const target = `${path
-        .split("/")
-        .slice(path.startsWith("/api/") ? 5 : 6)
-        .join("/")} ${metadata?.name ?? ""}`;
-      if (!path.endsWith("/c/status") || status === undefined) {
-        // A creation counts once it is admitted, because a rejected one is retried for as long as it is needed.
-        if (method === "POST") sim.api.admit(last, sim.api.mutate(last, body as StoredObject));
-        if (method === "POST" && last === "pods") this.#stopped.delete(metadata?.name ?? "");
-        const isTaken =
-          method === "POST" && path.endsWith("/secrets") && sim.api.get("secrets", metadata?.name ?? "");
-        if (!isTaken) wrote(`${method} ${target}`);
-      } else if (!isHeartbeat(run.cluster().status, status)) wrote(summaryOf(status));
+      this.#beforeChange(request);
     };
     sim.beforeCall = (what) => {
       if (what.startsWith("remove ")) this.#checkRemoval(what.slice("remove ".length));
@@ -91,6 +64,51 @@ export class Rules implements Observer {
       if (reason === "ReplaceStarted" && message.includes("has not been healthy since"))
         this.#checkTimeout(name);
     };
+  }
+
+  /** Checks a request that changes an object, before the API server applies it. */
+  #beforeChange(request: ApiRequest): void {
+    const world = this.#world;
+    const { method, path, query, body } = request;
+    if (method === "POST" && path.endsWith("/pods")) world.capacity.noteRequest(body as StoredObject);
+    if (query?.["dryRun"] !== undefined) return;
+    const last = path.split("/").at(-1) ?? "";
+    if (method === "DELETE") this.#beforeDeletion(path, last);
+    const { status, metadata } = (body ?? {}) as { status?: ClusterStatus; metadata?: Partial<ObjectMeta> };
+    if (path.includes("/secrets") && method !== "DELETE")
+      world.tlsRules.beforeWrite(metadata?.name ?? last, metadata?.resourceVersion);
+    if (path.endsWith("/c/status") && status !== undefined) {
+      if (!isHeartbeat(world.run.cluster().status, status)) this.#noteWrite(summaryOf(status));
+      return;
+    }
+    const name = metadata?.name ?? "";
+    if (method === "POST" && !this.#admitCreation(last, name, body as StoredObject)) return;
+    const resource = path.split("/").slice(path.startsWith("/api/") ? 5 : 6);
+    this.#noteWrite(`${method} ${resource.join("/")} ${name}`);
+  }
+
+  #beforeDeletion(path: string, name: string): void {
+    const world = this.#world;
+    if (path.includes("/etcdlikemembers/")) world.capacity.noteDeletion(name);
+    if (!path.includes("/pods/") || !checkStop(world, name)) return;
+    const pod = world.sim.api.get("pods", name) as StoredObject;
+    this.#stopped.set(name, { pod, admission: this.#admissionText() });
+  }
+
+  /**
+   * Throws if admission rejects the object, and returns false for a Secret that exists. Neither counts as a write, because
+   * a rejected creation is retried for as long as it is needed.
+   */
+  #admitCreation(plural: string, name: string, object: StoredObject): boolean {
+    const { api } = this.#world.sim;
+    api.admit(plural, api.mutate(plural, object));
+    if (plural === "pods") this.#stopped.delete(name);
+    return plural !== "secrets" || api.get("secrets", name) === undefined;
+  }
+
+  #noteWrite(what: string): void {
+    this.#world.lastWrite = { atMs: this.#world.sim.nowMs, what };
+    this.#world.trace(what);
   }
 
   beforeTick(ms: number): void {
