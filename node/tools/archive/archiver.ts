@@ -211,6 +211,7 @@ export class Archiver {
   }
 
   /** Chooses the archive range to write and a member to stream from. Creates a new range if the cluster needs one. Gives up once `replaced` is aborted. */
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: One loop holds the choice of a range and all its retries.
   async #chooseRange(stop: AbortSignal, replaced: AbortSignal) {
     const { time, onRejected, endpoints, local } = this.#options;
     let waitingSinceMs: number | undefined;

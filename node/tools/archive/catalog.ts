@@ -81,6 +81,7 @@ export async function catalogOf(archive: Archive, before: readonly Range[] = [])
   return { ranges: withGuessedTimelines(ranges), unreadable, lastNumber };
 }
 
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: One pass classifies every file of a range.
 async function readRange(
   archive: Archive,
   { number, files }: { readonly number: number; readonly files: readonly StoredFile[] },

@@ -110,6 +110,7 @@ export async function survey(
   return { options: valid.sort((a, b) => rankOf(a) - rankOf(b)), failures: [...failures.values()] };
 }
 
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: The rules that match a member to a range depend on their order.
 async function candidateOf(
   member: MemberInfo,
   { archive, overview: { ranges } }: { readonly archive: Archive; readonly overview: Overview },

@@ -190,6 +190,7 @@ export class EntrySource {
   }
 
   /** Yields the batches of one stream, and advances `progress`. Returns if the member's clock jumps or it is skipped. */
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: The checks of a stream share its progress and its clock.
   async *#batches(
     client: Connection,
     progress: { -readonly [K in keyof ArchiveEnd]: ArchiveEnd[K] } & {

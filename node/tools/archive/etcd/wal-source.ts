@@ -95,6 +95,7 @@ export class WalSource implements LocalMember {
     }
   }
 
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: The reading of the WAL and the watermarks share one state.
   async *#follow(stream: Stream, stop: AbortSignal): AsyncGenerator<EntriesUpdate> {
     const member = this.#member;
     const { cursor, marks, isProbe } = stream;

@@ -15,6 +15,7 @@ export interface Situation {
 }
 
 /** Returns why each of these objects must not be removed, by `nameOf`. */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: One walk follows the owners of every kept object.
 export function ownersToSpare(
   decisions: ReadonlyMap<string, Decision>,
   situation: Situation,
