@@ -46,12 +46,11 @@ test("members that reject the operator's credentials are reported as LoginRefuse
   assert.doesNotMatch(JSON.stringify(status), /unreachable|starting/i);
 });
 
-test("a restore waits while members reject the operator's credentials", async () => {
+test("a restore from a survivor waits while members reject the operator's credentials", async () => {
   const run = await lockedOut();
   const { accounts } = run.sim;
-  await assertWaits(run, /cannot authenticate.*Secret login/, () =>
-    accounts.users.set("root", { password: "first", roles: ["root"] }),
-  );
+  const remedy = () => accounts.users.set("root", { password: "first", roles: ["root"] });
+  await assertWaits(run, /cannot authenticate.*Secret login/, remedy, { survivor: {} });
 });
 
 test("a restore waits for the Secret with root's new password", async () => {
