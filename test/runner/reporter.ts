@@ -34,5 +34,5 @@ const isOnlyFromSubtests = (error: Error): boolean =>
 /** Node wraps the value that a test has thrown. The frames of its own test runner say nothing about the failure. */
 function textOf({ cause, message }: Error): string {
   const text = typeof cause === "string" ? cause : cause === undefined ? message : inspect(cause);
-  return text.replaceAll(/\n +at .*node:(internal\/|async_hooks)[^{\n]*/g, "");
+  return text.replaceAll(/\n +at .*node:(internal\/|async_hooks)\S*/g, "");
 }
