@@ -2,8 +2,20 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { sweep } from "./sweep.ts";
 
+test("a member responds correctly or stops after a few of the sweep's damages", async () => {
+  let outcomeCount = 0;
+  await sweep({
+    format: 2,
+    seed: 1,
+    isChosen: (i) => i % 1009 === 0,
+    onOutcome: () => outcomeCount++,
+    onFailure: (text, cause) => assert.fail(new Error(text, { cause })),
+  });
+  assert.ok(outcomeCount >= 3, `${outcomeCount} outcomes`);
+});
+
 for (const format of [1, 2] as const) {
-  test(`a member in store format ${format}.0 responds correctly or stops after a sample of the sweep's damages`, async () => {
+  test(`a member in store format ${format}.0 responds correctly or stops after a sample of the sweep's damages [long]`, async () => {
     const outcomes: string[] = [];
     await sweep({
       format,

@@ -427,7 +427,7 @@ test("empty header fields (CVE-2019-9516) are rejected, and a flood of them clos
   });
 });
 
-test("header blocks of closed streams (CVE-2026-56846) are not retained", async () => {
+test("header blocks of closed streams (CVE-2026-56846) are not retained [long]", async () => {
   const heapBytes = (): number => {
     collectGarbage();
     return process.memoryUsage().heapUsed;
@@ -453,7 +453,7 @@ test("header blocks of closed streams (CVE-2026-56846) are not retained", async 
   });
 });
 
-test("serves thousands of streams in batches without leaking streams", async () => {
+test("serves thousands of streams in batches without leaking streams [long]", async () => {
   await hostile(async (client) => {
     const perWave = 1000;
     client.frame(FrameType.windowUpdate, 0, 0, uint32(0x7000_0000));

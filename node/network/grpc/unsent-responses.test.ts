@@ -119,7 +119,7 @@ test("queued requests are limited to 16 MiB, and a request that never finishes d
   await close();
 });
 
-test("a put is not queued behind large unsent read responses to the same client", async () => {
+test("a put is not queued behind large unsent read responses to the same client [long]", async () => {
   const { put } = services.kv;
   let isApplied = false;
   const server = startGrpcServer({
@@ -152,7 +152,7 @@ test("a put is not queued behind large unsent read responses to the same client"
   await close();
 });
 
-test("an applied put gets its response while a large range response to the same client is pending", async () => {
+test("an applied put gets its response while a large range response to the same client is pending [long]", async () => {
   const { put } = services.kv;
   const pieceCount = 60;
   let applied = 0;

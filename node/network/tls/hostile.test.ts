@@ -103,7 +103,7 @@ test("a member that dials a peer rejects the peer's renegotiation request", asyn
   assert.match(String(await renegotiation), /no renegotiation/i);
 });
 
-test("certificates of tens of kilobytes are accepted, and larger ones are rejected", async (t) => {
+test("certificates of tens of kilobytes are accepted, and larger ones are rejected [long]", async (t) => {
   const harness = await createHarness(t);
   const port = await serve(t, harness);
   const named = (count: number): readonly string[] =>

@@ -106,7 +106,7 @@ test("a serial number is revoked for every CA, as in etcd", async (t) => {
   assert.match(await ask(harness, await serve(t, harness, { crlFile }), client), /^refused/);
 });
 
-test("a CRL of 50,000 entries loads in slices, and no client is checked against the previous one meanwhile", async (t) => {
+test("a CRL of 50,000 entries loads in slices, and no client is checked against the previous one meanwhile [long]", async (t) => {
   const { ca, write, open } = await setUp(t);
   write(ca.crl([]));
   const credentials = await open();

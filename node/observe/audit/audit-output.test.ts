@@ -271,7 +271,7 @@ test("lines that a full disk rejects are counted, and reported once per interval
 });
 
 for (const writer of ["thread", "main thread"] as const) {
-  test(`a slow reader gets whole lines in order, and all others are counted (${writer})`, async (t) => {
+  test(`a slow reader gets whole lines in order, and all others are counted (${writer}) [long]`, async (t) => {
     const pipe = pipeOf(t);
     const { output, write, dropped } = outputOf(t, pipe.opens[writer]);
     write(20_000);

@@ -142,7 +142,7 @@ for (const [index, [name, damage, message]] of faults.entries()) {
   });
 }
 
-test("an archive from release 0.2.0 can be restored without its ranges/ file, and status and verify report that file as missing or damaged", async (t) => {
+test("an archive from release 0.2.0 can be restored without its ranges/ file, and status and verify report that file as missing or damaged [long]", async (t) => {
   for (const damage of [rmSync, (path: string) => writeFileSync(path, "{")]) {
     const { location } = copy(t);
     damage(join(location, names.range(1)));
@@ -154,7 +154,7 @@ test("an archive from release 0.2.0 can be restored without its ranges/ file, an
   }
 });
 
-test("--check exits with 1 for a stale archive or a failed rehearsal", async () => {
+test("--check exits with 1 for a stale archive or a failed rehearsal [long]", async () => {
   const stale = ["--check", "--max-lag=1s"];
   const recent = ["--check", "--max-lag=36500d"];
   for (const [argv, exitCode] of [

@@ -52,7 +52,7 @@ test("the status command warns about a failed migration check and names it", asy
   assert.match(text, /^Versions +FAILED +.*3\.4\.37/m);
 });
 
-test("the status command shows a paused or aborted migration as a notice, not as a warning", async () => {
+test("the status command shows a paused or aborted migration as a notice, not as a warning [long]", async () => {
   const { run, old } = await migrationIn("Paused");
   run.set({ options: { logLevel: "debug" } });
   await run.runFor(5);
@@ -74,7 +74,7 @@ test("the status command shows a paused or aborted migration as a notice, not as
   assert.deepEqual(aborted.summary, ["Paused", "Notice MigrationPaused"], aborted.text);
 });
 
-test("the status command never warns during a successful migration, and shows the removal of the source's members", async () => {
+test("the status command never warns during a successful migration, and shows the removal of the source's members [long]", async () => {
   const run = new Run({ spec: {} });
   new OldCluster(run).setGoal("Complete");
   const texts: string[] = [];
@@ -91,7 +91,7 @@ test("the status command never warns during a successful migration, and shows th
   assert.match(texts.at(-1) ?? "", /State: +Healthy.*Migration: +Completed (?!.*SOURCE MEMBER)/s);
 });
 
-test("the status command warns about a lost source member, and does not suggest a restore when a migration loses quorum", async () => {
+test("the status command warns about a lost source member, and does not suggest a restore when a migration loses quorum [long]", async () => {
   const { run } = await migrationIn("Paused");
   run.sim.kill(addressOfOld(0));
   await run.runFor(5);

@@ -58,7 +58,7 @@ test("the archive of etcd keeps its invariants in simulated runs that reach each
     assert.ok(counts.has(what), `no seed has reached "${what}"`);
 });
 
-test("a seed produces the same trace on every run", async () => {
+test("a seed produces the same trace on every run [long]", async () => {
   for (const first of isFull ? [7, etcdSeeds.first] : [7]) {
     const task = { simulator: "archive", first, seeds: 1, isTraced: true } as const;
     const { trace } = await runSeeds(task);

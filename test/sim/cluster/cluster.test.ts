@@ -19,7 +19,7 @@ test("the first seeds check every guarantee, and neither they nor the regression
     assert.deepEqual(runSeeds({ first: Number(seed), seeds: 1, events: Number(count) }).failures, []);
 });
 
-test("a seed produces the same trace on every run, and different seeds produce different traces", () => {
+test("a seed produces the same trace on every run, and different seeds produce different traces [long]", () => {
   const traceOf = (seed: number): string => {
     const lines: string[] = [];
     runSeed({ seed, events, print: (line) => lines.push(line) });

@@ -53,7 +53,7 @@ for (const [seed, what] of [
   });
 }
 
-test("a seed produces the same trace on every run", async () => {
+test("a seed produces the same trace on every run [long]", async () => {
   const task = { simulator: "operator", first: 7, seeds: 1, isTraced: true } as const;
   const { trace } = await runSeeds(task);
   assert.ok(trace.length > 50);

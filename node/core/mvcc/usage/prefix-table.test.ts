@@ -33,7 +33,7 @@ function lowest(entries: readonly Entry[]): Entry[] {
   });
 }
 
-test("every matching entry counts, and each prefix is listed once, however entries overlap or repeat", () => {
+test("every matching entry counts, and each prefix is listed once, however entries overlap or repeat [long]", () => {
   for (let seed = 1; seed <= 300; seed++) {
     const random = new SeededRandom(seed);
     const names = () =>

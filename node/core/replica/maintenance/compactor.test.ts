@@ -103,7 +103,7 @@ function writesDuringCompaction(options: Partial<ReplicaOptions>): number {
   return store.counters.puts - 5_200;
 }
 
-test("a compaction ends before clients have written as much again, unless a fixed pause limits it", () => {
+test("a compaction ends before clients have written as much again, unless a fixed pause limits it [long]", () => {
   const paced = writesDuringCompaction({ engine: engineWithReadAhead(true) });
   const fixed = writesDuringCompaction({ engine: engineWithReadAhead(true), compactionPauseMs: 10 });
   assert.ok(paced > 2_500 && paced <= 5_000, `${paced} writes`);

@@ -68,7 +68,7 @@ function randomFlush(random: Random, records: Records): EngineOperation[] {
   return operations;
 }
 
-test("takes turns with LMDB on one store, and changes nothing that a reader still sees", async (t) => {
+test("takes turns with LMDB on one store, and changes nothing that a reader still sees [long]", async (t) => {
   for (let seed = 1; seed <= (isFull ? 200 : 3); seed++) {
     const random = new SeededRandom(seed);
     const environment = await newEnvironment(t);

@@ -130,7 +130,7 @@ for (const [levels, shape] of [
   [2, { count: 600, keyBytes: 8 }],
   [5, { count: 600, keyBytes: 1_500 }],
 ] as [number, Shape][])
-  test(`direct page reads match the lmdb package on random trees of up to ${levels} levels, also after a defragmentation`, async () => {
+  test(`direct page reads match the lmdb package on random trees of up to ${levels} levels, also after a defragmentation [long]`, async () => {
     const random = new SeededRandom(23);
     const memberPath = newMemberPath();
     const engine = openEngine(memberPath);
@@ -168,7 +168,7 @@ function depthOf(memberPath: string): number {
   return depth;
 }
 
-test("a read view is unaffected by concurrent flushes", async () => {
+test("a read view is unaffected by concurrent flushes [long]", async () => {
   const random = new SeededRandom(29);
   const shape: Shape = { count: 1_500, keyBytes: 40 };
   const memberPath = newMemberPath();
@@ -223,7 +223,7 @@ function readAll(path: string): number {
   return bytes;
 }
 
-test("a flipped bit in a page's structure is reported as corruption, or at least causes no read outside the page", async () => {
+test("a flipped bit in a page's structure is reported as corruption, or at least causes no read outside the page [long]", async () => {
   const random = new SeededRandom(31);
   const shape: Shape = { count: 120, keyBytes: 1_500 };
   const memberPath = newMemberPath();
