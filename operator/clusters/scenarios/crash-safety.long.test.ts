@@ -125,6 +125,8 @@ const scenarios: readonly Scenario[] = [
     name: "a defragmentation of every member that disarms NOSPACE",
     from: bootstrapChanges,
     play: async (run) => {
+      // Members that compact near the quota disarm their alarms themselves.
+      run.set({ options: { compactNearQuota: false } });
       await ready(run, 3);
       for (const { id } of run.sim.entries) run.sim.fullMembers.add(id);
       await run.defragment("run");
