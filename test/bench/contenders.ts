@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { bundledProgram, nodePath, sourceProgram } from "../tools/bundle.ts";
+import { bundledProgram, sourceProgram } from "../tools/bundle.ts";
 import { Cluster, type ClusterOptions } from "../tools/cluster.ts";
 import type { MemberKind } from "../tools/member.ts";
 import { operatorVariables } from "../tools/operator-settings.ts";
@@ -45,7 +45,9 @@ function programOf(name: string): string {
     );
   }
   const script = `console.log((await import(${JSON.stringify(bundler)})).bundledProgram())`;
-  return execFileSync(nodePath, ["--input-type=module", "--eval", script], { encoding: "utf8" }).trim();
+  return execFileSync(process.execPath, ["--input-type=module", "--eval", script], {
+    encoding: "utf8",
+  }).trim();
 }
 
 type Options = Omit<ClusterOptions, "kinds"> & {

@@ -18,7 +18,7 @@ import { exitProcess } from "../../node/lib/exit-process.ts";
 import { freePort } from "../../node/lib/testing/scratch.ts";
 import { Running } from "../e2e/support/command.ts";
 import { inMebibytes, peakAnonymous } from "../e2e/support/memory.ts";
-import { bundledProgram, nodePath } from "../tools/bundle.ts";
+import { bundledProgram } from "../tools/bundle.ts";
 import type { Cluster } from "../tools/cluster.ts";
 import { etcdctl } from "../tools/etcdctl.ts";
 import type { Member } from "../tools/member.ts";
@@ -46,7 +46,7 @@ const turn = { leadInMs: 500, measuredMs: 2_000 };
 const ordinaryRate = 100;
 
 function startArchive(words: readonly string[], env = {}, prefix: readonly string[] = []): Running {
-  const [program = "", ...rest] = [...prefix, nodePath, bundledProgram(), "archive", ...words];
+  const [program = "", ...rest] = [...prefix, process.execPath, bundledProgram(), "archive", ...words];
   return new Running([program, ...rest], { env, timeoutMs });
 }
 

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
-import { checkout, nodePath, Running } from "./support/command.ts";
+import { checkout, Running } from "./support/command.ts";
 
 const memberCount = 3;
 const startTimeoutMs = 120_000;
@@ -12,7 +12,7 @@ const startTimeoutMs = 120_000;
 const endTimeoutMs = 30_000;
 
 test("a chaos run that is killed leaves no process behind", { timeout: 2 * startTimeoutMs }, async () => {
-  const run = new Running([nodePath, join(checkout, "test", "chaos", "main.ts")], {
+  const run = new Running([process.execPath, join(checkout, "test", "chaos", "main.ts")], {
     timeoutMs: startTimeoutMs,
   });
   let started: readonly number[] = [];

@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import { startMember } from "../tools/member.ts";
 import { toolPath } from "../tools/toolchain.ts";
-import { binPath, nodePath, Running } from "./support/command.ts";
+import { binPath, Running } from "./support/command.ts";
 import { subject } from "./support/mode.ts";
 
 const run = promisify(execFile);
@@ -61,7 +61,7 @@ test("a snapshot streamed as JSON is a valid snapshot file", async (t) => {
   const blobs = lines.map((line) => Buffer.from(JSON.parse(line).result.blob ?? "", "base64"));
   const file = join(scratchDir(t), "snapshot.db");
   await writeFile(file, Buffer.concat(blobs));
-  for (const command of [[await toolPath("etcdutl")], [nodePath, binPath]]) {
+  for (const command of [[await toolPath("etcdutl")], [process.execPath, binPath]]) {
     const [program = "", ...args] = [...command, "snapshot", "status", file, "--write-out", "json"];
     assert.equal(JSON.parse((await run(program, args)).stdout).totalKey, 20);
   }

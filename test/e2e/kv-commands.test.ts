@@ -10,7 +10,7 @@ import { runInProcess } from "../../node/tools/testing/run.ts";
 import { Cluster } from "../tools/cluster.ts";
 import { etcdctl, etcdctlCommand, etcdctlLines, tool } from "../tools/etcdctl.ts";
 import { type Member, startMember } from "../tools/member.ts";
-import { binPath, nodePath, Running } from "./support/command.ts";
+import { binPath, Running } from "./support/command.ts";
 
 const flagsOf = ({ endpoint }: Member) => [`--endpoints=${endpoint}`, "--command-timeout=30s"];
 const ours = (member: Member, line: string) => runInProcess([...flagsOf(member), ...line.split(" ")]);
@@ -96,7 +96,14 @@ test("a serializable get needs no quorum, also with several endpoints", async (t
 test("an argument that is not UTF-8 is rejected, and one that looks like a flag is stored after --", async (t) => {
   const member = await startMember(t, { kind: "etcdlike" });
   const script = `exec "$@" put k "$(printf 'caf\\351')"`;
-  const { status, stderr } = spawnSync("sh", ["-c", script, "-", nodePath, binPath, ...flagsOf(member)]);
+  const { status, stderr } = spawnSync("sh", [
+    "-c",
+    script,
+    "-",
+    process.execPath,
+    binPath,
+    ...flagsOf(member),
+  ]);
   assert.match(String(stderr), /the argument "caf\ufffd" must be UTF-8/);
   assert.deepEqual([status, await etcdctl(member, "get", "k")], [2, ""]);
   for (const value of ["- host: a", "-h", "--help", "-5", "--", "help", "\ufeffa\r\n"]) {
@@ -122,15 +129,15 @@ test("a binary value passes unchanged through pipes, and is escaped on a termina
   const member = await startMember(t, { kind: "etcdlike" });
   const command = [binPath, ...flagsOf(member)];
   const input = Buffer.from(Array.from({ length: 200_000 }, (_, i) => i % 256));
-  assert.equal(String(execFileSync(nodePath, [...command, "put", "k"], { input })), "OK\n");
-  const empty = spawnSync(nodePath, [...command, "put", "k"], { input: "", encoding: "utf8" });
+  assert.equal(String(execFileSync(process.execPath, [...command, "put", "k"], { input })), "OK\n");
+  const empty = spawnSync(process.execPath, [...command, "put", "k"], { input: "", encoding: "utf8" });
   assert.match(empty.stderr, /put needs a value/);
-  for (const [client = "", ...args] of [[nodePath, ...command], await etcdctlCommand(member)]) {
+  for (const [client = "", ...args] of [[process.execPath, ...command], await etcdctlCommand(member)]) {
     const output = execFileSync(client, [...args, "get", "k", "--print-value-only"]);
     assert.ok(output.equals(Buffer.concat([input, Buffer.from("\n")])), client);
   }
   await etcdctl(member, "put", "k", "\x1b[2J");
-  const get = [nodePath, ...command, "get", "k"].map((word) => `'${word}'`).join(" ");
+  const get = [process.execPath, ...command, "get", "k"].map((word) => `'${word}'`).join(" ");
   assert.equal(String(execFileSync("script", ["-qec", get, "/dev/null"])), "k\r\n\\u001b[2J\r\n");
   assert.throws(() => execFileSync("sh", ["-c", `${get} >/dev/full`], { stdio: "pipe" }), /no space left/);
 });
@@ -145,7 +152,7 @@ for (const kind of ["etcd", "etcdlike"] as const) {
       ["watch a c --rev 3 --prev-kv", "end\n"],
       ["watch a --prefix --rev 2 --prev-kv -w json", "}\n"],
     ] as const) {
-      const actual = background(t, [nodePath, binPath, ...flagsOf(member), ...line.split(" ")]);
+      const actual = background(t, [process.execPath, binPath, ...flagsOf(member), ...line.split(" ")]);
       const expected = background(t, await etcdctlCommand(member, ...line.split(" ")));
       await Promise.all([actual.printed(end), expected.printed(end)]);
       assert.equal(actual.stdout, expected.stdout, line);
@@ -172,7 +179,7 @@ test("watch prints each event once across restarts, and exits when its reader ha
   const options = { kind: "etcdlike", dataDir: scratchDir(t) } as const;
   let member = await startMember(t, options);
   const { ports } = member;
-  const watch = background(t, [nodePath, binPath, ...flagsOf(member), "watch", "k"]);
+  const watch = background(t, [process.execPath, binPath, ...flagsOf(member), "watch", "k"]);
   const metrics = async () => (await fetch(`${member.clientUrl}/metrics`)).text();
   await eventually("the watch exists", async () =>
     /^etcd_debugging_mvcc_watcher_total 1$/m.test(await metrics()),

@@ -20,7 +20,7 @@ import { message, RawClient, setting, uint32 } from "../../node/network/grpc/tes
 import { encode } from "../conformance/messages.ts";
 import { type Member, startMember } from "../tools/member.ts";
 import { fill, RawReader, wholeBulk } from "./support/bulk.ts";
-import { nodePath, Running } from "./support/command.ts";
+import { Running } from "./support/command.ts";
 import { clientOf, succeed } from "./support/kv.ts";
 import { latencyText, putsDuring } from "./support/latency.ts";
 import { inMebibytes, mebibyte, memoryOf, peakAnonymous, resetPeak } from "./support/memory.ts";
@@ -181,7 +181,7 @@ async function stall(clients: readonly RawClient[]): Promise<void> {
 
 async function read(member: Member, how: "stream" | "range"): Promise<number> {
   const script = join(import.meta.dirname, "support", "read-range.ts");
-  const { code, stdout, stderr } = await new Running([nodePath, script, member.endpoint, how], {
+  const { code, stdout, stderr } = await new Running([process.execPath, script, member.endpoint, how], {
     timeoutMs: 120_000,
   }).finished;
   assert.equal(code, 0, stderr);

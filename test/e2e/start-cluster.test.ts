@@ -9,7 +9,7 @@ import { must } from "../../node/lib/assert.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import { etcdctlCommand } from "../tools/etcdctl.ts";
-import { binPath, nodePath, Running } from "./support/command.ts";
+import { binPath, Running } from "./support/command.ts";
 
 const bundled = new URL("index.js", pathToFileURL(binPath)).href;
 const { startCluster }: typeof Exports = await import(bundled);
@@ -101,7 +101,7 @@ for (const [how, ending, output] of [
       await cluster.members[1].kill();
       process.stdin.resume().on("end", async () => { ${ending} });
       console.log("started");`;
-    const parent = new Running([nodePath, "-e", program], { env: { TMPDIR: tempDir } });
+    const parent = new Running([process.execPath, "-e", program], { env: { TMPDIR: tempDir } });
     await parent.printed("started");
     const pids = childrenOf(parent.child.pid);
     assert.deepEqual([pids.length, readdirSync(tempDir).length], [2, 1]);

@@ -8,7 +8,7 @@ import type * as Exports from "../../node/index.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { freePort, scratchDir } from "../../node/lib/testing/scratch.ts";
 import { etcdctl } from "../tools/etcdctl.ts";
-import { binPath, logLines, nodePath, Running } from "./support/command.ts";
+import { binPath, logLines, Running } from "./support/command.ts";
 
 const bundled = new URL("index.js", pathToFileURL(binPath)).href;
 const { startMember }: typeof Exports = await import(bundled);
@@ -62,7 +62,9 @@ async function startParent(t: TestContext, ending: string) {
     process.stdin.resume().on("end", async () => { ${ending} });
     console.log("started");`;
   // The member would reject this variable next to its flag.
-  const parent = new Running([nodePath, "-e", program], { env: { TMPDIR: tempDir, ETCD_DATA_DIR: "other" } });
+  const parent = new Running([process.execPath, "-e", program], {
+    env: { TMPDIR: tempDir, ETCD_DATA_DIR: "other" },
+  });
   await parent.printed("started");
   assert.equal(readdirSync(tempDir).length, 1);
   const memberPid = Number(execFileSync("pgrep", ["-P", String(parent.child.pid)]));

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { before, test } from "node:test";
 import { promisify } from "node:util";
 import manifest from "../../package.json" with { type: "json" };
-import { checkout, logLines, nodePath } from "../e2e/support/command.ts";
+import { checkout, logLines } from "../e2e/support/command.ts";
 import { etcdctl } from "../tools/etcdctl.ts";
 import { emptyProject, installNode, npm, scratch, startAsUser } from "./npm.ts";
 import { assertServes, memberFlags, type Packed, pack, ready } from "./package.ts";
@@ -180,7 +180,7 @@ await startMember({ clientPort: "2379" });
   );
   const tsc = join(checkout, "node_modules", ".bin", "tsc");
   await promisify(execFile)(
-    nodePath,
+    process.execPath,
     [tsc, "--noEmit", "--strict", "--target", "es2022", "--module", "nodenext", "program.mts", "common.cts"],
     {
       cwd: dir,
@@ -202,7 +202,8 @@ test("the manual's programs start a member and a cluster, and use them with etcd
 test("run executes a command in the importing process", async () => {
   for (const load of ['import { run } from "etcdlike"', 'const { run } = require("etcdlike")']) {
     const program = `${load}; run(["--version"]);`;
-    const { stdout, stderr } = await startAsUser([nodePath, "-e", program], { cwd: project }).finished;
+    const { stdout, stderr } = await startAsUser([process.execPath, "-e", program], { cwd: project })
+      .finished;
     assert.match(stdout, /^etcd Version: /, stderr);
   }
 });

@@ -7,7 +7,6 @@ import { join } from "node:path";
 import { before, test } from "node:test";
 import { promisify } from "node:util";
 import { openApt } from "../arm64/packages.ts";
-import { nodePath } from "../e2e/support/command.ts";
 import { debianTool } from "../tools/debian.ts";
 import { builtOnce } from "../tools/lock.ts";
 import { emptyProject, npm, startAsUser } from "./npm.ts";
@@ -68,6 +67,6 @@ test("members, clusters and the demo run without /proc, FFI and the native check
   const pretend = `Object.defineProperty(process, "platform", {
     get: () => (/etcdlike.(dist|node)\\b/.test(new Error().stack.split("\\n")[2]) ? "darwin" : "linux") });`;
   await run("sed", ["-i", `1a ${pretend.replaceAll("\n", "").replaceAll("\\", "\\\\")}`, launcher]);
-  assert.match((await run(nodePath, [launcher, "--version"])).stdout, /Go OS\/Arch: darwin/);
-  await smoke(project, "mount -t tmpfs none /proc", nodePath);
+  assert.match((await run(process.execPath, [launcher, "--version"])).stdout, /Go OS\/Arch: darwin/);
+  await smoke(project, "mount -t tmpfs none /proc", process.execPath);
 });

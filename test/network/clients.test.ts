@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { must } from "../../node/lib/assert.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
-import { nodePath, Running } from "../e2e/support/command.ts";
+import { Running } from "../e2e/support/command.ts";
 import { subject } from "../e2e/support/mode.ts";
 import type { Host } from "../tools/cluster.ts";
 import { type Member, start } from "../tools/member.ts";
@@ -29,7 +29,7 @@ const clientv3 = await toolPath("clientv3-values");
 const clients: Readonly<Record<string, readonly string[]>> = {
   clientv3: [clientv3],
   grpcio: [await pythonWithGrpc(), join(import.meta.dirname, "clients", "values.py")],
-  "grpc-js": [nodePath, join(import.meta.dirname, "clients", "values.ts")],
+  "grpc-js": [process.execPath, join(import.meta.dirname, "clients", "values.ts")],
 };
 const clientCount = Object.keys(clients).length;
 

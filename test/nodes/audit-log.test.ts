@@ -1,7 +1,7 @@
 // The audit log of a cluster on real nodes, read as the manual says.
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
-import { binPath, nodePath } from "../e2e/support/command.ts";
+import { binPath } from "../e2e/support/command.ts";
 import { applyObjects, etcdctl, firstCluster, kubectl, untilReady } from "./first-cluster.ts";
 import { installOperator } from "./install.ts";
 import { namespace } from "./namespaces.ts";
@@ -22,7 +22,7 @@ test("the members' logs tell which client has deleted a key, and have no value",
   await poll("the deletion is logged", async () => (await logs()).includes("KV.DeleteRange"));
   const text = await logs();
   assert.doesNotMatch(text, /a secret value|\/other\/key/);
-  const answer = await runWithInput(text, nodePath, binPath, "audit", "who-deleted", "/app/config");
+  const answer = await runWithInput(text, process.execPath, binPath, "audit", "who-deleted", "/app/config");
   t.diagnostic(answer);
   assert.match(answer, /:\d+ +first-\S+ +KV\.DeleteRange +deleted 1 key in \[\/app\/, \/app0\)/);
 });

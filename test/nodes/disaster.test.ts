@@ -5,7 +5,7 @@ import { execFile } from "node:child_process";
 import { after, before, test } from "node:test";
 import { promisify } from "node:util";
 import type { Restore, Snapshot } from "../../operator/model/snapshot-objects.ts";
-import { binPath, nodePath } from "../e2e/support/command.ts";
+import { binPath } from "../e2e/support/command.ts";
 import { type Minio, startMinio } from "../tools/minio.ts";
 import { gatewayOf } from "./addresses.ts";
 import { ClusterUnderTest } from "./cluster-under-test.ts";
@@ -37,7 +37,7 @@ async function listSnapshots(): Promise<string> {
     minio.endpoint,
     "--s3-path-style",
   ];
-  return (await promisify(execFile)(nodePath, [binPath, ...args], { env })).stdout;
+  return (await promisify(execFile)(process.execPath, [binPath, ...args], { env })).stdout;
 }
 
 test("a cluster with authentication is restored from the bucket alone", async (t) => {

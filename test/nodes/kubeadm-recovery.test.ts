@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { must } from "../../node/lib/assert.ts";
 import { checkout } from "../release/version.ts";
-import { bundledProgram, nodePath } from "../tools/bundle.ts";
+import { bundledProgram } from "../tools/bundle.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";
 import { type Minio, startMinio } from "../tools/minio.ts";
 import { toolPath } from "../tools/toolchain.ts";
@@ -45,7 +45,9 @@ before(async () => {
     await symlink(join(checkout, "charts"), join(homeOf(node), "charts"));
   }
   await symlink(bundledProgram(), join(homeOf(first), "etcdlike"));
-  const tools = [await kubernetesTool("kubectl"), await kubernetesTool("helm"), nodePath].map(dirname);
+  const tools = [await kubernetesTool("kubectl"), await kubernetesTool("helm"), process.execPath].map(
+    dirname,
+  );
   path = [homeOf(first), ...tools, process.env["PATH"]].join(":");
 });
 after(async () => {

@@ -5,7 +5,7 @@ import { delimiter, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Problem } from "../../operator/plugin/status/facts.ts";
 import type { StatusPage } from "../../operator/plugin/status/page.ts";
-import { checkout, type Finished, nodePath, Running } from "../e2e/support/command.ts";
+import { checkout, type Finished, Running } from "../e2e/support/command.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";
 import { toolPath } from "../tools/toolchain.ts";
 import { adminKubeconfig, harnessDir } from "./harness.ts";
@@ -24,7 +24,7 @@ export async function installPlugin(): Promise<void> {
     "kubectl-etcdlike": join(checkout, bin["kubectl-etcdlike"]),
     kubectl: await kubernetesTool("kubectl"),
     etcdctl: await toolPath("etcdctl"),
-    node: nodePath,
+    node: process.execPath,
   };
   for (const [name, target] of Object.entries(targets)) await symlink(target, join(programs, name));
 }

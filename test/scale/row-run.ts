@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { cpuSecondsOf } from "../bench/process.ts";
 import { TestClient } from "../conformance/client.ts";
-import { binPath, nodePath } from "../e2e/support/command.ts";
+import { binPath } from "../e2e/support/command.ts";
 import { mebibyte, memoryOf } from "../e2e/support/memory.ts";
 import { type Member, type MemberKind, type MemberOptions, start } from "../tools/member.ts";
 import { type Figures, Meter } from "./meter.ts";
@@ -133,7 +133,7 @@ export class RowRun {
 
   /** Measures a one-shot command: an etcd tool if `program` is given, or else an etcdlike command. */
   async command(what: string, args: readonly string[], program?: string): Promise<void> {
-    const [path, all] = program === undefined ? [nodePath, [binPath, ...args]] : [program, [...args]];
+    const [path, all] = program === undefined ? [process.execPath, [binPath, ...args]] : [program, [...args]];
     await this.measureProcess(what, async (onSpawned) => {
       const child = spawn(path, all, {
         stdio: ["ignore", "ignore", "pipe"],

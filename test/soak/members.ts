@@ -10,7 +10,7 @@ import { must } from "../../node/lib/assert.ts";
 import { SeededRandom } from "../../node/lib/random.ts";
 import { Running } from "../e2e/support/command.ts";
 import { inspectorEnvironment, liveMemory } from "../e2e/support/live-memory.ts";
-import { bundledProgram, nodePath } from "../tools/bundle.ts";
+import { bundledProgram } from "../tools/bundle.ts";
 import { toolPath } from "../tools/toolchain.ts";
 import { inspectorPort, memoryLimitMib, password, SoakCluster, type SoakMember } from "./cluster.ts";
 import { faults, partition } from "./faults.ts";
@@ -278,7 +278,7 @@ class MemberSoak {
       `--endpoints=${this.#cluster.clientUrls}`,
       ...this.#cluster.certificates.clientFlags("root"),
     ];
-    return [nodePath, bundledProgram(), "archive", command, this.#archive, ...connection, ...flags];
+    return [process.execPath, bundledProgram(), "archive", command, this.#archive, ...connection, ...flags];
   }
 
   #count(name: string, count: number): void {

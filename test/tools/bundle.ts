@@ -15,7 +15,6 @@ const testCode = /\.test\.ts$|\/(testing|testdata)\//;
 /** Longer than any suite runs, so that no bundle is removed while it is in use. */
 const unusedMsMax = 24 * 3_600_000;
 
-export const nodePath = process.execPath;
 /** The program that `npm start` runs. */
 export const sourceProgram = join(checkout, "node", "bin.mjs");
 
@@ -33,7 +32,7 @@ export function bundledProgram(program: "node/bin.mjs" | "operator/main.js" = "n
       chosen = directory;
     } else {
       fs.mkdirSync(bundles, { recursive: true });
-      execFileSync("flock", [bundles, nodePath, import.meta.filename]);
+      execFileSync("flock", [bundles, process.execPath, import.meta.filename]);
     }
   }
   return join(chosen, "dist", program);
@@ -64,7 +63,7 @@ function build(): void {
     if (Date.now() - fs.statSync(directory).mtimeMs > unusedMsMax) fs.rmSync(directory, { recursive: true });
   }
   const unfinished = join(bundles, "unfinished");
-  execFileSync(nodePath, [join(checkout, "node", "build.mjs"), `--into=${unfinished}`]);
+  execFileSync(process.execPath, [join(checkout, "node", "build.mjs"), `--into=${unfinished}`]);
   if (hashOfSources() === hash) fs.renameSync(unfinished, join(bundles, hash));
 }
 

@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { must } from "../../node/lib/assert.ts";
-import { bundledProgram, nodePath } from "./bundle.ts";
+import { bundledProgram } from "./bundle.ts";
 import { freePorts } from "./ports.ts";
 import { toolPath } from "./toolchain.ts";
 
@@ -164,7 +164,7 @@ export async function commandOf({
   program,
 }: MemberOptions): Promise<readonly [string, ...string[]]> {
   if (kind === "etcd") return [await toolPath(tool ?? "etcd")];
-  return [nodePath, program ?? bundledProgram()];
+  return [process.execPath, program ?? bundledProgram()];
 }
 
 /** Copies the process's output to its log file, and resolves when `text` appears in it. */

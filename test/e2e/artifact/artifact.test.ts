@@ -14,7 +14,7 @@ import { etcdctl, etcdctlLines, tool } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
 import { type Minio, startMinio } from "../../tools/minio.ts";
 import { allKeys, hashKv, writeHistory } from "../snapshot/support.ts";
-import { binPath, nodePath } from "../support/command.ts";
+import { binPath } from "../support/command.ts";
 
 interface Result {
   readonly error?: string;
@@ -39,7 +39,7 @@ async function agent(...args: readonly string[]): Promise<Result & { readonly co
   const env = { ...process.env, AWS_ACCESS_KEY_ID: minio.accessKey, AWS_SECRET_ACCESS_KEY: minio.secretKey };
   return new Promise((resolve, reject) => {
     execFile(
-      nodePath,
+      process.execPath,
       [binPath, "snapshot", ...args, ...s3],
       { env, timeout: 120_000 },
       (error, stdout, stderr) => {
@@ -187,7 +187,7 @@ test("the latest snapshot in a bucket is restored offline with a new root passwo
   );
   await writeFile(passwordFile, "new one\r\n");
   const restore = ["snapshot", "restore", file, "--data-dir", dataDir, "--root-password-file", passwordFile];
-  await promisify(execFile)(nodePath, [binPath, ...restore]);
+  await promisify(execFile)(process.execPath, [binPath, ...restore]);
   const ours = await startMember(t, { kind: "etcdlike", dataDir });
   assert.equal((await etcdctl(ours, "--user=root:new one", "get", "last", "--print-value-only")).trim(), "a");
   await assert.rejects(etcdctl(ours, "--user=root:lost", "get", "last"), /authentication failed/);

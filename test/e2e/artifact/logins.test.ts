@@ -9,13 +9,13 @@ import { promisify } from "node:util";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { etcdctl, etcdctlLines } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
-import { binPath, nodePath } from "../support/command.ts";
+import { binPath } from "../support/command.ts";
 
 const enabling = ["user add root:right", "user grant-role root root", "user add shop:own", "auth enable"];
 
 async function agent(env: Readonly<Record<string, string>>, ...args: readonly string[]) {
   const options = { env: { ...process.env, ...env }, timeout: 60_000 };
-  const { stdout } = await promisify(execFile)(nodePath, [binPath, "snapshot", ...args], options);
+  const { stdout } = await promisify(execFile)(process.execPath, [binPath, "snapshot", ...args], options);
   return JSON.parse(stdout.trim().split("\n").at(-1) ?? "");
 }
 

@@ -13,7 +13,7 @@ import { TestClient } from "../../conformance/client.ts";
 import { Cluster, type ClusterMember } from "../../tools/cluster.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
-import { binPath, nodePath } from "../support/command.ts";
+import { binPath } from "../support/command.ts";
 import { put } from "../support/kv.ts";
 
 const writes = 25;
@@ -70,7 +70,7 @@ test("the most up-to-date surviving member has every acknowledged write", async 
     "another",
   ];
   const args = ["snapshot", "salvage", ahead.dataDir, "--data-dir", dataDir, "--name", "default", ...url];
-  await promisify(execFile)(nodePath, [binPath, ...args], { timeout: 120_000 });
+  await promisify(execFile)(process.execPath, [binPath, ...args], { timeout: 120_000 });
   const restored = await startMember(t, { kind: "etcdlike", dataDir });
   const keys = await etcdctl(restored, "get", "after/", "--prefix", "--keys-only");
   assert.equal(keys.split("\n").filter((key) => key !== "").length, writes);

@@ -12,7 +12,7 @@ import { type Member, type MemberKind, start } from "../../tools/member.ts";
 import { freePort, freePorts } from "../../tools/ports.ts";
 import { toolPath } from "../../tools/toolchain.ts";
 import { TestCluster, type TestMember } from "../support/clusters.ts";
-import { binPath, type Finished, logLines, nodePath, Running } from "../support/command.ts";
+import { binPath, type Finished, logLines, Running } from "../support/command.ts";
 import { keyValue, put, succeed } from "../support/kv.ts";
 
 const timeout = 180_000;
@@ -102,7 +102,7 @@ function startAlone(kind: MemberKind, flags: readonly string[]): Promise<Member>
 }
 
 async function commandOf(kind: MemberKind): Promise<readonly [string, ...string[]]> {
-  return kind === "etcd" ? [await toolPath("etcd")] : [nodePath, binPath];
+  return kind === "etcd" ? [await toolPath("etcd")] : [process.execPath, binPath];
 }
 
 /** Runs a member that is expected to exit, with its own ports and data directory. */

@@ -11,7 +11,7 @@ import { dataFileOf } from "../../tools/data-file.ts";
 import { etcdctl, tool } from "../../tools/etcdctl.ts";
 import { type Member, startMember } from "../../tools/member.ts";
 import { bulkKey, fill } from "../support/bulk.ts";
-import { binPath, type Finished, nodePath, Running } from "../support/command.ts";
+import { binPath, type Finished, Running } from "../support/command.ts";
 import { clientOf, succeed } from "../support/kv.ts";
 import { checksums } from "./support.ts";
 
@@ -23,7 +23,7 @@ function readOnly(dir: string) {
 }
 
 function run(prefix: readonly [string, ...string[]], ...args: readonly string[]): Promise<Finished> {
-  return new Running([...prefix, nodePath, binPath, ...args]).finished;
+  return new Running([...prefix, process.execPath, binPath, ...args]).finished;
 }
 
 /** Overwrites scattered keys until the test ends, so that the member keeps reusing pages. */

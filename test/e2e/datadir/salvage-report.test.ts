@@ -9,7 +9,7 @@ import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { damage } from "../../../node/tools/salvage/testing/member-files.ts";
 import { etcdctl, etcdctlLines } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
-import { binPath, etcdlike, logLines, nodePath, Running } from "../support/command.ts";
+import { binPath, etcdlike, logLines, Running } from "../support/command.ts";
 import { putEach } from "../support/kv.ts";
 import { keysIn, rescue } from "./failed-etcd.ts";
 
@@ -18,7 +18,7 @@ const salvage = (from: string, to: string, ...flags: readonly string[]) =>
 
 /** Runs the command on a pseudo-terminal, which has both of its outputs. */
 async function onTerminal(...words: readonly string[]) {
-  const line = [nodePath, binPath, ...words].map((word) => `'${word}'`).join(" ");
+  const line = [process.execPath, binPath, ...words].map((word) => `'${word}'`).join(" ");
   const { code, stdout } = await new Running([
     "script",
     "--quiet",

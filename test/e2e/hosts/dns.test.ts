@@ -17,7 +17,7 @@ import { etcdctl } from "../../tools/etcdctl.ts";
 import { type Member, type MemberOptions, startMember } from "../../tools/member.ts";
 import { freePort, freePorts } from "../../tools/ports.ts";
 import { untilArchived } from "../archive/support.ts";
-import { binPath, checkout, nodePath, Running } from "../support/command.ts";
+import { binPath, checkout, Running } from "../support/command.ts";
 import { clientOf, put } from "../support/kv.ts";
 import { type PrivateDns, startPrivateDns } from "../support/private-dns.ts";
 
@@ -83,7 +83,7 @@ function run(
   args: readonly string[],
   env: Record<string, string> = {},
 ): Running {
-  const running = new Running([...dns.prefix, nodePath, ...args], { env, timeoutMs: patienceMs });
+  const running = new Running([...dns.prefix, process.execPath, ...args], { env, timeoutMs: patienceMs });
   t.after(() => {
     running.child.kill("SIGKILL");
     return running.finished;

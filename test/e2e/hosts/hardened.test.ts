@@ -10,7 +10,7 @@ import { buildVersion } from "../../../node/lib/version.ts";
 import { cgroupPrefix, createCgroup } from "../../tools/cgroup.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import { type Member, startMember } from "../../tools/member.ts";
-import { binPath, checkout, freeListenFlags, nodePath, Running } from "../support/command.ts";
+import { binPath, checkout, freeListenFlags, Running } from "../support/command.ts";
 
 function limitTasks(t: TestContext, tasksMax: number) {
   const directory = createCgroup("pids");
@@ -60,7 +60,7 @@ test("a member fits its pool to ulimit -u", async (t) => {
 });
 
 test("a member with too few tasks exits, and names the limit", async (t) => {
-  const { code, stderr } = await new Running([...limitTasks(t, 10).prefix, nodePath, binPath], {
+  const { code, stderr } = await new Running([...limitTasks(t, 10).prefix, process.execPath, binPath], {
     cwd: scratchDir(t),
   }).finished;
   assert.equal(code, 1);
@@ -87,7 +87,7 @@ test("only a member gets the large pool, also through the exported run", async (
   const index = JSON.stringify(join(binPath, "..", "index.js"));
   fs.writeFileSync(program, `import { run } from ${index}; await run(process.argv.slice(2));`);
   const threadsAt = async (text: string, ...argv: readonly string[]) => {
-    const running = new Running([nodePath, ...argv], { cwd: scratchDir(t) });
+    const running = new Running([process.execPath, ...argv], { cwd: scratchDir(t) });
     await running.printed(text);
     const count = threadsOf(running.child.pid);
     running.child.kill("SIGKILL");

@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { TestClient } from "../../conformance/client.ts";
 import { start, startMember } from "../../tools/member.ts";
-import { binPath, nodePath, Running } from "../support/command.ts";
+import { binPath, Running } from "../support/command.ts";
 import { clientOf, keyValue, put, succeed } from "../support/kv.ts";
 
 const group = 41000;
@@ -46,7 +46,7 @@ test("a snapshot is saved and restored below a directory that can be written but
     ["upload", file, "--endpoints", member.clientUrl],
     ["restore", file, "--data-dir", join(drop, "data")],
   ]) {
-    const command = new Running([...asUser(41002), nodePath, binPath, "snapshot", ...args], {
+    const command = new Running([...asUser(41002), process.execPath, binPath, "snapshot", ...args], {
       cwd: "/",
       timeoutMs: 120_000,
     });

@@ -13,14 +13,7 @@ import { startMember } from "../../tools/member.ts";
 import { freePort } from "../../tools/ports.ts";
 import { secureListener } from "../../tools/secure.ts";
 import { TestCluster } from "../support/clusters.ts";
-import {
-  freeListenFlags,
-  logLines,
-  nodePath,
-  Running,
-  runCommand,
-  startCommand,
-} from "../support/command.ts";
+import { freeListenFlags, logLines, Running, runCommand, startCommand } from "../support/command.ts";
 
 const ignoredSignals = ["SIGUSR1", "SIGUSR2", "SIGALRM", "SIGVTALRM", "SIGXCPU", "SIGIO", "SIGPWR"] as const;
 /** If the inspector did open, it would take a free port. */
@@ -76,7 +69,7 @@ test("the operator ignores SIGUSR1 and similar signals, and exits on SIGTERM eve
     }),
   );
   const operator = new Running(
-    [nodePath, bundledProgram("operator/main.js"), `--listen=127.0.0.1:${await freePort()}`],
+    [process.execPath, bundledProgram("operator/main.js"), `--listen=127.0.0.1:${await freePort()}`],
     { env: { ...inspectorOnFreePort, KUBECONFIG: kubeconfig }, timeoutMs: 120_000 },
   );
   await Promise.race([once(server, "request"), operator.finished]);
@@ -118,7 +111,7 @@ test("on Windows, a member points to WSL, and creates no data", async (t) => {
 
 test("a member ends its startup with hints on a terminal, and logs only JSON to a pipe or if it has a name", async (t) => {
   const flags = [`--data-dir=${scratchDir(t)}`, ...(await freeListenFlags())];
-  const line = [nodePath, bundledProgram(), ...flags].map((word) => `'${word}'`).join(" ");
+  const line = [process.execPath, bundledProgram(), ...flags].map((word) => `'${word}'`).join(" ");
   const terminal = new Running(["script", "-qec", `exec ${line}`, "/dev/null"], {
     env: { npm_command: "start" },
   });

@@ -16,7 +16,7 @@ import { TestClient } from "../../conformance/client.ts";
 import { Cluster } from "../../tools/cluster.ts";
 import { etcdctl, etcdctlLines } from "../../tools/etcdctl.ts";
 import { loopback, type Member, startMember } from "../../tools/member.ts";
-import { binPath, checkout, logLines, nodePath } from "../support/command.ts";
+import { binPath, checkout, logLines } from "../support/command.ts";
 
 /** Every value and password of these tests contains it. Its length keeps its base64 form the same at a value's start. */
 const secret = "s3cr3t";
@@ -303,7 +303,9 @@ test("the manual's commands find every way in which a key was deleted, through a
   // The commands run in a shell, where `kubectl logs` prints the members' lines.
   const bin = join(scratchDir(t), "bin");
   mkdirSync(bin);
-  writeFileSync(join(bin, "etcdlike"), `#!/bin/sh\nexec "${nodePath}" "${binPath}" "$@"\n`, { mode: 0o755 });
+  writeFileSync(join(bin, "etcdlike"), `#!/bin/sh\nexec "${process.execPath}" "${binPath}" "$@"\n`, {
+    mode: 0o755,
+  });
   writeFileSync(join(bin, "kubectl"), `#!/bin/sh\necho '{"level":"info"}'; cat */audit.log\n`, {
     mode: 0o755,
   });

@@ -2,11 +2,10 @@
 
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { join } from "node:path";
-import { bundledProgram, nodePath } from "../../tools/bundle.ts";
+import { bundledProgram } from "../../tools/bundle.ts";
 import { freePorts } from "../../tools/ports.ts";
 
 export const checkout = join(import.meta.dirname, "..", "..", "..");
-export { nodePath };
 export const binPath = bundledProgram();
 
 export interface Finished {
@@ -77,7 +76,7 @@ export class Running {
 
 /** Starts etcdlike with flags. */
 export function startCommand(flags: readonly string[], options?: CommandOptions): Running {
-  return new Running([nodePath, binPath, ...flags], options);
+  return new Running([process.execPath, binPath, ...flags], options);
 }
 
 /** Runs etcdlike with flags until it exits. */

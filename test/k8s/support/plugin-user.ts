@@ -5,7 +5,7 @@ import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promis
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { createPki } from "../../../node/common/pki/issuer.ts";
-import { checkout, nodePath, Running } from "../../e2e/support/command.ts";
+import { checkout, Running } from "../../e2e/support/command.ts";
 import { bundledProgram } from "../../tools/bundle.ts";
 import { kubernetesTool } from "../../tools/kubectl-helm.ts";
 import { toolPath } from "../../tools/toolchain.ts";
@@ -55,7 +55,7 @@ export async function startPluginUser() {
     "package/dist": dirname(dirname(bundledProgram())),
     "bin/kubectl-etcdlike": join(home, "package", "node", "kubectl-bin.mjs"),
     "bin/etcdctl": await toolPath("etcdctl"),
-    "bin/node": nodePath,
+    "bin/node": process.execPath,
     "kubectl-bin/kubectl": await kubernetesTool("kubectl"),
   };
   for (const [name, target] of Object.entries(programs)) {
