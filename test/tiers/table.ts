@@ -123,7 +123,7 @@ const gate: readonly Omit<Suite, "tier">[] = [
     checks:
       "The tests that `npm test` leaves out: scenarios in simulated clusters, longer slices of the simulators, and sweeps.",
     command: "npm test -- --long",
-    minutes: 3.5,
+    minutes: 5,
     covers: everything,
   },
   {
