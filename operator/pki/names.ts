@@ -1,6 +1,8 @@
 // Compares the names in a certificate with those that were requested for it.
 import type { X509Certificate } from "node:crypto";
 import { isIPv6, SocketAddress } from "node:net";
+// If `toLegacyObject` runs before node:tls is loaded, Node 26 leaves that module without `createSecureContext`.
+import "node:tls";
 
 export interface CertificateNames {
   readonly commonNames: readonly string[];
