@@ -122,5 +122,6 @@ test("an older Node gets one sentence", () => {
   const older = 'data:text/javascript,Object.defineProperty(process.versions, "node", { value: "24.18.1" })';
   const program = join(import.meta.dirname, "run.mjs");
   const { status, stderr } = spawnSync(process.execPath, ["--import", older, program], { encoding: "utf8" });
-  assert.deepEqual([status, stderr], [1, "The tests need Node 26 or newer, but this is Node 24.18.1.\n"]);
+  assert.equal(status, 1);
+  assert.match(stderr, /^etcdlike needs Node 26[\d.]* or newer, but this is Node 24\.18\.1\.\n$/);
 });

@@ -13,10 +13,13 @@ import {
 const bufferBytes = 1024 * 1024;
 
 test("unreferenced buffers are freed by the second minor GC at the latest", () => {
+  // Earlier garbage must be gone, or its release would hide a part of the growth.
+  aggressiveGc();
   minorGc();
   const before = process.memoryUsage().arrayBuffers;
-  for (let i = 0; i < 8; i++) new Uint8Array(bufferBytes).fill(1);
+  const buffers = Array.from({ length: 8 }, () => new Uint8Array(bufferBytes).fill(1));
   assert.ok(process.memoryUsage().arrayBuffers >= before + 8 * bufferBytes);
+  buffers.length = 0;
   minorGc();
   // A V8 background thread sweeps the buffers, and the next GC waits for it.
   minorGc();
