@@ -69,7 +69,7 @@ test("lastKey finds a bucket's last key in a closed store", async () => {
   await walkAndRemove(memberPath);
 });
 
-test("the FORMAT file says 2.0 only while the store has postponed index changes, even across a defragmentation [long]", async () => {
+test("the FORMAT file says 2.0 only while the store has postponed index changes, even across a defragmentation", async () => {
   const memberPath = newMemberPath();
   const engine = openEngine(memberPath);
   const format = (): string => readFileSync(`${memberPath}/${liveStore(memberPath)}/FORMAT`, "utf8");
@@ -167,7 +167,7 @@ test("appends revision keys correctly when a flush also rewrites and deletes old
   await walkAndRemove(memberPath);
 });
 
-test("after kill -9 the store holds only complete flushes, including the last acknowledged flush [long]", async () => {
+test("after kill -9 the store holds only complete flushes, including the last acknowledged flush", async () => {
   const memberPath = newMemberPath();
   for (let round = 0; round < 3; round++) {
     const child = spawn(process.execPath, [
@@ -195,7 +195,7 @@ test("after kill -9 the store holds only complete flushes, including the last ac
   await walkAndRemove(memberPath);
 });
 
-test("a started engine spawns no more threads, even after it installs a store [long]", async () => {
+test("a started engine spawns no more threads, even after it installs a store", async () => {
   const memberPath = newMemberPath();
   const engine = openEngine(memberPath);
   await engine.start();
