@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { Registry } from "prom-client";
 import { decide } from "./clusters/decide/decide.ts";
 import { observationOf } from "./clusters/decide/testing/situation.ts";
+import { statusWhileTooOld } from "./clusters/too-old.ts";
 import type { Schedule, Snapshot } from "./model/snapshot-objects.ts";
 import { registerClusterMetrics, registerSnapshotMetrics } from "./object-metrics.ts";
 
@@ -28,6 +29,16 @@ test("exports a cluster's conditions as metrics with a reason label", async () =
   }
   clusters = [];
   assert.deepEqual(await shown(registry), [], "one that is gone takes its series along");
+});
+
+test("a cluster that is left alone exports no number of healthy members", async () => {
+  const observation = observationOf({});
+  const cluster = { ...observation.cluster, status: decide(observation).status };
+  const status = statusWhileTooOld(cluster, { reason: "MemberTooOld", message: "upgrade" }, 0);
+  const registry = new Registry();
+  registerClusterMetrics(registry, () => [{ ...cluster, status }]);
+  const names = new Set((await shown(registry)).map((line) => line.split("{")[0]));
+  assert.deepEqual([...names], ["etcdlike_cluster_desired_members", "etcdlike_cluster_condition"]);
 });
 
 test("a snapshot schedule that has never succeeded exports 0 as its last success timestamp", async () => {

@@ -3,11 +3,12 @@
 import type { Registry } from "prom-client";
 import type { Clock } from "./lib/clock.ts";
 import type { Cluster } from "./model/objects.ts";
+import { tooOldConditionOf } from "./model/releases.ts";
 import type { Schedule, Snapshot } from "./model/snapshot-objects.ts";
 import { registerGauge } from "./runtime/gauge.ts";
 
 export function registerClusterMetrics(registry: Registry, clusters: () => readonly Cluster[]): void {
-  const gauge = (name: string, help: string, select: (cluster: Cluster) => number) =>
+  const gauge = (name: string, help: string, select: (cluster: Cluster) => number | undefined) =>
     registerGauge(registry, { name, help, labelNames: ["namespace", "cluster"] }, () =>
       clusters().map((one) => [labelsOf(one), select(one)]),
     );
@@ -18,8 +19,9 @@ export function registerClusterMetrics(registry: Registry, clusters: () => reado
   );
   gauge(
     "etcdlike_cluster_healthy_members",
-    "Number of healthy members.",
-    ({ status }) => status?.readyReplicas ?? 0,
+    "Number of healthy members. Absent while the cluster is too old for the operator.",
+    (cluster) =>
+      tooOldConditionOf(cluster) === undefined ? (cluster.status?.readyReplicas ?? 0) : undefined,
   );
   registerGauge(
     registry,

@@ -164,6 +164,7 @@ export const snapshotReasons = [
   "InvalidSchedule",
   "TooLate",
   "StillActive",
+  ...tooOldReasons,
 ] as const;
 export type SnapshotReason = (typeof snapshotReasons)[number];
 

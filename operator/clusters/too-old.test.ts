@@ -30,9 +30,15 @@ function setImages(run: Run, image: string): void {
   }
 }
 
-/** Returns everything in the API server but the cluster's conditions. */
+/** Returns everything in the API server but the cluster's conditions and its summary of the members' health. */
 function objectsOf(run: Run): unknown {
-  const { conditions: _, ...status } = run.cluster().status ?? {};
+  const {
+    conditions: _,
+    readyReplicas: _ready,
+    quorum: _quorum,
+    leader: _leader,
+    ...status
+  } = run.cluster().status ?? {};
   const { resourceVersion: __, ...metadata } = run.cluster().metadata;
   const others = [...run.sim.api.objects].filter(([key]) => key !== "etcdlikeclusters/c");
   return structuredClone({ metadata, status, others });
@@ -49,6 +55,8 @@ async function assertLeftAlone(run: Run, reason: string, message: RegExp): Promi
   }
   const green = run.cluster().status?.conditions?.filter(({ status }) => status === "True");
   assert.deepEqual(green, [], "no condition claims what the operator has not checked");
+  const { readyReplicas, quorum, leader } = run.cluster().status ?? {};
+  assert.deepEqual([readyReplicas, quorum, leader], [undefined, undefined, undefined]);
   assert.deepEqual(objectsOf(run), before);
   assert.equal(run.changes - changes, 1, "the conditions are written once");
   const warning = `${reason}: ${run.condition("Ready")?.message}`;

@@ -109,7 +109,7 @@ function releaseOf(
 }
 
 /**
- * Returns the status of a cluster that is left alone. Only the conditions change: those that nobody checks any more are dropped.
+ * Returns the status of a cluster that is left alone. The conditions and the summary of the members' health, which nobody checks any more, are dropped.
  * An Available condition that is False stays, because operator 0.6.0 reads a hibernation or an outage from it.
  */
 export function statusWhileTooOld(cluster: Cluster, tooOld: TooOld, nowMs: number): ClusterStatus {
@@ -122,7 +122,8 @@ export function statusWhileTooOld(cluster: Cluster, tooOld: TooOld, nowMs: numbe
     available?.status === "False" ? available : condition("Available", "Unknown"),
     ...["Progressing", "Ready", "VersionsCompatible"].map((type) => condition(type, "False")),
   ];
-  return { ...cluster.status, conditions };
+  const { readyReplicas: _ready, quorum: _quorum, leader: _leader, ...records } = cluster.status ?? {};
+  return { ...records, conditions };
 }
 
 const deletionOnHold =

@@ -1,4 +1,7 @@
 // Says which release has which feature, and compares etcdlike releases and etcd versions.
+import type { Condition } from "../api/conditions.ts";
+import { tooOldReasons } from "../api/reasons.ts";
+import { conditionOf } from "./conditions.ts";
 import type { Cluster } from "./objects.ts";
 
 /** The oldest release whose members this operator manages, and whose operator it takes over from. */
@@ -32,4 +35,10 @@ export function supports(release: string | undefined, feature: keyof typeof firs
  */
 export function createdByReleaseOf({ status }: Cluster): string | undefined {
   return status?.createdByRelease ?? (status?.membershipProtection === true ? "0.3.0" : undefined);
+}
+
+/** Returns the condition that says why the operator leaves the cluster alone, if it does. */
+export function tooOldConditionOf(cluster: Cluster): Condition | undefined {
+  const condition = conditionOf(cluster, "VersionsCompatible");
+  return tooOldReasons.some((reason) => reason === condition?.reason) ? condition : undefined;
 }

@@ -33,7 +33,7 @@ const caches = {
     backup("elsewhere", "foreign"),
     backup("released", "gone", { metadata: { deletionTimestamp } }),
   ],
-  schedules: () => [backup("nightly", "old")],
+  schedules: () => [backup("nightly", "old", { status: { nextScheduleTime: deletionTimestamp } })],
   restores: () => [backup("back", "old")],
   pods: () => [
     pod("take", "due"),
@@ -44,17 +44,21 @@ const caches = {
 } as unknown as Caches;
 
 /** Returns the objects that are left alone, and those that get an Event. */
-async function leftAloneIf(isTooOld: (cluster: string) => boolean) {
+async function leftAloneIf(isTooOld: (cluster: string) => boolean, written: unknown[] = []) {
   const [held, warned]: [string[], string[]] = [[], []];
   const ports: Parameters<typeof isLeftAlone>[0] = {
     caches,
-    client: { request: () => assert.fail(), watch: () => assert.fail() },
+    client: {
+      request: async ({ path, body }) => void written.push([path, Object(body).status]) as never,
+      watch: () => assert.fail(),
+    },
     clock: { nowMs: () => 0, wallMs: () => Date.parse(deletionTimestamp), after: () => assert.fail() },
     settings: { operator: "system/operator", memberImageRepository: "etcdlike" },
     archives: new Map(),
     fetchPage: () => assert.fail(),
     recordEvent: (_, { metadata }) => void warned.push(metadata.name),
-    tooOldOf: async ({ name }) => (isTooOld(name) ? { reason: "TooOld", message: "upgrade" } : undefined),
+    tooOldOf: async ({ name }) =>
+      isTooOld(name) ? { reason: "MemberTooOld", message: "upgrade" } : undefined,
   };
   for (const [plural, all] of Object.entries({
     etcdlikeclusters: caches.clusters,
@@ -74,6 +78,21 @@ test("leaves the archive, snapshots, schedules, restores and agents of an old cl
     held: ["old", "due", "stored", "deleted", "nightly", "back", "take", "verify", "archiver"],
     warned: ["due", "deleted", "nightly", "back"],
   });
+});
+
+test("the only write says that the schedule of an old cluster takes no snapshots", async () => {
+  const written: unknown[] = [];
+  await leftAloneIf((cluster) => cluster === "old", written);
+  const condition = {
+    type: "Scheduled",
+    status: "False",
+    reason: "MemberTooOld",
+    message: "EtcdLikeCluster old: upgrade",
+    observedGeneration: 0,
+    lastTransitionTime: deletionTimestamp,
+  };
+  const path = "/apis/etcdlike.io/v1alpha1/namespaces/default/etcdlikesnapshotschedules/nightly/status";
+  assert.deepEqual(written, [[path, { conditions: [condition] }]]);
 });
 
 test("with old CRDs, a deleted snapshot whose cluster is gone still loses its finalizer", async () => {

@@ -1,16 +1,19 @@
 // Keeps the snapshot controller away from the backups of a cluster that is too old for this operator (clusters/too-old.ts).
 
 import { labels } from "../api/group.ts";
+import type { TooOldReason } from "../api/reasons.ts";
 import { type KubeObject, kinds, type Resource } from "../kube/objects.ts";
+import { writeStatus } from "../kube/requests.ts";
 import type { Restore, Schedule, Snapshot } from "../model/snapshot-objects.ts";
 import { clusterOfArchiveLabel } from "../render/archive.ts";
+import { withConditions } from "./decide/conditions.ts";
 import { isManagedByOtherOperator, type SnapshotPorts } from "./ports.ts";
 import { type Caches, findIn, type ObjectKey } from "./read.ts";
 
 /** Returns why the operator leaves a cluster alone, or undefined if it does not. */
 export type TooOldCheck = (
   cluster: ObjectKey,
-) => Promise<{ readonly reason: string; readonly message: string } | undefined>;
+) => Promise<{ readonly reason: TooOldReason; readonly message: string } | undefined>;
 
 /** Whether the object with this plural and key must not be reconciled. Users get an Event on the objects that they create. */
 export async function isLeftAlone(
@@ -32,8 +35,25 @@ export async function isLeftAlone(
   if (backup !== undefined && isWaiting(backup.object) && !isManagedByOtherOperator(ports, cluster)) {
     const message = `EtcdLikeCluster ${name}: ${tooOld.message}`;
     recordEvent(backup.resource, backup.object, { type: "Warning", reason: tooOld.reason, message });
+    if (plural === kinds.schedule.plural)
+      await reportUnscheduled(ports, backup.object as Schedule, { reason: tooOld.reason, message });
   }
   return true;
+}
+
+/** A schedule must not go on announcing its next snapshot. */
+async function reportUnscheduled(
+  { client, clock }: SnapshotPorts,
+  schedule: Schedule,
+  cause: { readonly reason: TooOldReason; readonly message: string },
+): Promise<void> {
+  const { nextScheduleTime: _, ...status } = schedule.status ?? {};
+  const conditions = withConditions(
+    schedule,
+    [{ type: "Scheduled", status: "False", ...cause }],
+    clock.wallMs(),
+  );
+  await writeStatus(client, kinds.schedule, schedule, { ...status, ...conditions });
 }
 
 type Backup = Snapshot | Schedule | Restore;

@@ -5,9 +5,9 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import type { KubernetesObject } from "@kubernetes/client-node";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { apiVersion, archiveFinalizer } from "../../operator/api/group.ts";
-import type { KubeObject } from "../../operator/kube/objects.ts";
 import { conditionOf } from "../../operator/model/conditions.ts";
 import type { Cluster } from "../../operator/model/objects.ts";
 import { checkout, packageVersion, releases } from "../release/version.ts";
@@ -77,7 +77,7 @@ function untilReason(namespace: string, reason: string): Promise<Cluster> {
   });
 }
 
-/** Checks that the cluster says why it is not Ready, and that the operator has created and changed nothing in its namespace. */
+/** Checks that the cluster says why it is not Ready, and that the operator has created and changed nothing but a schedule's status. */
 async function assertLeftAlone(namespace: string, reason: string, message: RegExp): Promise<void> {
   const cluster = await untilReason(namespace, reason);
   const ready = conditionOf(cluster, "Ready");
@@ -87,9 +87,16 @@ async function assertLeftAlone(namespace: string, reason: string, message: RegEx
   assert.equal(cluster.metadata.finalizers, undefined);
   const kinds = "elm,els,elss,elr,eld,pods,pvc,services,secrets,pdb,networkpolicies,deployments,jobs";
   const listed = await kubectl("get", kinds, "-n", namespace, "-o=json", "--show-managed-fields");
-  const items: readonly KubeObject[] = JSON.parse(listed).items;
-  const touched = items.filter((one) => JSON.stringify(one).includes('"manager":"etcdlike-operator'));
-  assert.deepEqual(touched, []);
+  const items: readonly KubernetesObject[] = JSON.parse(listed).items;
+  const writes = items.flatMap(({ kind, metadata }) =>
+    (metadata?.managedFields ?? [])
+      .filter(({ manager }) => manager?.startsWith("etcdlike-operator"))
+      .map(({ subresource }) => `${kind}/${subresource}`),
+  );
+  assert.deepEqual(
+    writes.filter((one) => one !== "EtcdLikeSnapshotSchedule/status"),
+    [],
+  );
 }
 
 /** Waits until the operator has looked at the snapshot, the schedule and the restore. */
@@ -153,6 +160,10 @@ test("with the current CRDs, a new cluster is created while the one with members
     async () => (await kubectl("get", "pods", "-n=new", "-o=name")) !== "",
   );
   await untilBackupsWarned("MemberTooOld");
+  await eventually("the schedule says that it takes no snapshots", async () => {
+    const fields = "-o=jsonpath={.status.conditions[*].status} {.status.conditions[*].reason}";
+    return (await kubectl("get", "elss/often", "-n=old", fields)) === "False MemberTooOld";
+  });
   await assertLeftAlone("old", "MemberTooOld", /^c-0-abcd runs 0\.5\.0.*install operator 0\.6\.0/);
 });
 

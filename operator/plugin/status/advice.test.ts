@@ -231,5 +231,7 @@ test("a cluster that is too old has that as its only problem, and commands that 
   await run.runFor(600);
   const { summary, text } = statusIn(run);
   assert.deepEqual(summary, ["Unknown", "Warning MemberTooOld"], text);
+  assert.doesNotMatch(text, /healthy|leader/i);
+  assert.match(text, /^Warning: spec.version is 0.5.0/m);
   assert.throws(() => assertManaged(run.cluster()), /is not managed: spec.version is 0.5.0/);
 });

@@ -1,9 +1,9 @@
 // The types for the status page's inputs and for the problems that it reports.
 
 import type { Condition } from "../../api/conditions.ts";
-import { tooOldReasons } from "../../api/reasons.ts";
 import { etcdDefaultQuotaBytes } from "../../model/disk-space.ts";
 import type { Cluster } from "../../model/objects.ts";
+import { tooOldConditionOf } from "../../model/releases.ts";
 import { type Restore, type Schedule, type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
 
 export interface StatusFacts {
@@ -65,12 +65,6 @@ export function failureOf(snapshot: Snapshot): string | undefined {
   return complete?.status === "False" && complete.reason !== "Running"
     ? `cannot be taken: ${complete.message}`
     : undefined;
-}
-
-/** Returns the condition that says why the operator leaves the cluster alone, if it does. */
-export function tooOldConditionOf(cluster: Cluster): Condition | undefined {
-  const condition = conditionOf(cluster, "VersionsCompatible");
-  return tooOldReasons.some((reason) => reason === condition?.reason) ? condition : undefined;
 }
 
 /** Throws an Error if the operator leaves the cluster alone. A request would wait, and then run unexpectedly after the upgrade. */

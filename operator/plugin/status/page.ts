@@ -5,8 +5,9 @@ import type { ClusterStatus, MemberStatus } from "../../api/cluster-status.ts";
 import type { Migration } from "../../api/migration-status.ts";
 import type { CertificateStatus } from "../../api/tls-status.ts";
 import type { Cluster } from "../../model/objects.ts";
+import { tooOldConditionOf } from "../../model/releases.ts";
 import { bytesText, durationText, tableLines, timeText } from "../text.ts";
-import { conditionOf, type Problem, quotaBytesOf, type StatusFacts, tooOldConditionOf } from "./facts.ts";
+import { conditionOf, type Problem, quotaBytesOf, type StatusFacts } from "./facts.ts";
 import { problemsOf } from "./problems.ts";
 
 /** The data that `kubectl etcdlike status` shows. Times are RFC 3339, and missing values are null. */
@@ -54,7 +55,8 @@ export function pageOf(facts: StatusFacts): StatusPage {
     etcdVersion: status.currentVersion ?? null,
     quorum: status.quorum ?? null,
     quotaBytes: quotaBytesOf(cluster),
-    members: status.members ?? [],
+    // Nobody checks the members of a cluster that is left alone.
+    members: tooOldConditionOf(cluster) === undefined ? (status.members ?? []) : [],
     migration: status.migration
       ? { ...status.migration, goal: spec.bootstrap?.migrateFrom?.goal ?? null }
       : null,

@@ -10,6 +10,7 @@ import { remedies } from "../../model/exits.ts";
 import { isInPhase, isJoined, migrationOf } from "../../model/migration.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { quorumOf } from "../../model/quorum.ts";
+import { tooOldConditionOf } from "../../model/releases.ts";
 import { compactsNearQuota } from "../../render/member-env.ts";
 import { adviceSentenceOf, bytesText, countText, durationText, sentenceOf, timeText } from "../text.ts";
 import { backupProblems } from "./backup-problems.ts";
@@ -20,7 +21,6 @@ import {
   type Problem,
   quotaBytesOf,
   type StatusFacts,
-  tooOldConditionOf,
   warning,
 } from "./facts.ts";
 
@@ -42,7 +42,7 @@ export function problemsOf(facts: StatusFacts): readonly Problem[] {
   if (tooOld !== undefined) {
     const advice =
       "Until then, the members are neither healed nor checked, and no scheduled snapshot is taken.";
-    return [warning(tooOld.reason, sentenceOf(tooOld.message), advice)];
+    return [warning(tooOld.reason, tooOld.message, advice)];
   }
   const finders = [
     ...[operatorProblems, availabilityProblems, memberProblems, sourceProblems, progressProblems],
