@@ -187,6 +187,11 @@ const blockPattern = /-----BEGIN ([A-Z0-9 #]+)-----([^-]*(?:-(?!----)[^-]*)*)(--
 function pemBlocks(source: PemSource, kind: string, wanted: RegExp): readonly [PemBlock, ...PemBlock[]] {
   // PEM is ASCII, and OpenSSL and Go skip the bytes around its blocks, such as the NUL that ends a C string.
   const text = decodeLossyText(source.bytes).replace(/[\0\ufeff\ufffd]/g, "");
+  // The dashes of a BEGIN line become these characters if they are decoded as UTF-16 but are not.
+  if (/[\u2d00\u2d2d]{2}/.test(text))
+    throw new Error(
+      `${source.name} begins in UTF-16 and continues in another encoding: save all of it as UTF-8`,
+    );
   // Line breaks may be LF, CRLF, spaces (after `echo $KEY`), or escaped as in JSON. Lines may be indented.
   const plain = text.replace(/^[ \t]*#.*/gm, "").replace(/\\[rn]/g, "\n");
   const all = [...plain.matchAll(blockPattern)].map(([, label = "", body = "", end]): PemBlock => {
@@ -225,10 +230,8 @@ function strayText({ bytes }: PemSource, text: string): string | undefined {
   const between = text.replace(blockPattern, "\n");
   const line = /--(BEGIN|END)[\w -]{0,40}|(BEGIN|END) [A-Z0-9 ]{1,40}--|-----[BEGI]+$/.exec(between)?.[0];
   if (line !== undefined) return `holds a block whose BEGIN or END line is damaged or missing, at "${line}"`;
-  // The dashes of a BEGIN line become these characters if they are decoded as UTF-16 but are not.
-  if (/[\u2d00\u2d2d]{2}/.test(between))
-    return "begins in UTF-16 and continues in another encoding: save all of it as UTF-8";
-  return /0[\x81-\x84].{1,4}0/s.test(Buffer.from(bytes).toString("latin1"))
+  // DER begins with two SEQUENCEs, and soon has the OID of its signature algorithm. Text has no such control characters.
+  return /0[\x81-\x84].{1,4}0.{1,64}\cF[\cC-\cI]/s.test(Buffer.from(bytes).toString("latin1"))
     ? "holds both PEM and DER: convert all of it to PEM"
     : undefined;
 }

@@ -171,6 +171,19 @@ test("a CA file or a chain with a certificate that cannot be read is rejected, w
   assert.throws(() => readCertificates({ flag: "cacert", path }), /block of type "TRUSTED CERTIFICATE"/);
 });
 
+test("a CA file in UTF-16 may have any comment, but nothing in another encoding", async (t) => {
+  const { dir, ca } = await createHarness(t);
+  const good = readFileSync(ca.caFile, "utf8");
+  const read = (text: string, appended: string | Buffer = "") => {
+    const path = `${dir}/bundle`;
+    writeFileSync(path, Buffer.concat([Buffer.from(`\ufeff${text}`, "utf16le"), Buffer.from(appended)]));
+    return readCertificates({ flag: "cacert", path });
+  };
+  assert.deepEqual(read(`# テストもあり\n${good}`), read(good));
+  assert.throws(() => read(`${good}\n# no line break`, good), /begins in UTF-16 and continues/);
+  assert.throws(() => read(good, new X509Certificate(good).raw), /both PEM and DER/);
+});
+
 test("a client is accepted when the names of the trusted CAs do not fit into a handshake", async (t) => {
   const harness = await createHarness(t);
   const [draft] = draftChain(1) as [Draft];

@@ -59,9 +59,12 @@ export function parseLine(text: string): ParsedLine {
   return wrapped === undefined ? { kind: "other" } : parseLine(wrapped);
 }
 
-/** Whether an audit line has invalid bytes, or the NULs of UTF-16 that was read as UTF-8. Other output may have any bytes. */
+/** Whether an audit line has invalid bytes, or another encoding than the start of its file. Other output may have any bytes. */
 export function isGarbledAuditLine(text: string): boolean {
-  return /[\0\ufffd]/.test(text) && /"audit\\?":/.test(text.replaceAll("\0", ""));
+  const marker = /"audit\\?":/;
+  // UTF-16 has NULs if it is read as UTF-8. The other way round, each pair of bytes becomes one character above U+00FF.
+  if (/[\0\ufffd]/.test(text) && marker.test(text.replaceAll("\0", ""))) return true;
+  return /[\u0100-\uffff]{3}/.test(text) && marker.test(Buffer.from(text, "utf16le").toString("latin1"));
 }
 
 /** `text` must begin with a brace. Returns undefined if it is not valid JSON. */

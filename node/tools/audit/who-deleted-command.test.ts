@@ -179,6 +179,7 @@ test("names an input whose audit lines are not valid text", async (t) => {
     [Buffer.from(line, "latin1"), 3],
     [Buffer.from(line, "utf16le"), 1],
     [Buffer.concat([Buffer.from(`${deletionLine}\n`), Buffer.from(`\ufeff${line.trim()}`, "utf16le")]), 3],
+    [Buffer.concat([Buffer.from(`\ufeff${deletionLine}\n`, "utf16le"), Buffer.from(line)]), 3],
   ] as const) {
     writeFileSync(path, bytes);
     const result = await runInProcess(["audit", "who-deleted", "/café", path]);

@@ -1,5 +1,9 @@
 // The AWS SDK's client, set up for every S3-compatible server, and its errors as ServiceErrors.
 
+import { isUtf8 } from "node:buffer";
+import { existsSync, readFileSync } from "node:fs";
+import { homedir } from "node:os";
+import { join } from "node:path";
 import { S3Client } from "@aws-sdk/client-s3";
 import { createAgents, expectContinueBytesMin, timeoutsMs } from "../agents.ts";
 import { type Failure, ServiceError } from "../rest/bucket.ts";
@@ -72,7 +76,18 @@ function regionOf({ $metadata, $response, Region }: SdkError): string | undefine
   return isElsewhere ? ($response?.headers?.["x-amz-bucket-region"] ?? Region) : undefined;
 }
 
+/** The SDK reads these files itself, and skips one in another encoding without a word. */
+function checkCredentialFiles(): void {
+  const { AWS_SHARED_CREDENTIALS_FILE: credentials, AWS_CONFIG_FILE: config } = process.env;
+  const usual = (name: string) => join(homedir(), ".aws", name);
+  for (const path of [credentials || usual("credentials"), config || usual("config")]) {
+    if (existsSync(path) && !isUtf8(readFileSync(path)))
+      throw new Error(`${path} is not UTF-8, which the AWS SDK needs`);
+  }
+}
+
 function rethrow(error: SdkError): never {
+  if (error.name === "CredentialsProviderError") checkCredentialFiles();
   const status = error.$metadata?.httpStatusCode;
   throw status === undefined ? error : new S3Error(error, status);
 }
