@@ -33,7 +33,12 @@ const caches = {
     backup("elsewhere", "foreign"),
     backup("released", "gone", { metadata: { deletionTimestamp } }),
   ],
-  schedules: () => [backup("nightly", "old", { status: { nextScheduleTime: deletionTimestamp } })],
+  schedules: () => [
+    backup("nightly", "old", { status: { nextScheduleTime: deletionTimestamp } }),
+    backup("paused", "old", {
+      status: { conditions: [{ type: "Scheduled", status: "False", reason: "Suspended" }] },
+    }),
+  ],
   restores: () => [backup("back", "old")],
   pods: () => [
     pod("take", "due"),
@@ -75,12 +80,12 @@ async function leftAloneIf(isTooOld: (cluster: string) => boolean, written: unkn
 
 test("leaves the archive, snapshots, schedules, restores and agents of an old cluster alone, and no others", async () => {
   assert.deepEqual(await leftAloneIf((cluster) => cluster === "old"), {
-    held: ["old", "due", "stored", "deleted", "nightly", "back", "take", "verify", "archiver"],
-    warned: ["due", "deleted", "nightly", "back"],
+    held: ["old", "due", "stored", "deleted", "nightly", "paused", "back", "take", "verify", "archiver"],
+    warned: ["due", "deleted", "nightly", "paused", "back"],
   });
 });
 
-test("the only write says that the schedule of an old cluster takes no snapshots", async () => {
+test("the only write says that a schedule takes no snapshots, unless it was already suspended", async () => {
   const written: unknown[] = [];
   await leftAloneIf((cluster) => cluster === "old", written);
   const condition = {

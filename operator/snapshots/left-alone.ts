@@ -4,6 +4,7 @@ import { labels } from "../api/group.ts";
 import type { TooOldReason } from "../api/reasons.ts";
 import { type KubeObject, kinds, type Resource } from "../kube/objects.ts";
 import { writeStatus } from "../kube/requests.ts";
+import { conditionOf } from "../model/conditions.ts";
 import type { Restore, Schedule, Snapshot } from "../model/snapshot-objects.ts";
 import { clusterOfArchiveLabel } from "../render/archive.ts";
 import { withConditions } from "./decide/conditions.ts";
@@ -47,6 +48,8 @@ async function reportUnscheduled(
   schedule: Schedule,
   cause: { readonly reason: TooOldReason; readonly message: string },
 ): Promise<void> {
+  // That reason is the only record that the runs of a suspension are not to be made up.
+  if (conditionOf(schedule, "Scheduled")?.reason === "Suspended") return;
   const { nextScheduleTime: _, ...status } = schedule.status ?? {};
   const conditions = withConditions(
     schedule,
