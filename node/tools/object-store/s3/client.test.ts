@@ -6,7 +6,7 @@ import { HeadObjectCommand } from "@aws-sdk/client-s3";
 import { scratchDir } from "../../../lib/testing/scratch.ts";
 import { clientOf } from "./client.ts";
 
-test("names a file of AWS credentials that is not UTF-8", async (t) => {
+test("names a file of AWS credentials that is not UTF-8, and passes over a directory", async (t) => {
   const dir = scratchDir(t);
   const path = join(dir, "credentials");
   writeFileSync(path, "\ufeff[default]\naws_access_key_id = id\naws_secret_access_key = secret\n", "utf16le");
@@ -19,5 +19,10 @@ test("names a file of AWS credentials that is not UTF-8", async (t) => {
   const client = clientOf({ endpoint: "http://127.0.0.1:1", region: "us-east-1", isPathStyle: true });
   await assert.rejects(client.send(new HeadObjectCommand({ Bucket: "bucket", Key: "key" })), {
     message: `${path} is not UTF-8, which the AWS SDK needs`,
+  });
+  // Docker creates a directory if the source of a bind mount is missing.
+  process.env["AWS_SHARED_CREDENTIALS_FILE"] = dir;
+  await assert.rejects(client.send(new HeadObjectCommand({ Bucket: "bucket", Key: "key" })), {
+    name: "CredentialsProviderError",
   });
 });

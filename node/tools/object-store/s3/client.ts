@@ -1,7 +1,7 @@
 // The AWS SDK's client, set up for every S3-compatible server, and its errors as ServiceErrors.
 
 import { isUtf8 } from "node:buffer";
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { S3Client } from "@aws-sdk/client-s3";
@@ -81,7 +81,7 @@ function checkCredentialFiles(): void {
   const { AWS_SHARED_CREDENTIALS_FILE: credentials, AWS_CONFIG_FILE: config } = process.env;
   const usual = (name: string) => join(homedir(), ".aws", name);
   for (const path of [credentials || usual("credentials"), config || usual("config")]) {
-    if (existsSync(path) && !isUtf8(readFileSync(path)))
+    if (statSync(path, { throwIfNoEntry: false })?.isFile() && !isUtf8(readFileSync(path)))
       throw new Error(`${path} is not UTF-8, which the AWS SDK needs`);
   }
 }
