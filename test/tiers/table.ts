@@ -50,15 +50,6 @@ const lightGate: readonly Omit<Suite, "tier">[] = [
     needs: ["Go"],
   },
   {
-    name: "conformance-slice",
-    checks: "Random histories, fixed cases and JSON requests get the same responses as from etcd.",
-    command: "node test/conformance/main.ts --only histories,cases,gateway",
-    minutes: 2,
-    covers: [...member, "test/conformance/"],
-    needs: ["Go"],
-    partOf: "conformance",
-  },
-  {
     name: "k8s-slice",
     checks: "The operator, the cluster chart and the objects of earlier releases, on a real API server.",
     command: "node test/k8s/main.ts operator.test custom-resources-migration cluster-chart released",
@@ -160,6 +151,15 @@ const gate: readonly Omit<Suite, "tier">[] = [
     partOf: "tools",
   },
   ...lightGate.map((suite) => ({ ...suite, isLight: true })),
+  {
+    name: "conformance-slice",
+    checks: "Random histories, fixed cases and JSON requests get the same responses as from etcd.",
+    command: "node test/conformance/main.ts --only histories,cases,gateway",
+    minutes: 2,
+    covers: [...member, "test/conformance/"],
+    needs: ["Go"],
+    partOf: "conformance",
+  },
   {
     name: "e2e-slice",
     checks:
