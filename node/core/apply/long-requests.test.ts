@@ -23,6 +23,7 @@ import { Overlay } from "../mvcc/overlay/overlay.ts";
 import { mainOf } from "../mvcc/revision.ts";
 import { Store } from "../mvcc/store.ts";
 import { completeRecords } from "../mvcc/unfinished.ts";
+import { createRequest } from "../watch/testing/watch-testing.ts";
 import { WatchHub } from "../watch/watch-hub.ts";
 import { Applier } from "./applier.ts";
 import type { Outcome } from "./outcome.ts";
@@ -300,16 +301,7 @@ test("a watcher gets each event of a long-running request once and in order, eve
   const member = new TestMember(new MemoryEngine());
   member.fill();
   const stream = member.hub.openStream(() => {}, 0);
-  const watch = () =>
-    stream.create({
-      ...range,
-      startRevision: 0,
-      progressNotify: false,
-      filters: [],
-      prevKv: false,
-      watchId: 0n,
-      fragment: false,
-    });
+  const watch = () => stream.create({ ...createRequest(""), ...range });
   watch();
   let turns = 0;
   member.inTurns({ deleteRange: deleteAll }, () => {
@@ -339,16 +331,7 @@ test("watchers stay synced when they are created after a long-running request th
   assert.equal(member.inTurns({ txn }, () => false)?.ok, true);
   assert.equal(member.store.currentRevision, 31);
   const stream = member.hub.openStream(() => {}, 0);
-  stream.create({
-    key: utf8("other"),
-    rangeEnd: emptyBytes,
-    startRevision: 0,
-    progressNotify: false,
-    filters: [],
-    prevKv: false,
-    watchId: 0n,
-    fragment: false,
-  });
+  stream.create(createRequest("other"));
   member.apply({ deleteRange: deleteAll });
   assert.equal(member.store.currentRevision, 32);
   assert.equal(member.hub.laggingCount, 0);
