@@ -500,8 +500,7 @@ const nightly: readonly Omit<Suite, "tier">[] = [
   },
   {
     name: "package-elsewhere",
-    checks:
-      "The npm package with pnpm, Yarn, Jest and vitest, on musl, and without `/proc` and FFI. A release's package for the other architecture.",
+    checks: "The npm package with pnpm, Yarn, Jest and vitest, on musl, and without `/proc` and FFI.",
     command: "node test/install/main.ts package-managers platforms",
     minutes: 5,
     covers: [...operator, ".ci/release/", "test/install/"],
