@@ -73,7 +73,10 @@ function sendOverHttp(clientUrl: string, spec: GatewayRequest): Promise<string> 
       };
       response.setEncoding("utf8").on("data", (chunk: string) => {
         text += chunk;
-        if (lines !== undefined && text.split("\n").length > lines) finish();
+        if (lines === undefined || text.split("\n").length <= lines) return;
+        // Timing decides how much of the following lines has arrived in the same chunk.
+        text = `${text.split("\n", lines).join("\n")}\n`;
+        finish();
       });
       response.on("end", finish);
     });
