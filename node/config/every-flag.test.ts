@@ -1,5 +1,5 @@
 // Every implemented flag changes the configuration, as a flag, a variable or a file key.
-// node/member/every-setting.test.ts checks that a running member reads the whole configuration.
+// node/member/every-setting.long.test.ts checks that a running member reads the whole configuration.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

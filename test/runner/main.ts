@@ -1,5 +1,5 @@
 // The runner of `npm test`, for the tests that need only Node and the npm packages. It knows nothing of the suites in
-// ../tiers. ../runner.test.ts tests it with files that fail in each way.
+// ../tiers. ../runner.long.test.ts tests it with files that fail in each way.
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { runBatches } from "./run.ts";

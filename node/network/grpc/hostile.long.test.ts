@@ -1,5 +1,5 @@
 // Tests with hostile clients that abuse frames, header blocks, flow control and streams. Malformed messages are tested
-// in hostile-messages.test.ts, non-gRPC requests in member/clients/hostile-http.test.ts; h2spec and the fuzzer in
+// in hostile-messages.long.test.ts, non-gRPC requests in member/clients/hostile-http.test.ts; h2spec and the fuzzer in
 // test/h2.
 
 import assert from "node:assert/strict";
@@ -427,7 +427,7 @@ test("empty header fields (CVE-2019-9516) are rejected, and a flood of them clos
   });
 });
 
-test("header blocks of closed streams (CVE-2026-56846) are not retained [long]", async () => {
+test("header blocks of closed streams (CVE-2026-56846) are not retained", async () => {
   const heapBytes = (): number => {
     collectGarbage();
     return process.memoryUsage().heapUsed;
@@ -453,7 +453,7 @@ test("header blocks of closed streams (CVE-2026-56846) are not retained [long]",
   });
 });
 
-test("serves thousands of streams in batches without leaking streams [long]", async () => {
+test("serves thousands of streams in batches without leaking streams", async () => {
   await hostile(async (client) => {
     const perWave = 1000;
     client.frame(FrameType.windowUpdate, 0, 0, uint32(0x7000_0000));

@@ -52,7 +52,7 @@ function agent(...argv: readonly string[]): Promise<CommandResult> {
   return runInProcess(["snapshot", ...argv]);
 }
 
-test("a compressed or archived snapshot gives the same results as the plain file, regardless of its name [long]", async (t) => {
+test("a compressed or archived snapshot gives the same results as the plain file, regardless of its name", async (t) => {
   const dir = scratchDir(t);
   const path = join(dir, "backup.db");
   const described = async (bytes: Uint8Array): Promise<readonly CommandResult[]> => {

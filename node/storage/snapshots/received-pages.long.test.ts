@@ -83,7 +83,7 @@ async function allPages(engine: LmdbEngine): Promise<Uint8Array> {
   return concatBytes(pieces);
 }
 
-test("the received store is writable and equals the sender's store at the end of the copy, despite concurrent writes [long]", async (t) => {
+test("the received store is writable and equals the sender's store at the end of the copy, despite concurrent writes", async (t) => {
   for (const [seed, count] of [1, 800, 800].entries()) {
     const random = new SeededRandom(seed);
     const [source, target] = [startStore(t), startStore(t)];
@@ -124,7 +124,7 @@ test("the received store is writable and equals the sender's store at the end of
   }
 });
 
-test("a slow page transfer does not make the sender's data file keep growing, and free pages are not sent [long]", async (t) => {
+test("a slow page transfer does not make the sender's data file keep growing, and free pages are not sent", async (t) => {
   const source = startStore(t);
   const records = Array.from({ length: 3000 }, (_, i) => put("key", `${i}`, "v".repeat(3000)));
   const rewrite = (): Promise<void> => flushed(source, [put("lease", "large", "v".repeat(400_000))]);

@@ -39,7 +39,7 @@ async function filled(engine: LmdbEngine, count: number) {
   return { model, change };
 }
 
-test("the defragmented store has the latest values of records that changed during the copy [long]", async () => {
+test("the defragmented store has the latest values of records that changed during the copy", async () => {
   const memberPath = newMemberPath();
   const engine = openEngine(memberPath);
   const { model, change } = await filled(engine, 30_000);

@@ -126,7 +126,7 @@ const faults: readonly (readonly [string, (segment: Path, location: string) => v
 ];
 
 for (const [index, [name, damage, message]] of faults.entries()) {
-  test(`verify and restore fail on ${name}, name the file and write nothing [long]`, async (t) => {
+  test(`verify and restore fail on ${name}, name the file and write nothing`, async (t) => {
     const { dir, location } = copy(t);
     damage((sequence) => join(location, names.segment(1, sequence)), location);
     const restores = [
@@ -142,7 +142,7 @@ for (const [index, [name, damage, message]] of faults.entries()) {
   });
 }
 
-test("an archive from release 0.2.0 can be restored without its ranges/ file, and status and verify report that file as missing or damaged [long]", async (t) => {
+test("an archive from release 0.2.0 can be restored without its ranges/ file, and status and verify report that file as missing or damaged", async (t) => {
   for (const damage of [rmSync, (path: string) => writeFileSync(path, "{")]) {
     const { location } = copy(t);
     damage(join(location, names.range(1)));
@@ -154,7 +154,7 @@ test("an archive from release 0.2.0 can be restored without its ranges/ file, an
   }
 });
 
-test("--check exits with 1 for a stale archive or a failed rehearsal [long]", async () => {
+test("--check exits with 1 for a stale archive or a failed rehearsal", async () => {
   const stale = ["--check", "--max-lag=1s"];
   const recent = ["--check", "--max-lag=36500d"];
   for (const [argv, exitCode] of [
@@ -185,7 +185,7 @@ test("archive delete rejects deleting the only restorable timeline", async (t) =
   assert.equal((await archive("verify", location)).exitCode, 0);
 });
 
-test("points in time before a missing segment can still be restored [long]", async (t) => {
+test("points in time before a missing segment can still be restored", async (t) => {
   for (const sequence of [3, 5]) {
     const { location } = copy(t);
     rmSync(join(location, names.segment(1, sequence)));

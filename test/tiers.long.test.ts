@@ -131,7 +131,7 @@ function codeRunBy(suite: Suite): ReadonlySet<string> {
 test("the gate neither declares root nor changes owners, users, mounts or cgroups", () => {
   const needsRoot = /"chown"|\bchown(Sync)?\(|--reuid|\("mount"|"netns"|cgroup\.procs/;
   // The second file is a part of every member, and changes an owner only if it already runs as root.
-  const harmless = ["test/tiers.test.ts", "node/member/drop-root.ts"];
+  const harmless = ["test/tiers.long.test.ts", "node/member/drop-root.ts"];
   const usersOfRoot = (suite: Suite) =>
     [...codeRunBy(suite)].filter((file) => !harmless.includes(file) && needsRoot.test(textOf(file)));
   for (const suite of suitesOf("gate")) {

@@ -48,7 +48,7 @@ async function startStore(t: TestContext, onFatal?: (error: FatalError) => void)
   return engine;
 }
 
-test("the file holds the records flushed before it was opened, despite concurrent writes [long]", async (t) => {
+test("the file holds the records flushed before it was opened, despite concurrent writes", async (t) => {
   const engine = await startStore(t);
   const random = new SeededRandom(5);
   const sizes = [0, 20, 300, 3_000, 9_000, 70_000];
@@ -95,7 +95,7 @@ test("the file holds the records flushed before it was opened, despite concurren
   );
 });
 
-test("the snapshot file reuses the buffer of a chunk that the caller has released [long]", async (t) => {
+test("the snapshot file reuses the buffer of a chunk that the caller has released", async (t) => {
   const engine = await startStore(t);
   const count = 2_000;
   await flushed(
