@@ -1,4 +1,6 @@
-// Encodes queries for SRV and PTR records, and decodes their responses (RFC 1035, section 4).
+// Encodes queries for A, AAAA, SRV and PTR records, and decodes their responses (RFC 1035, section 4).
+
+import { SocketAddress } from "node:net";
 
 export interface Service {
   readonly priority: number;
@@ -17,6 +19,19 @@ export interface Question<T> {
   readonly name: string;
   readonly kind: RecordKind<T>;
 }
+
+export const ipv4Records: RecordKind<string> = {
+  type: 1,
+  decode: (message, offset) => [0, 1, 2, 3].map((i) => message.readUInt8(offset + i)).join("."),
+};
+
+export const ipv6Records: RecordKind<string> = {
+  type: 28,
+  decode(message, offset) {
+    const groups = Array.from({ length: 8 }, (_, i) => message.readUInt16BE(offset + 2 * i).toString(16));
+    return new SocketAddress({ address: groups.join(":"), family: "ipv6" }).address;
+  },
+};
 
 export const pointerRecords: RecordKind<string> = { type: 12, decode: hostNameAt };
 

@@ -50,6 +50,16 @@ test("the search continues after a domain that fails, and after a name without r
   await assert.rejects(records.servicesOf("b"), { code: "EAI_AGAIN" });
 });
 
+test("a name has the addresses of both families, from the hosts file if that lists the name", async (t) => {
+  const addresses = { "a.y": ["fd00::1", "10.0.0.1"] };
+  const { server, records, write } = await setUp(t, { addresses }, "search x y");
+  assert.deepEqual(await records.addressesOf("a"), ["10.0.0.1", "fd00::1"]);
+  server.faults.set("AAAA", "SERVFAIL");
+  assert.deepEqual(await records.addressesOf("a"), ["10.0.0.1"]);
+  write("hosts", "10.0.0.2 b A\n10.0.0.3 c\n");
+  assert.deepEqual(await records.addressesOf("a."), ["10.0.0.2"]);
+});
+
 test("a reverse lookup returns all names, from the hosts file if that lists the address", async (t) => {
   const pointers = {
     "1.0.0.10.in-addr.arpa": ["a.test", "b.test"],

@@ -1,11 +1,17 @@
 // Looks up the two kinds of DNS records that getaddrinfo cannot: SRV records for discovery, and all names of an address
 // for the check of a peer's certificate. getnameinfo returns only one name, and a Pod has one for each of its Services.
-// Compared with etcd in test/e2e/hosts/resolv-conf.test.ts.
+// It also looks up the addresses of a name for which getaddrinfo hangs. Compared with etcd in test/e2e/hosts/resolv-conf.test.ts.
 
 import { isIPv4 } from "node:net";
-import { pointerRecords, type Service, serviceRecords } from "./dns-message.ts";
+import {
+  ipv4Records,
+  ipv6Records,
+  pointerRecords,
+  type RecordKind,
+  type Service,
+  serviceRecords,
+} from "./dns-message.ts";
 import { type Answer, query } from "./dns-query.ts";
-import { lookupError } from "./host-lookups.ts";
 import { nameFilesIn } from "./name-files.ts";
 
 /** Each reverse lookup has a socket. At this limit the oldest one fails, because it is the least likely to succeed. */
@@ -16,7 +22,7 @@ interface ReverseLookup {
   readonly abort: AbortController;
 }
 
-/** Both lookups reject with ENOTFOUND if there are no records, and with EAI_AGAIN if DNS fails. */
+/** All lookups reject with ENOTFOUND if there are no records, and with EAI_AGAIN if DNS fails. */
 export class DnsRecords {
   readonly #files: ReturnType<typeof nameFilesIn>;
   readonly #port: number;
@@ -28,16 +34,29 @@ export class DnsRecords {
     this.#port = port;
   }
 
+  servicesOf(name: string): Promise<readonly Service[]> {
+    return this.#search(name, [serviceRecords]);
+  }
+
+  /** Returns the addresses of a name in lower case from the hosts file, or else from DNS. */
+  async addressesOf(name: string): Promise<readonly string[]> {
+    const relative = name.replace(/\.$/, "");
+    const listed = [...this.#files.hosts()].filter(([, names]) => names.includes(relative));
+    if (listed.length > 0) return listed.map(([address]) => address);
+    return this.#search(name, [ipv4Records, ipv6Records]);
+  }
+
   /** Tries the name with each search domain in turn, and returns the first records that are found. */
-  async servicesOf(name: string): Promise<readonly Service[]> {
+  async #search<T>(name: string, kinds: readonly RecordKind<T>[]): Promise<readonly T[]> {
     const settings = { ...this.#files.resolvConf(), port: this.#port };
     const qualified = name.endsWith(".") ? [] : settings.domains.map((domain) => `${name}.${domain}`);
     const candidates = name.split(".").length > settings.ndots ? [name, ...qualified] : [...qualified, name];
     let hasFailed = false;
     for (const candidate of candidates) {
-      const answer = await query({ name: candidate, kind: serviceRecords }, settings);
-      if (answer?.length) return answer;
-      hasFailed ||= answer === undefined;
+      const answers = await Promise.all(kinds.map((kind) => query({ name: candidate, kind }, settings)));
+      const records = answers.flatMap((answer) => answer ?? []);
+      if (records.length > 0) return records;
+      hasFailed ||= answers.includes(undefined);
     }
     return recordsOf(name, hasFailed ? undefined : []);
   }
@@ -69,6 +88,11 @@ export class DnsRecords {
 }
 
 export const dnsRecords = new DnsRecords();
+
+/** Returns an error with the fields that Node's DNS errors have. */
+export function lookupError(hostname: string, code: "EAI_AGAIN" | "ENOTFOUND", message: string): Error {
+  return Object.assign(new Error(message), { code, hostname });
+}
 
 function recordsOf<T>(name: string, answer: Answer<T>): readonly T[] {
   if (answer === undefined) throw lookupError(name, "EAI_AGAIN", `lookup ${name}: all name servers failed`);

@@ -1,15 +1,21 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as settled } from "node:timers/promises";
-import { HostLookups, lookupLimits, type Purpose } from "./host-lookups.ts";
+import { HostLookups, lookupDeadlineMs, lookupLimits, type Purpose } from "./host-lookups.ts";
 
-/** A lookup of a name that starts with "dead" hangs until the test fails it. All other names resolve at once. */
+/**
+ * getaddrinfo hangs for a name that starts with "dead", until the test fails it, and a direct lookup for one that ends with
+ * "silent". All other names resolve at once.
+ */
 function setUp() {
   const asked: string[] = [];
   const failures = new Map<string, (error: Error) => void>();
-  const lookups = new HostLookups(async (name) => {
-    asked.push(name);
-    return name.startsWith("dead") ? new Promise((_, fail) => failures.set(name, fail)) : ["10.0.0.1"];
+  const lookups = new HostLookups({
+    async getaddrinfo(name) {
+      asked.push(name);
+      return name.startsWith("dead") ? new Promise((_, fail) => failures.set(name, fail)) : ["10.0.0.1"];
+    },
+    direct: async (name) => (name.endsWith("silent") ? new Promise(() => {}) : ["10.0.0.2"]),
   });
   const hang = async (count: number, purpose: Purpose) => {
     for (let i = 0; i < count; i++) lookups.addressesOf(`dead-${purpose}${i}`, purpose).catch(() => {});
@@ -70,4 +76,40 @@ test("names in certificates delay neither the dialing of a peer nor the check of
   await Promise.all([lookups.addressesOf("a.test"), lookups.addressesOf("b.test"), waiting]);
   t.mock.timers.tick(250);
   assert.deepEqual(await lookups.addressesOf("b.test", "certificate"), ["10.0.0.1"]);
+});
+
+test("a name whose call hangs is looked up directly after the deadline, until that call returns", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const { lookups, asked, fail } = setUp();
+  const first = lookups.addressesOf("dead");
+  t.mock.timers.tick(lookupDeadlineMs);
+  assert.deepEqual(await first, ["10.0.0.2"]);
+  t.mock.timers.tick(250);
+  assert.deepEqual(await lookups.addressesOf("dead"), ["10.0.0.2"]);
+  assert.deepEqual(asked, ["dead"]);
+  await fail("dead");
+  t.mock.timers.tick(250);
+  void lookups.addressesOf("dead");
+  assert.deepEqual(asked, ["dead", "dead"]);
+});
+
+test("names resolve although all threads hang for ever", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const { lookups, hang } = setUp();
+  await hang(lookupLimits.dial.running, "dial");
+  const waiting = lookups.addressesOf("a.test");
+  t.mock.timers.tick(lookupDeadlineMs);
+  assert.deepEqual(await waiting, ["10.0.0.2"]);
+  assert.deepEqual(await lookups.addressesOf("b.test"), ["10.0.0.2"]);
+});
+
+test("a slow call still gives the result after the deadline, and direct lookups are bounded", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const { lookups, fail } = setUp();
+  const lookUp = (i: number) => lookups.addressesOf(`dead${i}-silent`);
+  const [first] = Array.from({ length: lookupLimits.dial.direct }, (_, i) => lookUp(i).catch(String));
+  t.mock.timers.tick(lookupDeadlineMs);
+  await assert.rejects(lookups.addressesOf("a.test"), { code: "EAI_AGAIN" });
+  await fail("dead0-silent");
+  assert.equal(await first, "Error: timed out");
 });

@@ -3,7 +3,8 @@
 import dns, { type LookupAddress, type LookupOptions } from "node:dns";
 import { isIP, type LookupFunction } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { hostLookups, lookupError } from "./host-lookups.ts";
+import { lookupError } from "./dns-records.ts";
+import { hostLookups } from "./host-lookups.ts";
 
 /** How long `resolvableFirst` waits for the other names once one has resolved. */
 const slowLookupMs = 500;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { silentLogger } from "../../lib/log.ts";
-import { lookupError } from "../../lib/net/host-lookups.ts";
+import { lookupError } from "../../lib/net/dns-records.ts";
 import { findSrvMembers } from "./srv-members.ts";
 import type { Records } from "./testing/name-server.ts";
 

@@ -128,6 +128,20 @@ for (const [kind, hostsOf] of [
   });
 }
 
+test("a member rejoins although its queries over TCP got no response", async (t) => {
+  const dns = await startDns(t);
+  dns.write("resolv.conf", "search test\noptions use-vc timeout:1");
+  const { members, start } = await startThree(t, dns);
+  dns.server.faults.set("*", "silent");
+  const before = dns.server.queried.length;
+  await Promise.all([members[1].kill(), members[2].kill()]);
+  const restarted = start(2);
+  const isLost = (name: string) => dns.server.queried.includes(name, before);
+  await eventually("lost queries in both directions", () => ["m0.test", "m2.test"].every(isLost), patienceMs);
+  dns.server.faults.clear();
+  await untilWritable(await restarted);
+});
+
 test("a client certificate with many dead names does not keep peers from reconnecting", async (t) => {
   const dns = await startDns(t);
   const { ca, members, start } = await startThree(t, dns, (name) => [`${name}.cluster.test`]);

@@ -26,7 +26,7 @@ export interface PrivateDns {
 
 export async function startPrivateDns(t: TestContext): Promise<PrivateDns> {
   const host = `127.53.${randomInt(256)}.${randomInt(1, 255)}`;
-  const server = await startNameServer({}, { host, port: 53 });
+  const server = await startNameServer({}, { host, port: 53, servesTcp: true });
   t.after(() => server.close());
   const etc = privateEtc(t);
   const write = (file: EtcFile, text: string): void =>
