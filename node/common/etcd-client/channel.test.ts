@@ -1,10 +1,10 @@
-// Which connections use the proxy in the environment. The proxy is a stub on loopback that rejects every tunnel.
+// How a channel connects. The proxy is a stub on loopback that rejects every tunnel.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, createServer as createTcpServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
-import { Channel, isDirect } from "./channel.ts";
+import { Channel, connectTimeoutMs, isDirect } from "./channel.ts";
 
 const bytes = { encode: () => new Uint8Array(), decode: () => undefined };
 const method = { path: "/etcdserverpb.Maintenance/Status", request: bytes, response: bytes };
@@ -40,4 +40,20 @@ test("the name of a Kubernetes Service bypasses the proxy only inside a Pod", ()
     assert.deepEqual([isDirect(host, inPod), isDirect(host, {})], [true, false]);
   for (const host of ["etcd.svcs.example", "127.example", "localhost.example", "10.0.0.1"])
     assert.equal(isDirect(host, inPod), false);
+});
+
+test("a request starts another attempt to connect once a server has been silent for too long", async (t) => {
+  t.mock.timers.enable({ apis: ["Date"], now: Date.now() });
+  const server = createTcpServer((socket: Socket) => t.after(() => socket.destroy()));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close());
+  const channel = new Channel(`https://127.0.0.1:${(server.address() as AddressInfo).port}`, { tls: {} });
+  const send = () => channel.unary(method, undefined, { timeoutMs: 10 * connectTimeoutMs });
+  const first = assert.rejects(send(), { status: "UNAVAILABLE" });
+  await once(server, "connection");
+  t.mock.timers.tick(connectTimeoutMs);
+  const second = assert.rejects(send(), { status: "UNAVAILABLE" });
+  await Promise.all([first, once(server, "connection")]);
+  channel.close();
+  await second;
 });

@@ -5,7 +5,7 @@
 import { isIP } from "node:net";
 import { Readable, type Writable } from "node:stream";
 import { checkServerIdentity, type SecureContext, type SecureContextOptions } from "node:tls";
-import { type ChannelOptions, Client, credentials, Metadata } from "@grpc/grpc-js";
+import { type ChannelOptions, Client, connectivityState, credentials, Metadata } from "@grpc/grpc-js";
 import { readCertificates, secureContextOf } from "../../lib/pem-files.ts";
 import { RequestError } from "./request-error.ts";
 
@@ -47,9 +47,17 @@ export function isDirect(host: string, environment: NodeJS.ProcessEnv): boolean 
   return /^(localhost|127(\.\d+){3}|\[::1\])$/i.test(host) || (isInPod && /\.svc(\.|$)/.test(host));
 }
 
+/** As in gRPC for Go. grpc-js waits for ever for a server that has accepted a connection and then sends nothing. */
+export const connectTimeoutMs = 20_000;
+
 export class Channel {
   readonly #endpoint: string;
-  readonly #client: Client;
+  readonly #createClient: () => Client;
+  #client: Client;
+  /** The time of the last request that did not find the client trying to connect. */
+  #connectingSinceMs = 0;
+  /** This doubles until a connection succeeds, because grpc-js cannot close the socket of an abandoned attempt. */
+  #patienceMs = connectTimeoutMs;
 
   /** Throws if `endpoint` is not of the form http(s)://HOST:PORT, or if a certificate cannot be read. */
   constructor(endpoint: string, { tls, keepalive, options }: ChannelSettings) {
@@ -67,20 +75,22 @@ export class Channel {
             checkServerIdentity: (_, certificate) => checkServerIdentity(serverName, certificate),
           });
     this.#endpoint = endpoint;
-    this.#client = new Client(`${host}:${port}`, security, {
-      ...(scheme === "https" && sniName !== undefined && { "grpc.ssl_target_name_override": sniName }),
-      "grpc.keepalive_time_ms": keepalive?.timeMs ?? 30_000,
-      "grpc.keepalive_timeout_ms": keepalive?.timeoutMs ?? 20_000,
-      // Reconnect soon after a member recovers, however long it was down.
-      "grpc.max_reconnect_backoff_ms": 3_000,
-      // Responses have no size limit, because they can contain values of any size that the member accepts.
-      "grpc.max_receive_message_length": -1,
-      // Clients do not share connections, so that a new client can reach another member behind a Kubernetes Service.
-      "grpc.use_local_subchannel_pool": 1,
-      // grpc-js sends every connection to the proxy in https_proxy, unless no_proxy lists the host.
-      ...(isDirect(host, process.env) && { "grpc.enable_http_proxy": 0 }),
-      ...options,
-    });
+    this.#createClient = () =>
+      new Client(`${host}:${port}`, security, {
+        ...(scheme === "https" && sniName !== undefined && { "grpc.ssl_target_name_override": sniName }),
+        "grpc.keepalive_time_ms": keepalive?.timeMs ?? 30_000,
+        "grpc.keepalive_timeout_ms": keepalive?.timeoutMs ?? 20_000,
+        // Reconnect soon after a member recovers, however long it was down.
+        "grpc.max_reconnect_backoff_ms": 3_000,
+        // Responses have no size limit, because they can contain values of any size that the member accepts.
+        "grpc.max_receive_message_length": -1,
+        // Clients do not share connections, so that a new client can reach another member behind a Kubernetes Service.
+        "grpc.use_local_subchannel_pool": 1,
+        // grpc-js sends every connection to the proxy in https_proxy, unless no_proxy lists the host.
+        ...(isDirect(host, process.env) && { "grpc.enable_http_proxy": 0 }),
+        ...options,
+      });
+    this.#client = this.#createClient();
   }
 
   /** Rejects with a RequestError if the request fails or `stop` is aborted. */
@@ -94,7 +104,7 @@ export class Channel {
     }: { headers?: Headers; timeoutMs: number; stop?: AbortSignal | undefined },
   ): Promise<Response> {
     return new Promise((resolve, reject) => {
-      const call = this.#client.makeUnaryRequest(
+      const call = this.#currentClient().makeUnaryRequest(
         method.path,
         (bytes: Uint8Array) => Buffer.from(bytes),
         (bytes: Buffer) => method.response.decode(bytes),
@@ -124,7 +134,7 @@ export class Channel {
       more,
     }: { headers: Headers; stop: AbortSignal; more: AsyncIterable<Request> | Iterable<Request> },
   ): AsyncGenerator<Response> {
-    const stream = this.#client.makeBidiStreamRequest(
+    const stream = this.#currentClient().makeBidiStreamRequest(
       method.path,
       (one: Request) => Buffer.from(method.request.encode(one)),
       (bytes: Buffer) => method.response.decode(bytes),
@@ -149,6 +159,19 @@ export class Channel {
 
   close(): void {
     this.#client.close();
+  }
+
+  /** All requests share one attempt to connect. After its deadline, those that wait fail, and another attempt starts. */
+  #currentClient(): Client {
+    const state = this.#client.getChannel().getConnectivityState(false);
+    if (state === connectivityState.CONNECTING || state === connectivityState.TRANSIENT_FAILURE) {
+      if (Date.now() - this.#connectingSinceMs < this.#patienceMs) return this.#client;
+      this.#patienceMs *= 2;
+      this.#client.close();
+      this.#client = this.#createClient();
+    } else this.#patienceMs = connectTimeoutMs;
+    this.#connectingSinceMs = Date.now();
+    return this.#client;
   }
 }
 

@@ -21,7 +21,7 @@ export function cached(fetchToken: () => Promise<Token>): TokenSource {
   let pending: Promise<Token> | undefined;
   return async () => {
     if (token !== undefined && Date.now() < token.expiresMs - marginMs) return token.value;
-    pending ??= withDeadline(fetchToken()).finally(() => {
+    pending ??= withDeadline(fetchToken(), "access token").finally(() => {
       pending = undefined;
     });
     token = await pending;
@@ -29,11 +29,12 @@ export function cached(fetchToken: () => Promise<Token>): TokenSource {
   };
 }
 
-function withDeadline(request: Promise<Token>): Promise<Token> {
+/** Settles like a request for credentials, or calls `onLate` and rejects. `what` names them in the error. */
+export function withDeadline<T>(request: Promise<T>, what: string, onLate?: () => void): Promise<T> {
   const { promise: late, reject } = Promise.withResolvers<never>();
-  const timer = setTimeout(
-    () => reject(new Error(`got no access token within ${deadlineMs / 1000} s`)),
-    deadlineMs,
-  );
+  const timer = setTimeout(() => {
+    onLate?.();
+    reject(new Error(`got no ${what} within ${deadlineMs / 1000} s`));
+  }, deadlineMs);
   return Promise.race([request, late]).finally(() => clearTimeout(timer));
 }

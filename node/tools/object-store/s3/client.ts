@@ -4,9 +4,10 @@ import { isUtf8 } from "node:buffer";
 import { readFileSync, statSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { S3Client } from "@aws-sdk/client-s3";
+import { S3Client, type S3ClientConfig } from "@aws-sdk/client-s3";
 import { createAgents, expectContinueBytesMin, timeoutsMs } from "../agents.ts";
 import { type Failure, ServiceError } from "../rest/bucket.ts";
+import { withDeadline } from "../rest/token-cache.ts";
 import type { S3Server } from "../store.ts";
 
 const attemptsMax = 5;
@@ -40,7 +41,7 @@ interface SdkError extends Error {
  * region, the client retries there and keeps using that region.
  */
 export function clientOf({ endpoint, region, isPathStyle }: S3Server): S3Client {
-  const client = new S3Client({
+  const config: S3ClientConfig = {
     region: async () => region,
     forcePathStyle: isPathStyle,
     maxAttempts: attemptsMax,
@@ -51,7 +52,12 @@ export function clientOf({ endpoint, region, isPathStyle }: S3Server): S3Client 
     // Given only agent options, the SDK would ignore them for large bodies, and bypass the proxy.
     requestHandler: { ...createAgents(), ...timeoutsMs },
     ...(endpoint === undefined ? {} : { endpoint }),
-  });
+  };
+  const client = new S3Client(config);
+  // All requests share the SDK's lookup of the credentials, which waits for ever for a `credential_process`.
+  const abandonLookup = (): void => {
+    client.config.credentials = new S3Client(config).config.credentials;
+  };
   client.middlewareStack.add(
     (next) => (request) => {
       const tried = region;
@@ -63,7 +69,9 @@ export function clientOf({ endpoint, region, isPathStyle }: S3Server): S3Client 
         region = actual;
         return next(request);
       };
-      return next(request).catch(retryIfAdjustable).catch(rethrow);
+      return withDeadline(client.config.credentials(), "AWS credentials", abandonLookup)
+        .then(() => next(request).catch(retryIfAdjustable))
+        .catch(rethrow);
     },
     { step: "initialize" },
   );
