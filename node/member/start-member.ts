@@ -154,6 +154,9 @@ async function openStorage({ config, log, metrics, onFatal, stops }: Startup) {
       if (isDirect) metrics.core.directCommits.increment();
     },
   });
+  // A handler may run for as long as the event loop does, even after its connection has closed. So the store is closed in
+  // the last iteration of a stop: every step that is registered before this one must be synchronous.
+  stops.defer(() => new Promise((resolve) => engine.close(resolve)));
   const snapshotFiles = new StoreFiles(() => engine.pages, dataDir.snap);
   return { ...data, dataDir, clientTls, peerTls, connect, engine, snapshotFiles };
 }

@@ -55,11 +55,12 @@ export async function createFixture(dir: string, format: 1 | 2): Promise<Fixture
   const location = { disk: nodeDisk, memberDir: dataDir.member, segmentBytes: 128 * 1024 };
   const { contents, position } = createLog(location, { nodeId: id, clusterId: 7n });
   const onFatal = (error: Error): void => assert.fail(error);
+  const engine = new LmdbEngine({ memberPath: dataDir.member, onFatal, syncs: false });
   const replica = localReplica({
     contents,
     bootstrap: additionsOf([id]),
     log: new WalWriter({ ...location, asyncDisk: nodeAsyncDisk(true), position, onFatal }),
-    engine: new LmdbEngine({ memberPath: dataDir.member, onFatal, syncs: false }),
+    engine,
     clock: realClock,
     snapshotCount: 20,
     snapshotCatchupEntries: 1,
@@ -83,7 +84,7 @@ export async function createFixture(dir: string, format: 1 | 2): Promise<Fixture
     await new Promise<void>((done) => replica.flush(done));
   }
   const killed = filesIn(dir);
-  await new Promise<void>((done) => replica.stop(done));
+  await new Promise<void>((done) => replica.stop(() => engine.close(done)));
   clearInterval(keepAlive);
   dataDir.unlock();
   const files = format === 2 ? killed : filesIn(dir);

@@ -258,7 +258,7 @@ export class ReplicaLoop implements Loop {
     this.flusher.flushAll(() => {
       this.#lifecycle = "stopped";
       this.flusher.stop();
-      this.#options.log.close(() => this.#options.engine.close(done));
+      this.#options.log.close(done);
     });
   }
 }

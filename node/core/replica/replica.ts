@@ -95,7 +95,10 @@ export class Replica {
     this.#loop.start(onReady);
   }
 
-  /** Stops accepting requests, makes everything applied durable, closes the WAL and the engine, then calls `done`. */
+  /**
+   * Stops accepting requests, makes everything applied durable, closes the WAL, then calls `done`. The state stays readable
+   * until the caller closes the engine.
+   */
   stop(done: () => void): void {
     this.#loop.stop(done);
   }

@@ -340,23 +340,17 @@ export class LmdbEngine implements Engine {
     this.#store = this.#openStore(dir);
     this.#size = reportedSize(usageOf(this.#disk, this.#store), this.#countsPadding);
     this.#closingCount++;
-    this.#closeStore(before, () => {
-      this.#worker().send({ kind: "removeDead", dir: before.dir });
-      this.#closingCount--;
-      this.#maybeClose();
-    });
-  }
-
-  #closeStore({ dir, reader, environment }: OpenStore, done: () => void): void {
-    const closeHere = (): void => {
-      reader.close();
-      environment.close(done);
-    };
     // The worker handles its requests in order, so a flush in progress is finished first.
-    if (this.#thread === undefined) setImmediate(closeHere);
-    else this.#thread.send({ kind: "close", dir }, closeHere);
+    this.#worker().send({ kind: "close", dir: before.dir }, () =>
+      closeStore(before, () => {
+        this.#worker().send({ kind: "removeDead", dir: before.dir });
+        this.#closingCount--;
+        this.#maybeClose();
+      }),
+    );
   }
 
+  /** The store can be read until the event loop iteration in which `done` runs. */
   close(done: () => void): void {
     assert(!this.#isClosing, "the engine was closed twice");
     this.#isClosing = true;
@@ -368,7 +362,10 @@ export class LmdbEngine implements Engine {
   #maybeClose(): void {
     const done = this.#onClosed;
     if (done === undefined || this.#closingCount > 0 || this.#defragmentation !== undefined) return;
-    this.#closeStore(this.#store, () => (this.#thread === undefined ? done() : this.#thread.end(done)));
+    const thread = this.#thread;
+    const closeHere = (): void => closeStore(this.#store, done);
+    if (thread === undefined) setImmediate(closeHere);
+    else thread.send({ kind: "close", dir: this.#store.dir }, () => thread.end(closeHere));
   }
 
   #openStore(dir: string): OpenStore {
@@ -416,6 +413,12 @@ interface OpenStore {
   readonly file: string;
   readonly environment: Environment;
   readonly reader: StoreReader;
+}
+
+/** Closes this thread's side of a store. That waits for no I/O, because this thread never writes. */
+function closeStore({ reader, environment }: OpenStore, done: () => void): void {
+  reader.close();
+  environment.close(done);
 }
 
 function awaitDirectory(send: (done: (prepared: PrepareResult) => void) => void): Promise<string> {

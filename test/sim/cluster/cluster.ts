@@ -222,16 +222,18 @@ export class SimCluster {
     const { appliedIndex } = replica;
     this.#options.hooks.onExit?.(replica, member.flipped !== "store");
     member.phase = "stopping";
-    replica.stop(() => {
+    const { store } = member;
+    const onClosed = (): void => {
       this.note("graceful stops");
       // A member that is installing a snapshot drops its write buffer.
       if (!replica.isInstalling) {
         const what = () => `the store of ${hexId(member.id)} after a stop`;
         this.guarantees.equal("stopLosesNothing", member.flushedIndex, appliedIndex, what);
-        if (!isInsideEntry(replica)) this.oracle.compareStores(replica, member.store);
+        if (!isInsideEntry(replica)) this.oracle.compareStores(replica, store);
       }
       done();
-    });
+    };
+    replica.stop(() => store.close(onClosed));
   }
 
   /** After a process crash its machine refuses connections, so peers that redial soon enough detect the crash. */
