@@ -35,9 +35,11 @@ RUN npm query ':not([name^="@lmdb/"], [name^="@koromix/"], [name^="@node-rs/"])'
 COPY LICENSE ./
 RUN chmod -R a+rX package.json LICENSE dist node_modules node/image && chmod 755 dist/node/bin.mjs node/image/*.sh
 
-# The official Node image includes npm. Debian's lacks only one library that the node binary needs.
+# The official Node image includes npm. Debian's lacks only one library that the node binary needs, and the CA
+# certificates with which etcdctl verifies a public CA, as in etcd's image.
 FROM docker.io/library/debian:trixie-slim AS runtime
-RUN apt-get update && apt-get install --yes --no-install-recommends libatomic1 && rm -rf /var/lib/apt/lists/*
+RUN apt-get update && apt-get install --yes --no-install-recommends libatomic1 ca-certificates \
+  && rm -rf /var/lib/apt/lists/*
 COPY --from=build /usr/local/bin/node /usr/local/bin/node
 RUN install --directory --mode=755 /opt/etcdlike
 COPY --from=build /opt/etcdlike/package.json /opt/etcdlike/LICENSE /opt/etcdlike/
@@ -78,10 +80,8 @@ RUN /opt/etcdlike/image/fill-code-cache.sh 1001 \
   && install --directory --owner=1001 --group=0 --mode=775 /bitnami/etcd /bitnami/etcd/data /opt/bitnami/etcd \
   && install --directory /opt/bitnami/etcd/bin /opt/bitnami/scripts/etcd \
   && for name in etcd etcdctl etcdutl; do ln -s /usr/local/bin/$name /opt/bitnami/etcd/bin/$name; done \
-  && for name in run setup healthcheck; do ln -s /opt/etcdlike/image/bitnami-$name.sh /opt/bitnami/scripts/etcd/$name.sh; done \
-  && ln -s /usr/local/bin/entrypoint.sh /opt/bitnami/scripts/etcd/entrypoint.sh
-# The member reads Bitnami's variables only with this one (node/config/bitnami.ts).
-ENV ETCDLIKE_IMAGE=bitnami
+  && for name in entrypoint run setup healthcheck; do ln -s /opt/etcdlike/image/bitnami-$name.sh /opt/bitnami/scripts/etcd/$name.sh; done \
+  && ln -sf /opt/etcdlike/image/bitnami-entrypoint.sh /usr/local/bin/entrypoint.sh
 USER 1001:0
 WORKDIR /opt/bitnami/etcd
 

@@ -1,12 +1,13 @@
 // The entry point of the process. It decides whether the arguments name a command or start a member, and loads only that.
 
-import { readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { isatty } from "node:tty";
 import { type Decision, decide, defaultLog } from "./config/command-line.ts";
 import type { Environment } from "./config/sources.ts";
 import { exitProcess } from "./lib/exit-process.ts";
 import { ignoreSignals } from "./lib/ignore-signals.ts";
 import { configureCollector } from "./lib/memory/garbage.ts";
+import { mountsFile, parseMounts } from "./lib/mounts.ts";
 import { installLookup } from "./lib/net/lookup.ts";
 import { commandPoolThreads, memberPoolThreads, startThreadPool } from "./lib/thread-pool.ts";
 import { createLogger } from "./observe/logger.ts";
@@ -56,6 +57,7 @@ function decisionOf(argv: readonly string[], environment: Environment): Decision
     environment,
     readFile: (path) => readFileSync(path),
     listDir: (path) => readdirSync(path),
+    readMounts: () => parseMounts(existsSync(mountsFile) ? readFileSync(mountsFile, "utf8") : ""),
   });
 }
 

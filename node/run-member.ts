@@ -1,7 +1,7 @@
 // Runs a member as this process. It handles signals and exit codes, and leaves everything else to the member.
 
 import { setTimeout as delay } from "node:timers/promises";
-import { isBitnamiImage } from "./config/bitnami.ts";
+import { isStartedByBitnamiRun } from "./config/bitnami.ts";
 import type { MemberConfig } from "./config/member-config.ts";
 import type { Environment, Notice } from "./config/sources.ts";
 import { exitProcess } from "./lib/exit-process.ts";
@@ -94,7 +94,7 @@ export interface Prepared {
 export function prepareProcess({ argv, environment, config, notices, pool }: Launch): Prepared {
   const fatalExit: FatalExitOptions = { terminationLog: config.terminationLog };
   installFatalExit((error) => exitWith(withNextStep(error, config), fatalExit));
-  if (isBitnamiImage(environment)) dropRoot(config.dataDir);
+  if (isStartedByBitnamiRun(environment)) dropRoot(config.dataDir);
   divideThreadPool(pool);
   const log = openLog(config.log);
   logStart(log, argv, notices);

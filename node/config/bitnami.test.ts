@@ -92,6 +92,16 @@ test("Bitnami's image has that image's data directory and URLs, unless a flag or
   assert.deepEqual([chosen.dataDir, chosen.advertiseClientUrls], ["/d", ["http://etcd:2379"]]);
 });
 
+test("Bitnami's entrypoint gives another command that image's defaults, but no root password", () => {
+  const entrypoint = { ETCDLIKE_IMAGE: "bitnami-entrypoint" };
+  const config = configOf({ ...entrypoint, ETCD_DATA_DIR: "/elsewhere", ETCD_ON_K8S: "yes" });
+  assert.deepEqual(
+    [config.dataDir, config.listenClientUrls[0]?.text, config.rootPassword],
+    ["/bitnami/etcd/data", "http://0.0.0.0:2379", undefined],
+  );
+  assert.match(errorOf({ ...entrypoint, ETCD_ROOT_PASSWORD: "hunter2" }), /would be ignored.*run\.sh/);
+});
+
 test("Bitnami's image takes the root password from its file before its variable, even if none is required", () => {
   assert.equal(configOf({ ...open, ETCD_ROOT_PASSWORD: "hunter2" }).rootPassword, "hunter2");
   const both = { ...bitnami, ETCD_ROOT_PASSWORD: "other", ETCD_ROOT_PASSWORD_FILE: "/password" };

@@ -1,6 +1,6 @@
 // The settings of Bitnami's etcd image, which that image's scripts read and etcd does not. The image that replaces it
-// honors them. Everywhere else they are rejected, because a member that ignored them would look healthy, and be open to
-// all or empty. The checks are in the member and not in an entrypoint, which a Pod's `command` skips.
+// honors them if the same scripts have run. Everywhere else they are rejected, because a member that ignored them would
+// look healthy, and be open to all or empty. The checks are in the member, because a Pod's `command` skips the scripts.
 
 import { closest } from "../lib/text/closest.ts";
 import { describeSystemError } from "../lib/text/system-errors.ts";
@@ -19,9 +19,14 @@ const passwordFileVariable = "ETCD_ROOT_PASSWORD_FILE";
 /** bcrypt ignores further bytes. */
 const passwordBytesMax = 72;
 
-/** The Dockerfile sets this variable in the image that replaces Bitnami's. */
-export function isBitnamiImage(environment: Environment): boolean {
+/** Only Bitnami's run.sh sets a root password and gives up root. The scripts of node/image set the variable. */
+export function isStartedByBitnamiRun(environment: Environment): boolean {
   return environment["ETCDLIKE_IMAGE"] === "bitnami";
+}
+
+/** Bitnami's entrypoint gives any command that image's data directory and URLs, and so does its run.sh. */
+export function hasBitnamiDefaults(environment: Environment): boolean {
+  return isStartedByBitnamiRun(environment) || environment["ETCDLIKE_IMAGE"] === "bitnami-entrypoint";
 }
 
 /** Throws a ConfigError, which names the remedy, if a variable of Bitnami's image is set and would have no effect. */
@@ -33,12 +38,12 @@ export function rejectIgnoredVariables(environment: Environment): void {
 }
 
 function remedyFor(variable: string, value: string, environment: Environment): string | undefined {
-  const isBitnami = isBitnamiImage(environment);
+  const isRun = isStartedByBitnamiRun(environment);
   if (serviceVariable.test(variable)) return undefined;
   if (variable === passwordVariable || variable === passwordFileVariable) {
-    return isBitnami
+    return isRun
       ? undefined
-      : 'use the image etcdlike-bitnami, or remove the variable and turn on authentication with "etcdctl auth enable"';
+      : 'only the default command (run.sh) of the image etcdlike-bitnami reads it. Use that, or remove the variable and turn on authentication with "etcdctl auth enable"';
   }
   if (/^ETCD_ROOT_?(PASS|PW)/.test(variable) || closest(variable, [passwordVariable, passwordFileVariable]))
     return `did you mean ${passwordVariable}? Only the image etcdlike-bitnami reads that variable`;
@@ -50,11 +55,11 @@ function remedyFor(variable: string, value: string, environment: Environment): s
       ? 'remove it. To start from a snapshot, fill the data directory with "etcdlike snapshot restore" first'
       : undefined;
   }
-  if (variable === "ETCD_ON_K8S" && isBitnami && isOn(value))
+  if (variable === "ETCD_ON_K8S" && isRun && isOn(value))
     return "this image does not manage members. The chart etcdlike-cluster takes the values of Bitnami's chart";
   const plain = variable.replace(/_FILE$/, "");
   // A start script has probably read the file into the plain variable.
-  if (!isBitnami && environment[plain]) return undefined;
+  if (!hasBitnamiDefaults(environment) && environment[plain]) return undefined;
   if (plain !== variable && isFlagVariable(plain) && !isFlagVariable(variable))
     return `remove it, and put the content of that file into ${plain}`;
   return undefined;
@@ -68,22 +73,26 @@ function isOn(value: string | undefined): boolean {
   return /^(1|yes|true)$/i.test(value ?? "");
 }
 
-/**
- * Returns the root password of Bitnami's image, or undefined if the user has allowed a store without one. Throws a
- * ConfigError otherwise. No error contains the password.
- */
+/** Throws a ConfigError if there is no root password, unless the user has allowed a store without one. */
+export function requireRootPassword(
+  environment: Environment,
+  readFile: (path: string) => Uint8Array,
+): string | undefined {
+  const password = readRootPassword(environment, readFile);
+  if (password !== undefined || isOn(environment["ALLOW_NONE_AUTHENTICATION"])) return password;
+  throw new ConfigError(
+    `${passwordVariable} is not set: set it, or set ALLOW_NONE_AUTHENTICATION=yes for a store that is open to all`,
+  );
+}
+
+/** Returns undefined if no password is set. Throws a ConfigError, which never contains the password, if it is invalid. */
 export function readRootPassword(
   environment: Environment,
   readFile: (path: string) => Uint8Array,
 ): string | undefined {
   const path = environment[passwordFileVariable];
   const password = path ? readPasswordFile(path, readFile) : (environment[passwordVariable] ?? "");
-  if (password === "" && !path) {
-    if (isOn(environment["ALLOW_NONE_AUTHENTICATION"])) return undefined;
-    throw new ConfigError(
-      `${passwordVariable} is not set: set it, or set ALLOW_NONE_AUTHENTICATION=yes for a store that is open to all`,
-    );
-  }
+  if (password === "" && !path) return undefined;
   // Node replaces the invalid bytes of a variable with this character.
   if (!path && password.includes("\ufffd")) throw new ConfigError(`${passwordVariable} is not valid UTF-8`);
   const bytes = Buffer.byteLength(password);

@@ -1,13 +1,15 @@
 // Decides from the arguments, the environment and the configuration file whether to start a member, print a text or
 // report an error. This module has no side effects: the caller prints, logs and exits.
 
+import type { Mount } from "../lib/mounts.ts";
 import { describeSystemError } from "../lib/text/system-errors.ts";
 import { buildVersion, compatibleVersion, compatibleVersions } from "../lib/version.ts";
 import {
   bitnamiEnvironment,
-  isBitnamiImage,
-  readRootPassword,
+  hasBitnamiDefaults,
+  isStartedByBitnamiRun,
   rejectIgnoredVariables,
+  requireRootPassword,
   withBitnamiDefaults,
 } from "./bitnami.ts";
 import { readConfigFile } from "./config-file.ts";
@@ -50,6 +52,8 @@ export interface CommandLineInput {
   readonly readFile: (path: string) => Uint8Array;
   /** Lists the directories in which etcd's images and packages keep their files. By default, they are empty. */
   readonly listDir?: ListDir;
+  /** By default, nothing is mounted. */
+  readonly readMounts?: () => readonly Mount[];
 }
 
 /** The log settings that apply until the user's settings are parsed, or when the user's settings are invalid. */
@@ -60,7 +64,13 @@ export const defaultLog: LogConfig = {
   rotation: undefined,
 };
 
-export function decide({ argv, environment, readFile, listDir = () => [] }: CommandLineInput): Decision {
+export function decide({
+  argv,
+  environment,
+  readFile,
+  listDir = () => [],
+  readMounts = () => [],
+}: CommandLineInput): Decision {
   const notices: Notice[] = [];
   let log = defaultLog;
   try {
@@ -69,15 +79,17 @@ export function decide({ argv, environment, readFile, listDir = () => [] }: Comm
     if (given.positional !== undefined) throw new ConfigError(`"${given.positional}" is not a valid flag`);
     if (given.wantsVersion) return { kind: "print", text: versionText(given.values, environment) };
     const path = textOf("config-file", given.values, environment);
-    const [isFile, isBitnami] = [path !== "", isBitnamiImage(environment)];
+    const isFile = path !== "";
     rejectIgnoredVariables(environment);
     if (!isFile) rejectBitnamiConfigFile(listDir);
-    const rootPassword = isBitnami ? readRootPassword(environment, readFile) : undefined;
+    const rootPassword = isStartedByBitnamiRun(environment)
+      ? requireRootPassword(environment, readFile)
+      : undefined;
     const chosen = isFile
       ? readFileAt(path, readFile, notices)
       : readSettings(given.values, environment, notices);
     if (isFile) rejectOverriddenSecurity({ flags: given.values, environment, file: chosen, path });
-    const settings = isBitnami && !isFile ? withBitnamiDefaults(chosen) : chosen;
+    const settings = hasBitnamiDefaults(environment) && !isFile ? withBitnamiDefaults(chosen) : chosen;
     log = buildLogConfig(settings);
     const config = buildConfig(settings, { notices, isFile, rootPassword });
     if (!chosen.get("data-dir")) {
@@ -85,7 +97,7 @@ export function decide({ argv, environment, readFile, listDir = () => [] }: Comm
       const setting = isFile ? `data-dir in ${path}` : "--data-dir";
       rejectEmptyStoreBesideData(
         { dataDir: config.dataDir, memberName: config.name, ignoredDataDir, setting },
-        listDir,
+        { listDir, mounts: readMounts() },
       );
     }
     return { kind: "run", config, notices };
@@ -98,13 +110,22 @@ export function decide({ argv, environment, readFile, listDir = () => [] }: Comm
   }
 }
 
+/** Returns the settings of a member that has these variables and no arguments. Throws a ConfigError if they are invalid. */
+export function readChosenSettings(
+  environment: Environment,
+  readFile: CommandLineInput["readFile"],
+): Settings {
+  const path = textOf("config-file", new Map(), environment);
+  return path === "" ? readSettings(new Map(), environment, []) : readFileAt(path, readFile, []);
+}
+
 /** Returns the value of a flag or its variable, or an empty string when neither is set. */
 function textOf(flag: string, given: Settings, environment: Environment): string {
   return String(given.get(flag) || environment[environmentName(flag)] || "");
 }
 
 function readSettings(given: Settings, environment: Environment, notices: Notice[]): Settings {
-  const variables = isBitnamiImage(environment) ? bitnamiEnvironment(environment, notices) : environment;
+  const variables = hasBitnamiDefaults(environment) ? bitnamiEnvironment(environment, notices) : environment;
   return new Map([...readEnvironment(variables, given, notices), ...given]);
 }
 

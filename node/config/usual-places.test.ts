@@ -1,17 +1,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { parseMounts } from "../lib/mounts.ts";
 import { decide } from "./command-line.ts";
 import type { Environment } from "./sources.ts";
 
 interface Host {
   /** Paths of files. A path that ends with "!" is a directory that cannot be read. */
   readonly paths: readonly string[];
+  /** Mount points as mountinfo writes them, each optionally followed by its flags and its type. */
+  readonly mounts?: readonly string[];
   readonly argv?: readonly string[];
   readonly environment?: Environment;
 }
 
 /** Returns the error, or undefined if a member starts. */
-function errorOn({ paths, argv = [], environment = {} }: Host): string | undefined {
+function errorOn({ paths, mounts = [], argv = [], environment = {} }: Host): string | undefined {
   const listDir = (dir: string) => {
     const prefix = dir.replace(/\/?$/, "/");
     const isClosed = paths.some((path) => path.endsWith("!") && prefix.startsWith(`${path.slice(0, -1)}/`));
@@ -20,7 +23,18 @@ function errorOn({ paths, argv = [], environment = {} }: Host): string | undefin
       throw Object.assign(new Error(), { code: isClosed ? "EACCES" : "ENOENT" });
     return below.map((path) => path.slice(prefix.length).split(/[/!]/)[0] ?? "");
   };
-  const decision = decide({ argv, environment, listDir, readFile: () => Buffer.from("name: default") });
+  const lines = ["/", ...mounts].map((mount) => {
+    const [point, flags = "rw", type = "ext4"] = mount.split(" ");
+    return `30 1 8:1 / ${point} ${flags},relatime shared:1 - ${type} /dev/sda1 rw\n`;
+  });
+  const readMounts = () => parseMounts(lines.join(""));
+  const decision = decide({
+    argv,
+    environment,
+    listDir,
+    readMounts,
+    readFile: () => Buffer.from("name: default"),
+  });
   return decision.kind === "invalid" ? decision.error : undefined;
 }
 
@@ -28,6 +42,8 @@ const bitnami = { ETCDLIKE_IMAGE: "bitnami", ALLOW_NONE_AUTHENTICATION: "yes" };
 
 test("a member does not create a store in its default directory while a usual directory holds one", () => {
   for (const dir of [
+    "/default.etcd",
+    "/m2.etcd",
     "/bitnami/etcd/data",
     "/var/lib/etcd/m1.etcd",
     "/var/lib/etcd",
@@ -41,6 +57,43 @@ test("a member does not create a store in its default directory while a usual di
       const error = errorOn({ paths: [`${dir}/member/${file}`], argv: ["--name=m1"] });
       assert.match(error ?? "", new RegExp(`m1.etcd, while ${dir} holds a store: set --data-dir`));
     }
+  }
+});
+
+test("a member does not create a store in its default directory while a volume holds one", () => {
+  for (const [mount, dir] of [
+    ["/etcd-data", "/etcd-data"],
+    ["/srv/my\\040data", "/srv/my data"],
+    ["/var/etcd", "/var/etcd/default.etcd"],
+  ] as const) {
+    const paths = [`${dir}/member/snap/db`];
+    assert.match(errorOn({ paths, mounts: [mount] }) ?? "", new RegExp(`while ${dir} holds a store`));
+    assert.equal(errorOn({ paths }), undefined);
+  }
+});
+
+test("mounts that cannot be the member's volume do not keep it from starting", () => {
+  for (const [mount, path] of [
+    ["/backup ro", "/backup/member/snap/db"],
+    ["/net rw autofs", "/net/member/snap/db"],
+    ["/tmp", "/tmp/default.etcd/member/CURRENT"],
+    ["/dev/shm", "/dev/shm/default.etcd/member/CURRENT"],
+    ["/boot/efi", "/boot/efi!"],
+    ["/etcd-backups", "/etcd-backups/monday.db"],
+  ] as const)
+    assert.equal(errorOn({ paths: [path], mounts: [mount] }), undefined, mount);
+});
+
+test("a member does not create its store outside a new volume that is meant for it", (t) => {
+  t.mock.method(process, "cwd", () => "/work");
+  for (const [mount, environment, dir] of [
+    ["/default.etcd", {}, "/default.etcd"],
+    ["/bitnami/etcd", {}, "/bitnami/etcd/data"],
+    ["/etcd-data", { ...bitnami, ETCD_DATA_DIR: "/etcd-data/m1" }, "/etcd-data/m1"],
+  ] as const) {
+    const error = errorOn({ paths: [], mounts: [mount], environment });
+    assert.match(error ?? "", new RegExp(`not on a volume, while ${dir} is: set --data-dir`));
+    assert.equal(errorOn({ paths: [], mounts: [mount, "/work", "/bitnami"], environment }), undefined);
   }
 });
 

@@ -1,7 +1,9 @@
-// Looks where images and packages of etcd keep their files, before a member starts without having been told about them.
-// A member that overlooked a store there would serve an empty one beside it, and pass every health check.
+// Looks at the volumes, and where images and packages of etcd keep their files, before a member starts without having
+// been told about them. A member that overlooked a store there would serve an empty one beside it, and pass every health
+// check.
 
-import { basename, dirname, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
+import type { Mount } from "../lib/mounts.ts";
 import { describeSystemError } from "../lib/text/system-errors.ts";
 import { bitnamiConfigFile, bitnamiDataDir } from "./bitnami.ts";
 import { ConfigError } from "./sources.ts";
@@ -22,40 +24,82 @@ export interface DefaultDataDir {
   readonly setting: string;
 }
 
-/** Throws a ConfigError if `dataDir` has no store, while another usual directory has one or cannot be read. */
-export function rejectEmptyStoreBesideData(
-  { dataDir, memberName, ignoredDataDir, setting }: DefaultDataDir,
+export interface Host {
+  readonly listDir: ListDir;
+  readonly mounts: readonly Mount[];
+}
+
+/** Throws a ConfigError if `dataDir` has no store, while the member's data is, or should be, somewhere else. */
+export function rejectEmptyStoreBesideData(choice: DefaultDataDir, { listDir, mounts }: Host): void {
+  if (findStore(choice.dataDir, listDir) !== undefined) return;
+  const own = resolve(choice.dataDir);
+  const volumes = mounts.filter(isVolume).map(({ point }) => point);
+  const found = findOtherStores(choice, volumes, listDir);
+  const [first] = found;
+  if (first !== undefined) {
+    throw new ConfigError(
+      `the member would create an empty store in ${own}, while ${found.map(describe).join(", and ")}: ` +
+        `set ${choice.setting} to the directory with the data, or to ${own} for an empty store${imageAdvice(first.dir)}`,
+    );
+  }
+  const missed = findMissedVolume(choice, volumes);
+  if (missed !== undefined) {
+    throw new ConfigError(
+      `the member would create its store in ${own}, which is not on a volume, while ${missed} is: ` +
+        `set ${choice.setting} to the directory that you mean${imageAdvice(missed)}`,
+    );
+  }
+}
+
+/** Reading an autofs mount would mount it. The temporary directories are shared by all users of a host. */
+function isVolume({ point, type, isReadOnly }: Mount): boolean {
+  return !isReadOnly && type !== "autofs" && !/^\/$|^\/(proc|sys|dev)(\/|$)|^(\/var)?\/tmp$/.test(point);
+}
+
+interface Found {
+  readonly dir: string;
+  readonly store: NonNullable<ReturnType<typeof findStore>>;
+}
+
+function findOtherStores(
+  { dataDir, memberName, ignoredDataDir }: DefaultDataDir,
+  volumes: readonly string[],
   listDir: ListDir,
-): void {
-  if (findStore(dataDir, listDir) !== undefined) return;
-  const own = resolve(dataDir);
+): readonly Found[] {
   // Members with their own names may share a working directory.
   const isNamedSibling = (dir: string) =>
-    dirname(dir) === dirname(own) && memberName !== "default" && basename(dir) !== "default.etcd";
-  const usual = new Set([
+    dirname(dir) === dirname(resolve(dataDir)) &&
+    memberName !== "default" &&
+    basename(dir) !== "default.etcd";
+  const candidates = new Set([
     ...(ignoredDataDir ? [ignoredDataDir] : []),
     bitnamiDataDir,
     // kubeadm and Ansible roles use this directory itself, and Debian's package the next one.
     "/var/lib/etcd",
     "/var/lib/etcd/default",
-    ...["/var/lib/etcd", ownParentDir]
+    ...["/", "/var/lib/etcd", ownParentDir, ...volumes]
       .flatMap((dir) => dataDirsIn(dir, listDir))
       .filter((dir) => !isNamedSibling(dir)),
   ]);
-  const found = [...usual].flatMap((dir) => {
+  return [...candidates].flatMap((dir) => {
     const store = findStore(dir, listDir);
     return store === undefined ? [] : [{ dir, store }];
   });
-  const [first] = found;
-  if (first === undefined) return;
-  const places = found.map(({ dir, store }) =>
-    store === "present" ? `${dir} holds a store` : `${dir} may hold a store (${store.error})`,
-  );
-  throw new ConfigError(
-    `the member would create an empty store in ${own}, while ${places.join(", and ")}: ` +
-      `set ${setting} to the directory with the data, or to ${own} for an empty store. ` +
-      `In a container, the image ${imageFor(first.dir)} has the defaults of the image that usually writes ${first.dir}`,
-  );
+}
+
+function describe({ dir, store }: Found): string {
+  return store === "present" ? `${dir} holds a store` : `${dir} may hold a store (${store.error})`;
+}
+
+/** Returns a directory on a volume that the user has evidently meant for the data, unless `dataDir` is on one too. */
+function findMissedVolume(
+  { dataDir, ignoredDataDir }: DefaultDataDir,
+  volumes: readonly string[],
+): string | undefined {
+  const isOnVolume = (dir: string) => volumes.some((point) => `${resolve(dir)}/`.startsWith(`${point}/`));
+  if (isOnVolume(dataDir)) return undefined;
+  const namesakes = volumes.filter((point) => point.endsWith(".etcd"));
+  return [ignoredDataDir, bitnamiDataDir, ...namesakes].find((dir) => dir !== "" && isOnVolume(dir));
 }
 
 /**
@@ -65,16 +109,25 @@ export function rejectEmptyStoreBesideData(
 function dataDirsIn(parent: string, listDir: ListDir): readonly string[] {
   try {
     const names = listDir(parent);
-    const named = names.filter((name) => name.endsWith(".etcd")).map((name) => `${parent}/${name}`);
+    const named = names.filter((name) => name.endsWith(".etcd")).map((name) => join(parent, name));
     return names.includes("member") ? [parent, ...named] : named;
   } catch {
     return [];
   }
 }
 
-function imageFor(dataDir: string): string {
-  if (dataDir === bitnamiDataDir) return "etcdlike-bitnami";
-  return dataDir.startsWith(ownParentDir) ? "etcdlike" : "etcdlike-etcd";
+/** The images, by the directory in which they keep their data by default. */
+const imageByParentDir = new Map([
+  [dirname(bitnamiDataDir), "etcdlike-bitnami"],
+  [ownParentDir, "etcdlike"],
+  ["/var/lib/etcd", "etcdlike-etcd"],
+]);
+
+function imageAdvice(dataDir: string): string {
+  const image = imageByParentDir.get(dirname(dataDir));
+  return image === undefined
+    ? ""
+    : `. In a container, the image ${image} has the defaults of the image that usually writes ${dataDir}`;
 }
 
 /** Returns undefined if the directory is known to have no store. */

@@ -1,3 +1,4 @@
 #!/bin/sh
-# Stands at the path of Bitnami's run.sh. The member itself reads that image's variables.
+# Stands at the path of Bitnami's run.sh. With this variable, the member applies all of that image's rules.
+export ETCDLIKE_IMAGE=bitnami
 exec etcd "$@"

@@ -2,12 +2,12 @@
 // as a systemd slice or an ECS task, applies to the process just the same.
 
 import { dirname, join, relative } from "node:path";
+import { type Mount, mountsFile, parseMounts } from "./mounts.ts";
 
 interface Hierarchy {
   /** Matches the process's line in /proc/self/cgroup, and captures its path. */
   readonly membership: RegExp;
-  /** Matches the end of a line of /proc/self/mountinfo. */
-  readonly mount: RegExp;
+  readonly isMountedBy: (mount: Mount) => boolean;
   readonly defaultMountPoint: string;
 }
 
@@ -19,36 +19,30 @@ export function controllerDirs(controller: "memory" | "pids", read: Read): reado
   const hierarchies: readonly Hierarchy[] = [
     {
       membership: new RegExp(`^\\d+:(?:[^:]*,)?${controller}(?:,[^:]*)?:(.*)$`, "m"),
-      mount: new RegExp(` - cgroup \\S+ (?:\\S+,)?${controller}(?:,|$)`),
+      isMountedBy: ({ type, options }) => type === "cgroup" && options.includes(controller),
       defaultMountPoint: `/sys/fs/cgroup/${controller}`,
     },
-    { membership: /^0::(.*)$/m, mount: / - cgroup2 /, defaultMountPoint: "/sys/fs/cgroup" },
+    {
+      membership: /^0::(.*)$/m,
+      isMountedBy: ({ type }) => type === "cgroup2",
+      defaultMountPoint: "/sys/fs/cgroup",
+    },
   ];
   return hierarchies.flatMap((hierarchy) => dirsIn(hierarchy, read));
 }
 
-function dirsIn({ membership, mount, defaultMountPoint }: Hierarchy, read: Read): readonly string[] {
+function dirsIn({ membership, isMountedBy, defaultMountPoint }: Hierarchy, read: Read): readonly string[] {
   const own = membership.exec(read("/proc/self/cgroup"))?.[1];
   // A cgroup outside the process's cgroup namespace is not visible.
   if (own === undefined || own.startsWith("/..")) return [];
-  const mounts = read("/proc/self/mountinfo")
-    .split("\n")
-    .filter((line) => mount.test(line))
-    .map((line) => line.split(" ").slice(3, 5).map(unescaped));
+  const mounts = parseMounts(read(mountsFile)).filter(isMountedBy);
   const dirs = new Set<string>();
   // A container often has only its part of the tree mounted. `root` is the cgroup at the mount point.
-  for (const [root = "", mountPoint = ""] of [...mounts, ["/", defaultMountPoint]]) {
+  for (const { root, point } of [...mounts, { root: "/", point: defaultMountPoint }]) {
     const below = relative(root, own);
     if (below.startsWith("..")) continue;
-    for (let path = join("/", below); path !== "/"; path = dirname(path)) dirs.add(join(mountPoint, path));
-    dirs.add(mountPoint);
+    for (let path = join("/", below); path !== "/"; path = dirname(path)) dirs.add(join(point, path));
+    dirs.add(point);
   }
   return [...dirs];
-}
-
-/** mountinfo writes spaces and backslashes as octal escapes. */
-function unescaped(text: string): string {
-  return text.replace(/\\([0-7]{3})/g, (_, digits: string) =>
-    String.fromCharCode(Number.parseInt(digits, 8)),
-  );
 }

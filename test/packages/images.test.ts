@@ -217,6 +217,43 @@ test("authentication is not turned on for a root with another password, and both
   }
 });
 
+test("a command that skips Bitnami's run.sh leaves an open store open, and one that skips all scripts writes to ETCD_DATA_DIR", async (t) => {
+  const volumes = { "/bitnami/etcd": await volumeOfEtcd(t, { dataDir: "data", owner: "1001:0" }) };
+  const command = ["etcd", "--auto-compaction-retention=1"];
+  const rejected = await Container.start(t, bitnami, {
+    command,
+    volumes,
+    env: { ETCD_ROOT_PASSWORD: "hunter2" },
+  });
+  assert.equal((await rejected.process.finished).code, 1);
+  assert.match(rejected.log, /ETCD_ROOT_PASSWORD is set, but would be ignored/);
+  const open = await (await Container.start(t, bitnami, { command, volumes })).ready();
+  assert.equal(await etcdctl(open, "get", "old"), "old\ndata\n");
+
+  const volume = emptyVolume(t);
+  await run("chown", "1001", volume);
+  const direct = { entrypoint: command, env: { ETCD_DATA_DIR: "/data" }, volumes: { "/data": volume } };
+  await (await Container.start(t, bitnami, direct)).ready();
+  assert.deepEqual(readdirSync(volume), ["member"]);
+});
+
+test("no image starts beside a volume that the member would not use", async (t) => {
+  for (const [path, volume] of [
+    ["/default.etcd", await volumeOfEtcd(t)],
+    ["/default.etcd", emptyVolume(t)],
+    ["/srv/data", await volumeOfEtcd(t)],
+  ] as const) {
+    const member = await Container.start(t, images["like-etcd"], { volumes: { [path]: volume } });
+    assert.equal((await member.process.finished).code, 1);
+    assert.match(member.log, new RegExp(`failed to verify flags.*while ${path} `));
+  }
+});
+
+test("the images have the certificates of public CAs, where etcdctl looks for them", () => {
+  for (const { root } of Object.values(images))
+    assert.match(readFileSync(join(root, "etc/ssl/certs/ca-certificates.crt"), "utf8"), /BEGIN CERTIFICATE/);
+});
+
 test("Bitnami's health check works with client certificates", async (t) => {
   const link = await network.addLink();
   const env = {
