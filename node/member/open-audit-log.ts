@@ -30,7 +30,8 @@ export interface OpenAuditLogOptions {
 export async function openAuditLog(options: OpenAuditLogOptions): Promise<AuditLog> {
   const { config, memberName, log, metrics, stops } = options;
   const open = (queue: DestinationOptions): Destination => destinationOf(config, queue);
-  const output = new AuditOutput({ memberName, open, log, clock: realClock, wallMs: Date.now });
+  const { prefixes } = config;
+  const output = new AuditOutput({ memberName, prefixes, open, log, clock: realClock, wallMs: Date.now });
   const { destination } = output;
   const close = (): void => output.close();
   // A fatal error exits the process without stopping the member.
@@ -55,7 +56,7 @@ export async function openAuditLog(options: OpenAuditLogOptions): Promise<AuditL
   log.info("audit log is enabled", {
     output: config.output,
     reads: config.logsReads,
-    prefixes: config.prefixes.map(keyText),
+    prefixes: prefixes.map(keyText),
   });
   return new AuditLog(output, config);
 }

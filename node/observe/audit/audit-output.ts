@@ -8,7 +8,7 @@ import type { Logger } from "../../lib/log.ts";
 import { type Family, valueFamily } from "../instruments.ts";
 import type { Destination, DestinationOptions } from "./destination.ts";
 import { type Gap, gapLineOf, gapOfLine, noGap, sumOfGaps } from "./gap-line.ts";
-import { LineEncoder } from "./line-encoder.ts";
+import { LineEncoder, type LineSource } from "./line-encoder.ts";
 import { isLimited, RejectionLimit } from "./rejection-limit.ts";
 
 export const droppedLinesMessage = "dropped audit log lines";
@@ -26,8 +26,7 @@ const lineFeed = 0x0a;
 const oneLostLine: Gap = { droppedLines: 1, rateLimitedLines: 0 };
 const rateLimitReason = "rejected and failed requests have exceeded their rate limit";
 
-export interface AuditOutputOptions {
-  readonly memberName: string;
+export interface AuditOutputOptions extends LineSource {
   readonly open: (options: DestinationOptions) => Destination;
   readonly log: Logger;
   readonly clock: Clock;
@@ -57,7 +56,7 @@ export class AuditOutput implements AuditSink {
       queueBytesMax: options.queueBytesMax ?? queueBytesMaxDefault,
       onLost: (bytes, reason) => this.#onLost(bytes, reason),
     });
-    this.#encoder = new LineEncoder(options.memberName, this.destination.batchBytes);
+    this.#encoder = new LineEncoder(options, this.destination.batchBytes);
     this.#rejectionLimit = new RejectionLimit(options.clock);
   }
 

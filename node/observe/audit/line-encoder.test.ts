@@ -11,8 +11,8 @@ import { entryOf, operationOf } from "./testing/entries.ts";
 
 const wallMs = Date.UTC(2027, 0, 5, 9, 12, 44, 31);
 
-function lineOf(entry: AuditEntry, member = "m1"): string {
-  const encoder = new LineEncoder(member, 0);
+function lineOf(entry: AuditEntry, memberName = "m1", prefixes: readonly Uint8Array[] = []): string {
+  const encoder = new LineEncoder({ memberName, prefixes }, 0);
   encoder.append(entry, wallMs);
   return new TextDecoder("utf-8", { fatal: true }).decode(encoder.take());
 }
@@ -30,8 +30,23 @@ test("a line has the documented fields", () => {
   );
 });
 
+test("a line lists the prefixes of its audit log as far as they fit, and never a part of one", () => {
+  const fieldsOf = (...texts: readonly string[]) => {
+    const { prefixes, omittedPrefixes } = JSON.parse(
+      lineOf(
+        entryOf(),
+        "m1",
+        texts.map((text) => Buffer.from(text)),
+      ),
+    );
+    return [prefixes, omittedPrefixes];
+  };
+  assert.deepEqual(fieldsOf("/a/", "/b\n"), [["/a/", "/b\\u000a"], undefined]);
+  assert.deepEqual(fieldsOf("/a/", "p".repeat(256), "/b/"), [["/a/", "/b/"], 1]);
+});
+
 test("cached fragments follow the time, the kind and the user of a connection", () => {
-  const encoder = new LineEncoder("m1", 4096);
+  const encoder = new LineEncoder({ memberName: "m1" }, 4096);
   const first = entryOf();
   const rows = [
     [wallMs, "write", "alice", 0],
@@ -116,6 +131,7 @@ test("a line stays within its limit when every field has the longest escapes", (
         const line = lineOf(
           entryOf({ ...longest, outcome, subject, revision: Number.MAX_SAFE_INTEGER }),
           text,
+          Array(100).fill(Buffer.from("/p")),
         );
         assert.ok(Buffer.byteLength(line) <= lineBytesMax, `${Buffer.byteLength(line)} bytes`);
         assert.equal(JSON.parse(line).outcome, outcome);
@@ -138,7 +154,7 @@ for (const [kind, length] of [
       const { heapUsed, external } = process.memoryUsage();
       return heapUsed + external;
     };
-    const encoder = new LineEncoder("m1", 0);
+    const encoder = new LineEncoder({ memberName: "m1" }, 0);
     const clients = Array.from({ length: 100 }, () => ({ remote: "10.0.0.7:1", commonName: undefined }));
     const bytesBefore = retainedBytes();
     for (const client of clients) {

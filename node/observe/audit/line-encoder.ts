@@ -6,7 +6,7 @@ import { utf8 } from "../../lib/bytes.ts";
 import { hexId } from "../../lib/ids.ts";
 import type { RemoteClient } from "../../lib/net/remote-client.ts";
 import { bytesOfString } from "../../lib/text/go-string.ts";
-import { cutKeyText } from "../../lib/text/key-text.ts";
+import { cutKeyText, keyText } from "../../lib/text/key-text.ts";
 import { isLimited } from "./rejection-limit.ts";
 
 /** It holds 128 operations, the default of `--max-txn-ops`, with keys of the length that Kubernetes uses. */
@@ -16,6 +16,8 @@ const keyBytesMax = 1024;
 const nameBytesMax = 256;
 /** The part of a line that is kept free for the fields after the keys, of which the longest is the error. */
 const tailBytesMax = 2 * 1024;
+/** Every line repeats the prefixes, so that any excerpt of the log tells which writes it can contain. */
+const prefixesBytesMax = 256;
 /** An operation is encoded before it is known to fit, so the buffer has space for one more. */
 const operationBytesMax = 15 * keyBytesMax;
 
@@ -48,9 +50,17 @@ interface Head extends Pick<AuditEntry, "kind" | "method" | "user" | "client"> {
   readonly bytes: Uint8Array;
 }
 
+/** The member whose lines are encoded. */
+export interface LineSource {
+  readonly memberName: string;
+  /** The prefixes to which its audit log is limited, if any. */
+  readonly prefixes?: readonly Uint8Array[];
+}
+
 export class LineEncoder {
   readonly #buffer: Buffer;
-  readonly #member: string;
+  /** The fields that are the same in all lines. */
+  readonly #sourceJson: string;
   /** The end of the last complete line. */
   #length = 0;
   #at = 0;
@@ -61,8 +71,8 @@ export class LineEncoder {
   readonly #heads = new WeakMap<RemoteClient, Map<string, Head>>();
 
   /** The caller must take the lines once they have reached `batchBytes`. */
-  constructor(member: string, batchBytes: number) {
-    this.#member = member;
+  constructor({ memberName, prefixes = [] }: LineSource, batchBytes: number) {
+    this.#sourceJson = `"member":${nameJson(memberName)}${prefixesJson(prefixes)}`;
     this.#buffer = Buffer.alloc(batchBytes + lineBytesMax + operationBytesMax);
   }
 
@@ -111,7 +121,7 @@ export class LineEncoder {
     const heads = client === undefined ? undefined : this.#heads.get(client);
     const known = heads?.get(method);
     if (known !== undefined && isHeadOf(known, entry)) return known;
-    const request = `Z","audit":"${kind}","method":"${method}","member":${nameJson(this.#member)}`;
+    const request = `Z","audit":"${kind}","method":"${method}",${this.#sourceJson}`;
     const bytes = utf8(`${request},"user":${nameJson(user)},"remote":${nameJson(client?.remote ?? "")}`);
     const head = { kind, method, user: boundedCopyOf(user), client, bytes };
     if (client !== undefined) this.#heads.set(client, (heads ?? new Map()).set(method, head));
@@ -234,6 +244,16 @@ function rankOf({ op }: KeyOperation): number {
 
 function keyJson(key: Uint8Array, bytesMax = keyBytesMax): string {
   return JSON.stringify(cutKeyText(key, bytesMax));
+}
+
+/** Lists the prefixes that fit, and counts the rest. A prefix is never cut, because it would then cover more keys. */
+function prefixesJson(prefixes: readonly Uint8Array[]): string {
+  if (prefixes.length === 0) return "";
+  const listed: string[] = [];
+  for (const text of prefixes.map(keyText))
+    if (Buffer.byteLength(JSON.stringify([...listed, text])) <= prefixesBytesMax) listed.push(text);
+  const omittedCount = prefixes.length - listed.length;
+  return `,"prefixes":${JSON.stringify(listed)}${omittedCount === 0 ? "" : `,"omittedPrefixes":${omittedCount}`}`;
 }
 
 /** Matches a name of printable ASCII without quotes and backslashes. */

@@ -12,6 +12,7 @@ import { WebSocket } from "ws";
 import { must } from "../../../node/lib/assert.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
+import { runInProcess } from "../../../node/tools/testing/run.ts";
 import { TestClient } from "../../conformance/client.ts";
 import { Cluster } from "../../tools/cluster.ts";
 import { etcdctl, etcdctlLines } from "../../tools/etcdctl.ts";
@@ -244,10 +245,10 @@ test("names a client by its certificate, also through the JSON gateway and witho
 });
 
 /** Starts three members. Each writes to NAME/audit.log in `dir`, the layout that the manual suggests. */
-async function startThree(t: TestContext, dir: string): Promise<Cluster> {
+async function startThree(t: TestContext, dir: string, ...variables: readonly string[]): Promise<Cluster> {
   const hosts = ["m0", "m1", "m2"].map((name) => ({
     address: loopback,
-    prefix: ["env", `ETCD_AUDIT_LOG_OUTPUT=${join(dir, name, "audit.log")}`],
+    prefix: ["env", `ETCD_AUDIT_LOG_OUTPUT=${join(dir, name, "audit.log")}`, ...variables],
   }));
   const cluster = await Cluster.start({ kinds: hosts.map(() => "etcdlike"), hosts });
   t.after(() => cluster.stop());
@@ -275,7 +276,7 @@ test("a write whose client has timed out is logged with what became of it", asyn
   assert.match(String(lines()[0]?.["remote"]), /^127\.0\.0\.1:\d+$/);
 });
 
-test("the manual's commands find every way in which a key was deleted, through any member", async (t) => {
+test("the manual's commands find every way in which a key was changed, through any member", async (t) => {
   const dir = scratchDir(t);
   const cluster = await startThree(t, dir);
   const [a, b, c] = cluster.processes as [Member, Member, Member];
@@ -296,7 +297,11 @@ test("the manual's commands find every way in which a key was deleted, through a
   await etcdctlLines(a, [`put ${key} v --lease=aa`, "put /other v", "del /other"]);
   await etcdctl(b, "lease", "revoke", "aa");
   await post(c, "lease/grant", { ID: 0xbb, TTL: 3 });
-  await post(c, "kv/put", { key: base64(key), lease: 0xbb });
+  const nested = { success: [{ request_put: { key: base64(key), lease: 0xbb } }] };
+  await post(c, "kv/txn", {
+    success: [{ request_txn: nested }],
+    failure: [{ request_put: { key: base64(key) } }],
+  });
   await eventually("the lease to expire", async () => (await etcdctl(a, "get", key)) === "");
   await Promise.all(cluster.members.map((member) => cluster.end(member)));
 
@@ -310,7 +315,7 @@ test("the manual's commands find every way in which a key was deleted, through a
     mode: 0o755,
   });
   const manual = readFileSync(join(checkout, "docs/operations/audit-log.md"), "utf8");
-  const commands = manual.match(/^(kubectl .*)?etcdlike audit who-deleted .*$/gm) ?? [];
+  const commands = manual.match(/^(kubectl .*)?etcdlike audit who-(changed|deleted) .*$/gm) ?? [];
   assert.equal(commands.length, 2);
   for (const command of commands) {
     const env = { ...process.env, PATH: `${bin}:${process.env["PATH"]}` };
@@ -320,16 +325,33 @@ test("the manual's commands find every way in which a key was deleted, through a
       .split("\n")
       .slice(1)
       .map((row) => row.split(/ {2,}/));
+    const changes = [
+      "KV.Put: put the key",
+      "KV.DeleteRange: deleted the key",
+      "KV.Put: put the key",
+      "KV.DeleteRange: deleted 1 key in [/app/, /app0)",
+      "KV.Put: put the key",
+      "KV.Txn: deleted 1 key from / on",
+      "KV.Put: put the key with lease 00000000000000aa",
+      "Lease.LeaseRevoke: revoked lease 00000000000000aa",
+      "KV.Txn: put the key with lease 00000000000000bb",
+      "Lease.Expired: lease 00000000000000bb expired",
+    ];
     assert.deepEqual(
       rows.map((cells) => cells.slice(5).join(": ")),
-      [
-        "KV.DeleteRange: deleted the key",
-        "KV.DeleteRange: deleted 1 key in [/app/, /app0)",
-        "KV.Txn: deleted 1 key from / on",
-        "Lease.LeaseRevoke: revoked lease 00000000000000aa",
-        "Lease.Expired: lease 00000000000000bb expired",
-      ],
+      changes.filter((change) => command.includes("who-changed") || !change.includes("put the key")),
     );
-    assert.equal(new Set(rows.slice(0, 3).map((cells) => cells[4])).size, 3);
+    assert.equal(new Set(rows.map((cells) => cells[4])).size, 3);
   }
+});
+
+test("who-changed does not rule out a write that the member's prefixes have kept out of the log", async (t) => {
+  const dir = scratchDir(t);
+  const cluster = await startThree(t, dir, "ETCD_AUDIT_LOG_PREFIXES=/app/");
+  await etcdctlLines(cluster.processes[0] as Member, ["put /app/a v", "put /other v"]);
+  await Promise.all(cluster.members.map((member) => cluster.end(member)));
+  const paths = cluster.members.map(({ name }) => join(dir, name, "audit.log"));
+  const exitCodeOf = async (key: string) =>
+    (await runInProcess(["audit", "who-changed", key, ...paths])).exitCode;
+  assert.deepEqual(await Promise.all(["/app/a", "/app/b", "/other"].map(exitCodeOf)), [0, 3, 4]);
 });

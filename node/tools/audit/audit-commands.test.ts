@@ -14,17 +14,37 @@ function lineOf(fields: object, second = 0): string {
     user: "alice",
     remote: "10.0.0.7:1",
     succeeded: true,
+    keys: [],
     outcome: "ok",
     revision: 5,
   };
   return JSON.stringify({ ts, audit: "write", ...common, ...fields });
 }
 
-function run(t: TestContext, key: string, lines: readonly string[], ...flags: readonly string[]) {
+/** The name of the file is LOG in the result. */
+async function search(
+  t: TestContext,
+  words: readonly string[],
+  lines: readonly string[],
+  ...more: readonly string[]
+) {
   const path = join(scratchDir(t), "audit.log");
   writeFileSync(path, `${lines.join("\n")}\n`);
-  return runInProcess(["audit", "who-deleted", key, path, ...flags]);
+  const result = await runInProcess(["audit", ...words, path, ...more]);
+  return { ...result, stderr: result.stderr.replaceAll(path, "LOG") };
 }
+
+function run(t: TestContext, key: string, lines: readonly string[], ...more: readonly string[]) {
+  return search(t, ["who-deleted", key], lines, ...more);
+}
+
+function exitCodeOf(effect: string | undefined): number {
+  if (effect === undefined) return 3;
+  return effect.startsWith("maybe") ? 4 : 0;
+}
+
+const skipped = (where: string) =>
+  `Warning: LOG: skipped text that is incomplete or not an audit line in JSON ${where}, so a change may be missing.`;
 
 const deletes = (fields: object, more: object = {}) => ({ keys: [{ op: "delete", ...fields }], ...more });
 const expired = { method: "Lease.Expired", lease: "7" };
@@ -33,6 +53,7 @@ const unlisted = "maybe: lease 7 expired, and the line does not list all its key
 
 const cases: readonly (readonly [name: string, lines: readonly object[], effect: string | undefined])[] = [
   ["a delete of the key", [deletes({ key: "/a/b", deleted: 1 })], "deleted the key"],
+  ["a put", [putWith()], undefined],
   ["a delete that found nothing", [deletes({ key: "/a/b", deleted: 0 })], undefined],
   ["a delete of a shorter key", [deletes({ key: "/a", deleted: 1 })], undefined],
   ["a rejected delete", [deletes({ key: "/a/b" }, { outcome: "rejected" })], undefined],
@@ -96,7 +117,7 @@ for (const [name, lines, effect] of cases) {
     );
     assert.deepEqual(
       [exitCode, stdout === "" ? undefined : JSON.parse(stdout).effect],
-      [effect ? 0 : 3, effect],
+      [exitCodeOf(effect), effect],
     );
   });
 }
@@ -119,18 +140,19 @@ test("sorts the lines of several members, skips other output, and says what it h
   assert.deepEqual(stderr.split("\n"), [
     "Searched m1 from 2027-01-05T09:00:10.000Z to 2027-01-05T09:00:40.000Z.",
     "Searched m2 from 2027-01-05T09:00:30.000Z to 2027-01-05T09:00:30.000Z.",
-    "Warning: skipped incomplete audit log lines: 1.",
-    "Warning: a member has dropped audit log lines, so a deletion may be missing.",
+    skipped("at or after line 3"),
+    "Warning: a member has dropped audit log lines, so a change may be missing.",
     "",
   ]);
 });
 
 test("fails if the input is no audit log, or cannot be read", async (t) => {
   const noLines = await run(t, "/a", ['{"level":"info","msg":"ready"}']);
-  assert.deepEqual(
-    [noLines.exitCode, noLines.stderr],
-    [1, "Error: the input has no audit log lines: is --audit-log-output set?\n"],
-  );
+  assert.equal(noLines.exitCode, 1);
+  assert.match(noLines.stderr, /^Error: found no audit log lines in the input: check --audit-log-output /);
+  const csv = await run(t, "/a", ["time,line", `1,"${lineOf({}).replaceAll('"', '""')}"`]);
+  assert.equal(csv.exitCode, 1);
+  assert.match(csv.stderr, /^Error: LOG: skipped text .* at or after line 2\n$/);
   const missing = await runInProcess(["audit", "who-deleted", "/a", join(scratchDir(t), "none")]);
   assert.equal(missing.exitCode, 1);
   assert.match(missing.stderr, /^Error: cannot read .*none: no such file or directory/);
@@ -176,10 +198,10 @@ test("names an input whose audit lines are not valid text", async (t) => {
   const path = join(scratchDir(t), "audit.log");
   const line = `\n${lineOf(deletes({ key: "/café", deleted: 1 }))}\n`;
   for (const [bytes, exitCode] of [
-    [Buffer.from(line, "latin1"), 3],
+    [Buffer.from(line, "latin1"), 4],
     [Buffer.from(line, "utf16le"), 1],
-    [Buffer.concat([Buffer.from(`${deletionLine}\n`), Buffer.from(`\ufeff${line.trim()}`, "utf16le")]), 3],
-    [Buffer.concat([Buffer.from(`\ufeff${deletionLine}\n`, "utf16le"), Buffer.from(line)]), 3],
+    [Buffer.concat([Buffer.from(`${deletionLine}\n`), Buffer.from(`\ufeff${line.trim()}`, "utf16le")]), 4],
+    [Buffer.concat([Buffer.from(`\ufeff${deletionLine}\n`, "utf16le"), Buffer.from(line)]), 4],
   ] as const) {
     writeFileSync(path, bytes);
     const result = await runInProcess(["audit", "who-deleted", "/café", path]);
@@ -195,13 +217,15 @@ test("names each input that has no audit line", async (t) => {
   writeFileSync(other, '{"level":"info","msg":"ready"}\n');
   const { stderr } = await run(t, "/a", [deletionLine], empty, other);
   assert.deepEqual(stderr.match(/^Warning.*/gm), [
-    `Warning: ${empty} has no audit log lines.`,
-    `Warning: ${other} has no audit log lines.`,
+    `Warning: ${empty} is empty.`,
+    `Warning: ${other} has no audit log lines, so a change may be missing.`,
   ]);
+  assert.equal((await run(t, "/b", [deletionLine], empty)).exitCode, 3);
+  assert.equal((await run(t, "/b", [deletionLine], other)).exitCode, 4);
 });
 
 const dropped = "dropped audit log lines";
-const droppedWarning = "Warning: a member has dropped audit log lines, so a deletion may be missing.";
+const droppedWarning = "Warning: a member has dropped audit log lines, so a change may be missing.";
 const gapOf = (droppedLines: number, rateLimitedLines: number): string =>
   JSON.stringify({
     ts: "2027-01-05T09:00:07.000Z",
@@ -243,22 +267,18 @@ const warnings: readonly (readonly [name: string, lines: readonly string[], warn
         JSON.stringify({ log: deletionLine.slice(0, 80) }),
         JSON.stringify({ log: `${deletionLine.slice(80)}\n` }),
       ],
-      "Warning: skipped incomplete audit log lines: 1.",
+      skipped("in 2 places, from line 2 on"),
     ],
-    [
-      "a line with malformed keys",
-      [lineOf({ keys: [null] })],
-      "Warning: skipped incomplete audit log lines: 1.",
-    ],
+    ["a line with malformed keys", [lineOf({ keys: [null] })], skipped("at or after line 2")],
     [
       "gap lines",
-      [gapOf(3, 0), gapOf(4, 0)],
-      "Warning: m1 has dropped audit log lines, so a deletion may be missing: 7, the last before 2027-01-05T09:00:07.000Z.",
+      [gapOf(3, 0), gapOf(4, 0), gapOf(3, 0)],
+      "Warning: m1 has dropped audit log lines (7, the last before 2027-01-05T09:00:07.000Z), so a change may be missing.",
     ],
     [
       "a gap line of rejections",
       [gapOf(3, 3)],
-      "Warning: m1 has dropped lines of rejected or failed requests, which deleted nothing: 3.",
+      "Warning: m1 has dropped lines of rejected or failed requests, which changed nothing: 3.",
     ],
   ];
 
@@ -266,8 +286,102 @@ for (const [name, lines, warning] of warnings) {
   test(`${warning === undefined ? "does not warn" : "warns"} about ${name}`, async (t) => {
     const { stderr } = await run(t, "/a", [deletionLine, ...lines]);
     assert.deepEqual(stderr.match(/^Warning.*/gm) ?? [], warning === undefined ? [] : [warning]);
+    const other = await run(t, "/b", [deletionLine, ...lines]);
+    assert.deepEqual(
+      [other.exitCode, other.stderr.split("\n").at(-2)],
+      warning?.includes("may be missing")
+        ? [4, "The input neither proves nor rules out a deletion of /b."]
+        : [3, "No line records a deletion of /b."],
+    );
   });
 }
+
+const put = (key: string) => ({ op: "put", key });
+const changeCases: readonly (readonly [
+  name: string,
+  key: string,
+  line: object,
+  effects: readonly string[],
+])[] = [
+  ["a put", "/a/b", putWith(), ["put the key"]],
+  ["a put with a lease", "/a/b", putWith("7"), ["put the key with lease 7"]],
+  ["a put of a longer key", "/a", putWith(), []],
+  ["a rejected put", "/a/b", { ...putWith(), outcome: "rejected" }, []],
+  ["a read in a transaction", "/a/b", { keys: [{ op: "get", key: "/a/b" }, put("/x")] }, []],
+  ["an expiry", "/a/b", deletes({ key: "/a/b" }, expired), ["lease 7 expired"]],
+  ["an expiry without its keys", "/a/b", { ...expired, audit: "lease", keys: undefined }, [unlisted]],
+  [
+    "omitted puts",
+    "/a/b",
+    { keys: [put("/x")], omittedKeys: 3 },
+    ["maybe: the line does not list all its writes"],
+  ],
+  ["omitted reads", "/a/b", { keys: [{ op: "get", key: "/x" }], omittedKeys: 3 }, []],
+  ["a listed put among omitted ones", "/a/b", { ...putWith(), omittedKeys: 3 }, ["put the key"]],
+  [
+    "a lock whose key is not known",
+    "/a/b",
+    { keys: [{ ...put("/a/"), rangeEnd: "/a0" }], outcome: "unknown" },
+    ["maybe: put a key in [/a/, /a0), but the outcome is unknown"],
+  ],
+  ["the keys next to a prefix", "/a/ --prefix", { keys: [put("/a"), put("/a0")] }, []],
+  ["a long key within a prefix", "/a/ --prefix", { keys: [put("/a/b\\...")] }, ["put the key"]],
+  [
+    "a range around a prefix",
+    "/a/ --prefix",
+    deletes({ key: "/", rangeEnd: "0", deleted: 2 }),
+    ["deleted 2 keys in [/, 0)"],
+  ],
+  ["a range that ends at a prefix", "/a/ --prefix", deletes({ key: "/", rangeEnd: "/a/", deleted: 2 }), []],
+  [
+    "further keys of a prefix that may be omitted",
+    "/a/ --prefix",
+    { ...putWith(), omittedKeys: 3 },
+    ["put the key", "maybe: the line does not list all its writes"],
+  ],
+];
+
+for (const [name, key, line, effects] of changeCases) {
+  test(`who-changed ${effects.length === 0 ? "does not report" : "reports"} ${name}`, async (t) => {
+    const { stdout, exitCode } = await search(
+      t,
+      ["who-changed", ...key.split(" "), "-w", "json"],
+      [lineOf(line)],
+    );
+    const rows = stdout.split("\n").slice(0, -1);
+    assert.deepEqual(
+      [exitCode, rows.map((row) => JSON.parse(row).effect)],
+      [exitCodeOf(effects[0]), effects],
+    );
+  });
+}
+
+test("a prefix has a row for each key, also if the input repeats the line", async (t) => {
+  const line = lineOf({ keys: [put("/a/1"), put("/b"), { op: "delete", key: "/a/2", deleted: 1 }] });
+  const lines = [line, JSON.stringify({ message: line, json: JSON.parse(line) })];
+  assert.deepEqual((await search(t, ["who-changed", "--prefix", "/a/"], lines)).stdout.split("\n"), [
+    "TIME                      REVISION  USER   CLIENT      MEMBER  METHOD  KEY   EFFECT",
+    "2027-01-05T09:00:00.000Z  5         alice  10.0.0.7:1  m1      KV.Txn  /a/1  put the key",
+    "2027-01-05T09:00:00.000Z  5         alice  10.0.0.7:1  m1      KV.Txn  /a/2  deleted the key",
+    "",
+  ]);
+  const { stdout } = await run(t, "", lines, "--prefix", "-w", "json");
+  assert.deepEqual(JSON.parse(stdout).keys, [{ op: "delete", key: "/a/2", deleted: 1 }]);
+});
+
+test("rules out a change only within the prefixes that a member has logged", async (t) => {
+  const lines = [lineOf({ prefixes: ["/a/", "/b/"], omittedPrefixes: 1 })];
+  for (const words of [["/b/c"], ["/b/", "--prefix"]])
+    assert.equal((await search(t, ["who-changed", ...words], lines)).exitCode, 3);
+  for (const words of [["/c"], ["/b", "--prefix"]]) {
+    const { exitCode, stderr } = await search(t, ["who-changed", ...words], lines);
+    assert.equal(exitCode, 4);
+    assert.match(
+      stderr,
+      /m1 has logged only the writes within --audit-log-prefixes \(\/a\/, \/b\/, 1 not listed\)/,
+    );
+  }
+});
 
 type Row = readonly [member: string, second: number, revision: number, outcome?: string];
 
