@@ -35,7 +35,7 @@ export const featureGates = {
     "ALPHA",
     false,
     "implemented",
-    "The leader compares the compaction hashes of all members, and raises the CORRUPT alarm if they differ.",
+    "The leader raises the CORRUPT alarm if the compaction hashes of the members differ, unless the member that differs exits.",
   ),
   FastLeaseKeepAlive: gate(
     "BETA",

@@ -9,6 +9,7 @@
 import { FatalError } from "../lib/fatal.ts";
 import { hexId } from "../lib/ids.ts";
 import { nodeDisk } from "../storage/disk.ts";
+import { rejectIfDiverged } from "../storage/diverged-mark.ts";
 import { findLiveStore } from "../storage/lmdb/store-dir.ts";
 import { baseSnapshot, type LogOptions, snapDirectory, walDirectory } from "../storage/wal/open-log.ts";
 import { readWal, walExists } from "../storage/wal/read.ts";
@@ -40,6 +41,7 @@ const mismatchAdvice = "Put back the files that belong together, if you have the
  */
 export function checkDataDir(paths: DataPaths): CheckedDataDir | undefined {
   const { memberDir } = paths;
+  rejectIfDiverged(memberDir);
   const etcdStore = etcdStoreAt(etcdStorePath(memberDir));
   if (!walExists(nodeDisk, walDirectory(paths))) {
     checkNoData(paths, etcdStore);

@@ -43,6 +43,8 @@ export const threadShares = {
  * checked before the member serves or applies anything.
  */
 export const storeCheck = { intervalMs: 3_600_000, atStartBytesMax: 2 * 1024 * 1024 } as const;
+/** The size of the largest store that every compaction hashes. See HashCheck.parts for larger ones. */
+export const hashedStoreBytesMax = 64 * 1024 * 1024;
 /**
  * A compaction runs at full speed for this long, unless reads miss the page cache. A small one then ends about as soon as
  * etcd's, which matters because the members' KV hashes differ until all have finished it.

@@ -23,6 +23,7 @@ import { nodeAsyncDisk } from "../storage/async-disk.ts";
 import { CommitHintWriter } from "../storage/commit-hint.ts";
 import { openDataDir } from "../storage/data-dir.ts";
 import { nodeDisk, withoutSyncs } from "../storage/disk.ts";
+import { markDiverged } from "../storage/diverged-mark.ts";
 import { capacityBytesOf, hasSpaceForThirdSegment } from "../storage/free-space.ts";
 import { LmdbEngine } from "../storage/lmdb/engine.ts";
 import { StoreFiles } from "../storage/snapshots/store-file.ts";
@@ -284,9 +285,16 @@ async function joinPeers(startup: Startup, storage: Storage, core: Core) {
   const areFilesValid = (): boolean => Object.values(files).every((file) => file?.isValid !== false);
   metrics.attach(quotaFamilies(replica, services.kv.gate, areFilesValid));
   core.snapshots.attach(api);
-  await peers.listen({ replica, member: peerHandlers({ api, ...services }) });
+  const hashes = new HashMonitor({
+    api,
+    maintenance: services.maintenance,
+    calls: peers.calls,
+    config,
+    log,
+    onDiverged: (evidence) => startup.onFatal(markDiverged(storage.dataDir.member, evidence)),
+  });
+  await peers.listen({ replica, member: peerHandlers({ api, ...services, hashes }) });
   for (const { id, peerUrls } of storage.existing) peers.transport.addRemote(id, peerUrls);
-  const hashes = new HashMonitor({ api, maintenance: services.maintenance, calls: peers.calls, config, log });
   // A new member has no data, so it skips the initial corruption check.
   if (replica.appliedIndex > 0) await hashes.checkBeforeServing();
   const memory = new MemoryPolicy(

@@ -81,7 +81,7 @@ export const optionsSpec = object(
         },
         {
           description:
-            "Data corruption checks, which raise the CORRUPT alarm if the members' data differs. Both " +
+            "Data corruption checks, which raise the CORRUPT alarm if the members' data differs and no member exits for it. Both " +
             "checks are enabled by default.",
         },
       ),

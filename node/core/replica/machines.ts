@@ -1,6 +1,7 @@
 // Creates a member's state machines over one backend, in dependency order.
 
 import type { Backend } from "../../lib/backend.ts";
+import { hashedStoreBytesMax } from "../../lib/maintenance-limits.ts";
 import { Applier } from "../apply/applier.ts";
 import { checkStoreVersion } from "../apply/store-version.ts";
 import { Lessor } from "../lease/lessor.ts";
@@ -21,9 +22,6 @@ export interface StateMachines {
 
 /** The bytes by which a gRPC message may exceed the request size limit, as in etcd. */
 const grpcOverheadBytes = 512 * 1024;
-
-/** The size of the largest store that every compaction hashes. See HashCheck.parts for larger ones. */
-const hashedStoreBytesMax = 64 * 1024 * 1024;
 
 /** Loads the state from the backend; see WatchHubPorts for `onSyncWanted`. Throws FatalError for an unsupported store. */
 export function createStateMachines(

@@ -6,7 +6,8 @@ import type { HashKv } from "../../core/mvcc/hash-kv.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { hexId, nodeId } from "../../lib/ids.ts";
 import { silentLogger } from "../../lib/log.ts";
-import { HashCheck, type LocalHash, type PeerHash } from "./hash-check.ts";
+import type { LocalHash, PeerHash } from "./divergence.ts";
+import { HashCheck } from "./hash-check.ts";
 
 const good = 7;
 const bad = 8;
@@ -33,6 +34,8 @@ function check({ own = [hashOf()], peers = [], peersOf, compactions = [] }: Scen
   const alarms: string[] = [];
   const warnings: string[] = [];
   const requested: number[] = [];
+  /** The members that were asked to verify themselves. All of them go on, as etcd does. */
+  const verified: string[] = [];
   const record = (text: string): void => void warnings.push(text);
   const owns = [...own];
   let nowMs = 0;
@@ -48,16 +51,20 @@ function check({ own = [hashOf()], peers = [], peersOf, compactions = [] }: Scen
     },
     compactionHashes: () => compactions,
     peerHashes: async (revision, part) => {
-      requested.push(revision);
+      if (part?.verify !== true) requested.push(revision);
       return (peersOf?.(requested.length, nowMs) ?? peers).map((result, i) => {
         const id = nodeId(BigInt(i + 2));
-        return { id, peerUrls: [], result: part?.skipped.has(id) ? undefined : result };
+        const isAsked = part?.skipped?.has(id) !== true;
+        if (isAsked && part?.verify) verified.push(hexId(id));
+        return { id, peerUrls: [], isLearner: false, result: isAsked ? result : undefined };
       });
     },
     readBarrier: async () => {},
+    isLearner: () => false,
+    verify: async () => void verified.push("1"),
     raiseAlarm: (id) => alarms.push(hexId(id)),
   });
-  return { hashes, alarms, warnings, requested };
+  return { hashes, alarms, warnings, requested, verified };
 }
 
 test("the initial check passes when no peer's hash differs, and skips peers that cannot be compared", async () => {
@@ -141,6 +148,23 @@ test("the compaction hash check raises an alarm for each member that differs fro
     const { hashes, alarms } = check({ peers, compactions });
     await hashes.compactions();
     assert.deepEqual(alarms, alarmed, JSON.stringify(peers));
+  }
+});
+
+test("only a member that differs from a majority verifies itself, and a slow one only after a compaction with a hash", async () => {
+  const compactions = [{ hash: good, compactRevision: 10, hashRevision: 20 }];
+  const other = hashOf({ hash: bad });
+  for (const [peers, afterPeriodic, afterCompaction] of [
+    [[hashOf(), other], ["3"], ["3"]],
+    [[other, other], ["1"], ["1"]],
+    [[other, undefined], [], []],
+    [[hashOf(), { ok: false, reason: "futureRevision" }], [], ["3"]],
+    [[hashOf(), hashOf({ hash: bad, compactRevision: 20 })], [], []],
+  ] as const) {
+    const [periodic, compaction] = [check({ peers }), check({ peers, compactions })];
+    await periodic.hashes.periodic();
+    await compaction.hashes.newestCompaction();
+    assert.deepEqual([periodic.verified, compaction.verified], [afterPeriodic, afterCompaction]);
   }
 });
 

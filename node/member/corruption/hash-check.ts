@@ -1,34 +1,28 @@
 // Detects corruption by comparing KV hashes between members, as etcd does. There are three checks: the initial check
-// before a member with data serves, the leader's periodic check, and the check of compaction hashes. A mismatch raises
-// the CORRUPT alarm, which blocks all writes, so hashes that are not comparable are skipped. HashMonitor schedules the
-// checks.
+// before a member with data serves, the leader's periodic check, and the check of compaction hashes. A member that
+// differs from a majority is asked to verify itself, and then exits (divergence.ts). A mismatch that remains raises the
+// CORRUPT alarm, which blocks all writes, so hashes that are not comparable are skipped. HashMonitor schedules the checks.
 import type { HashKv, HashPart } from "../../core/mvcc/hash-kv.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { hexId, type NodeId, noNode } from "../../lib/ids.ts";
 import type { LogFields, Logger } from "../../lib/log.ts";
-import type { HashKvResult } from "../../network/peer/port.ts";
+import type { HashKvOptions } from "../../network/peer/port.ts";
+import {
+  type DivergencePorts,
+  isComparable,
+  type LocalHash,
+  majorityOf,
+  type PeerHash,
+} from "./divergence.ts";
 
-export interface PeerHash {
-  readonly id: NodeId;
-  readonly peerUrls: readonly string[];
-  /** The peer's response to the hash request; undefined when none of its URLs responded. */
-  readonly result: HashKvResult | { readonly ok: false; readonly reason: "clusterMismatch" } | undefined;
-}
-
-export type LocalHash = Extract<HashKvResult, { readonly ok: true }>;
-
-export interface PeerPart {
-  readonly first: number;
+export interface PeerRequest extends HashKvOptions {
   /** The members that are not asked. Their result is undefined. */
-  readonly skipped: ReadonlySet<NodeId>;
+  readonly skipped?: ReadonlySet<NodeId>;
 }
 
-export interface HashCheckPorts {
+export interface HashCheckPorts extends Omit<DivergencePorts, "hasLiveKey" | "pause"> {
   readonly memberId: NodeId;
   readonly log: Logger;
-  /** Returns the hash of everything up to a revision, by default the current one. */
-  localHash(revision?: number): Promise<LocalHash>;
-  revisions(): Pick<LocalHash, "currentRevision" | "compactRevision">;
   /**
    * Returns the hash of the beginning of a part, up to the result's `hashRevision`. It first waits for `pauseMinMs`, or
    * longer to spare clients.
@@ -37,10 +31,18 @@ export interface HashCheckPorts {
   /** Returns the hashes that finished compactions have computed. */
   compactionHashes(): readonly HashKv[];
   /** Returns the hashes of all other members at a revision, or of the part that ends there. */
-  peerHashes(revision: number, part?: PeerPart): Promise<readonly PeerHash[]>;
-  readBarrier(): Promise<void>;
+  peerHashes(revision: number, request?: PeerRequest): Promise<readonly PeerHash[]>;
+  /** Makes this member exit if `findDivergence` confirms the suspicion. */
+  verify(revision: number): Promise<void>;
   /** Raises the CORRUPT alarm for a member. `id` is `noNode` when the corrupted member cannot be identified. */
   raiseAlarm(id: NodeId): void;
+}
+
+interface Comparison {
+  /** The beginning of the part, if the hashes are those of one. */
+  readonly first?: number;
+  /** Whether a member that lacks the revision or a compaction verifies itself too. That is cheap only in a small store. */
+  readonly suspectsLag?: boolean;
 }
 
 const failureMessages = {
@@ -73,7 +75,7 @@ export class HashCheck {
     log.info("starting initial corruption check", local);
     const own = await localHash();
     const peers = await peerHashes(own.hashRevision);
-    const mismatchCounts = new Map<number, number>();
+    let hasMismatch = false;
     for (const { id, peerUrls, result } of peers) {
       if (result === undefined) continue;
       const fields = {
@@ -89,22 +91,22 @@ export class HashCheck {
         continue;
       }
       if (result.hash === own.hash) continue;
-      const isComparable = result.compactRevision === own.compactRevision;
-      log.warn(`found different ${isComparable ? "hash" : "compact revision"} values from remote peer`, {
+      const isSameSpan = result.compactRevision === own.compactRevision;
+      log.warn(`found different ${isSameSpan ? "hash" : "compact revision"} values from remote peer`, {
         ...fields,
         "remote-peer-revision": result.currentRevision,
         "remote-peer-compact-revision": result.compactRevision,
         "remote-peer-hash": result.hash,
       });
-      if (isComparable) mismatchCounts.set(result.hash, (mismatchCounts.get(result.hash) ?? 0) + 1);
+      hasMismatch ||= isSameSpan;
     }
-    if (mismatchCounts.size === 0) {
+    if (!hasMismatch) {
       log.info("initial corruption checking passed; no corruption", local);
       return;
     }
     const text = `${hexId(memberId)} found data inconsistency with peers`;
     log.error("checkInitialHashKV failed", { error: text });
-    throw Math.max(...mismatchCounts.values()) >= quorumOf(peers)
+    throw differs(this.#majorityHash(own, peers), own)
       ? new FatalError("STORE_DAMAGED", text)
       : new Error(text);
   }
@@ -162,8 +164,10 @@ export class HashCheck {
         suspect(id, "same compact revision then hashes must match", { ...compactions, ...hashes });
       }
     }
+    const resolved = await this.#verifyMinority(own, peers);
     // One alarm is enough to block all writes.
-    if (suspects[0] !== undefined) this.#ports.raiseAlarm(suspects[0]);
+    const remaining = suspects.find((id) => !resolved.has(id));
+    if (remaining !== undefined) this.#ports.raiseAlarm(remaining);
     log.info("finished peer corruption check", { "number-of-peers-checked": checkedCount });
   }
 
@@ -178,21 +182,21 @@ export class HashCheck {
     for (const own of unchecked) {
       count++;
       const peers = await peerHashes(own.hashRevision);
-      if (peers.length > 0 && this.#compareCompaction(own, peers)) break;
+      if (peers.length > 0 && (await this.#compareCompaction(own, peers, { suspectsLag: true }))) break;
     }
     log.info("finished compaction hash check", { "number-of-hashes-checked": count });
   }
 
   /**
    * Compares only the newest compaction, and only once, because a peer that has restarted has lost its compaction hash
-   * and has to read its whole store to respond.
+   * and has to read its whole store to respond. A follower may call this too.
    */
   async newestCompaction(): Promise<void> {
     const { compactionHashes, peerHashes } = this.#ports;
     const own = compactionHashes().at(-1);
     if (own === undefined || own.hashRevision <= this.#checkedRevision) return;
+    await this.#compareCompaction(own, await peerHashes(own.hashRevision), { suspectsLag: true });
     this.#checkedRevision = own.hashRevision;
-    this.#compareCompaction(own, await peerHashes(own.hashRevision));
   }
 
   /**
@@ -214,11 +218,8 @@ export class HashCheck {
       );
       if (missing.length > 0 && attempt++ < partAttemptsMax) continue;
       for (const { id } of missing) skipped.add(id);
-      const differs = peers.some(
-        ({ id, result }) => !skipped.has(id) && result?.ok && result.hash !== own.hash,
-      );
-      if (differs || own.hashRevision === last) {
-        this.#compareCompaction(own, peers);
+      if (peers.some(({ result }) => differs(result, own)) || own.hashRevision === last) {
+        await this.#compareCompaction(own, peers, { first });
         return true;
       }
       [first, attempt] = [own.hashRevision + 1, 1];
@@ -228,15 +229,19 @@ export class HashCheck {
   /** All members hash their whole stores at the same time, because the next compaction would make them incomparable. */
   async wholeStore(revision: number): Promise<void> {
     const { localHash, peerHashes } = this.#ports;
-    this.#compareCompaction(...(await Promise.all([localHash(revision), peerHashes(revision)])));
+    await this.#compareCompaction(...(await Promise.all([localHash(revision), peerHashes(revision)])));
   }
 
   /**
    * Compares the members' hashes of one compaction. Returns true when older compactions need no check, because all
-   * members were compared or an alarm was raised.
+   * members were compared or a mismatch was found.
    */
-  #compareCompaction(own: HashKv, peers: readonly PeerHash[]): boolean {
-    const { memberId, log } = this.#ports;
+  async #compareCompaction(
+    own: HashKv,
+    peers: readonly PeerHash[],
+    options: Comparison = {},
+  ): Promise<boolean> {
+    const { memberId, log, raiseAlarm } = this.#ports;
     const idsByHash = new Map<number, NodeId[]>([[own.hash, [memberId]]]);
     let checkedCount = 0;
     for (const { id, result } of peers) {
@@ -253,10 +258,11 @@ export class HashCheck {
       checkedCount++;
       idsByHash.getOrInsert(result.hash, []).push(id);
     }
-    if (idsByHash.size > 1) {
-      this.#raiseAlarms(own, idsByHash, quorumOf(peers));
-      return true;
-    }
+    const suspects =
+      idsByHash.size > 1 ? this.#reportMismatch(own, idsByHash, this.#majorityHash(own, peers)) : [];
+    const resolved = await this.#verifyMinority(own, peers, options);
+    for (const id of suspects) if (!resolved.has(id)) raiseAlarm(id);
+    if (suspects.length > 0) return true;
     const fields = {
       "number-of-peers-checked": checkedCount,
       revision: own.hashRevision,
@@ -275,45 +281,85 @@ export class HashCheck {
   }
 
   /**
-   * Raises the alarm for the members that differ from the majority. Without a majority, any member may be corrupted, so
-   * the alarm has the member ID 0.
+   * Makes the members that differ from a majority verify themselves. Returns those that need no alarm, because they have
+   * stopped responding or now agree. etcd and older releases ignore the request to verify, and respond as before.
    */
-  #raiseAlarms(own: HashKv, idsByHash: ReadonlyMap<number, readonly NodeId[]>, quorum: number): void {
-    const { memberId, log, raiseAlarm } = this.#ports;
+  async #verifyMinority(
+    own: HashKv,
+    peers: readonly PeerHash[],
+    { first, suspectsLag = false }: Comparison = {},
+  ): Promise<ReadonlySet<NodeId>> {
+    const { verify, peerHashes } = this.#ports;
+    const shared = this.#majorityHash(own, peers);
+    if (shared === undefined) return new Set();
+    if (differs(shared, own)) await verify(own.hashRevision);
+    const isSuspect = ({ result }: PeerHash) =>
+      differs(result, shared) || (suspectsLag && lags(result, shared));
+    const skipped = new Set(peers.filter((peer) => !isSuspect(peer)).map(({ id }) => id));
+    if (skipped.size === peers.length) return new Set();
+    const again = await peerHashes(own.hashRevision, { first, skipped, verify: true });
+    const resolved = again.filter(
+      ({ id, result }) =>
+        !skipped.has(id) &&
+        (result === undefined || (isComparable(result, shared) && result.hash === shared.hash)),
+    );
+    return new Set(resolved.map(({ id }) => id));
+  }
+
+  #majorityHash(own: HashKv, peers: readonly PeerHash[]): LocalHash | undefined {
+    const { isLearner, revisions } = this.#ports;
+    const result = { ...own, ok: true, currentRevision: revisions().currentRevision } as const;
+    return majorityOf([{ isLearner: isLearner(), result }, ...peers])[0];
+  }
+
+  /**
+   * Logs the mismatch, and returns the members that differ from the majority. Without a majority, any member may be
+   * corrupted, so it returns the member ID 0.
+   */
+  #reportMismatch(
+    own: HashKv,
+    idsByHash: ReadonlyMap<number, readonly NodeId[]>,
+    shared: LocalHash | undefined,
+  ): readonly NodeId[] {
+    const { memberId, log } = this.#ports;
     const leader = {
       "leader-id": hexId(memberId),
       "leader-revision": own.hashRevision,
       "leader-compact-revision": own.compactRevision,
       "leader-hash": own.hash,
     };
-    const hasQuorum = [...idsByHash.values()].some((ids) => ids.length >= quorum);
-    if (!hasQuorum) {
+    const majorityHash = isComparable(shared, own) ? shared.hash : undefined;
+    if (majorityHash === undefined) {
       log.error(
         "Detected compaction hash mismatch but cannot identify the corrupted members, so intentionally set the memberID as 0",
         leader,
       );
-      raiseAlarm(noNode);
     }
-    for (const [hash, ids] of idsByHash) {
-      if (ids.length >= quorum) continue;
-      if (hasQuorum) for (const id of ids) raiseAlarm(id);
+    const minorities = [...idsByHash].filter(([hash]) => hash !== majorityHash);
+    for (const [hash, ids] of minorities) {
       log.error("Detected compaction hash mismatch", {
         ...leader,
         "peer-hash": hash,
         "peer-ids": ids.map(hexId).join(","),
-        "quorum-exist": hasQuorum,
+        "quorum-exist": majorityHash !== undefined,
       });
     }
+    return majorityHash === undefined ? [noNode] : minorities.flatMap(([, ids]) => ids);
   }
+}
+
+function differs(result: PeerHash["result"], other: HashKv): boolean {
+  return isComparable(result, other) && result.hash !== other.hash;
+}
+
+function lags(result: PeerHash["result"], other: HashKv): boolean {
+  return result?.ok === true
+    ? result.compactRevision < other.compactRevision
+    : result?.reason === "futureRevision";
 }
 
 function skipReason(own: HashKv, result: PeerHash["result"]): string | undefined {
   if (result?.ok !== true) return "no response";
   if (result.compactRevision === own.compactRevision) return undefined;
   return `the peer's CompactRevision ${result.compactRevision} doesn't match leader's CompactRevision ${own.compactRevision}`;
-}
-
-/** Returns the quorum of all members, this one included. */
-function quorumOf(peers: readonly PeerHash[]): number {
-  return Math.floor((peers.length + 1) / 2) + 1;
 }

@@ -1,20 +1,23 @@
 // Schedules the corruption checks, and supplies their hashes: the local hash from the Maintenance service, and those of
 // the other members from their peer URLs.
 import { setTimeout as delay } from "node:timers/promises";
-import { apiError } from "../../api/errors.ts";
+import { apiError, revisionError } from "../../api/errors.ts";
 import type { MaintenanceService } from "../../api/maintenance-service.ts";
 import type { MemberApi } from "../../api/member-api.ts";
 import type { MemberConfig } from "../../config/member-config.ts";
 import type { Member } from "../../core/membership/member.ts";
 import type { HashPart } from "../../core/mvcc/hash-kv.ts";
 import type { Pace } from "../../core/replica/scheduler.ts";
-import { hexId, type NodeId } from "../../lib/ids.ts";
+import { hexId, type NodeId, noNode } from "../../lib/ids.ts";
 import type { Logger } from "../../lib/log.ts";
+import { hashedStoreBytesMax } from "../../lib/maintenance-limits.ts";
 import { formatDuration } from "../../lib/text/duration.ts";
 import type { PeerCalls } from "../../network/peer/peer-calls.ts";
+import { codecs } from "../../wire/codecs.ts";
 import { AlarmAction, AlarmType } from "../../wire/rpc.ts";
 import { untilStopped } from "../until-stopped.ts";
-import { HashCheck, type LocalHash, type PeerHash, type PeerPart } from "./hash-check.ts";
+import { type DivergencePorts, findDivergence, type LocalHash, type PeerHash } from "./divergence.ts";
+import { HashCheck, type HashCheckPorts, type PeerRequest } from "./hash-check.ts";
 
 export interface HashMonitorOptions {
   readonly api: MemberApi;
@@ -22,17 +25,22 @@ export interface HashMonitorOptions {
   readonly calls: Pick<PeerCalls, "hashKv">;
   readonly config: Pick<MemberConfig, "corruptCheckTimeMs" | "compactHashCheckTimeMs" | "featureGates">;
   readonly log: Logger;
+  /** Exits the process, because this member's data differs from the majority's. */
+  readonly onDiverged: (evidence: string) => never;
 }
 
 /** How often the members read their whole stores, if their compactions compute no hashes. */
 const largeStoreIntervalMs = 3_600_000;
 const slicesPerPart = 4;
+const alarmPollMs = 1000;
 
 export class HashMonitor {
   readonly #options: HashMonitorOptions;
   /** No record precedes revision 1, so a compaction there needs no check. */
   #lastLargeCheck = { revision: 1, atMs: Number.NEGATIVE_INFINITY };
   #nextPartAtMs = 0;
+  #verification: Promise<void> | undefined;
+  #isAlarmVerified = false;
   readonly #stopped = new AbortController();
 
   constructor(options: HashMonitorOptions) {
@@ -49,23 +57,57 @@ export class HashMonitor {
   /** Runs the periodic corruption checks until `stop` is called. */
   async run(): Promise<void> {
     const { config, api, log } = this.#options;
+    const { replica } = api;
     const { corruptCheckTimeMs, compactHashCheckTimeMs, featureGates } = config;
     const all = this.#createCheck();
-    // Without the CompactHashCheck feature gate, a mismatch is only logged, because an alarm would block all writes.
-    const logOnlyCheck = this.#createCheck({ log: onlyErrors(log), raiseAlarm() {} });
+    // Without the CompactHashCheck feature gate, a mismatch raises no alarm, because that would block all writes.
+    const noAlarms = this.#createCheck({ log: onlyErrors(log), raiseAlarm() {} });
+    // etcd's messages speak for the leader.
+    const asFollower = this.#createCheck({ log: { ...onlyErrors(log), error: log.debug }, raiseAlarm() {} });
     if (corruptCheckTimeMs > 0) {
       log.info("enabled corruption checking", {
-        "local-member-id": hexId(api.replica.nodeId),
+        "local-member-id": hexId(replica.nodeId),
         interval: formatDuration(corruptCheckTimeMs),
       });
     }
     await Promise.all([
-      this.#repeat(corruptCheckTimeMs, () => all.periodic()),
-      this.#repeat(compactHashCheckTimeMs, async () => {
-        await (featureGates.CompactHashCheck ? all.compactions() : logOnlyCheck.newestCompaction());
-        await this.#checkLargeStore(featureGates.CompactHashCheck ? all : logOnlyCheck);
+      this.#repeat(corruptCheckTimeMs, async () => {
+        if (replica.isLeader) await all.periodic();
       }),
+      this.#repeat(compactHashCheckTimeMs, async () => {
+        if (replica.isLeader) {
+          await (featureGates.CompactHashCheck ? all.compactions() : noAlarms.newestCompaction());
+          await this.#checkLargeStore(featureGates.CompactHashCheck ? all : noAlarms);
+        } else if (replica.sizes.sizeInUseBytes <= hashedStoreBytesMax) {
+          // The leader may be etcd, or be damaged. In a large store, each request would make the next compaction hash it.
+          await asFollower.newestCompaction();
+        }
+      }),
+      this.#repeat(alarmPollMs, () => this.#verifyOnAlarm()),
     ]);
+  }
+
+  /**
+   * Makes this member exit if its data differs from the majority's. Concurrent callers share one verification, whose
+   * requests all have timeouts. Rejects with an ApiError if it cannot run now.
+   */
+  verify(revision: number): Promise<void> {
+    const { log, onDiverged } = this.#options;
+    this.#verification ??= findDivergence(this.#ports(onlyErrors(log), true), revision)
+      .then((evidence) => (evidence === undefined ? undefined : onDiverged(evidence)))
+      .finally(() => {
+        this.#verification = undefined;
+      });
+    return this.#verification;
+  }
+
+  /** An alarm is the only way in which an etcd leader reports a mismatch. It may name the wrong member, or none. */
+  async #verifyOnAlarm(): Promise<void> {
+    const { applier, nodeId, store } = this.#options.api.replica;
+    const alarms = applier.alarms.raised(AlarmType.CORRUPT);
+    const isSuspected = alarms.some(({ memberID }) => memberID === nodeId || memberID === noNode);
+    if (isSuspected && !this.#isAlarmVerified) await this.verify(store.currentRevision);
+    this.#isAlarmVerified = isSuspected;
   }
 
   async #checkLargeStore(check: HashCheck): Promise<void> {
@@ -102,7 +144,7 @@ export class HashMonitor {
     if (intervalMs === 0) return;
     while (!signal.aborted) {
       await delay(intervalMs, undefined, { signal, ref: false }).catch(() => {});
-      if (signal.aborted || !this.#options.api.replica.isLeader) continue;
+      if (signal.aborted) return;
       await untilStopped(check(), signal).catch((error: unknown) => {
         if (!signal.aborted) this.#options.log.warn("failed to check hash KV", { error });
       });
@@ -118,38 +160,46 @@ export class HashMonitor {
     log?: Logger;
     raiseAlarm?: (id: NodeId) => void;
   } = {}): HashCheck {
-    const { api, maintenance } = this.#options;
-    const { replica } = api;
+    const { replica } = this.#options.api;
     return new HashCheck({
+      ...this.#ports(log, isLongRunning),
       memberId: replica.nodeId,
       log,
-      // A hash of the whole store delays the next compaction, so it gets more time than other checks.
-      localHash: (revision = 0) =>
-        localHash(maintenance, revision, {
-          signal: this.#stopped.signal,
-          pace: isLongRunning ? "behind" : undefined,
-        }),
-      revisions: () => replica.store,
       localPartHash: (part, pauseMinMs) => this.#hashPart(part, pauseMinMs),
       compactionHashes: () => replica.store.compaction.hashes,
-      peerHashes: (revision, part) => {
-        const others = replica.members.list().filter(({ id }) => id !== replica.nodeId);
-        return Promise.all(
-          others.map((member) => this.#hashOf(member, revision, { log, isLongRunning, part })),
-        );
-      },
-      readBarrier: () => api.readBarrier(),
+      verify: (revision) => this.verify(revision),
       raiseAlarm,
     });
   }
 
+  #ports(log: Logger, isLongRunning: boolean): DivergencePorts & Pick<HashCheckPorts, "peerHashes"> {
+    const { api, maintenance } = this.#options;
+    const [{ replica }, { signal }] = [api, this.#stopped];
+    return {
+      isLearner: () => replica.isLearner,
+      revisions: () => replica.store,
+      // A hash of the whole store delays the next compaction, so it gets more time than other checks.
+      localHash: (revision = 0) =>
+        localHash(maintenance, revision, { signal, pace: isLongRunning ? "behind" : undefined }),
+      hasLiveKey: (revision) => hasLiveKey(api, revision),
+      peerHashes: (revision: number, request: PeerRequest = {}) => {
+        const others = replica.members.list().filter(({ id }) => id !== replica.nodeId);
+        return Promise.all(
+          others.map((member) => this.#hashOf(member, revision, { ...request, log, isLongRunning })),
+        );
+      },
+      readBarrier: () => api.readBarrier(),
+      pause: (durationMs) => delay(durationMs, undefined, { ref: false }),
+    };
+  }
+
   async #hashOf(
-    { id, peerUrls }: Member,
+    { id, peerUrls, isLearner }: Member,
     revision: number,
-    { log, isLongRunning, part }: { log: Logger; isLongRunning: boolean; part: PeerPart | undefined },
+    { log, skipped, ...options }: PeerRequest & { log: Logger; isLongRunning: boolean },
   ): Promise<PeerHash> {
     let result: PeerHash["result"];
-    for (const url of part?.skipped.has(id) ? [] : peerUrls) {
+    for (const url of skipped?.has(id) ? [] : peerUrls) {
       const failed = (error: unknown): void =>
         log.warn("failed hash kv request", {
           "local-member-id": hexId(this.#options.api.replica.nodeId),
@@ -158,17 +208,14 @@ export class HashMonitor {
           error,
         });
       try {
-        result = await this.#options.calls.hashKv(new URL(url), revision, {
-          isLongRunning,
-          first: part?.first,
-        });
+        result = await this.#options.calls.hashKv(new URL(url), revision, options);
         if (result.ok) break;
         failed(result.reason);
       } catch (error) {
         failed(error);
       }
     }
-    return { id, peerUrls, result };
+    return { id, peerUrls, isLearner, result };
   }
 
   #raiseAlarm(memberID: NodeId): void {
@@ -206,6 +253,16 @@ export async function localHash(
     ? maintenance.hashKV({ revision }, call, pace)
     : maintenance.hashPart({ first, last: revision }, call, slicesMax));
   return { ok: true, currentRevision: header?.revision ?? 0, ...hash };
+}
+
+async function hasLiveKey(api: MemberApi, revision: number): Promise<boolean> {
+  const all = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
+  const started = api.replica.store.startRange(
+    codecs.RangeRequest.create({ ...all, revision, countOnly: true }),
+  );
+  if (!started.ok) throw revisionError(started);
+  await api.run(started.job, { isCancelled: false }, { pace: "behind" });
+  return started.job.result().count > 0;
 }
 
 function onlyErrors(log: Logger): Logger {

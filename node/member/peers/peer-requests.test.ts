@@ -29,6 +29,7 @@ test("a peer's HashKV request fails if the store is replaced during the hash", a
     cluster: undefined as unknown as ClusterService,
     lease: callerParts(api).lease,
     maintenance: new MaintenanceService(api),
+    hashes: { verify: () => assert.fail("the request does not ask for it") },
   });
   const response = peer.hashKv(0);
   // Simulates the installation of a snapshot from the leader.

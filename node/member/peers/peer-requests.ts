@@ -9,16 +9,17 @@ import type { MemberApi } from "../../api/member-api.ts";
 import { encodeMembers } from "../../core/membership/member.ts";
 import type { LeaseId } from "../../lib/ids.ts";
 import type { LeaseErrorReason, MemberPort, PromoteResult } from "../../network/peer/port.ts";
-import { localHash } from "../corruption/hash-monitor.ts";
+import { type HashMonitor, localHash } from "../corruption/hash-monitor.ts";
 
 export interface PeerHandlersOptions {
   readonly api: MemberApi;
   readonly cluster: ClusterService;
   readonly lease: LeaseService;
   readonly maintenance: MaintenanceService;
+  readonly hashes: Pick<HashMonitor, "verify">;
 }
 
-export function peerHandlers({ api, cluster, lease, maintenance }: PeerHandlersOptions): MemberPort {
+export function peerHandlers({ api, cluster, lease, maintenance, hashes }: PeerHandlersOptions): MemberPort {
   const { replica } = api;
   return {
     serverVersion: () => replica.compatibleVersion,
@@ -36,11 +37,12 @@ export function peerHandlers({ api, cluster, lease, maintenance }: PeerHandlersO
         return promoteFailure(error);
       }
     },
-    async hashKv(revision, first) {
+    async hashKv(revision, { first, verify } = {}) {
       // A leader that asks for the hash of a compaction, as etcd does with CompactHashCheck, will ask for the next one too.
       const { compaction } = replica.store;
       if (first === undefined && revision > 0 && revision <= compaction.revision) compaction.requestHash();
       try {
+        if (verify) await hashes.verify(revision);
         return await localHash(maintenance, revision, { first });
       } catch (error) {
         const { code, message } = asApiError(error);

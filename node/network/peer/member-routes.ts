@@ -17,7 +17,7 @@ import {
   type TextResponse,
 } from "./http-helpers.ts";
 import { batchLeasesMax, batchPath, unwrap, wrap } from "./lease-messages.ts";
-import type { LeaseErrorReason, MemberPort } from "./port.ts";
+import type { HashKvOptions, LeaseErrorReason, MemberPort } from "./port.ts";
 import type { PeerSettings } from "./settings.ts";
 
 const promotePrefix = "/members/promote/";
@@ -98,7 +98,7 @@ async function serveHashKv(context: MemberRequest): Promise<void> {
     sendError(response, { status: 400, text: "error unmarshalling request" });
     return;
   }
-  const result = await member.hashKv(asked.revision, asked.first);
+  const result = await member.hashKv(asked.revision, asked);
   if (!result.ok) {
     const text = result.reason === "other" ? result.text : errorTexts[result.reason];
     sendError(response, { status: 400, text });
@@ -210,10 +210,10 @@ async function readSmallBody({
 }
 
 /**
- * Parses a HashKVRequest, which is JSON. A missing revision is zero, which means the current one. `first` is etcdlike's
- * own field. Returns undefined when the request is malformed.
+ * Parses a HashKVRequest, which is JSON. A missing revision is zero, which means the current one. Returns undefined when
+ * the request is malformed.
  */
-function hashRequestOf(body: Uint8Array): { revision: number; first?: number } | undefined {
+function hashRequestOf(body: Uint8Array): (HashKvOptions & { readonly revision: number }) | undefined {
   let value: unknown;
   try {
     value = JSON.parse(new TextDecoder().decode(body));
@@ -221,10 +221,11 @@ function hashRequestOf(body: Uint8Array): { revision: number; first?: number } |
     return undefined;
   }
   if (typeof value !== "object" || value === null) return undefined;
-  const { revision = 0, first } = value as { readonly revision?: number; readonly first?: number };
-  if (!Number.isSafeInteger(revision)) return undefined;
-  if (first === undefined) return { revision };
-  return Number.isSafeInteger(first) && first >= 0 && first <= revision ? { revision, first } : undefined;
+  const { revision = 0, first, verify } = value as HashKvOptions & { readonly revision?: number };
+  const isPartValid = first === undefined || (Number.isSafeInteger(first) && first >= 0 && first <= revision);
+  if (!Number.isSafeInteger(revision) || !isPartValid) return undefined;
+  // The members' current revisions differ, so only hashes at a given revision can be compared.
+  return { revision, first, verify: verify === true && revision > 0 };
 }
 
 /** Leaves out fields that are zero, as Go does. */

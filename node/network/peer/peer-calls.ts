@@ -8,7 +8,14 @@ import { call, type PeerResponse } from "./call.ts";
 import { clusterMismatchText, headerOf, identityHeaders, parseHexId } from "./compatibility.ts";
 import { errorTexts } from "./error-texts.ts";
 import { batchLeasesMax, batchPath, unwrap, wrap } from "./lease-messages.ts";
-import type { HashKvResult, LeaseErrorReason, PromoteResult, RenewResult, TimeToLiveResult } from "./port.ts";
+import type {
+  HashKvOptions,
+  HashKvResult,
+  LeaseErrorReason,
+  PromoteResult,
+  RenewResult,
+  TimeToLiveResult,
+} from "./port.ts";
 import type { PeerSettings } from "./settings.ts";
 
 /** The size limit for a peer's response. The largest response is the member list. */
@@ -69,16 +76,13 @@ export class PeerCalls {
     return text === "true";
   }
 
-  /**
-   * Requests a peer's KV hash. With `isLongRunning`, the timeout is long enough to hash a very large store. `first`
-   * requests only the part from that revision on; etcd ignores it.
-   */
+  /** Requests a peer's KV hash. With `isLongRunning`, the timeout is long enough to hash a very large store. */
   async hashKv(
     url: URL,
     revision: number,
-    { isLongRunning = false, first }: { isLongRunning?: boolean; first?: number | undefined } = {},
+    { isLongRunning = false, first, verify }: HashKvOptions & { readonly isLongRunning?: boolean } = {},
   ): Promise<HashKvResult | { readonly ok: false; readonly reason: "clusterMismatch" }> {
-    const body = utf8(JSON.stringify(revision === 0 ? {} : { revision, first }));
+    const body = utf8(JSON.stringify(revision === 0 ? {} : { revision, first, verify }));
     const { hashResponseMs, responseTimeoutMs } = this.#settings.limits;
     const timeoutMs = isLongRunning ? hashResponseMs : responseTimeoutMs;
     const reply = await this.#call(url, { method: "GET", path: "/members/hashkv", body, timeoutMs });

@@ -91,6 +91,14 @@ export type PromoteResult =
   | { readonly ok: false; readonly reason: "notFound" | "notLearner" | "notReady" }
   | { readonly ok: false; readonly reason: "other"; readonly text: string };
 
+/** The fields that etcdlike adds to a peer's hash request. etcd ignores them. */
+export interface HashKvOptions {
+  /** Requests only the part from this revision on. */
+  readonly first?: number | undefined;
+  /** The member first compares its data with the majority's, and exits instead of responding if it differs. */
+  readonly verify?: boolean | undefined;
+}
+
 export type HashKvResult =
   | {
       readonly ok: true;
@@ -130,13 +138,10 @@ export interface MemberPort {
   /** Returns the list of members in etcd's JSON form. */
   membersJson(): string;
   promote(id: NodeId, authorization: string | undefined): Promise<PromoteResult>;
-  /**
-   * Computes the KV hash at a revision, or that of the part from `first` to that revision. The reason "other" is
-   * transient, for example while a snapshot is installed.
-   */
+  /** Computes the KV hash at a revision. The reason "other" is transient, for example while a snapshot is installed. */
   hashKv(
     revision: number,
-    first?: number,
+    options?: HashKvOptions,
   ): Promise<HashKvResult | { readonly ok: false; readonly reason: "other"; readonly text: string }>;
   renewLease(id: LeaseId): Promise<RenewResult>;
   leaseTimeToLive(id: LeaseId, withKeys: boolean): Promise<TimeToLiveResult>;

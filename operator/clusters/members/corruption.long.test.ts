@@ -19,6 +19,15 @@ test("replaces a member whose KV hash differs from the majority's", () => {
   );
 });
 
+test("replaces a member that has exited because its KV hash differs, also while an alarm names it", () => {
+  const exits = { "c-1": { reason: "STORE_DAMAGED", restarts: 1 } } as const;
+  for (const situation of [{}, { alarms: corrupt("a1"), hashes: { "c-0": "x", "c-2": "x" } }]) {
+    const step = stepFor({ ...situation, exits });
+    assert.ok(step.kind === "Begin" && step.operation.type === "Replace", JSON.stringify(step));
+    assert.deepEqual([step.operation.member, step.operation.reason], ["c-1", "it exited with STORE_DAMAGED"]);
+  }
+});
+
 const differs = { "c-0": "x", "c-1": "y", "c-2": "z", "c-3": "x", "c-4": "x" };
 const operation: Operation = {
   type: "Replace",

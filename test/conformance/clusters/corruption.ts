@@ -1,4 +1,6 @@
-// A member whose store was modified while it was stopped: which check detects that, and how the cluster reacts.
+// A member whose store was modified while it was stopped: which check detects that, and how the cluster reacts. An etcdlike
+// member that differs from a majority exits instead of causing an alarm (test/e2e/mixed), so here there is no majority, or
+// the damaged member is etcd.
 
 import { must } from "../../../node/lib/assert.ts";
 import type { ClusterMember } from "../../tools/cluster.ts";
@@ -15,7 +17,7 @@ async function damage(t: ClusterRun, member: ClusterMember): Promise<void> {
   await damageStore(member, { original: originalValue, damaged: "a wrong value" });
 }
 
-async function write(t: ClusterRun): Promise<{ leader: ClusterMember; victim: ClusterMember }> {
+async function write(t: ClusterRun): Promise<Record<"leader" | "victim" | "witness", ClusterMember>> {
   const { leader, followers } = await t.roles();
   for (let i = 0; i < keyCount; i++) await t.mustCall(leader, "Put", { key: `k${i}`, value: originalValue });
   const victim = must(followers[0], "there are followers");
@@ -23,7 +25,7 @@ async function write(t: ClusterRun): Promise<{ leader: ClusterMember; victim: Cl
     const { kvs } = await t.mustCall(victim, "Range", { key: `k${keyCount - 1}`, serializable: true });
     return (kvs as readonly Message[] | undefined)?.length === 1;
   });
-  return { leader, victim };
+  return { leader, victim, witness: must(followers[1], "there are two followers") };
 }
 
 async function recordAlarm(t: ClusterRun, leader: ClusterMember): Promise<void> {
@@ -41,7 +43,7 @@ export const corruptionCases: ClusterGroup = {
     {
       name: "a corrupted member fails the initial check, and without it the compaction hash check raises the alarm",
       async run(t) {
-        const { leader, victim } = await write(t);
+        const { leader, victim, witness } = await write(t);
         await damage(t, victim);
         const gates = "--feature-gates=CompactHashCheck=true,InitialCorruptCheck=true";
         const start = await t.cluster.run(victim, "new", [gates]).then(
@@ -50,6 +52,7 @@ export const corruptionCases: ClusterGroup = {
         );
         t.record(start);
         await t.cluster.run(victim, "new");
+        await t.cluster.end(witness);
         await t.mustCall(leader, "Compact", { revision: keyCount });
         await recordAlarm(t, leader);
       },
@@ -64,9 +67,14 @@ export const periodicCorruptionCases: ClusterGroup = {
     {
       name: "the leader's periodic check detects a corrupted member",
       async run(t) {
-        const { leader, victim } = await write(t);
+        const { leader, victim, witness } = await write(t);
         await damage(t, victim);
-        await t.cluster.run(victim, "new");
+        await t.cluster.end(witness);
+        // The leader has lost its quorum, and must be the one that is elected again.
+        await t.cluster.run(victim, "new", [
+          "--election-timeout=30000",
+          "--initial-election-tick-advance=false",
+        ]);
         await recordAlarm(t, leader);
       },
     },

@@ -1,8 +1,9 @@
 // A member whose data differs from its peers': which check detects it, what clients see while the CORRUPT alarm is
-// active, and how the cluster recovers.
+// active, and how the cluster recovers. divergence.test.ts has more cases in which the member exits.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { exitCodes } from "../../../node/lib/fatal.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import type { Message } from "../../conformance/messages.ts";
 import { damageStore } from "../../tools/damage.ts";
@@ -51,9 +52,8 @@ interface Scenario {
 }
 
 const scenarios: readonly Scenario[] = [
-  { check: compactionCheck, kinds: ["etcdlike", "etcdlike", "etcdlike"], leaderIndex: 0, corruptIndex: 1 },
+  { check: compactionCheck, kinds: ["etcdlike", "etcd", "etcdlike"], leaderIndex: 0, corruptIndex: 1 },
   { check: periodic, kinds: ["etcdlike", "etcdlike", "etcd"], leaderIndex: 0, corruptIndex: 2 },
-  { check: compactionCheck, kinds: ["etcd", "etcdlike", "etcdlike"], leaderIndex: 0, corruptIndex: 1 },
 ];
 
 for (const { check, kinds, leaderIndex, corruptIndex } of scenarios) {
@@ -155,6 +155,7 @@ for (const kinds of [
     }
     await eventually("the alarm", async () => (await alarmsOf(leader)).length > 0);
     assert.deepEqual(await alarmsOf(leader), [`${id} CORRUPT`]);
+    if (victim.kind === "etcdlike") assert.equal((await victim.ended()).code, exitCodes.STORE_DAMAGED);
   });
 }
 
@@ -184,8 +185,9 @@ test("a large store is compared in parts during writes and compactions, up to it
   assert.equal(await keyValue(victim.client, "a"), damaged);
   // A new leader starts a check at once.
   await cluster.moveLeader(other);
-  await eventually("the alarm", async () => (await alarmsOf(other)).length > 0);
-  assert.deepEqual(await alarmsOf(other), [`${await cluster.hexIdOf(victim, other)} CORRUPT`]);
+  assert.equal((await victim.ended()).code, exitCodes.STORE_DAMAGED);
+  await put(other.client, "b", "");
+  assert.deepEqual(await alarmsOf(other), []);
 });
 
 function gatesOf({ flags }: Check): string {

@@ -743,7 +743,7 @@ spec:
                       description: Log level of the members (--log-level). Defaults to info.
                     corruptionCheck:
                       type: object
-                      description: Data corruption checks, which raise the CORRUPT alarm if the members' data differs. Both checks are enabled by default.
+                      description: Data corruption checks, which raise the CORRUPT alarm if the members' data differs and no member exits for it. Both checks are enabled by default.
                       properties:
                         intervalSeconds:
                           type: integer
