@@ -2,7 +2,7 @@
 
 import { defaultLog } from "./config/command-line.ts";
 import type { LogConfig } from "./config/log-config.ts";
-import { loggedArguments } from "./config/secrets.ts";
+import { shownCommandLine } from "./config/secrets.ts";
 import type { Notice } from "./config/sources.ts";
 import { exitProcess } from "./lib/exit-process.ts";
 import type { Logger } from "./lib/log.ts";
@@ -25,7 +25,7 @@ export function openLog(config: LogConfig): LimitedLogger {
 
 export function logStart(log: Logger, argv: readonly string[], notices: readonly Notice[]): void {
   for (const { level, message, fields } of notices) log[level](message, fields);
-  log.info("Running: ", { args: ["etcdlike", ...loggedArguments(argv)] });
+  log.info("Running: ", { args: shownCommandLine(argv) });
 }
 
 /** Writes synchronously, so that no output to a pipe is lost at exit. */

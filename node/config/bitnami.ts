@@ -7,6 +7,7 @@ import { describeSystemError } from "../lib/text/system-errors.ts";
 import { decodeText, EncodingError } from "../lib/text/text-file.ts";
 import { defaultOf } from "./flag-reader.ts";
 import { environmentName, flagTable } from "./flags.ts";
+import { redactPath } from "./secrets.ts";
 import { ConfigError, type Environment, type FlagValue, type Notice, type Settings } from "./sources.ts";
 import { serviceVariable } from "./unknown-name.ts";
 import { parseUrls } from "./values.ts";
@@ -90,7 +91,7 @@ export function readRootPassword(
   environment: Environment,
   readFile: (path: string) => Uint8Array,
 ): string | undefined {
-  const path = environment[passwordFileVariable];
+  const path = redactPath(environment[passwordFileVariable] ?? "");
   const password = path ? readPasswordFile(path, readFile) : (environment[passwordVariable] ?? "");
   if (password === "" && !path) return undefined;
   // Node replaces the invalid bytes of a variable with this character.

@@ -161,10 +161,10 @@ test("an unimplemented flag causes an error that names the flag, unless the flag
 
 test("rejects incompatible TLS flags with etcd's error messages", () => {
   const cases: [string[], string][] = [
-    [["--cert-file=c"], "KeyFile and CertFile must both be present[key: , cert: c]"],
+    [["--cert-file=c.crt"], "KeyFile and CertFile must both be present[key: , cert: c.crt]"],
     [
-      ["--peer-client-key-file=k"],
-      "ClientKeyFile and ClientCertFile must both be present or both absent: key: k, cert: ]",
+      ["--peer-client-key-file=k.key"],
+      "ClientKeyFile and ClientCertFile must both be present or both absent: key: k.key, cert: ]",
     ],
     [
       ["--peer-cert-allowed-cn=a", "--peer-cert-allowed-hostname=b"],
@@ -324,9 +324,9 @@ test("with a configuration file every other flag and variable is ignored", () =>
   assert.deepEqual(config.autoCompaction, { mode: "periodic", retentionMs: 7_200_000 });
   assert.deepEqual(config.log.outputs, ["stdout", "/tmp/x.log"]);
   assert.ok(noticesOf([], given).some((notice) => notice.fields["key"] === "unheard-of"));
-  const secure = "peer-transport-security: { cert-file: c, key-file: k, client-cert-auth: true }";
+  const secure = "peer-transport-security: { cert-file: c.crt, key-file: k.key, client-cert-auth: true }";
   const { peerTls } = configOf([], { ...given, file: secure });
-  assert.deepEqual([peerTls.certFile, peerTls.keyFile, peerTls.requiresClientCert], ["c", "k", true]);
+  assert.deepEqual([peerTls.certFile, peerTls.keyFile, peerTls.requiresClientCert], ["c.crt", "k.key", true]);
 });
 
 test("rejects a configuration file that is not a YAML mapping", () => {

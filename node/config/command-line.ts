@@ -1,7 +1,8 @@
 // Decides from the arguments, the environment and the configuration file whether to start a member, print a text or
-// report an error. This module has no side effects: the caller prints, logs and exits.
+// report an error. This module changes nothing: the caller prints, logs and exits.
 
 import type { Mount } from "../lib/mounts.ts";
+import { redactText } from "../lib/text/redact.ts";
 import { describeSystemError } from "../lib/text/system-errors.ts";
 import { buildVersion, compatibleVersion, compatibleVersions } from "../lib/version.ts";
 import {
@@ -17,7 +18,7 @@ import { environmentName } from "./flags.ts";
 import { buildLogConfig, type LogConfig } from "./log-config.ts";
 import { buildConfig, type MemberConfig } from "./member-config.ts";
 import { rejectOverriddenSecurity } from "./overridden-security.ts";
-import { withoutUrlLogins } from "./secrets.ts";
+import { redactMisplaced, redactPath } from "./secrets.ts";
 import {
   ConfigError,
   type Environment,
@@ -78,16 +79,16 @@ export function decide({
     if (given.wantsHelp) return { kind: "print", text: usage() };
     if (given.positional !== undefined) throw new ConfigError(`"${given.positional}" is not a valid flag`);
     if (given.wantsVersion) return { kind: "print", text: versionText(given.values, environment) };
-    const path = textOf("config-file", given.values, environment);
+    const path = redactPath(textOf("config-file", given.values, environment));
     const isFile = path !== "";
     rejectIgnoredVariables(environment);
     if (!isFile) rejectBitnamiConfigFile(listDir);
     const rootPassword = isStartedByBitnamiRun(environment)
       ? requireRootPassword(environment, readFile)
       : undefined;
-    const chosen = isFile
-      ? readFileAt(path, readFile, notices)
-      : readSettings(given.values, environment, notices);
+    const chosen = withoutMisplacedSecrets(
+      isFile ? readFileAt(path, readFile, notices) : readSettings(given.values, environment, notices),
+    );
     if (isFile) rejectOverriddenSecurity({ flags: given.values, environment, file: chosen, path });
     const settings = hasBitnamiDefaults(environment) && !isFile ? withBitnamiDefaults(chosen) : chosen;
     log = buildLogConfig(settings);
@@ -102,10 +103,9 @@ export function decide({
     }
     return { kind: "run", config, notices };
   } catch (error) {
-    if (error instanceof UsageError)
-      return { kind: "usage", text: briefUsage(withoutUrlLogins(error.message)) };
+    if (error instanceof UsageError) return { kind: "usage", text: briefUsage(redactText(error.message)) };
     if (error instanceof ConfigError)
-      return { kind: "invalid", error: withoutUrlLogins(error.message), notices, log };
+      return { kind: "invalid", error: redactText(error.message), notices, log };
     throw error;
   }
 }
@@ -115,13 +115,23 @@ export function readChosenSettings(
   environment: Environment,
   readFile: CommandLineInput["readFile"],
 ): Settings {
-  const path = textOf("config-file", new Map(), environment);
-  return path === "" ? readSettings(new Map(), environment, []) : readFileAt(path, readFile, []);
+  const path = redactPath(textOf("config-file", new Map(), environment));
+  return withoutMisplacedSecrets(
+    path === "" ? readSettings(new Map(), environment, []) : readFileAt(path, readFile, []),
+  );
 }
 
 /** Returns the value of a flag or its variable, or an empty string when neither is set. */
 function textOf(flag: string, given: Settings, environment: Environment): string {
   return String(given.get(flag) || environment[environmentName(flag)] || "");
+}
+
+function withoutMisplacedSecrets(settings: Settings): Settings {
+  return new Map(
+    settings
+      .entries()
+      .map(([flag, value]) => [flag, typeof value === "string" ? redactMisplaced(flag, value) : value]),
+  );
 }
 
 function readSettings(given: Settings, environment: Environment, notices: Notice[]): Settings {

@@ -1,6 +1,7 @@
 // Turns settings into one typed configuration of a member, with etcd's checks and error texts.
 
 import { formatDuration } from "../lib/text/duration.ts";
+import { redactText } from "../lib/text/redact.ts";
 import type { DataVersion } from "../lib/version.ts";
 import { type AuditConfig, buildAudit } from "./audit-config.ts";
 import { buildDiscovery, type Discovery } from "./discovery-config.ts";
@@ -434,6 +435,9 @@ function buildInitialCluster(
 
 /** Returns the members of a list such as "name=url,name=url". Throws ConfigError. */
 export function parseInitialCluster(text: string): readonly InitialMember[] {
+  // The errors below would quote a part of a password that contains a comma.
+  if (redactText(text) !== text)
+    throw new ConfigError("error setting up initial cluster: a URL must not contain a login");
   const members: InitialMember[] = [];
   for (const part of text.split(",").filter((word) => word !== "")) {
     const equals = part.indexOf("=");

@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { inspect } from "node:util";
+import { utf8 } from "../lib/bytes.ts";
+import { redactText } from "../lib/text/redact.ts";
 import { decide } from "./command-line.ts";
-import { loggedArguments } from "./secrets.ts";
+import { environmentName, flagTable } from "./flags.ts";
+import { redactArguments, redactPath } from "./secrets.ts";
 
 test("the logged command line has no password, in any form of a flag", () => {
   for (const argv of [
@@ -11,13 +15,28 @@ test("the logged command line has no password, in any form of a flag", () => {
     ["--name", "a", "--discovery-user=root:hunter2\nmore"],
     ["--discovery-proxy", "http://me:hunter2@proxy:3128"],
     ["--discovery-endpoints=https://a:1,https://me:p@hunter2@b:2"],
+    ["--discovery-proxy=me:hunter2@proxy:3128"],
+    ["--cors", "https://me:a/hunter2@b"],
+    ["--cors", "https://b/?access_token=hunter2"],
+    ["--discovery-password", "my", "-hunter2", "hunter2", "--name", "a"],
+    ["--client-key-file", "hunter2"],
+    ["--auth-token=jwt,sign-method=HS256,priv-key=hunter2=="],
+    ["--auth-token=hunter2"],
+    ["--name", ..."-----BEGIN PRIVATE KEY----- hunter2 -----END PRIVATE KEY-----".split(" ")],
+    ["put", "--user", "root:hunter2", "--password=hunter2"],
   ])
-    assert.doesNotMatch(loggedArguments(argv).join(" "), /hunter2/, argv.join(" "));
+    assert.doesNotMatch(redactArguments(argv).join(" "), /hunter2/, argv.join(" "));
 });
 
 test("the logged command line keeps all other arguments", () => {
-  const argv = ["--name", "discovery-password", "--initial-cluster=a=http://a:2380/x@y", "--key-file", "/k"];
-  assert.deepEqual(loggedArguments(argv), argv);
+  const argv = [
+    "--name",
+    "discovery-password",
+    "--initial-cluster=a=http://a:2380/x@y",
+    "--key-file",
+    "/k.pem",
+  ];
+  assert.deepEqual(redactArguments(argv), argv);
 });
 
 test("the notices about environment variables have no secret", () => {
@@ -59,6 +78,43 @@ test("a login in a discovery endpoint is rejected, and not logged", () => {
       decide({ argv: [], environment, readFile: () => assert.fail("there is no file") }),
     );
     assert.match(text, /use --discovery-user/);
-    assert.doesNotMatch(text + loggedArguments(["--discovery-endpoints", endpoint]), /hunter2/);
+    assert.doesNotMatch(text + redactArguments(["--discovery-endpoints", endpoint]), /hunter2/);
   }
+});
+
+const pem = "-----BEGIN EC PRIVATE KEY-----\nMHc/hunter2+\nAA==\n-----END EC PRIVATE KEY-----\n";
+
+test("a secret in place of a path reaches neither the configuration nor an error, from any source", () => {
+  const flags = [...flagTable.keys()].filter((name) => /-file$|^discovery-(key|cert|cacert)$/.test(name));
+  for (const secret of [pem, btoa(pem), "hunter2", "/hunter2+x/y=", "a/hunter2.b"]) {
+    const readFile = (path: string): Uint8Array => {
+      if (path !== "etcd.yaml") throw new Error("no such file");
+      return utf8(
+        JSON.stringify({ "peer-transport-security": { "cert-file": "c.pem", "key-file": secret } }),
+      );
+    };
+    for (const input of [
+      ...flags.map((flag) => ({ argv: [`--${flag}`, secret], environment: {} })),
+      ...flags.map((flag) => ({ argv: [], environment: { [environmentName(flag)]: secret } })),
+      { argv: [`--auth-token=jwt,sign-method=HS256,priv-key=${secret}`], environment: {} },
+      { argv: ["--key-file", ...secret.split(/\s/)], environment: {} },
+      { argv: ["--config-file=etcd.yaml"], environment: {} },
+      { argv: [], environment: { ETCDLIKE_IMAGE: "bitnami", ETCD_ROOT_PASSWORD_FILE: secret } },
+    ]) {
+      const text = inspect([decide({ ...input, readFile }), redactArguments(input.argv)], { depth: 9 });
+      assert.doesNotMatch(text, /hunter2|LS0t/, JSON.stringify(input));
+    }
+  }
+});
+
+test("a path stays if its file or its first directory exists, or if it resembles no secret", () => {
+  const paths = ["", "/dev/fd/63", "./key", "/dev", "/not/mounted", "/Not/tls.key", "server.pem"];
+  assert.deepEqual(paths.map(redactPath), paths);
+});
+
+test("a text loses its private keys and logins, and nothing else", () => {
+  assert.equal(redactText(`open ${pem}: no`), "open <redacted>\n: no");
+  assert.equal(redactText("a=http://a:1,b=http://me:p/w@b:2"), "a=http://a:1,b=http://<redacted>@b:2");
+  const plain = 'http://[::1]:2379/a@b, "https://a:1","me@example.com" -----BEGIN CERTIFICATE-----';
+  assert.equal(redactText(plain), plain);
 });

@@ -1,34 +1,82 @@
-// Removes secrets from the arguments and the environment variables that a member logs at startup.
+// Keeps secrets out of the settings that a member shows in its log, in `/debug/vars` and in pprof. It adds the secrets that
+// are known by their setting to those that `redactText` knows by their form.
 
-const redacted = "<redacted>";
+import { existsSync } from "node:fs";
+import { redacted, redactText } from "../lib/text/redact.ts";
+import { flagTable } from "./flags.ts";
 
-const secretFlags = ["discovery-password", "discovery-user"];
-
-/** Nothing is known about an unrecognized variable, so a name that only suggests a secret hides its value. */
+/** Nothing is known about an unrecognized variable or flag, so a name that only suggests a secret hides its value. */
 const secretName = /PASS|PWD|_PW|SECRET|TOKEN|KEY|CRED|AUTH|USER|LOGIN/i;
 
-/** Returns the value of a flag, or of its variable, as it may be logged. */
-export function loggedFlagValue(flag: string, value: string): string {
+/** The flags whose files a member reads when it starts. */
+const fileFlag = /-file$|^discovery-(cert|key|cacert)$/;
+/** Paths that no password or key resembles, so that an error can name a missing file. */
+const plainPath =
+  /^(\/[a-z0-9._/-]+|[\w@./-]+\.(pem|key|crt|cert?|der|crl|pub|p12|pfx|txt|ya?ml|json|conf))$/;
+
+/** Hides a value that may be a file's content instead of its path. A file that exists always keeps its path. */
+export function redactPath(path: string): string {
+  const [firstPart] = /^\/*[^/]+/.exec(path) ?? [];
+  return firstPart === undefined || plainPath.test(path) || existsSync(firstPart) ? path : redacted;
+}
+
+/**
+ * Hides a secret where it has no effect, such as in place of a path. A member uses the result instead of the value, so no
+ * error or log line can contain the secret.
+ */
+export function redactMisplaced(flag: string, value: string): string {
+  if (fileFlag.test(flag)) return redactPath(value);
+  if (flag.endsWith("tracing-address")) return value.replace(/^.*@/s, `${redacted}@`);
+  if (flag !== "auth-token") return value;
+  const [kind = "", ...options] = value.split(",");
+  return ["", "simple", "jwt"].includes(kind) ? [kind, ...options.map(redactTokenOption)].join() : redacted;
+}
+
+function redactTokenOption(option: string): string {
+  const [, name, value = ""] = /^([a-z-]+)=(.*)$/s.exec(option) ?? [];
+  if (name === undefined) return redacted;
+  return name === "sign-method" || name === "ttl" ? option : `${name}=${redactPath(value)}`;
+}
+
+/** Returns the value of a flag, or of its variable, as it may be shown. */
+export function redactFlag(flag: string, value: string): string {
+  if (!flagTable.has(flag)) return redactUnknown(flag, value);
   // An endpoint needs no scheme, so its login has no reliable form.
-  const hasLogin = flag === "discovery-endpoints" && value.includes("@");
-  return hasLogin || secretFlags.includes(flag) ? redacted : withoutUrlLogins(value);
+  const hasLogin = /^discovery-(endpoints|proxy)$/.test(flag) && value.includes("@");
+  if (hasLogin || flag === "discovery-user" || flag === "discovery-password") return redacted;
+  return redactText(redactMisplaced(flag, value));
 }
 
-/** Returns the value of a variable that belongs to no flag, as it may be logged. */
-export function loggedUnknownValue(variable: string, value: string): string {
-  return value !== "" && secretName.test(variable) ? redacted : withoutUrlLogins(value);
+/** Returns the value of a variable that belongs to no flag, as it may be shown. */
+export function redactUnknown(name: string, value: string): string {
+  return value !== "" && secretName.test(name) ? redacted : redactText(value);
 }
 
-/** Returns the command line as it may be logged. */
-export function loggedArguments(argv: readonly string[]): readonly string[] {
-  return argv.map((word, i) => {
-    const [, start, flag = "", value = ""] = /^(--?([^=]+)=)(.*)$/s.exec(word) ?? [];
-    const flagBefore = /^--?([^=]+)$/.exec(argv[i - 1] ?? "")?.[1] ?? "";
-    if (start === undefined || secretFlags.includes(flagBefore)) return loggedFlagValue(flagBefore, word);
-    return `${start}${loggedFlagValue(flag, value)}`;
+/** Returns the arguments as they may be shown, also if they are invalid. */
+export function redactArguments(argv: readonly string[]): readonly string[] {
+  /** The flag whose value is the next word. */
+  let pendingFlag: string | undefined;
+  /** A shell splits a secret without quotes into words, so everything up to the next flag is hidden with it. */
+  let isInSecret = false;
+  const shownValue = (flag: string, value: string): string => {
+    const shown = value.startsWith("-----BEGIN") ? redacted : redactFlag(flag, value);
+    isInSecret = shown !== value;
+    pendingFlag = undefined;
+    return shown;
+  };
+  return argv.map((word) => {
+    const [, start, flag, value] = /^(--?([a-z][\w-]*)(?:=|$))(.*)$/s.exec(word) ?? [];
+    const spec = flagTable.get(flag ?? "");
+    if (isInSecret && spec === undefined) return redacted;
+    if (flag === undefined || (flagTable.has(pendingFlag ?? "") && spec === undefined))
+      return shownValue(pendingFlag ?? "", word);
+    if (start?.endsWith("=")) return `${start}${shownValue(flag, value ?? "")}`;
+    [pendingFlag, isInSecret] = [spec?.kind === "boolean" ? undefined : flag, false];
+    return word;
   });
 }
 
-export function withoutUrlLogins(text: string): string {
-  return text.replace(/(?<=:\/\/)[^/\s]*@/g, `${redacted}@`);
+/** Returns the command line of a member, as it may be shown. */
+export function shownCommandLine(argv: readonly string[]): readonly string[] {
+  return ["etcdlike", ...redactArguments(argv)];
 }

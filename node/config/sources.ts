@@ -4,7 +4,7 @@
 import { parseGates } from "./feature-gates.ts";
 import type { FlagSpec } from "./flag-spec.ts";
 import { environmentName, flagTable } from "./flags.ts";
-import { loggedFlagValue, loggedUnknownValue } from "./secrets.ts";
+import { redactArguments, redactFlag, redactUnknown } from "./secrets.ts";
 import { intendedVariable } from "./unknown-name.ts";
 import {
   int64,
@@ -77,7 +77,7 @@ function validatesChoice(spec: FlagSpec): boolean {
 
 export interface Arguments {
   readonly values: Settings;
-  /** The first argument that is not a flag. Reading stops there. */
+  /** The first argument that is not a flag, as it may be shown. Reading stops there. */
   readonly positional: string | undefined;
   readonly wantsHelp: boolean;
   readonly wantsVersion: boolean;
@@ -91,11 +91,12 @@ export function readArguments(argv: readonly string[]): Arguments {
     const argument = argv[i] as string;
     const match = /^--?([^-=][^=]*)(?:=([\s\S]*))?$/.exec(argument);
     if (match === null) {
-      if (argument === "--") return { values, positional: argv[i + 1], wantsHelp: false, wantsVersion };
+      if (argument === "--")
+        return { values, positional: redactArguments(argv)[i + 1], wantsHelp: false, wantsVersion };
       if (!argument.startsWith("-") || argument === "-") {
-        return { values, positional: argument, wantsHelp: false, wantsVersion };
+        return { values, positional: redactArguments(argv)[i], wantsHelp: false, wantsVersion };
       }
-      throw new UsageError(`bad flag syntax: ${argument}`);
+      throw new UsageError(`bad flag syntax: ${redactArguments(argv)[i]}`);
     }
     const name = match[1] as string;
     if (name === "version") {
@@ -163,7 +164,7 @@ export function readEnvironment(
     notices.push({
       level: "info",
       message: "recognized and used environment variable",
-      fields: { "variable-name": variable, "variable-value": loggedFlagValue(spec.name, text) },
+      fields: { "variable-name": variable, "variable-value": redactFlag(spec.name, text) },
     });
   }
   for (const [variable, text] of Object.entries(environment)) {
@@ -176,7 +177,7 @@ export function readEnvironment(
     notices.push({
       level: "warn",
       message: "unrecognized environment variable",
-      fields: { "environment-variable": `${variable}=${loggedUnknownValue(variable, text ?? "")}` },
+      fields: { "environment-variable": `${variable}=${redactUnknown(variable, text ?? "")}` },
     });
   }
   return values;

@@ -85,7 +85,11 @@ export function parseUrls(text: string): Parsed<readonly EndpointUrl[]> {
   const urls: EndpointUrl[] = [];
   for (const part of text.split(",")) {
     const parsed = parseUrl(part.trim());
-    if (!parsed.ok) return parsed;
+    // The error would quote a part of a password that contains a comma.
+    if (!parsed.ok)
+      return text.includes("@")
+        ? failed("URL must have the form scheme://host:port, without a login")
+        : parsed;
     if (!urls.some((url) => url.text === parsed.value.text)) urls.push(parsed.value);
   }
   urls.sort((a, b) => (a.text < b.text ? -1 : 1));

@@ -6,6 +6,7 @@ import { exitProcess } from "../lib/exit-process.ts";
 import { exitCodes, FatalError } from "../lib/fatal.ts";
 import { systemFunction } from "../lib/system-library.ts";
 import { plainText } from "../lib/text/plain-text.ts";
+import { redactText } from "../lib/text/redact.ts";
 import { timestamp } from "./logger.ts";
 import { writeAll } from "./write-all.ts";
 
@@ -36,7 +37,8 @@ export function terminationMessage(error: unknown, at: Date): TerminationMessage
     ...(isFatal ? error.details : {}),
     ...(isFatal || !(error instanceof Error) ? {} : { stack: error.stack }),
   };
-  return { exitCode, line: plainText(JSON.stringify(fields)) };
+  const line = JSON.stringify(fields, (_, value) => (typeof value === "string" ? redactText(value) : value));
+  return { exitCode, line: plainText(line) };
 }
 
 export interface FatalExitOptions {

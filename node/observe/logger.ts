@@ -8,6 +8,7 @@ import { hexId } from "../lib/ids.ts";
 import type { LogFields, Logger } from "../lib/log.ts";
 import { readProgramFile } from "../lib/program-files.ts";
 import { plainLine, plainText } from "../lib/text/plain-text.ts";
+import { redactText } from "../lib/text/redact.ts";
 import { JournalOutput } from "./journal.ts";
 import { LogLimiter } from "./log-limiter.ts";
 import { type LogOutput, nonBlocking, StreamOutput } from "./log-output.ts";
@@ -55,7 +56,8 @@ export function createLogger({ level, format, outputs: names, rotation }: Logger
     (name: "debug" | "info" | "warn" | "error") =>
     (message: string, fields?: LogFields): void => {
       if (levelValues[name] < minLevel) return;
-      if (name === "debug" || limiter.admit(message, fields)) write(name, callerOfMethod(), message, fields);
+      if (name === "debug" || limiter.admit(message, fields))
+        write(name, callerOfMethod(), redactText(message), fields);
     };
   return {
     debug: method("debug"),
@@ -111,7 +113,7 @@ export function timestamp(at: Date): string {
   return `${at.toISOString().slice(0, -1)}000Z`;
 }
 
-/** Returns fields in the form in which etcd logs them: ids as hexadecimal text, errors as their message. */
+/** Returns fields in the form in which etcd logs them: ids as hexadecimal text, errors as their message. Hides secrets. */
 function printable(fields: LogFields | undefined): Record<string, unknown> {
   const result: Record<string, unknown> = {};
   if (fields === undefined) return result;
@@ -124,8 +126,10 @@ function printable(fields: LogFields | undefined): Record<string, unknown> {
 function printableValue(value: unknown): unknown {
   if (typeof value === "function") return printableValue(value());
   if (typeof value === "bigint") return hexId(value);
-  if (value instanceof Error) return value.message;
-  return Array.isArray(value) ? value.map(printableValue) : value;
+  if (typeof value === "string") return redactText(value);
+  if (value instanceof Error) return redactText(value.message);
+  if (Array.isArray(value)) return value.map(printableValue);
+  return value?.constructor === Object ? printable(value as LogFields) : value;
 }
 
 /** Maps a bundle's file and line to the source location. The build generates it; it is empty when run from source. */

@@ -64,13 +64,13 @@ function differences(got: Effect | "rejected", expected: Effect | "rejected"): r
     .map((name) => `${name}: expected ${JSON.stringify(expected[name])}, got ${JSON.stringify(got[name])}`);
 }
 
-/** Runs etcd until it is ready or exits, in a directory with a certificate "c" and its key "k". */
+/** Runs etcd until it is ready or exits, in a directory with a certificate "c.crt" and its key "k.key". */
 async function effectOf(etcd: string, file: string | Uint8Array): Promise<Effect | "rejected"> {
   const dir = await mkdtemp(join(tmpdir(), "configuration-test-"));
   try {
     const { certPem, keyPem } = await pair;
-    await writeFile(join(dir, "c"), certPem);
-    await writeFile(join(dir, "k"), keyPem);
+    await writeFile(join(dir, "c.crt"), certPem);
+    await writeFile(join(dir, "k.key"), keyPem);
     await writeFile(join(dir, "etcd.yml"), file);
     const [program = "", ...args] = [...inNewNetwork, etcd, "--config-file", "etcd.yml"];
     const child = spawn(program, args, { cwd: dir, stdio: ["ignore", "pipe", "pipe"] });

@@ -16,8 +16,8 @@ type Row = readonly [name: string, file: string | Uint8Array, effect: Effect | "
 
 const a: Effect = { name: "a" };
 const secured = (part: Effect = {}): Effect => ({
-  cert: "c",
-  key: "k",
+  cert: "c.crt",
+  key: "k.key",
   "trusted-ca": "",
   auth: false,
   crl: "",
@@ -162,18 +162,21 @@ const alike: readonly Row[] = [
   ["names of old releases", "name: a\ndebug: false\nproxy-failure-wait: 5000\nlog-package-levels:", a],
   [
     "a section from an anchor",
-    "x-tls: &tls {cert-file: c, key-file: k}\nclient-transport-security: *tls",
+    "x-tls: &tls {cert-file: c.crt, key-file: k.key}\nclient-transport-security: *tls",
     { "client-tls": secured() },
   ],
   [
     "a merged section",
-    "client-transport-security: &tls\n  cert-file: c\n  key-file: k\n  client-cert-auth: yes\n  trusted-ca-file: c\npeer-transport-security:\n  <<: *tls\n  client-cert-auth: no",
-    { "client-tls": secured({ auth: true, "trusted-ca": "c" }), "peer-tls": secured({ "trusted-ca": "c" }) },
+    "client-transport-security: &tls\n  cert-file: c.crt\n  key-file: k.key\n  client-cert-auth: yes\n  trusted-ca-file: c.crt\npeer-transport-security:\n  <<: *tls\n  client-cert-auth: no",
+    {
+      "client-tls": secured({ auth: true, "trusted-ca": "c.crt" }),
+      "peer-tls": secured({ "trusted-ca": "c.crt" }),
+    },
   ],
   [
     "a section in capitals",
-    "CLIENT-TRANSPORT-SECURITY: {Cert-File: c, KEY-FILE: k}\nclienttlsinfo: {crlfile: r}",
-    { "client-tls": secured({ crl: "r" }) },
+    "CLIENT-TRANSPORT-SECURITY: {Cert-File: c.crt, KEY-FILE: k.key}\nclienttlsinfo: {crlfile: r.crl}",
+    { "client-tls": secured({ crl: "r.crl" }) },
   ],
   ["socket-options", "name: a\nsocket-options: {reuse-port: true, reuse-address: true}", a],
   ["bytes that are not UTF-8", Buffer.from("name: caf\xe9", "latin1"), "rejected"],
@@ -219,7 +222,7 @@ const ignoredByEtcd = "etcd ignores the key, and then leaves access open or boot
 const strict: readonly Row[] = [
   ["a misspelt section", "client-transport-securty: {client-cert-auth: true}", {}],
   ["a misspelt key in a section", "client-transport-security: {client-cert-auht: true}", {}],
-  ["a key of etcd 2 in a section", "name: a\npeer-transport-security: {ca-file: c}", a],
+  ["a key of etcd 2 in a section", "name: a\npeer-transport-security: {ca-file: c.crt}", a],
   ["a key outside its section", "name: a\nclient-cert-auth: true", a],
   ["underscores for dashes", "initial_cluster_state: existing", {}],
   ["keys inside an unknown section", "etcd:\n  initial-cluster: a=http://a:2380", {}],
@@ -241,10 +244,10 @@ export const configFileCases: readonly ConfigFileCase[] = [
   })),
   {
     name: "a key of the peers' section by the name of its flag",
-    file: "peer-transport-security: {cert-file: c, key-file: k, trusted-ca-file: c, peer-client-cert-auth: true}",
-    effect: { "peer-tls": secured({ auth: true, "trusted-ca": "c" }) },
+    file: "peer-transport-security: {cert-file: c.crt, key-file: k.key, trusted-ca-file: c.crt, peer-client-cert-auth: true}",
+    effect: { "peer-tls": secured({ auth: true, "trusted-ca": "c.crt" }) },
     etcd: {
-      effect: { "peer-tls": secured({ "trusted-ca": "c" }) },
+      effect: { "peer-tls": secured({ "trusted-ca": "c.crt" }) },
       reason:
         "Kubernetes guides use this key; etcd requires certificates anyway, because a trusted CA is set",
     },

@@ -6,6 +6,7 @@ import type { AuditLog } from "../../api/audit/audit-log.ts";
 import { LeaderMonitor } from "../../api/leader-monitor.ts";
 import type { MemberApi } from "../../api/member-api.ts";
 import type { MemberConfig } from "../../config/member-config.ts";
+import { shownCommandLine } from "../../config/secrets.ts";
 import type { TracingConfig } from "../../config/tracing-config.ts";
 import { noNode } from "../../lib/ids.ts";
 import type { Logger } from "../../lib/log.ts";
@@ -173,6 +174,7 @@ function notGrpc(): HttpResponse {
 
 function httpStatus(api: MemberApi, kv: MemberServices["kv"], hasStarted: () => boolean): HttpStatus {
   const { replica } = api;
+  const commandLine = shownCommandLine(process.argv.slice(2));
   return {
     alarms: () =>
       replica.applier.alarms.raised().map((alarm) => ({ name: alarmName(alarm), text: alarmText(alarm) })),
@@ -186,6 +188,7 @@ function httpStatus(api: MemberApi, kv: MemberServices["kv"], hasStarted: () => 
     serverVersion: () => replica.compatibleVersion,
     clusterVersion: () => replica.members.clusterVersion,
     storageVersion: () => replica.applier.storageVersion,
-    debugVars: () => debugVars(replica.raftStatus),
+    commandLine,
+    debugVars: () => debugVars(replica.raftStatus, commandLine),
   };
 }

@@ -4,10 +4,10 @@ import { memoryUsage } from "node:process";
 import type { Status } from "../../core/raft/raw-node.ts";
 import { descriptorLimit } from "../../observe/descriptors.ts";
 
-export function debugVars(raft: Status): Readonly<Record<string, unknown>> {
+export function debugVars(raft: Status, commandLine: readonly string[]): Readonly<Record<string, unknown>> {
   const { rss, heapTotal, heapUsed } = memoryUsage();
   return {
-    cmdline: ["etcdlike", ...process.argv.slice(2)],
+    cmdline: commandLine,
     file_descriptor_limit: descriptorLimit(),
     // Go's field names, filled with the closest Node equivalents.
     memstats: { Alloc: heapUsed, Sys: rss, HeapAlloc: heapUsed, HeapSys: heapTotal },

@@ -19,17 +19,20 @@ const index = `<html>
 <ul>
 <li><a href="profile">profile</a>: CPU profile of the next <code>seconds</code> (${secondsDefault})</li>
 <li><a href="heap">heap</a>: what holds memory; with <code>gc=1</code>, after a collection of garbage</li>
-<li><a href="cmdline">cmdline</a>: the command line of the process</li>
+<li><a href="cmdline">cmdline</a>: the command line of the process, without secrets</li>
 </ul>
 </body>
 </html>
 `;
 
-export function profileRoutes(profiles: ProfilePort): readonly (readonly [path: string, route: Route])[] {
+export function profileRoutes(
+  profiles: ProfilePort,
+  commandLine: readonly string[],
+): readonly (readonly [path: string, route: Route])[] {
   return [
     [prefix.slice(0, -1), () => bufferedResponse(307, ["location", prefix], "")],
     [prefix, () => bufferedResponse(200, [...nosniff, "content-type", "text/html; charset=utf-8"], index)],
-    [`${prefix}cmdline`, () => text(["etcdlike", ...process.argv.slice(2)].join("\0"))],
+    [`${prefix}cmdline`, () => text(commandLine.join("\0"))],
     // pprof queries this path to symbolize addresses, but the profiles have no unsymbolized addresses.
     [`${prefix}symbol`, () => text("num_symbols: 1\n")],
     [

@@ -60,7 +60,8 @@ export function routesOf(options: RouteOptions): Routes {
       onlyGet(() => varsResponse(member.debugVars())),
     );
     if (options.profiles !== undefined)
-      for (const [path, route] of profileRoutes(options.profiles)) routes.set(path, route);
+      for (const [path, route] of profileRoutes(options.profiles, member.commandLine))
+        routes.set(path, route);
   }
   return async (request) => {
     const route = routes.get(decodePath(pathOf(request.path)) ?? "");

@@ -52,6 +52,7 @@ async function withServer(
       clusterVersion: () => (fake.hasLeader ? "3.6.0" : undefined),
       storageVersion: () => "3.6.0",
       serverVersion: () => "3.6.14",
+      commandLine: ["etcdlike"],
       debugVars: () => ({ cmdline: ["etcdlike"], "raft.status": { term: 2 } }),
       async probeRead({ isSerializable }) {
         const error = fake.readError ?? (isSerializable ? undefined : fake.linearizableError);

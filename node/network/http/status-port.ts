@@ -22,6 +22,8 @@ export interface HttpStatus {
   clusterVersion(): string | undefined;
   /** The storage version, such as "3.6.0". */
   storageVersion(): string;
+  /** The command line, without its secrets. */
+  readonly commandLine: readonly string[];
   /** The variables of /debug/vars. Each value can be written as JSON. */
   debugVars(): Readonly<Record<string, unknown>>;
 }

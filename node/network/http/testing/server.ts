@@ -13,6 +13,7 @@ export function startHttpServer(changes: Partial<HttpServerOptions> = {}): Membe
       clusterVersion: () => "3.6.0",
       storageVersion: () => "3.6.0",
       serverVersion: () => "3.6.14",
+      commandLine: ["etcdlike"],
       debugVars: () => ({}),
       probeRead: async () => {},
     },
