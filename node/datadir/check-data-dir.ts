@@ -1,4 +1,4 @@
-// Validates a data directory using all of its files: the WAL, the `.snap` files, etcd's `snap/db`, CURRENT and our
+// Validates a data directory using all of its files: the WAL, the `.snap` files, `snap/db`, CURRENT and our
 // stores. It either selects the store that the member starts from, or fails with an error that names the conflicting
 // files (member/next-step.ts adds the last resort). It runs before anything is repaired or removed. test/e2e/datadir has
 // the table of combinations.
@@ -10,22 +10,24 @@ import { FatalError } from "../lib/fatal.ts";
 import { hexId } from "../lib/ids.ts";
 import { nodeDisk } from "../storage/disk.ts";
 import { rejectIfDiverged } from "../storage/diverged-mark.ts";
+import { dbPath, formatOfDb } from "../storage/lmdb/db-link.ts";
+import { readStoreFile } from "../storage/lmdb/pages/file-reader.ts";
 import { findLiveStore } from "../storage/lmdb/store-dir.ts";
 import { baseSnapshot, type LogOptions, snapDirectory, walDirectory } from "../storage/wal/open-log.ts";
 import { readWal, walExists } from "../storage/wal/read.ts";
 import { hex16 } from "../storage/wal/segments.ts";
 import { readSnapFile, snapName } from "../storage/wal/snap-file.ts";
-import { checkTakeover, type EtcdStore, etcdStoreError, etcdStorePath, readEtcdStore } from "./etcd-store.ts";
+import { checkTakeover, type EtcdStore, etcdStoreError, findEtcdStore, readEtcdStore } from "./etcd-store.ts";
 import { summaryOfStore } from "./read-store.ts";
 import { findMismatch, hasWholeHistory, idsOf, type LoadedWal } from "./store-match.ts";
-import { isEmptyStore, type StoreSummary } from "./store-summary.ts";
+import { contentsOfBackend, isEmptyStore, type StoreSummary, summaryOf } from "./store-summary.ts";
 
 export type DataPaths = Pick<LogOptions, "memberDir" | "walDir">;
 
 export interface CheckedDataDir extends LoadedWal {
   /** The live generation (`store-N` directory) of etcdlike's LMDB store, if there is one. */
   readonly own: StoreAtPath | undefined;
-  /** etcd's `snap/db`. A FatalError if the file is unreadable but not needed; undefined if it does not exist. */
+  /** etcd's store. A FatalError if the file is unreadable but not needed; undefined if it does not exist. */
   readonly etcdStore: EtcdStore | FatalError | undefined;
   /** A real etcd's store, if its applied index is higher than our store's. */
   readonly takeover: EtcdStore | undefined;
@@ -42,7 +44,8 @@ const mismatchAdvice = "Put back the files that belong together, if you have the
 export function checkDataDir(paths: DataPaths): CheckedDataDir | undefined {
   const { memberDir } = paths;
   rejectIfDiverged(memberDir);
-  const etcdStore = etcdStoreAt(etcdStorePath(memberDir));
+  const etcdPath = findEtcdStore(memberDir);
+  const etcdStore = etcdPath === undefined ? undefined : etcdStoreAt(etcdPath);
   if (!walExists(nodeDisk, walDirectory(paths))) {
     checkNoData(paths, etcdStore);
     return undefined;
@@ -54,9 +57,11 @@ export function checkDataDir(paths: DataPaths): CheckedDataDir | undefined {
   const etcd = withAdvice(() => receivedStore(memberDir, log, [own, etcdStore])) ?? etcdStore;
   if (etcd instanceof FatalError && ownIndex === 0) throwWithAdvice(etcd);
   const usesEtcd = isReadable(etcd) && (etcd.index > ownIndex || (ownIndex === 0 && !isEmptyStore(etcd)));
+  const orphan = own === undefined ? orphanedStoreIn(memberDir) : undefined;
+  if (orphan !== undefined) checkMatch(paths, log, orphan, isReadable(etcd) ? etcd : undefined);
   const takeover = usesEtcd ? etcd : undefined;
   const selected = takeover ?? own;
-  if (selected === undefined || isEmptyStore(selected)) checkReplayable(paths, log);
+  if (selected === undefined || isEmptyStore(selected)) checkReplayable(paths, log, orphan);
   else checkMatch(paths, log, selected, usesEtcd ? own : isReadable(etcd) ? etcd : undefined);
   return { ...log, own, etcdStore, takeover };
 }
@@ -64,6 +69,22 @@ export function checkDataDir(paths: DataPaths): CheckedDataDir | undefined {
 function liveStoreIn(memberDir: string, snapshotIndex: number): StoreAtPath | undefined {
   const path = findLiveStore(memberDir, snapshotIndex);
   return path === undefined ? undefined : { ...summaryOfStore(path), path };
+}
+
+/**
+ * Returns the LMDB store in snap/db, for a directory that has no other. A backup of only `snap` and `wal` is like this.
+ * The member does not start on that file, but replaces it, so the file must have nothing that the WAL lacks.
+ */
+function orphanedStoreIn(memberDir: string): StoreAtPath | undefined {
+  const path = dbPath(memberDir);
+  try {
+    if (formatOfDb(nodeDisk, path) !== "lmdb") return undefined;
+    const summary = readStoreFile(nodeDisk, path, (reader) => summaryOf(contentsOfBackend(reader)));
+    return isEmptyStore(summary) ? undefined : { ...summary, path };
+  } catch {
+    // This is the link to a damaged store, which was removed so that the member replays its WAL.
+    return undefined;
+  }
 }
 
 function isReadable<T>(store: T | FatalError | undefined): store is T {
@@ -95,7 +116,10 @@ function checkNoData(paths: DataPaths, etcdStore: EtcdStore | FatalError | undef
   const hasEtcd = etcdStore !== undefined && !(isReadable(etcdStore) && isEmptyStore(etcdStore));
   const files = [
     ...(hasOwn ? ownFiles : []),
-    ...(hasEtcd ? [etcdStorePath(memberDir)] : []),
+    ...(hasEtcd ? [findEtcdStore(memberDir)] : []),
+    ...(ownFiles.length === 0 && formatOfDb(nodeDisk, dbPath(memberDir)) === "lmdb"
+      ? [dbPath(memberDir)]
+      : []),
     ...pathsIn(snapDir, /\.snap(\.db)?$/).slice(-1),
   ];
   if (files.length === 0) return;
@@ -172,7 +196,7 @@ function receivedStore(
 }
 
 /** Throws unless the state can be rebuilt without a store, by applying the WAL from its first entry. */
-function checkReplayable(paths: DataPaths, log: LoadedWal): void {
+function checkReplayable(paths: DataPaths, log: LoadedWal, orphan: StoreAtPath | undefined): void {
   const { memberDir } = paths;
   const { index } = log.snapshot;
   if (index === 0 && hasWholeHistory(log)) return;
@@ -180,10 +204,13 @@ function checkReplayable(paths: DataPaths, log: LoadedWal): void {
     index > 0
       ? `starts from the snapshot ${snapDirectory(memberDir)}/${snapName(log.snapshot)}`
       : "was created by a restore and does not hold the restored keys";
+  const what =
+    orphan === undefined
+      ? `neither ${memberDir}/CURRENT nor ${dbPath(memberDir)} leads to any data`
+      : `there is only the copy ${orphan.path}, which "etcdlike snapshot restore --skip-hash-check" reads`;
   throw new FatalError(
     "STORE_DAMAGED",
-    `the store is missing or empty (neither ${memberDir}/CURRENT nor ${etcdStorePath(memberDir)} leads to any data), ` +
-      `but the WAL in ${walDirectory(paths)} ${why}. ${mismatchAdvice}`,
+    `the store is missing or empty (${what}), but the WAL in ${walDirectory(paths)} ${why}. ${mismatchAdvice}`,
     { file: `${memberDir}/CURRENT`, index },
   );
 }
@@ -198,7 +225,7 @@ function checkMatch(
   const mismatch = findMismatch(store, log);
   if (mismatch === undefined) return;
   const isOtherUsable = other !== undefined && !isEmptyStore(other) && findMismatch(other, log) === undefined;
-  const current = store.path.endsWith("db") ? "" : ` and ${paths.memberDir}/CURRENT`;
+  const current = /store-\d+$/.test(store.path) ? ` and ${paths.memberDir}/CURRENT` : "";
   const advice = isOtherUsable
     ? `${other.path} does fit: to continue from it, move ${store.path}${current} out of the data directory`
     : mismatchAdvice;

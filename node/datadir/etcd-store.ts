@@ -7,7 +7,8 @@ import { highestDataVersion } from "../lib/version.ts";
 import { BoltError } from "../storage/bbolt/format.ts";
 import { BoltReader } from "../storage/bbolt/reader.ts";
 import { StoredSnapshot } from "../storage/bbolt/snapshot-file.ts";
-import { fatalOfDisk } from "../storage/disk.ts";
+import { fatalOfDisk, nodeDisk } from "../storage/disk.ts";
+import { dbPath, formatOfDb, originalDbPath } from "../storage/lmdb/db-link.ts";
 import type { ConfState } from "../wire/raft.ts";
 import { contentsOfBolt, type StoreSummary, summaryOf } from "./store-summary.ts";
 
@@ -21,9 +22,27 @@ export interface EtcdStore extends StoreSummary {
   readonly clusterVersion: string | undefined;
 }
 
-/** Returns the path of etcd's store in the `member` directory. */
-export function etcdStorePath(memberPath: string): string {
-  return `${memberPath}/snap/db`;
+/**
+ * Returns the path of etcd's store in the `member` directory: snap/db, or else the original that a takeover has kept.
+ * Undefined if there is none. etcd creates the file before it writes to it, so an empty file is treated as missing.
+ */
+export function findEtcdStore(memberPath: string): string | undefined {
+  const [path, original] = [dbPath(memberPath), originalDbPath(memberPath)];
+  if (isOfEtcd(path, memberPath)) return path;
+  return nodeDisk.stat(original) === undefined ? undefined : original;
+}
+
+function isOfEtcd(path: string, memberPath: string): boolean {
+  try {
+    const format = formatOfDb(nodeDisk, path);
+    // A file of no known format is damaged. It belongs to the program that has used the directory.
+    return (
+      format === "bbolt" || (format === "unknown" && nodeDisk.stat(`${memberPath}/CURRENT`) === undefined)
+    );
+  } catch {
+    // The caller gets this error when it reads the file.
+    return true;
+  }
 }
 
 /** Throws the disk's error, BoltError, or an Error for a counter that cannot be decoded. */

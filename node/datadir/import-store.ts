@@ -1,5 +1,5 @@
 // Takes over the data directory of a real etcd. Its WAL stays in use, and its store is copied into a new generation of
-// our store; the original store is only read, and is kept.
+// our store; the original store is only read, and is kept under another name.
 //
 // check-data-dir.ts decides whether there is a store to take over. If a real etcd ran again after the takeover and its
 // store is ahead now, it is taken over again.
@@ -7,6 +7,7 @@
 // After a crash, either the imported generation is missing and the next start repeats the import, or the new generation
 // is live. Tested against directories of etcd 3.5, 3.6 and 3.7.
 
+import { rmSync } from "node:fs";
 import { Members } from "../core/membership/members.ts";
 import { emptyConfState } from "../core/raft/conf-state.ts";
 import { writeDurableState } from "../core/replica/durable-state.ts";
@@ -15,10 +16,15 @@ import { hexId } from "../lib/ids.ts";
 import type { Logger } from "../lib/log.ts";
 import { BoltReader } from "../storage/bbolt/reader.ts";
 import { StoredSnapshot } from "../storage/bbolt/snapshot-file.ts";
+import { fatalOfDisk } from "../storage/disk.ts";
 import { buildGeneration } from "../storage/lmdb/build-generation.ts";
+import { dbPath, setEtcdDbAside } from "../storage/lmdb/db-link.ts";
+import { dataFileName } from "../storage/lmdb/environment.ts";
+import { findLiveStore, nodeStoreDisk } from "../storage/lmdb/store-dir.ts";
 import type { ConfState } from "../wire/raft.ts";
-import { type EtcdStore, etcdStoreError } from "./etcd-store.ts";
+import { type EtcdStore, etcdStoreError, findEtcdStore } from "./etcd-store.ts";
 import { loadStore } from "./load/load-store.ts";
+import { staleNoteName } from "./stale-store.ts";
 import { idsOf, type LoadedWal, proposedMemberChanges, termInLog } from "./store-match.ts";
 
 export interface Takeover {
@@ -76,6 +82,23 @@ export async function takeOver(memberPath: string, takeover: Takeover, log: Logg
     throw etcdStoreError(store.path, error);
   }
   log.info("took over the store of a real etcd", fields);
+}
+
+/**
+ * Moves etcd's store out of snap/db, where it would go stale. Call this when etcdlike's store is at least as new.
+ * Throws a FatalError.
+ */
+export function retireEtcdStore(memberPath: string): void {
+  const path = dbPath(memberPath);
+  try {
+    if (findEtcdStore(memberPath) === path) {
+      const live = findLiveStore(memberPath, 0);
+      setEtcdDbAside(nodeStoreDisk, memberPath, live && `${live}/${dataFileName}`);
+    }
+    rmSync(`${memberPath}/snap/${staleNoteName}`, { force: true });
+  } catch (error) {
+    throw fatalOfDisk(error, path);
+  }
 }
 
 function confStateOf(members: Members): ConfState {

@@ -84,7 +84,8 @@ export function checkStore(dir: string): readonly string[] {
   }
 }
 
-function checkIndexOf(reader: BackendReader, renew: () => boolean): readonly string[] {
+/** Compares the key index with the records. `renew` returns true if it has moved the reader to a newer state. */
+export function checkIndexOf(reader: BackendReader, renew: () => boolean): readonly string[] {
   // The overlay loads the postponed index changes of one state. Nothing is written to it.
   const load = () => new Overlay({ ...reader, flush() {}, pageOf: () => 0 });
   let overlay = load();

@@ -25,6 +25,8 @@ const encrypted = (tool: string, command: string): FileKind => ({
   advice: `decrypt it first (${command})`,
 });
 
+export const lmdbKind: FileKind = { name: "an LMDB file, such as the store of etcdlike" };
+
 /** Each signature is a pattern over hex digits, with its byte offset in the file. */
 const signatures: readonly (readonly [offset: number, pattern: RegExp, kind: FileKind])[] = [
   [0, /^1f8b08/, { ...compressed("gzip", "gunzip"), packing: "gzip" }],
@@ -46,7 +48,7 @@ const signatures: readonly (readonly [offset: number, pattern: RegExp, kind: Fil
   [0, /^53514c69746520666f726d617420/, { name: "an SQLite database" }],
   [0, /^(feedfeed|cececece)/, { name: "a Java keystore" }],
   [16, /^edda0ced/, { name: "a bbolt database" }],
-  [24, /^dec0efbe/, { name: "an LMDB file, such as the store of etcdlike" }],
+  [24, /^dec0efbe/, lmdbKind],
   [8, /^080410/, { name: "a segment of a write-ahead log" }],
 ];
 

@@ -4,10 +4,9 @@
 import type { MemberConfig } from "../config/member-config.ts";
 import type { Member } from "../core/membership/member.ts";
 import { checkDataDir } from "../datadir/check-data-dir.ts";
-import { etcdStorePath } from "../datadir/etcd-store.ts";
+import { findEtcdStore } from "../datadir/etcd-store.ts";
 import { forceNewCluster } from "../datadir/force-new-cluster.ts";
-import { planTakeover, takeOver } from "../datadir/import-store.ts";
-import { noteStaleStore } from "../datadir/stale-store.ts";
+import { planTakeover, retireEtcdStore, takeOver } from "../datadir/import-store.ts";
 import { storedState } from "../datadir/stored-state.ts";
 import { checkV2Entries, checkV2Snapshot } from "../datadir/v2-content.ts";
 import { FatalError } from "../lib/fatal.ts";
@@ -16,6 +15,7 @@ import type { Connect } from "../network/peer/dialer.ts";
 import type { DataDir } from "../storage/data-dir.ts";
 import { nodeDisk, withoutSyncs } from "../storage/disk.ts";
 import { rejectIfEtcdRuns } from "../storage/etcd-lock.ts";
+import { createDb, originalDbPath } from "../storage/lmdb/db-link.ts";
 import { finishInstall } from "../storage/lmdb/store-dir.ts";
 import {
   createLog,
@@ -60,11 +60,13 @@ export async function openData(
 ): Promise<MemberData> {
   const location = locationOf(config, dataDir);
   const walPath = walDirectory(location);
-  if (nodeDisk.stat(etcdStorePath(dataDir.member)) !== undefined) rejectIfEtcdRuns(nodeDisk, walPath);
+  if (findEtcdStore(dataDir.member) !== undefined) rejectIfEtcdRuns(nodeDisk, walPath);
   const checked = checkDataDir(location);
   if (checked === undefined) {
     const found = await findCluster(config, log);
     const { nodeId, clusterId, existing } = await bootstrap(found, connect, log);
+    retireEtcdStore(dataDir.member);
+    createDb(location.disk, dataDir.member);
     const opened = createLog(location, { nodeId, clusterId });
     return { opened, existing, first: firstEntries(found, opened.contents) };
   }
@@ -93,16 +95,18 @@ export async function openData(
   if (opened.repaired !== undefined)
     log.warn("removed an incomplete write from the end of the write-ahead log", opened.repaired);
   if (takeover !== undefined) await takeOver(dataDir.member, takeover, log);
+  retireEtcdStore(dataDir.member);
   if (etcdStore instanceof FatalError) {
     log.warn("ignored the store of etcd because it cannot be read; the store of etcdlike is used", {
-      path: etcdStorePath(dataDir.member),
+      path: originalDbPath(dataDir.member),
       error: etcdStore.message,
     });
-  } else {
-    noteStaleStore(
-      { memberDir: dataDir.member, index: etcdStore?.index, snapshotIndex: snapshot.index },
-      log,
-    );
+  } else if (etcdStore !== undefined) {
+    log.info("the original store of etcd is kept for a rollback", {
+      path: originalDbPath(dataDir.member),
+      "consistent-index": etcdStore.index,
+      "etcd-can-start-on-it": etcdStore.index >= snapshot.index,
+    });
   }
   const wal = config.forceNewCluster
     ? forceNewCluster(location, opened, await storedState(dataDir.member), log)

@@ -2,7 +2,7 @@
 //
 //   member/       CURRENT and store-<n>/ (lmdb/store-dir.ts)
 //   member/wal/   WAL segments
-//   member/snap/  .snap files
+//   member/snap/  .snap files, and db (lmdb/db-link.ts)
 //   member/origin where the directory comes from (origin.ts)
 //   member/lock   locked for the life of the process
 //

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -39,21 +39,8 @@ test("the bash script completes commands, their flags and the member's flags", a
   assert.match((await runInProcess(["completion", "sh"])).stderr, /invalid argument "sh"/);
 });
 
-test("a command on the missing member/snap/db of an etcdlike data directory suggests export-datadir", async (t) => {
+test("migrate suggests export-datadir, and hashkv names a missing file", async (t) => {
   const dir = scratchDir(t);
-  mkdirSync(join(dir, "member"));
-  writeFileSync(join(dir, "member", "CURRENT"), "store-1\n");
-  const path = join(dir, "member", "snap", "db");
-  const advice = `etcdlike export-datadir --data-dir ${dir} --out NEW-DIR`;
-  const results = [
-    await runInProcess(["hashkv", path]),
-    await runInProcess(["snapshot", "status", path]),
-    await runInProcess(["snapshot", "restore", path, "--skip-hash-check"]),
-  ];
-  for (const { stderr, exitCode } of results) {
-    assert.ok(stderr.includes(advice), stderr);
-    assert.equal(exitCode, 1);
-  }
   assert.match((await runInProcess(["migrate", "--data-dir", "d"])).stderr, /export-datadir/);
   assert.match((await runInProcess(["hashkv", join(dir, "none")])).stderr, /no such file/);
 });

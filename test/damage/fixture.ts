@@ -1,7 +1,7 @@
 // Creates the data directories that the sweep damages, with a real replica, WAL and engine.
 
 import assert from "node:assert/strict";
-import { globSync, readFileSync, statSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { hashSync } from "@node-rs/bcrypt";
 import type { Outcome } from "../../node/core/apply/outcome.ts";
@@ -17,6 +17,7 @@ import { nodeDisk } from "../../node/storage/disk.ts";
 import { LmdbEngine } from "../../node/storage/lmdb/engine.ts";
 import { createLog } from "../../node/storage/wal/open-log.ts";
 import { WalWriter } from "../../node/storage/wal/wal-writer.ts";
+import { dataFilesIn } from "../tools/data-file.ts";
 import { history, operationOf } from "./requests.ts";
 
 /** The contents of a data directory, by relative path. */
@@ -93,8 +94,6 @@ export async function createFixture(dir: string, format: 1 | 2): Promise<Fixture
 }
 
 export function filesIn(dir: string): Files {
-  const paths = globSync("member/**", { cwd: dir }).filter(
-    (path) => !path.endsWith(".tmp") && statSync(join(dir, path)).isFile(),
-  );
-  return new Map(paths.sort().map((path) => [path, readFileSync(join(dir, path))]));
+  const paths = dataFilesIn(dir).filter((path) => !path.endsWith(".tmp"));
+  return new Map(paths.map((path) => [path, readFileSync(join(dir, path))]));
 }

@@ -71,6 +71,11 @@ export class DiskModel {
           names.set(event.to, file);
         });
         return;
+      case "link": {
+        const file = must(this.#live.get(event.path), "the trace has the linked file", { path: event.path });
+        this.#change(event.to, (names) => names.set(event.to, file));
+        return;
+      }
       case "unlink":
         this.#change(event.path, (names) => names.delete(event.path));
         return;

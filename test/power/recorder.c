@@ -242,16 +242,18 @@ static int sync_recorded(int fd, long call) {
 int fsync(int fd) { return sync_recorded(fd, SYS_fsync); }
 int fdatasync(int fd) { return sync_recorded(fd, SYS_fdatasync); }
 
-int rename(const char *from, const char *to) {
-  if (!is_below(from) && !is_below(to)) return NEXT(rename)(from, to);
+static int naming_recorded(int (*call)(const char *, const char *), char kind, const char *from, const char *to) {
+  if (!is_below(from) && !is_below(to)) return call(from, to);
   pthread_mutex_lock(&lock);
-  int result = NEXT(rename)(from, to);
+  int result = call(from, to);
   int error = errno;
-  if (result == 0) record((struct head){.kind = 'R'}, from, to, strlen(to));
+  if (result == 0) record((struct head){.kind = kind}, from, to, strlen(to));
   pthread_mutex_unlock(&lock);
   errno = error;
   return result;
 }
+int rename(const char *from, const char *to) { return naming_recorded(NEXT(rename), 'R', from, to); }
+int link(const char *from, const char *to) { return naming_recorded(NEXT(link), 'L', from, to); }
 
 #define NAME_CALL(name, letter, parameters, arguments)               \
   int name parameters {                                              \

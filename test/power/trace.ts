@@ -17,6 +17,7 @@ export type TraceEvent =
   | { readonly kind: "sync"; readonly inode: bigint }
   | { readonly kind: "syncDirectory"; readonly path: string }
   | { readonly kind: "rename"; readonly path: string; readonly to: string }
+  | { readonly kind: "link"; readonly path: string; readonly to: string }
   | { readonly kind: "unlink"; readonly path: string }
   | { readonly kind: "mkdir"; readonly path: string }
   /** A shared, writable mapping. Writes through it are not in the trace. */
@@ -75,6 +76,8 @@ function eventOf({ kind, path, bytes, inode, number, isSynchronous }: Fields): T
       return { kind: "syncDirectory", path };
     case "R":
       return { kind: "rename", path, to: bytes.toString("utf8") };
+    case "L":
+      return { kind: "link", path, to: bytes.toString("utf8") };
     case "U":
       return { kind: "unlink", path };
     case "M":

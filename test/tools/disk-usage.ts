@@ -15,10 +15,11 @@ export async function allocatedBytesOf(
   isChosen: (path: string) => boolean = () => true,
 ): Promise<number> {
   const paths = await readdir(directory, { recursive: true }).catch(() => []);
-  let blocks = 0;
+  // A file with several hard links counts once.
+  const blocks = new Map<number, number>();
   for (const path of paths.filter(isChosen)) {
     const found = await stat(join(directory, path)).catch(() => undefined);
-    if (found?.isFile()) blocks += found.blocks;
+    if (found?.isFile()) blocks.set(found.ino, found.blocks);
   }
-  return blocks * blockBytes;
+  return blocks.values().reduce((sum, count) => sum + count, 0) * blockBytes;
 }

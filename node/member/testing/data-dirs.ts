@@ -14,6 +14,8 @@ import { eventually } from "../../lib/testing/eventually.ts";
 import { freePort } from "../../lib/testing/scratch.ts";
 import { connectWith } from "../../network/tls/connect.ts";
 import { openDataDir } from "../../storage/data-dir.ts";
+import { dbPath, originalDbPath } from "../../storage/lmdb/db-link.ts";
+import { findLiveStore, nodeStoreDisk } from "../../storage/lmdb/store-dir.ts";
 import { defragmentDataDir } from "../../tools/datadir/defragment.ts";
 import { exportDataDir } from "../../tools/datadir/export-data-dir.ts";
 import { openData } from "../open-data.ts";
@@ -135,7 +137,8 @@ export async function createSources(dir: string, hasSnapshots: boolean): Promise
   ): Promise<Source> => {
     const dataDir = join(dir, name);
     if (from !== undefined) cpSync(join(dir, from), dataDir, { recursive: true });
-    const snapFiles = (): number => readdirSync(`${dataDir}/member/snap`).length;
+    const snapFiles = (): number =>
+      readdirSync(`${dataDir}/member/snap`).filter((name) => name.endsWith(".snap")).length;
     const count = hasSnapshots
       ? ["--snapshot-count=7", "--snapshot-catchup-entries=1", "--backend-batch-interval=1ms"]
       : [];
@@ -174,7 +177,8 @@ export function combine(sources: Sources, combination: Combination): string {
     const { member, db } = sources[origin];
     const store = readFileSync(`${member}/CURRENT`, "utf8").trim();
     const name = { wal: "wal", snap: "snap", db: "snap/db", current: "CURRENT", store }[part];
-    cpSync(part === "db" ? db : `${member}/${name}`, `${dataDir}/member/${name}`, { recursive: true });
+    const options = { recursive: true, filter: (path: string) => path !== dbPath(member) };
+    cpSync(part === "db" ? db : `${member}/${name}`, `${dataDir}/member/${name}`, options);
   }
   return dataDir;
 }
@@ -222,7 +226,14 @@ export async function expectRightOrRejected(sources: Sources, combination: Combi
   }
   assert.ok(wal !== "older" || !evidence.includes("present"), `${label} serves an old state`);
   assert.equal(served, sources[wal].keys, label);
-  assert.equal(existsSync(`${dataDir}/member/snap/db.STALE.txt`), db !== "missing", label);
+  assert.equal(existsSync(originalDbPath(`${dataDir}/member`)), db !== "missing", label);
+  assert.ok(isLinked(dataDir), label);
+}
+
+/** Says whether member/snap/db is the file of the live store. */
+export function isLinked(dataDir: string): boolean {
+  const member = `${dataDir}/member`;
+  return nodeStoreDisk.isSameFile(dbPath(member), `${findLiveStore(member, 0)}/data.mdb`);
 }
 
 /** Returns true for the combinations that result from normal operation, a crash or a migration from etcd. */

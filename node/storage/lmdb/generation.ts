@@ -27,6 +27,7 @@ export function liveGeneration(storeDir: StoreDir, disk: StoreDisk, syncs: boole
   const lockFile = `${live}/${lockFileName}`;
   if (disk.stat(lockFile) !== undefined) disk.unlink(lockFile);
   prepareFreeList(disk, file);
+  storeDir.linkLive();
   return live;
 }
 

@@ -3,6 +3,7 @@
 //   CURRENT        "store-3\n": the live generation
 //   store-3/FORMAT "etcdlike-store 1.0\n": written last, so a directory that has it is complete (store-format.ts)
 //   store-3/       LMDB's files
+//   snap/db        a hard link to the live generation's data file (db-link.ts)
 //   INSTALL        "store-4 1200\n": store-4 becomes live if the WAL's newest snapshot has index 1200
 //
 // A generation is built beside the live one. It is complete when FORMAT is written, and becomes live when CURRENT is
@@ -11,23 +12,33 @@
 // the finished switch. Generation numbers only grow. A path is never reused while an environment on an older directory
 // may be open, since LMDB finds its locks by path.
 
-import { rmdirSync } from "node:fs";
+import { linkSync, rmdirSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { assert } from "../../lib/assert.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { type Disk, nodeDisk, readWhole, writeAtomically } from "../disk.ts";
+import { type LinkingDisk, linkDb } from "./db-link.ts";
+import { dataFileName } from "./environment.ts";
 import { formatName, readFormat, type StoreFormat, writeFormat } from "./store-format.ts";
 
 const currentName = "CURRENT";
 const installName = "INSTALL";
 
-export interface StoreDisk extends Disk {
+export interface StoreDisk extends LinkingDisk {
   /** Removes an empty directory, possibly asynchronously. */
   rmdir(path: string): void;
 }
 
-export const nodeStoreDisk: StoreDisk = { ...nodeDisk, rmdir: (path) => rmdirSync(path) };
+export const nodeStoreDisk: StoreDisk = {
+  ...nodeDisk,
+  rmdir: (path) => rmdirSync(path),
+  link: (from, to) => linkSync(from, to),
+  isSameFile(...paths) {
+    const [one, other] = paths.map((path) => statSync(path, { bigint: true, throwIfNoEntry: false }));
+    return one !== undefined && one.ino === other?.ino && one.dev === other.dev;
+  },
+};
 
 /**
  * Completes a snapshot install that a crash interrupted. The generation announced in INSTALL becomes live if the WAL
@@ -172,6 +183,11 @@ export class StoreDir {
     return this.#liveGeneration === undefined ? undefined : this.#pathOf(this.#liveGeneration);
   }
 
+  /** Points snap/db at the live store, which must exist. */
+  linkLive(): void {
+    linkDb(this.#disk, this.#path, `${this.livePath}/${dataFileName}`);
+  }
+
   /** Creates the empty directory of a new generation, which is not live yet, and returns its path. */
   begin(): string {
     this.#lastGeneration++;
@@ -235,6 +251,7 @@ export class StoreDir {
   #makeLive(generation: number): void {
     writeAtomically(this.#disk, this.#path, currentName, utf8(`store-${generation}\n`));
     this.#liveGeneration = generation;
+    this.linkLive();
   }
 
   /** Removes a generation. FORMAT is deleted first, so that a half-removed generation never looks complete. */

@@ -31,7 +31,7 @@ import { withGeneration } from "../../storage/lmdb/build-generation.ts";
 import { unpackEntries } from "../../wire/packed-entries.ts";
 import type { Entry } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
-import { rejectStale, withSnapshot } from "../datadir/open-snapshot.ts";
+import { withSnapshot } from "../datadir/open-snapshot.ts";
 import { checkSpaceIn } from "../snapshot/scratch-file.ts";
 import { type Archive, entriesOf } from "./archive.ts";
 import { releaseChecksOf } from "./etcd/release-checks.ts";
@@ -153,10 +153,9 @@ export async function withSnapshotStore<T>(
   const { directory, identities, onProgress } = workspace;
   onProgress("loading the snapshot");
   const load = (generation: string) =>
-    withSnapshot({ path, scratchDir: directory, identities }, (snapshot) => {
-      rejectStale(snapshot);
-      if (snapshot.file.hasDigest) snapshot.file.verifyDigest();
-      return loadStore(generation, new BoltReader(snapshot.file), { complete() {} });
+    withSnapshot({ path, scratchDir: directory, identities }, (file) => {
+      if (file.hasDigest) file.verifyDigest();
+      return loadStore(generation, new BoltReader(file), { complete() {} });
     });
   return withLoadedStore({ directory, load, minTtlSeconds }, use);
 }

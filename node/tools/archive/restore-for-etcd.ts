@@ -3,10 +3,10 @@
 
 import { Members } from "../../core/membership/members.ts";
 import { writeDurableState } from "../../core/replica/durable-state.ts";
-import { etcdStorePath } from "../../datadir/etcd-store.ts";
 import type { Backend, Bucket } from "../../lib/backend.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
-import { ensureDir, nodeDisk } from "../../storage/disk.ts";
+import { nodeDisk } from "../../storage/disk.ts";
+import { dbPath } from "../../storage/lmdb/db-link.ts";
 import { writeBuckets, writeNewFile } from "../datadir/export-data-dir.ts";
 import { hashRootPassword, setRootPassword } from "../datadir/root-password.ts";
 import { createDataDir, firstStateOf, type RestoreOptions } from "../datadir/snapshot-restore.ts";
@@ -43,9 +43,7 @@ export function restoreForEtcd(
       const members = new Members(backend);
       for (const member of cluster.members) members.add(member);
       writeDurableState(backend, firstStateOf(cluster));
-      ensureDir(nodeDisk, `${memberDir}/snap`);
-      writeNewFile(nodeDisk, etcdStorePath(memberDir), (file) => writeBuckets(backend, file));
-      nodeDisk.fsyncDir(`${memberDir}/snap`);
+      writeNewFile(nodeDisk, dbPath(memberDir), (file) => writeBuckets(backend, file));
       return origin;
     });
     return result;

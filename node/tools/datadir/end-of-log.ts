@@ -1,8 +1,8 @@
 // Finds the last Raft entry in a data directory. After a quorum loss, this decides which member is most up to date.
 
-import { etcdStorePath } from "../../datadir/etcd-store.ts";
 import { dataDirPaths } from "../../storage/data-dir.ts";
 import { nodeDisk } from "../../storage/disk.ts";
+import { dbPath, formatOfDb } from "../../storage/lmdb/db-link.ts";
 import { inspectWal, walExists } from "../../storage/wal/read.ts";
 
 export type EndOfLog =
@@ -15,8 +15,7 @@ export function endOfLog(dataDir: string, walDir?: string): EndOfLog {
   const { member, wal } = dataDirPaths(dataDir);
   const directory = walDir ?? wal;
   if (!walExists(nodeDisk, directory)) {
-    const stores = [`${member}/CURRENT`, etcdStorePath(member)];
-    return stores.some((path) => nodeDisk.stat(path) !== undefined)
+    return nodeDisk.stat(`${member}/CURRENT`) !== undefined || formatOfDb(nodeDisk, dbPath(member)) !== "none"
       ? { error: `${member} has a store but no write-ahead log` }
       : { log: { lastTerm: 0, lastIndex: 0, commit: 0 } };
   }

@@ -2,9 +2,8 @@
 // changes nothing, and reads each part separately, so that damage in one part does not hide the others.
 
 import { checkDataDir, type DataPaths } from "../../datadir/check-data-dir.ts";
-import { etcdStorePath, withBolt } from "../../datadir/etcd-store.ts";
+import { findEtcdStore, withBolt } from "../../datadir/etcd-store.ts";
 import { checkStore, readStore } from "../../datadir/read-store.ts";
-import { staleStoreMessage } from "../../datadir/stale-store.ts";
 import { confStateFacts, factsOf, type StoreFacts } from "../../datadir/store-facts.ts";
 import { contentsOfBackend, contentsOfBolt } from "../../datadir/store-summary.ts";
 import { FatalError } from "../../lib/fatal.ts";
@@ -62,21 +61,20 @@ export function inspectDataDir(dataDir: string, walDir?: string): Inspection {
   const snapshot = attempt("snapshot", snap, () => newestSnapshot(snap, survey));
   const own = attempt("store", `${member}/CURRENT`, () => etcdlikeFacts(member));
   const warnings = (own && attempt("store", member, () => checkCurrentStore(member))) ?? [];
-  const etcdPath = etcdStorePath(member);
-  const etcd =
-    nodeDisk.stat(etcdPath) === undefined ? null : attempt("etcd store", etcdPath, () => etcdFacts(etcdPath));
+  const etcdPath = findEtcdStore(member);
+  const etcd = etcdPath === undefined ? null : attempt("etcd store", etcdPath, () => etcdFacts(etcdPath));
   if (problems.length === 0) problems.push(...conflictsIn({ memberDir: member, walDir }, [own, etcd]));
   const usesEtcd = etcd !== null && (etcd.appliedIndex ?? 0) > (own?.appliedIndex ?? 0);
   const hasOwn = nodeDisk.stat(`${member}/CURRENT`) !== undefined;
   return {
     dataDir,
-    kind: usesEtcd ? "etcd" : hasOwn ? "etcdlike" : nodeDisk.stat(etcdPath) === undefined ? "none" : "etcd",
+    kind: usesEtcd ? "etcd" : hasOwn ? "etcdlike" : etcdPath === undefined ? "none" : "etcd",
     log: survey === undefined ? null : logFacts(survey),
     snapshot,
     store: usesEtcd ? etcd : (own ?? etcd),
     etcdStore: usesEtcd || own === null ? null : etcd,
     problems,
-    warnings: usesEtcd || own === null || etcd === null ? warnings : [...warnings, staleStoreMessage],
+    warnings,
   };
 }
 
@@ -94,9 +92,10 @@ function conflictsIn(paths: DataPaths, before: readonly (StoreFacts | null)[]): 
     if (error instanceof FatalError && error.reason === "UNKNOWN_ENTRY") return [];
     // A running member changes the files between two reads, which can look like a conflict.
     const [own, etcd] = before;
+    const etcdPath = findEtcdStore(paths.memberDir);
     const hasChanged =
       own?.appliedIndex !== etcdlikeFacts(paths.memberDir)?.appliedIndex ||
-      (etcd != null && etcd.appliedIndex !== etcdFacts(etcdStorePath(paths.memberDir)).appliedIndex);
+      (etcdPath !== undefined && etcd?.appliedIndex !== etcdFacts(etcdPath).appliedIndex);
     return hasChanged ? [] : [problemOf("directory", paths.memberDir, error)];
   }
 }

@@ -1,22 +1,28 @@
-// Opens a snapshot, detecting its format from its content rather than its name: a bbolt file, possibly compressed or
-// archived, or the data directory of a stopped etcdlike member. Every command that reads snapshots uses this file.
+// Opens a snapshot, detecting its format from its content rather than its name: a bbolt file or a copy of etcdlike's
+// store, possibly compressed or archived, or the data directory of a stopped etcdlike member. Every command that reads
+// snapshots uses this file.
 
 import { randomUUID } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
 import { constants, inflateRawSync } from "node:zlib";
-import { etcdStorePath, readEtcdStore } from "../../datadir/etcd-store.ts";
-import { readStore, summaryOfStore } from "../../datadir/read-store.ts";
-import { staleNoteName, stalenessOf } from "../../datadir/stale-store.ts";
+import { findEtcdStore, readEtcdStore } from "../../datadir/etcd-store.ts";
+import { summaryOfStore } from "../../datadir/read-store.ts";
+import { isStaleStore, staleNoteName } from "../../datadir/stale-store.ts";
+import { readStoreCopy } from "../../datadir/store-copy.ts";
 import { contentsOfBolt, summaryOf } from "../../datadir/store-summary.ts";
 import { decrypted, KeyError } from "../../lib/age.ts";
-import { fileKindOf, sniffBytes, wrongFormatText } from "../../lib/file-kind.ts";
+import { fileKindOf, lmdbKind, sniffBytes, wrongFormatText } from "../../lib/file-kind.ts";
 import { describeSystemError } from "../../lib/text/system-errors.ts";
 import { BoltError } from "../../storage/bbolt/format.ts";
 import { BoltReader, hasBoltMagic, notBoltReason } from "../../storage/bbolt/reader.ts";
 import { type FileRange, openRange, StoredSnapshot } from "../../storage/bbolt/snapshot-file.ts";
 import { dataDirPaths, lockForReading } from "../../storage/data-dir.ts";
 import { type DiskFile, nodeDisk } from "../../storage/disk.ts";
+import { dbPath, originalDbName } from "../../storage/lmdb/db-link.ts";
+import { dataFileName } from "../../storage/lmdb/environment.ts";
+import { hasLmdbMagic } from "../../storage/lmdb/pages/data-file.ts";
 import { findLiveStore } from "../../storage/lmdb/store-dir.ts";
+import { formatName } from "../../storage/lmdb/store-format.ts";
 import {
   type ArchivedFile,
   blocksOf,
@@ -27,14 +33,6 @@ import {
   zipFiles,
 } from "./archives.ts";
 import { writeBuckets } from "./export-data-dir.ts";
-
-export interface OpenedSnapshot {
-  readonly file: StoredSnapshot;
-  /** True for the member/snap/db that etcd left in a data directory which etcdlike has since taken over. */
-  readonly isStale: boolean;
-  /** A warning that the file is stale, or may be stale. */
-  readonly warning: string | undefined;
-}
 
 export interface SnapshotInput {
   readonly path: string;
@@ -52,20 +50,19 @@ const layersMax = 4;
  */
 export async function withSnapshot<T>(
   { path, scratchDir, identities = [] }: SnapshotInput,
-  use: (snapshot: OpenedSnapshot) => T | Promise<T>,
+  use: (file: StoredSnapshot) => T | Promise<T>,
 ): Promise<T> {
   const files = new OpenFiles(scratchDir, identities);
   try {
-    if (existsSync(dataDirPaths(path).member)) {
-      const file = new StoredSnapshot(storeOfDataDir(path, files));
-      return await use({ file, isStale: false, warning: undefined });
-    }
+    if (existsSync(dataDirPaths(path).member))
+      return await use(new StoredSnapshot(storeOfDataDir(path, files)));
     const stat = statSync(path, { throwIfNoEntry: false });
     if (stat?.isFIFO() || stat?.isSocket() || stat?.isCharacterDevice()) {
       throw new Error(`${path} is a pipe or a device, not a file: save the snapshot to a file first`);
     }
-    const file = new StoredSnapshot(await unpack(files.open(path), path, files, layersMax));
-    return await use({ file, ...checkStale(file, path) });
+    const range = await unpack(files.open(path), path, files, layersMax);
+    rejectStaleFile(path);
+    return await use(new StoredSnapshot(range));
   } finally {
     files.close();
   }
@@ -74,28 +71,13 @@ export async function withSnapshot<T>(
 /** Throws if the file is a stale etcd store. Any other problem is reported when the file is read. */
 export function rejectStaleFile(path: string): void {
   using file = new StoredSnapshot(path);
-  rejectStale(checkStale(file, path));
-}
-
-export function rejectStale({ isStale, warning }: Omit<OpenedSnapshot, "file">): void {
-  if (isStale)
-    throw new Error(`${warning}. To use the old data anyway, copy this file alone to another directory`);
-}
-
-function checkStale(file: StoredSnapshot, path: string): Omit<OpenedSnapshot, "file"> {
   const index = file.hasDigest ? undefined : appliedIndexOf(file);
-  const staleness = index === undefined ? "current" : stalenessOf(path, index);
-  const warnings = {
-    current: undefined,
-    stale:
-      `${path} is stale: etcdlike took over its data directory at index ${index}, and every later write is missing ` +
+  if (index === undefined || !isStaleStore(path, index)) return;
+  throw new Error(
+    `${path} is stale: etcdlike took over its data directory at index ${index}, and every later write is missing ` +
       'from this file. Use "etcdctl snapshot save" on a running member, or name the data directory of a stopped one ' +
-      "instead of this file",
-    unknown:
-      `${path} has no checksum, so it is probably a copy of member/snap/db. If etcdlike had taken over that data ` +
-      "directory, the copy is stale: it lacks every write since the takeover",
-  };
-  return { isStale: staleness === "stale", warning: warnings[staleness] };
+      "instead of this file. To use the old data anyway, copy this file alone to another directory",
+  );
 }
 
 function appliedIndexOf(file: StoredSnapshot): number | undefined {
@@ -113,6 +95,7 @@ async function unpack(range: FileRange, label: string, files: OpenFiles, layers:
   const head = readAt(range, 0, sniffBytes);
   const kind = fileKindOf(head);
   if (kind?.packing === undefined) {
+    if (hasLmdbMagic(new StoredSnapshot(range))) return convertStore(range, label, files);
     const reason = notBoltReason(new StoredSnapshot(range));
     if (reason !== undefined) throw new Error(`${label} is ${reason}`);
     if (!hasCrlfOnly(range)) return range;
@@ -155,7 +138,7 @@ function hasCrlfOnly(range: FileRange): boolean {
 }
 
 interface FileTraits {
-  readonly isBolt: boolean;
+  readonly isStore: boolean;
   readonly isPacked: boolean;
 }
 
@@ -163,16 +146,20 @@ function classify({ range, compression }: ArchivedFile): FileTraits {
   const stored = readAt(range, 0, sniffBytes);
   const head =
     compression === undefined ? stored : inflateRawSync(stored, { finishFlush: constants.Z_SYNC_FLUSH });
-  return { isBolt: hasBoltMagic(head), isPacked: fileKindOf(head)?.advice !== undefined };
+  const kind = fileKindOf(head);
+  return { isStore: hasBoltMagic(head) || kind === lmdbKind, isPacked: kind?.advice !== undefined };
 }
 
 /** Picks the snapshot among the other files that backup jobs add. Throws if there are several snapshots. */
 function pickSnapshot(all: readonly (ArchivedFile & FileTraits)[], what: string): ArchivedFile {
   const baseNames = all.map(({ name }) => name.slice(name.lastIndexOf("/") + 1));
-  if (baseNames.includes("CURRENT") && baseNames.includes("data.mdb")) {
+  if (
+    baseNames.includes("CURRENT") &&
+    baseNames.some((name) => name === dataFileName || name === formatName)
+  ) {
     throw new Error(
-      `${what} with a data directory of etcdlike, in which member/snap/db is stale or absent: extract it, and start ` +
-        "a member on that directory or name the directory instead of this file",
+      `${what} with a data directory of etcdlike: extract it, and start a member on that directory or name the ` +
+        "directory instead of this file",
     );
   }
   if (baseNames.includes(staleNoteName)) {
@@ -180,8 +167,10 @@ function pickSnapshot(all: readonly (ArchivedFile & FileTraits)[], what: string)
       `${what} with the stale member/snap/db of a takeover: extract it, and read ${staleNoteName}`,
     );
   }
-  const bolts = all.filter(({ isBolt }) => isBolt);
-  const candidates = bolts.length > 0 ? bolts : all.filter(({ isPacked }) => isPacked || all.length === 1);
+  const current = all.filter((_, i) => baseNames[i] !== originalDbName);
+  const stores = current.filter(({ isStore }) => isStore);
+  const candidates =
+    stores.length > 0 ? stores : current.filter(({ isPacked }) => isPacked || all.length === 1);
   const [only] = candidates;
   if (only !== undefined && candidates.length === 1) return only;
   const shown = only === undefined ? all : candidates;
@@ -192,23 +181,30 @@ function pickSnapshot(all: readonly (ArchivedFile & FileTraits)[], what: string)
   throw new Error(`${what} with several possible snapshots (${names}): extract the one that you want`);
 }
 
-/** Converts a stopped member's store to bbolt. Like a copy of etcd's member/snap/db, this last resort ignores the WAL. */
+/** Converts a stopped member's store to bbolt. Like a copy of member/snap/db, this last resort ignores the WAL. */
 function storeOfDataDir(dataDir: string, files: OpenFiles): FileRange {
   const { member } = dataDirPaths(dataDir);
-  const etcdPath = etcdStorePath(member);
-  const etcdError = new Error(`read ${dataDir}: is a directory; the store of etcd in it is ${etcdPath}`);
+  const etcdPath = findEtcdStore(member);
+  const etcdError = new Error(
+    `read ${dataDir}: is a directory; the store in it is ${etcdPath ?? dbPath(member)}`,
+  );
   if (findLiveStore(member, 0) === undefined) throw etcdError;
   const unlock = lockForReading(dataDir);
   try {
     const generation = findLiveStore(member, 0) as string;
     const { index } = summaryOfStore(generation);
-    if (existsSync(etcdPath) && indexOfEtcd(etcdPath) > index) throw etcdError;
-    const file = files.create();
-    const bytes = readStore(generation, (reader) => writeBuckets(reader, file));
-    return { file, start: 0, bytes };
+    if (etcdPath !== undefined && indexOfEtcd(etcdPath) > index) throw etcdError;
+    const path = `${generation}/${dataFileName}`;
+    return convertStore(files.open(path), path, files);
   } finally {
     unlock();
   }
+}
+
+/** Converts an LMDB store to bbolt. The result has no checksum, like a copy of etcd's store. */
+function convertStore(store: FileRange, label: string, files: OpenFiles): FileRange {
+  const file = files.create();
+  return { file, start: 0, bytes: readStoreCopy(store, label, (reader) => writeBuckets(reader, file)) };
 }
 
 function indexOfEtcd(path: string): number {

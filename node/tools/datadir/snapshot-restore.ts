@@ -33,12 +33,12 @@ import { ensureDir, nodeDisk } from "../../storage/disk.ts";
 import { runSteps } from "../../storage/disk-steps.ts";
 import { buildGeneration } from "../../storage/lmdb/build-generation.ts";
 import { newOrigin, writeOrigin } from "../../storage/origin.ts";
-import { createLog, saveSnapshot, walOptions } from "../../storage/wal/open-log.ts";
+import { createLog, saveSnapshot, snapDirectory, walOptions } from "../../storage/wal/open-log.ts";
 import { Wal } from "../../storage/wal/wal.ts";
 import type { ConfState, Entry } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import type { Origin } from "../../wire/rpc.ts";
-import { rejectStale, withSnapshot } from "./open-snapshot.ts";
+import { withSnapshot } from "./open-snapshot.ts";
 import { hashRootPassword, setRootPassword } from "./root-password.ts";
 import { storedOriginKey } from "./stored-origin.ts";
 
@@ -98,11 +98,9 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<number> 
   };
   log.info("restoring snapshot", fields);
   const input = { path, scratchDir: nearestDirectory(dataDir), identities };
-  const memberCount = await withSnapshot(input, async (snapshot) => {
-    rejectStale(snapshot);
-    const reader = checkedReader(snapshot.file, options);
+  const memberCount = await withSnapshot(input, async (file) => {
+    const reader = checkedReader(file, options);
     checkContent(reader);
-    if (snapshot.warning !== undefined) log.warn("the file may be stale", { path, reason: snapshot.warning });
     await createDataDir(options, async (memberDir, cluster) => {
       const revision = await buildStore(reader, memberDir, cluster, options);
       const { index, memberIds } = summaryOf(contentsOfBolt(reader));
@@ -227,6 +225,7 @@ export async function createDataDir(
   };
   try {
     create(tempDir);
+    ensureDir(nodeDisk, snapDirectory(tempDir));
     await writeOrigin(tempDir, await writeStore(tempDir, cluster));
     if (walDir !== undefined && resolve(walDir) !== resolve(dataDir)) create(walDir);
     buildWal({ disk: nodeDisk, memberDir: tempDir, walDir }, cluster);

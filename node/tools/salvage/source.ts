@@ -1,12 +1,13 @@
 // Finds the files of a salvage's source. A data directory can have etcdlike's store, etcd's store, snapshots that etcd
-// has received, and a WAL. A single file is a copy of etcd's store, or a snapshot.
+// has received, and a WAL. A single file is a copy of either store, or a snapshot.
 
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
-import { etcdStorePath } from "../../datadir/etcd-store.ts";
+import { findEtcdStore } from "../../datadir/etcd-store.ts";
 import { dataDirPaths } from "../../storage/data-dir.ts";
 import { nodeDisk } from "../../storage/disk.ts";
 import { isLocked, rejectIfEtcdRuns } from "../../storage/etcd-lock.ts";
+import { dbPath, formatOfDb } from "../../storage/lmdb/db-link.ts";
 import { dataFileName } from "../../storage/lmdb/environment.ts";
 import { findLiveStore } from "../../storage/lmdb/store-dir.ts";
 import { readFormat } from "../../storage/lmdb/store-format.ts";
@@ -27,11 +28,11 @@ export interface SourceOptions {
   readonly scratchDir: string;
 }
 
-/** Returns the data directory if the path names etcd's store inside one that has a WAL, and otherwise the path. */
+/** Returns the data directory if the path names member/snap/db inside one that has a WAL, and otherwise the path. */
 export function sourcePathOf(path: string): string {
   const dataDir = dirname(dirname(dirname(resolve(path))));
   const { member, wal } = dataDirPaths(dataDir);
-  return resolve(path) === etcdStorePath(member) && existsSync(wal) ? dataDir : path;
+  return resolve(path) === dbPath(member) && existsSync(wal) ? dataDir : path;
 }
 
 export class Source {
@@ -46,8 +47,8 @@ export class Source {
   constructor({ from, walDir, scratchDir }: SourceOptions) {
     const isFile = statSync(from, { throwIfNoEntry: false })?.isFile() === true;
     const { member, wal } = dataDirPaths(from);
-    if (isFile) rejectOtherFormat(from);
-    else checkDataDir(from, member);
+    if (!isFile) checkDataDir(from, member);
+    else if (!isLmdb(from)) rejectOtherFormat(from);
     const walPath = walDir ?? (isFile ? undefined : wal);
     if (walPath !== undefined) rejectIfEtcdRuns(nodeDisk, walPath);
     this.wal = new WalScan(walPath);
@@ -55,10 +56,9 @@ export class Source {
     this.snapDir = isFile ? undefined : join(member, "snap");
     const context = { wal: this.wal, writes: this.writes, scratchDir };
     try {
-      const lmdbPath = isFile ? undefined : lmdbStorePath(member, this.wal);
-      if (lmdbPath !== undefined) this.stores.push(openLmdbStore(lmdbPath, scratchDir));
-      const boltPaths = isFile ? [from] : this.#pathsInSnapDir(/^(db|[0-9a-f]{16}\.snap\.db)$/);
-      for (const path of boltPaths) this.stores.push(openBoltStore(path, context));
+      const { lmdb, bolts } = isFile ? storesOfFile(from) : this.#storesIn(member);
+      if (lmdb !== undefined) this.stores.push(openLmdbStore(lmdb, scratchDir));
+      for (const path of bolts) this.stores.push(openBoltStore(path, context));
     } catch (error) {
       this.close();
       throw error;
@@ -80,6 +80,15 @@ export class Source {
     this.writes.close();
   }
 
+  #storesIn(member: string): StorePaths {
+    const db = dbPath(member);
+    const lmdb = lmdbStorePath(member, this.wal) ?? (isLmdb(db) ? db : undefined);
+    // Where etcdlike has no store, even an empty file is what is left of etcd's.
+    const etcd = findEtcdStore(member) ?? (lmdb === undefined && existsSync(db) ? db : undefined);
+    const received = this.#pathsInSnapDir(/^[0-9a-f]{16}\.snap\.db$/);
+    return { lmdb, bolts: etcd === undefined ? received : [etcd, ...received] };
+  }
+
   /** Returns the paths in descending order. */
   #pathsInSnapDir(pattern: RegExp): string[] {
     const { snapDir } = this;
@@ -90,6 +99,19 @@ export class Source {
       .reverse()
       .map((name) => join(snapDir, name));
   }
+}
+
+interface StorePaths {
+  readonly lmdb: string | undefined;
+  readonly bolts: readonly string[];
+}
+
+function storesOfFile(path: string): StorePaths {
+  return isLmdb(path) ? { lmdb: path, bolts: [] } : { lmdb: undefined, bolts: [path] };
+}
+
+function isLmdb(path: string): boolean {
+  return formatOfDb(nodeDisk, path) === "lmdb";
 }
 
 function checkDataDir(from: string, member: string): void {

@@ -2,10 +2,9 @@
 
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
 import type { Flags } from "../../common/cli/flags.ts";
 import { ArgumentsError } from "../../common/cli/program.ts";
-import { plainLine } from "../../lib/text/plain-text.ts";
+import type { StoredSnapshot } from "../../storage/bbolt/snapshot-file.ts";
 import {
   type Command,
   type CommandResult,
@@ -15,7 +14,7 @@ import {
   uintOf,
 } from "../command.ts";
 import { formatHash, hashOfFile } from "../datadir/file-hash.ts";
-import { type OpenedSnapshot, withSnapshot } from "../datadir/open-snapshot.ts";
+import { withSnapshot } from "../datadir/open-snapshot.ts";
 import {
   checkRestore,
   fewerMembersWarning,
@@ -33,7 +32,7 @@ import { warningOfReplacedFile } from "./selection.ts";
 
 const fileCommand = {
   details:
-    "FILE is a snapshot file (plain, gzip, zstd, tar, zip or age) or the data directory of a stopped etcdlike member.",
+    "FILE is a snapshot file (plain, gzip, zstd, tar, zip or age), a copy of member/snap/db, or the data directory of a stopped etcdlike member.",
   wordCount: [1, 1],
   exitCodes: { flags: 1, words: 128 },
 } as const;
@@ -61,7 +60,7 @@ export const restore: Command = {
     const options = restoreOptionsOf(context, ArgumentsError);
     const count = await restoreWithManifest({
       ...options,
-      path: pathOf(context),
+      path: context.words[0] ?? "",
       identities: identitiesOf(context),
     });
     return { ...printed(), stderr: fewerMembersWarning(options, count) };
@@ -85,7 +84,7 @@ async function restoreWithManifest(options: RestoreOptions): Promise<number> {
 
 export const hashKv: Command = {
   synopsis: "FILE [flags]",
-  summary: "Prints the KV hash of a snapshot file, or of member/snap/db in an etcd data directory.",
+  summary: "Prints the KV hash of a snapshot file, or of member/snap/db.",
   details:
     "Also prints the last revision hashed and the compact revision. Members with the same history return the same hash from HashKV.",
   wordCount: [1, 1],
@@ -98,26 +97,12 @@ export const hashKv: Command = {
     summarize(context, (file, format) => formatHash(hashOfFile(file, uintOf(context.given, "rev")), format)),
 };
 
-/** Opens the snapshot and prints the result of `textOf`. A stale file is accepted, with a warning. */
+/** Opens the snapshot and prints the result of `textOf`. */
 function summarize(
   context: Context,
-  textOf: (file: OpenedSnapshot["file"], format: OutputFormat) => string,
+  textOf: (file: StoredSnapshot, format: OutputFormat) => string,
 ): Promise<CommandResult> {
   const format = outputFormat(context.given.text("write-out") ?? "");
-  const input = { path: pathOf(context), scratchDir: tmpdir(), identities: identitiesOf(context) };
-  return withSnapshot(input, ({ file, warning }) => ({
-    ...printed(`${textOf(file, format)}\n`),
-    stderr: warning === undefined ? "" : `Warning: ${plainLine(warning)}\n`,
-  }));
-}
-
-/** Returns the path argument. For member/snap/db in an etcdlike data directory, throws and suggests an export. */
-function pathOf({ words: [path = ""] }: Context): string {
-  const dataDir = /^(.*?)\/?member\/snap\/db$/.exec(path)?.[1];
-  if (dataDir === undefined || existsSync(path) || !existsSync(join(dataDir, "member", "CURRENT")))
-    return path;
-  throw new Error(
-    `${path} does not exist: this is an etcdlike data directory, which uses a different storage format. ` +
-      `Create an etcd data directory with: etcdlike export-datadir --data-dir ${dataDir || "."} --out NEW-DIR`,
-  );
+  const input = { path: context.words[0] ?? "", scratchDir: tmpdir(), identities: identitiesOf(context) };
+  return withSnapshot(input, (file) => printed(`${textOf(file, format)}\n`));
 }

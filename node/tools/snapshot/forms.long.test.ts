@@ -2,11 +2,20 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { deflateRawSync, gzipSync, zstdCompressSync } from "node:zlib";
-import { type Logger, silentLogger } from "../../lib/log.ts";
+import { readEtcdStore } from "../../datadir/etcd-store.ts";
 import { scratchDir } from "../../lib/testing/scratch.ts";
 import { put, withMember } from "../../member/testing/data-dirs.ts";
 import type { CommandResult } from "../command.ts";
@@ -124,6 +133,7 @@ test("the error for an unusable file names its actual format or defect", async (
     [zip({ "s.xz": starting("fd377a585a00") }), /s\.xz in \S+ is compressed with xz/],
     [zip({ "m/CURRENT": "", "m/store-1/data.mdb": "", "m/snap/db": db }), /data directory of etcdlike/],
     [zip({ "snap/db": db, "snap/db.STALE.txt": "" }), /the stale member\/snap\/db/],
+    [zip({ "snap/db": "no link", "snap/db.before-etcdlike": db }), /without an etcd snapshot/],
     [nested, /compressed with gzip, not an etcd snapshot/],
   ];
   for (const [bytes, text] of cases) {
@@ -141,7 +151,7 @@ test("the error for an unusable file names its actual format or defect", async (
   assert.deepEqual(readdirSync(dir), ["backup.db"]);
 });
 
-test("etcd's member/snap/db is recognized as stale after etcdlike takes over the data directory", async (t) => {
+test("the member/snap/db that an earlier release has left after a takeover is rejected as stale", async (t) => {
   const dir = scratchDir(t);
   const dataDir = join(dir, "data");
   const path = join(dataDir, "member/snap/db");
@@ -150,18 +160,13 @@ test("etcd's member/snap/db is recognized as stale after etcdlike takes over the
   await runInProcess(["export-datadir", "--data-dir", join(dir, "first"), "--out", dataDir]);
   assert.equal((await snapshot("status", path)).stderr, "");
   await withMember(dataDir, {}, (call) => put(call, "stock", "after"));
-  assert.match(JSON.parse((await runInProcess(["inspect", dataDir])).stdout).warnings[0], /is stale/);
+  renameSync(`${path}.before-etcdlike`, path);
 
   const expectStale = async (file: string): Promise<void> => {
-    for (const { exitCode, stderr } of [
-      await snapshot("status", file),
-      await runInProcess(["hashkv", file]),
-    ]) {
-      assert.match(stderr, /^Warning: \S+ is stale/);
-      assert.equal(exitCode, 0);
-    }
     const member = ["--data-dir", target, "--name=a", "--initial-advertise-peer-urls=http://a:2380"];
     for (const { exitCode, stdout, stderr } of [
+      await snapshot("status", file),
+      await runInProcess(["hashkv", file]),
       await snapshot("restore", file, "--skip-hash-check", "--data-dir", target),
       await agent("fetch", file, "--out", join(scratchDir(t), "out")),
       await agent("verify", file, "--scratch-dir", dir),
@@ -176,15 +181,12 @@ test("etcd's member/snap/db is recognized as stale after etcdlike takes over the
   symlinkSync(path, join(dir, "link"));
   await expectStale(join(dir, "link"));
   cpSync(dirname(path), join(dir, "copied"), { recursive: true });
+  writeFileSync(join(dir, "copied/db.STALE.txt"), `at consistent index ${readEtcdStore(path).index}`);
   await expectStale(join(dir, "copied/db"));
-  // An earlier release took over the directory without writing the marker file.
-  rmSync(`${path}.STALE.txt`);
-  assert.match((await snapshot("status", path)).stderr, /is stale/);
 
   cpSync(path, join(dir, "alone"));
-  const warnings: unknown[] = [];
-  const log: Logger = { ...silentLogger, warn: (_text, fields) => warnings.push(fields?.["reason"]) };
-  const restore = ["restore", join(dir, "alone"), "--skip-hash-check", "--data-dir", target];
-  assert.equal((await runInProcess(["snapshot", ...restore], { log })).exitCode, 0);
-  assert.match(warnings.join(), /If etcdlike had taken over that data directory, the copy is stale/);
+  assert.equal(
+    (await snapshot("restore", join(dir, "alone"), "--skip-hash-check", "--data-dir", target)).exitCode,
+    0,
+  );
 });

@@ -11,7 +11,7 @@ export function writePlainCopy(
   input: SnapshotInput,
   out: string,
 ): Promise<{ readonly hasChecksum: boolean }> {
-  return withSnapshot(input, ({ file }) => {
+  return withSnapshot(input, (file) => {
     if (file.hasDigest) file.verifyDigest();
     const descriptor = openSync(out, "wx", 0o600);
     try {

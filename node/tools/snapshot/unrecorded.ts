@@ -7,7 +7,8 @@ import { contentsOfBolt, summaryOf } from "../../datadir/store-summary.ts";
 import type { Logger } from "../../lib/log.ts";
 import { buildVersion } from "../../lib/version.ts";
 import { BoltReader } from "../../storage/bbolt/reader.ts";
-import { type OpenedSnapshot, withSnapshot } from "../datadir/open-snapshot.ts";
+import type { StoredSnapshot } from "../../storage/bbolt/snapshot-file.ts";
+import { withSnapshot } from "../datadir/open-snapshot.ts";
 import { snapshotStatus } from "../datadir/snapshot-status.ts";
 import type { ArtifactStore } from "../object-store/store.ts";
 import { type DescribedSnapshot, describedOf, type ListedSnapshot } from "./catalog.ts";
@@ -108,7 +109,7 @@ async function inspect(
   return content && { ...content, ...digest, takenAt, release: buildVersion, verified: false };
 }
 
-function contentOf({ file }: OpenedSnapshot) {
+function contentOf(file: StoredSnapshot) {
   if (file.hasDigest) file.verifyDigest();
   const contents = contentsOfBolt(new BoltReader(file));
   const { index, memberIds: members } = summaryOf(contents);

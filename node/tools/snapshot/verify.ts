@@ -158,7 +158,7 @@ async function restoredContent(
     });
     const { hash, hashRevision, compactRevision, keyCount } = await hashOfStore(dataDirPaths(dataDir).member);
     return await withSnapshot({ path: file, scratchDir: dataDir, identities }, (snapshot) => {
-      const contents = contentsOfBolt(new BoltReader(snapshot.file));
+      const contents = contentsOfBolt(new BoltReader(snapshot));
       const storageVersion = contents.metadata.storageVersion ?? "";
       const { index, memberIds } = summaryOf(contents);
       return {

@@ -3,16 +3,15 @@
 import {
   closeSync,
   fstatSync,
-  globSync,
   mkdirSync,
   openSync,
   readSync,
   rmSync,
-  statSync,
   truncateSync,
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
+import { dataFilesIn } from "../../tools/data-file.ts";
 
 /** The unit in which a disk loses or damages data. */
 export const blockBytes = 4096;
@@ -52,8 +51,7 @@ export function writeSparse(path: string, { bytes, sizeBytes }: SparseFile): voi
 }
 
 export function readDataDir(dir: string): Files {
-  const paths = globSync("member/**", { cwd: dir }).filter((path) => statSync(join(dir, path)).isFile());
-  return new Map(paths.sort().map((path) => [path, readSparse(join(dir, path))]));
+  return new Map(dataFilesIn(dir).map((path) => [path, readSparse(join(dir, path))]));
 }
 
 /** Replaces the directory. */

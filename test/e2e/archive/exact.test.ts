@@ -107,7 +107,7 @@ test("restores at random revisions match the cluster's keys, leases, users and K
     });
     assert.deepEqual(await bucketsOf(path), buckets, `at revision ${revision}`);
     assert.equal(
-      await withSnapshot({ path, scratchDir: directory }, ({ file }) => hashOfFile(file, 0).hash),
+      await withSnapshot({ path, scratchDir: directory }, (file) => hashOfFile(file, 0).hash),
       hash,
     );
     rmSync(directory, { recursive: true });

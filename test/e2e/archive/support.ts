@@ -128,7 +128,7 @@ export function untilArchived(
 
 /** Returns the number of records and their hash, for each bucket that a restore keeps. */
 export function bucketsOf(path: string): Promise<Readonly<Record<string, string>>> {
-  return withSnapshot({ path, scratchDir: "/nonexistent" }, ({ file }) => {
+  return withSnapshot({ path, scratchDir: "/nonexistent" }, (file) => {
     file.verifyDigest();
     const reader = new BoltReader(file);
     const digestOf = (bucket: string) => {

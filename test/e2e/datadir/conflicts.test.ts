@@ -5,9 +5,7 @@ import assert from "node:assert/strict";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { staleStoreMessage } from "../../../node/datadir/stale-store.ts";
 import { concatBytes } from "../../../node/lib/bytes.ts";
-import { type Logger, silentLogger } from "../../../node/lib/log.ts";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import {
   allKeys,
@@ -15,6 +13,7 @@ import {
   combine,
   createSources,
   expectRightOrRejected,
+  isLinked,
   peerUrl,
   rejectionOf,
   withMember,
@@ -118,19 +117,37 @@ test("a member checks at startup that the files in its data directory are consis
   );
 
   await t.test(
-    "a takeover from etcd warns once and writes a note, which is removed after the stale snap/db is deleted",
+    "a member sets aside the stale snap/db that an earlier release has kept, and removes its note",
     async () => {
-      const dataDir = combine(sources, etcdFiles);
+      const dataDir = combine(sources, { ...ours, db: "older" });
       const note = `${dataDir}/member/snap/db.STALE.txt`;
-      const levels: string[] = [];
-      const at = (level: string) => (message: string) => message === staleStoreMessage && levels.push(level);
-      const log: Logger = { ...silentLogger, info: at("info"), warn: at("warn") };
-      for (let starts = 0; starts < 2; starts++) assert.equal(await rejectionOf(dataDir, { log }), undefined);
-      assert.deepEqual(levels, ["warn", "info"]);
-      assert.match(readFileSync(note, "utf8"), /is STALE/);
-      rmSync(`${dataDir}/member/snap/db`);
-      assert.equal(await rejectionOf(dataDir), undefined);
-      assert.ok(!existsSync(note));
+      writeFileSync(note, "at consistent index 1");
+      assert.equal(await withMember(dataDir, {}, allKeys), sources.present.keys);
+      assert.ok(isLinked(dataDir) && !existsSync(note));
+      assert.deepEqual(
+        readFileSync(`${dataDir}/member/snap/db.before-etcdlike`),
+        readFileSync(sources.older.db),
+      );
+    },
+  );
+
+  await t.test(
+    "a member does not start empty on a backup of only snap and wal, or of only snap/db",
+    async () => {
+      for (const [wal, text] of [
+        ["present", /there is only the copy \S+snap\/db, which "etcdlike snapshot restore/],
+        ["missing", /no write-ahead log .* has \S+snap\/db/],
+      ] as const) {
+        const dataDir = combine(sources, { ...etcdFiles, db: "missing", wal, snap: wal });
+        cpSync(`${sources.present.member}/snap/db`, `${dataDir}/member/snap/db`);
+        assert.match((await rejectionOf(dataDir))?.message ?? "served", text);
+      }
+      const dataDir = combine(sources, { ...etcdFiles, db: "missing", wal: "older", snap: "older" });
+      cpSync(`${sources.present.member}/snap/db`, `${dataDir}/member/snap/db`);
+      assert.match(
+        (await rejectionOf(dataDir))?.message ?? "served",
+        /snap\/db does not fit the WAL .*WAL is older/,
+      );
     },
   );
 });
@@ -146,5 +163,6 @@ test("a member starts as a new member on a data directory left by an interrupted
     assert.equal(await rejectionOf(dataDir), undefined);
     assert.equal(readdirSync(`${dataDir}/member/wal`).length, 1);
     assert.equal(await withMember(dataDir, {}, allKeys), "[]");
+    assert.ok(isLinked(dataDir));
   }
 });

@@ -2,9 +2,8 @@
 // still possible.
 
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, renameSync } from "node:fs";
 import { test } from "node:test";
-import { staleStoreMessage } from "../../../node/datadir/stale-store.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
@@ -17,22 +16,36 @@ function logged({ logFile }: Member, message: string) {
   return eventually(message, () => logLines(wholeLines()).find(({ msg }) => msg === message));
 }
 
-test("on etcd's data directory, etcdlike logs in etcd-can-start-on-it whether etcd can still start on that directory", async (t) => {
+test("on etcd's data directory, etcdlike logs in etcd-can-start-on-it whether etcd can still start on its original store", async (t) => {
   const location = { dataDir: scratchDir(t), ports: await freePorts() };
   const serve = (kind: MemberKind, ...flags: string[]) => startMember(t, { kind, flags, ...location });
   const expectField = async (expected: boolean): Promise<void> => {
     const member = await serve("etcdlike");
-    assert.equal((await logged(member, staleStoreMessage))["etcd-can-start-on-it"], expected);
+    assert.equal(
+      (await logged(member, "the original store of etcd is kept for a rollback"))["etcd-can-start-on-it"],
+      expected,
+    );
     await member.stop();
   };
+  const db = `${location.dataDir}/member/snap/db`;
+  const putBack = () => renameSync(`${db}.before-etcdlike`, db);
   await (await serve("etcd")).stop();
   await expectField(true);
-  await (await serve("etcd")).stop();
+  const first = await serve("etcdlike");
+  await etcdctl(first, "put", "a", "0");
+  await first.stop();
+  await assert.rejects(serve("etcd"), /invalid database/);
+  putBack();
+  const etcd = await serve("etcd");
+  assert.equal(await etcdctl(etcd, "get", "--print-value-only", "a"), "0\n");
+  await etcd.stop();
 
   const member = await serve("etcdlike", "--snapshot-count=1");
   for (const value of ["1", "2", "3"]) await etcdctl(member, "put", "a", value);
   await logged(member, "saved snapshot to disk");
   await member.stop();
   await expectField(false);
+  putBack();
   await assert.rejects(serve("etcd"), /failed to recover v3 backend from snapshot/);
+  assert.equal(await etcdctl(await serve("etcdlike"), "get", "--print-value-only", "a"), "3\n");
 });

@@ -52,5 +52,5 @@ test("a member killed while taking over a large etcd database repeats the takeov
   assert.ok(interruptedCount > 0, "the takeover was interrupted at least once");
   const ours = await startMember(t, { kind: "etcdlike", dataDir, ports });
   assert.equal(await hashKv(ours), hash);
-  assert.ok(db.equals(await readFile(join(dataDir, "member/snap/db"))));
+  assert.ok(db.equals(await readFile(join(dataDir, "member/snap/db.before-etcdlike"))));
 });

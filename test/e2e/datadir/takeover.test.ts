@@ -1,7 +1,7 @@
 // Swapping a member's image: etcdlike starts on the data directory of a real etcd, and an export converts it back.
 
 import assert from "node:assert/strict";
-import { readFile, rm, truncate, writeFile } from "node:fs/promises";
+import { readFile, rename, rm, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { exitCodes } from "../../../node/lib/fatal.ts";
@@ -48,13 +48,16 @@ for (const ending of ["stop", "kill"] as const) {
       await clusterVersionIs(ours, `${next}.0`);
       assert.deepEqual(await stateOf(ours, lease), expected);
       assert.equal((await hashKv(ours)).split(", ")[0], hash);
-      assert.ok(db.equals(await readFile(join(dataDir, "member/snap/db"))), "the original is as it was");
+      assert.ok(
+        db.equals(await readFile(join(dataDir, "member/snap/db.before-etcdlike"))),
+        "the original is as it was",
+      );
       await etcdctl(ours, "alarm", "disarm");
       await etcdctl(ours, "put", "after", "the swap");
       const later = await hashKv(ours);
       await ours.stop();
 
-      // The next start finds etcd's database file still present, and now stale.
+      // The next start finds etcd's original store, which is now older.
       const again = await startMember(t, { kind: "etcdlike", dataDir, ports });
       assert.equal(await hashKv(again), later);
       const swapped = await stateOf(again, lease);
@@ -270,6 +273,8 @@ test("writes that etcd acknowledged between two runs of etcdlike are kept", asyn
   await etcdctl(ours, "put", "b", "ours");
   await ours.kill();
 
+  const db = join(dataDir, "member/snap/db");
+  await rename(`${db}.before-etcdlike`, db);
   // Both use the same WAL, so etcd sees etcdlike's writes. etcd then releases segments that etcdlike's store would
   // need.
   const flags = ["--snapshot-count", "20", "--experimental-snapshot-catchup-entries", "5"];
@@ -347,7 +352,7 @@ test("a takeover uses a snapshot that etcd received but had not installed yet", 
   await writeFile(db, stale);
   const ours = await startMember(t, { kind: "etcdlike", dataDir, ports });
   assert.equal(await etcdctl(ours, "get", "--print-value-only", "a"), "49\n");
-  assert.ok(stale.equals(await readFile(db)));
+  assert.ok(stale.equals(await readFile(`${db}.before-etcdlike`)));
 });
 
 test("a real etcd starts on an exported data directory whose oldest WAL segments were purged", async (t) => {

@@ -22,7 +22,7 @@ test("etcd's tools read our snapshot, and a real etcd restored from it has the s
   await etcdctl(ours, "snapshot", "save", file);
   // Later writes must not be in the file.
   await etcdctl(ours, "put", "later", "x");
-  assert.deepEqual(await readdir(join(dir, "ours", "member", "snap")), []);
+  assert.deepEqual(await readdir(join(dir, "ours", "member", "snap")), ["db"]);
 
   for (const format of formats) {
     const theirs = await tool("etcdutl", "snapshot", "status", file, "-w", format);

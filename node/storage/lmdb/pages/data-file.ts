@@ -77,6 +77,15 @@ export function readDataFile(disk: Disk, path: string): DataFile {
   }
 }
 
+/** Says whether either meta page has LMDB's magic number, so that a damaged store is recognised too. */
+export function hasLmdbMagic(source: { read(target: Uint8Array, position: number): number }): boolean {
+  return [0, 1].some((page) => {
+    const bytes = Buffer.alloc(4);
+    source.read(bytes, page * pageBytes + headerBytes);
+    return bytes.readUInt32LE() === magic;
+  });
+}
+
 interface MetaLocation {
   readonly path: string;
   readonly fileBytes: number;

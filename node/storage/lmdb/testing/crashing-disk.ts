@@ -20,6 +20,7 @@ export function crashingDisk(changesMax: number): StoreDisk {
     fdatasync: change(nodeStoreDisk.fdatasync),
     truncate: change(nodeStoreDisk.truncate),
     rename: change(nodeStoreDisk.rename),
+    link: change(nodeStoreDisk.link),
     unlink: change(nodeStoreDisk.unlink),
     mkdir: change(nodeStoreDisk.mkdir),
     fsyncDir: change(nodeStoreDisk.fsyncDir),
