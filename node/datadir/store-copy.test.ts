@@ -61,6 +61,13 @@ test("a copy that spans several flushes has the records of its first state, or i
     outcomes.add("read");
   }
   assert.equal(outcomes.size, 2);
+
+  // All pages of the first state are intact here, but one of a much later state shows that they need not be.
+  const [early, late] = [versions[0], versions.at(-1)] as [Buffer, Buffer];
+  assert.throws(
+    () => read(Buffer.concat([early, late.subarray(early.length)])),
+    /is of transaction \d+, newer than/,
+  );
 });
 
 test("the store of a member that has applied nothing is rejected", async (t) => {

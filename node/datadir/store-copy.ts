@@ -13,7 +13,7 @@ import { type Disk, nodeDisk } from "../storage/disk.ts";
 import { fatalOfStoreError } from "../storage/lmdb/errors.ts";
 import { checkFile, checkOpenable } from "../storage/lmdb/pages/file-check.ts";
 import { readStoreFile } from "../storage/lmdb/pages/file-reader.ts";
-import { PageError, pageExtent } from "../storage/lmdb/pages/page.ts";
+import { PageError, transactionOf } from "../storage/lmdb/pages/page.ts";
 import { pageBytes } from "../storage/lmdb/pages/page-size.ts";
 import { checkIndexOf } from "./read-store.ts";
 import { StoreMetadata } from "./store-metadata.ts";
@@ -54,10 +54,7 @@ function checkNoReuse(disk: Disk, { file, bytes }: FileRange, transactionId: num
   for (let first = 2; first * pageBytes < bytes; first += pagesPerRead) {
     const count = Math.floor(disk.pread(file, block, first * pageBytes) / pageBytes);
     for (let i = 0; i < count; i++) {
-      const page = block.subarray(i * pageBytes);
-      // The further pages of a large value have no header.
-      if (pageExtent(page).number !== first + i) continue;
-      const written = Number(page.readBigUInt64LE(8));
+      const written = transactionOf(block.subarray(i * pageBytes), first + i) ?? 0;
       if (written > transactionId + harmlessTransactions)
         throw new PageError(first + i, `is of transaction ${written}, newer than ${transactionId}`);
     }

@@ -8,6 +8,8 @@ import type { Logger } from "../lib/log.ts";
 export interface Terminal {
   readonly log: Logger;
   readonly environment: Environment;
+  /** True if the program was called as `etcdutl`, whose users may start etcd on what it restores. */
+  readonly isEtcdutl?: boolean;
   /** True if standard output is a terminal, so that a person reads it. */
   readonly isTerminal?: boolean;
   /** The descriptor to which `write` sends standard output, for a command that must not block. Tests have none. */

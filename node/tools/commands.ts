@@ -104,7 +104,7 @@ export async function runTool(
 export async function runEtcdutl(argv: readonly string[], terminal: Terminal): Promise<CommandResult> {
   const [first = "--help"] = argv;
   if (first === "--help" || first === "-h") return printed(`${await commandsText(program, "")}\n`);
-  const result = await runTool(argv, terminal);
+  const result = await runTool(argv, { ...terminal, isEtcdutl: true });
   if (result === undefined)
     return failureOf(new Error('etcdutl needs a command; "etcdutl --help" lists them'), undefined, first);
   // Scripts look for the program's name in the version line.

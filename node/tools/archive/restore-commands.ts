@@ -58,7 +58,7 @@ export const restore = withArchive({
     out: { value: "FILE", help: "write an etcd snapshot file instead of a data directory" },
     layout: {
       value: "etcd|etcdlike",
-      help: "the program that the data directory is for (default: etcd if the archive has entries from etcd)",
+      help: "the program that the data directory is for (default: etcd under the name etcdutl, or if the archive has entries from etcd)",
     },
     ...{ ...shared.restoreFlags, ...workspaceFlags },
     "scratch-dir": { value: "DIR", help: "directory for temporary files (default: next to the output)" },
@@ -114,7 +114,9 @@ async function runRestore(context: ArchiveContext): Promise<CommandResult> {
   const options = out === "" ? shared.restoreOptionsOf(context) : undefined;
   if (options !== undefined) await checkRestore(options);
   const bumpRevision = options?.bumpRevision ?? snapshotBumpOf(given);
-  const layout = given.parsed("layout", "etcd or etcdlike", (text) => layouts.find((one) => one === text));
+  const layout =
+    given.parsed("layout", "etcd or etcdlike", (text) => layouts.find((one) => one === text)) ??
+    options?.layout;
   // With a relative time or the latest state as the target, members restored one by one would get different data.
   if (new Set(options?.initialCluster.map(({ name }) => name)).size > 1) {
     const advice = "every member must be restored to the same revision, so name it with --to-revision";
@@ -168,7 +170,7 @@ async function restoreForEtcdlike(
   ancestry: Ancestry,
 ): Promise<RestoreResult> {
   const { path, ...result } = await restoreToSnapshot(job);
-  await restoreSnapshot({ ...options, path, ...ancestry });
+  await restoreSnapshot({ ...options, path, ...ancestry, layout: "etcdlike" });
   return result;
 }
 

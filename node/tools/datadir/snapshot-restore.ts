@@ -3,7 +3,7 @@
 // and the WAL begins with the entries that add those members. The directory is built under a temporary name and renamed
 // atomically at the end.
 
-import { rmSync } from "node:fs";
+import { mkdtempDisposableSync, rmSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
 import type { Lineage } from "../../common/lineage.ts";
 import { checkOwnMember, type InitialMember } from "../../config/member-config.ts";
@@ -18,6 +18,7 @@ import type { RecordImport } from "../../core/mvcc/record-import.ts";
 import { emptyConfState } from "../../core/raft/conf-state.ts";
 import { type DurableState, writeDurableState } from "../../core/replica/durable-state.ts";
 import { loadStore } from "../../datadir/load/load-store.ts";
+import { readStore } from "../../datadir/read-store.ts";
 import { contentsOfBolt, summaryOf } from "../../datadir/store-summary.ts";
 import type { Bucket } from "../../lib/backend.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
@@ -32,12 +33,15 @@ import { restoringPath } from "../../storage/data-dir.ts";
 import { ensureDir, nodeDisk } from "../../storage/disk.ts";
 import { runSteps } from "../../storage/disk-steps.ts";
 import { buildGeneration } from "../../storage/lmdb/build-generation.ts";
+import { dbPath } from "../../storage/lmdb/db-link.ts";
+import { findLiveStore } from "../../storage/lmdb/store-dir.ts";
 import { newOrigin, writeOrigin } from "../../storage/origin.ts";
 import { createLog, saveSnapshot, snapDirectory, walOptions } from "../../storage/wal/open-log.ts";
 import { Wal } from "../../storage/wal/wal.ts";
 import type { ConfState, Entry } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import type { Origin } from "../../wire/rpc.ts";
+import { writeBuckets, writeNewFile } from "./export-data-dir.ts";
 import { withSnapshot } from "./open-snapshot.ts";
 import { hashRootPassword, setRootPassword } from "./root-password.ts";
 import { storedOriginKey } from "./stored-origin.ts";
@@ -57,6 +61,8 @@ export interface RestoreOptions {
   readonly bumpRevision: number;
   /** The new root password. If undefined, the snapshot's password is kept. */
   readonly rootPassword?: string | undefined;
+  /** The program whose store is written, by default etcdlike. Both programs start on etcd's, which etcdlike imports. */
+  readonly layout?: "etcd" | "etcdlike" | undefined;
   /** When restoring from a continuous archive, the ID of the range that the snapshot was built from. */
   readonly range?: string | undefined;
   /** The lineage of the backup, which the new cluster continues. */
@@ -102,7 +108,8 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<number> 
     const reader = checkedReader(file, options);
     checkContent(reader);
     await createDataDir(options, async (memberDir, cluster) => {
-      const revision = await buildStore(reader, memberDir, cluster, options);
+      const build = options.layout === "etcd" ? buildEtcdStore : buildStore;
+      const revision = await build(reader, memberDir, cluster, options);
       const { index, memberIds } = summaryOf(contentsOfBolt(reader));
       const { range = "", lineage = [], directories = [] } = options;
       return newOrigin({ members: [...memberIds, ...directories], index, revision, range, lineage });
@@ -229,6 +236,7 @@ export async function createDataDir(
     await writeOrigin(tempDir, await writeStore(tempDir, cluster));
     if (walDir !== undefined && resolve(walDir) !== resolve(dataDir)) create(walDir);
     buildWal({ disk: nodeDisk, memberDir: tempDir, walDir }, cluster);
+    nodeDisk.fsyncDir(tempDir);
     nodeDisk.rename(tempDir, `${dataDir}/member`);
     nodeDisk.fsyncDir(dataDir);
   } catch (error) {
@@ -269,6 +277,21 @@ async function buildStore(
         writeDurableState(backend, firstStateOf(cluster));
       },
     }),
+  );
+  return revision;
+}
+
+/** Like `buildStore`, but writes etcd's store. It is converted from a temporary LMDB store, which can be changed. */
+async function buildEtcdStore(
+  reader: BoltReader,
+  memberPath: string,
+  cluster: NewCluster,
+  options: RestoreOptions,
+): Promise<number> {
+  using scratch = mkdtempDisposableSync(`${memberPath}/building-`);
+  const revision = await buildStore(reader, scratch.path, cluster, options);
+  readStore(findLiveStore(scratch.path, 0) as string, (store) =>
+    writeNewFile(nodeDisk, dbPath(memberPath), (file) => writeBuckets(store, file)),
   );
   return revision;
 }

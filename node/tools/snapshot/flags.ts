@@ -91,7 +91,7 @@ export const ignoredByRestore: Flags = {
 
 /** Parses the restore flags. Throws `ErrorClass` if only one of --bump-revision and --mark-compacted is set. */
 export function restoreOptionsOf(
-  { given, log }: Context,
+  { given, log, isEtcdutl }: Context,
   ErrorClass: new (text: string) => Error = Error,
 ): Omit<RestoreOptions, "path"> {
   const text = (name: string) => given.text(name) ?? "";
@@ -110,6 +110,7 @@ export function restoreOptionsOf(
     hashCheck: given.isSet("skip-hash-check") ? "skipped" : "required",
     bumpRevision,
     rootPassword: passwordInFile(given),
+    layout: isEtcdutl ? "etcd" : undefined,
     log,
   };
 }
@@ -130,7 +131,7 @@ export const allowEmptyFlag: Flags = {
 };
 
 export function firstMemberOf(context: Context): FirstMemberOptions {
-  const { given, log } = context;
+  const { given, log, isEtcdutl } = context;
   const [dataDir, name] = [given.required("data-dir"), given.required("name")];
   const url = given.required("initial-advertise-peer-urls");
   return {
@@ -142,6 +143,7 @@ export function firstMemberOf(context: Context): FirstMemberOptions {
     clusterState: given.text("initial-cluster-state") ?? "",
     bumpRevision: uintOf(given, "bump-revision"),
     rootPassword: rootPasswordOf(context),
+    layout: isEtcdutl ? "etcd" : undefined,
     log,
   };
 }

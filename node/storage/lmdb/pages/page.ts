@@ -61,6 +61,13 @@ export function pageExtent(page: Uint8Array): { readonly number: number; readonl
   };
 }
 
+/** Returns the transaction in the header of page `number`. Undefined if it has none, like a large value's later pages. */
+export function transactionOf(page: Uint8Array, number: number): number | undefined {
+  const view = new DataView(page.buffer, page.byteOffset, headerBytes);
+  const hasHeader = pageExtent(page).number === number && kinds[view.getUint16(18, true)] !== undefined;
+  return hasHeader ? Number(view.getBigUint64(8, true)) : undefined;
+}
+
 export class Page {
   readonly number: number;
   /** The bytes of the whole page. */

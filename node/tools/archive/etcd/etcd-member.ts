@@ -31,7 +31,7 @@ const missedBarriersMax = 8;
 export interface EtcdMemberOptions {
   readonly endpoint: string;
   readonly files: WalFiles;
-  /** Reads member/origin, which only a directory from `archive restore` has. */
+  /** Reads member/origin, which only a directory that etcdlike has restored has. */
   readonly readOrigin: () => Promise<Origin | undefined>;
   /** Returns an ID in hexadecimal that changes when the directory `member` is created again. */
   readonly directoryId: () => string;
