@@ -4,6 +4,7 @@ import { AuditLog } from "../api/audit/audit-log.ts";
 import type { AuditConfig } from "../config/audit-config.ts";
 import { ConfigError } from "../config/sources.ts";
 import type { Logger } from "../lib/log.ts";
+import { fitToMemory, mebibyte } from "../lib/memory-limit.ts";
 import { keyText } from "../lib/text/key-text.ts";
 import { AuditOutput } from "../observe/audit/audit-output.ts";
 import type { Destination, DestinationOptions } from "../observe/audit/destination.ts";
@@ -15,6 +16,8 @@ import type { MemberMetrics } from "../observe/registry.ts";
 
 /** A member starts without waiting any longer for a file on a hung disk. Its lines are queued meanwhile. */
 const openTimeoutMs = 5000;
+/** About 10,000 lines at a memory limit of 128 MiB, and 40,000 from 512 MiB on. */
+const queueBytesMax = Math.min(8 * mebibyte, fitToMemory(32 * mebibyte));
 /** The errors of a full or failing disk, and of a named pipe without a reader. Any other means that the path is wrong. */
 const temporaryErrors: readonly (string | undefined)[] = ["ENOSPC", "EDQUOT", "EIO", "ENXIO"];
 
@@ -31,7 +34,15 @@ export async function openAuditLog(options: OpenAuditLogOptions): Promise<AuditL
   const { config, memberName, log, metrics, stops } = options;
   const open = (queue: DestinationOptions): Destination => destinationOf(config, queue);
   const { prefixes } = config;
-  const output = new AuditOutput({ memberName, prefixes, open, log, clock: realClock, wallMs: Date.now });
+  const output = new AuditOutput({
+    memberName,
+    prefixes,
+    queueBytesMax,
+    open,
+    log,
+    clock: realClock,
+    wallMs: Date.now,
+  });
   const { destination } = output;
   const close = (): void => output.close();
   // A fatal error exits the process without stopping the member.

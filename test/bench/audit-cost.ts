@@ -1,10 +1,11 @@
 // What the audit log adds to the CPU time of a put, in all threads of all members. Only the member that receives a
 // request logs it.
 //
-//   npm run bench -- audit-cost [--rounds 20] [--members 1] [--in-flight 64] [--outputs file,stdout,off]
+//   npm run bench -- audit-cost [--rounds 20] [--members 1] [--in-flight 64] [--outputs file,stdout,off] [--binary-keys]
 //
 // Each output is compared with a member without an audit log; `off` shows the noise. The two members take turns
 // (turns.ts), and are replaced after every second round, because two processes differ a little for as long as they live.
+import { hash } from "node:crypto";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -26,14 +27,21 @@ const { values: args } = parseArgs({
     members: { type: "string", default: "1" },
     "in-flight": { type: "string", default: "64" },
     outputs: { type: "string", default: "file,stdout,off" },
+    "binary-keys": { type: "boolean", default: false },
   },
 });
 const keyCount = 20_000;
 const warmUpRequests = 60_000;
 const roundsPerStart = 2;
 
+/** A binary key has 32 bytes of a hash, most of which a line escapes. */
+function keyOf(i: number): string | Uint8Array {
+  const text = `/registry/pods/namespace-${i % 100}/pod-${i}`;
+  return args["binary-keys"] ? hash("sha256", text, "buffer") : text;
+}
+
 const requests = Array.from({ length: keyCount }, (_, i) =>
-  encode("PutRequest", { key: `/registry/pods/namespace-${i % 100}/pod-${i}`, value: "v".repeat(256) }),
+  encode("PutRequest", { key: keyOf(i), value: "v".repeat(256) }),
 );
 
 function variablesOf(output: string, dir: string): Record<string, string> {

@@ -15,8 +15,6 @@ export const droppedLinesMessage = "dropped audit log lines";
 
 /** The longest time that a line waits for its batch, and so the span of lines that a SIGKILL loses. */
 const flushIntervalMs = 100;
-/** About 40,000 lines. */
-const queueBytesMaxDefault = 8 * 1024 * 1024;
 const reportIntervalMs = 10_000;
 /** The time after which a gap line is written, or tried again, if no batch has included it. */
 const gapIntervalMs = 10_000;
@@ -31,7 +29,7 @@ export interface AuditOutputOptions extends LineSource {
   readonly log: Logger;
   readonly clock: Clock;
   readonly wallMs: () => number;
-  readonly queueBytesMax?: number;
+  readonly queueBytesMax: number;
   readonly closeTimeoutMs?: number;
 }
 
@@ -53,7 +51,7 @@ export class AuditOutput implements AuditSink {
   constructor(options: AuditOutputOptions) {
     this.#options = options;
     this.destination = options.open({
-      queueBytesMax: options.queueBytesMax ?? queueBytesMaxDefault,
+      queueBytesMax: options.queueBytesMax,
       onLost: (bytes, reason) => this.#onLost(bytes, reason),
     });
     this.#encoder = new LineEncoder(options, this.destination.batchBytes);

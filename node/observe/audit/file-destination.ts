@@ -23,9 +23,13 @@ export interface Batch {
   readonly end: number;
 }
 
+/** Each batch wakes two threads, which costs as much CPU as encoding several hundred lines. */
+const batchBytesMax = 768 * 1024;
+/** The ring holds several batches, so that it takes new lines while the thread writes, and wastes little at its end. */
+const ringBatchesMin = 8;
+
 export class FileDestination implements Destination {
-  /** Each batch wakes two threads, which costs as much CPU as encoding several hundred lines. */
-  readonly batchBytes = 768 * 1024;
+  readonly batchBytes: number;
   queuedBytes = 0;
   readonly #onLost: DestinationOptions["onLost"];
   readonly #ring: Uint8Array;
@@ -40,6 +44,7 @@ export class FileDestination implements Destination {
 
   constructor(target: FileTarget, { queueBytesMax, onLost }: DestinationOptions) {
     const { port1, port2 } = new MessageChannel();
+    this.batchBytes = Math.min(batchBytesMax, Math.floor(queueBytesMax / ringBatchesMin));
     this.#onLost = onLost;
     this.#ring = new Uint8Array(new SharedArrayBuffer(queueBytesMax));
     this.#port = port1;

@@ -7,6 +7,7 @@ import { hexId } from "../../lib/ids.ts";
 import type { RemoteClient } from "../../lib/net/remote-client.ts";
 import { bytesOfString } from "../../lib/text/go-string.ts";
 import { cutKeyText, keyText } from "../../lib/text/key-text.ts";
+import { writeKeyJson } from "./key-json.ts";
 import { isLimited } from "./rejection-limit.ts";
 
 /** It holds 128 operations, the default of `--max-txn-ops`, with keys of the length that Kubernetes uses. */
@@ -36,13 +37,14 @@ const fullLimits: LineLimits = {
 const rejectionLimits: LineLimits = { keysEndBytesMax: 1600, detailKeyBytesMax: nameBytesMax };
 
 const ops = ["put", "delete", "get", "compare", "watch", "list"] as const;
-const operationStarts = fragments(ops, (op) => `{"op":"${op}","key":"`);
+const operationStarts = fragments(ops, (op) => `{"op":"${op}","key":`);
 const outcomes = fragments(
   ["ok", "rejected", "unknown", "failed"] as const,
   (outcome) => `,"outcome":"${outcome}","revision":`,
 );
 const keysStart = utf8(`,"keys":[`);
-const [quote, comma, backslash, zero] = [0x22, 0x2c, 0x5c, 0x30];
+const rangeEndStart = utf8(`,"rangeEnd":`);
+const [comma, zero] = [0x2c, 0x30];
 const [closingBracket, closingBrace, lineFeed] = [0x5d, 0x7d, 0x0a];
 
 /** The part of a line between its time and its subject. It is the same for most requests of a connection. */
@@ -132,8 +134,10 @@ export class LineEncoder {
     for (const name in details) {
       const value = details[name];
       if (value === undefined) continue;
-      if (value instanceof Uint8Array) this.#text(`,"${name}":${keyJson(value, limits.detailKeyBytesMax)}`);
-      else this.#text(`,"${name}":${typeof value === "string" ? nameJson(value) : value}`);
+      if (value instanceof Uint8Array) {
+        this.#text(`,"${name}":`);
+        this.#key(value, limits.detailKeyBytesMax);
+      } else this.#text(`,"${name}":${typeof value === "string" ? nameJson(value) : value}`);
     }
   }
 
@@ -173,27 +177,18 @@ export class LineEncoder {
 
   #operation({ op, key, rangeEnd, lease, deleted }: KeyOperation): void {
     this.#bytes(operationStarts[op]);
-    if (this.#plainKey(key)) this.#byte(quote);
-    else this.#text(keyJson(key).slice(1));
-    if (rangeEnd.length > 0) this.#text(`,"rangeEnd":${keyJson(rangeEnd)}`);
+    this.#key(key, keyBytesMax);
+    if (rangeEnd.length > 0) {
+      this.#bytes(rangeEndStart);
+      this.#key(rangeEnd, keyBytesMax);
+    }
     if (lease !== undefined) this.#text(`,"lease":"${hexId(lease).padStart(16, "0")}"`);
     if (deleted !== undefined) this.#text(`,"deleted":${deleted}`);
     this.#byte(closingBrace);
   }
 
-  /** Copies a key that needs neither escapes nor a cut. Returns false for any other key. */
-  #plainKey(key: Uint8Array): boolean {
-    const { length } = key;
-    if (length > keyBytesMax) return false;
-    const buffer = this.#buffer;
-    const at = this.#at;
-    for (let i = 0; i < length; i++) {
-      const byte = key[i] as number;
-      if (byte < 0x20 || byte > 0x7e || byte === quote || byte === backslash) return false;
-      buffer[at + i] = byte;
-    }
-    this.#at = at + length;
-    return true;
+  #key(key: Uint8Array, bytesMax: number): void {
+    this.#at = writeKeyJson(this.#buffer, this.#at, key, bytesMax);
   }
 
   #integer(value: number): void {
@@ -240,10 +235,6 @@ function boundedCopyOf(name: string): string {
 
 function rankOf({ op }: KeyOperation): number {
   return op === "delete" ? 0 : op === "put" ? 1 : 2;
-}
-
-function keyJson(key: Uint8Array, bytesMax = keyBytesMax): string {
-  return JSON.stringify(cutKeyText(key, bytesMax));
 }
 
 /** Lists the prefixes that fit, and counts the rest. A prefix is never cut, because it would then cover more keys. */

@@ -12,6 +12,7 @@ import { metricOf } from "../../bench/process.ts";
 import { encode } from "../../conformance/messages.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import { type Member, type MemberOptions, startMember } from "../../tools/member.ts";
+import { MemoryGroup } from "../../tools/memory-group.ts";
 import { preloadLibrary } from "../../tools/preload.ts";
 import { freeListenFlags, logLines, runCommand } from "../support/command.ts";
 
@@ -87,6 +88,17 @@ for (const way of ["standard output", "its path"] as const) {
     );
   });
 }
+
+test("the queue of a member with 128 MiB of memory holds 2 MiB", async (t) => {
+  const mebibyte = 1024 * 1024;
+  const group = new MemoryGroup(128 * mebibyte);
+  const member = await start(t, pipeOf(t).path, { prefix: group.prefix });
+  t.after(() => group.remove());
+  await put(member, 3000);
+  await eventually("dropped lines", async () => (await metricOf(member, droppedMetric)) > 0);
+  const queuedBytes = await metricOf(member, "etcdlike_audit_log_queued_bytes");
+  assert.ok(queuedBytes > mebibyte && queuedBytes <= 2 * mebibyte, `${queuedBytes} bytes`);
+});
 
 test("a hung disk under the audit log blocks neither requests nor the stop", async (t) => {
   const dir = scratchDir(t);
