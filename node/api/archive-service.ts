@@ -2,7 +2,7 @@
 // time to a revision. The member does not know where an archive is stored. Tested end to end in test/e2e/archive.
 
 import { EntryFeed } from "../core/replica/entry-feed.ts";
-import type { WalEntries, WalSpan } from "../core/replica/log-store.ts";
+import type { WalSpan } from "../core/replica/log-store.ts";
 import { emptyBytes } from "../lib/bytes.ts";
 import { hexId } from "../lib/ids.ts";
 import { codecs } from "../wire/codecs.ts";
@@ -33,10 +33,17 @@ const fenceSecondsMax = 300;
 /** The protobuf field number of `entries` in EntriesResponse. */
 const entriesField = 3;
 
+/** Reads the WAL for one stream, without blocking the main thread. */
+export interface WalReader {
+  /** Resolves with the first entries of a span, or with the reason why this member cannot provide them. */
+  read(span: WalSpan): Promise<readonly Entry[] | string>;
+  close(): Promise<void>;
+}
+
 export interface ArchiveServiceOptions {
   readonly api: MemberApi;
   readonly snapshot: SnapshotService;
-  readonly readWal: (span: WalSpan) => WalEntries;
+  readonly openWal: () => WalReader;
   readonly readOrigin: () => Promise<Origin | undefined>;
 }
 
@@ -52,7 +59,7 @@ export class ArchiveService {
   }
 
   async *entries({ startIndex }: { readonly startIndex: number }, call: Call): AsyncIterable<MessagePiece> {
-    const { api, readWal } = this.#options;
+    const { api, openWal } = this.#options;
     const { replica } = api;
     if (startIndex < 0) {
       throw new ApiError("InvalidArgument", `etcdlike: start_index is ${startIndex}, expected 0 or more`);
@@ -65,15 +72,16 @@ export class ArchiveService {
     }
     if (this.#streamCount >= streamsMax) throw apiError("tooManyRequests");
     const start = startIndex || Math.max(replica.appliedIndex, replica.appliedLog.firstIndex);
-    const feed = new EntryFeed(() => replica.appliedLog, readWal, start);
+    const feed = new EntryFeed(() => replica.appliedLog, start);
+    const wal = openWal();
     const removeReader = replica.addLogReader(feed);
     this.#streamCount++;
     try {
-      yield* this.#follow(feed, { watermark, origin }, call);
+      yield* this.#follow({ feed, wal }, { watermark, origin }, call);
     } finally {
       removeReader();
-      feed.close();
       this.#streamCount--;
+      await wal.close();
     }
   }
 
@@ -127,7 +135,7 @@ export class ArchiveService {
   }
 
   async *#follow(
-    feed: EntryFeed,
+    { feed, wal }: { readonly feed: EntryFeed; readonly wal: WalReader },
     { watermark: first, origin }: { readonly watermark: Watermark; readonly origin: Origin | undefined },
     call: Call,
   ): AsyncGenerator<MessagePiece> {
@@ -138,7 +146,6 @@ export class ArchiveService {
     let unsent: Watermark | undefined = first;
     let isFirst = true;
     let nextWatermarkMs = clock.nowMs() + watermarkIntervalMs;
-    let sentMs = clock.nowMs();
     let lastAuthState = "";
     while (!call.isCancelled) {
       if (clock.nowMs() >= nextWatermarkMs) {
@@ -151,6 +158,11 @@ export class ArchiveService {
             nextWatermarkMs = clock.nowMs() + watermarkIntervalMs;
           });
       }
+      const startIndex = feed.nextIndex;
+      const next = feed.read();
+      const step = next.kind === "inWal" ? feed.deliver(await readEntries(wal, next.span)) : next;
+      // The member may have stopped during that read, and closed its store.
+      if (call.isCancelled) return;
       // The permission is checked again, because the stream lasts for days and its user may lose the root role.
       const authState = `${auth.isEnabled} ${auth.revision}`;
       if (authState !== lastAuthState) api.callers.requireRoot(call);
@@ -158,20 +170,11 @@ export class ArchiveService {
       const nowMs = timeMarks.nowMs();
       if (timeMarks.resetCount !== first.resetCount)
         throw new ApiError("Aborted", "etcdlike: the member's clock has jumped");
-      const startIndex = feed.nextIndex;
-      const step = feed.read();
-      if (step.kind === "lost") {
-        throw new ApiError(
-          "OutOfRange",
-          `etcdlike: this member cannot send entry ${startIndex}: ${step.reason}`,
-        );
-      }
       const entries = step.kind === "entries" ? step.entries : [];
       const completeMs = unsent !== undefined && unsent.index < feed.nextIndex ? unsent.timeMs : 0;
       if (completeMs > 0) unsent = undefined;
-      const isSearching = step.kind === "entries" && clock.nowMs() - sentMs >= watermarkIntervalMs;
       const isUpToDate = step.kind === "upToDate" || feed.nextIndex > api.replica.appliedIndex;
-      if (entries.length > 0 || completeMs > 0 || isSearching) {
+      if (entries.length > 0 || completeMs > 0) {
         const greeting = isFirst ? this.#greetingOf(nowMs, origin) : undefined;
         isFirst = false;
         yield* this.#send(
@@ -179,7 +182,6 @@ export class ArchiveService {
           entries,
           call,
         );
-        sentMs = clock.nowMs();
       }
       await (isUpToDate ? api.delay(pollMs) : api.takeTurn());
     }
@@ -232,4 +234,10 @@ export class ArchiveService {
     await api.readBarrier();
     return { timeMs, resetCount, index: api.replica.appliedIndex };
   }
+}
+
+async function readEntries(wal: WalReader, span: WalSpan): Promise<readonly Entry[]> {
+  const result = await wal.read(span);
+  if (typeof result !== "string") return result;
+  throw new ApiError("OutOfRange", `etcdlike: this member cannot send entry ${span.start}: ${result}`);
 }

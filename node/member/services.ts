@@ -28,10 +28,10 @@ import { mebibyte, memoryLimitBytes } from "../lib/memory-limit.ts";
 import type { MemberServices } from "../network/grpc/member-routes.ts";
 import type { PeerCalls } from "../network/peer/peer-calls.ts";
 import { realClock } from "../observe/real-clock.ts";
+import { runInFileShare } from "../storage/async-disk.ts";
 import { dataDirPaths } from "../storage/data-dir.ts";
-import { nodeDisk } from "../storage/disk.ts";
 import { originReader } from "../storage/origin.ts";
-import { readCommitted } from "../storage/wal/committed.ts";
+import type { WalWriter } from "../storage/wal/wal-writer.ts";
 import { responseBudgets, usageScanLimits } from "./memory/memory-budget.ts";
 import type { Removal } from "./peers/removal.ts";
 
@@ -42,7 +42,7 @@ export interface ServicesOptions {
   readonly log: Logger;
   readonly snapshotFiles: SnapshotFiles;
   readonly passwords: Passwords;
-  readonly walPath: string;
+  readonly wal: Pick<WalWriter, "openReader">;
   readonly removal: Pick<Removal, "removeSelf">;
   readonly audit?: AuditLog | undefined;
 }
@@ -55,7 +55,7 @@ export function createServices({
   log,
   snapshotFiles,
   passwords,
-  walPath,
+  wal,
   removal,
   audit,
 }: ServicesOptions): MemberServices {
@@ -80,7 +80,13 @@ export function createServices({
     archive: new ArchiveService({
       api,
       snapshot,
-      readWal: (span) => readCommitted(nodeDisk, walPath, span),
+      openWal() {
+        const reader = wal.openReader();
+        return {
+          read: (span) => runInFileShare(reader.read(span)),
+          close: () => runInFileShare(reader.close()),
+        };
+      },
       readOrigin: originReader(dataDirPaths(config.dataDir).member, log),
     }),
     usage: new UsageService(api, usageScanLimits()),

@@ -251,7 +251,7 @@ function createReplica(startup: Startup, storage: Storage) {
     "cluster-id": hexId(replica.clusterId),
     "cluster-version": replica.members.clusterVersion?.replace(/\.0$/, "") ?? "to_be_decided",
   });
-  return { replica, peers, removal, snapshots, checker, tokens: login.tokens, engineStarted };
+  return { replica, logStore, peers, removal, snapshots, checker, tokens: login.tokens, engineStarted };
 }
 
 /** Creates the services, which peers call too, listens for peers, and starts the replica. */
@@ -280,7 +280,7 @@ async function joinPeers(startup: Startup, storage: Storage, core: Core) {
     log,
     snapshotFiles: storage.snapshotFiles,
     passwords,
-    walPath: config.walDir ?? storage.dataDir.wal,
+    wal: core.logStore,
   });
   const areFilesValid = (): boolean => Object.values(files).every((file) => file?.isValid !== false);
   metrics.attach(quotaFamilies(replica, services.kv.gate, areFilesValid));

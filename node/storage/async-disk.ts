@@ -1,9 +1,12 @@
-// Makes the calls of a Disk on libuv's threads. Its only user is the WAL, which makes one call at a time, and for which
-// the pool keeps a thread (lib/thread-pool.ts).
+// Makes the calls of a Disk on libuv's threads. The WAL makes one call at a time, and the pool keeps a thread for it. Other
+// users run in the share for files (lib/thread-pool.ts).
 
 import fs from "node:fs";
-import { cannotSyncDirectory, createFlags, type Disk, directoryFlags } from "./disk.ts";
-import type { DiskCall, DiskCallName } from "./disk-steps.ts";
+import { promisify } from "node:util";
+import { assert } from "../lib/assert.ts";
+import { inFileShare } from "../lib/thread-pool.ts";
+import { cannotSyncDirectory, createFlags, type Disk, directoryFlags, openFlags } from "./disk.ts";
+import type { DiskCall, DiskCallName, DiskSteps } from "./disk-steps.ts";
 
 type Done<T = void> = (error: unknown, result?: T) => void;
 
@@ -18,8 +21,16 @@ type Calls = {
 };
 
 const calls: Calls = {
+  open: (done, path, mode) => fs.open(path, openFlags[mode], done),
   create: (done, path, mode) => fs.open(path, createFlags(mode), 0o600, done),
   close: (done, file) => fs.close(file, done),
+  pread(done, file, target, position) {
+    fs.read(file, target, 0, target.length, position, (error, count) => {
+      if (error !== null || count === 0 || count === target.length) return done(error, count);
+      const onRest: Done<number> = (restError, restCount = 0) => done(restError, count + restCount);
+      calls.pread(onRest, file, target.subarray(count), position + count);
+    });
+  },
   pwrite(done, file, bytes, position) {
     fs.write(file, bytes, 0, bytes.length, position, (error, count) => {
       if (error !== null || count === bytes.length) done(error);
@@ -50,4 +61,19 @@ const callsWithoutSyncs: Calls = {
 export function nodeAsyncDisk(syncs: boolean): AsyncDisk {
   const chosen = syncs ? calls : callsWithoutSyncs;
   return ({ name, args }, done) => Reflect.apply(chosen[name], undefined, [done, ...args]);
+}
+
+/** Runs steps that have no failpoints, and resolves with their result. */
+export async function runInFileShare<T>(steps: DiskSteps<T>): Promise<T> {
+  const run = promisify(nodeAsyncDisk(true));
+  let step = steps.next();
+  while (step.done !== true) {
+    const call = step.value;
+    assert(typeof call !== "string", "steps in the share for files have no failpoints");
+    step = await inFileShare(() => run(call)).then(
+      (result) => steps.next(result),
+      (error) => steps.throw(error),
+    );
+  }
+  return step.value;
 }

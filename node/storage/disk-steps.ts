@@ -4,7 +4,7 @@
 import { type FailpointName, failpoints } from "../lib/failpoints.ts";
 import type { Disk } from "./disk.ts";
 
-export type DiskCallName = Exclude<keyof Disk, "open" | "pread" | "mkdir" | "stat" | "fdatasync">;
+export type DiskCallName = Exclude<keyof Disk, "mkdir" | "stat" | "fdatasync">;
 
 export interface DiskCall {
   readonly name: DiskCallName;

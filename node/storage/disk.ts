@@ -51,7 +51,7 @@ export interface Disk {
   fsyncDir(path: string): void;
 }
 
-const openFlags = {
+export const openFlags = {
   readOnly: constants.O_RDONLY,
   readWrite: constants.O_RDWR,
   synchronous: constants.O_RDWR | constants.O_DSYNC,

@@ -3,7 +3,7 @@
 // The reader loses its position instead. The cluster simulator reads feeds under all of its faults.
 
 import type { Entry } from "../../wire/raft.ts";
-import type { WalEntries, WalSpan } from "./log-store.ts";
+import type { WalSpan } from "./log-store.ts";
 
 export interface AppliedLog {
   readonly appliedIndex: number;
@@ -16,23 +16,19 @@ export interface AppliedLog {
 }
 
 export type FeedStep =
-  /** The next entries. The list is empty while the feed is still searching the WAL for them. */
   | { readonly kind: "entries"; readonly entries: readonly Entry[] }
   | { readonly kind: "upToDate" }
-  /** This member cannot provide the next entry, now or later. */
-  | { readonly kind: "lost"; readonly reason: string };
+  /** The next entries have left the memory. The caller reads the first of them from the WAL, and calls `deliver`. */
+  | { readonly kind: "inWal"; readonly span: WalSpan };
 
 const batchBytesMax = 512 * 1024;
 
 export class EntryFeed {
   readonly #log: () => AppliedLog;
-  readonly #readWal: (span: WalSpan) => WalEntries;
   #nextIndex: number;
-  #wal: WalEntries | undefined;
 
-  constructor(log: () => AppliedLog, readWal: (span: WalSpan) => WalEntries, startIndex: number) {
+  constructor(log: () => AppliedLog, startIndex: number) {
     this.#log = log;
-    this.#readWal = readWal;
     this.#nextIndex = startIndex;
   }
 
@@ -42,34 +38,20 @@ export class EntryFeed {
 
   /** Returns the next batch of entries, or the reason why there is none. Each call does a bounded amount of work. */
   read(): FeedStep {
-    if (this.#wal !== undefined) return this.#stepWal(this.#wal);
     const log = this.#log();
     const start = this.#nextIndex;
     if (start > log.appliedIndex) return { kind: "upToDate" };
     const entries = log.slice(start, log.appliedIndex + 1, batchBytesMax);
-    if (entries !== undefined) return this.#deliver(entries);
+    if (entries !== undefined) return this.deliver(entries);
     const lastIndex = log.firstIndex - 1;
     const lastTerm = log.term(lastIndex);
     // While a snapshot from the leader is being installed, there are no entries to read.
     if (lastIndex > log.appliedIndex || lastTerm === undefined) return { kind: "upToDate" };
-    this.#wal = this.#readWal({ start, lastIndex, lastTerm });
-    return this.#stepWal(this.#wal);
+    return { kind: "inWal", span: { start, lastIndex, lastTerm } };
   }
 
-  /** Closes the WAL files that the feed is reading. */
-  close(): void {
-    this.#wal?.return(undefined);
-    this.#wal = undefined;
-  }
-
-  #stepWal(wal: WalEntries): FeedStep {
-    const { done, value } = wal.next();
-    if (done !== true) return this.#deliver(value);
-    this.#wal = undefined;
-    return value === undefined ? { kind: "entries", entries: [] } : { kind: "lost", reason: value };
-  }
-
-  #deliver(entries: readonly Entry[]): FeedStep {
+  /** Moves past the next entries. */
+  deliver(entries: readonly Entry[]): FeedStep {
     this.#nextIndex += entries.length;
     return { kind: "entries", entries };
   }

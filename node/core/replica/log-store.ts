@@ -60,9 +60,3 @@ export interface WalSpan {
   readonly lastIndex: number;
   readonly lastTerm: number;
 }
-
-/**
- * Yields the entries of a span in order, in batches that may be empty and take bounded work each. Returns undefined after
- * the last one, or the reason why the rest cannot be read.
- */
-export type WalEntries = Generator<readonly Entry[], string | undefined, undefined>;

@@ -1,128 +1,83 @@
-// Reads committed entries from the WAL of a running member, one block at a time.
-//
-// A WAL can hold several entries with one index, because a new leader overwrites uncommitted ones. So there are two passes.
-// The first finds the term of every index, up to an entry that is known to be committed. The second returns the entries with
-// these terms: by Raft's log matching property, index and term identify an entry.
+// Reads committed entries from the WAL of a running member, one extent of its index at a time. So it reads each entry
+// once, and little else. Its disk calls are steps (disk-steps.ts), which a member runs off its main thread.
 
-import type { WalEntries, WalSpan } from "../../core/replica/log-store.ts";
+import type { WalSpan } from "../../core/replica/log-store.ts";
 import { WireError } from "../../wire/error.ts";
 import type { Entry } from "../../wire/raft.ts";
-import { raftCodecs, type WalSnapshot } from "../../wire/raft-codec.ts";
-import type { Disk, DiskFile } from "../disk.ts";
-import { checkedCrc, Frame, frameBytes, readFrame, recordTypes } from "./frame.ts";
+import type { DiskFile } from "../disk.ts";
+import { call, type DiskSteps } from "../disk-steps.ts";
+import { checkedCrc, Frame, readFrame, recordTypes } from "./frame.ts";
 import { entryOfRecord } from "./records.ts";
-import { countSegmentsBelow, listSegments, segmentName } from "./segments.ts";
+import { type Segment, segmentName } from "./segments.ts";
+import type { Extent, WalIndex } from "./wal-index.ts";
 
-const blockBytes = 256 * 1024;
+/** Only one of its methods may run at a time. */
+export class CommittedReader {
+  readonly #directory: string;
+  readonly #index: WalIndex;
+  /** The unread extents of the span that is being read. */
+  #extents: Extent[] = [];
+  /** Their segments stay open, so that they can be read even if the member deletes them. */
+  readonly #files = new Map<Segment, DiskFile>();
 
-interface OpenSegment {
-  readonly file: DiskFile;
-  readonly bytes: number;
-}
+  constructor(directory: string, index: WalIndex) {
+    this.#directory = directory;
+    this.#index = index;
+  }
 
-/** Yields the committed entries of `span`. It keeps the segments open, so it still works if the member purges them. */
-export function* readCommitted(disk: Disk, directory: string, span: WalSpan): WalEntries {
-  const segments: OpenSegment[] = [];
-  try {
-    const all = listSegments(disk, directory);
-    for (const segment of all.slice(countSegmentsBelow(all, span.start))) {
-      const path = `${directory}/${segmentName(segment)}`;
-      segments.push({ file: disk.open(path, "readOnly"), bytes: disk.stat(path)?.bytes ?? 0 });
+  /**
+   * Returns the first entries of `span`, or the reason why they cannot be read. Each further span must start after the
+   * entries that were returned.
+   */
+  *read(span: WalSpan): DiskSteps<readonly Entry[] | string> {
+    try {
+      if (this.#extents.length === 0) yield* this.#open(span);
+      const extent = this.#extents.shift();
+      const file = extent && this.#files.get(extent.segment);
+      if (extent === undefined || file === undefined)
+        return `its WAL does not reach back to entry ${span.start}`;
+      const bytes = new Uint8Array(extent.end - extent.start);
+      yield* call("pread", file, bytes, extent.start);
+      if (this.#extents.length === 0) yield* this.close();
+      const entries = entriesOf(bytes, extent).slice(span.start - extent.firstIndex);
+      const nextIndex = span.start + entries.length;
+      return nextIndex > extent.lastIndex ? entries : `its WAL has lost entry ${nextIndex}`;
+    } catch (error) {
+      if (!(error instanceof WireError) && (error as NodeJS.ErrnoException).code === undefined) throw error;
+      return `its WAL cannot be read: ${(error as Error).message}`;
     }
-    const terms = new Terms();
-    for (const records of blocksOf(disk, segments)) {
-      if (records.some((record) => terms.add(record, span))) break;
-      yield [];
+  }
+
+  *close(): DiskSteps {
+    this.#extents = [];
+    for (const [segment, file] of this.#files) {
+      this.#files.delete(segment);
+      yield* call("close", file);
     }
-    if (terms.of(span.lastIndex) !== span.lastTerm || terms.of(span.start) === undefined) {
-      return `its WAL does not reach back to entry ${span.start}`;
+  }
+
+  *#open(span: WalSpan): DiskSteps {
+    this.#extents = this.#index.extentsOf(span);
+    for (const { segment } of this.#extents) {
+      if (this.#files.has(segment)) continue;
+      this.#files.set(segment, yield* call("open", `${this.#directory}/${segmentName(segment)}`, "readOnly"));
     }
-    return yield* entriesOf(blocksOf(disk, segments), terms, span);
-  } catch (error) {
-    if (!(error instanceof WireError) && (error as NodeJS.ErrnoException).code === undefined) throw error;
-    return `its WAL cannot be read: ${(error as Error).message}`;
-  } finally {
-    for (const { file } of segments) disk.close(file);
   }
 }
 
-function* entriesOf(blocks: Iterable<readonly WalItem[]>, terms: Terms, span: WalSpan): WalEntries {
-  let next = span.start;
-  for (const records of blocks) {
-    const entries: Entry[] = [];
-    for (const record of records) {
-      const isNext = record.index === next && next <= span.lastIndex && record.term === terms.of(next);
-      if (!isNext || !("data" in record)) continue;
-      entries.push(record);
-      next++;
-    }
-    yield entries;
-    if (next > span.lastIndex) return undefined;
-  }
-  return `its WAL has lost entry ${next}`;
-}
-
-type WalItem = Entry | WalSnapshot;
-
-/** Yields the records of each block. A segment ends at its first invalid record, which may still be being written. */
-function* blocksOf(disk: Disk, segments: readonly OpenSegment[]): Generator<readonly WalItem[]> {
+/** Returns the entries of an extent up to its first damaged record. The bytes after its last entry may be unwritten. */
+function entriesOf(bytes: Uint8Array, extent: Extent): readonly Entry[] {
+  const entries: Entry[] = [];
   const frame = new Frame();
-  let crc: number | undefined;
-  for (const { file, bytes } of segments) {
-    for (let position = 0, wantedBytes = blockBytes; ;) {
-      const buffer = new Uint8Array(wantedBytes);
-      const block = buffer.subarray(0, disk.pread(file, buffer, position));
-      const records: WalItem[] = [];
-      let at = 0;
-      for (; readFrame(block, at, frame) === "frame"; at = frame.end) {
-        // The first record of the oldest segment seeds the checksum.
-        const next: number | undefined = crc === undefined ? frame.crc : checkedCrc(crc, block, frame);
-        if (next === undefined) break;
-        crc = next;
-        const record = itemOf(block, frame);
-        if (record !== undefined) records.push(record);
-      }
-      yield records;
-      position += at;
-      if (at > 0) wantedBytes = blockBytes;
-      else {
-        const neededBytes = frameBytes(new DataView(buffer.buffer).getUint32(0, true));
-        if (neededBytes <= wantedBytes || position + neededBytes > bytes) break;
-        wantedBytes = neededBytes;
-      }
-    }
+  let crc: number | undefined = extent.crc;
+  for (let at = 0, index = extent.firstIndex; index <= extent.lastIndex; at = frame.end) {
+    if (readFrame(bytes, at, frame) !== "frame") break;
+    crc = checkedCrc(crc, bytes, frame);
+    if (crc === undefined) break;
+    if (frame.type !== recordTypes.entry) continue;
+    const entry = entryOfRecord(bytes.subarray(frame.dataStart, frame.dataEnd));
+    if (entry.index !== index++ || entry.term !== extent.term) break;
+    entries.push(entry);
   }
-}
-
-/** Decodes an entry or a snapshot. Returns undefined for the other types of record. */
-function itemOf(block: Uint8Array, frame: Frame): WalItem | undefined {
-  const data = block.subarray(frame.dataStart, frame.dataEnd);
-  if (frame.type === recordTypes.entry) return entryOfRecord(data);
-  return frame.type === recordTypes.snapshot ? raftCodecs.WalSnapshot.decode(data) : undefined;
-}
-
-/** The terms of the consecutive entries that remain in the Raft log after the records read so far. */
-class Terms {
-  /** The first entry of each term, in ascending order. */
-  #starts: { readonly index: number; readonly term: number }[] = [];
-  #lastIndex = 0;
-
-  of(index: number): number | undefined {
-    return index > this.#lastIndex ? undefined : this.#starts.findLast((one) => one.index <= index)?.term;
-  }
-
-  /** Updates the terms with the next WAL record. Returns true if the record is the last entry of the span. */
-  add(record: WalItem, { lastIndex, lastTerm }: WalSpan): boolean {
-    const { index, term } = record;
-    if (!("data" in record)) {
-      // A snapshot that does not match the WAL came from the leader, and the entries before it may be uncommitted.
-      if (index >= (this.#starts[0]?.index ?? 0) && this.of(index) !== term) this.#starts = [];
-      return false;
-    }
-    if (index > this.#lastIndex + 1) this.#starts = [];
-    while ((this.#starts.at(-1)?.index ?? 0) >= index && this.#starts.pop() !== undefined);
-    if (this.#starts.at(-1)?.term !== term) this.#starts.push({ index, term });
-    this.#lastIndex = index;
-    return index === lastIndex && term === lastTerm;
-  }
+  return entries;
 }

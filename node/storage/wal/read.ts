@@ -12,6 +12,7 @@ import { checkedCrc, Frame, isSyncMark, readFrame, recordTypes } from "./frame.t
 import { WalReplay } from "./replay.ts";
 import { listSegments, type Segment, segmentName } from "./segments.ts";
 import { isTorn, lastNonZero } from "./torn.ts";
+import { type Extent, type FramePlace, WalIndex } from "./wal-index.ts";
 
 interface WalState {
   readonly hardState: HardState;
@@ -26,6 +27,7 @@ interface WalState {
 export interface ParsedWal extends WalState {
   readonly metadata: WalMetadata;
   readonly segments: readonly Segment[];
+  readonly extents: readonly Extent[];
   /** Returns all entries from `index` on, which must be at least `firstIndex`. Their data is copied. */
   entriesFrom(index: number): Entry[];
   /** Yields the entries in [start, end). At most one segment is in memory, however many entries there are. */
@@ -60,7 +62,8 @@ export function readWal(disk: Disk, directory: string): ParsedWal {
   const segments = listSegments(disk, directory);
   const replay = new WalReplay(segments[0]?.firstIndex ?? 0);
   const loader = new SegmentLoader(disk);
-  const end = readSegments(loader, directory, segments, replay);
+  const walIndex = new WalIndex();
+  const end = readSegments(loader, directory, segments, replay, walIndex);
   const load = (position: number): Uint8Array => {
     const segment = must(segments[position], "an entry is in an unknown segment");
     return loader.load(`${directory}/${segmentName(segment)}`).bytes;
@@ -68,6 +71,7 @@ export function readWal(disk: Disk, directory: string): ParsedWal {
   return {
     metadata: raftCodecs.WalMetadata.decode(replay.metadata),
     segments,
+    extents: walIndex.extents,
     ...stateOf(replay),
     bytesFrom: (index) => replay.bytesFrom(index),
     termOf: (index) => replay.termOf(index),
@@ -113,6 +117,7 @@ function readSegments(
   directory: string,
   segments: readonly Segment[],
   replay: WalReplay,
+  index?: WalIndex,
 ): WalEnd {
   const [first] = segments;
   if (first === undefined)
@@ -135,7 +140,7 @@ function readSegments(
       const before = `${directory}/${segmentName(must(segments[i - 1], "there is no segment before this one"))}`;
       throw damage(before, end.offset, "missing records");
     }
-    const stop = readRecords(bytes, { file, sequence: segment.sequence, crc, replay });
+    const stop = readRecords(bytes, { file, segment, crc, replay, index });
     const contentEnd = Math.max(stop.offset, lastContent);
     const isLast = i === segments.length - 1;
     if (stop.frames < headerFrames)
@@ -162,10 +167,11 @@ const headerFrames = 2;
 
 interface SegmentScanInput {
   readonly file: string;
-  readonly sequence: number;
+  readonly segment: Segment;
   /** The running crc at the end of the previous segment; undefined for the oldest segment. */
   readonly crc: number | undefined;
   readonly replay: WalReplay;
+  readonly index: WalIndex | undefined;
 }
 
 interface SegmentScanResult {
@@ -179,7 +185,7 @@ interface SegmentScanResult {
 }
 
 function readRecords(bytes: Uint8Array, start: SegmentScanInput): SegmentScanResult {
-  const { file, sequence, replay } = start;
+  const { file, segment, replay } = start;
   const frame = new Frame();
   let offset = 0;
   let crc = start.crc ?? 0;
@@ -198,7 +204,7 @@ function readRecords(bytes: Uint8Array, start: SegmentScanInput): SegmentScanRes
     const next = isSeed ? frame.crc : checkedCrc(crc, bytes, frame);
     if (next === undefined) return stop("a record with a wrong checksum");
     if (type === recordTypes.crc && frame.dataEnd > frame.dataStart) {
-      if (!isSyncMark(bytes, frame, sequence, offset))
+      if (!isSyncMark(bytes, frame, segment.sequence, offset))
         return stop("a sync mark that was written for another position");
       markOffset = offset;
     }
@@ -209,10 +215,19 @@ function readRecords(bytes: Uint8Array, start: SegmentScanInput): SegmentScanRes
       if (!(error instanceof WireError)) throw error;
       return stop(`a record that cannot be decoded as type ${type}: ${error.message}`);
     }
+    addToIndex(start, type, { segment, start: offset, end: frame.end, crc });
     crc = next;
     offset = frame.end;
     frames++;
   }
+}
+
+/** Adds the record that was replayed last. */
+function addToIndex({ index, replay }: SegmentScanInput, type: number, place: FramePlace): void {
+  if (type === recordTypes.entry)
+    index?.addEntry({ index: replay.lastIndex, term: must(replay.lastTerm, "an entry has a term") }, place);
+  else if (type === recordTypes.snapshot)
+    index?.addSnapshot(must(replay.snapshots.at(-1), "a replay keeps its snapshots"));
 }
 
 /** Whether a segment is valid but starts from an unexpected crc, meaning that the previous segment lost its end. */

@@ -44,5 +44,6 @@ export function repairWal(disk: Disk, directory: string, reading: ParsedWal): Wa
     crc: reading.end.crc,
     lastIndex: reading.lastIndex,
     hardState: reading.hardState,
+    extents: reading.extents,
   };
 }

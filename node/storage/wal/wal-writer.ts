@@ -10,7 +10,8 @@ import { FatalError } from "../../lib/fatal.ts";
 import type { HardState } from "../../wire/raft.ts";
 import type { AsyncDisk } from "../async-disk.ts";
 import type { DiskSteps } from "../disk-steps.ts";
-import { installSnapshot, type LogOptions, saveSnapshot, walOptions } from "./open-log.ts";
+import { CommittedReader } from "./committed.ts";
+import { installSnapshot, type LogOptions, saveSnapshot, walDirectory, walOptions } from "./open-log.ts";
 import type { SnapTimes } from "./snap-file.ts";
 import { Wal, type WalPosition } from "./wal.ts";
 
@@ -87,6 +88,11 @@ export class WalWriter implements LogStore {
 
   close(done: () => void): void {
     this.#submit(() => this.#wal.close(), done);
+  }
+
+  /** Returns a reader of entries that are committed and synced. The caller runs its steps, and closes it. */
+  openReader(): CommittedReader {
+    return new CommittedReader(walDirectory(this.#options), this.#wal.index);
   }
 
   #submit(work: Command["work"], done: Command["done"]): void {

@@ -16,6 +16,7 @@ import { recordTypes } from "./frame.ts";
 import { FrameBuffer } from "./frame-buffer.ts";
 import { emptyHardState } from "./replay.ts";
 import { countSegmentsBelow, defaultSegmentBytes, type Segment, segmentName } from "./segments.ts";
+import { type Extent, WalIndex } from "./wal-index.ts";
 
 export interface WalOptions {
   readonly disk: Disk;
@@ -34,6 +35,7 @@ export interface WalPosition {
   readonly crc: number;
   readonly lastIndex: number;
   readonly hardState: HardState;
+  readonly extents: readonly Extent[];
 }
 
 /**
@@ -76,10 +78,13 @@ export function createWal(options: WalOptions, metadata: WalMetadata): WalPositi
     crc: head.crc,
     lastIndex: 0,
     hardState: emptyHardState,
+    extents: [],
   };
 }
 
 export class Wal {
+  /** It also has the entries that are not written yet. */
+  readonly index: WalIndex;
   readonly #directory: string;
   readonly #segmentBytes: number;
   readonly #metadata: WalMetadata;
@@ -98,6 +103,7 @@ export class Wal {
   #meanBatchBytes = 0;
 
   constructor(options: WalOptions, position: WalPosition) {
+    this.index = new WalIndex(position.extents);
     this.#directory = options.directory;
     this.#segmentBytes = options.segmentBytes ?? defaultSegmentBytes;
     this.#metadata = position.metadata;
@@ -134,7 +140,10 @@ export class Wal {
 
   appendEntry(entry: Entry): void {
     this.beginBatch();
+    const { crc, length } = this.#pending;
     this.#pending.addEncoded(recordTypes.entry, raftCodecs.Entry, entry);
+    const end = this.#offset + this.#pending.length;
+    this.index.addEntry(entry, { segment: this.#segment, start: this.#offset + length, end, crc });
     this.#lastIndex = entry.index;
   }
 
@@ -148,6 +157,7 @@ export class Wal {
   appendSnapshot(snapshot: WalSnapshot): void {
     this.beginBatch();
     this.#pending.addEncoded(recordTypes.snapshot, raftCodecs.WalSnapshot, snapshot);
+    this.index.addSnapshot(snapshot);
     this.#lastIndex = Math.max(this.#lastIndex, snapshot.index);
   }
 
@@ -182,7 +192,9 @@ export class Wal {
   /** Deletes the oldest segments that have no entry at or above `index`, and returns their number. */
   *release(index: number): DiskSteps<number> {
     const count = countSegmentsBelow(this.#segments, index);
-    for (const segment of this.#segments.splice(0, count)) {
+    const released = this.#segments.splice(0, count);
+    this.index.release(must(this.#segments[0], "the last segment is never released"));
+    for (const segment of released) {
       // Each deletion is synced separately. Otherwise a power cut could keep an older segment and lose a newer one.
       yield* this.#guard(call("unlink", this.#path(segment)));
       yield* this.#guard(call("fsyncDir", this.#directory));

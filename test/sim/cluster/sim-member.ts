@@ -115,6 +115,8 @@ export class SimMember {
   #engine: MemoryEngine | undefined;
   #store: Engine | undefined;
   #replica: Replica | undefined;
+  /** The WAL of the latest incarnation. */
+  wal: WalWriter | undefined;
   /** The clock's speed relative to virtual time. The clock does not jump when the rate changes. */
   #clockRate = 1;
   #rateSinceMs = 0;
@@ -231,6 +233,7 @@ export class SimMember {
       ),
       onFatal: (error) => onFatal(this, error),
     });
+    this.wal = writer;
     return { contents, log: new ObservedLog(writer, this, history) };
   }
 

@@ -7,6 +7,7 @@ import { runSteps } from "../../disk-steps.ts";
 import { type LogOptions, saveSnapshot, walOptions } from "../open-log.ts";
 import type { Segment } from "../segments.ts";
 import { Wal, type WalPosition } from "../wal.ts";
+import type { WalIndex } from "../wal-index.ts";
 
 export class SyncWal {
   readonly #options: LogOptions;
@@ -15,6 +16,10 @@ export class SyncWal {
   constructor(options: LogOptions, position: WalPosition) {
     this.#options = options;
     this.#wal = new Wal(walOptions(options), position);
+  }
+
+  get index(): WalIndex {
+    return this.#wal.index;
   }
 
   get hardState(): HardState {

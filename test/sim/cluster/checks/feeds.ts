@@ -3,19 +3,27 @@
 
 import { EntryFeed } from "../../../../node/core/replica/entry-feed.ts";
 import type { Replica } from "../../../../node/core/replica/replica.ts";
+import { must } from "../../../../node/lib/assert.ts";
 import { equalBytes } from "../../../../node/lib/bytes.ts";
 import { hexId } from "../../../../node/lib/ids.ts";
-import { readCommitted } from "../../../../node/storage/wal/committed.ts";
+import type { Disk } from "../../../../node/storage/disk.ts";
+import { runSteps } from "../../../../node/storage/disk-steps.ts";
+import type { CommittedReader } from "../../../../node/storage/wal/committed.ts";
 import type { Entry } from "../../../../node/wire/raft.ts";
 import type { SimCluster } from "../cluster.ts";
-import { memberDir, type SimMember } from "../sim-member.ts";
+import type { SimMember } from "../sim-member.ts";
 
 /** The late feed is slow, so that compactions, snapshots and crashes happen while it reads. */
 const lateStepsMax = 3;
 
+interface Feed {
+  readonly entries: EntryFeed;
+  readonly wal: CommittedReader;
+}
+
 export class Feeds {
   readonly #cluster: SimCluster;
-  readonly #feeds = new WeakMap<Replica, { current: EntryFeed | undefined; late: EntryFeed | undefined }>();
+  readonly #feeds = new WeakMap<Replica, { current: Feed | undefined; late: Feed | undefined }>();
   #lateCount = 0;
 
   constructor(cluster: SimCluster) {
@@ -23,33 +31,40 @@ export class Feeds {
   }
 
   read(member: SimMember): void {
-    const { replica } = member;
+    const { disk, replica } = member;
     if (replica === undefined) return;
     // A sole voter that starts can apply entries whose commit it did not live to see. This checks that they are durable.
     this.#cluster.oracle.follow(replica, replica.appliedIndex);
-    const open = (start: number) =>
-      new EntryFeed(
-        () => replica.appliedLog,
-        (span) => readCommitted(member.disk, `${memberDir}/wal`, span),
-        Math.max(1, start),
-      );
+    const open = (start: number): Feed => ({
+      entries: new EntryFeed(() => replica.appliedLog, Math.max(1, start)),
+      wal: must(member.wal, "a running member has a WAL").openReader(),
+    });
     const { firstIndex } = replica.appliedLog;
     // This draws no random numbers, so that the feeds do not change the course of a seed.
     const { current = open(firstIndex), late = open(firstIndex - (this.#lateCount++ % 40) - 1) } =
       this.#feeds.get(replica) ?? {};
+    const source = { disk, replica };
     this.#feeds.set(replica, {
-      current: this.#advance(replica, current, Number.POSITIVE_INFINITY) === "lost" ? undefined : current,
-      late: this.#advance(replica, late, lateStepsMax) === "entries" ? late : undefined,
+      current: this.#advance(source, current, Number.POSITIVE_INFINITY) === "lost" ? undefined : current,
+      late: this.#advance(source, late, lateStepsMax) === "entries" ? late : undefined,
     });
   }
 
-  #advance(replica: Replica, feed: EntryFeed, stepsMax: number): "entries" | "upToDate" | "lost" {
+  #advance(
+    { disk, replica }: { readonly disk: Disk; readonly replica: Replica },
+    feed: Feed,
+    stepsMax: number,
+  ): "entries" | "upToDate" | "lost" {
     for (let i = 0; i < stepsMax; i++) {
-      const start = feed.nextIndex;
-      const step = feed.read();
-      if (step.kind !== "entries") return step.kind;
-      if (step.entries.length > 0 && start < replica.appliedLog.firstIndex)
+      const start = feed.entries.nextIndex;
+      let step = feed.entries.read();
+      if (step.kind === "inWal") {
+        const result = runSteps(disk, feed.wal.read(step.span));
+        if (typeof result === "string") return "lost";
         this.#cluster.note("feeds from the WAL");
+        step = feed.entries.deliver(result);
+      }
+      if (step.kind !== "entries") return "upToDate";
       for (const [offset, entry] of step.entries.entries()) this.#check(replica, entry, start + offset);
     }
     return "entries";
