@@ -13,7 +13,7 @@ export const valueLengthMax = 1024 * 1024;
 const depthMax = 64;
 
 /** A string also ends with the text, which may be only the next part of a stream. */
-const token = /\s*(?:"[^"\\\n]*(?:\\.[^"\\\n]*)*(?:"|\\?$)|[\w.+-]+|[{}[\],:]|$)/y;
+const token = /\s*(?:"[^"\\\n]*(?:\\.[^"\\\n]*)*(?:"|\\?$)|[-\d][\w.+-]*|[tfn][a-z]*|[{}[\],:]|$)/y;
 
 /** `text` has a brace, a bracket or a quote at `start`. */
 export function extentOf(text: string, start: number): Extent {
