@@ -435,19 +435,19 @@ function buildInitialCluster(
 
 /** Returns the members of a list such as "name=url,name=url". Throws ConfigError. */
 export function parseInitialCluster(text: string): readonly InitialMember[] {
-  // The errors below would quote a part of a password that contains a comma.
-  if (redactText(text) !== text)
-    throw new ConfigError("error setting up initial cluster: a URL must not contain a login");
+  // A reason would quote a part of a password that contains a comma.
+  const errorOf = (reason: string) =>
+    new ConfigError(
+      `error setting up initial cluster: ${redactText(text) === text ? reason : "expected NAME=URL,..., and a URL must not contain a login"}`,
+    );
   const members: InitialMember[] = [];
   for (const part of text.split(",").filter((word) => word !== "")) {
     const equals = part.indexOf("=");
     const memberName = equals < 0 ? part : part.slice(0, equals);
     const url = equals < 0 ? "" : part.slice(equals + 1);
-    if (memberName === "" || url === "") {
-      throw new ConfigError(`error setting up initial cluster: empty URL given for "${memberName}"`);
-    }
+    if (memberName === "" || url === "") throw errorOf(`empty URL given for "${memberName}"`);
     const parsed = parseUrls(url);
-    if (!parsed.ok) throw new ConfigError(`error setting up initial cluster: ${parsed.error}`);
+    if (!parsed.ok) throw errorOf(parsed.error);
     members.push(...parsed.value.map(({ text }) => ({ name: memberName, url: text })));
   }
   return members;

@@ -118,3 +118,12 @@ test("a text loses its private keys and logins, and nothing else", () => {
   const plain = 'http://[::1]:2379/a@b, "https://a:1","me@example.com" -----BEGIN CERTIFICATE-----';
   assert.equal(redactText(plain), plain);
 });
+
+test("a member's name with an @ is not taken for a login", () => {
+  const argv = [
+    "--name=etcd@a",
+    "--initial-advertise-peer-urls=http://a:2380",
+    "--initial-cluster=etcd@a=http://a:2380,etcd@b=http://b:2380",
+  ];
+  assert.equal(decide({ argv, environment: {}, readFile: () => utf8("") }).kind, "run");
+});
