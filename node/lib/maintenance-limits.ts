@@ -11,7 +11,7 @@ export const quotaShares = {
   /** A compaction that would free less is not worth its cost. */
   freedMin: 0.01,
   /**
-   * From here on, writes are about to stop: nothing is spared or postponed any more, and an alarm stays. etcd's
+   * From here on, writes are about to stop: watchers are not spared, nothing is postponed, and an alarm stays. etcd's
    * critical alert begins at a file of this size.
    */
   nearlyFull: 0.95,
@@ -21,6 +21,8 @@ export const quotaShares = {
   leasesMax: 1.25,
 } as const;
 
+/** `--compact-near-quota` keeps this much history, so that a mistake can be undone, unless writes need its space. */
+export const keptHistoryMs = 3_600_000;
 /** About the time from the writes that make a compaction due until the pages that it frees can be used again. */
 export const growthWindowMs = 2_000;
 /** The least time between two scans of the history that find too little to compact, unless the store grows. */

@@ -100,12 +100,13 @@ export class ReplicaLoop implements Loop {
     this.applyLoop = new ApplyLoop(options, parts);
     this.installer = new SnapshotInstaller(options, { ...parts, applyLoop: this.applyLoop });
     this.inbox = new Inbox(options, { ...parts, installer: this.installer });
+    this.timeMarks = new TimeMarks(options.wallMs, () => options.clock.nowMs());
     this.maintenance = new Maintenance(options, {
       ...parts,
+      timeMarks: this.timeMarks,
       applyLoop: this.applyLoop,
       rawNode: raft.rawNode,
     });
-    this.timeMarks = new TimeMarks(options.wallMs, () => options.clock.nowMs());
     this.#background = new Background(options, { ...parts, maintenance: this.maintenance });
     this.#publisher = new Publisher(options, { ...parts, reads: this.reads });
     this.#leaseKeeper = new LeaseKeeper(options, parts);

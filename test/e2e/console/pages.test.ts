@@ -426,6 +426,7 @@ test("with --compact-near-quota, Overview warns about the space in use and not a
   for (let i = 0; i < 35; i++) await put(client, `k${i}`, "v".repeat(1_000_000));
   await eventually("the warning", async () => (await status())?.isNearQuota === true);
   await etcdctl(member, "del", "--prefix", "k1");
+  await etcdctl(member, "compact", String(await put(client, "a", "")));
   await eventually("no warning", async () => (await status())?.isNearQuota === false);
   assert.ok(Number((await status())?.sizeBytes) > 0.85 * quotaBytes);
 });

@@ -8,7 +8,7 @@ import { runSeed } from "./simulation.ts";
 
 // The suites `sim-slice` and `sim-mutants` of the gate run many more, and the mutants.
 test("the first seeds check every guarantee, and neither they nor the regression seeds violate any", () => {
-  const { counts, failures } = runSeeds({ first: 1, seeds: isFull ? 200 : 8, events });
+  const { counts, failures } = runSeeds({ first: 1, seeds: isFull ? 200 : 9, events });
   assert.deepEqual(failures, []);
   assert.deepEqual(
     (isFull ? requiredCounts : guaranteeNames).filter((name) => !counts.has(name)),

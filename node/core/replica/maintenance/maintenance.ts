@@ -17,7 +17,16 @@ import { SpaceKeeper, type SpaceKeeperParts } from "./space-keeper.ts";
 export interface MaintenanceParts
   extends Pick<
     SpaceKeeperParts,
-    "store" | "overlay" | "flusher" | "applier" | "reports" | "scheduler" | "raft" | "proposer" | "loop"
+    | "store"
+    | "overlay"
+    | "flusher"
+    | "applier"
+    | "reports"
+    | "scheduler"
+    | "raft"
+    | "proposer"
+    | "timeMarks"
+    | "loop"
   > {
   readonly applyLoop: CompactorParts["applyLoop"];
   readonly hub: WatchHub;

@@ -61,6 +61,25 @@ const rules: Readonly<Record<string, Rule>> = {
     },
   },
 
+  "recent history stays while writes have space, and older history goes": {
+    traits: (pick) => ({ ...healthy(pick), leader: "self", sparseShare: 0, workTicksMax: pick(1, 5) }),
+    check(model, pick) {
+      const [oldShare, liveShare] = pick<readonly [number, number]>([0, 84], [0, 97], [10, 75], [10, 85]);
+      for (let i = 0; i < oldShare; i++) model.put(percent, 0);
+      model.oldRevision = oldShare > 0 ? model.revision : 0;
+      for (let i = 0; i < 2 * liveShare; i++) model.put(0.5 * percent, 0.5 * percent);
+      for (let i = pick(1, 20); i > 0; i--) model.delete(0.4 * model.liveBytes);
+      for (let i = 0; i < 100; i++) model.put(0.01 * percent, pick(0, 0.01) * percent);
+      assert.ok(model.compactRevision <= model.oldRevision, `compacted at ${model.compactRevision}`);
+      assert.deepEqual([model.compactRevision > 0, model.counts.rejections], [oldShare > 0, 0]);
+    },
+    defects: {
+      "all history is old": blindTo(() => ({ oldRevision: () => Infinity })),
+      "no history is old": blindTo(() => ({ oldRevision: () => 0 })),
+      "a nearly full store counts as one with an alarm": blindTo(() => ({ hasAlarm: true })),
+    },
+  },
+
   "after a large deletion, the alarm is disarmed and writes go on": {
     traits: (pick) => ({ ...healthy(pick), workTicksMax: pick(1, 5) }),
     check(model, pick) {
@@ -112,9 +131,7 @@ const rules: Readonly<Record<string, Rule>> = {
     },
     defects: {
       "a futile defragmentation is forgotten": forgetting({ errorBytes: 0 }),
-      "a futile scan is forgotten": blindTo(({ scan }) =>
-        scan?.plan.freedBytes === 0 ? { scan: undefined } : {},
-      ),
+      "a futile scan is forgotten": blindTo(({ hasAlarm }) => (hasAlarm ? { scan: undefined } : {})),
       "a full store disarms": (state) => ({ ...decideSpace(state), disarms: state.hasAlarm }),
     },
   },
@@ -234,6 +251,8 @@ const full: SpaceState = {
   usedBytes: quotaBytes,
   currentRevision: 9,
   compactRevision: 0,
+  oldRevision: () => 0,
+  watchedRevision: Infinity,
   compactedLast: false,
   compactsNearQuota: false,
   write: { bytes: 1, sinceMs: 0 },

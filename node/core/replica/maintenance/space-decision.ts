@@ -3,6 +3,7 @@
 
 import type { EngineSize } from "../../../lib/backend.ts";
 import { growthWindowMs, quotaShares, rescanMs, threadShares } from "../../../lib/maintenance-limits.ts";
+import type { CompactionGoal, CompactionPlan } from "../../mvcc/usage/history-profile.ts";
 
 export type Verdict = "fits" | "waits" | "noSpace";
 
@@ -14,6 +15,10 @@ export interface Measurement extends EngineSize {
   readonly usedBytes: number;
   readonly currentRevision: number;
   readonly compactRevision: number;
+  /** The revision of `keptHistoryMs` ago, or 0 if this member has not been running for that long. */
+  oldRevision(): number;
+  /** The oldest revision that a watcher on any member has yet to read, or infinity. */
+  readonly watchedRevision: number;
   /** True if this member proposed the last compaction. */
   readonly compactedLast: boolean;
   readonly compactsNearQuota: boolean;
@@ -31,12 +36,12 @@ export interface Measurement extends EngineSize {
 
 /** This member's last scan of the history. */
 export interface Scan {
-  readonly plan: { readonly revision: number; readonly freedBytes: number };
+  plan(goal: CompactionGoal): CompactionPlan;
   readonly startedMs: number;
   readonly tookMs: number;
   readonly sizeInUseBytes: number;
   readonly compactRevision: number;
-  /** Later history was not written yet, or was spared for watchers. */
+  /** Later history was not written yet. */
   readonly coveredRevision: number;
 }
 
@@ -65,7 +70,7 @@ export type SpaceState = Measurement & { readonly trend: Trend };
 export interface SpaceDecision {
   /** The verdict on `state.write`. */
   readonly write: Verdict;
-  readonly history: "none" | "scan" | "compact";
+  readonly history: "none" | "scan" | CompactionPlan;
   /** A `wanted` defragmentation waits while the quorum depends on the member, and a `needed` one does not. */
   readonly defragmentation: "none" | "wanted" | "needed";
   readonly disarms: boolean;
@@ -115,12 +120,15 @@ function historyStep(state: SpaceState): SpaceDecision["history"] {
   const { compactAt, compactedTo, freedMin } = quotaShares;
   if (state.isCompacting) return "none";
   const isScanValid = scan?.compactRevision === state.compactRevision;
-  if (isScanValid && scan.plan.freedBytes >= freedMin * quotaBytes) return "compact";
   // A follower does not rely on the leader, whose store may be smaller, once its own writes are about to stop.
   const dueShare = isNearlyFull(state) ? freedMin : state.isLeader ? compactAt - compactedTo : Infinity;
   if (excessBytesOf(state) < dueShare * quotaBytes) return "none";
   if (!isScanValid) return "scan";
-  if (scan.coveredRevision === state.currentRevision) return "none";
+  const goal = compactionGoalOf(state);
+  const plan = scan.plan(goal);
+  if (plan.freedBytes >= freedMin * quotaBytes) return plan;
+  const reachableRevision = goal.laterBytesMin === Infinity ? goal.oldRevision : state.currentRevision;
+  if (scan.coveredRevision >= Math.min(reachableRevision, goal.revisionMax)) return "none";
   // Only a scan shows how much a deletion has freed. So one is repeated now and then, and once before NOSPACE is raised.
   const isWorthRepeating =
     state.sizeInUseBytes - scan.sizeInUseBytes >= freedMin * quotaBytes ||
@@ -130,10 +138,32 @@ function historyStep(state: SpaceState): SpaceDecision["history"] {
 }
 
 /**
+ * The last hour of history is removed only for writes. Any of it may go once they cannot go on. Before that, the store must
+ * be nearly full, or be filling up again within the hour. A revision then goes if the overwrites since would not fit a
+ * second time, which a deletion alone never causes.
+ */
+function compactionGoalOf(state: SpaceState): CompactionGoal {
+  const { quotaBytes, usedBytes } = state;
+  const oldRevision = state.oldRevision();
+  const areWritesStopped =
+    state.write !== undefined || usedBytes >= quotaBytes || (state.hasAlarm && isNearlyFull(state));
+  const isFilling = isNearlyFull(state) || (state.compactedLast && state.compactRevision > oldRevision);
+  const freeBytes = Math.max(quotaBytes - usedBytes, quotaShares.freedMin * quotaBytes);
+  return {
+    wantedBytes: excessBytesOf(state),
+    keptBytes: quotaShares.keptHistory * quotaBytes,
+    // A watcher with `prev_kv` also reads the revision before its next one.
+    revisionMax: isNearlyFull(state) ? Infinity : state.watchedRevision - 1,
+    oldRevision,
+    laterBytesMin: areWritesStopped ? 0 : isFilling ? freeBytes : Infinity,
+  };
+}
+
+/**
  * Returns the bytes that a compaction should free. Writes go on while it runs, and a file never shrinks by itself, so a
  * member that has to keep compacting allows for their rate.
  */
-export function excessBytesOf(state: SpaceState): number {
+function excessBytesOf(state: SpaceState): number {
   const comingBytes = (state.write?.bytes ?? 0) + (state.compactedLast ? state.trend.recentGrowthBytes : 0);
   return state.sizeInUseBytes + comingBytes - quotaShares.compactedTo * state.quotaBytes;
 }

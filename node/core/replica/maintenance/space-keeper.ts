@@ -3,23 +3,23 @@
 
 import { hexId, type NodeId } from "../../../lib/ids.ts";
 import { type Job, shortSlice } from "../../../lib/job.ts";
-import { defragmentationRetryMs } from "../../../lib/maintenance-limits.ts";
+import { defragmentationRetryMs, keptHistoryMs } from "../../../lib/maintenance-limits.ts";
 import { humanBytes } from "../../../lib/text/human-bytes.ts";
 import { AlarmAction, AlarmType } from "../../../wire/rpc.ts";
 import type { Applier } from "../../apply/applier.ts";
-import { HistoryProfile } from "../../mvcc/usage/history-profile.ts";
+import { type CompactionPlan, HistoryProfile } from "../../mvcc/usage/history-profile.ts";
 import type { MemberReports } from "../leader/member-reports.ts";
 import { type Loop, type ReplicaOptions, requestTimeoutMs } from "../options.ts";
 import type { Proposer } from "../proposals/proposer.ts";
 import type { RaftNode } from "../raft-node.ts";
 import type { JobEnd } from "../scheduler.ts";
 import { sizeFields } from "../size-fields.ts";
+import type { TimeMarks } from "../time-marks.ts";
 import type { Compactor, CompactorParts } from "./compactor.ts";
 import type { Defragmenter } from "./defragmenter.ts";
 import type { Permits } from "./permits.ts";
 import {
   decideSpace,
-  excessBytesOf,
   initialTrend,
   type Scan,
   type SpaceDecision,
@@ -39,6 +39,7 @@ export interface SpaceKeeperParts extends CompactorParts {
   readonly permits: Permits;
   readonly raft: RaftNode;
   readonly proposer: Proposer;
+  readonly timeMarks: TimeMarks;
   readonly loop: Loop;
 }
 
@@ -127,14 +128,16 @@ export class SpaceKeeper {
     const state = this.#measure();
     const { history, defragmentation, disarms } = decideSpace(state);
     if (history === "scan") this.#startScan(state);
-    else if (history === "compact") this.#compact(this.#scan as Scan);
+    else if (history !== "none") this.#compact(history);
     if (disarms) this.#disarm();
     return defragmentation;
   }
 
   #measure(): SpaceState {
     const { clock, engine } = this.#options;
-    const { store, space, raft, applier, compactor, defragmenter, permits, loop } = this.#parts;
+    const { store, space, raft, applier, compactor, defragmenter, permits, reports, timeMarks, loop } =
+      this.#parts;
+    const watched = [reports.own, ...reports.others.values()].map((one) => one.watchedRevision || Infinity);
     const nowMs = clock.nowMs();
     const hold = nowMs < this.#retryAtMs ? "failed" : permits.isOverdue ? "unpermitted" : "ready";
     const measured = {
@@ -144,6 +147,8 @@ export class SpaceKeeper {
       usedBytes: space.usedBytes,
       currentRevision: store.currentRevision,
       compactRevision: store.compactRevision,
+      oldRevision: () => timeMarks.at(timeMarks.nowMs() - keptHistoryMs)?.revision ?? 0,
+      watchedRevision: Math.min(...watched),
       compactedLast: store.compactRevision === this.#compactedRevision,
       compactsNearQuota: this.isEnabled && loop.isRunning,
       isLeader: raft.isLeader,
@@ -160,7 +165,7 @@ export class SpaceKeeper {
 
   #startScan({ nowMs: startedMs, sizeInUseBytes, compactRevision, currentRevision }: SpaceState): void {
     const { clock } = this.#options;
-    const { store, overlay, space, scheduler, reports } = this.#parts;
+    const { store, overlay, space, scheduler } = this.#parts;
     const profile = new HistoryProfile({ reader: overlay, compactRevision, currentRevision });
     // After another compaction, the profile is outdated. So the scan ends, and need not delay that compaction.
     const isOutdated = () => store.compactRevision !== compactRevision;
@@ -168,17 +173,13 @@ export class SpaceKeeper {
     const onEnd = (end: JobEnd): void => {
       this.#isPlanning = false;
       if (end !== "finished" || isOutdated()) return;
-      const watched = [reports.own, ...reports.others.values()].map((one) => one.watchedRevision || Infinity);
-      // A watcher with `prev_kv` also reads the revision before its next one.
-      const revisionMax = space.isNearlyFull ? Infinity : Math.min(...watched) - 1;
-      const wantedBytes = excessBytesOf(this.#measure());
       this.#scan = {
-        plan: profile.plan({ wantedBytes, keptBytes: space.bytes("keptHistory"), revisionMax }),
+        plan: (goal) => profile.plan(goal),
         startedMs,
         tookMs: clock.nowMs() - startedMs,
         sizeInUseBytes,
         compactRevision,
-        coveredRevision: Math.min(currentRevision, revisionMax),
+        coveredRevision: currentRevision,
       };
       this.#advance();
     };
@@ -187,7 +188,7 @@ export class SpaceKeeper {
     scheduler.run(job, { pace, limits: () => shortSlice, waitsFirst: true }, onEnd);
   }
 
-  #compact({ plan: { revision, freedBytes } }: Scan): void {
+  #compact({ revision, freedBytes }: CompactionPlan): void {
     const { clock, engine, logger } = this.#options;
     const size = engine.size();
     const end = (): void => {

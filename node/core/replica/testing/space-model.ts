@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { defragmentationRetryMs } from "../../../lib/maintenance-limits.ts";
 import type { SeededRandom } from "../../../lib/random.ts";
+import type { CompactionGoal, CompactionPlan } from "../../mvcc/usage/history-profile.ts";
 import {
-  excessBytesOf,
   initialTrend,
   type Scan,
   type SpaceDecision,
@@ -35,12 +35,23 @@ export interface Traits {
   readonly workTicksMax: number;
 }
 
+/** One revision: the bytes that its compaction frees, and those that it has overwritten. */
+interface Change {
+  readonly revision: number;
+  readonly freedBytes: number;
+  readonly putBytes: number;
+}
+
 export class SpaceModel {
   nowMs = 0;
   liveBytes = 0;
   sizeBytes = 0;
   writtenBytes = 0;
   hasAlarm = false;
+  revision = 1;
+  compactRevision = 0;
+  /** No test runs for an hour, so it sets the revision up to which the history counts as old. */
+  oldRevision = 0;
   readonly counts = { rejections: 0, alarms: 0, scans: 0, samples: 0, defragmentations: 0 };
   /** The longest wait of a write, and the longest part of a wait during which no work ran. */
   readonly longest = { waitMs: 0, idleWaitMs: 0 };
@@ -54,8 +65,7 @@ export class SpaceModel {
   #bufferedBytes = 0;
   /** The pages that the last two flushes have freed, which LMDB cannot use yet. */
   #heldBytes = [0, 0];
-  #revision = 1;
-  #compactRevision = 0;
+  #changes: Change[] = [];
   #trend = initialTrend;
   #scan: Scan | undefined;
   #write: SpaceState["write"];
@@ -87,7 +97,7 @@ export class SpaceModel {
       this.#bufferedBytes += bytes;
       this.writtenBytes += bytes;
       this.liveBytes += bytes;
-      this.delete(bytes - newBytes);
+      this.#remove(bytes - newBytes, bytes - newBytes);
     } else this.counts.rejections++;
     this.#write = verdict === "noSpace" ? { bytes, sinceMs: this.nowMs } : undefined;
     this.tick();
@@ -95,9 +105,13 @@ export class SpaceModel {
   }
 
   delete(bytes: number): void {
-    this.liveBytes -= bytes;
-    this.#historyBytes += bytes;
-    this.#revision++;
+    this.#remove(bytes, 0);
+  }
+
+  #remove(freedBytes: number, putBytes: number): void {
+    this.liveBytes -= freedBytes;
+    this.#historyBytes += freedBytes;
+    this.#changes.push({ revision: ++this.revision, freedBytes, putBytes });
   }
 
   tick(): void {
@@ -108,7 +122,7 @@ export class SpaceModel {
     const { history, defragmentation, disarms } = this.#decide(state);
     if (history !== "none") assert.ok(!state.isCompacting, "one scan or compaction runs at a time");
     if (history === "scan") this.#startScan(state);
-    if (history === "compact") this.#compact(this.#scan ?? assert.fail("a compaction follows a scan"));
+    else if (history !== "none") this.#compact(history);
     if (disarms) this.hasAlarm = false;
     const { leader } = this.#traits;
     const isUrgent = state.write !== undefined || state.usedBytes >= 95 * percent;
@@ -142,9 +156,11 @@ export class SpaceModel {
       nowMs: this.nowMs,
       quotaBytes,
       usedBytes: usedBytesOf(size, quotaBytes, 0),
-      currentRevision: this.#revision,
-      compactRevision: this.#compactRevision,
-      compactedLast: this.#compactRevision > 0,
+      currentRevision: this.revision,
+      compactRevision: this.compactRevision,
+      oldRevision: () => this.oldRevision,
+      watchedRevision: Infinity,
+      compactedLast: this.compactRevision > 0,
       requestTimeoutMs,
       compactsNearQuota: true,
       hasAlarm: this.hasAlarm,
@@ -167,11 +183,10 @@ export class SpaceModel {
   }
 
   #startScan({ nowMs: startedMs, sizeInUseBytes, compactRevision, currentRevision }: SpaceState): void {
-    const foundBytes = this.#historyBytes - 5 * percent;
+    const changes = this.#changes.filter(({ freedBytes }) => freedBytes > 0);
+    const plan = (goal: CompactionGoal) => planOf(changes, goal);
     this.counts.scans++;
     this.#start("history", () => {
-      const freedBytes = Math.max(0, Math.min(foundBytes, excessBytesOf(this.#state())));
-      const plan = { revision: compactRevision + Math.sign(freedBytes), freedBytes };
       const tookMs = this.nowMs - startedMs;
       this.#scan = {
         plan,
@@ -184,8 +199,9 @@ export class SpaceModel {
     });
   }
 
-  #compact({ plan: { revision, freedBytes } }: Scan): void {
-    this.#compactRevision = revision;
+  #compact({ revision, freedBytes }: CompactionPlan): void {
+    this.compactRevision = revision;
+    this.#changes = this.#changes.filter((change) => change.revision > revision);
     this.#start("history", () => {
       this.#historyBytes -= freedBytes;
       this.#sparseBytes += this.#traits.sparseShare * freedBytes;
@@ -211,4 +227,21 @@ export class SpaceModel {
       this.#trend = withDefragmentation(this.#trend, before);
     });
   }
+}
+
+function planOf(changes: readonly Change[], goal: CompactionGoal): CompactionPlan {
+  let [historyBytes, laterBytes] = [0, 0];
+  for (const { freedBytes, putBytes } of changes) {
+    historyBytes += freedBytes;
+    laterBytes += putBytes;
+  }
+  const plan = { revision: 0, freedBytes: 0 };
+  for (const { revision, freedBytes, putBytes } of changes) {
+    laterBytes -= putBytes;
+    if (plan.freedBytes >= Math.min(goal.wantedBytes, historyBytes - goal.keptBytes)) break;
+    if (revision > goal.oldRevision && laterBytes < goal.laterBytesMin) break;
+    plan.revision = revision;
+    plan.freedBytes += freedBytes;
+  }
+  return plan;
 }

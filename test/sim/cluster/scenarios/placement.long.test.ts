@@ -113,6 +113,24 @@ test("overwrites stay within the quota, and most of the history is kept", () => 
   cluster.awaitAgreement();
 });
 
+test("a deletion in a nearly full store stays for an hour, also across a restart of the leader", () => {
+  const cluster = withQuota();
+  const leader = cluster.awaitLeader();
+  for (let i = 0; leader.sizes.sizeInUseBytes < 0.95 * quotaBytes; i++) {
+    cluster.write(one, `k${i}`, value);
+    cluster.runFor(i < 150 ? 100 : 1_500);
+  }
+  const deleteRange = codecs.DeleteRangeRequest.create({ key: utf8("k"), rangeEnd: utf8("k2") });
+  leader.writes.propose({ deleteRange }, () => {});
+  cluster.runFor(60_000);
+  cluster.member(leader.nodeId).crash(false);
+  cluster.member(leader.nodeId).start();
+  cluster.runFor(58 * 60_000);
+  assert.ok(cluster.running.every(({ store }) => store.compactRevision < 0));
+  cluster.runFor(3 * 60_000);
+  assert.ok(cluster.running.every(({ store }) => store.compactRevision > 0));
+});
+
 test("nothing is compacted while a client compacts in time, or while live data fills the store", () => {
   const cluster = withQuota();
   overwrite(cluster, 350, (revision) => {
