@@ -5,6 +5,7 @@
 
 import { must } from "../../lib/assert.ts";
 import { emptyBytes, equalBytes } from "../../lib/bytes.ts";
+import { Column } from "../../lib/collections/column.ts";
 import { noNode } from "../../lib/ids.ts";
 import { WireError } from "../../wire/error.ts";
 import type { Entry, HardState } from "../../wire/raft.ts";
@@ -22,6 +23,13 @@ export const emptyHardState: HardState = { term: 0, vote: noNode, commit: 0 };
 const blockBytes = { usual: 256 * 1024, ofLongLog: 33 * 1024 * 1024 } as const;
 const longLogBytes = 128 * 1024 * 1024;
 
+/** Consecutive entries of one term in one segment. `start` is the position of the first among all entries. */
+interface Span {
+  readonly start: number;
+  readonly segment: number;
+  readonly term: number;
+}
+
 export class WalReplay {
   /** The encoded metadata, which is the same in every segment. */
   metadata: Uint8Array = emptyBytes;
@@ -31,14 +39,13 @@ export class WalReplay {
   baseIndex: number;
   /** The term at `baseIndex`; undefined when the WAL does not have it. */
   #baseTerm: number | undefined;
-  /**
-   * Parallel arrays with one element for each entry from `baseIndex + 1` on: the ordinal of its segment, its start and
-   * end offsets in that segment, and its term.
-   */
-  readonly #segments: number[] = [];
-  readonly #starts: number[] = [];
-  readonly #ends: number[] = [];
-  readonly #terms: number[] = [];
+  /** The number of entries from `baseIndex + 1` on. A segment can hold a million, so each takes only 12 bytes here. */
+  #count = 0;
+  /** For each entry, its offset in its segment and its size. */
+  readonly #starts = new Column(Float64Array);
+  readonly #sizes = new Column(Int32Array);
+  /** Invariant: every span has an entry. */
+  readonly #spans: Span[] = [];
   /** A snapshot from the leader that will replace all earlier entries, once a later record shows that it was committed. */
   #pendingSnapshot: WalSnapshot | undefined;
   /** The ordinal, counted from the oldest segment, of the segment that is being read. */
@@ -52,7 +59,7 @@ export class WalReplay {
   }
 
   get lastIndex(): number {
-    return this.baseIndex + this.#terms.length;
+    return this.baseIndex + this.#count;
   }
 
   /** The term at `lastIndex`. Undefined when the WAL has no entry and no record of the term before its first one. */
@@ -117,22 +124,23 @@ export class WalReplay {
   *scan(start: number, end: number, load: (segment: number) => Uint8Array): Generator<Entry> {
     let loaded = -1;
     let segment = emptyBytes;
-    const count = Math.min(this.#terms.length, end - this.baseIndex - 1);
+    const count = Math.min(this.#count, end - this.baseIndex - 1);
     for (let i = Math.max(0, start - this.baseIndex - 1); i < count; i++) {
-      const position = must(this.#segments[i], "an entry has no segment");
+      const position = must(this.#spanAt(i), "an entry has no segment").segment;
       if (position !== loaded) {
         segment = load(position);
         loaded = position;
       }
-      yield raftCodecs.Entry.decode(segment.subarray(this.#starts[i], this.#ends[i]));
+      const offset = this.#starts.get(i);
+      yield raftCodecs.Entry.decode(segment.subarray(offset, offset + this.#sizes.get(i)));
     }
   }
 
   /** Returns the size of the entries from `index` on. */
   bytesFrom(index: number): number {
     let bytes = 0;
-    for (let i = Math.max(0, index - this.baseIndex - 1); i < this.#terms.length; i++) {
-      bytes += (this.#ends[i] as number) - (this.#starts[i] as number);
+    for (let i = Math.max(0, index - this.baseIndex - 1); i < this.#count; i++) {
+      bytes += this.#sizes.get(i);
     }
     return bytes;
   }
@@ -151,10 +159,11 @@ export class WalReplay {
     if (index > this.lastIndex + 1) return `entry ${index} after entry ${this.lastIndex}`;
     if (index <= this.baseIndex) this.#resetLog(index - 1, undefined);
     else if (index <= this.lastIndex) this.#truncate(index - this.baseIndex - 1);
-    this.#segments.push(this.#segment);
-    this.#starts.push(start);
-    this.#ends.push(end);
-    this.#terms.push(term);
+    const last = this.#spans.at(-1);
+    if (last?.term !== term || last.segment !== this.#segment)
+      this.#spans.push({ start: this.#count, segment: this.#segment, term });
+    this.#starts.set(this.#count, start);
+    this.#sizes.set(this.#count++, end - start);
     return undefined;
   }
 
@@ -207,15 +216,17 @@ export class WalReplay {
 
   /** Drops all entries except the first `count`. */
   #truncate(count: number): void {
-    this.#segments.length = count;
-    this.#starts.length = count;
-    this.#ends.length = count;
-    this.#terms.length = count;
+    this.#count = count;
+    this.#spans.length = this.#spans.findLastIndex(({ start }) => start < count) + 1;
+  }
+
+  #spanAt(position: number): Span | undefined {
+    return position < this.#count ? this.#spans.findLast(({ start }) => start <= position) : undefined;
   }
 
   /** Returns the term of the entry at `index`, or undefined if the WAL does not have it. */
   termOf(index: number): number | undefined {
     if (index === this.baseIndex) return this.#baseTerm;
-    return this.#terms[index - this.baseIndex - 1];
+    return this.#spanAt(index - this.baseIndex - 1)?.term;
   }
 }
