@@ -1,66 +1,51 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../lib/random.ts";
-import { type Deadline, DeadlineHeap, newDeadline } from "./deadline-heap.ts";
+import { DeadlineHeap } from "./deadline-heap.ts";
 
-test("returns deadlines in time order, and equal deadlines in scheduling order", () => {
-  const heap = new DeadlineHeap<string>();
-  for (const [name, dueMs] of [
-    ["c", 5],
-    ["a", 1],
-    ["d", 5],
-    ["b", 1],
-  ] as const)
-    heap.schedule(newDeadline(name), dueMs);
-  assert.deepEqual(takeAll(heap), ["a", "b", "c", "d"]);
+test("returns deadlines in time order, and equal deadlines in the order of their slots", () => {
+  const heap = new DeadlineHeap();
+  for (const [slot, dueMs] of [5, 1, 5, 1].entries()) heap.schedule(slot, dueMs);
+  assert.equal(heap.firstDue(0), undefined);
+  assert.deepEqual(takeAll(heap), [1, 3, 0, 2]);
 });
 
 test("removing a deadline that is not scheduled does nothing", () => {
-  const heap = new DeadlineHeap<string>();
-  const deadline = newDeadline("a");
-  heap.remove(deadline);
-  heap.schedule(deadline, 1);
-  heap.remove(deadline);
-  heap.remove(deadline);
-  assert.equal(heap.size, 0);
-  heap.schedule(deadline, 1);
+  const heap = new DeadlineHeap();
+  heap.schedule(0, 1);
   heap.clear();
-  heap.remove(deadline);
-  assert.equal(heap.first(), undefined);
+  heap.schedule(1, 1);
+  heap.remove(0);
+  assert.deepEqual(takeAll(heap), [1]);
 });
 
-test("the heap's minimum matches a sorted list under random schedules, moves and removals", () => {
+test("the heap matches a list under random schedules, moves and removals", () => {
   const random = new SeededRandom(3);
-  const heap = new DeadlineHeap<number>();
-  const deadlines = Array.from({ length: 60 }, (_, i) => newDeadline(i));
+  const heap = new DeadlineHeap();
+  const dueMs = Array.from({ length: 60 }, () => Infinity);
   for (let step = 0; step < 20_000; step++) {
-    const deadline = deadlines[random.below(60)] as Deadline<number>;
-    if (random.below(3) === 0) heap.remove(deadline);
-    else heap.schedule(deadline, random.below(40));
-    const scheduled = deadlines.filter(({ position }) => position >= 0);
-    scheduled.sort((a, b) => a.dueMs - b.dueMs || a.order - b.order);
-    assert.equal(heap.size, scheduled.length);
-    assert.equal(heap.first(), scheduled[0]);
+    const [slot, action] = [random.below(60), random.below(4)];
+    if (action === 0) {
+      heap.remove(slot);
+      dueMs[slot] = Infinity;
+    } else if (action === 1) {
+      heap.replaceWithLast(slot, 59);
+      dueMs.copyWithin(slot, 59).fill(Infinity, 59);
+    } else {
+      dueMs[slot] = random.below(40);
+      heap.schedule(slot, dueMs[slot]);
+    }
+    const firstMs = Math.min(...dueMs);
+    assert.equal(heap.dueMsOf(slot), dueMs[slot]);
+    assert.equal(heap.firstDue(40), firstMs === Infinity ? undefined : dueMs.indexOf(firstMs));
   }
 });
 
-test("100,000 schedule and remove cycles leak no entries", () => {
-  const heap = new DeadlineHeap<number>();
-  const lasting = newDeadline(-1);
-  heap.schedule(lasting, 1e9);
-  for (let i = 0; i < 100_000; i++) {
-    const deadline = newDeadline(i);
-    heap.schedule(deadline, i);
-    heap.remove(deadline);
+function takeAll(heap: DeadlineHeap): number[] {
+  const slots: number[] = [];
+  for (let slot = heap.firstDue(Infinity); slot !== undefined; slot = heap.firstDue(Infinity)) {
+    slots.push(slot);
+    heap.remove(slot);
   }
-  assert.deepEqual(takeAll(heap), [-1]);
-});
-
-function takeAll<T>(heap: DeadlineHeap<T>): T[] {
-  const items: T[] = [];
-  for (let first = heap.first(); first !== undefined; first = heap.first()) {
-    items.push(first.item);
-    heap.remove(first);
-  }
-  return items;
+  return slots;
 }

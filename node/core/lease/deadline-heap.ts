@@ -1,93 +1,85 @@
-// A binary min-heap of deadlines. Each deadline stores its heap position, so it can be moved and removed. Equal
-// deadlines are returned in the order in which they were scheduled, so that simulations are deterministic.
+// A binary min-heap with at most one deadline for each slot (lease-slots.ts). It knows the position of each slot, so a
+// deadline can be moved and removed. Of equal deadlines, that of the lower slot comes first.
 
-import { assert } from "../../lib/assert.ts";
+import { Column } from "../../lib/collections/column.ts";
 
-/** A heap element. The caller creates one per item, and can reschedule it any number of times. */
-export interface Deadline<T> {
-  readonly item: T;
-  /** The time in milliseconds on the clock of the caller. */
-  dueMs: number;
-  /** The position in the heap, or -1 when the deadline is not scheduled. */
-  position: number;
-  /** A sequence number, assigned at each scheduling, that breaks ties between equal deadlines. */
-  order: number;
-}
+export class DeadlineHeap {
+  /** By position. Invariant: no deadline is due later than its children. */
+  readonly #slots = new Column(Int32Array);
+  readonly #dueMs = new Column(Float64Array);
+  /** By slot: its position plus one, or zero if it has no deadline. */
+  readonly #places = new Column(Int32Array);
+  #size = 0;
 
-export function newDeadline<T>(item: T): Deadline<T> {
-  return { item, dueMs: 0, position: -1, order: 0 };
-}
-
-export class DeadlineHeap<T> {
-  /** Invariant: no deadline is due later than its children, and each deadline's `position` is its array index. */
-  readonly #heap: Deadline<T>[] = [];
-  #nextOrder = 0;
-
-  get size(): number {
-    return this.#heap.length;
+  /** Returns the slot with the earliest deadline, if that is due. */
+  firstDue(nowMs: number): number | undefined {
+    return this.#size > 0 && this.#dueMs.get(0) <= nowMs ? this.#slots.get(0) : undefined;
   }
 
-  first(): Deadline<T> | undefined {
-    return this.#heap[0];
+  /** Returns infinity if the slot has no deadline. */
+  dueMsOf(slot: number): number {
+    const place = this.#places.get(slot);
+    return place === 0 ? Number.POSITIVE_INFINITY : this.#dueMs.get(place - 1);
   }
 
-  /** Adds the deadline, or moves it if it is scheduled already. */
-  schedule(deadline: Deadline<T>, dueMs: number): void {
-    deadline.dueMs = dueMs;
-    deadline.order = this.#nextOrder++;
-    if (deadline.position < 0) {
-      deadline.position = this.#heap.length;
-      this.#heap.push(deadline);
-    }
-    this.#sift(deadline);
+  /** Adds the slot's deadline, or moves it if there is one already. */
+  schedule(slot: number, dueMs: number): void {
+    const place = this.#places.get(slot);
+    this.#sift(place === 0 ? this.#size++ : place - 1, slot, dueMs);
   }
 
-  /** Removes the deadline. Does nothing if it is not scheduled. */
-  remove(deadline: Deadline<T>): void {
-    const { position } = deadline;
-    if (position < 0) return;
-    assert(this.#heap[position] === deadline, "the deadline belongs to another heap");
-    const last = this.#heap.pop() as Deadline<T>;
-    deadline.position = -1;
-    if (last === deadline) return;
-    this.#heap[position] = last;
-    last.position = position;
-    this.#sift(last);
+  /** Removes the slot's deadline, if it has one. */
+  remove(slot: number): void {
+    const at = this.#places.get(slot) - 1;
+    if (at < 0) return;
+    const last = --this.#size;
+    this.#places.set(slot, 0);
+    this.#slots.replaceWithLast(at, last);
+    this.#dueMs.replaceWithLast(at, last);
+    if (at !== last) this.#sift(at, this.#slots.get(at), this.#dueMs.get(at));
+  }
+
+  /** Removes the slot's deadline, and gives it that of the last slot. */
+  replaceWithLast(slot: number, last: number): void {
+    this.remove(slot);
+    this.#places.replaceWithLast(slot, last);
+    const at = this.#places.get(slot) - 1;
+    if (at >= 0) this.#sift(at, slot, this.#dueMs.get(at));
   }
 
   clear(): void {
-    for (const deadline of this.#heap) deadline.position = -1;
-    this.#heap.length = 0;
+    for (const column of [this.#slots, this.#dueMs, this.#places]) column.clear();
+    this.#size = 0;
   }
 
-  #sift(deadline: Deadline<T>): void {
-    const heap = this.#heap;
-    let at = deadline.position;
-    while (at > 0) {
-      const parent = heap[(at - 1) >> 1] as Deadline<T>;
-      if (!isBefore(deadline, parent)) break;
-      heap[at] = parent;
-      const above = parent.position;
-      parent.position = at;
-      at = above;
+  /** Puts a deadline where it belongs, starting at a position whose content is no longer needed. */
+  #sift(start: number, slot: number, dueMs: number): void {
+    let at = start;
+    while (at > 0 && !this.#isBefore((at - 1) >> 1, slot, dueMs)) at = this.#fill(at, (at - 1) >> 1);
+    for (let left = 2 * at + 1; left < this.#size; left = 2 * at + 1) {
+      const takesRight =
+        left + 1 < this.#size && this.#isBefore(left + 1, this.#slots.get(left), this.#dueMs.get(left));
+      const child = takesRight ? left + 1 : left;
+      if (!this.#isBefore(child, slot, dueMs)) break;
+      at = this.#fill(at, child);
     }
-    for (;;) {
-      const left = 2 * at + 1;
-      if (left >= heap.length) break;
-      let child = heap[left] as Deadline<T>;
-      const right = heap[left + 1];
-      if (right !== undefined && isBefore(right, child)) child = right;
-      if (!isBefore(child, deadline)) break;
-      heap[at] = child;
-      const below = child.position;
-      child.position = at;
-      at = below;
-    }
-    heap[at] = deadline;
-    deadline.position = at;
+    this.#put(at, slot, dueMs);
   }
-}
 
-function isBefore<T>(a: Deadline<T>, b: Deadline<T>): boolean {
-  return a.dueMs !== b.dueMs ? a.dueMs < b.dueMs : a.order < b.order;
+  #isBefore(at: number, slot: number, dueMs: number): boolean {
+    const ownMs = this.#dueMs.get(at);
+    return ownMs === dueMs ? this.#slots.get(at) < slot : ownMs < dueMs;
+  }
+
+  /** Moves a deadline into the hole, and returns the position that it has left. */
+  #fill(hole: number, from: number): number {
+    this.#put(hole, this.#slots.get(from), this.#dueMs.get(from));
+    return from;
+  }
+
+  #put(at: number, slot: number, dueMs: number): void {
+    this.#slots.set(at, slot);
+    this.#dueMs.set(at, dueMs);
+    this.#places.set(slot, at + 1);
+  }
 }

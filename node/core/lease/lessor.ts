@@ -4,15 +4,19 @@
 // Expiry is not replicated. Only the primary, which is the leader's lessor, has deadlines. It measures them on its own
 // monotonic clock, and the resulting revocations go through the Raft log. The caller passes in all times, and none is
 // ever stored. Deadlines are in lease time (lease-clock.ts), to which the public methods convert.
-// The lessor does not know Raft or proposals, and treats revisions as opaque bytes. Leases are in memory, their
-// attachments only in the backend. It is covered by table tests, and by random histories against a naive model.
+// The lessor does not know Raft or proposals, and treats revisions as opaque bytes. Attachments are only in the backend.
+// Leases are also in memory, as columns of numbers, so that a member can hold far more of them than it would accept itself.
+// It is covered by table tests, and by random histories against a naive model.
 
 import { assert } from "../../lib/assert.ts";
 import type { Backend } from "../../lib/backend.ts";
 import { emptyBytes, successor } from "../../lib/bytes.ts";
+import { Column } from "../../lib/collections/column.ts";
 import { type LeaseId, noLease } from "../../lib/ids.ts";
-import { type Deadline, DeadlineHeap, newDeadline } from "./deadline-heap.ts";
+import { DeadlineHeap } from "./deadline-heap.ts";
 import { LeaseClock } from "./lease-clock.ts";
+import { LeaseList } from "./lease-list.ts";
+import { LeaseSlots } from "./lease-slots.ts";
 import { attachmentKey, attachmentRange, decodeLease, encodeLease, leaseKey } from "./record.ts";
 
 /** The maximum TTL. A grant with a longer TTL is rejected. */
@@ -37,23 +41,6 @@ const defaultLessorOptions: LessorOptions = {
   expiredRetryMs: 3_000,
   expiriesPerSecondMax: 500,
 };
-
-interface Lease {
-  readonly id: LeaseId;
-  readonly ttlSeconds: number;
-  /** The remaining TTL at the last checkpoint, or zero if the full TTL applies. */
-  remainingTtlSeconds: number;
-  /** The checkpoints that this primary has returned as due, and not applied since. One that was lost stays counted. */
-  proposedCheckpoints: number;
-  /** When the lease expires, on the lease clock. Infinite unless this lessor is the primary. */
-  expiryMs: number;
-  /**
-   * Invariant: on the primary this deadline is scheduled no later than `expiryMs`, unless the lease was reported as
-   * expired.
-   */
-  readonly expiry: Deadline<Lease>;
-  readonly checkpoint: Deadline<Lease>;
-}
 
 /** Each reason is the name of the error that the client gets. */
 export type GrantOutcome =
@@ -98,9 +85,26 @@ export class Lessor {
   readonly clock = new LeaseClock();
   readonly #backend: Backend;
   readonly #options: LessorOptions;
-  readonly #leases = new Map<LeaseId, Lease>();
-  readonly #expiries = new DeadlineHeap<Lease>();
-  readonly #checkpoints = new DeadlineHeap<Lease>();
+  #slots = new LeaseSlots();
+  readonly #ttlSeconds = new Column(Float64Array);
+  /** The remaining TTL at the last checkpoint, or zero if the full TTL applies. */
+  readonly #remainingTtlSeconds = new Column(Float64Array);
+  /** The checkpoints that this primary has returned as due, and not applied since. One that was lost stays counted. */
+  readonly #proposedCheckpoints = new Column(Int32Array);
+  /** When a lease expires, on the lease clock. Only the primary has this column and the heaps. */
+  readonly #expiriesMs = new Column(Float64Array);
+  /** Invariant: a lease's deadline is no later than its expiry, unless the lease was reported as expired. */
+  readonly #expiries = new DeadlineHeap();
+  readonly #checkpoints = new DeadlineHeap();
+  /** Everything that is indexed by slot. */
+  readonly #columns = [
+    this.#ttlSeconds,
+    this.#remainingTtlSeconds,
+    this.#proposedCheckpoints,
+    this.#expiriesMs,
+    this.#expiries,
+    this.#checkpoints,
+  ];
   #isPrimary = false;
 
   /** Loads all leases from the backend, in time proportional to their number. */
@@ -115,40 +119,38 @@ export class Lessor {
   }
 
   get size(): number {
-    return this.#leases.size;
+    return this.#slots.size;
   }
 
   has(id: LeaseId): boolean {
-    return this.#leases.has(id);
+    return this.#slots.slotOf(id) !== undefined;
   }
 
   /** Applies a LeaseGrant. If the client sent no lease ID, the caller must already have generated one. */
   grant(id: LeaseId, ttlSeconds: number, memberNowMs: number): GrantOutcome {
     if (id === noLease) return { ok: false, reason: "leaseNotFound" };
     if (ttlSeconds > ttlMaxSeconds) return { ok: false, reason: "leaseTtlTooLarge" };
-    if (this.#leases.has(id)) return { ok: false, reason: "leaseExists" };
-    const lease = newLease(id, Math.max(ttlSeconds, this.#options.minTtlSeconds), 0);
-    this.#leases.set(id, lease);
-    this.#persist(lease);
-    const nowMs = this.clock.at(memberNowMs);
-    if (this.#isPrimary) this.#setExpiry(lease, nowMs + lease.ttlSeconds * 1000, nowMs);
-    return { ok: true, ttlSeconds: lease.ttlSeconds };
+    if (this.has(id)) return { ok: false, reason: "leaseExists" };
+    const slot = this.#add(id, ttlSeconds);
+    this.#persist(slot);
+    const [nowMs, grantedSeconds] = [this.clock.at(memberNowMs), this.#ttlSeconds.get(slot)];
+    if (this.#isPrimary) this.#setExpiry(slot, nowMs + grantedSeconds * 1000, nowMs);
+    return { ok: true, ttlSeconds: grantedSeconds };
   }
 
   /** Applies a revocation, after the caller has deleted the lease's keys. Returns false if there is no such lease. */
   revoke(id: LeaseId): boolean {
-    const lease = this.#leases.get(id);
-    if (lease === undefined) return false;
-    this.#leases.delete(id);
-    this.#expiries.remove(lease.expiry);
-    this.#checkpoints.remove(lease.checkpoint);
+    const slot = this.#slots.slotOf(id);
+    if (slot === undefined) return false;
+    for (const column of this.#columns) column.replaceWithLast(slot, this.size - 1);
+    this.#slots.remove(slot);
     this.#backend.delete("lease", leaseKey(id));
     return true;
   }
 
   /** Attaches a version of `key` to the lease. `revision` is that of the put (17 bytes). The lessor keeps `key`. */
   attach(id: LeaseId, key: Uint8Array, revision: Uint8Array): void {
-    assert(this.#leases.has(id), "a key was attached to a lease that does not exist", { id });
+    assert(this.has(id), "a key was attached to a lease that does not exist", { id });
     this.#backend.put("lease_keys", attachmentKey(id, revision), key);
   }
 
@@ -189,33 +191,44 @@ export class Lessor {
   renew(id: LeaseId, memberNowMs: number): RenewOutcome {
     const nowMs = this.clock.at(memberNowMs);
     if (!this.#isPrimary) return { ok: false, reason: "not primary" };
-    const lease = this.#leases.get(id);
-    if (lease === undefined) return { ok: false, reason: "not found" };
+    const slot = this.#slots.slotOf(id);
+    if (slot === undefined) return { ok: false, reason: "not found" };
     // The revocation may already be in the Raft log, so the renewal must not succeed.
-    if (lease.expiryMs <= nowMs) return { ok: false, reason: "expired" };
-    lease.expiryMs = nowMs + lease.ttlSeconds * 1000;
+    if (this.#expiriesMs.get(slot) <= nowMs) return { ok: false, reason: "expired" };
+    const ttlSeconds = this.#ttlSeconds.get(slot);
+    const expiryMs = nowMs + ttlSeconds * 1000;
+    this.#expiriesMs.set(slot, expiryMs);
     // To keep renewals cheap, the heap entry is usually not moved until it is due. After a leader change, however, it
     // may be scheduled later than the new expiry.
-    if (lease.expiry.dueMs > lease.expiryMs) this.#expiries.schedule(lease.expiry, lease.expiryMs);
-    this.#scheduleCheckpoint(lease, nowMs);
-    const hasCheckpoint = lease.remainingTtlSeconds > 0 || lease.proposedCheckpoints > 0;
-    return { ok: true, ttlSeconds: lease.ttlSeconds, hasCheckpoint };
+    if (this.#expiries.dueMsOf(slot) > expiryMs) this.#expiries.schedule(slot, expiryMs);
+    this.#scheduleCheckpoint(slot, nowMs);
+    const hasCheckpoint = this.#remainingTtlSeconds.get(slot) > 0 || this.#proposedCheckpoints.get(slot) > 0;
+    return { ok: true, ttlSeconds, hasCheckpoint };
   }
 
   status(id: LeaseId, memberNowMs: number): LeaseStatus | undefined {
     const nowMs = this.clock.at(memberNowMs);
-    const lease = this.#leases.get(id);
-    if (lease === undefined) return undefined;
-    const { ttlSeconds, expiryMs } = lease;
-    if (expiryMs === Number.POSITIVE_INFINITY)
-      return { ttlSeconds, remainingSeconds: Number.MAX_SAFE_INTEGER };
+    const slot = this.#slots.slotOf(id);
+    if (slot === undefined) return undefined;
+    const ttlSeconds = this.#ttlSeconds.get(slot);
+    if (!this.#isPrimary) return { ttlSeconds, remainingSeconds: Number.MAX_SAFE_INTEGER };
     // Adding zero turns -0 into 0, for a lease that expired less than a second ago.
-    return { ttlSeconds, remainingSeconds: Math.trunc((expiryMs - nowMs) / 1000) + 0 };
+    return { ttlSeconds, remainingSeconds: Math.trunc((this.#expiriesMs.get(slot) - nowMs) / 1000) + 0 };
   }
 
-  /** Returns the ids of all leases, sorted by expiry and then by id. */
+  /** Returns the ids of all leases, sorted by expiry and then by id. A member uses `list` instead. */
   leases(): readonly LeaseId[] {
-    return this.#sorted().map(({ id }) => id);
+    return this.list().read(Number.POSITIVE_INFINITY);
+  }
+
+  /** Returns a copy of the current leases, which the caller sorts in slices. */
+  list(): LeaseList {
+    const [ids, expiriesMs] = [new BigInt64Array(this.size), new Float64Array(this.size)];
+    for (let slot = 0; slot < ids.length; slot++) {
+      ids[slot] = this.#slots.idAt(slot);
+      expiriesMs[slot] = this.#expiriesMs.get(slot);
+    }
+    return new LeaseList(ids, expiriesMs);
   }
 
   /**
@@ -228,14 +241,14 @@ export class Lessor {
     this.#isPrimary = true;
     this.#expiries.clear();
     this.#checkpoints.clear();
-    // Group by TTL instead of sorting all leases: there are few distinct TTLs, and heartbeats must not be delayed.
-    const byTtl = Map.groupBy(this.#leases.values(), effectiveTtl);
-    const sorted = [...byTtl].sort(([a], [b]) => a - b).flatMap(([, leases]) => leases);
+    const sorted = this.#slotsByTtl();
     const { expiriesPerSecondMax } = this.#options;
-    for (const [i, lease] of sorted.entries()) {
-      const earlier = sorted[i - expiriesPerSecondMax];
-      const earliestMs = earlier === undefined ? Number.NEGATIVE_INFINITY : earlier.expiryMs + 1000;
-      this.#setExpiry(lease, Math.max(nowMs + extendMs + effectiveTtl(lease) * 1000, earliestMs), nowMs);
+    for (let i = 0; i < sorted.length; i++) {
+      const slot = sorted[i] as number;
+      const earlier = i < expiriesPerSecondMax ? undefined : sorted[i - expiriesPerSecondMax];
+      const earliestMs =
+        earlier === undefined ? Number.NEGATIVE_INFINITY : this.#expiriesMs.get(earlier) + 1000;
+      this.#setExpiry(slot, Math.max(nowMs + extendMs + this.#effectiveTtl(slot) * 1000, earliestMs), nowMs);
     }
   }
 
@@ -244,10 +257,8 @@ export class Lessor {
     this.#isPrimary = false;
     this.#expiries.clear();
     this.#checkpoints.clear();
-    for (const lease of this.#leases.values()) {
-      lease.expiryMs = Number.POSITIVE_INFINITY;
-      lease.proposedCheckpoints = 0;
-    }
+    this.#expiriesMs.clear();
+    this.#proposedCheckpoints.clear();
   }
 
   /**
@@ -258,22 +269,22 @@ export class Lessor {
     const nowMs = this.clock.at(memberNowMs);
     const ids: LeaseId[] = [];
     for (;;) {
-      const first = this.#expiries.first();
-      if (first === undefined || first.dueMs > nowMs || ids.length >= max) return ids;
-      const lease = first.item;
-      if (lease.expiryMs > nowMs) {
-        this.#expiries.schedule(first, lease.expiryMs);
+      const slot = this.#expiries.firstDue(nowMs);
+      if (slot === undefined || ids.length >= max) return ids;
+      const expiryMs = this.#expiriesMs.get(slot);
+      if (expiryMs > nowMs) {
+        this.#expiries.schedule(slot, expiryMs);
       } else {
-        ids.push(lease.id);
-        this.#expiries.schedule(first, nowMs + this.#options.expiredRetryMs);
+        ids.push(this.#slots.idAt(slot));
+        this.#expiries.schedule(slot, nowMs + this.#options.expiredRetryMs);
       }
     }
   }
 
   /** Says whether the lease has expired. Always false after a demotion, even for a lease that `expired` has returned. */
   isExpired(id: LeaseId, memberNowMs: number): boolean {
-    const lease = this.#leases.get(id);
-    return lease !== undefined && lease.expiryMs <= this.clock.at(memberNowMs);
+    const slot = this.#isPrimary ? this.#slots.slotOf(id) : undefined;
+    return slot !== undefined && this.#expiriesMs.get(slot) <= this.clock.at(memberNowMs);
   }
 
   /** Returns up to `max` checkpoints to propose. If checkpoints are enabled, the caller polls about twice a second. */
@@ -281,16 +292,15 @@ export class Lessor {
     const nowMs = this.clock.at(memberNowMs);
     const due: LeaseCheckpoint[] = [];
     for (;;) {
-      const first = this.#checkpoints.first();
-      if (first === undefined || first.dueMs > nowMs || due.length >= max) return due;
-      const lease = first.item;
-      this.#checkpoints.remove(first);
-      this.#scheduleCheckpoint(lease, nowMs);
-      const remainingTtlSeconds = Math.ceil((lease.expiryMs - nowMs) / 1000);
+      const slot = this.#checkpoints.firstDue(nowMs);
+      if (slot === undefined || due.length >= max) return due;
+      this.#checkpoints.remove(slot);
+      this.#scheduleCheckpoint(slot, nowMs);
+      const remainingTtlSeconds = Math.ceil((this.#expiriesMs.get(slot) - nowMs) / 1000);
       // Leases that have their whole TTL left and those that have expired need no checkpoint.
-      if (remainingTtlSeconds <= 0 || remainingTtlSeconds >= lease.ttlSeconds) continue;
-      lease.proposedCheckpoints++;
-      due.push({ id: lease.id, remainingTtlSeconds });
+      if (remainingTtlSeconds <= 0 || remainingTtlSeconds >= this.#ttlSeconds.get(slot)) continue;
+      this.#proposedCheckpoints.set(slot, this.#proposedCheckpoints.get(slot) + 1);
+      due.push({ id: this.#slots.idAt(slot), remainingTtlSeconds });
     }
   }
 
@@ -299,68 +309,91 @@ export class Lessor {
    * on a flag, and is the same on all members.
    */
   applyCheckpoint({ id, remainingTtlSeconds }: LeaseCheckpoint, isPersisted: boolean): boolean {
-    const lease = this.#leases.get(id);
-    if (lease === undefined) return false;
-    if (remainingTtlSeconds > 0 && lease.proposedCheckpoints > 0) lease.proposedCheckpoints--;
-    lease.remainingTtlSeconds = remainingTtlSeconds;
-    if (isPersisted) this.#persist(lease);
+    const slot = this.#slots.slotOf(id);
+    if (slot === undefined) return false;
+    const proposedCount = this.#proposedCheckpoints.get(slot);
+    if (remainingTtlSeconds > 0 && proposedCount > 0) this.#proposedCheckpoints.set(slot, proposedCount - 1);
+    this.#remainingTtlSeconds.set(slot, remainingTtlSeconds);
+    if (isPersisted) this.#persist(slot);
     return true;
   }
 
   /** Drops everything and reads the leases again, because a snapshot replaced the backend. */
   restored(): void {
     this.demote();
-    this.#leases.clear();
+    this.#slots = new LeaseSlots();
+    for (const column of this.#columns) column.clear();
     this.#load();
   }
 
   #load(): void {
-    const cursor = this.#backend.cursor("lease", { start: emptyBytes });
+    const cursor = this.#backend.cursor("lease", { start: emptyBytes, isTransient: true });
     while (cursor.next()) {
       const { id, ttlSeconds, remainingTtlSeconds } = decodeLease(cursor.value);
-      const lease = newLease(id, Math.max(ttlSeconds, this.#options.minTtlSeconds), remainingTtlSeconds);
-      this.#leases.set(id, lease);
+      this.#remainingTtlSeconds.set(this.#add(id, ttlSeconds), remainingTtlSeconds);
     }
     cursor.close();
   }
 
-  #persist(lease: Lease): void {
-    this.#backend.put("lease", leaseKey(lease.id), encodeLease(lease));
+  #add(id: LeaseId, ttlSeconds: number): number {
+    const slot = this.#slots.add(id);
+    this.#ttlSeconds.set(slot, Math.max(ttlSeconds, this.#options.minTtlSeconds));
+    return slot;
   }
 
-  #setExpiry(lease: Lease, expiryMs: number, nowMs: number): void {
-    lease.expiryMs = expiryMs;
-    this.#expiries.schedule(lease.expiry, expiryMs);
-    this.#scheduleCheckpoint(lease, nowMs);
+  #persist(slot: number): void {
+    const id = this.#slots.idAt(slot);
+    const [ttlSeconds, remainingTtlSeconds] = [
+      this.#ttlSeconds.get(slot),
+      this.#remainingTtlSeconds.get(slot),
+    ];
+    this.#backend.put("lease", leaseKey(id), encodeLease({ id, ttlSeconds, remainingTtlSeconds }));
   }
 
-  #scheduleCheckpoint(lease: Lease, nowMs: number): void {
+  #setExpiry(slot: number, expiryMs: number, nowMs: number): void {
+    this.#expiriesMs.set(slot, expiryMs);
+    this.#expiries.schedule(slot, expiryMs);
+    this.#scheduleCheckpoint(slot, nowMs);
+  }
+
+  #scheduleCheckpoint(slot: number, nowMs: number): void {
     const { checkpointIntervalMs } = this.#options;
-    if (lease.checkpoint.position >= 0 || lease.expiryMs - nowMs <= checkpointIntervalMs) return;
-    this.#checkpoints.schedule(lease.checkpoint, nowMs + checkpointIntervalMs);
+    if (this.#expiriesMs.get(slot) - nowMs <= checkpointIntervalMs) return;
+    if (this.#checkpoints.dueMsOf(slot) === Number.POSITIVE_INFINITY)
+      this.#checkpoints.schedule(slot, nowMs + checkpointIntervalMs);
   }
 
-  #sorted(): Lease[] {
-    return [...this.#leases.values()].sort((a, b) => {
-      if (a.expiryMs !== b.expiryMs) return a.expiryMs < b.expiryMs ? -1 : 1;
-      return a.id < b.id ? -1 : 1;
-    });
+  #effectiveTtl(slot: number): number {
+    const remainingSeconds = this.#remainingTtlSeconds.get(slot);
+    return remainingSeconds > 0 ? remainingSeconds : this.#ttlSeconds.get(slot);
+  }
+
+  /** A counting sort would need memory for each distinct TTL, so the TTLs are sorted natively, and then searched. */
+  #slotsByTtl(): Int32Array {
+    const ttls = new Float64Array(this.size);
+    for (let slot = 0; slot < ttls.length; slot++) ttls[slot] = this.#effectiveTtl(slot);
+    ttls.sort();
+    const sorted = new Int32Array(ttls.length);
+    /** At the first position of each TTL, the number of its leases that have been placed. */
+    const placedCounts = new Column(Int32Array);
+    let first = 0;
+    for (let slot = 0; slot < ttls.length; slot++) {
+      const ttlSeconds = this.#effectiveTtl(slot);
+      if (ttls[first] !== ttlSeconds) first = firstIndexOf(ttls, ttlSeconds);
+      const placedCount = placedCounts.get(first);
+      sorted[first + placedCount] = slot;
+      placedCounts.set(first, placedCount + 1);
+    }
+    return sorted;
   }
 }
 
-function newLease(id: LeaseId, ttlSeconds: number, remainingTtlSeconds: number): Lease {
-  const lease: { -readonly [K in keyof Lease]?: Lease[K] } = {};
-  return Object.assign(lease, {
-    id,
-    ttlSeconds,
-    remainingTtlSeconds,
-    proposedCheckpoints: 0,
-    expiryMs: Number.POSITIVE_INFINITY,
-    expiry: newDeadline(lease as Lease),
-    checkpoint: newDeadline(lease as Lease),
-  });
-}
-
-function effectiveTtl(lease: Lease): number {
-  return lease.remainingTtlSeconds > 0 ? lease.remainingTtlSeconds : lease.ttlSeconds;
+function firstIndexOf(sorted: Float64Array, value: number): number {
+  let start = 0;
+  for (let end = sorted.length; start < end;) {
+    const middle = (start + end) >> 1;
+    if ((sorted[middle] as number) < value) start = middle + 1;
+    else end = middle;
+  }
+  return start;
 }

@@ -21,6 +21,9 @@ export interface LeaseRecord {
 const leaseKeyBytes = 8;
 const revisionBytes = 17;
 
+/** Shared, because a writer has a buffer of 4 KiB. */
+const writer = new Writer();
+
 const tagId = 0x08;
 const tagTtl = 0x10;
 const tagRemainingTtl = 0x18;
@@ -57,7 +60,6 @@ export function attachmentRange(id: LeaseId): KeyRange {
 }
 
 export function encodeLease({ id, ttlSeconds, remainingTtlSeconds }: LeaseRecord): Uint8Array {
-  const writer = new Writer();
   if (remainingTtlSeconds !== 0) {
     writer.number(remainingTtlSeconds);
     writer.number(tagRemainingTtl);

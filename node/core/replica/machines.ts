@@ -34,7 +34,7 @@ export function createStateMachines(
   const members = new Members(backend);
   const lessor = new Lessor(backend, {
     minTtlSeconds: minLeaseTtlSeconds(options),
-    checkpointIntervalMs: options.leaseCheckpointIntervalMs,
+    checkpointIntervalMs: options.hasLeaseCheckpoints ? options.leaseCheckpointIntervalMs : Infinity,
   });
   const usage = new RecentUsage(options.clock.nowMs());
   const hashesCompaction = (): boolean => options.engine.size().sizeInUseBytes <= hashedStoreBytesMax;
