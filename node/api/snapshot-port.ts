@@ -5,8 +5,9 @@ import type { SnapshotSource } from "../core/replica/snapshot/snapshot-source.ts
 
 export interface SnapshotFiles {
   /**
-   * Opens the snapshot file. The caller must have flushed the store, and must keep `source` open. Resolves when the
-   * size of the file is known, or with undefined if the RPC was cancelled. Rejects when the store cannot be read.
+   * Opens the snapshot file. The caller must have flushed the store, and must keep `source` open. Its batches are
+   * taken. Resolves when the size of the file is known, or with undefined if the RPC was cancelled.
+   * Rejects when the store cannot be read.
    */
   open(
     source: Pick<SnapshotSource, "small" | "keyEnd">,

@@ -36,8 +36,8 @@ interface BoltContent {
   readonly format: "bbolt";
   /** The end of the `key` bucket for this snapshot. Records from this key on were written later. */
   readonly keyEnd: Uint8Array;
-  /** The records of every bucket except `key`, in the format of `arena.ts`. */
-  readonly small: ReadonlyMap<Bucket, Uint8Array>;
+  /** The records of every bucket except `key`, in batches with the format of `arena.ts`. */
+  readonly small: ReadonlyMap<Bucket, readonly Uint8Array<ArrayBuffer>[]>;
 }
 
 interface PagesContent {
@@ -166,8 +166,8 @@ function* boltFile(tree: TreeFile, { keyEnd, small }: BoltContent): Responses {
   const counter = new PageCounter();
   for (const name of etcdBucketsByName) {
     counter.beginBucket();
-    for (const [key, value] of packedRecords(small.get(name) ?? emptyBytes))
-      counter.add(key.length, value.length);
+    for (const batch of small.get(name) ?? [])
+      for (const [key, value] of packedRecords(batch)) counter.add(key.length, value.length);
     if (name === "key") yield* countKeys(new KeyBucketScan(tree, keyEnd), counter);
   }
   const pageCount = counter.finish();
@@ -184,7 +184,10 @@ function* boltFile(tree: TreeFile, { keyEnd, small }: BoltContent): Responses {
   };
   for (const name of etcdBucketsByName) {
     writer.beginBucket(name);
-    for (const [key, value] of packedRecords(small.get(name) ?? emptyBytes)) writer.add(key, value);
+    for (const batch of small.get(name) ?? []) {
+      if (piece.bytes >= boltChunkBytes) yield response();
+      for (const [key, value] of packedRecords(batch)) writer.add(key, value);
+    }
     if (name !== "key") continue;
     const walk = new KeyBucketScan(tree, keyEnd);
     const add = (at: TreeWalk): boolean => {

@@ -31,9 +31,9 @@ function sourceOf(count: number): Parameters<StoreFiles["open"]>[0] {
   return {
     keyEnd: utf8(keyOf(count)),
     small: new Map([
-      ["alarm", packArena([])],
-      ["meta", packArena([put("meta", "term", "7")])],
-      ["lease", packArena([put("lease", "12345678", "a lease")])],
+      ["alarm", []],
+      ["meta", [packArena([put("meta", "term", "7")])]],
+      ["lease", [packArena([put("lease", "12345678", "a lease")])]],
     ]),
   };
 }

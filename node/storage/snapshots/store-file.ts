@@ -140,7 +140,14 @@ class StoreFileThread {
     const file = nodeDisk.open(pages.path, "readOnly");
     try {
       const data: StoreFileWorkerData = { file, path: pages.path, content };
-      this.#worker = startWorker(import.meta.url, "store-file", data);
+      // A copy would double the memory of many leases.
+      const batches = content.format === "bbolt" ? [...content.small.values()].flat() : [];
+      this.#worker = startWorker(
+        import.meta.url,
+        "store-file",
+        data,
+        batches.map(({ buffer }) => buffer),
+      );
     } catch (error) {
       nodeDisk.close(file);
       throw error;

@@ -12,7 +12,7 @@ import type { Replica } from "../../../node/core/replica/replica.ts";
 import type { SnapshotSource } from "../../../node/core/replica/snapshot/snapshot-source.ts";
 import { assert, must } from "../../../node/lib/assert.ts";
 import type { Engine } from "../../../node/lib/backend.ts";
-import { utf8 } from "../../../node/lib/bytes.ts";
+import { concatBytes, utf8 } from "../../../node/lib/bytes.ts";
 import type { Clock } from "../../../node/lib/clock.ts";
 import { packedRecords } from "../../../node/lib/collections/arena.ts";
 import type { FatalError } from "../../../node/lib/fatal.ts";
@@ -412,8 +412,8 @@ function storeOf(source: SnapshotSource, keys: SnapshotRecords): MemoryImage {
   while (!source.step(unlimited));
   const engine = new MemoryEngine();
   const overlay = new Overlay(new ChecksumEngine(engine, { onDamaged: () => {}, skipsChecksums: false }));
-  for (const [bucket, bytes] of source.small) {
-    for (const [key, value] of packedRecords(bytes)) overlay.put(bucket, key, value);
+  for (const [bucket, batches] of source.small) {
+    for (const [key, value] of packedRecords(concatBytes(batches))) overlay.put(bucket, key, value);
   }
   const records = new RecordImport(overlay, new Lessor(overlay));
   for (const { key, value } of keys.next(Number.POSITIVE_INFINITY)) records.add(key, value);

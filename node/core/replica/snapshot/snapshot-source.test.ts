@@ -65,7 +65,7 @@ function* keyRecords(backend: Backend, { keyEnd }: SnapshotSource): Generator<re
 }
 
 function smallRecords(source: SnapshotSource, bucket: Bucket): (readonly [Uint8Array, Uint8Array])[] {
-  return [...packedRecords(source.small.get(bucket) ?? emptyBytes)];
+  return (source.small.get(bucket) ?? []).flatMap((batch) => [...packedRecords(batch)]);
 }
 
 /** Reads all records of a bucket in one pass. */

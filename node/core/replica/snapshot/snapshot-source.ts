@@ -24,9 +24,15 @@ export class SnapshotSource implements Job {
   readonly revision: Revision;
   /** The exclusive end key of the snapshot's records in the bucket `key`. */
   readonly keyEnd: Uint8Array;
-  readonly #arenas: ReadonlyMap<Bucket, Arena> = new Map(
-    smallBucketsByName.map((bucket) => [bucket, new Arena(bucket)]),
+  /**
+   * The sorted records of each bucket other than `key`, in batches with the format of `arena.ts`. They are complete once
+   * `step` is done. Each batch has its own buffer, which a reader may transfer to another thread.
+   */
+  readonly small: ReadonlyMap<Bucket, Uint8Array<ArrayBuffer>[]> = new Map(
+    smallBucketsByName.map((bucket) => [bucket, []]),
   );
+  /** The records of the current batch. */
+  readonly #arenas = new Map<Bucket, Arena>();
   readonly #buckets: SmallBucketScan;
 
   /** Opens a snapshot. This must not be called while a Raft entry is partly applied. */
@@ -35,6 +41,7 @@ export class SnapshotSource implements Job {
     this.revision = store.currentRevision;
     this.keyEnd = recordKey(this.revision + 1, 0, false);
     for (const [key, value] of metaOf(backend, state)) this.#put("meta", utf8(key), value);
+    this.#endBatch();
     this.#buckets = new SmallBucketScan(backend, (bucket, key, value) => {
       if (bucket !== "meta") this.#put(bucket, key, value);
     });
@@ -42,12 +49,9 @@ export class SnapshotSource implements Job {
 
   /** Copies the next batch of records from the buckets other than `key`. Returns true when all are copied. */
   step(limits: SliceLimits): boolean {
-    return this.#buckets.step(limits);
-  }
-
-  /** The sorted records of each bucket other than `key`, in the format of `arena.ts`. Complete once `step` is done. */
-  get small(): ReadonlyMap<Bucket, Uint8Array> {
-    return new Map([...this.#arenas].map(([bucket, arena]) => [bucket, arena.packed()]));
+    const isDone = this.#buckets.step(limits);
+    this.#endBatch();
+    return isDone;
   }
 
   close(): void {
@@ -55,8 +59,18 @@ export class SnapshotSource implements Job {
   }
 
   #put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
-    must(this.#arenas.get(bucket), "every small bucket has an arena").put(key, value);
+    this.#arenas.getOrInsertComputed(bucket, newArena).put(key, value);
   }
+
+  #endBatch(): void {
+    for (const [bucket, arena] of this.#arenas)
+      must(this.small.get(bucket), "every small bucket has a list").push(arena.packed());
+    this.#arenas.clear();
+  }
+}
+
+function newArena(bucket: Bucket): Arena {
+  return new Arena(bucket);
 }
 
 /**
