@@ -2,27 +2,29 @@
 
 import type { RevokedKeys } from "../core/apply/outcome.ts";
 import { anonymous, type Requester } from "../core/auth/requester.ts";
+import { listedLeaseBytes } from "../core/lease/lease-list.ts";
 import type { ReadOutcome } from "../core/replica/read-barrier.ts";
 import { compareBytes, equalBytes } from "../lib/bytes.ts";
 import { mapAhead } from "../lib/collections/map-ahead.ts";
 import { hashedKeyBytesMax, sortKeyOf } from "../lib/collections/sort-key.ts";
 import { type Failpoints, failpoints } from "../lib/failpoints.ts";
 import { type LeaseId, leaseId } from "../lib/ids.ts";
+import { codecs } from "../wire/codecs.ts";
 import type {
   LeaseGrantRequest,
   LeaseGrantResponse,
   LeaseKeepAliveRequest,
   LeaseKeepAliveResponse,
-  LeaseLeasesRequest,
-  LeaseLeasesResponse,
   LeaseRevokeRequest,
   LeaseRevokeResponse,
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
 } from "../wire/rpc.ts";
-import type { Call } from "./call.ts";
-import { apiError } from "./errors.ts";
+import type { Call, Reply } from "./call.ts";
+import { ApiError, apiError } from "./errors.ts";
 import type { LeaderCalls, LeaderClient } from "./leader-calls.ts";
+import type { Admission } from "./limits/admission.ts";
+import type { ClientMemory } from "./limits/client-memory.ts";
 import { checkLeaseQuota } from "./limits/quota.ts";
 import type { MemberApi } from "./member-api.ts";
 
@@ -35,15 +37,19 @@ const revokePollMs = 50;
  */
 const renewalsPerStreamMax = 64;
 
-/** The batch sizes for checking lease permissions and for listing a lease's keys. Other work runs between batches. */
-const leasesPerSlice = 200;
+/** The batch sizes for listing leases, with and without permission checks, and their keys. Other work runs between batches. */
+const leasesPerSlice = { checked: 200, unchecked: 2000 } as const;
 const keysPerSlice = 5000;
+/** The largest size of a lease in a LeaseLeasesResponse. */
+const encodedLeaseBytes = 13;
 
 export interface LeaseServiceOptions {
   readonly api: MemberApi;
   readonly leader: LeaderClient;
   readonly calls: LeaderCalls;
   readonly newLeaseId: () => bigint;
+  readonly admission: Admission;
+  readonly memory: ClientMemory;
 }
 
 export interface LeaseStatus {
@@ -61,8 +67,14 @@ export class LeaseService {
   readonly #calls: LeaderCalls;
   /** Returns a random nonzero 63-bit ID, for clients that let the server choose the lease ID. */
   readonly #newLeaseId: () => bigint;
+  readonly #admission: Admission;
+  readonly #memory: ClientMemory;
+  /** The grants that this member has proposed and not yet applied. They count toward the limit. */
+  #pendingGrantCount = 0;
 
-  constructor({ api, leader, calls, newLeaseId }: LeaseServiceOptions) {
+  constructor({ api, leader, calls, newLeaseId, admission, memory }: LeaseServiceOptions) {
+    this.#admission = admission;
+    this.#memory = memory;
     this.#api = api;
     this.#leader = leader;
     this.#calls = calls;
@@ -73,13 +85,17 @@ export class LeaseService {
     checkLeaseQuota(this.#api);
     const id = ID === 0n ? leaseId(this.#newLeaseId()) : leaseId(ID);
     const who = this.#api.callers.userOf(call);
-    const { revision, applied } = await this.#api.propose(
-      { leaseGrant: { ID: id, TTL } },
-      "leaseGrant",
-      who,
-      call,
-    );
-    return { header: this.#api.header(revision), ID: applied.id, TTL: applied.ttlSeconds, error: "" };
+    const { lessor, leaseCountMax } = this.#api.replica;
+    if (lessor.size + this.#pendingGrantCount >= Math.min(leaseCountMax, this.#memory.leaseCountMax))
+      throw new ApiError("ResourceExhausted", "etcdlike: too many leases for a member's memory");
+    this.#pendingGrantCount++;
+    try {
+      const grant = { leaseGrant: { ID: id, TTL } };
+      const { revision, applied } = await this.#api.propose(grant, "leaseGrant", who, call);
+      return { header: this.#api.header(revision), ID: applied.id, TTL: applied.ttlSeconds, error: "" };
+    } finally {
+      this.#pendingGrantCount--;
+    }
   }
 
   async leaseRevoke({ ID }: LeaseRevokeRequest, call: Call): Promise<RevokeResponse> {
@@ -132,24 +148,47 @@ export class LeaseService {
     return { ttlSeconds: status.remainingSeconds, grantedTtlSeconds: status.ttlSeconds, keys };
   }
 
-  async leaseLeases(_request: LeaseLeasesRequest, call: Call): Promise<LeaseLeasesResponse> {
-    const { callers } = this.#api;
-    const ids = this.#api.replica.lessor.leases();
-    callers.requireUser(call);
-    if (callers.isAuthEnabled) {
-      let checked = 0;
-      const step = (): boolean => {
-        for (const end = Math.min(ids.length, checked + leasesPerSlice); checked < end; checked++) {
-          const id = ids[checked] as LeaseId;
-          if (!callers.prepareLease(id, "read", call)) return false;
-          callers.requireLease(id, "read", call);
-        }
-        return checked === ids.length;
-      };
-      await this.#api.run({ step }, call);
-    }
-    const leases = ids.map((ID) => ({ ID }));
-    return { header: this.#api.header(this.#api.currentRevision), leases };
+  /** Responds with the parts of an encoded LeaseLeasesResponse, because an object for each lease would not fit the heap. */
+  leaseLeases(call: Call, reply: Reply<readonly Uint8Array[]>): void {
+    const attempt = (attempted: typeof reply): void => {
+      this.#api.callers.requireUser(call);
+      const count = this.#api.replica.lessor.size;
+      const reservation = this.#admission.reserve("encoded", [call]);
+      reservation.resize(count * (listedLeaseBytes + encodedLeaseBytes));
+      this.#encodeLeases(call).then(
+        (parts) => {
+          reservation.resize(count * encodedLeaseBytes);
+          attempted.succeed(parts, this.#admission.track(call, reservation.bytes, reservation.release));
+        },
+        (error: unknown) => {
+          reservation.release();
+          attempted.fail(error);
+        },
+      );
+    };
+    this.#admission.run({ call, requestBytes: () => 0, attempt }, reply);
+  }
+
+  async #encodeLeases(call: Call): Promise<readonly Uint8Array[]> {
+    const { callers, replica } = this.#api;
+    const { encode } = codecs.LeaseLeasesResponse;
+    const list = replica.lessor.list();
+    const parts: Uint8Array[] = [];
+    let ids: readonly LeaseId[] = [];
+    let checkedCount = 0;
+    const step = (): boolean => {
+      if (ids.length === 0) ids = list.read(leasesPerSlice[callers.isAuthEnabled ? "checked" : "unchecked"]);
+      for (; callers.isAuthEnabled && checkedCount < ids.length; checkedCount++) {
+        const id = ids[checkedCount] as LeaseId;
+        if (!callers.prepareLease(id, "read", call)) return false;
+        callers.requireLease(id, "read", call);
+      }
+      if (ids.length > 0) parts.push(encode({ header: undefined, leases: ids.map((ID) => ({ ID })) }));
+      [ids, checkedCount] = [[], 0];
+      return list.isDone;
+    };
+    await this.#api.run({ step, oldestRevision: Infinity }, call);
+    return [encode({ header: this.#api.header(this.#api.currentRevision), leases: [] }), ...parts];
   }
 
   /** Throws ApiError if the caller lacks permission for any key that is attached to the lease. */

@@ -21,6 +21,7 @@ interface Setup {
 }
 
 function setUp({
+  leaseCount = 0,
   pieces = [new Uint8Array(300_000).fill(7)],
   isInstalling = false,
   canSpool = true,
@@ -34,6 +35,8 @@ function setUp({
     compaction.finish = done;
   };
   const replica = {
+    lessor: { size: leaseCount },
+    leaseCountMax: 100,
     scheduler,
     maintenance: { compactor: { finish }, space: { quotaBytes: 0, bytes: () => 0 } },
     sizes: { sizeBytes: 0 },
@@ -166,6 +169,19 @@ test("a fifth concurrent snapshot waits for a free slot", async () => {
   for (const pieces of running) await pieces.return?.();
   assert.equal((await first).done, false);
   await fifth.return?.();
+});
+
+test("with many leases, a second concurrent snapshot waits for the first", async () => {
+  const { service, open } = setUp({ leaseCount: 51 });
+  const start = () => service.snapshot({}, new FakeCall())[Symbol.asyncIterator]();
+  const [first, second] = [start(), start()];
+  await first.next();
+  const waiting = second.next();
+  await new Promise((resolve) => setImmediate(resolve));
+  assert.equal(open.snapshots, 1);
+  await first.return?.();
+  assert.equal((await waiting).done, false);
+  await second.return?.();
 });
 
 test("rejects a Snapshot request while a received snapshot is being installed, and leaves nothing open", async () => {

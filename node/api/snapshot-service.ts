@@ -25,6 +25,8 @@ export class SnapshotService {
   readonly #api: MemberApi;
   readonly #files: SnapshotFiles;
   readonly #slots = new Slots({ runningMax, waitingMax });
+  /** Each snapshot has a copy of all leases in memory, so with many leases only one runs at a time. */
+  readonly #slotWithManyLeases = new Slots({ runningMax: 1, waitingMax });
 
   constructor(api: MemberApi, files: SnapshotFiles) {
     this.#api = api;
@@ -37,7 +39,9 @@ export class SnapshotService {
     call: Call,
     onStart?: (source: SnapshotSource) => void,
   ): AsyncIterable<SnapshotResponse> {
-    const release = await this.#slots.take(call);
+    const { lessor, leaseCountMax } = this.#api.replica;
+    const slots = lessor.size > leaseCountMax / 2 ? this.#slotWithManyLeases : this.#slots;
+    const release = await slots.take(call);
     try {
       await this.#api.finishHeldCompaction(call);
       const isCancelled = (): boolean => call.isCancelled;
@@ -49,7 +53,7 @@ export class SnapshotService {
       );
       if (opened === undefined) return;
       try {
-        yield* this.#send(opened.file, call);
+        yield* this.#send(opened.file, call, slots);
       } finally {
         opened.close();
       }
@@ -58,7 +62,7 @@ export class SnapshotService {
     }
   }
 
-  async *#send(file: SnapshotFile, call: Call): AsyncGenerator<SnapshotResponse> {
+  async *#send(file: SnapshotFile, call: Call, slots: Slots): AsyncGenerator<SnapshotResponse> {
     const { clock, log } = this.#api.options;
     const { storageVersion } = this.#api.replica.applier;
     const fields = {
@@ -73,7 +77,7 @@ export class SnapshotService {
       codecs.SnapshotResponse.create({ blob, remainingBytes, version: storageVersion });
     const deadline = new ReadDeadline(clock, {
       // Any speed is enough, unless other snapshots wait for this one's slot.
-      responseBytes: () => (this.#slots.hasWaiting ? file.bytes : 0),
+      responseBytes: () => (slots.hasWaiting ? file.bytes : 0),
       onStalled(readBytes) {
         const amount = readBytes === 0 ? "nothing" : "too little";
         log.warn(`cut off a client that takes ${amount} of its snapshot`, { ...fields, sent: position });

@@ -11,6 +11,7 @@ import type { OutgoingWatchResponse, WatchCreateRequest, WatchRequest } from "..
 import type { AuditLog } from "./audit/audit-log.ts";
 import { type Call, MessagePiece } from "./call.ts";
 import { ApiError, apiErrors, type ErrorEntry, rpcErrorText } from "./errors.ts";
+import type { ClientMemory } from "./limits/client-memory.ts";
 import type { MemberApi } from "./member-api.ts";
 import type { TrafficMeter } from "./usage/traffic-meter.ts";
 
@@ -29,14 +30,13 @@ interface Session {
 export class WatchService {
   readonly #api: MemberApi;
   readonly #traffic: TrafficMeter;
-  readonly #watcherBytesMax: number;
+  readonly #memory: ClientMemory;
   readonly #audit: AuditLog | undefined;
 
-  /** `watcherBytesMax` is the memory budget that all watchers share. */
-  constructor(api: MemberApi, traffic: TrafficMeter, watcherBytesMax: number, audit?: AuditLog) {
+  constructor(api: MemberApi, traffic: TrafficMeter, memory: ClientMemory, audit?: AuditLog) {
     this.#api = api;
     this.#traffic = traffic;
-    this.#watcherBytesMax = watcherBytesMax;
+    this.#memory = memory;
     this.#audit = audit;
   }
 
@@ -171,7 +171,7 @@ export class WatchService {
       stream.reject(rpcErrorText(denial));
       return denial;
     }
-    if (!this.#api.replica.hub.hasSpaceForWatcher(stream, this.#watcherBytesMax)) {
+    if (!this.#api.replica.hub.hasSpaceForWatcher(stream, this.#memory.watcherBytesMax)) {
       stream.reject(tooManyWatches.message);
       return tooManyWatches;
     }

@@ -8,6 +8,7 @@ import type { Call } from "../api/call.ts";
 import { ElectionService } from "../api/concurrency/election-service.ts";
 import { LockService } from "../api/concurrency/lock-service.ts";
 import { ApiError } from "../api/errors.ts";
+import { clientMemoryOf } from "../api/testing/admission.ts";
 import { FakeCall, responseOf } from "../api/testing/member.ts";
 import { TrafficMeter } from "../api/usage/traffic-meter.ts";
 import { WatchService } from "../api/watch-service.ts";
@@ -62,7 +63,7 @@ before(async () => {
   const passwords = { hash: async () => "hash", matches: async () => true };
   const all = {
     kv: parts.kv,
-    watch: new WatchService(api, new TrafficMeter(api.replica.usage, api.callers), Infinity),
+    watch: new WatchService(api, new TrafficMeter(api.replica.usage, api.callers), clientMemoryOf()),
     lease: parts.lease,
     lock: new LockService(parts),
     election: new ElectionService(parts),

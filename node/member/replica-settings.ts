@@ -1,11 +1,17 @@
 // Derives a replica's settings from a member's flags and memory. Members, simulators and benchmarks all use this function.
 
+import { leaseCountMaxOf } from "../api/limits/client-memory.ts";
 import type { MemberConfig } from "../config/member-config.ts";
 import { defaultRecordsPerTurn } from "../core/apply/turn-budget.ts";
 import { defaultCheckpointIntervalMs } from "../core/lease/lessor.ts";
 import type { ReplicaSettings } from "../core/replica/options.ts";
 import { fitToMemory, mebibyte } from "../lib/memory-limit.ts";
-import { type MemoryLimits, processLimits, responseLimits } from "./memory/memory-budget.ts";
+import {
+  clientBudgetBytes,
+  type MemoryLimits,
+  processLimits,
+  responseLimits,
+} from "./memory/memory-budget.ts";
 
 export function replicaSettings(
   config: MemberConfig,
@@ -49,6 +55,7 @@ export function replicaSettings(
     progressNotifyIntervalMs: config.watchProgressNotifyIntervalMs,
 
     prioritizesRevocations: config.featureGates.PriorityRequest,
+    leaseCountMax: leaseCountMaxOf(clientBudgetBytes(limits)),
     hasLeaseCheckpoints: config.featureGates.LeaseCheckpoint,
     leaseCheckpointIntervalMs: defaultCheckpointIntervalMs,
 

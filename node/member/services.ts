@@ -1,12 +1,12 @@
 // Creates the services of a member. They are independent of the transport: the gRPC server and the gateway call them.
 
 import { randomBytes } from "node:crypto";
-import { getHeapStatistics } from "node:v8";
 import { ArchiveService } from "../api/archive-service.ts";
 import type { AuditLog } from "../api/audit/audit-log.ts";
 import { AuthService } from "../api/auth/auth-service.ts";
 import type { Passwords } from "../api/auth/tokens.ts";
 import { ClusterService } from "../api/cluster-service.ts";
+import { createReadSlots } from "../api/concurrency/caller-client.ts";
 import { ElectionService } from "../api/concurrency/election-service.ts";
 import { LockService } from "../api/concurrency/lock-service.ts";
 import { DowngradeService } from "../api/downgrade-service.ts";
@@ -14,6 +14,7 @@ import { KvService } from "../api/kv-service.ts";
 import { LeaderClient } from "../api/leader-calls.ts";
 import { LeaseService } from "../api/lease-service.ts";
 import { Admission } from "../api/limits/admission.ts";
+import { ClientMemory } from "../api/limits/client-memory.ts";
 import { MaintenanceService } from "../api/maintenance-service.ts";
 import type { MemberApi } from "../api/member-api.ts";
 import type { SnapshotFiles } from "../api/snapshot-port.ts";
@@ -24,7 +25,6 @@ import { WatchService } from "../api/watch-service.ts";
 import type { MemberConfig } from "../config/member-config.ts";
 import type { Logger } from "../lib/log.ts";
 import { minorGc } from "../lib/memory/garbage.ts";
-import { mebibyte, memoryLimitBytes } from "../lib/memory-limit.ts";
 import type { MemberServices } from "../network/grpc/member-routes.ts";
 import type { PeerCalls } from "../network/peer/peer-calls.ts";
 import { realClock } from "../observe/real-clock.ts";
@@ -32,7 +32,12 @@ import { runInFileShare } from "../storage/async-disk.ts";
 import { dataDirPaths } from "../storage/data-dir.ts";
 import { originReader } from "../storage/origin.ts";
 import type { WalWriter } from "../storage/wal/wal-writer.ts";
-import { responseBudgets, usageScanLimits } from "./memory/memory-budget.ts";
+import {
+  clientBudgetBytes,
+  processLimits,
+  responseBudgets,
+  usageScanLimits,
+} from "./memory/memory-budget.ts";
 import type { Removal } from "./peers/removal.ts";
 
 export interface ServicesOptions {
@@ -62,17 +67,20 @@ export function createServices({
   const leader = new LeaderClient({ replica: api.replica, clock: realClock });
   const admission = new Admission(responseBudgets(), { clock: realClock, log });
   const kv = new KvService(api, admission, minorGc);
-  const lease = new LeaseService({ api, leader, calls, newLeaseId });
+  const memory = new ClientMemory(clientBudgetBytes(processLimits()), api.replica);
+  const lease = new LeaseService({ api, leader, calls, newLeaseId, admission, memory });
+  const callerParts = { api, kv, lease, readSlots: createReadSlots() };
   const snapshot = new SnapshotService(api, snapshotFiles);
   const traffic = new TrafficMeter(api.replica.usage, api.callers);
   return {
     admission,
+    memory,
     traffic,
     kv,
-    watch: new WatchService(api, traffic, watcherBytesMax(), audit),
+    watch: new WatchService(api, traffic, memory, audit),
     lease,
-    lock: new LockService({ api, kv, lease }),
-    election: new ElectionService({ api, kv, lease }),
+    lock: new LockService(callerParts),
+    election: new ElectionService(callerParts),
     maintenance: new MaintenanceService(api),
     auth: new AuthService(api, passwords),
     downgrade: new DowngradeService(api),
@@ -102,17 +110,6 @@ export function createServices({
       removeSelf: (remove) => removal.removeSelf(remove, api.replica.requestTimeoutMs),
     }),
   };
-}
-
-/** The memory that a member needs apart from its watchers. */
-const otherMemoryBytes = 88 * mebibyte;
-
-/** Returns the memory budget of all watchers. The upper bound keeps their number below the 2^24 entries of a Map. */
-function watcherBytesMax(): number {
-  const [memory, heap] = [memoryLimitBytes(), getHeapStatistics().heap_size_limit];
-  // The heap limit includes the young generation, which V8 sizes by the memory, and which holds no watchers.
-  const oldGeneration = Math.max(heap / 4, heap - Math.min(192 * mebibyte, memory / 20));
-  return 0.75 * Math.min(Math.max(memory / 4, memory - otherMemoryBytes), oldGeneration, 8192 * mebibyte);
 }
 
 /** Returns a random nonzero 63-bit ID. */

@@ -20,12 +20,20 @@ import type { Call, Reply } from "../call.ts";
 import { ApiError, revisionError } from "../errors.ts";
 import type { KvService } from "../kv-service.ts";
 import type { LeaseService } from "../lease-service.ts";
+import { Slots } from "../limits/slots.ts";
 import type { MemberApi } from "../member-api.ts";
 
 export interface CallerClientOptions {
   readonly api: MemberApi;
   readonly kv: Pick<KvService, "txn" | "deleteRange">;
   readonly lease: Pick<LeaseService, "leaseGrant">;
+  /** From `createReadSlots`. All clients share them. */
+  readonly readSlots: Slots;
+}
+
+/** Each waiter sorts its whole queue, so only a few may read at a time. The memory budget bounds the number of waiters. */
+export function createReadSlots(): Slots {
+  return new Slots({ runningMax: 4, waitingMax: Infinity });
 }
 
 /** The TTL of the lease that is granted when a request specifies no lease. */
@@ -86,17 +94,22 @@ export class CallerClient {
 
   /** Reads keys linearizably. Returns copies, because callers keep them while they wait. */
   async range(fields: Partial<RangeRequest>): Promise<RangeResult> {
-    const { api } = this.#options;
+    const { api, readSlots } = this.#options;
     const request = codecs.RangeRequest.create(fields);
     await api.readBarrier();
     const who = api.callers.require({ range: request }, this.#call);
+    const release = await readSlots.take();
+    const { revision, kvs } = await this.#read(request).finally(release);
+    api.callers.requireSameAuthRevision(who);
+    return { header: api.header(revision), kvs: kvs.map((kv) => codecs.KeyValue.decode(kv.slice())) };
+  }
+
+  async #read(request: RangeRequest) {
+    const { api } = this.#options;
     const started = api.replica.store.startRange(request);
     if (!started.ok) throw revisionError(started);
-    const { job } = started;
-    await api.run(job, this.#call);
-    api.callers.requireSameAuthRevision(who);
-    const { revision, kvs } = job.result();
-    return { header: api.header(revision), kvs: kvs.map((kv) => codecs.KeyValue.decode(kv.slice())) };
+    await api.run(started.job, this.#call);
+    return started.job.result();
   }
 
   async deleteRange(fields: Partial<DeleteRangeRequest>): Promise<DeleteRangeResponse> {

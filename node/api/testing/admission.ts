@@ -1,8 +1,9 @@
-// Creates the admission control for tests.
+// Creates the admission control and the memory budget for tests.
 
 import type { Clock } from "../../lib/clock.ts";
 import { silentLogger } from "../../lib/log.ts";
 import { Admission } from "../limits/admission.ts";
+import { ClientMemory, type ClientState } from "../limits/client-memory.ts";
 import { type BudgetLimits, ResponseBudget } from "../limits/response-budget.ts";
 
 /** Both budgets get the same limits. By default there is no reserve, and a lone response gets no more than the pool. */
@@ -11,4 +12,12 @@ export function admissionOf(clock: Clock, wanted: Partial<BudgetLimits> = {}): A
   const limits = { poolBytes, responseBytesMax, reserveBytes };
   const budgets = { encoded: new ResponseBudget(limits), objects: new ResponseBudget(limits) };
   return new Admission(budgets, { clock, log: silentLogger });
+}
+
+/** By default the budget is large, and there are no watchers or leases. */
+export function clientMemoryOf(
+  budgetBytes = 2 ** 33,
+  state: ClientState = { hub: { watcherBytes: 0 }, lessor: { size: 0 } },
+): ClientMemory {
+  return new ClientMemory(budgetBytes, state);
 }

@@ -6,17 +6,22 @@ import type { StoreGeneration } from "../../lib/backend.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { hexId, type NodeId } from "../../lib/ids.ts";
 import type { Message } from "../../wire/raft.ts";
+import type { Lessor } from "../lease/lessor.ts";
 import { type FailoverParts, failOverFrom } from "./leader/fast-failover.ts";
 import type { MemberReports } from "./leader/member-reports.ts";
 import type { ReplicaOptions } from "./options.ts";
-import { checkProposal } from "./proposals/proposal-check.ts";
+import { checkProposal, isLeaseGrant } from "./proposals/proposal-check.ts";
 import { SnapshotReports } from "./snapshot/snapshot-reports.ts";
 import type { SnapshotInstaller } from "./snapshot/store-installation.ts";
 
 interface Parts extends FailoverParts {
+  readonly lessor: Lessor;
   readonly reports: MemberReports;
   readonly installer: SnapshotInstaller;
 }
+
+/** A member under load can hold this many times the leases that it accepts. */
+const leaseOverloadFactor = 2;
 
 export class Inbox {
   readonly #options: ReplicaOptions;
@@ -92,7 +97,9 @@ export class Inbox {
   #stepOrReject(message: Message): boolean {
     const { raft, reports, loop } = this.#parts;
     if (!loop.isRunning || message.type === "MsgSnap") return false;
-    const outcome = raft.rawNode.step(message);
+    const admitted = message.type === "MsgProp" ? this.#withoutExcessGrants(message) : message;
+    if (admitted === undefined) return false;
+    const outcome = raft.rawNode.step(admitted);
     reports.onReceived(message);
     loop.driveSoon();
     if (outcome !== "beyondLog") return false;
@@ -105,5 +112,20 @@ export class Inbox {
       "last-index": raft.rawNode.lastIndex(),
     });
     return true;
+  }
+
+  /**
+   * etcd proposes grants without a limit, and Raft has no way to reject a forwarded proposal. So they are dropped, and time
+   * out, but only once a member's memory is at risk. Returns undefined if no entry is left.
+   */
+  #withoutExcessGrants(proposal: Message): Message | undefined {
+    const { lessor, reports } = this.#parts;
+    if (lessor.size < leaseOverloadFactor * reports.leaseCountMax) return proposal;
+    const entries = proposal.entries.filter((entry) => !isLeaseGrant(entry));
+    if (entries.length < proposal.entries.length) {
+      const fields = { from: hexId(proposal.from), leases: lessor.size };
+      this.#options.logger.warn("dropped a forwarded lease grant because there are too many leases", fields);
+    }
+    return entries.length === 0 ? undefined : { ...proposal, entries };
   }
 }

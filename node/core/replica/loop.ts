@@ -83,7 +83,7 @@ export class ReplicaLoop implements Loop {
     this.applied = new AppliedPosition(recovered.applied, this.machines.members);
     this.raft = new RaftNode(options, recovered, this);
     this.scheduler = new Scheduler(options, this.machines.store);
-    this.reports = new MemberReports(options.electionTicks, this.machines.members);
+    this.reports = new MemberReports(options, this.machines.members);
 
     const { overlay, applied, raft, scheduler, reports } = this;
     const requestIds = new RequestIds(options.nodeId, options.wallMs());

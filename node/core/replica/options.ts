@@ -134,6 +134,8 @@ export interface ReplicaSettings {
 
   /** The feature gate PriorityRequest: lease revocations are accepted at twice the usual apply lag. */
   readonly prioritizesRevocations: boolean;
+  /** The most leases for which this member has memory. */
+  readonly leaseCountMax: number;
   readonly hasLeaseCheckpoints: boolean;
   /** The interval between two checkpoints of a lease. */
   readonly leaseCheckpointIntervalMs: number;

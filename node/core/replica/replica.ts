@@ -233,6 +233,11 @@ export class Replica {
     return requestTimeoutMs(this.settings);
   }
 
+  /** The most leases for which every member has memory, as far as this member knows. */
+  get leaseCountMax(): number {
+    return this.#loop.reports.leaseCountMax;
+  }
+
   /** The minimum lease TTL. Shorter TTLs are raised to it. */
   get minLeaseTtlSeconds(): number {
     return minLeaseTtlSeconds(this.settings);

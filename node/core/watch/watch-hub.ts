@@ -216,6 +216,11 @@ export class WatchHub {
     return this.#watcherCount;
   }
 
+  /** An estimate of the memory of all watchers. */
+  get watcherBytes(): number {
+    return this.#watcherBytes;
+  }
+
   /**
    * Returns whether a stream may add a watcher if all watchers share `bytesMax`. A stream may use only four fifths
    * of what the others leave, so a client that leaks watches leaves space for the others.

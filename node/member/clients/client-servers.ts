@@ -83,6 +83,7 @@ export async function openClientServers(options: ClientServersOptions): Promise<
     });
   const common = {
     admission: services.admission,
+    memory: services.memory,
     traffic: services.traffic,
     audit,
     leader: monitor,

@@ -1,5 +1,5 @@
-// Sets the memory budgets of a member: for usage scans, and the responses to long ranges and large
-// transactions. Each is a fraction of the process's memory limit, so that enough is left for the store's page cache and
+// Sets the memory budgets of a member: for what clients keep on it, for usage scans, and for the responses to long ranges
+// and large transactions. Each is a fraction of the process's memory limit, so that enough is left for the store's page cache and
 // the queues. `npm run bench -- memory-limit` tests them under a container's limit.
 
 import { getHeapStatistics } from "node:v8";
@@ -48,6 +48,16 @@ export function responseLimits({ memory, heap }: MemoryLimits): Record<keyof Res
     encoded: limits(poolBytes, Math.max(poolBytes, memory / singleResponseMemoryDivisor)),
     objects: limits(Math.min(poolBytes, heap / poolHeapDivisor), heap / singleResponseHeapDivisor),
   };
+}
+
+/** The memory that a member needs apart from what its clients keep on it. */
+const otherMemoryBytes = 88 * mebibyte;
+
+/** Returns the budget of `ClientMemory`. The upper bound keeps the number of watchers below the 2^24 entries of a Map. */
+export function clientBudgetBytes({ memory, heap }: MemoryLimits): number {
+  // The heap limit includes the young generation, which V8 sizes by the memory, and which holds nothing for long.
+  const oldGeneration = Math.max(heap / 4, heap - Math.min(192 * mebibyte, memory / 20));
+  return 0.75 * Math.min(Math.max(memory / 4, memory - otherMemoryBytes), oldGeneration, 8192 * mebibyte);
 }
 
 /** The limits of usage scans. 32 MiB holds a million key versions. A 128 MiB member runs 1 scan, a 512 MiB member 4. */

@@ -2,6 +2,7 @@
 
 import { timeoutUnitMs } from "../../api/call.ts";
 import { ApiError } from "../../api/errors.ts";
+import type { CallCost } from "./call-memory.ts";
 import type { RequestHead } from "./http2/request-head.ts";
 import type { MethodMetrics } from "./metrics.ts";
 import type { Route } from "./routes.ts";
@@ -12,6 +13,7 @@ export interface Target {
   readonly kind: "target";
   readonly route: Route;
   readonly metrics: MethodMetrics;
+  readonly cost: CallCost;
 }
 
 /** The error response to a request that is rejected before it reaches a handler. */

@@ -4,10 +4,12 @@
 import type { AuditNotes } from "../../api/audit/notes.ts";
 import { type Call, type Delivery, MessagePiece } from "../../api/call.ts";
 import { ApiError, apiError, type ErrorCode } from "../../api/errors.ts";
+import type { MemoryHolder } from "../../api/limits/client-memory.ts";
 import type { LocalCall, LocalCalls, LocalResponse, LocalStream } from "../../api/local-calls.ts";
 import type { RemoteClient } from "../../lib/net/remote-client.ts";
 import { onePiece, type Pieces } from "../../wire/codec.ts";
 import { CancelListeners, deadlineExceeded, decodeRequest, secondsSince } from "./call.ts";
+import { metadataCost } from "./call-memory.ts";
 import type { Expirable } from "./deadlines.ts";
 import type { Target } from "./head.ts";
 import type { DirectRoute } from "./routes.ts";
@@ -17,6 +19,8 @@ import type { StreamHost } from "./stream-call.ts";
 export class LocalCaller implements LocalCalls {
   readonly #host: StreamHost;
   readonly #targets: ReadonlyMap<string, Target>;
+  /** All calls count as one client, because most have a connection of their own. */
+  readonly #holder: MemoryHolder = { heldBytes: 0 };
 
   constructor(host: StreamHost, targets: ReadonlyMap<string, Target>) {
     this.#host = host;
@@ -24,10 +28,11 @@ export class LocalCaller implements LocalCalls {
   }
 
   async unary(call: LocalCall, request: Uint8Array): Promise<LocalResponse> {
-    const run = new RpcState(this.#host, this.#targetOf(call), call);
+    const run = this.#stateOf(call);
     try {
       const message = run.decode(request);
       this.#host.admit(call, "unary");
+      run.holdMemory();
       if (run.deadlineMs <= performance.now()) throw deadlineExceeded();
       run.hasCalledHandler = true;
       const work = runUnary(run, message);
@@ -42,13 +47,13 @@ export class LocalCaller implements LocalCalls {
   }
 
   stream(call: LocalCall, requests: AsyncIterable<Uint8Array>): LocalStream {
-    return new RpcStream(this.#host, new RpcState(this.#host, this.#targetOf(call), call), call, requests);
+    return new RpcStream(this.#host, this.#stateOf(call), call, requests);
   }
 
-  #targetOf({ path }: LocalCall): Target {
-    const target = this.#targets.get(path);
-    if (target === undefined) throw unknownMethod(path);
-    return target;
+  #stateOf(call: LocalCall): RpcState {
+    const target = this.#targets.get(call.path);
+    if (target === undefined) throw unknownMethod(call.path);
+    return new RpcState(this.#host, target, call, this.#holder);
   }
 }
 
@@ -98,6 +103,8 @@ class RpcState implements Call, Expirable {
   request: unknown;
   response: unknown;
   #requestBytes = 0;
+  #heldBytes = 0;
+  readonly #holder: MemoryHolder;
   readonly #host: StreamHost;
   readonly #call: LocalCall;
   readonly #startMs = performance.now();
@@ -107,7 +114,8 @@ class RpcState implements Call, Expirable {
   #cancelError: ApiError | undefined;
   #interrupt: (error: ApiError) => void = noop;
 
-  constructor(host: StreamHost, target: Target, call: LocalCall) {
+  constructor(host: StreamHost, target: Target, call: LocalCall, holder: MemoryHolder) {
+    this.#holder = holder;
     this.#host = host;
     this.target = target;
     this.#call = call;
@@ -165,6 +173,16 @@ class RpcState implements Call, Expirable {
     return this.request;
   }
 
+  /** Counts the call, with its request if it has only one. Throws ApiError if it does not fit. */
+  holdMemory(): void {
+    if (this.isEnded) return;
+    const { cost } = this.target;
+    const bytes =
+      cost.gatewayCallBytes + metadataCost(cost, this.metadata) + cost.copies * this.#requestBytes;
+    cost.pool.take(this.#holder, bytes);
+    this.#heldBytes = bytes;
+  }
+
   /** Adds a streamed response, or one chunk of a large response, to the traffic statistics. */
   streamed({ length }: Uint8Array): void {
     const { path, kind } = this.target.route;
@@ -212,6 +230,7 @@ class RpcState implements Call, Expirable {
   end(code: ErrorCode, responseBytes = 0): void {
     if (this.isEnded) return;
     this.isEnded = true;
+    this.target.cost.pool.release(this.#holder, this.#heldBytes);
     this.#listeners.clear();
     this.#host.deadlines.delete(this);
     this.#call.signal.removeEventListener("abort", this.#onSignal);
@@ -278,6 +297,7 @@ class RpcStream implements LocalStream {
 
   #open(request: unknown): AsyncIterable<unknown> {
     const { route } = this.#run.target;
+    this.#run.holdMemory();
     this.#run.hasCalledHandler = true;
     if (route.kind === "bidi") return route.handler(this.#decodedRequests(), this.#run);
     if (route.kind === "serverStream") return route.handler(request, this.#run);

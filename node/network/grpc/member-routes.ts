@@ -10,16 +10,18 @@ import type { DowngradeService } from "../../api/downgrade-service.ts";
 import type { KvService } from "../../api/kv-service.ts";
 import type { LeaseService } from "../../api/lease-service.ts";
 import type { Admission } from "../../api/limits/admission.ts";
+import type { ClientMemory } from "../../api/limits/client-memory.ts";
 import type { MaintenanceService } from "../../api/maintenance-service.ts";
 import type { SnapshotService } from "../../api/snapshot-service.ts";
 import type { UsageService } from "../../api/usage/usage-service.ts";
 import type { WatchService } from "../../api/watch-service.ts";
 import { services } from "../../wire/services.ts";
-import { bidi, direct, type Route, serverStream, unary } from "./routes.ts";
+import { bidi, direct, directInParts, type Route, serverStream, unary } from "./routes.ts";
 
 export interface MemberServices {
   /** The admission control, which the services share with the gRPC server. */
   readonly admission: Admission;
+  readonly memory: ClientMemory;
   readonly traffic: TrafficPort;
   readonly kv: KvService;
   readonly watch: WatchService;
@@ -61,7 +63,7 @@ export function memberRoutes({
     unary(services.lease.leaseRevoke, (request, call) => lease.leaseRevoke(request, call)),
     bidi(services.lease.leaseKeepAlive, (requests, call) => lease.leaseKeepAlive(requests, call)),
     unary(services.lease.leaseTimeToLive, (request, call) => lease.leaseTimeToLive(request, call)),
-    unary(services.lease.leaseLeases, (request, call) => lease.leaseLeases(request, call)),
+    directInParts(services.lease.leaseLeases, (_request, call, reply) => lease.leaseLeases(call, reply)),
     unary(services.maintenance.status, (request) => maintenance.status(request)),
     unary(services.maintenance.hash, (request, call) => maintenance.hash(request, call)),
     unary(services.maintenance.hashKV, (request, call) => maintenance.hashKV(request, call)),

@@ -3,6 +3,7 @@
 
 import type { BidiHandler, DirectHandler, ServerStreamHandler, UnaryHandler } from "../../api/call.ts";
 import { assert } from "../../lib/assert.ts";
+import { concatBytes } from "../../lib/bytes.ts";
 import type { Codec, Encoding, Pieces } from "../../wire/codec.ts";
 import type { Method } from "../../wire/services.ts";
 
@@ -50,6 +51,23 @@ export function direct<Request, Response>(
 ): Route {
   assert(method.kind === "unary", "the method is unary", { path: method.path });
   return { ...base(method), kind: "direct", handler: handler as DirectHandler<unknown, unknown> };
+}
+
+/** A unary method whose handler encodes the response itself, in parts that hold whole fields. */
+export function directInParts<Request>(
+  method: MethodOf<Request, never>,
+  handler: DirectHandler<Request, readonly Uint8Array[]>,
+): Route {
+  return {
+    ...direct(method, handler),
+    encoding: undefined,
+    encode: (parts) => concatBytes(parts as readonly Uint8Array[]),
+    encodePieces(response) {
+      const parts = response as readonly Uint8Array[];
+      const unsent = parts.values();
+      return { size: parts.reduce((sum, { length }) => sum + length, 0), next: () => unsent.next().value };
+    },
+  };
 }
 
 export function serverStream<Request, Response>(

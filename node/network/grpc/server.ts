@@ -12,9 +12,11 @@ import type { AuditLog } from "../../api/audit/audit-log.ts";
 import type { TrafficPort } from "../../api/call.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
 import type { Admission } from "../../api/limits/admission.ts";
+import type { ClientMemory } from "../../api/limits/client-memory.ts";
 import type { LocalCalls } from "../../api/local-calls.ts";
 import type { Logger } from "../../lib/log.ts";
 import { remoteClientOf } from "../../lib/net/remote-client.ts";
+import { costOf } from "./call-memory.ts";
 import { Deadlines } from "./deadlines.ts";
 import { trailersOnly } from "./error-trailers.ts";
 import { type GrpcHead, type Head, headOf, type Target } from "./head.ts";
@@ -41,6 +43,7 @@ export interface GrpcServerOptions {
   readonly routes: readonly Route[];
   /** Queues the requests of an overloaded connection. */
   readonly admission: Admission;
+  readonly memory: ClientMemory;
   readonly leader: LeaderWatch;
   readonly metrics: GrpcMetrics;
   readonly traffic: TrafficPort;
@@ -105,7 +108,7 @@ export class GrpcServer implements ConnectionHost, StreamHost {
     this.#targets = new Map(
       options.routes.map((route) => {
         const metrics = options.metrics.method(route.path);
-        return [route.path, { kind: "target", route, metrics }];
+        return [route.path, { kind: "target", route, metrics, cost: costOf(route, options.memory) }];
       }),
     );
     this.local = new LocalCaller(this, this.#targets);

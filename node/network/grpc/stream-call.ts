@@ -16,6 +16,7 @@ import {
   secondsSince,
   withPrefix,
 } from "./call.ts";
+import { metadataCost } from "./call-memory.ts";
 import { isKnownEncoding, unknownEncoding } from "./compression.ts";
 import type { Expirable } from "./deadlines.ts";
 import { trailersOf, trailersOnly } from "./error-trailers.ts";
@@ -54,6 +55,7 @@ export class StreamCall implements Call, StreamOwner, Expirable {
   #iterator: AsyncIterator<unknown> | undefined;
   /** The request of a server-streaming call, kept for the traffic statistics. */
   #request: unknown;
+  #heldBytes = 0;
   #hasCalledHandler = false;
   #hasSentHeaders = false;
   #isCancelled = false;
@@ -102,7 +104,8 @@ export class StreamCall implements Call, StreamOwner, Expirable {
       if (this.#host.admit(this.#head, "stream")) {
         this.#stopWatchingLeader = this.#host.onLeaderLost(() => this.abort(apiError("noLeader")));
       }
-      const { route } = this.#target;
+      const { route, cost } = this.#target;
+      this.#holdMemory(cost.callBytes + metadataCost(cost, this.metadata));
       if (route.kind !== "bidi") return;
       this.#reader = new RequestReader(
         () => this.#takeRequest(),
@@ -258,9 +261,18 @@ export class StreamCall implements Call, StreamOwner, Expirable {
     const { route } = this.#target;
     const bytes = decompressRequest(this.#host, this.#head, this.#target, message);
     const request = decodeRequest(route, bytes);
-    if (route.kind === "serverStream") this.#request = request;
+    if (route.kind === "serverStream") {
+      this.#request = request;
+      this.#holdMemory(this.#target.cost.copies * bytes.length);
+    }
     this.#host.traffic.request(this, route.path, request, bytes.length, 0);
     return request;
+  }
+
+  /** Throws ApiError if the bytes do not fit. */
+  #holdMemory(bytes: number): void {
+    this.#target.cost.pool.take(this.#connection, bytes);
+    this.#heldBytes += bytes;
   }
 
   #dropRequests(): void {
@@ -357,6 +369,8 @@ export class StreamCall implements Call, StreamOwner, Expirable {
 
   #end(code: Parameters<Target["metrics"]["handled"]>[0]): void {
     this.#isEnded = true;
+    this.#target.cost.pool.release(this.#connection, this.#heldBytes);
+    this.#heldBytes = 0;
     this.#listeners.clear();
     this.#stopWatchingLeader();
     this.#host.openStreams.delete(this);

@@ -19,6 +19,7 @@ import {
   headerBlock,
   withPrefix,
 } from "./call.ts";
+import { metadataCost } from "./call-memory.ts";
 import { isKnownEncoding, unknownEncoding } from "./compression.ts";
 import type { Expirable } from "./deadlines.ts";
 import { trailersOnly } from "./error-trailers.ts";
@@ -46,6 +47,7 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
   /** The decoded request, for the traffic statistics and the slow request log. */
   #request: unknown;
   #requestBytes = 0;
+  #heldBytes = 0;
   /** The encoded request while it is queued. If it is rejected meanwhile, the audit log gets its keys from it. */
   #queuedRequest: Uint8Array | undefined;
   #isCancelled = false;
@@ -71,6 +73,11 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
   /** Opens a stream for a request that has not arrived completely. */
   wait(isRemoteOpen: boolean, bodyBytes: number | undefined): void {
     this.#open(isRemoteOpen, bodyBytes);
+    try {
+      this.#holdMemory();
+    } catch (error) {
+      this.fail(error);
+    }
   }
 
   /** Handles a request that has arrived completely. Its bytes must not be changed later. */
@@ -83,6 +90,7 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
       this.#requestBytes = bytes.length;
       request = decodeRequest(this.#target.route, bytes);
       this.#host.admit(this.#head, "unary");
+      this.#holdMemory();
       if (this.#connection.isOverloaded) this.#enqueue(bytes);
       else this.#handle(request);
     } catch (error) {
@@ -345,6 +353,14 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
     if (this.deadlineMs !== Number.POSITIVE_INFINITY) this.#host.deadlines.add(this);
   }
 
+  /** Counts the call, with as much of its request as is known. Throws ApiError if it does not fit. */
+  #holdMemory(): void {
+    const { cost } = this.#target;
+    const bytes = cost.callBytes + metadataCost(cost, this.metadata) + cost.copies * this.#requestBytes;
+    if (bytes > this.#heldBytes) cost.pool.take(this.#connection, bytes - this.#heldBytes);
+    this.#heldBytes = bytes;
+  }
+
   #cancel(): void {
     if (this.#isEnded || this.#isCancelled) return;
     this.#isCancelled = true;
@@ -357,6 +373,8 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
     responseBytes = 0,
   ): void {
     this.#isEnded = true;
+    this.#target.cost.pool.release(this.#connection, this.#heldBytes);
+    this.#heldBytes = 0;
     this.#listeners = undefined;
     this.#incoming = undefined;
     if (this.#stream !== undefined && this.deadlineMs !== Number.POSITIVE_INFINITY) {

@@ -25,7 +25,7 @@ interface Situation {
 
 /** Returns those of twelve ticks at which the leader sends a heartbeat. */
 function heartbeatTicks({ electionTicks = 10, ack = () => ({}), ...situation }: Situation): number[] {
-  const reports = new MemberReports(electionTicks, members);
+  const reports = new MemberReports({ electionTicks, leaseCountMax: 100 }, members);
   if (situation.hasPermitHolder) reports.permitHolder = nodeId(3n);
   const ticks: number[] = [];
   for (let tick = 1; tick <= 12; tick++) {
@@ -60,3 +60,25 @@ for (const [reason, situation] of Object.entries<Situation>({
     assert.equal(heartbeatTicks(situation).length, 12);
   });
 }
+
+test("all members learn the lowest lease limit, which holds while its member is down and ends with its removal", () => {
+  let isRemoved = false;
+  const cluster = { get: () => (isRemoved ? undefined : {}) } as unknown as Members;
+  const create = (leaseCountMax: number) => new MemberReports({ electionTicks: 10, leaseCountMax }, cluster);
+  const [leader, small, large] = [create(500), create(100), create(900)];
+  const send = (from: MemberReports, to: MemberReports, message: Message) => {
+    for (const annotated of from.annotate([message])) to.onReceived(annotated);
+  };
+  send(small, leader, messageOf("MsgHeartbeatResp"));
+  // etcd reports no limit.
+  leader.onReceived(messageOf("MsgHeartbeatResp", { from: nodeId(3n), commit: 0 }));
+  for (let tick = 0; tick < 20; tick++) leader.onTick({});
+  send(leader, large, messageOf("MsgHeartbeat"));
+  assert.deepEqual([leader.leaseCountMax, large.leaseCountMax], [100, 100]);
+  isRemoved = true;
+  leader.onTick({});
+  send(leader, large, messageOf("MsgHeartbeat"));
+  assert.deepEqual([leader.leaseCountMax, large.leaseCountMax], [500, 500]);
+  large.onReceived(messageOf("MsgHeartbeat"));
+  assert.equal(large.leaseCountMax, 900);
+});

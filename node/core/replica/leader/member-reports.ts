@@ -1,11 +1,13 @@
-// Tells the leader what Raft does not: each member's leader priority, the history that its watchers need, and whether it
-// wants to defragment. It tells the followers who may defragment, and how much of the log every member has.
+// Tells the leader what Raft does not: each member's leader priority, the history that its watchers need, whether it wants
+// to defragment, and how many leases it can hold. It tells the followers who may defragment, how much of the log every member
+// has, and how many leases all can hold.
 // The values travel in fields that Raft leaves unused in heartbeats and their responses. So they need no
 // requests of their own, and members that do not know them, such as etcd, ignore them and report zeros.
 
 import type { NodeId } from "../../../lib/ids.ts";
 import type { Message } from "../../../wire/raft.ts";
 import type { Members } from "../../membership/members.ts";
+import type { ReplicaSettings } from "../options.ts";
 
 /** A wanted defragmentation waits while the quorum depends on its member. */
 export const defragmentationStates = { none: 0, needed: 1, running: 2, wanted: 3 } as const;
@@ -38,11 +40,22 @@ export class MemberReports {
   readonly #others = new Map<NodeId, MemberReport & { ageTicks: number; ackAgeTicks: number }>();
   readonly #ageTicksMax: number;
   readonly #members: Members;
+  readonly #ownLeaseCountMax: number;
+  /** From each follower's `commit`. It is kept while the follower is down, which must be able to start again. */
+  readonly #leaseCountsMax = new Map<NodeId, number>();
+  /** From the last heartbeat's `logTerm`, until this member is the leader itself. */
+  #heardLeaseCountMax = Infinity;
 
-  /** A report is dropped after `ageTicksMax` ticks. */
-  constructor(ageTicksMax: number, members: Members) {
-    this.#ageTicksMax = ageTicksMax;
+  /** A report is dropped after an election timeout. */
+  constructor(settings: Pick<ReplicaSettings, "electionTicks" | "leaseCountMax">, members: Members) {
+    this.#ageTicksMax = settings.electionTicks;
+    this.#ownLeaseCountMax = settings.leaseCountMax;
     this.#members = members;
+  }
+
+  /** The most leases that every member can hold, as far as this member knows. */
+  get leaseCountMax(): number {
+    return Math.min(this.#ownLeaseCountMax, this.#heardLeaseCountMax, ...this.#leaseCountsMax.values());
   }
 
   /** The recent reports of other members. Only a leader gets any. */
@@ -59,9 +72,11 @@ export class MemberReports {
       report.ackAgeTicks++;
       if (++report.ageTicks > this.#ageTicksMax) this.#others.delete(id);
     }
+    for (const id of this.#leaseCountsMax.keys())
+      if (this.#members.get(id) === undefined) this.#leaseCountsMax.delete(id);
   }
 
-  onReceived({ type, from, term, rejectHint, reject, index, logTerm }: Message): void {
+  onReceived({ type, from, term, rejectHint, reject, index, logTerm, commit }: Message): void {
     if (type === "MsgAppResp") {
       const report = this.#others.get(from);
       if (report !== undefined) report.ackAgeTicks = reject ? Infinity : 0;
@@ -69,9 +84,13 @@ export class MemberReports {
     else if (type === "MsgHeartbeat") {
       this.heardPermit = index;
       this.replicatedIndex = rejectHint;
+      this.#heardLeaseCountMax = logTerm || Infinity;
+      this.#leaseCountsMax.clear();
     } else if (type !== "MsgHeartbeatResp") return;
     else if (this.#members.get(from) === undefined) this.#others.delete(from);
     else {
+      this.#heardLeaseCountMax = Infinity;
+      this.#leaseCountsMax.set(from, commit || Infinity);
       const report = { priority: rejectHint, watchedRevision: index, defragmentation: logTerm };
       this.#others.set(from, {
         ...report,
@@ -88,9 +107,20 @@ export class MemberReports {
     if (!messages.some(isHeartbeatOrResponse)) return messages;
     return messages.map((message) => {
       if (message.type === "MsgHeartbeatResp")
-        return { ...message, rejectHint: priority, index: watchedRevision, logTerm: defragmentation };
+        return {
+          ...message,
+          rejectHint: priority,
+          index: watchedRevision,
+          logTerm: defragmentation,
+          commit: this.#ownLeaseCountMax,
+        };
       if (message.type !== "MsgHeartbeat") return message;
-      return { ...message, rejectHint: this.replicatedIndex, index: this.#permitFor(message.to) };
+      return {
+        ...message,
+        rejectHint: this.replicatedIndex,
+        index: this.#permitFor(message.to),
+        logTerm: this.leaseCountMax,
+      };
     });
   }
 

@@ -16,6 +16,12 @@ export function checkProposal(entries: readonly Entry[], index: number): string 
   return undefined;
 }
 
+/** Says whether a proposed entry grants a lease. */
+export function isLeaseGrant({ type, data }: Entry): boolean {
+  const isRequest = type === "EntryNormal" && data.length > 0 && checkEntry(data, 0) === undefined;
+  return isRequest && readEntry({ index: 0, data }).leaseGrant !== undefined;
+}
+
 function checkEntry(data: Uint8Array, index: number): string | undefined {
   try {
     readEntry({ index, data });

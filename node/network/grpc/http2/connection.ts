@@ -65,6 +65,8 @@ export interface ConnectionOptions {
 type Phase = "open" | "closing" | "closed";
 
 export class Connection implements Flushable {
+  /** The memory of the connection's open calls, which they count themselves. */
+  heldBytes = 0;
   readonly sender: Sender;
   readonly windows: ReceiveWindows;
   /** The time at which the chunk that is currently being parsed arrived. */

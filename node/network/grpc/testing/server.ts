@@ -1,7 +1,7 @@
 // Starts a gRPC server for tests. By default it has a leader and logs nothing.
 
 import { Readable } from "node:stream";
-import { admissionOf } from "../../../api/testing/admission.ts";
+import { admissionOf, clientMemoryOf } from "../../../api/testing/admission.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { silentLogger } from "../../../lib/log.ts";
 import { GrpcServer, type GrpcServerOptions } from "../server.ts";
@@ -21,6 +21,7 @@ type Wanted = Pick<GrpcServerOptions, "routes" | "onUnexpected">;
 export function startGrpcServer(options: Wanted & Partial<GrpcServerOptions>): GrpcServer {
   return new GrpcServer({
     admission: admissionOf(clock),
+    memory: clientMemoryOf(),
     leader: { hasLeader: () => true, onLeaderLost: () => () => {} },
     metrics: silentGrpcMetrics,
     traffic: { request() {}, streamed() {} },

@@ -1,0 +1,59 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type CallPool, ClientMemory } from "./client-memory.ts";
+
+const callBytes = 8 * 1024;
+const budgetBytes = 1600 * callBytes;
+
+function setUp() {
+  const state = { hub: { watcherBytes: 0 }, lessor: { size: 0 } };
+  return { ...state, memory: new ClientMemory(budgetBytes, state) };
+}
+
+/** Opens calls until one is rejected, and returns their number. */
+function fill(pool: CallPool, holder = { heldBytes: 0 }): number {
+  let count = 0;
+  assert.throws(
+    () => {
+      for (; count < 10_000; count++) pool.take(holder, callBytes);
+    },
+    { code: "ResourceExhausted" },
+  );
+  return count;
+}
+
+test("clients that leak streams leave a fifth to those with few, and get back what they release", () => {
+  const { memory } = setUp();
+  const leaker = { heldBytes: 0 };
+  assert.equal(fill(memory.streams, leaker), 1280);
+  assert.deepEqual([fill(memory.streams), fill(memory.streams)], [16, 16]);
+  memory.streams.release(leaker, leaker.heldBytes);
+  assert.equal(fill(memory.streams, leaker), 1280 - 32);
+});
+
+test("leases take at most half of what watchers and streams leave", () => {
+  const { memory, hub } = setUp();
+  const countMax = memory.leaseCountMax;
+  hub.watcherBytes = budgetBytes / 4;
+  memory.streams.take({ heldBytes: 0 }, budgetBytes / 4);
+  assert.deepEqual([countMax, memory.leaseCountMax], [51_200, 25_600]);
+});
+
+test("any number of leases leaves half of the budget to watchers and streams", () => {
+  const { memory, lessor } = setUp();
+  lessor.size = 100 * memory.leaseCountMax;
+  assert.equal(memory.watcherBytesMax, budgetBytes / 2);
+  assert.equal(fill(memory.streams), 640);
+});
+
+test("watchers that have used up the budget lock out no lease, stream or request", () => {
+  const { memory, hub } = setUp();
+  hub.watcherBytes = budgetBytes;
+  assert.deepEqual([memory.leaseCountMax, fill(memory.streams), fill(memory.requests)], [3200, 80, 213]);
+});
+
+test("requests in flight are bounded, and take nothing from the others", () => {
+  const { memory } = setUp();
+  assert.equal(fill(memory.requests), 640);
+  assert.deepEqual([memory.watcherBytesMax, memory.leaseCountMax], [budgetBytes, 51_200]);
+});

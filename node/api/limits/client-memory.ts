@@ -1,0 +1,105 @@
+// The memory budget for what clients keep on a member: watchers, leases, streams and requests in flight. Each of the first
+// three may use what the other two leave. A member rejects what does not fit, and never takes back what it has accepted.
+
+import { ApiError, apiErrors, type ErrorEntry } from "../errors.ts";
+
+/** A leader needs about 50 bytes for a lease. The rest is for LeaseLeases, and for grants that etcd has accepted. */
+const leaseBytes = 128;
+/** A new leader sets all deadlines in one step, which must take much less time than an election. */
+const leasesMax = 2_000_000;
+/** Each kind of use may take this part of the budget whatever the others take, so that a leak cannot lock it out. */
+const guaranteedShare = 1 / 16;
+/** A client that holds more than this must leave a fifth of a pool to the others. */
+const modestClientBytes = 128 * 1024;
+
+const tooManyStreams: ErrorEntry = {
+  code: "ResourceExhausted",
+  message: "etcdlike: too many streams or lock waiters for this member's memory",
+};
+
+/** Returns the most leases that a member with this budget accepts. They may take half of it. */
+export function leaseCountMaxOf(budgetBytes: number): number {
+  return Math.min(leasesMax, Math.floor(budgetBytes / 2 / leaseBytes));
+}
+
+/** The state that the replica keeps for clients. */
+export interface ClientState {
+  readonly hub: { readonly watcherBytes: number };
+  readonly lessor: { readonly size: number };
+}
+
+/** A connection, or the gateway with all its connections. */
+export interface MemoryHolder {
+  /** Only a `CallPool` changes this. */
+  heldBytes: number;
+}
+
+export class ClientMemory {
+  /** For the calls that stay open for as long as their client wants. */
+  readonly streams = new CallPool(tooManyStreams, () => this.#left(this.#leaseBytes + this.#watcherBytes));
+  /** For all other calls. They end soon, so they only borrow, and never make the member reject anything else. */
+  readonly requests = new CallPool(apiErrors.tooManyRequests, () =>
+    Math.max(
+      this.#budgetBytes / 6,
+      this.#left(this.#leaseBytes + this.#watcherBytes + this.streams.bytes) / 2,
+    ),
+  );
+  readonly #budgetBytes: number;
+  readonly #state: ClientState;
+
+  constructor(budgetBytes: number, state: ClientState) {
+    this.#budgetBytes = budgetBytes;
+    this.#state = state;
+  }
+
+  get watcherBytesMax(): number {
+    return this.#left(this.#leaseBytes + this.streams.bytes);
+  }
+
+  get leaseCountMax(): number {
+    return leaseCountMaxOf(this.#left(this.#watcherBytes + this.streams.bytes));
+  }
+
+  /** Leases beyond the limit do not count, because their renewals need streams. */
+  get #leaseBytes(): number {
+    return Math.min(this.#state.lessor.size * leaseBytes, this.#budgetBytes / 2);
+  }
+
+  get #watcherBytes(): number {
+    return this.#state.hub.watcherBytes;
+  }
+
+  #left(othersBytes: number): number {
+    return Math.max(guaranteedShare * this.#budgetBytes, this.#budgetBytes - othersBytes);
+  }
+}
+
+/** Counts the memory of open calls. */
+export class CallPool {
+  readonly #rejection: ErrorEntry;
+  readonly #bytesMax: () => number;
+  #bytes = 0;
+
+  constructor(rejection: ErrorEntry, bytesMax: () => number) {
+    this.#rejection = rejection;
+    this.#bytesMax = bytesMax;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Throws ApiError if the bytes do not fit. This runs for every request. */
+  take(holder: MemoryHolder, bytes: number): void {
+    const share = holder.heldBytes + bytes > modestClientBytes ? 0.8 : 1;
+    if (this.#bytes + bytes > share * this.#bytesMax())
+      throw new ApiError(this.#rejection.code, this.#rejection.message);
+    this.#bytes += bytes;
+    holder.heldBytes += bytes;
+  }
+
+  release(holder: MemoryHolder, bytes: number): void {
+    this.#bytes -= bytes;
+    holder.heldBytes -= bytes;
+  }
+}
