@@ -59,8 +59,11 @@ async function bootstrap(group: Group, ports: readonly number[]): Promise<Cluste
     ...(tls ? tlsFlags.flatMap((flag) => [`--${flag}`, `--peer-${flag}`]) : []),
     ...(options.flags ?? []),
   ];
-  for (const plan of plans)
-    members.push(new LocalMember(group, plan.name, plan.clientUrl, [...memberArgv(plan), ...flags]));
+  for (const plan of plans) {
+    // grpc-js cannot use TLS with an IP address, which Node rejects as a server name.
+    const endpoint = tls ? plan.clientUrl.replace("127.0.0.1", "localhost") : plan.clientUrl;
+    members.push(new LocalMember(group, plan.name, endpoint, [...memberArgv(plan), ...flags]));
+  }
   reportPids(group);
   await Promise.all(members.map((member) => member.ready()));
 

@@ -105,14 +105,12 @@ export class TestClient {
   readonly #timeoutMs: number;
 
   /** `timeoutMs` is the deadline of every request. `channel` defaults to plaintext. */
-  constructor(
-    endpoint: string,
-    timeoutMs = callTimeoutMs,
-    channel: ChannelCredentials = credentials.createInsecure(),
-  ) {
+  constructor(endpoint: string, timeoutMs = callTimeoutMs, tls?: ChannelCredentials) {
     this.#timeoutMs = timeoutMs;
     const Generic = makeGenericClientConstructor({}, "generic");
-    this.#client = new Generic(endpoint, channel, {
+    this.#client = new Generic(endpoint, tls ?? credentials.createInsecure(), {
+      // grpc-js would send the endpoint's IP address as the server name, which Node rejects.
+      ...(tls !== undefined && { "grpc.ssl_target_name_override": "localhost" }),
       "grpc.max_receive_message_length": maxMessageBytes,
       "grpc.max_send_message_length": maxMessageBytes,
       "grpc.enable_retries": 0,

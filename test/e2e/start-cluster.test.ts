@@ -4,6 +4,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync } from "node:fs";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
+import { Etcd3, type IOptions } from "etcd3";
 import type * as Exports from "../../node/index.ts";
 import { must } from "../../node/lib/assert.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
@@ -34,6 +35,18 @@ test("a cluster with TLS and authentication fails over after a kill and a pause,
   assert.match(tls?.key ?? "", /PRIVATE KEY/);
   assert.equal(env["ETCDCTL_PASSWORD"], auth?.password);
   assert.equal((await etcdctl(env, "put a 1")).stdout, "OK\n");
+  const [rootCertificate, certChain, privateKey] = [tls?.ca, tls?.cert, tls?.key].map((pem) =>
+    Buffer.from(pem ?? ""),
+  );
+  const credentials = { rootCertificate, certChain, privateKey } as NonNullable<IOptions["credentials"]>;
+  const client = new Etcd3({ hosts: cluster.endpoints, credentials, auth: must(auth, "there is a login") });
+  assert.equal(
+    await client
+      .get("a")
+      .string()
+      .finally(() => client.close()),
+    "1",
+  );
   const anonymous = { ...env, ETCDCTL_USER: "", ETCDCTL_PASSWORD: "" };
   assert.match((await etcdctl(anonymous, "get a")).stderr, /permission denied/);
 

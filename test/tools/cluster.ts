@@ -211,7 +211,7 @@ async function createTls(directory: string): Promise<ClusterTls> {
   const { TestCa } = await import("../../node/network/tls/testing/test-ca.ts");
   const ca = await TestCa.create(directory);
   const { caFile } = ca;
-  const { certFile, keyFile } = await ca.issue({ name: "member", hosts: [loopback] });
+  const { certFile, keyFile } = await ca.issue({ name: "member", hosts: [loopback, "localhost"] });
   const clientFlags = [`--cacert=${caFile}`, `--cert=${certFile}`, `--key=${keyFile}`];
   return { ca, files: { caFile, certFile, keyFile }, clientFlags };
 }

@@ -101,7 +101,7 @@ test("all certificates and their CA are rotated under load without a failed writ
   const trust = (...cas: readonly TestCa[]): void =>
     writeFileSync(bundle, cas.map(({ caFile }) => readFileSync(caFile, "utf8")).join("\n"));
   const issueServers = (by: TestCa): Promise<readonly IssuedPair[]> =>
-    Promise.all(kinds.map((_, i) => by.issue({ name: `server${i}`, hosts: ["127.0.0.1"] })));
+    Promise.all(kinds.map((_, i) => by.issue({ name: `server${i}`, hosts: ["127.0.0.1", "localhost"] })));
   trust(old);
   const servers = await issueServers(old);
   const members = await startSecure(t, kinds, (i) => [
