@@ -1,12 +1,11 @@
 // The command `etcdlike healthcheck`, for a container's health check. It finds the member by that member's own settings.
 
 import { readFileSync } from "node:fs";
-import { type MemberClient, RequestError, withClient } from "../common/etcd-client/member-client.ts";
+import { firstResponding, type MemberClient, RequestError } from "../common/etcd-client/member-client.ts";
 import { readRootPassword, withBitnamiDefaults } from "../config/bitnami.ts";
 import { readChosenSettings } from "../config/command-line.ts";
 import { reader } from "../config/flag-reader.ts";
 import type { EndpointUrl } from "../config/values.ts";
-import { must } from "../lib/assert.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { codecs } from "../wire/codecs.ts";
 import { AlarmType } from "../wire/rpc.ts";
@@ -20,7 +19,7 @@ export const healthcheck: Command = {
   synopsis: "[flags]",
   summary: "Exits with 0 if the member that the ETCD_* variables describe has a quorum and no alarm.",
   details: [
-    "It asks the first advertised client URL (default: http://127.0.0.1:2379), with the member's own certificate and trusted CA.",
+    "It asks the advertised client URLs (default: http://127.0.0.1:2379) in turn, with the member's own certificate and trusted CA.",
     "It reads these from ETCD_CONFIG_FILE if that is set. Without a CA, it does not verify the member's certificate.",
     "It authenticates as root if ETCD_ROOT_PASSWORD or ETCD_ROOT_PASSWORD_FILE is set, and otherwise as --user.",
   ].join("\n"),
@@ -32,18 +31,16 @@ export const healthcheck: Command = {
   ),
   async run({ given, environment }) {
     const read = reader(withBitnamiDefaults(readChosenSettings(environment, readFileSync)));
-    const endpoint = must(
-      read<EndpointUrl[]>("advertise-client-urls")[0],
-      "a list of URLs is not empty",
-    ).text;
+    const endpoints = read<EndpointUrl[]>("advertise-client-urls").map(({ text }) => text);
     const [caFile, certFile, keyFile] = tlsFlags.map((name) => read<string>(name) || undefined);
     // Nothing can verify the certificate of a member with --auto-tls.
     const tls = { caFile, certFile, keyFile, flags: tlsFlags, skipsVerification: caFile === undefined };
     const password = readRootPassword(environment, readFileSync);
     const login = password === undefined ? loginOf(given) : { name: "root", password };
     const timeoutMs = given.durationMs("command-timeout", "1ms", "24h");
-    await withClient(endpoint, { tls, login, timeoutMs }, checkHealth);
-    return printed(`${endpoint} is healthy\n`);
+    const { client } = await firstResponding({ endpoints, access: { tls, login, timeoutMs } }, checkHealth);
+    client.close();
+    return printed(`${client.endpoint} is healthy\n`);
   },
 };
 

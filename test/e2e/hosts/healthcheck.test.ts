@@ -26,6 +26,10 @@ test("the check reads a root password as the member does, and any valid login is
   const withFile = { ...url, ETCD_ROOT_PASSWORD_FILE: file };
   writeFileSync(file, Buffer.from("\ufeffsésame\r\n\r\n", "utf16le"));
   assert.equal(await check(withFile), `0 ${member.clientUrl} is healthy\n`);
+  assert.match(
+    await check({ ETCD_ADVERTISE_CLIENT_URLS: `${member.clientUrl},http://${loopback}:1` }),
+    /^0 /,
+  );
   await etcdctlLines(member, ["user add root:sésame", "user add probe:x", "auth enable"]);
   assert.match(await check(withFile), /^0 /);
   assert.match(await check({ ...url, ETCDCTL_USER: "probe:x" }), /^0 /);
