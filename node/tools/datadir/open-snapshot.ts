@@ -18,6 +18,7 @@ import { BoltReader, hasBoltMagic, notBoltReason } from "../../storage/bbolt/rea
 import { type FileRange, openRange, StoredSnapshot } from "../../storage/bbolt/snapshot-file.ts";
 import { dataDirPaths, lockForReading } from "../../storage/data-dir.ts";
 import { type DiskFile, nodeDisk } from "../../storage/disk.ts";
+import { rejectIfDiverged } from "../../storage/diverged-mark.ts";
 import { dbPath, originalDbName } from "../../storage/lmdb/db-link.ts";
 import { dataFileName } from "../../storage/lmdb/environment.ts";
 import { hasLmdbMagic } from "../../storage/lmdb/pages/data-file.ts";
@@ -189,6 +190,7 @@ function storeOfDataDir(dataDir: string, files: OpenFiles): FileRange {
     `read ${dataDir}: is a directory; the store in it is ${etcdPath ?? dbPath(member)}`,
   );
   if (findLiveStore(member, 0) === undefined) throw etcdError;
+  rejectIfDiverged(member);
   const unlock = lockForReading(dataDir);
   try {
     const generation = findLiveStore(member, 0) as string;

@@ -6,6 +6,8 @@ import { setTimeout as delay } from "node:timers/promises";
 import { exitCodes } from "../../../node/lib/fatal.ts";
 import { SeededRandom } from "../../../node/lib/random.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
+import { runInProcess } from "../../../node/tools/testing/run.ts";
 import { damageStore } from "../../tools/damage.ts";
 import { releasedProgram } from "../../tools/released.ts";
 import { expectAgreement, TestCluster, type TestMember } from "../support/clusters.ts";
@@ -83,6 +85,14 @@ test("a damaged follower exits when the leader finds it, never serves again, and
   await expectWrites(cluster);
 
   await assert.rejects(victim.start(), /member\/diverged records that the data of this member differs/);
+  const restore = [
+    "snapshot",
+    "restore",
+    victim.dataDir,
+    "--skip-hash-check",
+    `--data-dir=${scratchDir(t)}/new`,
+  ];
+  assert.match((await runInProcess(restore)).stderr, /member\/diverged records/);
 
   await cluster.remove(victim, leader);
   const successor = await cluster.join("etcdlike", leader);
