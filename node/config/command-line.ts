@@ -1,6 +1,7 @@
 // Decides from the arguments, the environment and the configuration file whether to start a member, print a text or
 // report an error. This module changes nothing: the caller prints, logs and exits.
 
+import { isAbsolute } from "node:path";
 import type { Mount } from "../lib/mounts.ts";
 import { redactText } from "../lib/text/redact.ts";
 import { describeSystemError } from "../lib/text/system-errors.ts";
@@ -29,7 +30,12 @@ import {
   UsageError,
 } from "./sources.ts";
 import { briefUsage, usage } from "./usage.ts";
-import { type ListDir, rejectBitnamiConfigFile, rejectEmptyStoreBesideData } from "./usual-places.ts";
+import {
+  type ListDir,
+  rejectBitnamiConfigFile,
+  rejectEmptyStoreBesideData,
+  rejectMovedRelativeDir,
+} from "./usual-places.ts";
 
 export type Decision =
   /** The caller prints the text to stdout and exits with 0. */
@@ -93,13 +99,15 @@ export function decide({
     const settings = hasBitnamiDefaults(environment) && !isFile ? withBitnamiDefaults(chosen) : chosen;
     log = buildLogConfig(settings);
     const config = buildConfig(settings, { notices, isFile, rootPassword });
+    const setting = isFile ? `data-dir in ${path}` : "--data-dir";
     if (!chosen.get("data-dir")) {
       const ignoredDataDir = textOf("data-dir", given.values, environment);
-      const setting = isFile ? `data-dir in ${path}` : "--data-dir";
       rejectEmptyStoreBesideData(
         { dataDir: config.dataDir, memberName: config.name, ignoredDataDir, setting },
         { listDir, mounts: readMounts() },
       );
+    } else if (!isAbsolute(config.dataDir)) {
+      rejectMovedRelativeDir({ dataDir: config.dataDir, setting }, { listDir, mounts: readMounts() });
     }
     return { kind: "run", config, notices };
   } catch (error) {

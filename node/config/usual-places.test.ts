@@ -64,6 +64,7 @@ test("a member does not create a store in its default directory while a volume h
   for (const [mount, dir] of [
     ["/etcd-data", "/etcd-data"],
     ["/srv/my\\040data", "/srv/my data"],
+    ["/etcd rw nfs4", "/etcd"],
     ["/var/etcd", "/var/etcd/default.etcd"],
   ] as const) {
     const paths = [`${dir}/member/snap/db`];
@@ -76,6 +77,7 @@ test("mounts that cannot be the member's volume do not keep it from starting", (
   for (const [mount, path] of [
     ["/backup ro", "/backup/member/snap/db"],
     ["/net rw autofs", "/net/member/snap/db"],
+    ["/nas rw nfs4", "/nas/member/snap/db"],
     ["/tmp", "/tmp/default.etcd/member/CURRENT"],
     ["/dev/shm", "/dev/shm/default.etcd/member/CURRENT"],
     ["/boot/efi", "/boot/efi!"],
@@ -95,6 +97,19 @@ test("a member does not create its store outside a new volume that is meant for 
     assert.match(error ?? "", new RegExp(`not on a volume, while ${dir} is: set --data-dir`));
     assert.equal(errorOn({ paths: [], mounts: [mount, "/work", "/bitnami"], environment }), undefined);
   }
+});
+
+test("in an image's working directory, a relative directory is rejected if it meant a volume in etcd's old image", (t) => {
+  const argv = ["--data-dir=./data"];
+  const hosts = [
+    { argv, paths: ["/data/member/snap/db"] },
+    { argv, paths: [], mounts: ["/data"] },
+  ];
+  for (const host of hosts) assert.equal(errorOn(host), undefined);
+  t.mock.method(process, "cwd", () => "/var/lib/etcd");
+  for (const host of hosts) assert.match(errorOn(host) ?? "", /while \/data .*to an absolute path/);
+  assert.equal(errorOn({ argv, paths: [] }), undefined);
+  assert.equal(errorOn({ argv, paths: ["/data/member/snap/db", "./data/member/CURRENT"] }), undefined);
 });
 
 test("the error lists every directory with a store, and counts an unreadable one", () => {

@@ -33,7 +33,7 @@ export interface Host {
 export function rejectEmptyStoreBesideData(choice: DefaultDataDir, { listDir, mounts }: Host): void {
   if (findStore(choice.dataDir, listDir) !== undefined) return;
   const own = resolve(choice.dataDir);
-  const volumes = mounts.filter(isVolume).map(({ point }) => point);
+  const volumes = volumesOf(mounts);
   const found = findOtherStores(choice, volumes, listDir);
   const [first] = found;
   if (first !== undefined) {
@@ -51,9 +51,39 @@ export function rejectEmptyStoreBesideData(choice: DefaultDataDir, { listDir, mo
   }
 }
 
-/** Reading an autofs mount would mount it. The temporary directories are shared by all users of a host. */
-function isVolume({ point, type, isReadOnly }: Mount): boolean {
-  return !isReadOnly && type !== "autofs" && !/^\/$|^\/(proc|sys|dev)(\/|$)|^(\/var)?\/tmp$/.test(point);
+/**
+ * etcd's image ran in `/` up to 3.5.6, so a relative directory may mean another one than in our images. Throws a
+ * ConfigError if `dataDir` has no store, while that other directory has one or is on a volume.
+ */
+export function rejectMovedRelativeDir(
+  { dataDir, setting }: Pick<DefaultDataDir, "dataDir" | "setting">,
+  { listDir, mounts }: Host,
+): void {
+  if (!imageByParentDir.has(resolve()) || findStore(dataDir, listDir) !== undefined) return;
+  const dir = join("/", dataDir);
+  const store = findStore(dir, listDir);
+  if (store === undefined && !isBelowAny(volumesOf(mounts), dir)) return;
+  const reason = store === undefined ? `${dir} is on a volume` : describe({ dir, store });
+  throw new ConfigError(
+    `the member would create an empty store in ${resolve(dataDir)}, while ${reason}: set ${setting} to an absolute path`,
+  );
+}
+
+/** The kernel's directories, and those that all users of a host share. */
+const systemDirs = /^\/$|^\/(proc|sys|dev)(\/|$)|^(\/var)?\/tmp$/;
+/** A read of these can block for ever, so they count only if the mount point's name suggests a store. */
+const remoteTypes = /^(autofs|nfs4?|cifs|smb3|9p|ceph|lustre|afs|fuse(\..*)?)$/;
+
+/** Returns the mount points that may be meant for a member's data. */
+function volumesOf(mounts: readonly Mount[]): readonly string[] {
+  return mounts
+    .filter(({ point, isReadOnly }) => !isReadOnly && !systemDirs.test(point))
+    .filter(({ point, type }) => !remoteTypes.test(type) || point.includes("etcd"))
+    .map(({ point }) => point);
+}
+
+function isBelowAny(points: readonly string[], dir: string): boolean {
+  return points.some((point) => `${resolve(dir)}/`.startsWith(`${point}/`));
 }
 
 interface Found {
@@ -96,10 +126,9 @@ function findMissedVolume(
   { dataDir, ignoredDataDir }: DefaultDataDir,
   volumes: readonly string[],
 ): string | undefined {
-  const isOnVolume = (dir: string) => volumes.some((point) => `${resolve(dir)}/`.startsWith(`${point}/`));
-  if (isOnVolume(dataDir)) return undefined;
+  if (isBelowAny(volumes, dataDir)) return undefined;
   const namesakes = volumes.filter((point) => point.endsWith(".etcd"));
-  return [ignoredDataDir, bitnamiDataDir, ...namesakes].find((dir) => dir !== "" && isOnVolume(dir));
+  return [ignoredDataDir, bitnamiDataDir, ...namesakes].find((dir) => dir !== "" && isBelowAny(volumes, dir));
 }
 
 /**
