@@ -81,7 +81,7 @@ test("the archiver follows a restored cluster with a new ID without --adopt-clus
     const dataDir = join(dir, name);
     const identity = [
       "--name=default",
-      `--initial-cluster=default=${peerUrl}`,
+      ...(command.includes("restore") ? [`--initial-cluster=default=${peerUrl}`] : []),
       `--initial-advertise-peer-urls=${peerUrl}`,
     ];
     await member.kill();
