@@ -22,10 +22,12 @@ interface Traits {
   readonly isLearner: boolean;
   /** etcd never verifies itself, and hashes compacted records while no key is live. */
   readonly isEtcd: boolean;
-  /** A wrong value for the key k0, or the loss of its first put. */
-  readonly damage: `value ${number}` | "lost put" | undefined;
+  /** A wrong value for the key k0, the loss of its first put, or a restore with --bump-revision and --mark-compacted. */
+  readonly damage: `value ${number}` | "lost put" | "bumped" | undefined;
 }
 
+/** More revisions than any seed writes. */
+const bump = 80;
 const limits = { recordsMax: 2, bytesMax: 1000 };
 const allKeys = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
 
@@ -38,6 +40,10 @@ class Member {
 
   constructor(traits: Traits) {
     this.traits = traits;
+    if (traits.damage !== "bumped") return;
+    for (let i = 0; i < bump; i++) this.apply({ put: "k1" });
+    this.apply({ compact: this.store.currentRevision });
+    this.appliedCount = 0;
   }
 
   apply(change: Change): void {
@@ -161,12 +167,14 @@ class Cluster {
     };
   }
 
-  async #ask(peer: Member, revision: number, { skipped, verify }: PeerRequest) {
+  async #ask(peer: Member, revision: number, { skipped, verify, barrier }: PeerRequest) {
     this.advance();
     const isLost = !this.isCalm && this.#random.below(10) === 0;
     if (isLost || peer.hasExited || skipped?.has(peer.traits.id)) return undefined;
     if (verify) await this.verify(peer, revision).catch(unlessInterrupted);
-    return peer.hasExited ? undefined : peer.hash(revision);
+    const isUpToDate = barrier === true && !peer.traits.isEtcd;
+    if (isUpToDate) this.#catchUp(peer);
+    return peer.hasExited ? undefined : { ...peer.hash(revision), isUpToDate };
   }
 }
 
@@ -179,8 +187,9 @@ function unlessInterrupted(error: unknown): void {
 
 /** No two voters have the same damage, but the learners may have that of the first voter, as from its snapshot. */
 function traitsOf(random: SeededRandom): readonly Traits[] {
+  const rareDamages = ["lost put", "bumped"] as const;
   const voters = Array.from({ length: 1 + random.below(5) }, (_, i): Traits => {
-    const damage = i === 0 && random.below(2) === 0 ? "lost put" : (`value ${i}` as const);
+    const damage = (i === 0 ? rareDamages[random.below(3)] : undefined) ?? (`value ${i}` as const);
     return {
       id: nodeId(BigInt(i + 1)),
       isLearner: false,
@@ -219,7 +228,11 @@ async function runSeed(seed: number): Promise<void> {
   const sound = members.filter(({ traits }) => traits.damage === undefined);
   const soundVoters = sound.filter(({ traits }) => !traits.isLearner);
   const voterCount = members.filter(({ traits }) => !traits.isLearner).length;
-  const hasMajority = soundVoters.length > Math.max(voterCount / 2, 1);
+  const isMajority = (voters: readonly Member[]) => voters.length > Math.max(voterCount / 2, 1);
+  const hasMajority = isMajority(soundVoters);
+  // etcd's responses do not prove that it is up to date.
+  const needsEtcdlike = members.some(({ traits }) => traits.damage === "bumped");
+  const isProvable = !needsEtcdlike || isMajority(soundVoters.filter(({ traits }) => !traits.isEtcd));
   const exited = () => members.filter(({ hasExited }) => hasExited).map(({ traits }) => traits.id);
   const before = exited();
   cluster.alarms.length = 0;
@@ -228,7 +241,7 @@ async function runSeed(seed: number): Promise<void> {
   assert.ok(!sound.some(({ hasExited }) => hasExited), `seed ${seed}: a sound member has exited`);
   if (!hasMajority)
     assert.deepEqual(exited(), before, `seed ${seed}: a member has exited without a majority`);
-  else if (sound.some(({ traits }) => !traits.isEtcd)) {
+  else if (isProvable && sound.some(({ traits }) => !traits.isEtcd)) {
     const damaged = members.filter((one) => !sound.includes(one)).map(({ traits }) => traits);
     const expected = damaged.filter(({ isEtcd }) => !isEtcd).map(({ id }) => id);
     assert.deepEqual(exited(), expected, `seed ${seed}: a damaged member goes on`);

@@ -3,7 +3,7 @@
 
 import type { HashKv } from "../../core/mvcc/hash-kv.ts";
 import type { NodeId } from "../../lib/ids.ts";
-import type { HashKvResult } from "../../network/peer/port.ts";
+import type { HashKvOptions, HashKvResult } from "../../network/peer/port.ts";
 
 export type LocalHash = Extract<HashKvResult, { readonly ok: true }>;
 
@@ -25,7 +25,7 @@ export interface DivergencePorts {
   localHash(revision?: number): Promise<LocalHash>;
   hasLiveKey(revision: number): Promise<boolean>;
   /** Returns the hashes of all other members at a revision. */
-  peerHashes(revision: number): Promise<readonly PeerHash[]>;
+  peerHashes(revision: number, options?: HashKvOptions): Promise<readonly PeerHash[]>;
   readBarrier(): Promise<void>;
   pause(durationMs: number): Promise<void>;
 }
@@ -43,6 +43,8 @@ export async function findDivergence(ports: DivergencePorts, suspected: number):
     if (attempt > 1) await ports.pause(retryPauseMs);
     // Only a member that is up to date knows who the voters are.
     await ports.readBarrier();
+    const lead = await findLead(ports, suspected);
+    if (lead !== undefined) return lead;
     const { currentRevision, compactRevision } = ports.revisions();
     const revision =
       suspected >= compactRevision ? suspected : Math.min(compactRevision + 1, currentRevision);
@@ -58,7 +60,7 @@ export async function findDivergence(ports: DivergencePorts, suspected: number):
       continue;
     }
     if (own?.compactRevision === shared.compactRevision) {
-      // Without a live key, equal histories can have different hashes: etcd's then depends on its compaction's progress.
+      // Without a live key, equal histories can have different hashes, depending on the progress of a compaction.
       if (own.hash === shared.hash || !hasLiveKey) return undefined;
       return `its KV hash at revision ${revision} is ${own.hash}, and theirs is ${shared.hash}`;
     }
@@ -70,6 +72,24 @@ export async function findDivergence(ports: DivergencePorts, suspected: number):
     if (reached < expected) return `its revision is ${reached}, and theirs is at least ${expected}`;
   }
   return undefined;
+}
+
+/**
+ * Finds that this member has compacted revisions that the majority has not even written, as after a restore with
+ * `--bump-revision` on this member alone. It then shares no revision with them. They may just be slow, so only those
+ * count that have passed a read barrier since.
+ */
+async function findLead(ports: DivergencePorts, suspected: number): Promise<string | undefined> {
+  const { compactRevision } = ports.revisions();
+  if (suspected >= compactRevision) return undefined;
+  const peers = (await ports.peerHashes(suspected, { barrier: true })).map(({ isLearner, result }) => {
+    const isBehind = result?.ok === true && result.isUpToDate && result.currentRevision < compactRevision;
+    return { isLearner, result: isBehind ? result : undefined };
+  });
+  const [shared] = majorityOf([{ isLearner: ports.isLearner(), result: undefined }, ...peers]);
+  return (
+    shared && `it is compacted at revision ${compactRevision}, and theirs is only ${shared.currentRevision}`
+  );
 }
 
 /**

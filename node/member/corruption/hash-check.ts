@@ -294,7 +294,7 @@ export class HashCheck {
     if (shared === undefined) return new Set();
     if (differs(shared, own)) await verify(own.hashRevision);
     const isSuspect = ({ result }: PeerHash) =>
-      differs(result, shared) || (suspectsLag && lags(result, shared));
+      differs(result, shared) || leads(result) || (suspectsLag && lags(result, shared));
     const skipped = new Set(peers.filter((peer) => !isSuspect(peer)).map(({ id }) => id));
     if (skipped.size === peers.length) return new Set();
     const again = await peerHashes(own.hashRevision, { first, skipped, verify: true });
@@ -350,6 +350,10 @@ export class HashCheck {
 
 function differs(result: PeerHash["result"], other: HashKv): boolean {
   return isComparable(result, other) && result.hash !== other.hash;
+}
+
+function leads(result: PeerHash["result"]): boolean {
+  return result?.ok === false && result.reason === "compacted";
 }
 
 function lags(result: PeerHash["result"], other: HashKv): boolean {

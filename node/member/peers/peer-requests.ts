@@ -37,13 +37,15 @@ export function peerHandlers({ api, cluster, lease, maintenance, hashes }: PeerH
         return promoteFailure(error);
       }
     },
-    async hashKv(revision, { first, verify } = {}) {
+    async hashKv(revision, { first, verify, barrier } = {}) {
       // A leader that asks for the hash of a compaction, as etcd does with CompactHashCheck, will ask for the next one too.
       const { compaction } = replica.store;
       if (first === undefined && revision > 0 && revision <= compaction.revision) compaction.requestHash();
       try {
         if (verify) await hashes.verify(revision);
-        return await localHash(maintenance, revision, { first });
+        if (barrier) await api.readBarrier();
+        const hash = await localHash(maintenance, revision, { first });
+        return barrier ? { ...hash, isUpToDate: true } : hash;
       } catch (error) {
         const { code, message } = asApiError(error);
         if (code !== "OutOfRange") return { ok: false, reason: "other", text: message };

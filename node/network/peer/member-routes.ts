@@ -112,6 +112,7 @@ async function serveHashKv(context: MemberRequest): Promise<void> {
       compact_revision: result.compactRevision,
       hash_revision: result.hashRevision,
     }),
+    up_to_date: result.isUpToDate,
   };
   sendBytes(response, "application/json", JSON.stringify(fields));
 }
@@ -221,11 +222,11 @@ function hashRequestOf(body: Uint8Array): (HashKvOptions & { readonly revision: 
     return undefined;
   }
   if (typeof value !== "object" || value === null) return undefined;
-  const { revision = 0, first, verify } = value as HashKvOptions & { readonly revision?: number };
+  const { revision = 0, first, verify, barrier } = value as HashKvOptions & { readonly revision?: number };
   const isPartValid = first === undefined || (Number.isSafeInteger(first) && first >= 0 && first <= revision);
   if (!Number.isSafeInteger(revision) || !isPartValid) return undefined;
   // The members' current revisions differ, so only hashes at a given revision can be compared.
-  return { revision, first, verify: verify === true && revision > 0 };
+  return { revision, first, verify: verify === true && revision > 0, barrier: barrier === true };
 }
 
 /** Leaves out fields that are zero, as Go does. */

@@ -80,9 +80,14 @@ export class PeerCalls {
   async hashKv(
     url: URL,
     revision: number,
-    { isLongRunning = false, first, verify }: HashKvOptions & { readonly isLongRunning?: boolean } = {},
+    {
+      isLongRunning = false,
+      first,
+      verify,
+      barrier,
+    }: HashKvOptions & { readonly isLongRunning?: boolean } = {},
   ): Promise<HashKvResult | { readonly ok: false; readonly reason: "clusterMismatch" }> {
-    const body = utf8(JSON.stringify(revision === 0 ? {} : { revision, first, verify }));
+    const body = utf8(JSON.stringify(revision === 0 ? {} : { revision, first, verify, barrier }));
     const { hashResponseMs, responseTimeoutMs } = this.#settings.limits;
     const timeoutMs = isLongRunning ? hashResponseMs : responseTimeoutMs;
     const reply = await this.#call(url, { method: "GET", path: "/members/hashkv", body, timeoutMs });
@@ -96,7 +101,7 @@ export class PeerCalls {
       return { ok: false, reason: "futureRevision" };
     }
     if (reply.status !== 200) throw unexpected(url, reply);
-    const { header, hash, compact_revision, hash_revision } = jsonOf(url, reply);
+    const { header, hash, compact_revision, hash_revision, up_to_date } = jsonOf(url, reply);
     const { revision: currentRevision } = (header ?? {}) as JsonFields;
     return {
       ok: true,
@@ -104,6 +109,7 @@ export class PeerCalls {
       hash: integerOf(hash, url, reply),
       compactRevision: integerOf(compact_revision, url, reply),
       hashRevision: integerOf(hash_revision, url, reply),
+      ...(up_to_date === true && { isUpToDate: true }),
     };
   }
 

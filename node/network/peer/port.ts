@@ -97,6 +97,8 @@ export interface HashKvOptions {
   readonly first?: number | undefined;
   /** The member first compares its data with the majority's, and exits instead of responding if it differs. */
   readonly verify?: boolean | undefined;
+  /** The member first applies everything that is committed, and confirms that with `isUpToDate`. */
+  readonly barrier?: boolean | undefined;
 }
 
 export type HashKvResult =
@@ -106,6 +108,7 @@ export type HashKvResult =
       readonly hash: number;
       readonly compactRevision: number;
       readonly hashRevision: number;
+      readonly isUpToDate?: boolean;
     }
   | { readonly ok: false; readonly reason: "compacted" | "futureRevision" };
 

@@ -1,6 +1,7 @@
 // A member whose data differs from the majority's exits, and no other member does, also beside etcd and the last release.
 
 import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { exitCodes } from "../../../node/lib/fatal.ts";
@@ -9,6 +10,7 @@ import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { runInProcess } from "../../../node/tools/testing/run.ts";
 import { damageStore } from "../../tools/damage.ts";
+import { etcdctl } from "../../tools/etcdctl.ts";
 import { releasedProgram } from "../../tools/released.ts";
 import { expectAgreement, TestCluster, type TestMember } from "../support/clusters.ts";
 import { keyValue, put, revisionOf, succeed } from "../support/kv.ts";
@@ -51,7 +53,7 @@ async function compact({ client }: TestMember): Promise<void> {
 }
 
 /** Compacts repeatedly, because a follower checks each compaction only once, and another member may be slower. */
-async function expectExit(victim: TestMember, via: TestMember): Promise<void> {
+async function expectExit(victim: TestMember, via: TestMember, evidence = "its KV hash at revision") {
   let hasExited = false;
   void victim.process.exited.then(() => (hasExited = true));
   for (let i = 0; i < 20 && !hasExited; i++) {
@@ -63,7 +65,7 @@ async function expectExit(victim: TestMember, via: TestMember): Promise<void> {
   assert.equal(code, exitCodes.STORE_DAMAGED);
   assert.match(
     log,
-    /differs from that of a majority.*its KV hash at revision.*Next step: replace the member/,
+    new RegExp(`differs from that of a majority.*${evidence}.*Next step: replace the member`),
   );
 }
 
@@ -110,6 +112,30 @@ for (const [kinds, leaderIndex, flags] of [
     await damage(cluster.member(0));
     await cluster.moveLeader(cluster.member(leaderIndex));
     await expectExit(cluster.member(0), cluster.member(1));
+    await expectWrites(cluster);
+  });
+}
+
+for (const leaderIndex of [0, 1]) {
+  const role = leaderIndex === 0 ? "leader" : "follower";
+  test(`a ${role} that alone was restored with --bump-revision exits`, { timeout }, async (t) => {
+    const cluster = await startCluster(t, ["etcdlike", "etcdlike", "etcdlike"], [often]);
+    const [victim, file] = [cluster.member(0), `${scratchDir(t)}/snapshot.db`];
+    await etcdctl(victim.process, "snapshot", "save", file);
+    for (const member of cluster.members) await member.stop();
+    for (const member of cluster.members) {
+      rmSync(member.dataDir, { recursive: true });
+      const { exitCode, stderr } = await runInProcess([
+        ...["snapshot", "restore", file, `--data-dir=${member.dataDir}`, `--name=${member.name}`],
+        `--initial-cluster=${cluster.members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join()}`,
+        `--initial-advertise-peer-urls=${member.peerUrl}`,
+        ...(member === victim ? ["--bump-revision=1000000", "--mark-compacted"] : []),
+      ]);
+      assert.equal(exitCode, 0, stderr);
+    }
+    await Promise.all(cluster.members.map((member) => member.start()));
+    await cluster.moveLeader(cluster.member(leaderIndex));
+    await expectExit(victim, cluster.member(1), "it is compacted at revision 1000002");
     await expectWrites(cluster);
   });
 }
