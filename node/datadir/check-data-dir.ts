@@ -11,6 +11,7 @@ import { hexId } from "../lib/ids.ts";
 import { nodeDisk } from "../storage/disk.ts";
 import { rejectIfDiverged } from "../storage/diverged-mark.ts";
 import { dbPath, formatOfDb } from "../storage/lmdb/db-link.ts";
+import { dataFileName } from "../storage/lmdb/environment.ts";
 import { readStoreFile } from "../storage/lmdb/pages/file-reader.ts";
 import { findLiveStore } from "../storage/lmdb/store-dir.ts";
 import { baseSnapshot, type LogOptions, snapDirectory, walDirectory } from "../storage/wal/open-log.ts";
@@ -52,7 +53,7 @@ export function checkDataDir(paths: DataPaths): CheckedDataDir | undefined {
   }
   if (isReadable(etcdStore)) checkTakeover(etcdStore);
   const log = withAdvice(() => readLog(paths));
-  const own = withAdvice(() => liveStoreIn(memberDir, log.snapshot.index));
+  const own = withAdvice(() => liveStoreIn(memberDir, log.snapshot.index, etcdStore));
   const ownIndex = own?.index ?? 0;
   const etcd = withAdvice(() => receivedStore(memberDir, log, [own, etcdStore])) ?? etcdStore;
   if (etcd instanceof FatalError && ownIndex === 0) throwWithAdvice(etcd);
@@ -66,9 +67,17 @@ export function checkDataDir(paths: DataPaths): CheckedDataDir | undefined {
   return { ...log, own, etcdStore, takeover };
 }
 
-function liveStoreIn(memberDir: string, snapshotIndex: number): StoreAtPath | undefined {
+/** A copy of etcd's store onto snap/db writes through the link. The directory then has only etcd's store. */
+function liveStoreIn(
+  memberDir: string,
+  snapshotIndex: number,
+  etcdStore?: EtcdStore | FatalError,
+): StoreAtPath | undefined {
   const path = findLiveStore(memberDir, snapshotIndex);
-  return path === undefined ? undefined : { ...summaryOfStore(path), path };
+  if (path === undefined) return undefined;
+  const hasEtcdData = isReadable(etcdStore) && !isEmptyStore(etcdStore);
+  if (hasEtcdData && formatOfDb(nodeDisk, `${path}/${dataFileName}`) === "bbolt") return undefined;
+  return { ...summaryOfStore(path), path };
 }
 
 /**

@@ -2,7 +2,7 @@
 // still possible.
 
 import assert from "node:assert/strict";
-import { readFileSync, renameSync } from "node:fs";
+import { copyFileSync, readFileSync, renameSync } from "node:fs";
 import { test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
@@ -48,4 +48,25 @@ test("on etcd's data directory, etcdlike logs in etcd-can-start-on-it whether et
   putBack();
   await assert.rejects(serve("etcd"), /failed to recover v3 backend from snapshot/);
   assert.equal(await etcdctl(await serve("etcdlike"), "get", "--print-value-only", "a"), "3\n");
+});
+
+test("a copy of the original store onto member/snap/db loses no write, whether or not etcd then runs", async (t) => {
+  const location = { dataDir: scratchDir(t), ports: await freePorts() };
+  const db = `${location.dataDir}/member/snap/db`;
+  let count = 0;
+  const write = async (kind: MemberKind): Promise<void> => {
+    const member = await startMember(t, { kind, ...location });
+    await etcdctl(member, "put", `k${++count}`, "v");
+    const keys = await etcdctl(member, "get", "--prefix", "--keys-only", "k");
+    assert.equal(keys.trim().split(/\s+/).length, count);
+    await member.stop();
+  };
+  await write("etcd");
+  await write("etcdlike");
+  copyFileSync(`${db}.before-etcdlike`, db);
+  await write("etcd");
+  await write("etcdlike");
+  copyFileSync(`${db}.before-etcdlike`, db);
+  await write("etcdlike");
+  await write("etcdlike");
 });
