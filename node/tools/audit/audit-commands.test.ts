@@ -187,6 +187,17 @@ for (const [name, content] of exported) {
   });
 }
 
+test("does not rule out a deletion if a part of the input is compressed or zeroed", async (t) => {
+  const path = join(scratchDir(t), "audit.log");
+  const other = Buffer.from(`${lineOf(putWith())}\n`);
+  for (const part of [gzipSync(`${deletionLine}\n`), Buffer.alloc(4096)]) {
+    writeFileSync(path, Buffer.concat([other, part, other]));
+    const { exitCode, stderr } = await runInProcess(["audit", "who-deleted", "/a/b", path]);
+    assert.equal(exitCode, 4);
+    assert.match(stderr, /line 2 has data that is not text/);
+  }
+});
+
 test("fails if a gzip file is incomplete", async (t) => {
   const path = join(scratchDir(t), "audit.log.gz");
   writeFileSync(path, gzipSync(`${deletionLine}\n`).subarray(0, -12));

@@ -31,10 +31,11 @@ export class Coverage {
   readonly #inputProblems: string[] = [];
   readonly #emptyInputs: string[] = [];
   #hasDroppedLinesWarning = false;
-  /** These three describe the input that is being read. */
+  /** These four describe the input that is being read. */
   #inputHasAuditLines = false;
   #unreadable: BadLines | undefined;
   #garbled: BadLines | undefined;
+  #binary: BadLines | undefined;
   #firstUnreadPart: string | undefined;
 
   constructor(range: KeyRange) {
@@ -71,6 +72,9 @@ export class Coverage {
       case "garbled":
         this.#garbled = withLine(this.#garbled, lineNumber);
         break;
+      case "binary":
+        this.#binary = withLine(this.#binary, lineNumber);
+        break;
       case "droppedLinesWarning":
         this.#hasDroppedLinesWarning = true;
         break;
@@ -84,6 +88,10 @@ export class Coverage {
     const unread: string[] = [];
     if (this.#garbled !== undefined)
       unread.push(`${name}: line ${this.#garbled.first} is not valid UTF-8 or UTF-16 with a byte-order mark`);
+    else if (this.#binary !== undefined)
+      unread.push(
+        `${name}: line ${this.#binary.first} has data that is not text, and may be compressed or lost`,
+      );
     if (this.#unreadable !== undefined) unread.push(`${name}: ${unreadableText(this.#unreadable)}`);
     this.#firstUnreadPart ??= unread[0];
     this.#inputProblems.push(...unread);
@@ -93,6 +101,7 @@ export class Coverage {
     this.#inputHasAuditLines = false;
     this.#unreadable = undefined;
     this.#garbled = undefined;
+    this.#binary = undefined;
   }
 
   notes(): readonly string[] {

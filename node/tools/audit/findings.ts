@@ -10,6 +10,8 @@ export type Finding =
   | { readonly kind: "unreadable"; readonly revision?: number }
   /** An audit line that has invalid bytes, or another encoding than the start of its file. */
   | { readonly kind: "garbled" }
+  /** Bytes that are no text, such as a compressed part, or the zeros that a crash leaves in place of lines. */
+  | { readonly kind: "binary" }
   /** The warning in a member's own log that it has dropped audit lines. */
   | { readonly kind: "droppedLinesWarning" };
 

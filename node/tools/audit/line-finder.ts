@@ -25,7 +25,12 @@ const garbledTrace = [
 ].join("|");
 /** A line of a member's log in the console format. Its fields are skipped, as findings.ts explains. */
 const consoleLine = String.raw`\t(?:debug|info|warn|error|fatal)\t\S+\t([^{\t\n]+)\t\{.*`;
-const landmark = new RegExp(String.raw`[{}[\]]|(?<!\\)"|(${trace})|(${garbledTrace})|${consoleLine}`, "g");
+/** Every compressed format has NULs too. */
+const binary = String.raw`\0+`;
+const landmark = new RegExp(
+  String.raw`[{}[\]]|(?<!\\)"|(${trace})|(${garbledTrace})|${consoleLine}|${binary}`,
+  "g",
+);
 
 /** Matches every text that is worth searching. Other programs' messages are thus never reported as unreadable. */
 const hint = new RegExp(String.raw`${trace}|${droppedLinesMessage}|\{\\*"ts\\*":`);
@@ -79,6 +84,7 @@ export class LineFinder {
     if (text === '"') return this.#readString(index);
     if (trace !== undefined) this.#report([unreadable], index);
     else if (garbled !== undefined) this.#report([{ kind: "garbled" }], index);
+    else if (text.startsWith("\0")) this.#report([{ kind: "binary" }], index);
     else if (message === undefined) this.#openCount = Math.max(0, this.#openCount - 1);
     else if (message === droppedLinesMessage) this.#report([{ kind: "droppedLinesWarning" }], index);
     return index + text.length;
