@@ -47,6 +47,17 @@ export function isDirect(host: string, environment: NodeJS.ProcessEnv): boolean 
   return /^(localhost|127(\.\d+){3}|\[::1\])$/i.test(host) || (isInPod && /\.svc(\.|$)/.test(host));
 }
 
+/** `target` is the address in the form of grpc-js, and `host` the name that a certificate must have. */
+function addressOf(endpoint: string): { target: string; host: string; usesTls: boolean } {
+  const usesTls = /^(https|unixs):/.test(endpoint);
+  const [, path] = /^unixs?:\/\/(.+)$/.exec(endpoint) ?? [];
+  if (path !== undefined) return { target: `unix:${path}`, host: "localhost", usesTls };
+  const [, host, port] = /^https?:\/\/([^/]+):(\d+)$/.exec(endpoint) ?? [];
+  if (host === undefined)
+    throw new Error(`invalid endpoint "${endpoint}": expected http://HOST:PORT or https://HOST:PORT`);
+  return { target: `${host}:${port}`, host, usesTls };
+}
+
 /** As in gRPC for Go. grpc-js waits for ever for a server that has accepted a connection and then sends nothing. */
 export const connectTimeoutMs = 20_000;
 
@@ -59,25 +70,22 @@ export class Channel {
   /** This doubles until a connection succeeds, because grpc-js cannot close the socket of an abandoned attempt. */
   #patienceMs = connectTimeoutMs;
 
-  /** Throws if `endpoint` is not of the form http(s)://HOST:PORT, or if a certificate cannot be read. */
+  /** Throws if `endpoint` is invalid, or if a certificate cannot be read. */
   constructor(endpoint: string, { tls, keepalive, options }: ChannelSettings) {
-    const [, scheme, host = "", port] = /^(https?):\/\/([^/]+):(\d+)$/.exec(endpoint) ?? [];
-    if (scheme === undefined)
-      throw new Error(`invalid endpoint "${endpoint}": expected http://HOST:PORT or https://HOST:PORT`);
+    const { target, host, usesTls } = addressOf(endpoint);
     const serverName = tls?.serverName ?? host.replace(/^\[(.*)\]$/, "$1");
     // grpc-js always sends a TLS server name (SNI). RFC 6066 forbids an IP address there, so a placeholder is sent.
     const sniName = isIP(serverName) === 0 ? tls?.serverName : "address.invalid";
-    const security =
-      scheme === "http"
-        ? credentials.createInsecure()
-        : credentials.createFromSecureContext(contextOf(tls), {
-            rejectUnauthorized: tls?.skipsVerification !== true,
-            checkServerIdentity: (_, certificate) => checkServerIdentity(serverName, certificate),
-          });
+    const security = !usesTls
+      ? credentials.createInsecure()
+      : credentials.createFromSecureContext(contextOf(tls), {
+          rejectUnauthorized: tls?.skipsVerification !== true,
+          checkServerIdentity: (_, certificate) => checkServerIdentity(serverName, certificate),
+        });
     this.#endpoint = endpoint;
     this.#createClient = () =>
-      new Client(`${host}:${port}`, security, {
-        ...(scheme === "https" && sniName !== undefined && { "grpc.ssl_target_name_override": sniName }),
+      new Client(target, security, {
+        ...(usesTls && sniName !== undefined && { "grpc.ssl_target_name_override": sniName }),
         "grpc.keepalive_time_ms": keepalive?.timeMs ?? 30_000,
         "grpc.keepalive_timeout_ms": keepalive?.timeoutMs ?? 20_000,
         // Reconnect soon after a member recovers, however long it was down.

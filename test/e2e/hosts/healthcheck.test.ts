@@ -9,6 +9,7 @@ import { runInProcess } from "../../../node/tools/testing/run.ts";
 import { Cluster } from "../../tools/cluster.ts";
 import { etcdctlLines } from "../../tools/etcdctl.ts";
 import { loopback, type Member, startMember } from "../../tools/member.ts";
+import { freePorts } from "../../tools/ports.ts";
 
 /** Returns the exit code and the output. */
 async function check(
@@ -73,4 +74,13 @@ test("the check fails with an alarm, and without a quorum", async (t) => {
   assert.match(await check(url), /^1 .*active alarms: NOSPACE/);
   await lost.kill();
   assert.match(await check(url, "--command-timeout=2s"), /^1 .*no response within/);
+});
+
+test("the check reaches etcdlike and etcd on a unix socket", async (t) => {
+  for (const kind of ["etcdlike", "etcd"] as const) {
+    const [url, ports] = [`unix://${scratchDir(t)}/client.sock`, await freePorts()];
+    const flags = [`--listen-client-urls=${url},http://${loopback}:${ports.client}`];
+    await startMember(t, { kind, ports, flags });
+    assert.equal(await check({ ETCD_ADVERTISE_CLIENT_URLS: url }), `0 ${url} is healthy\n`);
+  }
 });
