@@ -291,7 +291,7 @@ test("reads environment variables, rejects those that conflict with a flag, and 
     noticesOf([], { env })
       .filter((notice) => notice.message === "unrecognized environment variable")
       .map((notice) => notice.fields["environment-variable"]),
-    ["ETCD_BOGUS=1"],
+    ["ETCD_BOGUS=<redacted>"],
   );
   assert.equal(
     errorOf([], { env: { ETCD_ELECTION_TIMEOUT: "abc" } }),

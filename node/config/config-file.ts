@@ -7,6 +7,7 @@ import { type FileKey, type FileKeys, fileKeys, findKey, sectionKeyPaths } from 
 import { fileValue, isNull } from "./file-value.ts";
 import type { FlagSpec } from "./flag-spec.ts";
 import { flagTable } from "./flags.ts";
+import { redactName } from "./secrets.ts";
 import { ConfigError, type FlagValue, type Notice, type Settings } from "./sources.ts";
 import { unknownKeyError } from "./unknown-name.ts";
 import { readYaml, type YamlMapping, type YamlValue } from "./yaml/document.ts";
@@ -73,12 +74,12 @@ class FileReader {
 
   #ignoreUnknown(path: string, reason: string | undefined): void {
     if (reason !== undefined) {
-      throw new ConfigError(`unknown key "${path}" in the configuration file: ${reason}`);
+      throw new ConfigError(`unknown key "${redactName(path)}" in the configuration file: ${reason}`);
     }
     this.#notices.push({
       level: "warn",
       message: "ignored an unknown key in the configuration file",
-      fields: { key: path },
+      fields: { key: redactName(path) },
     });
   }
 

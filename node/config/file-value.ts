@@ -3,6 +3,7 @@
 // duration such as "5s".
 
 import type { FlagSpec } from "./flag-spec.ts";
+import { redactFlag } from "./secrets.ts";
 import { ConfigError, type FlagValue, parseValue } from "./sources.ts";
 import { type IntegerRange, int64, numberWithin, uint32, uint64 } from "./values.ts";
 import type { YamlValue } from "./yaml/document.ts";
@@ -28,7 +29,7 @@ export function fileValue(spec: FlagSpec, value: YamlValue, path: string): FlagV
   const parsed = text === undefined ? undefined : parseValue(spec, text);
   if (parsed?.ok === true) return parsed.value;
   if (parsed === undefined || exact === undefined) throw new ConfigError(typeError(type, value, path));
-  throw new ConfigError(`invalid value "${text}" for ${path}: ${parsed.error}`);
+  throw new ConfigError(`invalid value "${redactFlag(spec.name, text ?? "")}" for ${path}: ${parsed.error}`);
 }
 
 export function isNull(value: YamlValue): boolean {

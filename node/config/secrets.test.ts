@@ -32,7 +32,7 @@ test("the logged command line keeps all other arguments", () => {
   const argv = [
     "--name",
     "discovery-password",
-    "--initial-cluster=a=http://a:2380/x@y",
+    "--initial-cluster=a@x=http://a:2380,b@x=http://b:2380",
     "--key-file",
     "/k.pem",
   ];
@@ -79,6 +79,38 @@ test("a login in a discovery endpoint is rejected, and not logged", () => {
     );
     assert.match(text, /use --discovery-user/);
     assert.doesNotMatch(text + redactArguments(["--discovery-endpoints", endpoint]), /hunter2/);
+  }
+});
+
+test("a secret stays hidden after a mistake in quotes, separators or YAML", () => {
+  const argvs = [
+    ["--discovery-password hunter2"],
+    ["--name=a --discovery-password=hunter2"],
+    ["--name", "a --discovery-user root:hunter2"],
+    ["--snapshot-count=5 --discovery-password hunter2"],
+    ["etcd --discovery-password hunter2"],
+    ["discovery-password=hunter2"],
+    ["--unknown", "hunter2"],
+    ["--auth-token=jwt,sign-method=HS256;priv-key=hunter2"],
+    ["--auth-token=jwt,pub-key=/dev/null priv-key=hunter2"],
+    ["--advertise-client-urls=http://root:12/hunter2@host:2379"],
+    ["--initial-cluster=a=http://root:12,hunter2@host:2380"],
+    ["--discovery-token=hunter2"],
+  ];
+  const environments = [{ ETCD_OPTS: "-p hunter2" }, { ETCD_NAME: "a --discovery-password hunter2" }];
+  const values = ["*hunter2", "|hunter2", "!!int hunter2", '"x" hunter2', "]hunter2"];
+  const files = [
+    ...values.map((value) => `discovery-config:\n  auth:\n    password: ${value}`),
+    "discovery-config: {auth: {password:hunter2}}",
+  ];
+  for (const { argv = [], environment = {}, file = "" } of [
+    ...argvs.map((argv) => ({ argv })),
+    ...environments.map((environment) => ({ environment })),
+    ...files.map((file) => ({ argv: ["--config-file=etcd.yaml"], file })),
+  ] as { argv?: string[]; environment?: Record<string, string>; file?: string }[]) {
+    const decision = decide({ argv, environment, readFile: () => utf8(file) });
+    const text = inspect([decision, redactArguments(argv)], { depth: 9 });
+    assert.doesNotMatch(text, /hunter2/, JSON.stringify([argv, environment, file]));
   }
 });
 

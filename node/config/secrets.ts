@@ -5,8 +5,9 @@ import { existsSync } from "node:fs";
 import { redacted, redactText } from "../lib/text/redact.ts";
 import { flagTable } from "./flags.ts";
 
-/** Nothing is known about an unrecognized variable or flag, so a name that only suggests a secret hides its value. */
-const secretName = /PASS|PWD|_PW|SECRET|TOKEN|KEY|CRED|AUTH|USER|LOGIN/i;
+const secretFlag = /^discovery-(user|password|token)$/;
+/** Wrong quotes turn several arguments into one. */
+const furtherFlags = /\s+--?[a-z].*/s;
 
 /** The flags whose files a member reads when it starts. */
 const fileFlag = /-file$|^discovery-(cert|key|cacert)$/;
@@ -17,7 +18,8 @@ const plainPath =
 /** Hides a value that may be a file's content instead of its path. A file that exists always keeps its path. */
 export function redactPath(path: string): string {
   const [firstPart] = /^\/*[^/]+/.exec(path) ?? [];
-  return firstPart === undefined || plainPath.test(path) || existsSync(firstPart) ? path : redacted;
+  if (firstPart === undefined || plainPath.test(path) || existsSync(path)) return path;
+  return existsSync(firstPart) && !/[\s;,=]/.test(path) ? path : redacted;
 }
 
 /**
@@ -35,21 +37,28 @@ export function redactMisplaced(flag: string, value: string): string {
 function redactTokenOption(option: string): string {
   const [, name, value = ""] = /^([a-z-]+)=(.*)$/s.exec(option) ?? [];
   if (name === undefined) return redacted;
-  return name === "sign-method" || name === "ttl" ? option : `${name}=${redactPath(value)}`;
+  return /^(sign-method|ttl)=[\w.+-]*$/.test(option) ? option : `${name}=${redactPath(value)}`;
 }
 
-/** Returns the value of a flag, or of its variable, as it may be shown. */
+/** Returns true if wrong quotes have put a flag with a secret into another flag's value. */
+export function hasMisplacedFlag(flag: string, value: string): boolean {
+  const names = value.matchAll(/\s--?([a-z][\w-]*)/g).map(([, name = ""]) => name);
+  return !secretFlag.test(flag) && names.some((name) => secretFlag.test(name) || /password|user/.test(name));
+}
+
+/** Returns the value of a flag, or of its variable, as it may be shown. Nothing is known about an unknown flag's value. */
 export function redactFlag(flag: string, value: string): string {
-  if (!flagTable.has(flag)) return redactUnknown(flag, value);
+  if (value === "") return value;
+  if (!flagTable.has(flag)) return redacted;
   // An endpoint needs no scheme, so its login has no reliable form.
   const hasLogin = /^discovery-(endpoints|proxy)$/.test(flag) && value.includes("@");
-  if (hasLogin || flag === "discovery-user" || flag === "discovery-password") return redacted;
-  return redactText(redactMisplaced(flag, value));
+  if (hasLogin || secretFlag.test(flag)) return redacted;
+  return redactText(redactMisplaced(flag, value).replace(furtherFlags, ` ${redacted}`));
 }
 
-/** Returns the value of a variable that belongs to no flag, as it may be shown. */
-export function redactUnknown(name: string, value: string): string {
-  return value !== "" && secretName.test(name) ? redacted : redactText(value);
+/** Returns a word that should be the name of a flag or a key, without a value that may have become a part of it. */
+export function redactName(word: string): string {
+  return redactText(word).replace(/([\s=]|:(?!\/\/)).+/s, `$1${redacted}`);
 }
 
 /** Returns the arguments as they may be shown, also if they are invalid. */
@@ -68,8 +77,12 @@ export function redactArguments(argv: readonly string[]): readonly string[] {
     const [, start, flag, value] = /^(--?([a-z][\w-]*)(?:=|$))(.*)$/s.exec(word) ?? [];
     const spec = flagTable.get(flag ?? "");
     if (isInSecret && spec === undefined) return redacted;
-    if (flag === undefined || (flagTable.has(pendingFlag ?? "") && spec === undefined))
-      return shownValue(pendingFlag ?? "", word);
+    if (
+      pendingFlag !== undefined &&
+      (flag === undefined || (flagTable.has(pendingFlag) && spec === undefined))
+    )
+      return shownValue(pendingFlag, word);
+    if (flag === undefined) return redactName(word);
     if (start?.endsWith("=")) return `${start}${shownValue(flag, value ?? "")}`;
     [pendingFlag, isInSecret] = [spec?.kind === "boolean" ? undefined : flag, false];
     return word;

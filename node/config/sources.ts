@@ -4,7 +4,7 @@
 import { parseGates } from "./feature-gates.ts";
 import type { FlagSpec } from "./flag-spec.ts";
 import { environmentName, flagTable } from "./flags.ts";
-import { redactArguments, redactFlag, redactUnknown } from "./secrets.ts";
+import { hasMisplacedFlag, redactArguments, redactFlag, redactName } from "./secrets.ts";
 import { intendedVariable } from "./unknown-name.ts";
 import {
   int64,
@@ -41,6 +41,8 @@ export class ConfigError extends Error {
 }
 
 export function parseValue(spec: FlagSpec, text: string): Parsed<FlagValue> {
+  if (hasMisplacedFlag(spec.name, text))
+    return { ok: false, error: "it contains another flag; pass each flag as an argument of its own" };
   switch (spec.kind) {
     case "boolean":
       return parseBoolean(text);
@@ -108,7 +110,7 @@ export function readArguments(argv: readonly string[]): Arguments {
       if (name === "help" || name === "h") {
         return { values, positional: undefined, wantsHelp: true, wantsVersion };
       }
-      throw new UsageError(`flag provided but not defined: -${name}`);
+      throw new UsageError(`flag provided but not defined: -${redactName(name)}`);
     }
     const text = match[2] ?? impliedText(spec, argv[i + 1]) ?? argv[++i];
     if (text === undefined) throw new UsageError(`flag needs an argument: -${name}`);
@@ -128,7 +130,7 @@ function flagValueOf(spec: FlagSpec, name: string, text: string): FlagValue {
   if (parsed.ok) return parsed.value;
   const what = spec.kind === "boolean" ? "boolean value" : "value";
   const flagText = spec.kind === "boolean" ? `-${name}` : `flag -${name}`;
-  throw new UsageError(`invalid ${what} "${text}" for ${flagText}: ${parsed.error}`);
+  throw new UsageError(`invalid ${what} "${redactFlag(name, text)}" for ${flagText}: ${parsed.error}`);
 }
 
 function isTrue(name: string, text: string): boolean {
@@ -159,7 +161,10 @@ export function readEnvironment(
       );
     }
     const parsed = parseValue(spec, text);
-    if (!parsed.ok) throw new ConfigError(`invalid value "${text}" for ${variable}: ${parsed.error}`);
+    if (!parsed.ok)
+      throw new ConfigError(
+        `invalid value "${redactFlag(spec.name, text)}" for ${variable}: ${parsed.error}`,
+      );
     values.set(spec.name, parsed.value);
     notices.push({
       level: "info",
@@ -177,7 +182,7 @@ export function readEnvironment(
     notices.push({
       level: "warn",
       message: "unrecognized environment variable",
-      fields: { "environment-variable": `${variable}=${redactUnknown(variable, text ?? "")}` },
+      fields: { "environment-variable": `${variable}=${redactFlag(variable, text ?? "")}` },
     });
   }
   return values;

@@ -149,7 +149,7 @@ test("environment variables set flags, unknown variables cause a warning, and a 
     used.some((line) => line["variable-name"] === "ETCD_NAME" && line["variable-value"] === "from-env"),
   );
   const unknown = lines.find(({ msg }) => msg === "unrecognized environment variable");
-  assert.equal(unknown?.["environment-variable"], "ETCD_NO_SUCH_THING=1");
+  assert.equal(unknown?.["environment-variable"], "ETCD_NO_SUCH_THING=<redacted>");
   assert.ok((await stat(`${cwd}/env-data/member/wal`)).isDirectory());
 
   const both = await runCommand(["--name", "from-flag"], { cwd, env });

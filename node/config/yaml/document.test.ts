@@ -111,7 +111,7 @@ test("rejects invalid encodings and invalid YAML, and names the line", () => {
     ["a: 1\nb: [c\nd: 1\n", /^line [2-4]: /],
     ["a: 1\nb: 'c\nd: 1\n", /^line [2-4]: /],
     ["a: 1\n\tb: 2", /^line 2: /],
-    ["a: 1\nb: *x", /^line 2: .*x/],
+    ["a: 1\nb: *x", /^line 2: unknown anchor/],
     [
       [
         "a: &a ['', '']",
@@ -122,9 +122,9 @@ test("rejects invalid encodings and invalid YAML, and names the line", () => {
       ].join("\n"),
       /^line 1[5-9]: document contains excessive aliasing$/,
     ],
-    ["a: &x [*x]", /^line 1: anchor 'x' value contains itself$/],
+    ["a: &x [*x]", /^line 1: anchor value contains itself$/],
     ["a: 1\n<<: 2", /^line 2: map merge requires map or sequence of maps as the value$/],
-    ["a: !!int x", /^line 1: cannot decode `x` as a !!int$/],
+    ["a: !!int x", /^line 1: cannot decode the value as a !!int$/],
     ["? [a]\n: 1", /^line 1: a key must not be a list or a mapping$/],
     ["~: 1", /^line 1: a key is missing$/],
   ];

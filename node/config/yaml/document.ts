@@ -123,8 +123,11 @@ class Reader {
 
   readDocument(document: Document.Parsed): YamlValue | YamlError {
     const error = errorOf(document);
-    if (error !== undefined)
-      return new YamlError(`line ${this.#lines.linePos(error.pos[0]).line}: ${error.message}`);
+    if (error !== undefined) {
+      // After a colon, the message quotes the file. No error here does that, because a value may be a password.
+      const reason = error.message.replace(/: .*/s, "");
+      return new YamlError(`line ${this.#lines.linePos(error.pos[0]).line}: ${reason}`);
+    }
     try {
       return this.read(document.contents);
     } catch (thrown) {
@@ -169,8 +172,8 @@ class Reader {
     throw this.#error(
       node,
       this.#anchors.has(anchor)
-        ? `anchor '${anchor}' value contains itself`
-        : `unknown anchor '${anchor}' referenced`,
+        ? "anchor value contains itself"
+        : "unknown anchor referenced; put a value that begins with * in quotes",
     );
   }
 
@@ -218,7 +221,7 @@ class Reader {
     const value = resolvePlain(text);
     if (kind === "number" && typeof value === "bigint") return Number(value);
     if (value === null ? kind === "null" : typeof value === kind) return value;
-    throw this.#error(node, `cannot decode \`${text}\` as a ${tag}`);
+    throw this.#error(node, `cannot decode the value as a ${tag}`);
   }
 
   #error(node: Node | null, message: string): YamlError {

@@ -35,7 +35,7 @@ export async function findCluster(config: MemberConfig, log: Logger): Promise<Me
         .map((url) => `${name}=${url}`)
         .join(),
     };
-    const fields = { "discovery-token": token, "discovery-endpoints": endpoints.join() };
+    const fields = { "discovery-endpoints": endpoints.join() };
     const found = await findServiceMembers(registry, registration, withFields(log, fields), sleep);
     return { ...config, initialCluster: parseInitialCluster(found), initialClusterToken: token };
   } finally {
