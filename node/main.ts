@@ -5,6 +5,7 @@ import { isatty } from "node:tty";
 import { type Decision, decide, defaultLog } from "./config/command-line.ts";
 import type { Environment } from "./config/sources.ts";
 import { exitProcess } from "./lib/exit-process.ts";
+import { handlePendingSignals } from "./lib/files/exit-cleanup.ts";
 import { ignoreSignals } from "./lib/ignore-signals.ts";
 import { configureCollector } from "./lib/memory/garbage.ts";
 import { mountsFile, parseMounts } from "./lib/mounts.ts";
@@ -35,6 +36,8 @@ export async function main(
     return runMember({ ...decision, argv, environment, pool });
   }
   startPoolOrExit(commandPoolThreads([...argv, environment["ETCDCTL_ENDPOINTS"] ?? ""]));
+  // LMDB and SQLite create files too.
+  process.umask(0o077);
   const { runEtcdutl, runTool } = await import("./tools/commands.ts");
   const terminal = {
     log: createLogger(defaultLog),
@@ -45,6 +48,7 @@ export async function main(
   };
   const result = await (isEtcdutl ? runEtcdutl : runTool)(argv, terminal);
   if (result !== undefined) {
+    await handlePendingSignals();
     writeAll(1, result.stdout);
     printToAndExit(2, result.stderr, result.exitCode);
   }

@@ -15,8 +15,8 @@ import { existsSync, statSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { FatalError, fatalOfSystemError } from "../lib/fatal.ts";
 import type { Logger } from "../lib/log.ts";
+import { isBusy } from "../lib/sqlite.ts";
 import { ensureDir, nodeDisk } from "./disk.ts";
-import { isBusy } from "./sqlite.ts";
 
 export interface DataDirPaths {
   readonly member: string;
@@ -29,7 +29,7 @@ export interface DataDir extends DataDirPaths {
   unlock(): void;
 }
 
-/** Returns the directory in which a restore builds the new member. The restore finally renames it to `member`. */
+/** Returns the directory in which a restore builds the new member. It exists until a restore has ended. */
 export function restoringPath(dataDir: string): string {
   return `${dataDir}/member.restoring`;
 }

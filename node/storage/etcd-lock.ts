@@ -5,9 +5,9 @@
 import { closeSync, openSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { FatalError } from "../lib/fatal.ts";
+import { isBusy } from "../lib/sqlite.ts";
 import { systemFunction } from "../lib/system-library.ts";
 import type { Disk } from "./disk.ts";
-import { isBusy } from "./sqlite.ts";
 import { listSegments, segmentName } from "./wal/segments.ts";
 
 /** Linux's constants, and the size of its `struct flock`, whose first field is the lock's type. */

@@ -1,10 +1,9 @@
 // The command `etcdlike check-peers`. The operator runs it before a migration.
 
-import { mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { buildSecondaryPeerTls } from "../config/tls-config.ts";
 import { type EndpointUrl, parseUrls } from "../config/values.ts";
+import { createScratchDir } from "../lib/files/scratch.ts";
 import { checkPeers } from "../member/peers/check-peers.ts";
 import { type Command, type Context, fail, printed, uintOf } from "./command.ts";
 
@@ -46,7 +45,7 @@ async function check({ given, words, log }: Context): Promise<readonly string[]>
   if ((listenUrl.scheme === "https") !== (config.certFile !== "" || config.isAuto)) {
     fail("--listen-url must use https with --cert-file or --auto-tls, and only then");
   }
-  using fixtures = mkdtempDisposableSync(join(tmpdir(), "etcdlike-check-peers-"));
+  using fixtures = createScratchDir(tmpdir());
   return await checkPeers({
     peerUrls,
     listenUrl,

@@ -59,7 +59,7 @@ const requestTimeoutMs = 30_000;
 /** Runs one command and exits. `argv` holds the arguments after `kubectl etcdlike`. */
 export async function main(argv: readonly string[], environment: NodeJS.ProcessEnv): Promise<never> {
   installLookup();
-  // Without these handlers, a signal would skip the exit handlers that remove the credential files.
+  // A child still needs the credential files and the forwarded ports while it exits.
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const)
     process.on(signal, () => passToChild(signal) || exitProcess(128 + constants.signals[signal]));
   for (const stream of [process.stdout, process.stderr]) {

@@ -166,7 +166,8 @@ export function accessTo(source: ArtifactSource, options: { readonly isReadOnly:
     const { isReadOnly } = options;
     return {
       args: [`${artifactsDir}/${path}`],
-      env: [],
+      // Pods with another UID read the volume through its group, as on OpenShift. Older images ignore the variable.
+      env: isReadOnly ? [] : [{ name: "ETCDLIKE_GROUP_READABLE", value: "true" }],
       volumes: [{ name: "artifacts", persistentVolumeClaim: { claimName } }],
       mounts: [{ name: "artifacts", mountPath: artifactsDir, readOnly: isReadOnly }],
       identity: {},

@@ -52,7 +52,7 @@ before(async () => {
 after(() => minio?.stop());
 
 const credentialDirs = async () =>
-  (await readdir(userDir)).filter((name) => name.startsWith("kubectl-etcdlike-"));
+  (await readdir(userDir)).filter((name) => name.startsWith("etcdlike-scratch-"));
 afterEach(async () => assert.deepEqual(await credentialDirs(), []));
 
 const etcdctl = (words: string) => plugin(`etcdctl first -- ${words}`);

@@ -28,7 +28,11 @@ test("a replay says whether its missing base snapshot was deleted as retention d
 
 test("a command removes the scratch directory that a killed one has left, and no other", async (t) => {
   const dir = scratchDir(t);
-  const names = ["etcdlike-other", "etcdlike-workspace-killed", "etcdlike-workspace-running"];
+  const names = [
+    "etcdlike-other",
+    `etcdlike-scratch-${"0".repeat(16)}`,
+    `etcdlike-scratch-${"1".repeat(16)}`,
+  ];
   for (const name of names) mkdirSync(join(dir, name));
   for (const name of names.slice(0, 2)) utimesSync(join(dir, name), 1, 1);
   await runInProcess([

@@ -1,8 +1,7 @@
 // Rebuilds a cluster's store from an archive, in a temporary directory. It loads a base snapshot and applies the
 // archived entries with the member's apply code, so keys, leases, users, alarms and compactions are reproduced exactly.
 
-import { createWriteStream } from "node:fs";
-import { mkdir, rm } from "node:fs/promises";
+import { rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { Applier, type Operations } from "../../core/apply/applier.ts";
@@ -21,6 +20,7 @@ import {
 import { WatchHub } from "../../core/watch/watch-hub.ts";
 import { loadStore } from "../../datadir/load/load-store.ts";
 import type { Engine } from "../../lib/backend.ts";
+import { ensurePrivateDir, openPrivateFile } from "../../lib/files/private-files.ts";
 import type { NodeId } from "../../lib/ids.ts";
 import { GarbageLimit } from "../../lib/memory/garbage.ts";
 import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
@@ -99,7 +99,10 @@ async function replayTo<T>(
   const needSpace = (bytes: number) => base.wal && checkScratchSpace(workspace, bytes);
   await needSpace(2 * base.snapshotBytes);
   onProgress(`downloading the base snapshot of revision ${base.mark.revision}`);
-  await pipeline(archive.snapshot(range, base, identities), createWriteStream(path, { mode: 0o600 }));
+  await pipeline(
+    archive.snapshot(range, base, identities),
+    (await openPrivateFile(path)).createWriteStream(),
+  );
   return withSnapshotStore({ path, workspace, minTtlSeconds: base.minLeaseTtlSeconds }, async (replay) => {
     await rm(path);
     if (replay.index !== base.mark.index) {
@@ -167,7 +170,7 @@ export async function withLoadedStore<T>(
 ): Promise<T> {
   const { directory, load, minTtlSeconds } = options;
   const generation = join(directory, "store");
-  await mkdir(generation, { mode: 0o700 });
+  ensurePrivateDir(generation);
   await load(generation);
   let result: T | undefined;
   const work = async (engine: Engine) => {

@@ -4,6 +4,7 @@ import { createReadStream, existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import type { Arguments, Flags } from "../../common/cli/flags.ts";
 import { joinLineages, type Lineage } from "../../common/lineage.ts";
+import type { Sharing } from "../../lib/files/private-files.ts";
 import { plainLine } from "../../lib/text/plain-text.ts";
 import { type CommandResult, fail, printed, uintOf } from "../command.ts";
 import { connectionFlags, loginOf, withMembers } from "../connection.ts";
@@ -15,6 +16,7 @@ import {
   restoreSnapshot,
 } from "../datadir/snapshot-restore.ts";
 import { FileStore } from "../object-store/file-store.ts";
+import { serversOf } from "../object-store/flags.ts";
 import { isEmptyDir } from "../object-store/location.ts";
 import { directoryIdsOf } from "../snapshot/descent.ts";
 import { digestOf } from "../snapshot/digest.ts";
@@ -134,7 +136,7 @@ async function runRestore(context: ArchiveContext): Promise<CommandResult> {
     const restoreDataDir = isForEtcd ? restoreForEtcd : restoreForEtcdlike;
     const { revision, timeline, memberCount } =
       options === undefined
-        ? await restoreToFile(job, out, { ancestry, bumpRevision })
+        ? await restoreToFile(job, { out, sharing: serversOf(given) }, { ancestry, bumpRevision })
         : await restoreDataDir(job, options, ancestry);
     const missing = highestRevisionOf(overview) - revision;
     if (bumpRevision > 0 && bumpRevision <= missing) {
@@ -156,11 +158,12 @@ function snapshotBumpOf(given: Arguments): number {
 
 async function restoreToFile(
   job: RestoreJob,
-  out: string,
+  { out, sharing }: { readonly out: string; readonly sharing: Sharing },
   standalone: { readonly ancestry: Ancestry; readonly bumpRevision: number },
 ): Promise<RestoreResult> {
   const { path, ...result } = await restoreToSnapshot(job, standalone);
-  if (await new FileStore(out).write(createReadStream(path, { highWaterMark: 1 << 20 }))) return result;
+  if (await new FileStore(out, sharing).write(createReadStream(path, { highWaterMark: 1 << 20 })))
+    return result;
   throw new Error(`${out} exists`);
 }
 

@@ -1,19 +1,18 @@
 // Restores a point of an archive to an ordinary etcd snapshot file, or computes its KV hash and key count.
 
-import { createHash } from "node:crypto";
-import { createReadStream } from "node:fs";
-import { appendFile, mkdtempDisposable } from "node:fs/promises";
 import { join } from "node:path";
 import type { HashKv } from "../../core/mvcc/hash-kv.ts";
 import { writeBump } from "../../core/mvcc/record-import.ts";
 import type { Store } from "../../core/mvcc/store.ts";
 import { assert, must } from "../../lib/assert.ts";
+import { createScratchDir } from "../../lib/files/scratch.ts";
 import { hexId } from "../../lib/ids.ts";
 import { nodeDisk, withoutSyncs } from "../../storage/disk.ts";
 import { newOrigin } from "../../storage/origin.ts";
 import type { Backup, Origin } from "../../wire/rpc.ts";
 import { writeBuckets, writeNewFile } from "../datadir/export-data-dir.ts";
 import { storeOrigin } from "../datadir/stored-origin.ts";
+import { appendOwnDigest } from "../snapshot/digest.ts";
 import { loginProblemOf } from "../snapshot/login-check.ts";
 import type { StoreSummary, VerifyOptions } from "../snapshot/verify.ts";
 import { asArchiveError } from "./archive.ts";
@@ -58,9 +57,7 @@ export async function restoreToSnapshot(
     writeNewFile(withoutSyncs(nodeDisk), path, (file) => writeBuckets(replay.backend, file));
     return resultOf(replay, job.point);
   });
-  const sha = createHash("sha256");
-  for await (const block of createReadStream(path, { highWaterMark: 1 << 20 })) sha.update(block);
-  await appendFile(path, sha.digest());
+  await appendOwnDigest(path);
   return { ...reached, path };
 }
 
@@ -92,7 +89,7 @@ export function trialRestore(
 /** Returns the number of keys at a restore point. Returns undefined if the replay would take long, or if it fails. */
 export async function countKeys({ archive, point, workspace }: RestoreJob): Promise<number | undefined> {
   const { range, base, lastSequence } = point;
-  await using scratch = await mkdtempDisposable(join(workspace.directory, "count-"));
+  using scratch = createScratchDir(workspace.directory);
   try {
     const last = lastSequence < base.sequence ? base : (await archive.segment(range, lastSequence)).header;
     const isLong = base.snapshotBytes + last.totalBytes - base.totalBytes > countKeysBytesMax;

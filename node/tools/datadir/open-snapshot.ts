@@ -2,7 +2,6 @@
 // store, possibly compressed or archived, or the data directory of a stopped etcdlike member. Every command that reads
 // snapshots uses this file.
 
-import { randomUUID } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
 import { constants, inflateRawSync } from "node:zlib";
 import { findEtcdStore, readEtcdStore } from "../../datadir/etcd-store.ts";
@@ -12,6 +11,7 @@ import { readStoreCopy } from "../../datadir/store-copy.ts";
 import { contentsOfBolt, summaryOf } from "../../datadir/store-summary.ts";
 import { decrypted, KeyError } from "../../lib/age.ts";
 import { fileKindOf, lmdbKind, sniffBytes, wrongFormatText } from "../../lib/file-kind.ts";
+import { createUnnamedFile } from "../../lib/files/scratch.ts";
 import { describeSystemError } from "../../lib/text/system-errors.ts";
 import { BoltError } from "../../storage/bbolt/format.ts";
 import { BoltReader, hasBoltMagic, notBoltReason } from "../../storage/bbolt/reader.ts";
@@ -241,10 +241,8 @@ class OpenFiles {
   }
 
   create(): DiskFile {
-    const path = `${this.#scratchDir}/etcdlike-${randomUUID()}.tmp`;
-    const file = nodeDisk.create(path);
+    const file = createUnnamedFile(this.#scratchDir);
     this.#files.push(file);
-    nodeDisk.unlink(path);
     return file;
   }
 

@@ -3,7 +3,7 @@
 // and the WAL begins with the entries that add those members. The directory is built under a temporary name and renamed
 // atomically at the end.
 
-import { mkdtempDisposableSync, rmSync } from "node:fs";
+import { rmdirSync, rmSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
 import type { Lineage } from "../../common/lineage.ts";
 import { checkOwnMember, type InitialMember } from "../../config/member-config.ts";
@@ -22,6 +22,8 @@ import { readStore } from "../../datadir/read-store.ts";
 import { contentsOfBolt, summaryOf } from "../../datadir/store-summary.ts";
 import type { Bucket } from "../../lib/backend.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
+import { handlePendingSignals } from "../../lib/files/exit-cleanup.ts";
+import { createScratchDir, hasScratchInUse, removeAbandonedScratch } from "../../lib/files/scratch.ts";
 import type { NodeId } from "../../lib/ids.ts";
 import type { Logger } from "../../lib/log.ts";
 import { sha1 } from "../../lib/sha1.ts";
@@ -134,9 +136,10 @@ export function fewerMembersWarning(
   );
 }
 
-/** Validates the cluster settings and target directories as `restoreSnapshot` does, without changing anything. */
+/** Validates the cluster settings and target directories as `restoreSnapshot` does. */
 export async function checkRestore(options: Omit<RestoreOptions, "path">): Promise<void> {
   await newCluster(options);
+  removeInterruptedRestore(options.dataDir);
   checkTarget(options);
 }
 
@@ -162,16 +165,22 @@ async function newCluster(options: Omit<RestoreOptions, "path">): Promise<NewClu
   return { id: bootstrapClusterId(voters, sha1), members, self: self.id, confState };
 }
 
+/** Removes the scratch directories of a killed restore or bootstrap. */
+function removeInterruptedRestore(dataDir: string): void {
+  for (const path of [restoringPath(dataDir), `${dataDir}/${fetchingName}`]) removeAbandonedScratch(path);
+}
+
 function checkTarget({ dataDir, walDir }: Omit<RestoreOptions, "path">): void {
   const stat = nodeDisk.stat(dataDir);
   const names = stat?.isDirectory ? nodeDisk.readdir(dataDir) : [];
   // Only a bootstrap accepts lost+found. A restore rejects it, as etcdutl does.
   const allowed = names.includes(fetchingName) ? [fetchingName, lostAndFoundName] : [];
+  const partial = restoringPath(dataDir);
+  const hasPartial = names.includes(basename(partial));
+  if (hasPartial && nodeDisk.readdir(partial).length === 0) allowed.push(basename(partial));
   if (stat?.isDirectory === false || names.some((name) => !allowed.includes(name))) {
-    const partial = restoringPath(dataDir);
-    const hint = names.includes(basename(partial))
-      ? `: remove ${partial}, which is from a restore that did not finish`
-      : "";
+    if (hasScratchInUse(partial)) throw new Error(`another restore is writing to data-dir "${dataDir}"`);
+    const hint = hasPartial ? `: remove ${partial}, which is from a restore that did not finish` : "";
     throw new Error(`data-dir "${dataDir}" not empty or could not be read${hint}`);
   }
   if (walDir !== undefined && nodeDisk.stat(walDir) !== undefined)
@@ -213,7 +222,8 @@ function textAt(reader: BoltReader, bucket: Bucket, name: string): string | unde
 
 /**
  * Creates a member's data directory. `writeStore` puts the store into the directory that becomes `member`, and returns
- * its origin. On failure, leaves no files.
+ * its origin. On failure, leaves no files. An interruption leaves the empty directory `restoringPath`, which keeps a
+ * member from starting without data.
  */
 export async function createDataDir(
   options: Omit<RestoreOptions, "path">,
@@ -221,28 +231,36 @@ export async function createDataDir(
 ): Promise<void> {
   const { dataDir, walDir } = options;
   const cluster = await newCluster(options);
-  const tempDir = restoringPath(dataDir);
-  // Only directories that this restore has created may be removed, so creating one that exists must fail.
-  const created: string[] = [];
-  const create = (path: string) => {
-    ensureDir(nodeDisk, dirname(path));
-    nodeDisk.mkdir(path);
-    created.push(path);
-    nodeDisk.fsyncDir(dirname(path));
-  };
+  const marker = restoringPath(dataDir);
+  ensureDir(nodeDisk, marker);
+  using cleanup = new DisposableStack();
+  cleanup.defer(() => removeMarker(marker));
+  const tempDir = `${cleanup.use(createScratchDir(marker)).path}/member`;
+  ensureDir(nodeDisk, snapDirectory(tempDir));
+  await writeOrigin(tempDir, await writeStore(tempDir, cluster));
+  await handlePendingSignals();
+  const ownWalDir = walDir !== undefined && resolve(walDir) !== resolve(dataDir) ? walDir : undefined;
+  if (ownWalDir !== undefined) {
+    ensureDir(nodeDisk, dirname(ownWalDir));
+    // Only a directory that this restore has created may be removed, so creating one that exists must fail.
+    nodeDisk.mkdir(ownWalDir);
+  }
   try {
-    create(tempDir);
-    ensureDir(nodeDisk, snapDirectory(tempDir));
-    await writeOrigin(tempDir, await writeStore(tempDir, cluster));
-    if (walDir !== undefined && resolve(walDir) !== resolve(dataDir)) create(walDir);
+    if (ownWalDir !== undefined) nodeDisk.fsyncDir(dirname(ownWalDir));
     buildWal({ disk: nodeDisk, memberDir: tempDir, walDir }, cluster);
     nodeDisk.fsyncDir(tempDir);
+    // If two restores run at once, this fails for the second.
     nodeDisk.rename(tempDir, `${dataDir}/member`);
-    nodeDisk.fsyncDir(dataDir);
   } catch (error) {
-    for (const path of created) rmSync(path, { recursive: true, force: true });
+    if (ownWalDir !== undefined) rmSync(ownWalDir, { recursive: true, force: true });
     throw error;
   }
+}
+
+/** Removes the directory unless another restore uses it, and makes the changes to the data directory durable. */
+function removeMarker(marker: string): void {
+  if (nodeDisk.stat(marker) !== undefined && nodeDisk.readdir(marker).length === 0) rmdirSync(marker);
+  nodeDisk.fsyncDir(dirname(marker));
 }
 
 /** Builds the new member's store from the snapshot, and returns the snapshot's revision. */
@@ -288,7 +306,7 @@ async function buildEtcdStore(
   cluster: NewCluster,
   options: RestoreOptions,
 ): Promise<number> {
-  using scratch = mkdtempDisposableSync(`${memberPath}/building-`);
+  using scratch = createScratchDir(memberPath);
   const revision = await buildStore(reader, scratch.path, cluster, options);
   readStore(findLiveStore(scratch.path, 0) as string, (store) =>
     writeNewFile(nodeDisk, dbPath(memberPath), (file) => writeBuckets(store, file)),

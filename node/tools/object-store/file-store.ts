@@ -1,9 +1,12 @@
 // Stores an artifact as a file. It is written under a temporary name, synced, and hard-linked to its final name.
 
 import { randomBytes } from "node:crypto";
-import { createReadStream, type Stats } from "node:fs";
-import { link, lstat, mkdir, open, readdir, rename, rmdir, stat, unlink } from "node:fs/promises";
+import { createReadStream, rmSync, type Stats } from "node:fs";
+import { link, lstat, readdir, rename, rmdir, stat, unlink } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
+import { onExit } from "../../lib/files/exit-cleanup.ts";
+import { ensurePrivateDir, openPrivateFile, type Sharing } from "../../lib/files/private-files.ts";
+import { createScratchDir, isScratchName } from "../../lib/files/scratch.ts";
 import { nodeDisk, syncParent } from "../../storage/disk.ts";
 import { rejectStaleFile } from "../datadir/open-snapshot.ts";
 import {
@@ -23,20 +26,23 @@ const partPattern = /\.[0-9a-f]{16}\.part$/;
 const blockBytes = 1 << 20;
 const linkUnsupported = ["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS"];
 
+interface FileStoreOptions extends Sharing {
+  /**
+   * Is set for the files that are derived from a location: manifests, and the files of an archive. They are many, so their
+   * writes neither list the directory nor take a lock. An archiver calls `removeUnfinished` instead.
+   */
+  readonly isDerived?: boolean;
+  /** Rejects if the store must not be changed. See `pinned`. */
+  readonly checkPin?: () => Promise<void>;
+}
+
 export class FileStore implements ArtifactStore {
   readonly #path: string;
-  readonly #cleansUp: boolean;
-  /** Rejects if the store must not be changed. See `pinned`. */
-  readonly #checkPin: (() => Promise<void>) | undefined;
+  readonly #options: FileStoreOptions;
 
-  /**
-   * With `cleansUp`, every write first removes the partial files of killed writers, which lists the whole directory.
-   * Stores from `extendedBy` skip that: an archive writes many files per directory, and calls `removeUnfinished`.
-   */
-  constructor(path: string, cleansUp = true, checkPin?: () => Promise<void>) {
+  constructor(path: string, options: FileStoreOptions = {}) {
     this.#path = path;
-    this.#cleansUp = cleansUp;
-    this.#checkPin = checkPin;
+    this.#options = options;
   }
 
   async exists(): Promise<boolean> {
@@ -63,27 +69,31 @@ export class FileStore implements ArtifactStore {
   }
 
   extendedBy(suffix: string): FileStore {
-    return new FileStore(this.#path + suffix, false, this.#checkPin);
+    return new FileStore(this.#path + suffix, { ...this.#options, isDerived: true });
   }
 
   async pinned(onReplaced: () => void): Promise<FileStore> {
     const identity = await identityOf(this.#path);
-    return new FileStore(this.#path, this.#cleansUp, async () => {
+    const checkPin = async () => {
       if ((await identityOf(this.#path)) === identity) return;
       onReplaced();
       throw new ReplacedError(this.#path);
-    });
+    };
+    return new FileStore(this.#path, { ...this.#options, checkPin });
   }
 
   async #writePart<T>(chunks: Chunks, publish: (part: string) => Promise<T>): Promise<T> {
     const dir = dirname(this.#path);
-    await this.#checkPin?.();
-    await mkdir(dir, { recursive: true });
-    if (this.#cleansUp) await this.#removeParts();
+    await this.#options.checkPin?.();
+    ensurePrivateDir(dir, this.#options);
+    using scratch = this.#options.isDerived ? undefined : createScratchDir(dir);
+    if (scratch !== undefined) await this.#removeParts();
     // The name is random, because two archivers in containers may write the same file and have the same PID.
-    const part = `${this.#path}.${randomBytes(8).toString("hex")}${partSuffix}`;
+    const name = `${basename(this.#path)}.${randomBytes(8).toString("hex")}${partSuffix}`;
+    const part = join(scratch?.path ?? dir, name);
+    using _ = onExit(() => rmSync(part, { force: true }));
     try {
-      const file = await open(part, "wx", 0o640);
+      const file = await openPrivateFile(part, this.#options);
       try {
         for await (const chunk of chunks) await file.writeFile(chunk);
         await file.sync();
@@ -91,7 +101,7 @@ export class FileStore implements ArtifactStore {
         await file.close();
       }
       // After this check, another directory cannot get the file, because it lacks the part.
-      await this.#checkPin?.();
+      await this.#options.checkPin?.();
       return await publish(part);
     } finally {
       await unlink(part).catch(ignoreMissing);
@@ -112,7 +122,7 @@ export class FileStore implements ArtifactStore {
   }
 
   async remove({ isPermanent } = { isPermanent: false }): Promise<void> {
-    await this.#checkPin?.();
+    await this.#options.checkPin?.();
     // A directory that is not empty is kept.
     if (this.#path.endsWith("/")) return rmdir(this.#path).catch(() => {});
     await unlink(this.#path).catch(ignoreMissing).catch(throwStoreError);
@@ -195,11 +205,16 @@ export async function isUnusedDir(path: string): Promise<boolean> {
   if ((await statIfExists(dir)) === undefined) return !(await hasDanglingLink(dir));
   for (const entry of await readdir(dir, { withFileTypes: true }).catch(throwStoreError)) {
     const isUnused = entry.isDirectory()
-      ? entry.name === "lost+found" || (await isUnusedDir(join(dir, entry.name)))
+      ? isUnlisted(entry.name) || (await isUnusedDir(join(dir, entry.name)))
       : entry.name.endsWith(partSuffix);
     if (!isUnused) return false;
   }
   return true;
+}
+
+/** These directories hold no artifacts, and other users cannot read them. The root of a volume has lost+found. */
+function isUnlisted(name: string): boolean {
+  return name === "lost+found" || isScratchName(name);
 }
 
 async function hasDanglingLink(path: string): Promise<boolean> {
@@ -221,8 +236,7 @@ async function* filesBelow(
   });
   for (const entry of entries) {
     const name = prefix + entry.name;
-    // At the root of a volume, lost+found is readable for root only.
-    if (entry.isDirectory() && entry.name !== "lost+found") yield* filesBelow(dir, `${name}/`, isWanted);
+    if (entry.isDirectory() && !isUnlisted(entry.name)) yield* filesBelow(dir, `${name}/`, isWanted);
     if (!entry.isFile() || !isWanted(name)) continue;
     // Retention may delete a file concurrently.
     const found = await statIfExists(join(dir, name));

@@ -34,6 +34,10 @@ export const storageFlags: Flags = {
     value: "URL",
     help: "URL of Google Cloud Storage (default: https://storage.googleapis.com)",
   },
+  "group-readable": {
+    variable: "ETCDLIKE_GROUP_READABLE",
+    help: "create backups in a directory with mode 0640 instead of 0600, and their directories with 0750",
+  },
 };
 
 /** Reads the servers' settings from the flags. Throws UsageError for an invalid value. */
@@ -51,6 +55,7 @@ export function serversOf(given: Arguments): Servers {
     },
     azureEndpoint: endpointOf(given, "azure-endpoint"),
     gcsEndpoint: endpointOf(given, "gcs-endpoint"),
+    isGroupReadable: given.isSet("group-readable"),
   };
 }
 

@@ -57,7 +57,7 @@ export async function openStore(
   location: ArtifactLocation,
   stop = new AbortController().signal,
 ): Promise<ArtifactStore> {
-  return backEnds.get(location.scheme)?.open(location, stop) ?? new FileStore(location.key);
+  return backEnds.get(location.scheme)?.open(location, stop) ?? new FileStore(location.key, location.servers);
 }
 
 /** Parses SCHEME://BUCKET/KEY or a path. Throws an Error for an invalid location. */

@@ -18,6 +18,8 @@ export interface Servers {
   /** The URL of a storage account's Blob service. An emulator has the account in its path. */
   readonly azureEndpoint?: string | undefined;
   readonly gcsEndpoint?: string | undefined;
+  /** Whether the group may read new files in a directory. */
+  readonly isGroupReadable?: boolean | undefined;
 }
 
 /** An S3-compatible server. Credentials come from the AWS SDK's default chain, such as the environment. */

@@ -1,12 +1,11 @@
 // Loads one base into a temporary store, applies the WAL, and checks the result against the records of the files.
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { join } from "node:path";
 import { isTombstoneKey, mainOf } from "../../core/mvcc/revision.ts";
 import { emptyConfState } from "../../core/raft/conf-state.ts";
 import { readDurableState, writeDurableState } from "../../core/replica/durable-state.ts";
 import { loadStore, type StoreSource } from "../../datadir/load/load-store.ts";
 import type { Backend } from "../../lib/backend.ts";
+import { createScratchDir } from "../../lib/files/scratch.ts";
 import { KeyValueScan } from "../../wire/hot-kv.ts";
 import { type Replay, withLoadedStore } from "../archive/replay.ts";
 import { keepAuth } from "./auth.ts";
@@ -72,15 +71,14 @@ export async function attempt<T>(
   const complete = (backend: Backend) => prepare(backend, base);
   const load = (generation: string) => loadStore(generation, source, { complete });
   const withStore = job.withStore?.(source, complete) ?? withLoadedStore;
-  const directory = mkdtempSync(join(job.scratchDir, "attempt-"));
+  using scratch = createScratchDir(job.scratchDir);
   const losses = new Losses(job.scratchDir);
   try {
-    return await withStore({ directory, load, minTtlSeconds: 0 }, async (replay) =>
+    return await withStore({ directory: scratch.path, load, minTtlSeconds: 0 }, async (replay) =>
       use(await run({ ...job, base, replay, losses })),
     );
   } finally {
     losses.close();
-    rmSync(directory, { recursive: true });
   }
 }
 

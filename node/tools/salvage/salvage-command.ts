@@ -1,7 +1,9 @@
 // The command `snapshot salvage`. It writes the recovered store as a snapshot, and keeps that file or restores it.
 
-import { createReadStream, existsSync, mkdtempDisposableSync, realpathSync } from "node:fs";
+import { createReadStream, existsSync, realpathSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
+import { handlePendingSignals } from "../../lib/files/exit-cleanup.ts";
+import { createScratchDir } from "../../lib/files/scratch.ts";
 import { type Logger, silentLogger } from "../../lib/log.ts";
 import { plainLine } from "../../lib/text/plain-text.ts";
 import { dataDirPaths } from "../../storage/data-dir.ts";
@@ -174,11 +176,12 @@ async function createDataDir(context: SalvageContext): Promise<Result> {
 
 async function createFile(context: SalvageContext, target: string): Promise<Result> {
   if (existsSync(target)) throw new Error(`nothing was salvaged, because --snapshot-file ${target} exists`);
-  using scratch = mkdtempDisposableSync(`${target}.salvaging-`);
+  using scratch = createScratchDir(dirname(target));
   const { path } = await writeSnapshot(context, { scratchDir: scratch.path, isRestored: false });
   const file = nodeDisk.open(path, "readOnly");
   nodeDisk.fdatasync(file);
   nodeDisk.close(file);
+  await handlePendingSignals();
   nodeDisk.rename(path, target);
   nodeDisk.fsyncDir(dirname(target));
   return { snapshotFile: target, ...(await digestOf(createReadStream(target))) };

@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync, type StatementSync } from "node:sqlite";
+import { writePrivateFile } from "../../lib/files/private-files.ts";
 
 type Value = Uint8Array | string | number | null;
 
@@ -14,6 +15,7 @@ export class ScratchTables {
   /** The file has no name in `directory`, and its space is freed by `close`. */
   constructor(directory: string, schema: string) {
     const path = join(directory, `tables-${randomUUID()}`);
+    writePrivateFile(path, "");
     this.#database = new DatabaseSync(path);
     this.#database.exec("PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF; PRAGMA cache_size = -8192");
     // SQLite would sort in /var/tmp, which may be small or read-only.

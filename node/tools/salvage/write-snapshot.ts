@@ -1,6 +1,5 @@
 // Writes the recovered store as a snapshot, unless a loss needs the user's consent.
 
-import { appendFileSync, createReadStream } from "node:fs";
 import { join } from "node:path";
 import { writeBump } from "../../core/mvcc/record-import.ts";
 import type { NodeId } from "../../lib/ids.ts";
@@ -8,7 +7,7 @@ import { nodeDisk, withoutSyncs } from "../../storage/disk.ts";
 import { type Context, uintOf } from "../command.ts";
 import { writeBuckets, writeNewFile } from "../datadir/export-data-dir.ts";
 import { hashRootPassword, setRootPassword } from "../datadir/root-password.ts";
-import { digestOf } from "../snapshot/digest.ts";
+import { appendOwnDigest } from "../snapshot/digest.ts";
 import { rootPasswordOf } from "../snapshot/flags.ts";
 import { lacksRootPassword } from "./auth.ts";
 import type { Report } from "./report/report.ts";
@@ -68,7 +67,7 @@ export async function writeSnapshot(
     writeNewFile(withoutSyncs(nodeDisk), path, (file) => writeBuckets(backend, file));
     return { path, bumpRevision, memberId };
   });
-  appendFileSync(path, (await digestOf(createReadStream(path))).sha256, "hex");
+  await appendOwnDigest(path);
   return written;
 }
 

@@ -2,7 +2,9 @@
 
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
+import { open } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
+import { pipeline } from "node:stream/promises";
 
 const sha256Bytes = 32;
 
@@ -43,4 +45,12 @@ export async function endsWithOwnDigest(path: string, { sizeBytes }: Digest): Pr
   if (start <= 0) return false;
   const { sha256 } = await digestOf(createReadStream(path, { end: start - 1 }));
   return (await buffer(createReadStream(path, { start }))).toString("hex") === sha256;
+}
+
+/** Appends the file's SHA-256 to it, which is the checksum of etcd's snapshots. */
+export async function appendOwnDigest(path: string): Promise<void> {
+  const { sha256, sizeBytes } = await digestOf(createReadStream(path, { highWaterMark: 1 << 20 }));
+  await using file = await open(path, "r+");
+  const checksum = Buffer.from(sha256, "hex");
+  await pipeline([checksum], file.createWriteStream({ start: sizeBytes }));
 }

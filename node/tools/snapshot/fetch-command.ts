@@ -1,16 +1,19 @@
 // The command `snapshot fetch`.
 
-import { createReadStream, existsSync } from "node:fs";
-import { mkdir, mkdtempDisposable } from "node:fs/promises";
+import { createReadStream, lstatSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { fileKindOf, sniffBytes } from "../../lib/file-kind.ts";
+import { createScratchDir } from "../../lib/files/scratch.ts";
 import type { Command, Context } from "../command.ts";
-import { storageFlags } from "../object-store/flags.ts";
-import { endsWithOwnDigest } from "./digest.ts";
+import { withSnapshot } from "../datadir/open-snapshot.ts";
+import { FileStore } from "../object-store/file-store.ts";
+import { serversOf, storageFlags } from "../object-store/flags.ts";
+import type { Chunks } from "../object-store/store.ts";
+import { type Digest, Digester, endsWithOwnDigest } from "./digest.ts";
 import { identitiesOf } from "./flags.ts";
-import { writePlainCopy } from "./plain-copy.ts";
+import { plainBlocksOf } from "./plain-copy.ts";
 import { recordDamage } from "./record.ts";
 import { type Result, resultFlag, withJsonResult } from "./result.ts";
 import {
@@ -48,12 +51,16 @@ export const fetchCommand: Command = {
     const { given } = context;
     const chosen = await selectSnapshot(context, () => given.value("scratch-dir") || tmpdir());
     const fetchFile = given.isSet("unpack") ? fetchUnpacked : fetchAsStored;
-    return fetchFile(context, chosen, given.required("out"));
+    const out = given.required("out");
+    if (lstatSync(out, { throwIfNoEntry: false }) !== undefined) throw existsError(out);
+    return fetchFile(context, chosen, out);
   }),
 };
 
 async function fetchAsStored(context: Context, chosen: ChosenSnapshot, out: string): Promise<Result> {
-  const result = await download(context, chosen, out);
+  const digest = new Digester();
+  await writeOutput(context, out, digest.through(chosen.store.read())).catch(rethrowAsDamage(chosen));
+  const result = await resultOf(context, chosen, out, digest.result());
   const kind = fileKindOf(await buffer(createReadStream(out, { end: sniffBytes - 1 })));
   if (kind?.packing !== undefined)
     context.log.info(`the file is ${kind.name}; pass --unpack for a file that etcdutl can read`, { out });
@@ -61,28 +68,41 @@ async function fetchAsStored(context: Context, chosen: ChosenSnapshot, out: stri
 }
 
 async function fetchUnpacked(context: Context, chosen: ChosenSnapshot, out: string): Promise<Result> {
-  if (existsSync(out)) throw new Error(`--out ${out} exists`);
   const identities = identitiesOf(context);
-  const parent = context.given.value("scratch-dir") || dirname(out);
-  await mkdir(parent, { recursive: true });
-  await using scratch = await mkdtempDisposable(join(parent, "fetch-"));
+  using scratch = createScratchDir(context.given.value("scratch-dir") || dirname(out));
   const scratchDir = scratch.path;
   const path = join(scratchDir, "snapshot");
-  const result = await download(context, chosen, path);
+  const digest = await fetchTo(chosen.store, path).catch(rethrowAsDamage(chosen));
+  const result = await resultOf(context, chosen, path, digest);
   if ("error" in result) return result;
-  const { hasChecksum } = await writePlainCopy({ path, scratchDir, identities }, out).catch(
-    (cause: Error) => {
-      // The temporary file is gone when the message is read.
-      throw new Error(cause.message.replaceAll(path, chosen.artifact.uri), { cause });
-    },
-  );
+  const hasChecksum = await withSnapshot({ path, scratchDir, identities }, async (file) => {
+    if (file.hasDigest) file.verifyDigest();
+    await writeOutput(context, out, plainBlocksOf(file));
+    return file.hasDigest;
+  }).catch((cause: Error) => {
+    // The temporary file is gone when the message is read.
+    throw new Error(cause.message.replaceAll(path, chosen.artifact.uri), { cause });
+  });
   if (!hasChecksum) context.log.warn("the file has no checksum, so etcdutl needs --skip-hash-check", { out });
   return result;
 }
 
+/** The file gets its name only when it is complete, because a part of it could pass for a backup. */
+async function writeOutput({ given }: Context, out: string, chunks: Chunks): Promise<void> {
+  if (!(await new FileStore(out, serversOf(given)).write(chunks))) throw existsError(out);
+}
+
+function existsError(out: string): Error {
+  return new Error(`--out ${out} exists`);
+}
+
 /** The result describes the stored file, and has an error if that is damaged. */
-async function download(context: Context, chosen: ChosenSnapshot, path: string): Promise<Result> {
-  const digest = await fetchTo(chosen.store, path).catch(rethrowAsDamage(chosen));
+async function resultOf(
+  context: Context,
+  chosen: ChosenSnapshot,
+  path: string,
+  digest: Digest,
+): Promise<Result> {
   const artifact = { ...chosen.artifact, ...digest };
   const fault = digestFault(digest, chosen.sha256 ?? chosen.manifest?.sha256);
   if (fault === undefined || (chosen.sha256 === undefined && (await endsWithOwnDigest(path, digest))))

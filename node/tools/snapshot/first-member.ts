@@ -1,8 +1,10 @@
 // Creates the data directory of a new cluster's first member from a snapshot file. This runs before the member at each
 // start of its Pod, so it must detect when there is nothing to do. It never touches existing data.
 
-import { mkdir, readdir, rm } from "node:fs/promises";
+import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { ensurePrivateDir } from "../../lib/files/private-files.ts";
+import { createScratchDir, hasScratchInUse } from "../../lib/files/scratch.ts";
 import { restoringPath } from "../../storage/data-dir.ts";
 import {
   fetchingName,
@@ -38,15 +40,17 @@ export async function bootstrapMember(
   const { dataDir, clusterState } = options;
   // If an existing cluster lost the disk of its first member, restoring old data here would start a second cluster.
   if (clusterState !== "new") return { restored: false, reason: "ClusterExists" };
-  await mkdir(dataDir, { recursive: true, mode: 0o700 });
+  ensurePrivateDir(dataDir);
   // The snapshot may not fit into memory, so it goes into the data directory. A killed attempt leaves these two behind.
   const dir = join(dataDir, fetchingName);
-  for (const path of [dir, restoringPath(dataDir)]) await rm(path, { recursive: true, force: true });
+  const leftovers = [dir, restoringPath(dataDir)];
+  if (leftovers.some(hasScratchInUse)) throw new Error(`another restore is writing to data-dir "${dataDir}"`);
+  for (const path of leftovers) await rm(path, { recursive: true, force: true });
   if ((await readdir(dataDir)).some((name) => name !== lostAndFoundName))
     return { restored: false, reason: "DataExists" };
   try {
-    await mkdir(dir, { mode: 0o700 });
-    const fetched = await fetchSnapshot(dir);
+    using scratch = createScratchDir(dir);
+    const fetched = await fetchSnapshot(scratch.path);
     if (fetched === undefined) return { restored: false, reason: "NoBackup" };
     const { path, digest, hashCheck, overrides } = fetched;
     await restoreSnapshot({ ...options, path, hashCheck, ...overrides });

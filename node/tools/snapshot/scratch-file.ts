@@ -1,10 +1,10 @@
 // A private temporary file without a name, so it is gone when it is closed or the process ends. It never fills its file
 // system, which may also hold etcd's WAL.
 
-import { randomUUID } from "node:crypto";
 import { readSync } from "node:fs";
-import { type FileHandle, mkdir, open, statfs, unlink } from "node:fs/promises";
-import { join } from "node:path";
+import { type FileHandle, statfs } from "node:fs/promises";
+import { ensurePrivateDir } from "../../lib/files/private-files.ts";
+import { openUnnamedFile } from "../../lib/files/scratch.ts";
 import { mebibyte } from "../../lib/memory-limit.ts";
 
 /** This leaves space for two more of etcd's 64 MB WAL segments, and for the growth of its database. */
@@ -27,14 +27,8 @@ export interface ScratchFile {
 
 /** Creates `dir` if it is missing. Rejects with the file system's error. */
 export async function createScratchFile(dir: string): Promise<ScratchFile> {
-  await mkdir(dir, { recursive: true });
-  const path = join(dir, `etcdlike-${randomUUID()}.tmp`);
-  const file = new UnlinkedFile(await open(path, "wx+", 0o600), dir);
-  await unlink(path).catch((error: unknown) => {
-    file.close();
-    throw error;
-  });
-  return file;
+  ensurePrivateDir(dir);
+  return new UnlinkedFile(await openUnnamedFile(dir), dir);
 }
 
 /** Rejects with the code ENOSPC unless `bytes` and a reserve for etcd are free on the file system of `dir`. */

@@ -296,7 +296,7 @@ test("a download that breaks off leaves no file, and an existing --out is kept",
   const fetchTo = (name: string) =>
     run("fetch", "gs://backups/a.db", `--gcs-endpoint=${url}`, `--out=${join(dir, name)}`);
   writeFileSync(join(dir, "kept"), "");
-  assert.match((await fetchTo("kept")).result.error ?? "", /EEXIST/);
+  assert.match((await fetchTo("kept")).result.error ?? "", /--out \S+ exists/);
   assert.match((await fetchTo("new")).result.error ?? "", /reading gs:\/\/backups\/a.db failed/);
   assert.deepEqual(readdirSync(dir), ["kept"]);
 });

@@ -1,9 +1,9 @@
 // Reads the files without a manifest that are older than the history which --latest has chosen. They are usually earlier
 // snapshots of the same cluster, as from etcdctl, or no snapshots at all. But they may be all that is left of the real backups.
 
-import { mkdir, mkdtempDisposable } from "node:fs/promises";
 import { join } from "node:path";
 import { contentsOfBolt, summaryOf } from "../../datadir/store-summary.ts";
+import { createScratchDir } from "../../lib/files/scratch.ts";
 import type { Logger } from "../../lib/log.ts";
 import { buildVersion } from "../../lib/version.ts";
 import { BoltReader } from "../../storage/bbolt/reader.ts";
@@ -96,8 +96,7 @@ async function inspect(
 ): Promise<Manifest | undefined> {
   const [parent, identities] = [options.scratchDir(), options.identities()];
   options.log.info("checking the history of an older file without a manifest", { file: name });
-  await mkdir(parent, { recursive: true });
-  await using scratch = await mkdtempDisposable(join(parent, "inspect-"));
+  using scratch = createScratchDir(parent);
   const scratchDir = scratch.path;
   const path = join(scratchDir, "snapshot");
   const digest = await fetchTo(options.dir.extendedBy(name), path);

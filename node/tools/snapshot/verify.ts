@@ -1,7 +1,6 @@
 // Verifies that a stored snapshot can be restored: it downloads the file, checks its SHA-256, restores it into a store,
 // and compares that store's revision and KV hash with the expected values.
 
-import { mkdir, mkdtempDisposable, open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import type { KvHash, Login } from "../../common/etcd-client/member-client.ts";
@@ -9,6 +8,8 @@ import { Overlay } from "../../core/mvcc/overlay/overlay.ts";
 import { contentsOfBolt, summaryOf } from "../../datadir/store-summary.ts";
 import { withStore } from "../../datadir/stored-state.ts";
 import { KeyError } from "../../lib/age.ts";
+import { openPrivateFile } from "../../lib/files/private-files.ts";
+import { createScratchDir } from "../../lib/files/scratch.ts";
 import type { Logger } from "../../lib/log.ts";
 import { BoltReader } from "../../storage/bbolt/reader.ts";
 import { dataDirPaths } from "../../storage/data-dir.ts";
@@ -71,7 +72,7 @@ export interface VerifyOptions {
   readonly expected: ExpectedValues;
   /** The private keys for a snapshot that is encrypted with age. */
   readonly identities: readonly string[];
-  /** The directory for temporary files. Its subdirectory `verify` is removed before and after the verification. */
+  /** The directory for temporary files. */
   readonly scratchDir: string;
   /**
    * Returns a cluster member's HashKV result at a revision. Returns undefined if no member is available, or if all
@@ -85,8 +86,7 @@ export interface VerifyOptions {
 
 /** Verifies the snapshot. Rejects with an Error if it cannot be checked, such as when the storage is unreachable. */
 export async function verify(options: VerifyOptions): Promise<Verdict> {
-  await mkdir(options.scratchDir, { recursive: true });
-  await using work = await mkdtempDisposable(join(options.scratchDir, "verify-"));
+  using work = createScratchDir(options.scratchDir);
   return await verifyIn(work.path, options);
 }
 
@@ -111,17 +111,11 @@ async function verifyIn(work: string, options: VerifyOptions): Promise<Verdict> 
   return { isSound: true, digest, content, source, ...(loginProblem && { loginProblem }) };
 }
 
-/** Writes the artifact to a file. Rejects with the store's or the disk's error. */
+/** Writes the artifact to a new file in a scratch directory. Rejects with the store's or the disk's error. */
 export async function fetchTo(store: ArtifactStore, file: string): Promise<Digest> {
   const digest = new Digester();
-  const output = (await open(file, "wx")).createWriteStream();
-  try {
-    await pipeline(digest.through(store.read()), output);
-  } catch (error) {
-    // A part of the file could pass for a backup, and would make the next attempt fail.
-    await rm(file, { force: true });
-    throw error;
-  }
+  const output = (await openPrivateFile(file)).createWriteStream();
+  await pipeline(digest.through(store.read()), output);
   return digest.result();
 }
 

@@ -1,7 +1,7 @@
 // Stores the steps of an undo between the preview and the confirmation. They hold the old values and may not fit into
 // memory, so they are kept in an unlinked file, which disappears with the process.
 
-import { join } from "node:path";
+import { createUnnamedFile } from "../../lib/files/scratch.ts";
 import { type DiskFile, nodeDisk } from "../../storage/disk.ts";
 import { decodeKeyValue, encodeKeyValue } from "../../wire/hot-kv.ts";
 import type { Step } from "./undo.ts";
@@ -15,9 +15,7 @@ export class StepFile {
   #bytes = 0;
 
   constructor(directory: string) {
-    const path = join(directory, "plan");
-    this.#file = nodeDisk.create(path);
-    nodeDisk.unlink(path);
+    this.#file = createUnnamedFile(directory);
   }
 
   /** Returns the position of the step, for `stepAt`. */

@@ -1,10 +1,10 @@
 // The command `report`, which collects the diagnostics for a bug report in one tar archive.
 
 import { readFileSync, rmSync } from "node:fs";
-import { open } from "node:fs/promises";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
 import { pack } from "tar-stream";
+import { onExit, openPrivateFile } from "../../../node/common/files.ts";
 import { plainLine } from "../../../node/common/lib.ts";
 import { labels } from "../../api/group.ts";
 import { type KubeObject, kinds } from "../../kube/objects.ts";
@@ -45,13 +45,12 @@ and buckets, and addresses. What cannot be read is listed in its file omitted.tx
     const cluster = await api.cluster(words[0]);
     const dir = `etcdlike-report-${cluster.metadata.name}-${secondTime(Date.now()).replace(/[-:]/g, "")}`;
     const file = given.text("file") ?? `${dir}.tar.gz`;
-    const handle = await open(file, "wx", 0o600).catch((cause: NodeJS.ErrnoException) => {
+    const handle = await openPrivateFile(file).catch((cause: NodeJS.ErrnoException) => {
       if (cause.code === "EEXIST")
         throw new Error(`${file} already exists: remove it, or name another with --file`);
       throw new Error("cannot create the report", { cause });
     });
-    const removeIncomplete = () => rmSync(file, { force: true });
-    process.on("exit", removeIncomplete);
+    const removal = onExit(() => rmSync(file, { force: true }));
     const [archive, files, omitted] = [pack(), [] as string[], [] as string[]];
     const add: AddFile = async (path, read) => {
       try {
@@ -66,7 +65,7 @@ and buckets, and addresses. What cannot be read is listed in its file omitted.tx
     const written = pipeline(archive as AsyncIterable<Buffer>, createGzip(), handle.createWriteStream());
     const collected = collect(api, cluster, add).then(() => add("omitted.txt", () => omitted));
     await Promise.all([written, collected.then(() => archive.finalize())]);
-    process.off("exit", removeIncomplete);
+    removal[Symbol.dispose]();
     const missing = omitted.length === 0 ? "" : `; ${omitted.length} could not be read`;
     return finish(context, { file, files: files.sort(), omitted }, [
       `Wrote ${file} with ${countText(files.length, "file")}${missing}. Look through it before you share it.`,

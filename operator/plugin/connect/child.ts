@@ -2,25 +2,22 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { realpathSync } from "node:fs";
 import { constants, tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { Readable } from "node:stream";
+import { createScratchDir, type ScratchDir, writePrivateFile } from "../../../node/common/files.ts";
 import { copyAsText } from "../terminal.ts";
 
 let running: ChildProcess | undefined;
 let signalCount = 0;
-let directory: string | undefined;
+let directory: ScratchDir | undefined;
 
 /** Writes a file that only this user can read, and returns its path. The file is removed when the process exits. */
 export function privateFile(name: string, content: string): string {
-  if (directory === undefined) {
-    const created = mkdtempSync(join(tmpdir(), "kubectl-etcdlike-"));
-    process.on("exit", () => rmSync(created, { recursive: true, force: true }));
-    directory = created;
-  }
-  const path = join(directory, name);
-  writeFileSync(path, content, { mode: 0o600, flag: "wx" });
+  directory ??= createScratchDir(tmpdir());
+  const path = join(directory.path, name);
+  writePrivateFile(path, content);
   return path;
 }
 

@@ -1,8 +1,9 @@
 // Writes the complete list of a salvage's findings, one line of JSON each: to standard error, or to a file.
 
-import { closeSync, openSync, writeFileSync } from "node:fs";
+import { closeSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join, resolve } from "node:path";
+import { createPrivateFile } from "../../../lib/files/private-files.ts";
 import type { Terminal } from "../../command.ts";
 
 export interface FindingList {
@@ -40,7 +41,7 @@ export class ListFile implements FindingList {
     let failure: unknown;
     for (const path of this.#paths) {
       try {
-        const descriptor = openSync(path, "wx", 0o600);
+        const descriptor = createPrivateFile(path);
         this.path = path;
         return descriptor;
       } catch (error) {
