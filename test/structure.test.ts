@@ -73,7 +73,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "node/common/cli": ["node/lib"],
   "node/common": ["node/lib"],
   "node/common/pki": [],
-  "node/local": ["node/observe", "node/common/pki"],
+  "node/local": ["node/lib", "node/observe", "node/common/pki"],
   "node/common/etcd-client": ["node/lib", "node/wire"],
   "node/member": [
     "node/lib",

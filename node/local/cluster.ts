@@ -35,6 +35,8 @@ export async function launchCluster(options: ClusterOptions): Promise<Cluster> {
     // The keeper's exit is reported by `stop`.
     keeper.process.stdin.on("error", () => {});
     const group: Group = { options, members: [], keeper, isStopped: false };
+    // Without the keeper's lock, another process would remove the members' directory as abandoned.
+    void keeper.closed.then(() => Promise.all(group.members.map((member) => member.kill())));
     return bootstrap(group, ports).catch(async (error: unknown) => {
       await stopAll(group);
       throw error;

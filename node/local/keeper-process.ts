@@ -4,20 +4,22 @@
 //
 // Each line of its input lists the PIDs of the members that are alive.
 
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { createPki } from "../common/pki/issuer.ts";
+import { writePrivateFile } from "../lib/files/private-files.ts";
+import { createScratchDir } from "../lib/files/scratch.ts";
 import { readyPrefix } from "../observe/parent-link.ts";
 
 const dayMs = 86_400_000;
 
-const dir = mkdtempSync(join(tmpdir(), "etcdlike-"));
 let pids: readonly string[] = [];
 // The caller may have exited already, and a supervisor may signal all processes at once.
 process.stdout.on("error", () => {});
 for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"]) process.on(signal, () => {});
+const scratch = createScratchDir(tmpdir());
+const dir = scratch.path;
 try {
   if (process.argv.includes("--tls")) await writeCertificates();
   console.log(`${readyPrefix}${dir}`);
@@ -30,8 +32,7 @@ try {
       // A member that runs also sees its input close, and may have exited first.
     }
   }
-  // A member that is being killed may still create a file.
-  rmSync(dir, { recursive: true, force: true, maxRetries: 5 });
+  scratch[Symbol.dispose]();
 }
 
 async function writeCertificates(): Promise<void> {
@@ -41,5 +42,5 @@ async function writeCertificates(): Promise<void> {
   // With authentication, a common name would be taken for a user, and the JSON gateway would reject it.
   const leaf = await pki.issue(ca, { commonName: "", hosts: ["127.0.0.1", "localhost"], ...validity });
   for (const [name, pem] of Object.entries({ ca: ca.certPem, cert: leaf.certPem, key: leaf.keyPem }))
-    writeFileSync(join(dir, `${name}.pem`), pem, { mode: 0o600 });
+    writePrivateFile(join(dir, `${name}.pem`), pem);
 }

@@ -165,6 +165,6 @@ function openOutput(
     case "systemd/journal":
       return new JournalOutput(open(nonBlocking(2)));
     default:
-      return rotation === undefined ? open(openSync(name, "a")) : new RotatingFile(name, rotation);
+      return rotation === undefined ? open(openSync(name, "a", 0o600)) : new RotatingFile(name, rotation);
   }
 }

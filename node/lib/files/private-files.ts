@@ -1,6 +1,6 @@
 // Creates the files that hold data, and their directories, so that only the user can read them, whatever the umask is.
 // Scratch space (scratch.ts) builds on this, and the member's store and WAL follow the same rule in storage/disk.ts.
-// test/structure.test.ts rejects other ways to create a file.
+// test/file-creation.test.ts rejects other ways to create a file.
 
 import { chmodSync, closeSync, fchmodSync, mkdirSync, openSync, statSync, writeFileSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";

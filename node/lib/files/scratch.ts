@@ -62,11 +62,8 @@ export async function openUnnamedFile(dir: string): Promise<FileHandle> {
   return handle;
 }
 
-/**
- * Creates a private directory in `parent`, which is created if it is missing. Throws the system's error. A library must
- * pass `watchesExit: false`, because the signals belong to the program that uses it.
- */
-export function createScratchDir(parent: string, { watchesExit = true } = {}): ScratchDir {
+/** Creates a private directory in `parent`, which is created if it is missing. Throws the system's error. */
+export function createScratchDir(parent: string): ScratchDir {
   ensurePrivateDir(parent);
   const path = newPathIn(parent);
   let lock: Lock | undefined;
@@ -76,7 +73,7 @@ export function createScratchDir(parent: string, { watchesExit = true } = {}): S
     removeDir(path);
   };
   using stack = new DisposableStack();
-  if (watchesExit) stack.use(onExit(remove));
+  stack.use(onExit(remove));
   ensurePrivateDir(path);
   stack.defer(remove);
   // The owner of a new file need not be this process's user, as on an NFS share that squashes root.
@@ -137,8 +134,8 @@ function namesIn(dir: string): readonly string[] {
 
 /** The lock's files go last, so that the next process can finish a removal that was killed. */
 function removeDir(path: string): void {
-  // A worker thread may still be creating files.
-  const options = { recursive: true, force: true, maxRetries: 3 };
+  // A worker thread or a child process may still be creating files.
+  const options = { recursive: true, force: true, maxRetries: 5 };
   for (const name of namesIn(path)) if (!name.startsWith(lockName)) rmSync(join(path, name), options);
   rmSync(path, options);
 }

@@ -150,7 +150,7 @@ export async function createSources(dir: string, hasSnapshots: boolean): Promise
     });
     // Defragmenting gives the newer store a different directory name than the older store.
     if (from !== undefined) await defragmentDataDir(dataDir, silentLogger);
-    exportDataDir({ dataDir, walDir: undefined, out: `${dataDir}.etcd`, log: silentLogger });
+    await exportDataDir({ dataDir, walDir: undefined, out: `${dataDir}.etcd`, log: silentLogger });
     return { member: `${dataDir}/member`, db: `${dataDir}.etcd/member/snap/db`, keys };
   };
   const token = ["--initial-cluster-token=other"];

@@ -45,7 +45,7 @@ export const exportCommand: Command = {
   exitCodes: etcdutlExitCodes,
   async run({ given, log }) {
     const [dataDir, out] = [given.required("data-dir"), given.required("out")];
-    exportDataDir({ dataDir, out, walDir: given.value("wal-dir"), log });
+    await exportDataDir({ dataDir, out, walDir: given.value("wal-dir"), log });
     return printed();
   },
 };

@@ -2,7 +2,6 @@
 // a bbolt file with all of etcd's buckets. The WAL segments and the `.snap` files are copied unchanged, since they
 // already have etcd's format. The new directory appears atomically at the end; the source is not changed.
 
-import { rmSync } from "node:fs";
 import { dataVersionOf } from "../../core/membership/cluster-version.ts";
 import { completeRecords } from "../../core/mvcc/unfinished.ts";
 import { checkDataDir } from "../../datadir/check-data-dir.ts";
@@ -11,6 +10,8 @@ import { findMismatch } from "../../datadir/store-match.ts";
 import { StoreMetadata } from "../../datadir/store-metadata.ts";
 import { type BackendReader, type Bucket, etcdBucketsByName } from "../../lib/backend.ts";
 import { compareBytes, emptyBytes, utf8 } from "../../lib/bytes.ts";
+import { handlePendingSignals } from "../../lib/files/exit-cleanup.ts";
+import { createScratchDir, removeAbandonedScratch } from "../../lib/files/scratch.ts";
 import type { Logger } from "../../lib/log.ts";
 import { etcdRecordsOf } from "../../lib/named-records.ts";
 import { metaKeys } from "../../lib/store-keys.ts";
@@ -34,21 +35,24 @@ export interface ExportOptions {
 /** Files are copied in blocks of this size, a tradeoff between system calls and memory. */
 const blockBytes = 4 << 20;
 
-/** On failure, leaves no files and throws an Error or FatalError (LOCKED if a member is using the directory). */
-export function exportDataDir({ dataDir, walDir, out, log }: ExportOptions): void {
+/** On failure, leaves no files and rejects with an Error or FatalError (LOCKED if a member is using the directory). */
+export async function exportDataDir({ dataDir, walDir, out, log }: ExportOptions): Promise<void> {
   const { member, wal, snap } = dataDirPaths(dataDir);
   if (nodeDisk.stat(`${member}/CURRENT`) === undefined) {
     throw new Error(`${dataDir} holds no store of etcdlike: there is no ${member}/CURRENT`);
   }
+  removeAbandonedScratch(out);
   const target = nodeDisk.stat(out);
   if (target !== undefined && (!target.isDirectory || nodeDisk.readdir(out).length > 0)) {
     throw new Error(`"${out}" is not an empty directory`);
   }
   const unlock = lockForReading(dataDir);
-  const tempDir = `${out}/member.exporting`;
   try {
     const walDirectory = walDir ?? wal;
     const { reading, generation } = checkSource(member, walDirectory);
+    ensureDir(nodeDisk, out);
+    using scratch = createScratchDir(out);
+    const tempDir = `${scratch.path}/member`;
     for (const dir of ["wal", "snap"]) ensureDir(nodeDisk, `${tempDir}/${dir}`);
     copyWal(reading, walDirectory, `${tempDir}/wal`);
     copySnapFiles(reading, snap, `${tempDir}/snap`);
@@ -56,11 +60,9 @@ export function exportDataDir({ dataDir, walDir, out, log }: ExportOptions): voi
       writeNewFile(nodeDisk, `${tempDir}/snap/db`, (file) => writeBuckets(reader, file)),
     );
     for (const dir of ["wal", "snap"]) nodeDisk.fsyncDir(`${tempDir}/${dir}`);
+    await handlePendingSignals();
     nodeDisk.rename(tempDir, `${out}/member`);
     nodeDisk.fsyncDir(out);
-  } catch (error) {
-    rmSync(tempDir, { recursive: true, force: true });
-    throw error;
   } finally {
     unlock();
   }
