@@ -42,9 +42,10 @@ gcs:
 serviceAccountName: ""
 
 encryption:
-  # -- The age public keys to which new files are encrypted. If empty, everyone who can read the location can read
-  # all of etcd's data.
+  # -- The age public keys to which new files are encrypted, from `age-keygen`. Required, unless `encryption.allowUnencrypted` is set.
   recipients: []
+  # -- Archive without `encryption.recipients`. Everyone who can read the location can then read all Secrets of the cluster.
+  allowUnencrypted: false
   # -- Name of a Secret whose key `identity` has the age private key. Only the rehearsal mounts it.
   identitySecret: ""
 

@@ -23,7 +23,7 @@ const rules: readonly Rule[] = parse(read(chart, "files", "rules.yaml")).groups[
 
 async function release(name: string) {
   const values =
-    "location=s3://backups,monitoring.podMonitor.enabled=true,monitoring.prometheusRule.enabled=true";
+    "location=s3://backups,encryption.recipients={age1one},monitoring.podMonitor.enabled=true,monitoring.prometheusRule.enabled=true";
   const text = await run(
     await kubernetesTool("helm"),
     "template",

@@ -52,7 +52,7 @@ after(() => plane.stop());
 
 function helmWith(values: object, ...args: readonly string[]): Promise<string> {
   const file = join(plane.dir, "values.yaml");
-  writeFileSync(file, stringify({ location, ...values }));
+  writeFileSync(file, stringify({ location, encryption: { allowUnencrypted: true }, ...values }));
   return helm(...args, chart, "--namespace=kube-system", `--values=${file}`);
 }
 
@@ -97,7 +97,7 @@ function storageAccessOf(pod: V1PodSpec): readonly string[] {
   ];
 }
 
-test("with only a location, the chart is one DaemonSet, and warns that nothing is encrypted or rehearsed", async () => {
+test("the smallest release is one DaemonSet, and its notes say that nothing is rehearsed", async () => {
   await helmWith({}, "lint", "--strict");
   const objects = parseAllDocuments(await helmWith({}, "template", "one"));
   assert.deepEqual(
@@ -109,7 +109,16 @@ test("with only a location, the chart is one DaemonSet, and warns that nothing i
     notes,
     /exec daemonset\/one-etcdlike-archive -- etcdlike archive status s3:\/\/backups\/control-plane\n/,
   );
-  assert.match(notes, /not encrypted.*No rehearsal/s);
+  assert.match(notes, /No rehearsal/);
+});
+
+test("the chart needs a recipient, or the choice to archive without encryption", async () => {
+  await assert.rejects(
+    helmWith({ encryption: {} }, "template", "one"),
+    /age-keygen .*encryption\.recipients.*encryption\.allowUnencrypted=true/,
+  );
+  const encryption = { recipients: ["age1one"] };
+  assert.match(await helmWith({ encryption }, "template", "one"), /--age-recipient=age1one/);
 });
 
 test("the Pods have no privileges but root, and mount only the files that they need, read-only", async () => {

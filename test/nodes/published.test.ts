@@ -113,7 +113,12 @@ test("the digests to sign are those of the pushed tags", async () => {
 
 test("the archive chart runs the release's member image", async () => {
   const chart = join(out, `etcdlike-archive-${version}.tgz`);
-  const rendered = await run(await kubernetesTool("helm"), "template", chart, "--set=location=s3://backups");
+  const rendered = await run(
+    await kubernetesTool("helm"),
+    "template",
+    chart,
+    "--set=location=s3://backups,encryption.recipients={age1one}",
+  );
   assert.ok(rendered.includes(`image: "${prefix}/etcdlike:${version}"`), rendered);
 });
 

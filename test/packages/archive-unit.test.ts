@@ -87,6 +87,36 @@ for (const [kind, install] of Object.entries(installations)) {
   });
 }
 
+test("the unit starts on a host whose temporary directories are mounted with noexec", async (t) => {
+  const host = await hostWithEtcd(t);
+  await script(host, installations.deb);
+  await script(
+    host,
+    "for dir in /tmp /var/tmp /dev/shm; do mount -t tmpfs -o noexec,mode=1777 tmpfs $dir; done",
+  );
+  await startArchiver(host);
+  assert.equal(await script(host, "find /mnt/backups -mindepth 1 -perm /077"), "");
+});
+
+test("the unit archives to object storage only with a recipient, or with the choice of none", async (t) => {
+  const host = await hostWithEtcd(t);
+  await script(host, installations.deb);
+  const settings = `ARCHIVE_LOCATION=s3://backups/etcd
+STORAGE_FLAGS="--s3-endpoint http://127.0.0.1:9000 --s3-path-style"
+AWS_ACCESS_KEY_ID=id
+AWS_SECRET_ACCESS_KEY=key
+`;
+  appendFileSync(join(host.root, settingsFile), settings);
+  const logs = (text: string) =>
+    eventually(`the unit logs ${text}`, async () =>
+      (await script(host, "journalctl --unit etcdlike-archive")).includes(text),
+    );
+  await script(host, "systemctl start etcdlike-archive");
+  await logs("age-keygen");
+  await script(host, `sed -i /REQUIRE_ENCRYPTION/s/^#// ${settingsFile}; systemctl restart etcdlike-archive`);
+  await logs("ECONNREFUSED");
+});
+
 test("the unit cannot write etcd's files, is restarted, and continues after the guide's undo and restore", async (t) => {
   const host = await hostWithEtcd(t);
   await script(host, installations.deb);

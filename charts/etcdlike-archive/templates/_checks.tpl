@@ -27,6 +27,9 @@
 {{- if and (hasPrefix "system-" .priorityClassName) (not .scratch.hostPath) }}
 {{- fail (printf "the kubelet does not enforce scratch.sizeLimit for %s: set scratch.hostPath, or choose another priorityClassName" .priorityClassName) }}
 {{- end }}
+{{- if not (or .encryption.recipients .encryption.allowUnencrypted) }}
+{{- fail "the archive has all Secrets of the cluster: create a key with \"age-keygen -o key.txt\", keep it outside the cluster, and set encryption.recipients to its public key. To archive without encryption, set encryption.allowUnencrypted=true" }}
+{{- end }}
 {{- if and .rehearsal.enabled .encryption.recipients (not .encryption.identitySecret) }}
 {{- fail "the rehearsal of an encrypted archive needs encryption.identitySecret" }}
 {{- end }}

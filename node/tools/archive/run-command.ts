@@ -6,7 +6,7 @@ import { MemberClient } from "../../common/etcd-client/member-client.ts";
 import { hexId } from "../../lib/ids.ts";
 import { resolvableFirst } from "../../lib/net/lookup.ts";
 import { realClock } from "../../observe/real-clock.ts";
-import { listenAddressOf, printed } from "../command.ts";
+import { fail, listenAddressOf, printed } from "../command.ts";
 import { connectionFlags, connectionOf, warnOfSeparateClusters } from "../connection.ts";
 import { packingFlags, packingOf } from "../snapshot/flags.ts";
 import { withJsonResult } from "../snapshot/result.ts";
@@ -14,7 +14,7 @@ import { Archiver } from "./archiver.ts";
 import { serviceConnection } from "./connection.ts";
 import { etcdFlags, etcdMemberOf } from "./etcd/flags.ts";
 import { WalSource } from "./etcd/wal-source.ts";
-import { withArchive } from "./flags.ts";
+import { type ArchiveContext, withArchive } from "./flags.ts";
 import { limitMemory } from "./memory.ts";
 import { serveStatus } from "./status-server.ts";
 
@@ -44,10 +44,15 @@ export const run = withArchive({
     },
     ...etcdFlags,
     ...packingFlags,
+    "require-encryption": {
+      variable: "ETCDLIKE_REQUIRE_ENCRYPTION",
+      help: "reject a location in object storage without --age-recipient",
+    },
     ...fixedConnectionFlags,
   },
   async run(context) {
     const { given, archive, log } = context;
+    checkEncryption(context);
     const connection = connectionOf(given);
     const { endpoints, access } = connection;
     // Fail at startup on a malformed endpoint or an unreadable certificate, instead of retrying.
@@ -96,3 +101,12 @@ export const run = withArchive({
     return error === undefined ? printed() : withJsonResult(() => Promise.reject(error))(context);
   },
 });
+
+/** Files in a directory are private, but the readers of a bucket are unknown here. */
+function checkEncryption({ given, location, uri }: ArchiveContext): void {
+  if (!given.isSet("require-encryption") || location.scheme === "file" || given.has("age-recipient")) return;
+  fail(
+    `everyone who can read ${uri} could read all of etcd's data: create a key with "age-keygen -o key.txt", and pass its ` +
+      "public key in --age-recipient. To archive without encryption, set ETCDLIKE_REQUIRE_ENCRYPTION=false",
+  );
+}
