@@ -6,6 +6,7 @@
 
 import {
   type ArtifactStore,
+  type Chunks,
   ColdStorageError,
   MissingArtifact,
   readSmall,
@@ -44,6 +45,19 @@ export class Archive {
 
   at(name: string): ArtifactStore {
     return this.#root.extendedBy(name);
+  }
+
+  /** Creates a file, or returns false if another write has. A conflict with a file that does not exist is an error. */
+  async create(name: string, chunks: Chunks): Promise<boolean> {
+    if (await this.at(name).write(chunks)) return true;
+    await this.confirmConflict(name);
+    return false;
+  }
+
+  /** Rejects unless the file exists, after a write has found that it does. */
+  async confirmConflict(name: string): Promise<void> {
+    if (!(await this.at(name).exists()))
+      throw new StoreError(`${name} was not created, but does not exist either`, "failed");
   }
 
   /** See `ArtifactStore.pinned`. */

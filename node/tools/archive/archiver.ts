@@ -3,22 +3,20 @@
 // no member can continue the range. Member and storage failures are retried, and show up as lag.
 
 import { backoffMs } from "../../lib/backoff.ts";
-import type { Logger } from "../../lib/log.ts";
-import { isRejectedCredentials } from "../object-store/store.ts";
 import type { Archive } from "./archive.ts";
 import { type Candidate, newRangeOf, survey } from "./choose-cluster.ts";
 import { hasLostPeers } from "./etcd/directories.ts";
-import { UnknownEntryError } from "./etcd/errors.ts";
 import { encodeRecord, names } from "./format.ts";
 import { isAfterGap, lastRangesOf } from "./lineage.ts";
 import { OtherWriters, type Writers } from "./other-writers.ts";
 import { damageOf, type Overview, overviewOf, type Row, rowsOf, rowsUpTo } from "./overview.ts";
+import { backoff, Problems, type ProblemsOptions } from "./problems.ts";
 import { writeSettleMs } from "./range-writer.ts";
 import type { RangeRecord } from "./records.ts";
 import {
   type ArchiveSettings,
   type BaseNeeds,
-  type Component,
+  replacedText,
   runSession,
   type Session,
   type SessionOptions,
@@ -29,25 +27,20 @@ import { StorageProbe } from "./storage-probe.ts";
 import { clockToleranceMs, sleep } from "./time.ts";
 import { Turn } from "./turns.ts";
 
-const backoff = { firstMs: 250, maxMs: 5_000 };
 /** The wait before archiving another cluster while an endpoint, possibly of the archived cluster, does not respond. */
 const takeoverDelayMs = 30_000;
 /** How often an archiver that leaves the archive to others looks whether they still write it. */
 const yieldingIntervalMs = 3_000;
 /** While an archiver chooses a range, it checks a doubtful clock again after this many attempts. */
 const clockCheckAttempts = 20;
-const warningIntervalMs = 60_000;
 const emptyOverview: Overview = { ranges: [], unreadable: [], lastNumber: 0 };
-const replacedText = "the location has become another directory, as after a mount or an unmount";
 
 export interface ArchiverOptions
   extends ArchiveSettings,
+    ProblemsOptions,
     Pick<SourceOptions, "endpoints" | "ranked" | "connect" | "local"> {
   /** The cluster ID from --adopt-cluster. That cluster is archived even if the location belongs to another cluster. */
   readonly adoptedCluster: string | undefined;
-  readonly log: Logger;
-  /** Called when the members or the storage reject the credentials. Only a restart can pick up new credentials. */
-  readonly onRejected: (error: Error) => void;
 }
 
 export interface ArchiverState {
@@ -77,18 +70,17 @@ export class Archiver {
   readonly #options: ArchiverOptions;
   readonly #source: EntrySource;
   readonly #storage: StorageProbe;
-  readonly #problems = new Map<Component, { readonly text: string; readonly loggedMs: number }>();
+  readonly #problems: Problems;
   readonly #startedMs: number;
   readonly #needs: BaseNeeds = { base: false };
   /** The archive for changes. It is pinned to the directory in which the archiver has chosen its range. */
   #archive: Archive;
   #isReady = false;
-  #unknownEntry: UnknownEntryError | undefined;
   /** The ID of the last range that this process has created. */
   #ownRangeId: string | undefined;
   #overview = emptyOverview;
-  /** Whether the location was replaced, and no session has begun since. */
-  #hasDroppedQueue = false;
+  /** Why a stop would leave entries unstored. Only a session that has stored them clears it. */
+  #unstoredReason: string | undefined = "this archiver has not begun to write";
   #lastRefresh: Promise<unknown> = Promise.resolve();
   #session: Session | undefined;
   /** The newest range that this process has seen. Kept even if the storage becomes empty, as after an unmount. */
@@ -101,8 +93,9 @@ export class Archiver {
   constructor(options: ArchiverOptions) {
     this.#options = options;
     this.#archive = options.archive;
+    this.#problems = new Problems(options);
     this.#startedMs = options.time.nowMs();
-    const onFailure = (error: Error | undefined) => this.#report("member", error);
+    const onFailure = (error: Error | undefined) => this.#problems.report("member", error);
     this.#storage = new StorageProbe(options);
     this.#source = new EntrySource({ ...options, storageClock: () => this.#storage.clock, onFailure });
   }
@@ -128,14 +121,14 @@ export class Archiver {
           : Math.max(0, lagMs),
       foreignCluster: this.#foreignCluster,
       isReady: this.#isReady,
-      hasUnknownEntry: this.#unknownEntry !== undefined,
-      problems: [...this.#problems.values()].map(({ text }) => text),
+      hasUnknownEntry: this.#problems.hasUnknownEntry,
+      problems: this.#problems.texts,
     };
   }
 
   /**
    * Archives until `stop` is aborted and the last entries are stored. Storing may hang, so callers need a timeout. Resolves
-   * with an Error if the entries had no place to go.
+   * with an Error unless the entries are known to be stored and restorable.
    */
   async run(stop: AbortSignal): Promise<Error | undefined> {
     try {
@@ -143,30 +136,44 @@ export class Archiver {
     } catch (error) {
       if (!stop.aborted) throw error;
     }
-    return this.#hasDroppedQueue
-      ? new Error(`the remaining entries were not stored: ${replacedText}`)
-      : undefined;
+    const { isRestorable, hasUnknownEntry } = this.state;
+    if (hasUnknownEntry) return this.unstoredError("the archiver has stopped at an unknown entry");
+    if (this.#unstoredReason !== undefined) return this.unstoredError(this.#unstoredReason);
+    if (!isRestorable) return this.#errorWithProblems("the stored entries cannot be restored");
+    if (this.#problems.has("member"))
+      this.#options.log.warn("no member responds, so only the entries that are known so far are stored");
+    return undefined;
+  }
+
+  /** Returns the error for a stop that leaves entries unstored. */
+  unstoredError(reason: string): Error {
+    return this.#errorWithProblems(`the remaining entries were not stored: ${reason}`);
+  }
+
+  #errorWithProblems(text: string): Error {
+    return new Error([text, ...this.#problems.texts].join("; "));
   }
 
   /** What was read in one directory must not be continued in another, so a mount or an unmount makes the archiver begin anew. */
   async #archiveUntilReplaced(stop: AbortSignal): Promise<void> {
     const { time, log, archive } = this.#options;
-    await this.#withRetry(() => this.#storage.run(), stop);
+    await this.#problems.withRetry(() => this.#storage.run(), stop);
     const { isExclusive } = this.#storage;
     if (!isExclusive)
       log.warn("the storage ignores conditional writes; run only one archiver for this location");
     const replacement = new AbortController();
     const replaced = replacement.signal;
     replaced.addEventListener("abort", () => this.#onReplaced());
-    this.#archive = await this.#withRetry(() => archive.pinned(() => replacement.abort()), stop);
+    this.#archive = await this.#problems.withRetry(() => archive.pinned(() => replacement.abort()), stop);
     while (!replaced.aborted) {
       const choice = await this.#chooseRange(stop, replaced);
-      if (choice !== undefined && !replaced.aborted)
-        await runSession(
-          this.#sessionOptionsOf(choice.range.record, { isExclusive, replaced }),
-          choice,
-          stop,
-        );
+      if (choice !== undefined && !replaced.aborted) {
+        const options = this.#sessionOptionsOf(choice.range.record, { isExclusive, replaced });
+        const { reason, isComplete } = await runSession(options, choice, stop);
+        this.#unstoredReason = isComplete ? undefined : reason;
+        if (!stop.aborted)
+          log.info("stopped writing the range", { range: choice.range.record.number, reason });
+      }
       await sleep(time, backoff.firstMs, stop);
     }
   }
@@ -174,7 +181,7 @@ export class Archiver {
   /** The other directory may hold an intact archive, as from an earlier unmount, so no later check need find a fault. */
   #onReplaced(): void {
     this.#overview = emptyOverview;
-    this.#hasDroppedQueue = true;
+    this.#unstoredReason = replacedText;
     this.#reportDamage([replacedText]);
   }
 
@@ -190,9 +197,9 @@ export class Archiver {
       overview: () => this.#overview,
       refresh: (from) => this.#refresh(from),
       isSuperseded: async (signal) => (await this.#survey(signal)).options[0]?.kind === "continued",
-      report: (part, error) => this.#report(part, error),
+      report: (part, error) => this.#problems.report(part, error),
       isConnected: () => !this.#problems.has("member"),
-      withRetry: (request) => this.#withRetry(request, storage.replaced),
+      withRetry: (request) => this.#problems.withRetry(request, storage.replaced),
       needs: this.#needs,
       isOwnRange: range.id === this.#ownRangeId,
       checkClock: (signal) => this.#checkClock(signal),
@@ -205,7 +212,7 @@ export class Archiver {
         const fields = { range: number, timeline, "after-index": session.writer.tail.lastIndex };
         if (this.#session?.record.id !== id) this.#options.log.info("archiving", fields);
         this.#session = session;
-        this.#hasDroppedQueue = false;
+        this.#unstoredReason = "the range was still being written";
       },
     };
   }
@@ -220,7 +227,7 @@ export class Archiver {
     this.#watched = undefined;
     for (let attempts = 0; !replaced.aborted; attempts++) {
       if (attempts % clockCheckAttempts === 0) await this.#checkClock(stop);
-      await this.#withRetry(() => this.#refresh("base"), stop);
+      await this.#problems.withRetry(() => this.#refresh("base"), stop);
       const { options, failures } = await this.#survey(stop);
       const [best] = options;
       const rejections = failures.filter(isRejectedLogin);
@@ -229,18 +236,19 @@ export class Archiver {
       const mayWait = failures.length > 0 && time.nowMs() - (waitingSinceMs ?? 0) < takeoverDelayMs;
       const writers = this.#writersBeside(best);
       const verdict = best && this.#decide(best, mayWait, writers);
+      if (verdict !== "archive") this.#problems.report("range", undefined);
       this.#isReady ||= verdict === "archive" || verdict === "wait";
       this.#foreignCluster = verdict === "reject" ? best?.member.clusterId : undefined;
-      this.#report(
+      this.#problems.report(
         "cluster",
         verdict === "reject" ? best && foreignErrorOf(best, this.#newestRange) : undefined,
       );
       const isYielding = verdict === "archive" && best !== undefined && turn?.mustWait(best, this.#storage);
-      this.#report(
+      this.#problems.report(
         "timeline",
         verdict === "wait" ? waitErrorOf(writers) : isYielding ? splitErrorOf(best) : undefined,
       );
-      this.#report("member", verdict === "archive" ? undefined : (rejections[0] ?? failures[0]));
+      this.#problems.report("member", verdict === "archive" ? undefined : (rejections[0] ?? failures[0]));
       if (isYielding) {
         await sleep(
           time,
@@ -251,6 +259,7 @@ export class Archiver {
       }
       if (best !== undefined && verdict === "archive") {
         if (best.range !== undefined && best.blocker === undefined) {
+          this.#problems.report("range", undefined);
           const { range, member } = best;
           // Without conditional writes, another archiver can still overwrite the record of a new range.
           const isSettled =
@@ -291,7 +300,7 @@ export class Archiver {
    */
   async #checkClock(stop: AbortSignal): Promise<boolean> {
     if (this.#options.local === undefined || !this.#storage.hasOddClock) return true;
-    await this.#withRetry(() => this.#storage.run(), stop);
+    await this.#problems.withRetry(() => this.#storage.run(), stop);
     return !this.#storage.hasOddClock;
   }
 
@@ -340,9 +349,8 @@ export class Archiver {
       { id: newId(), startedMs: time.wallMs(), members },
     );
     const isWritten = await this.#archive
-      .at(names.range(record.number))
-      .write([encodeRecord(record)])
-      .catch((error: Error) => this.#report("storage", error));
+      .create(names.range(record.number), [encodeRecord(record)])
+      .catch((error: Error) => this.#problems.report("range", error));
     if (isWritten !== true) return;
     this.#ownRangeId = record.id;
     const fields = {
@@ -383,37 +391,6 @@ export class Archiver {
   #reportDamage(texts: readonly string[]): void {
     this.#lastDamageMs = this.#options.time.wallMs();
     this.#options.log.error("the archive is damaged", { problems: texts.slice(0, 10) });
-  }
-
-  async #withRetry<T>(request: () => Promise<T>, stop: AbortSignal): Promise<T> {
-    for (let failures = 0; ; failures++) {
-      try {
-        const result = await request();
-        this.#report("storage", undefined);
-        return result;
-      } catch (error) {
-        this.#report("storage", error as Error);
-        await sleep(this.#options.time, backoffMs(failures + 1, backoff), stop);
-      }
-    }
-  }
-
-  #report(part: Component, error: Error | undefined): void {
-    const { log, time, onRejected } = this.#options;
-    const known = this.#problems.get(part);
-    if (error === undefined) {
-      if (this.#problems.delete(part)) log.info("recovered from a failure", { part });
-      return;
-    }
-    // Object Lock may reject deletions and overwrites even with valid credentials.
-    if (part !== "retention" && isRejectedCredentials(error)) onRejected(error);
-    const isLogged = known !== undefined && time.nowMs() - known.loggedMs < warningIntervalMs;
-    if (error instanceof UnknownEntryError) {
-      if (this.#unknownEntry === undefined)
-        log.error("stopped at an unknown entry", { error: error.message });
-      this.#unknownEntry = error;
-    } else if (!isLogged) log.warn("failed; retrying", { part, error: error.message });
-    this.#problems.set(part, { text: error.message, loggedMs: isLogged ? known.loggedMs : time.nowMs() });
   }
 }
 

@@ -2,6 +2,7 @@
 
 import { clockJumpMsMin } from "../../core/replica/time-marks.ts";
 import { GarbageLimit } from "../../lib/memory/garbage.ts";
+import type { Chunks } from "../object-store/store.ts";
 import { Digester } from "../snapshot/digest.ts";
 import { type Packing, pack, packedBy } from "../snapshot/packing.ts";
 import type { Archive, Tail } from "./archive.ts";
@@ -73,8 +74,7 @@ export async function takeBase(options: BaseOptions): Promise<BaseRecord> {
     const named = { ...plain, copy: isTaken ? before.sequence + 1 : 0 };
     const digest = new Digester();
     const name = names.snapshot(range.number, named);
-    if (!(await archive.at(name).write(digest.through(pack(blobs(), packing)))))
-      throw new Error(`${name} exists`);
+    await createNew(archive, name, digest.through(pack(blobs(), packing)));
     const { sha256, sizeBytes } = digest.result();
     const { period, coveredMs } = await reached;
     const known = range.members.filter((one) =>
@@ -95,13 +95,17 @@ export async function takeBase(options: BaseOptions): Promise<BaseRecord> {
       range: { ...range, members: [...new Set([...known, ...membersOf(member)])] },
       wal: member.wal && walRecordOf(writer.tail.wal, member.wal),
     };
-    await archive.at(names.base(range.number, base)).write([encodeRecord(base)]);
+    await createNew(archive, names.base(range.number, base), [encodeRecord(base)]);
     return base;
   } finally {
     // Not awaited: after a failed write, this would wait for a read that is still pending.
     responses.return(undefined).catch(() => {});
     client.close();
   }
+}
+
+async function createNew(archive: Archive, name: string, chunks: Chunks): Promise<void> {
+  if (!(await archive.create(name, chunks))) throw new Error(`${name} exists`);
 }
 
 /** Waits until the archived entries reach the snapshot's index, which shows that both share one history and clock. */

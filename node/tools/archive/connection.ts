@@ -33,6 +33,8 @@ export interface Connection {
 export interface LocalMember {
   /** This archiver's place in the order in which the archivers try a base snapshot, from 0, and the time that each gets. */
   readonly baseTurn: { readonly position: number; readonly durationMs: number };
+  /** The last entry that the WAL shows as committed. It is known even while the member does not respond. */
+  readonly committedIndex: number;
   /** Returns the origin that the member's store holds. The first call can download a snapshot. */
   storedOrigin(stop: AbortSignal): Promise<Origin | undefined>;
 }

@@ -162,7 +162,7 @@ test("a writer that resumes an idle range stores the first progress at once", as
 test("the head keeps its interval when either of two writers stops", async (t) => {
   for (const stopped of [0, 1]) {
     const archive = new Archive(new FileStore(`${scratchDir(t)}/`));
-    const stops: (() => Promise<void>)[] = [];
+    const stops: (() => Promise<unknown>)[] = [];
     for (const base of ["bases/000001-1.json", "bases/000001-2.json"]) {
       const writer = writerOn(archive, (request) => request(), { newestBase: () => base });
       const running = writer.run();

@@ -21,6 +21,7 @@ const segmentBytesMax = 8 * mebibyte;
 /** The memory budget for entries while the storage is unreachable. Further entries stay in the members' WALs. */
 const queueBytesMax = Math.min(64 * mebibyte, fitToMemory(128 * mebibyte));
 const queueCountMax = 100_000;
+const otherHistoryText = "another archiver has stored entries that differ from this member's";
 /** On storage without conditional writes, the time to wait for a competing write before reading a segment back. */
 export const writeSettleMs = 1_000;
 
@@ -57,6 +58,7 @@ export class RangeWriter {
   #isOwnTail = false;
   #isNextUrgent = false;
   #isEnding = false;
+  #conflict: string | undefined;
   #changed = Promise.withResolvers<void>();
 
   constructor(options: RangeWriterOptions) {
@@ -77,6 +79,11 @@ export class RangeWriter {
     return this.#queue.length === 0;
   }
 
+  /** Whether entries have been queued, and are not stored. */
+  get hasUnstoredEntries(): boolean {
+    return this.#queue.some(({ entries }) => entries.length > 0);
+  }
+
   /** Whether another archiver is writing the range too, as of the last head. */
   get isShared(): boolean {
     return this.#head.isShared;
@@ -84,7 +91,10 @@ export class RangeWriter {
 
   /** Queues a batch, and resolves when the queue has space for the next batch. Rejects after `end` is called. */
   async add(batch: Batch): Promise<void> {
-    if (isOfOtherHistory(batch, this.#tail)) this.end();
+    if (isOfOtherHistory(batch, this.#tail)) {
+      this.#conflict = otherHistoryText;
+      this.end();
+    }
     if (this.#isEnding) throw new Error("the range is no longer written");
     const last = this.#queue.at(-1);
     const rest = batchAfter(batch, this.#tail.lastIndex);
@@ -130,8 +140,8 @@ export class RangeWriter {
     this.#notify();
   }
 
-  /** Writes segments until `end` is called. Returns early if another archiver has written a conflicting segment. */
-  async run(): Promise<void> {
+  /** Writes segments until `end` is called. If the stored segments conflict with this writer's, returns early, and says how. */
+  async run(): Promise<string | undefined> {
     const { time, segmentIntervalMs, headIntervalMs, newestBase } = this.#options;
     for (;;) {
       const [first] = this.#queue;
@@ -140,7 +150,8 @@ export class RangeWriter {
       const waitMs =
         first && (mustFlush ? 0 : Math.round(first.arrivedMs + segmentIntervalMs - time.nowMs()));
       const isDue = waitMs !== undefined && waitMs <= 0;
-      if (isDue && !(await this.#writeSegment())) return;
+      const conflict = isDue ? await this.#writeSegment() : undefined;
+      if (conflict !== undefined) return conflict;
       if (isDue) this.#notify();
       this.#garbage.check();
       const isLast = this.#isEnding && this.#queue.length === 0;
@@ -152,7 +163,7 @@ export class RangeWriter {
       if (isHeadDue && hasProgress) this.#lastHeadMs = time.nowMs();
       if (isLast || isHeadDue) await this.#writeHead(isLast);
       else if (!isDue) await this.#waitForChange(Math.min(waitMs ?? Infinity, headWaitMs));
-      if (isLast) return;
+      if (isLast) return this.#conflict;
     }
   }
 
@@ -181,31 +192,33 @@ export class RangeWriter {
     }
   }
 
-  async #writeSegment(): Promise<boolean> {
+  /** Returns the conflict, if there is one that ends the writer. */
+  async #writeSegment(): Promise<string | undefined> {
     const { archive, range, withRetry, time, isExclusive } = this.#options;
     if (!isExclusive && this.#tail.sequence > 0) {
       await sleep(time, this.#writtenMs + writeSettleMs - time.nowMs());
       const { sequence, checksum } = this.#tail;
       // If the segment is missing, continue: the next base snapshot makes the range restorable again.
-      const exists = () => withRetry(() => archive.at(names.segment(range.number, sequence)).exists());
-      if ((await this.#read(sequence))?.checksum !== checksum && (await exists())) return false;
+      const name = names.segment(range.number, sequence);
+      const exists = () => withRetry(() => archive.at(name).exists());
+      if ((await this.#read(sequence))?.checksum !== checksum && (await exists()))
+        return `${name} has been overwritten`;
     }
     // Each retry rebuilds the segment, so that it includes the entries that arrived during a storage outage.
-    const { header, count, checksum, isWritten } = await withRetry(() => this.#createSegment());
-    // An existing file may also be this writer's earlier attempt, whose response was lost.
-    const stored = isWritten ? { header, checksum } : await this.#read(header.sequence);
-    if (stored?.header.previous !== this.#tail.checksum) {
-      if (stored !== undefined)
-        this.#options.onFork(
-          `${names.segment(range.number, header.sequence)} does not follow the segment before it`,
-        );
-      return false;
+    const { name, header, count, checksum, stored } = await withRetry(() => this.#createSegment());
+    if (stored instanceof ArchiveError) return stored.message;
+    if (stored.header.previous !== this.#tail.checksum) {
+      const fork = `${name} does not follow the segment before it`;
+      this.#options.onFork(fork);
+      return fork;
     }
     const isOwn = stored.checksum === checksum;
-    if (!isOwn && this.#queue.some((batch) => isOfOtherHistory(batch, stored.header))) return false;
+    if (!isOwn && this.#queue.some((batch) => isOfOtherHistory(batch, stored.header)))
+      return otherHistoryText;
     // Two archivers whose clocks differ would start a new clock period with each segment, so the wrong one leaves.
     const hasOddClock = header.wal !== undefined && header.period.skewMs !== 0;
-    if (!isOwn && hasOddClock && stored.header.period.skewMs === 0) return false;
+    if (!isOwn && hasOddClock && stored.header.period.skewMs === 0)
+      return "another archiver has a better clock";
     this.#writtenMs = time.nowMs();
     // Another archiver's segment without entries may be older than the progress that this one has seen.
     const { lastIndex, period } = stored.header;
@@ -220,9 +233,10 @@ export class RangeWriter {
         (batch) => batch.entries.length > 0 || (batch.isUrgent && batch.lastIndex >= this.#tail.lastIndex),
       );
     this.#queueBytes = this.#queue.reduce((sum, batch) => sum + batch.entries.length, 0);
-    return true;
+    return undefined;
   }
 
+  /** `stored` is the segment that has the name afterwards. */
   async #createSegment() {
     const { archive, range, packing } = this.#options;
     const { header, count } = this.#nextHeader();
@@ -230,8 +244,13 @@ export class RangeWriter {
     const entries = this.#queue.slice(0, count).map((batch) => batch.entries);
     for await (const chunk of pack(entries, packing)) body.push(chunk);
     const { bytes, checksum } = encodeSegment(header, body);
-    const isWritten = await archive.at(names.segment(range.number, header.sequence)).write([bytes]);
-    return { header, count, checksum, isWritten };
+    const name = names.segment(range.number, header.sequence);
+    // An existing file may also be this writer's earlier attempt, whose response was lost.
+    const stored = (await archive.at(name).write([bytes]))
+      ? { header, checksum }
+      : await archive.segment(range, header.sequence).catch(asArchiveError);
+    if (stored instanceof ArchiveError) await archive.confirmConflict(name);
+    return { name, header, count, checksum, stored };
   }
 
   async #read(sequence: number): Promise<Segment | undefined> {

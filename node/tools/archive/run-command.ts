@@ -27,7 +27,8 @@ const { cluster: _, ...fixedConnectionFlags } = connectionFlags;
 export const run = withArchive({
   synopsis: "LOCATION --endpoints URL,... [--etcd-data-dir DIR] [flags]",
   summary: "Archives base snapshots and all committed Raft entries, until SIGTERM or SIGINT.",
-  details: `Requires the root role. For etcd, run one archiver beside each member, with its --etcd-data-dir and its endpoint.`,
+  details: `It exits with 1 if it leaves entries unstored.
+Requires the root role. For etcd, run one archiver beside each member, with its --etcd-data-dir and its endpoint.`,
   flags: {
     window: { value: "DURATION", default: "7d", help: "recovery window; older data is deleted" },
     "base-interval": { value: "DURATION", default: "24h", help: "time between base snapshots" },
@@ -90,13 +91,14 @@ export const run = withArchive({
       log.info("stopping; storing the remaining entries");
       stopping.abort();
       await sleep(shutdownMs);
-      return new Error(`the remaining entries were not stored within ${shutdownMs / 1000} s`);
+      return archiver.unstoredError(`the storage has not accepted them within ${shutdownMs / 1000} s`);
     });
     // The polls go on while the archiver stores its last entries.
     const polling = new AbortController();
     etcd?.run(polling.signal).catch(ending.resolve);
     const unfinished = await Promise.race([archiver.run(stopping.signal), timedOut]);
     polling.abort();
+    if (unfinished !== undefined) log.error("stopped with a failure", { error: unfinished.message });
     const error = (await ending.promise) ?? unfinished;
     return error === undefined ? printed() : withJsonResult(() => Promise.reject(error))(context);
   },

@@ -10,6 +10,7 @@ import { isBaseDue, takeBase } from "./bases.ts";
 import { ArchiveError, decodeRange, encodeRecord, headIntervalMsOf, names } from "./format.ts";
 import { unknownCluster } from "./legacy.ts";
 import type { Overview } from "./overview.ts";
+import type { Component } from "./problems.ts";
 import { RangeWriter } from "./range-writer.ts";
 import type { BaseRecord, RangeRecord } from "./records.ts";
 import { prune } from "./retention.ts";
@@ -30,9 +31,7 @@ const pruneWaitMs = { first: minuteMs, usual: 60 * minuteMs, afterFailure: 5 * m
 const scan = { segmentIntervals: 20, deepEvery: 5 };
 /** On shutdown, the archiver waits this long to receive the entries that are already committed. */
 const drainTimeoutMs = 5_000;
-
-export type Component =
-  "cluster" | "timeline" | "member" | "clock" | "storage" | "base snapshot" | "retention";
+export const replacedText = "the location has become another directory, as after a mount or an unmount";
 
 export interface ArchiveSettings {
   readonly archive: Archive;
@@ -49,6 +48,12 @@ export interface ArchiveSettings {
 export interface Session {
   readonly record: RangeRecord;
   readonly writer: RangeWriter;
+}
+
+export interface SessionEnd {
+  readonly reason: string;
+  /** Whether the session was stopped, and has stored the entries before the stop. */
+  readonly isComplete: boolean;
 }
 
 /** The reasons for a base snapshot that outlast a session. */
@@ -88,12 +93,12 @@ interface Context extends SessionOptions, Session {
   readonly ending: AbortController;
 }
 
-/** Archives until the range cannot be continued, or rejects when `stop` is aborted. Stores the queued entries first. */
+/** Archives until the range cannot be continued, or `stop` is aborted. Stores the queued entries first. */
 export async function runSession(
   options: SessionOptions,
   { range, member }: { readonly range: RangeState; readonly member: MemberInfo },
   stop: AbortSignal,
-): Promise<void> {
+): Promise<SessionEnd> {
   const { source, time, windowMs, isConnected, replaced } = options;
   stop.throwIfAborted();
   const members = [...new Set([...range.record.members, ...membersOf(member)])];
@@ -116,9 +121,16 @@ export async function runSession(
   const ending = new AbortController();
   const { signal } = ending;
   signal.addEventListener("abort", () => writer.end());
+  let stoppedMs = Number.POSITIVE_INFINITY;
+  let isDrained = false;
   const drain = async () => {
+    stoppedMs = source.nowMs;
     // Flush twice, because the member may have sent the first progress report before the shutdown began.
-    const flushed = async () => (await writer.flush()) && writer.flush();
+    const flushed = async () => {
+      await writer.flush();
+      await writer.flush();
+      isDrained = true;
+    };
     if (isConnected()) await Promise.race([flushed(), sleep(time, drainTimeoutMs, signal)]).catch(() => {});
     ending.abort();
   };
@@ -127,26 +139,38 @@ export async function runSession(
   replaced.addEventListener("abort", abandon);
   options.onStart({ record, writer });
   const context = { ...options, record, writer, state, ending };
+  const from = { ...record, ...tail, endpoint: member.endpoint, greeting: member.greeting };
   const loops = [
-    source.follow(
-      { ...record, ...tail, endpoint: member.endpoint, greeting: member.greeting },
-      (batch) => writer.add(batch),
-      signal,
-    ),
+    source
+      .follow(from, (batch) => writer.add(batch), signal)
+      .then(() => "no member continues the range with the same entries and times"),
     writer.run(),
     ...[checkRegularly, takeBases, pruneRegularly].map((loop) => loop(context)),
   ];
   const ignoreAbort = (error: unknown) => {
     if (!signal.aborted) throw error;
+    return undefined;
   };
-  await Promise.all(loops.map((loop) => loop.catch(ignoreAbort).finally(() => ending.abort())));
+  const reasons = await Promise.all(
+    loops.map((loop) => loop.catch(ignoreAbort).finally(() => ending.abort())),
+  );
   stop.removeEventListener("abort", drain);
   replaced.removeEventListener("abort", abandon);
-  stop.throwIfAborted();
+  if (replaced.aborted) return { reason: replacedText, isComplete: false };
+  const { lastIndex, completeMs } = writer.tail;
+  const reason = reasons.find(Boolean);
+  const isPastStop = isDrained || completeMs > stoppedMs;
+  // Without a member, only the entries that it is known to have can be missed.
+  const knownIndex = Math.max(member.lastIndex, source.local?.committedIndex ?? 0);
+  const hasAllKnown = !isConnected() && reason === undefined && lastIndex >= knownIndex;
+  return {
+    reason: reason ?? `the archive ends with entry ${lastIndex}`,
+    isComplete: !writer.hasUnstoredEntries && (isPastStop || hasAllKnown),
+  };
 }
 
-/** Rereads the archive periodically. Returns when it has changed so that the archiver must choose a range again. */
-async function checkRegularly(context: Context): Promise<void> {
+/** Rereads the archive periodically. When the archiver must choose a range again, returns the reason. */
+async function checkRegularly(context: Context): Promise<string> {
   const { record, writer, time, windowMs, segmentIntervalMs, refresh, state, report, ending } = context;
   const intervalMs = Math.min(
     scan.segmentIntervals * segmentIntervalMs,
@@ -166,16 +190,17 @@ async function checkRegularly(context: Context): Promise<void> {
     );
     const { ranges } = await context.withRetry(() => refresh(count % scan.deepEvery === 0 ? "base" : "end"));
     const range = state();
-    // End the session if another archiver has started a range or added segments, or if the last segment is lost.
-    if (ranges.some((one) => !known.has(one.record.id))) return;
+    if (ranges.some((one) => !known.has(one.record.id))) return "another archiver has started a range";
     if (range === undefined) continue;
-    if (writer.isIdle && range.lastSequence > writer.tail.sequence) return;
-    if (range.bases.length > 0 && range.lastSequence < sequence) return;
+    if (writer.isIdle && range.lastSequence > writer.tail.sequence)
+      return "another archiver has added segments";
+    if (range.bases.length > 0 && range.lastSequence < sequence) return "the last segment is lost";
     // An archiver with a doubtful clock leaves the archive to another one, and starts a trusted period as soon as it can.
     const isDoubtful = context.source.local !== undefined && (period?.skewMs ?? 0) !== 0;
-    if (isDoubtful && (writer.isShared || (await context.checkClock(ending.signal)))) return;
+    if (isDoubtful && (writer.isShared || (await context.checkClock(ending.signal))))
+      return "a trusted clock is available";
     const isOld = record.timeline !== ranges.at(-1)?.record.timeline;
-    if (isOld && (await context.isSuperseded(ending.signal))) return;
+    if (isOld && (await context.isSuperseded(ending.signal))) return "a member continues the newest timeline";
   }
 }
 

@@ -92,7 +92,7 @@ test("restores at random revisions match the cluster's keys, leases, users and K
     [rehearsal.verification.isSound, rehearsal.verification.hash],
     [true, samples.at(-1)?.hash],
   );
-  await Promise.all(archivers.map(stopArchiver));
+  await Promise.all(archivers.map((one) => stopArchiver(one)));
   assert.match(await mustRun(["archive", "verify", location]), /the archive is intact/);
 
   const archive = new Archive(new FileStore(`${location}/`));

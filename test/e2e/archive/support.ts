@@ -59,10 +59,12 @@ export function startArchiver(
   return archiver;
 }
 
-export async function stopArchiver(archiver: Running): Promise<void> {
+/** With `failure`, the archiver must exit with 1, and log that error. */
+export async function stopArchiver(archiver: Running, failure?: RegExp): Promise<void> {
   archiver.child.kill("SIGTERM");
   const { code, stderr } = await archiver.finished;
-  assert.equal(code, 0, stderr);
+  assert.equal(code, failure === undefined ? 0 : 1, stderr);
+  if (failure !== undefined) assert.match(stderr, new RegExp(`"level":"error".*${failure.source}`));
 }
 
 /** Runs a command that must succeed, and returns its standard output. */

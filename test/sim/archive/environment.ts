@@ -48,6 +48,8 @@ export interface Process {
   readonly incarnation: number;
   readonly startedMs: number;
   readonly stopping: AbortController;
+  /** Resolves with the archiver's result after a stop. */
+  readonly running: Promise<Error | undefined>;
 }
 
 export class SimEnvironment {
@@ -235,11 +237,11 @@ export class SimEnvironment {
       onRejected: (error) => this.fail("archiver", `exits: ${error.message}`),
     });
     const stopping = new AbortController();
-    host.process = { archiver, incarnation, startedMs: this.trueMs, stopping };
     this.trace(`${host.name} starts`);
     const running = archiver
       .run(stopping.signal)
-      .catch((error: Error) => this.fail("archiver", `crashes: ${error.stack}`));
+      .catch((error: Error) => void this.fail("archiver", `crashes: ${error.stack}`));
+    host.process = { archiver, incarnation, startedMs: this.trueMs, stopping, running };
     etcd?.run(new AbortController().signal).catch(async (error: Error) => {
       this.trace(`${host.name} exits: ${error.message}`);
       host.etcd?.onExit(error);

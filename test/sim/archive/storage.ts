@@ -22,6 +22,8 @@ export interface Bucket {
   readonly isExclusive: boolean;
   /** Files cannot be deleted or overwritten before they are this old. */
   readonly lockMs: number;
+  /** Creating a file whose name matches this fails as if it existed. */
+  falseConflicts?: RegExp | undefined;
   readonly onWrite?: (name: string, file: File) => void;
   readonly onRemove?: (name: string, file: File) => void;
 }
@@ -57,6 +59,7 @@ export class MemoryStore implements ArtifactStore {
     for await (const piece of pieces) held.push(piece);
     await this.#transmit(true);
     this.#checkPin();
+    if (this.#bucket.falseConflicts?.test(this.#name)) return false;
     if (isExclusive && this.#bucket.files.has(this.#name)) return false;
     await this.#put(Buffer.concat(held));
     return true;

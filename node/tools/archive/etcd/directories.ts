@@ -90,5 +90,5 @@ export async function rejectDirectory(
   { directory }: WalOwner,
   { record }: RangeState,
 ): Promise<void> {
-  await archive.at(names.rejection(record.number, directory)).write([]);
+  await archive.create(names.rejection(record.number, directory), []);
 }

@@ -48,6 +48,10 @@ export class WalSource implements LocalMember {
     return { position: Math.max(0, position), durationMs: baseTurn.minMs + storeBytes / baseTurn.bytesPerMs };
   }
 
+  get committedIndex(): number {
+    return this.#member.wal.committedIndex;
+  }
+
   connect(): Connection {
     return {
       endpoint: this.#member.options.endpoint,

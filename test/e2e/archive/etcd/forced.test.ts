@@ -85,7 +85,7 @@ test("a survivor becomes the latest state, although the archivers of the lost me
   await Promise.all(cluster.members.map((member) => cluster.kill(member)));
   await cluster.run(first, "new", force);
   assert.deepEqual(await parentsWith(location, 2), [undefined, 1]);
-  await Promise.all(archivers.slice(1).map(stopArchiver));
+  await Promise.all(archivers.slice(1).map((one) => stopArchiver(one)));
   const revision = await write(urlOf(first), "forced", "1");
   await untilArchived([location], revision);
   await mustRun(["archive", "status", location, "--check"]);
@@ -204,7 +204,7 @@ test("a forced member needs consent if it lacks an archived write", async (t) =>
   for (const key of ["other", "writes"]) await write(urlOf(behind), key, "1");
   const rejecting = archiveBeside(t, behind, location);
   await rejecting.printed("consent with --adopt-cluster");
-  await stopArchiver(rejecting);
+  await stopArchiver(rejecting, /not stored: .*--adopt-cluster/);
   assert.equal((await statusWhen([location], () => true)).ranges.at(-1)?.last.revision, dropped);
 
   const { clusterId } = await connect(t, urlOf(behind)).status();

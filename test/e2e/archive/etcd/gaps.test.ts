@@ -164,7 +164,7 @@ test("a directory that was rolled back in place stays rejected after a purge and
   await cluster.run(first, "new");
   const rejecting = archiveBeside(t, first, location);
   await rejecting.printed("consent with --adopt-cluster");
-  await stopArchiver(rejecting);
+  await stopArchiver(rejecting, /not stored: .*--adopt-cluster/);
 
   await purgeFirstSegment(t, first, () => restart(cluster, first));
   await archiveBeside(t, first, location).printed("consent with --adopt-cluster");
@@ -189,7 +189,7 @@ test("a rejected directory may have a gap again once its right data is back", as
   await exchange({ keepAs: "right", use: "old" });
   const rejecting = archiveBeside(t, first, location);
   await rejecting.printed("consent with --adopt-cluster");
-  await stopArchiver(rejecting);
+  await stopArchiver(rejecting, /not stored: .*--adopt-cluster/);
   await exchange({ keepAs: "wrong", use: "right" });
   const continuing = archiveBeside(t, first, location);
   await untilArchived([location], await write(urlOf(first), "precious", "2"));

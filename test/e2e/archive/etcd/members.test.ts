@@ -121,7 +121,7 @@ test("a member that lags, receives a snapshot or is replaced starts neither a ra
   const last = archiveBeside(t, added, location);
   await cluster.run(added, "existing");
   await last.printed('"msg":"archiving"');
-  await Promise.all([main, beside].map(stopArchiver));
+  await Promise.all([main, beside].map((one) => stopArchiver(one)));
   await advance();
 
   const revision = await writing.stop();

@@ -159,7 +159,7 @@ test("the archiver stops at an entry that it does not understand, and its metric
   await archiver.printed(`entry ${lastIndex + 1} has field 2000`);
   assert.match(archiver.stderr, /"level":"error".*needs a newer version of etcdlike/);
   assert.equal(await gaugeOf(port, "unknown_entry"), 1);
-  await stopArchiver(archiver);
+  await stopArchiver(archiver, /not stored: the archiver has stopped at an unknown entry/);
   const again = archiveBeside(t, first, location, [`--listen=127.0.0.1:${port}`]);
   await again.printed(`entry ${lastIndex + 1} has field 2000`);
   assert.equal(await gaugeOf(port, "unknown_entry"), 1);
