@@ -41,8 +41,8 @@ async function cloudWith(t: TestContext, issue: Rule) {
 
 const application = { AZURE_CLIENT_ID: "client", AZURE_TENANT_ID: "tenant" };
 
-test("workload identity exchanges the current ServiceAccount token, and renews before the expiry", async (t) => {
-  const lifetimes = [60, 3600];
+test("workload identity exchanges the current ServiceAccount token, also for a renewal", async (t) => {
+  const lifetimes = [1, 3600];
   const cloud = await cloudWith(t, () => token(`access-${lifetimes.length}`, lifetimes.shift()));
   const file = join(scratchDir(t), "token");
   const store = await cloud.open({
@@ -93,15 +93,16 @@ test("a failure of the identity provider does not count as rejected credentials,
   assert.equal(await store.exists(), true);
 });
 
-test("a managed identity is used only on request, and its metadata server is reached without the proxy", async (t) => {
-  const metadata = await startMock(t, () => ({
-    status: 200,
-    body: {
-      access_token: "managed",
-      expires_on: Math.floor(Date.now() / 1000) + 86_400,
-      token_type: "Bearer",
-    },
-  }));
+test("a managed identity is used only on request, without the proxy, and after the retries that its server asks for", async (t) => {
+  const { setTimeout: later } = globalThis;
+  // MSAL pauses for up to 10 s.
+  t.mock.method(globalThis, "setTimeout", (run: () => void, delayMs: number, ...args: []) =>
+    later(run, delayMs <= 10_000 ? 0 : delayMs, ...args),
+  );
+  const failures = [410, 410, 410, 410, 404, 503].map((status) => ({ status }));
+  const expires_on = Math.floor(Date.now() / 1000) + 86_400;
+  const body = { access_token: "managed", expires_on, token_type: "Bearer" };
+  const metadata = await startMock(t, () => failures.shift() ?? { status: 200, body });
   const cloud = await cloudWith(t, () => ({ status: 400 }));
   const variables = {
     AZURE_POD_IDENTITY_AUTHORITY_HOST: metadata.url,
@@ -113,7 +114,7 @@ test("a managed identity is used only on request, and its metadata server is rea
   await (await cloud.open({ ...variables, AZURE_TOKEN_CREDENTIALS: "ManagedIdentityCredential" })).exists();
   assert.deepEqual(
     metadata.requests.map(({ url, headers }) => [url.searchParams.get("client_id"), headers["metadata"]]),
-    [["client", "true"]],
+    Array(7).fill(["client", "true"]),
   );
   assert.deepEqual(cloud.authorizations(), ["Bearer managed"]);
 });

@@ -11,7 +11,7 @@ import type { Environment } from "../../../common/cli/flags.ts";
 import { utf8 } from "../../../lib/bytes.ts";
 import { CredentialsError } from "../rest/bucket.ts";
 import { readCredentialsFile } from "../rest/credentials-file.ts";
-import { fieldsOf, HttpClient } from "../rest/http-client.ts";
+import { fieldsOf, HttpClient, type SendOptions } from "../rest/http-client.ts";
 import type { Token } from "../rest/token-cache.ts";
 
 const publicAuthority = "https://login.microsoftonline.com";
@@ -47,11 +47,12 @@ export async function applicationToken(resource: string, environment: Environmen
 /** Asks the machine's metadata server. AZURE_CLIENT_ID selects a user-assigned identity. */
 export function managedIdentityToken(resource: string, environment: Environment): Promise<Token> {
   const userAssignedClientId = environment["AZURE_CLIENT_ID"]?.trim();
-  metadataNetwork ??= new Network(new HttpClient({ isDirect: true }));
+  // MSAL repeats the request as the metadata server asks, which includes statuses 404 and 410.
+  metadataNetwork ??= new Network(new HttpClient({ isDirect: true }), { retriesStatuses: false });
   const network = metadataNetwork;
   const application = new ManagedIdentityApplication({
     ...(userAssignedClientId && { managedIdentityIdParams: { userAssignedClientId } }),
-    system: { networkClient: network, disableInternalRetries: true },
+    system: { networkClient: network },
   });
   return network.tokenOf(application.acquireToken({ resource, forceRefresh: true }));
 }
@@ -71,11 +72,13 @@ function federatedToken(environment: Environment): string {
 /** Sends MSAL's requests with our proxy, CAs and retries, and remembers the outcome, which MSAL's errors leave out. */
 class Network implements INetworkModule {
   readonly #http: HttpClient;
+  readonly #options: SendOptions;
   #status: number | undefined;
   #error: Error | undefined;
 
-  constructor(http: HttpClient) {
+  constructor(http: HttpClient, options: SendOptions = {}) {
     this.#http = http;
+    this.#options = options;
   }
 
   sendGetRequestAsync<T>(url: string, options?: NetworkRequestOptions) {
@@ -107,7 +110,7 @@ class Network implements INetworkModule {
     const path = server.pathname + server.search;
     const request = { method, server, path, headers, body: body ? utf8(body) : undefined };
     const response = await this.#http
-      .send(() => request)
+      .send(() => request, this.#options)
       .catch((error: Error) => {
         this.#error = error;
         throw error;

@@ -207,6 +207,21 @@ test("an outage of the token service does not count as rejected credentials", as
   assert.ok(!isRejectedCredentials(await failureOf(store.exists())));
 });
 
+test("a token request is repeated if the service is busy, for every kind of file", async (t) => {
+  const busy: MockResponse[] = [];
+  const cloud = await cloudWith(t, () => busy.shift() ?? anyToken());
+  const federation = federationWith(cloud.fileWith("subject", "token"));
+  for (const [content, status] of [
+    [serviceAccount, 503],
+    [federation, 429],
+    [impersonationOf(federation), 408],
+  ] as const) {
+    busy.push({ status });
+    const store = await cloud.open({ GOOGLE_APPLICATION_CREDENTIALS: cloud.fileWith(content) });
+    assert.equal(await store.exists(), true, content.type);
+  }
+});
+
 test("no token goes to an http:// endpoint", async (t) => {
   const cloud = await cloudWith(t, () => token("workload"));
   const plain = await startMock(t, () => ({ status: 401 }));

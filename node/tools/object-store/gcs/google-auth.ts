@@ -4,7 +4,7 @@ import { GoogleAuth, gaxios } from "google-auth-library";
 import { createAgents, timeoutsMs } from "../agents.ts";
 import { CredentialsError } from "../rest/bucket.ts";
 import { readCredentialsFile } from "../rest/credentials-file.ts";
-import { fieldsOf } from "../rest/http-client.ts";
+import { fieldsOf, isTransient } from "../rest/http-client.ts";
 import type { Token } from "../rest/token-cache.ts";
 
 // For a token exchange or an impersonation, the library creates HTTP clients that no option reaches. They would have no
@@ -32,8 +32,8 @@ export async function tokenFor(credentials: Fields, file: string): Promise<Token
   const { token } = await client.getAccessToken().catch((error: LibraryError) => {
     const status = error.status ?? error.response?.status;
     const text = `Google gave no token for ${file}: ${error.message}${status ? ` (HTTP ${status})` : ""}`;
-    const isTransient = status === undefined ? error.config !== undefined : status === 429 || status >= 500;
-    throw isTransient ? new Error(text) : new CredentialsError(text);
+    const mayPass = status === undefined ? error.config !== undefined : isTransient(status) || status >= 500;
+    throw mayPass ? new Error(text) : new CredentialsError(text);
   });
   if (!token) throw new Error(`Google gave no token for ${file}`);
   return { value: token, expiresMs: client.credentials.expiry_date ?? 0 };

@@ -7,12 +7,16 @@ import { backoffMs } from "../../../lib/backoff.ts";
 import { request as sendRequest } from "../../../lib/net/node-http.ts";
 import { type AgentOptions, createAgents, expectContinueBytesMin, timeoutsMs } from "../agents.ts";
 
-const attemptsMax = 5;
+export const attemptsMax = 5;
 /** The pauses double, and add up to 4 to 8 s. Google Cloud Storage allows one write a second to the same name. */
 const backoff = { firstMs: 500, maxMs: 30_000, random: () => Math.random() };
 /** The limit for a response that is read whole. A page of a listing is far smaller. */
 const textBytesMax = 8 << 20;
-const transientStatuses = [408, 429, 500, 502, 503, 504];
+
+/** Whether the same request may succeed later. */
+export function isTransient(status: number): boolean {
+  return [408, 429, 500, 502, 503, 504].includes(status);
+}
 
 export type Headers = Readonly<Record<string, string>>;
 
@@ -30,6 +34,8 @@ export interface SendOptions {
   readonly signal?: AbortSignal | undefined;
   /** If true, the body of a response with status 200 is left in `stream`. */
   readonly isStreamed?: boolean | undefined;
+  /** If false, a transient status is returned at once, for a caller with its own retry policy. */
+  readonly retriesStatuses?: boolean;
 }
 
 export interface Response {
@@ -55,7 +61,7 @@ export class HttpClient {
    * `build` runs for each attempt, so that signatures and tokens are current. Every request must be safe to repeat.
    */
   async send(build: () => Request | Promise<Request>, options: SendOptions = {}): Promise<Response> {
-    const { signal } = options;
+    const { signal, retriesStatuses = true } = options;
     for (let attempt = 1; ; attempt++) {
       const request = await build();
       const isLast = attempt === attemptsMax;
@@ -65,7 +71,7 @@ export class HttpClient {
       });
       // A gateway that does not support the Expect header responds with 417.
       if (response?.status === 417) this.#sendsExpect = false;
-      else if (response !== undefined && !transientStatuses.includes(response.status))
+      else if (response !== undefined && (!retriesStatuses || !isTransient(response.status)))
         return { ...response, wasRetried: attempt > 1 };
       if (response !== undefined && isLast) return { ...response, wasRetried: true };
       await sleep(pauseMsOf(attempt, response?.headers), undefined, signal && { signal });

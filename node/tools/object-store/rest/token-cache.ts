@@ -1,4 +1,4 @@
-// Keeps an OAuth access token until shortly before it expires.
+// Keeps an OAuth access token for as long as it is valid, and renews it in the background before that.
 
 export interface Token {
   readonly value: string;
@@ -9,22 +9,40 @@ export interface Token {
 /** Returns a valid access token. */
 export type TokenSource = () => Promise<string>;
 
-/** Covers a slow request and clock skew. Google's metadata server renews its own copy somewhat earlier. */
-const marginMs = 3 * 60_000;
+/** How long before its expiry a token is renewed. Google's metadata server renews its own copy somewhat earlier. */
+const renewalMs = 3 * 60_000;
+/** The pause between two renewals of a token that is still valid. */
+const renewalPauseMs = 10_000;
+/** The time for a request to reach the service. */
+const transitMs = 2_000;
 
-/** Every request waits for the token, so a library or a helper program that hangs must not keep it pending. */
+/** Requests may wait for the token, so a library or a helper program that hangs must not keep it pending. */
 const deadlineMs = 120_000;
 
 /** Concurrent callers share one call of `fetchToken`. A failure is not cached. */
 export function cached(fetchToken: () => Promise<Token>): TokenSource {
   let token: Token | undefined;
   let pending: Promise<Token> | undefined;
+  let nextRenewalMs = 0;
+  const renew = () => {
+    pending ??= withDeadline(fetchToken(), "access token")
+      .then((fetched) => {
+        token = fetched;
+        return fetched;
+      })
+      .finally(() => {
+        pending = undefined;
+      });
+    return pending;
+  };
   return async () => {
-    if (token !== undefined && Date.now() < token.expiresMs - marginMs) return token.value;
-    pending ??= withDeadline(fetchToken(), "access token").finally(() => {
-      pending = undefined;
-    });
-    token = await pending;
+    const nowMs = Date.now();
+    if (token === undefined || !(nowMs < token.expiresMs - transitMs)) return (await renew()).value;
+    if (nowMs >= Math.max(token.expiresMs - renewalMs, nextRenewalMs)) {
+      nextRenewalMs = nowMs + renewalPauseMs;
+      // If the renewals keep failing, the first request after the expiry reports why.
+      renew().catch(() => {});
+    }
     return token.value;
   };
 }
