@@ -50,8 +50,11 @@ export type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
 /** Every failure of a store is a StoreError. Callers never look at its cause, which belongs to the back end. */
 export class StoreError extends Error {
-  /** "missing": no such file or directory. "denied": the storage does not allow or implement the request. */
-  readonly reason: "missing" | "denied" | "failed";
+  /**
+   * "missing": no such file or directory. "denied": the storage does not allow or implement the request. "unexplained":
+   * status 404 without the service's reason, which can come from a proxy or a wrong endpoint.
+   */
+  readonly reason: "missing" | "denied" | "unexplained" | "failed";
   readonly isAboutCredentials: boolean;
 
   constructor(
@@ -152,9 +155,17 @@ export async function readSmall(
   return Buffer.concat(chunks);
 }
 
+/** Whether a write is known to find the artifact. After an unexplained response, the write's own response decides. */
+export function isTaken(store: ArtifactStore): Promise<boolean> {
+  return store.exists().catch((error: unknown) => {
+    if (error instanceof StoreError && error.reason === "unexplained") return false;
+    throw error;
+  });
+}
+
 /** Whether `list` failed because the directory is missing or listing is denied, rather than with a transient error. */
 export function isUnlistable(error: Error): boolean {
-  return error instanceof StoreError && error.reason !== "failed";
+  return error instanceof StoreError && ["missing", "denied"].includes(error.reason);
 }
 
 /** Whether `error`, or one of its causes, means that the storage rejected the credentials. */

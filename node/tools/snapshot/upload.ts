@@ -9,7 +9,7 @@ import {
 } from "../../common/etcd-client/member-client.ts";
 import type { Logger } from "../../lib/log.ts";
 import { services } from "../../wire/services.ts";
-import type { ArtifactStore } from "../object-store/store.ts";
+import { type ArtifactStore, isTaken } from "../object-store/store.ts";
 import { chooseMember } from "./choose-member.ts";
 import { type Digest, Digester, digestOf } from "./digest.ts";
 import { type Packing, pack } from "./packing.ts";
@@ -51,7 +51,7 @@ export interface UploadOptions extends ClusterAccess {
 export async function upload(options: UploadOptions): Promise<UploadResult> {
   const { store, access, packing, log } = options;
   // Each snapshot has a unique location, so an existing file is from an earlier attempt that did not report its result.
-  if (await store.exists()) return { ...(await digestOf(store.read())), member: undefined };
+  if (await isTaken(store)) return { ...(await digestOf(store.read())), member: undefined };
   const member = await sourceMember(options);
   log.info("taking a snapshot", { endpoint: member.endpoint, "is-leader": member.isLeader });
   return withClient(member.endpoint, access, async (client) => {

@@ -36,9 +36,10 @@ test("clients accept an intermediate CA as their trust anchor", async (t) => {
       ...["--cert-file", certFile, "--key-file", keyFile, "--trusted-ca-file", ca.caFile],
     ],
   });
-  const web = createServer({ cert: read(certFile), key: read(keyFile) }, ({ url }, response) => {
+  const web = createServer({ cert: read(certFile), key: read(keyFile) }, ({ method, url }, response) => {
     if (url === "/version") response.end("{}");
-    else response.writeHead(404).end();
+    else if (method === "DELETE") response.writeHead(204).end();
+    else response.writeHead(404).end("<Error><Code>NoSuchKey</Code></Error>");
   });
   await once(web.listen(0, "127.0.0.1"), "listening");
   t.after(() => web.close().closeAllConnections());

@@ -155,16 +155,16 @@ test("a retried write under an immutability policy recognises its own blob", asy
 });
 
 test("only invalid credentials and missing permissions count as rejected credentials", async (t) => {
-  for (const [status, code, isAboutCredentials] of [
-    [403, "AuthenticationFailed", true],
-    [403, "AuthorizationPermissionMismatch", true],
-    [401, "NoAuthenticationInformation", true],
-    [403, "AuthorizationFailure", false],
-    [409, "BlobImmutableDueToLegalHold", false],
+  for (const [status, code, reason, isAboutCredentials] of [
+    [403, "AuthenticationFailed", "failed", true],
+    [403, "AuthorizationPermissionMismatch", "denied", true],
+    [401, "NoAuthenticationInformation", "failed", true],
+    [403, "AuthorizationFailure", "denied", false],
+    [409, "BlobImmutableDueToLegalHold", "denied", false],
   ] as const) {
     const { file } = await dirWith(t, () => rejected(status, code));
     const error = (await failureOf(file.remove())) as StoreError;
-    assert.deepEqual([error.reason, isRejectedCredentials(error)], ["denied", isAboutCredentials], code);
+    assert.deepEqual([error.reason, isRejectedCredentials(error)], [reason, isAboutCredentials], code);
   }
 });
 

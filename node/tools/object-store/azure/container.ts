@@ -40,8 +40,8 @@ const failures: ReadonlyMap<string, Failure> = new Map([
   ["BlobArchived", "cold"],
   ["BlobBeingRehydrated", "cold"],
   ["AuthenticationFailed", "credentials"],
-  ["AuthorizationPermissionMismatch", "credentials"],
-  ["AuthorizationResourceTypeMismatch", "credentials"],
+  ["AuthorizationPermissionMismatch", "forbidden"],
+  ["AuthorizationResourceTypeMismatch", "forbidden"],
   ["InvalidAuthenticationInfo", "credentials"],
   ["KeyBasedAuthenticationNotPermitted", "credentials"],
   ["BlobImmutableDueToPolicy", "denied"],
@@ -168,18 +168,16 @@ function isDirectory(response: Response): boolean {
 
 /** With a hierarchical namespace, a directory reads like an empty blob. */
 function notDirectory(response: Response): Response {
-  if (isDirectory(response)) throw new ServiceError("missing", response, { text: "it is a directory" });
+  if (isDirectory(response))
+    throw new ServiceError(response, { failure: "missing", text: "it is a directory" });
   return response;
 }
 
 function errorOf(response: Response): ServiceError {
   const code = headerOf(response, "x-ms-error-code");
-  const failure = failures.get(code ?? "") ?? failureOfStatus(response.status);
-  return new ServiceError(failure, response, { code, text: errorTextOf(response.text) });
-}
-
-/** Status 403 can also come from the account's firewall, and 404 from a missing container or a wrong endpoint. */
-function failureOfStatus(status: number): Failure {
-  if (status === 401) return "credentials";
-  return status === 403 || status === 404 ? "denied" : "failed";
+  return new ServiceError(response, {
+    code,
+    text: errorTextOf(response.text),
+    failure: failures.get(code ?? ""),
+  });
 }

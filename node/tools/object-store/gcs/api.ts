@@ -33,8 +33,12 @@ export interface ObjectResource {
   readonly metadata?: Readonly<Record<string, string>>;
 }
 
-/** The reasons for status 403 that mean a missing permission. Others are a retention policy, a hold or billing. */
-const permissionReasons = ["forbidden", "insufficientPermissions"];
+/** The service's reasons that say more than their status. Status 412 can also come from a policy, and 403 from billing. */
+const failures: ReadonlyMap<string, Failure> = new Map([
+  ["conditionNotMet", "exists"],
+  ["forbidden", "forbidden"],
+  ["insufficientPermissions", "forbidden"],
+]);
 
 export class GcsApi {
   readonly #http = new HttpClient();
@@ -73,18 +77,17 @@ export class GcsApi {
     let text = typeof message === "string" ? message : line;
     if (response.status === 401 && this.#tokenOf === undefined)
       text = "an http:// endpoint gets no credentials";
-    return new ServiceError(failureOf(response.status, code, text), response, { code, text });
+    const failure = failures.get(code ?? "") ?? failureOfText(text ?? "");
+    // An emulator says only this, and so does a web server.
+    const mayBeMissing = response.status === 404 && /^not found$/i.test(text ?? "");
+    return new ServiceError(response, { code, text, failure, mayBeMissing });
   }
 }
 
-function failureOf(status: number, code: string | undefined, text: string | undefined): Failure {
-  if (status === 412) return "exists";
-  if (status === 401) return "credentials";
-  if (status === 403)
-    return code === undefined || permissionReasons.includes(code) ? "credentials" : "denied";
-  // A missing object and a missing bucket have the same status and reason, so only the text tells them apart.
-  if (status === 404) return /^(no such object|not found$)/i.test(text ?? "") ? "missing" : "denied";
-  return "failed";
+/** A missing object and a missing bucket have the same reason, and the error of a download has none. */
+function failureOfText(text: string): Failure | undefined {
+  if (/^no such object/i.test(text)) return "missing";
+  return /does not have storage\.\w+\.\w+ access/.test(text) ? "forbidden" : undefined;
 }
 
 /** Throws unless the response is an object resource, so that a web page does not pass for a stored file. */

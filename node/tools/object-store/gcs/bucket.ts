@@ -2,15 +2,8 @@
 
 import { utf8 } from "../../../lib/bytes.ts";
 import { md5Of } from "../parts.ts";
-import {
-  type Bucket,
-  ifAllowed,
-  type ObjectFacts,
-  type Page,
-  ServiceError,
-  type Write,
-} from "../rest/bucket.ts";
-import { fieldsOf, queryOf } from "../rest/http-client.ts";
+import { type Bucket, ifAllowed, type ObjectFacts, type Page, type Write } from "../rest/bucket.ts";
+import { fieldsOf, headerOf, queryOf } from "../rest/http-client.ts";
 import { RestStore } from "../rest/rest-store.ts";
 import type { ArtifactLocation, ArtifactStore } from "../store.ts";
 import { newWriteId, writeIdKey } from "../write-id.ts";
@@ -83,11 +76,7 @@ class GcsBucket implements Bucket {
   async deleteDirectory(): Promise<void> {}
 
   async list(prefix: string, pageToken: string | undefined): Promise<Page> {
-    const { items = [], nextPageToken } = await this.#list({ prefix, pageToken }).catch((error: unknown) => {
-      // A listing is about no object, so whatever is missing is the bucket.
-      const isMissing = error instanceof ServiceError && error.failure === "missing";
-      throw isMissing ? new ServiceError("denied", error, { text: "the bucket does not exist" }) : error;
-    });
+    const { items = [], nextPageToken } = await this.#list({ prefix, pageToken });
     const files = items.map((object) => ({
       name: object.name,
       sizeBytes: Number(object.size ?? 0),
@@ -107,8 +96,11 @@ class GcsBucket implements Bucket {
     return page;
   }
 
-  #delete(key: string, generation: string | undefined): Promise<unknown> {
-    return this.#api.send({ method: "DELETE", path: this.#pathOf(key, { generation }) });
+  async #delete(key: string, generation: string | undefined): Promise<void> {
+    const response = await this.#api.send({ method: "DELETE", path: this.#pathOf(key, { generation }) });
+    // An emulator responds with status 200 and JSON.
+    if (response.status !== 204 && !headerOf(response, "content-type")?.includes("json"))
+      throw new Error("the response is not from Google Cloud Storage");
   }
 
   #pathOf(key: string, query: Query = {}): string {

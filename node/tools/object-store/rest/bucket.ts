@@ -53,50 +53,64 @@ export interface Bucket {
 
 /**
  * "missing": the bucket exists, and the object does not. "exists": a conditional write has found the object. "cold": the
- * object must be restored before it can be read. "credentials": they are invalid, or lack a permission. "denied": the
- * service rejects the request for another lasting reason, such as a retention policy or a missing bucket.
+ * object must be restored before it can be read. "credentials": they are invalid. "forbidden": they lack a permission.
+ * "denied": the service rejects the request for another lasting reason, such as a retention policy or a missing bucket.
+ * "unexplained": status 404 without an error code.
  */
-export type Failure = "missing" | "exists" | "cold" | "credentials" | "denied" | "failed";
+export type Failure =
+  "missing" | "exists" | "cold" | "credentials" | "forbidden" | "denied" | "unexplained" | "failed";
 
+export interface ErrorDetails {
+  /** The service's own error code. A proxy's response has none. */
+  readonly code?: string | undefined;
+  readonly text?: string | undefined;
+  /** What the service's code or text means, if the bucket knows it. */
+  readonly failure?: Failure | undefined;
+  /** Whether the service responds in this way both to a missing object and for other reasons. */
+  readonly mayBeMissing?: boolean;
+}
+
+/** A status says nothing about the object, because proxies, policies and missing buckets use the same ones. */
 export class ServiceError extends Error {
   readonly failure: Failure;
   readonly status: number;
+  readonly code: string | undefined;
+  readonly mayBeMissing: boolean;
   readonly wasRetried: boolean;
 
-  /** `code` and `text` are the service's own, and may be missing. */
   constructor(
-    failure: Failure,
     { status, wasRetried }: Pick<Response, "status" | "wasRetried">,
-    { code, text }: { readonly code?: string | undefined; readonly text?: string | undefined },
+    { code, text, failure, mayBeMissing = false }: ErrorDetails,
   ) {
-    const details = code === undefined ? `HTTP ${status}` : `HTTP ${status} ${code}`;
+    const details = code === undefined || code === text ? `HTTP ${status}` : `HTTP ${status} ${code}`;
     super(text ? `${withoutSecrets(text).slice(0, 500)} (${details})` : details);
-    this.failure = failure;
+    this.failure = failure ?? defaultFailureOf(status, code);
     this.status = status;
+    this.code = code;
+    this.mayBeMissing = mayBeMissing;
     this.wasRetried = wasRetried;
-  }
-
-  get isAboutCredentials(): boolean {
-    return this.failure === "credentials";
-  }
-
-  /** Whether `stat` fails in this way for an object that does not exist. */
-  get mayBeMissing(): boolean {
-    return this.failure === "missing";
   }
 
   /** Whether the service does not allow or does not implement the request. */
   get isNotAllowed(): boolean {
-    return [400, 403, 404, 405, 409, 412, 501].includes(this.status);
+    if ([405, 501].includes(this.status)) return true;
+    const isOwn = this.code !== undefined && this.failure !== "credentials";
+    return isOwn && [400, 403, 404, 409, 412].includes(this.status);
   }
+}
+
+function defaultFailureOf(status: number, code: string | undefined): Failure {
+  if (status === 401) return "credentials";
+  if (code === undefined) return status === 404 ? "unexplained" : "failed";
+  return [403, 404, 501].includes(status) ? "denied" : "failed";
 }
 
 /** The credentials are missing or malformed, or the identity provider has rejected them. A retry does not help. */
 export class CredentialsError extends Error {}
 
-/** Returns the HTTP status of a request's error, or undefined if the service has not responded. */
-export function statusOf(error: unknown): number | undefined {
-  return error instanceof ServiceError ? error.status : undefined;
+/** Returns the service's error code in a request's error, if it has one. */
+export function codeOf(error: unknown): string | undefined {
+  return error instanceof ServiceError ? error.code : undefined;
 }
 
 /** Returns the message of a request's error. The error for a host with several addresses has only a code. */

@@ -1,5 +1,6 @@
 // Stores an artifact as an object in S3, Azure Blob Storage or Google Cloud Storage. A small artifact is written with one
 // request, and a large one in parts. Each service creates an object atomically, and only if it does not exist.
+// An object counts as existing or missing only by the service's own error code, by the object itself, or by a listing.
 
 import { emptyBytes } from "../../../lib/bytes.ts";
 import { withoutSecrets } from "../agents.ts";
@@ -20,20 +21,21 @@ import {
   type Bucket,
   CredentialsError,
   type Failure,
-  ifAllowed,
   type ObjectFacts,
   ServiceError,
-  statusOf,
   textOf,
   unless,
 } from "./bucket.ts";
+import { isTransient } from "./http-client.ts";
 
 const reasons: Readonly<Record<Failure, StoreError["reason"]>> = {
   missing: "missing",
   exists: "failed",
   cold: "denied",
-  credentials: "denied",
+  credentials: "failed",
+  forbidden: "denied",
   denied: "denied",
+  unexplained: "unexplained",
   failed: "failed",
 };
 
@@ -73,9 +75,9 @@ export class RestStore implements ArtifactStore {
     try {
       yield* await this.#bucket.get(this.#key);
     } catch (cause) {
-      const failure = failureOf(cause);
-      if (failure === "cold") throw new ColdStorageError(uriOf(this.#location), { cause });
-      if (failure === "missing") throw new MissingArtifact(uriOf(this.#location), { cause });
+      if (failureOf(cause) === "cold") throw new ColdStorageError(uriOf(this.#location), { cause });
+      if ((await this.#presenceAfter(cause)) === "missing")
+        throw new MissingArtifact(uriOf(this.#location), { cause });
       throw this.#storeError("reading", cause);
     }
   }
@@ -85,8 +87,9 @@ export class RestStore implements ArtifactStore {
     if (key === "") return;
     if (key.endsWith("/"))
       return this.#withContext("removing", this.#bucket.deleteDirectory(key, isPermanent));
-    const deleted = unless(({ failure }) => failure === "missing", this.#bucket.delete(key));
-    await this.#withContext("removing", deleted);
+    await this.#bucket.delete(key).catch(async (error: unknown) => {
+      if ((await this.#presenceAfter(error)) !== "missing") throw this.#storeError("removing", error);
+    });
     if (isPermanent) await this.#withContext("cleaning up", this.#bucket.deleteLeftovers(key));
   }
 
@@ -102,7 +105,8 @@ export class RestStore implements ArtifactStore {
       const isExclusive = await this.#withContext("writing", this.#rejectsOverwrite(body));
       return { isExclusive, modifiedMs: await this.modifiedMs() };
     } finally {
-      await this.#withContext("cleaning up", ifAllowed(this.#bucket.delete(this.#key)));
+      const deleted = unless(({ status }) => !isTransient(status), this.#bucket.delete(this.#key));
+      await this.#withContext("cleaning up", deleted);
     }
   }
 
@@ -111,7 +115,13 @@ export class RestStore implements ArtifactStore {
   }
 
   async modifiedMs(): Promise<number> {
-    return (await this.#withContext("looking for", this.#bucket.stat(this.#key))).modifiedMs;
+    try {
+      return (await this.#bucket.stat(this.#key)).modifiedMs;
+    } catch (cause) {
+      if ((await this.#presenceAfter(cause)) === "missing")
+        throw new MissingArtifact(uriOf(this.#location), { cause });
+      throw this.#storeError("looking for", cause);
+    }
   }
 
   async *list(): AsyncGenerator<StoredFile> {
@@ -137,8 +147,25 @@ export class RestStore implements ArtifactStore {
     return this;
   }
 
+  /** S3 hides a missing object from credentials that may not list. They suffice for snapshots, so it then counts as missing. */
   #stat(): Promise<ObjectFacts | undefined> {
-    return unless((error) => error.mayBeMissing, this.#bucket.stat(this.#key));
+    return this.#bucket.stat(this.#key).catch(async (error: unknown) => {
+      if ((await this.#presenceAfter(error)) === "unknown") throw error;
+      return undefined;
+    });
+  }
+
+  /** Returns what a request's error shows about the object. A listing decides if the service's response is ambiguous. */
+  async #presenceAfter(error: unknown): Promise<"missing" | "hidden" | "unknown"> {
+    if (failureOf(error) === "missing") return "missing";
+    if (!(error instanceof ServiceError && error.mayBeMissing)) return "unknown";
+    try {
+      for await (const { name } of this.list()) if (name === "") return "unknown";
+      return "missing";
+    } catch (listError) {
+      const failures = [error, (listError as StoreError).cause].map(failureOf);
+      return failures.every((failure) => failure === "forbidden") ? "hidden" : "unknown";
+    }
   }
 
   async #writeParts(parts: AsyncGenerator<Uint8Array>, writeId: string): Promise<boolean> {
@@ -148,20 +175,20 @@ export class RestStore implements ArtifactStore {
     const isSmall = firstPart.length < partBytes;
     // An upload's condition is checked only at its end, so this also avoids a useless large upload.
     const looksFirst = !isSmall || this.#bucket.mayIgnoreCondition;
-    if (looksFirst && (await this.#stat()) !== undefined) return false;
+    if (looksFirst && (await unless(({ failure }) => failure === "unexplained", this.#stat()))) return false;
     if (isSmall) await this.#bucket.put(write, firstPart);
     else await this.#bucket.upload(write, prepend(firstPart, parts));
     return true;
   }
 
-  /** Creates the object, which exists, once more. Status 501 means that the service does not implement the condition. */
+  /** Creates the object, which exists, once more. Only a lasting rejection shows that it cannot be overwritten. */
   async #rejectsOverwrite(body: Uint8Array): Promise<boolean> {
     const writeId = newWriteId();
     try {
       await this.#bucket.put({ key: this.#key, writeId, isProbe: true, signal: this.#stop }, body);
       return false;
     } catch (error) {
-      return statusOf(error) !== 501 && !(await this.#outcomeOf(error, writeId));
+      return !(await this.#outcomeOf(error, writeId));
     }
   }
 
@@ -172,9 +199,8 @@ export class RestStore implements ArtifactStore {
   async #outcomeOf(error: unknown, writeId: string): Promise<boolean> {
     if (!(error instanceof ServiceError)) throw error;
     if (error.failure === "exists" && !error.wasRetried) return false;
-    if (error.failure === "exists") return (await this.#stat())?.writeId === writeId;
     // If this request fails too, the first error says more.
-    const found = error.status < 500 ? await this.#stat().catch(() => undefined) : undefined;
+    const found = isTransient(error.status) ? undefined : await this.#stat().catch(() => undefined);
     if (found === undefined) throw error;
     return found.writeId === writeId;
   }
@@ -200,8 +226,8 @@ function failureOf(error: unknown): Failure {
 }
 
 function isAboutCredentials(error: unknown): boolean {
-  if (error instanceof ServiceError) return error.isAboutCredentials;
-  return error instanceof CredentialsError || (error instanceof Error && isAboutCredentials(error.cause));
+  if (["credentials", "forbidden"].includes(failureOf(error))) return true;
+  return error instanceof Error && isAboutCredentials(error.cause);
 }
 
 async function* prepend(first: Uint8Array, rest: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {

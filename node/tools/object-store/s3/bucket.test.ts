@@ -4,89 +4,13 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { getEventListeners } from "node:events";
-import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
-import type { AddressInfo } from "node:net";
-import { type TestContext, test } from "node:test";
-import { concatBytes, utf8 } from "../../../lib/bytes.ts";
+import { test } from "node:test";
+import { utf8 } from "../../../lib/bytes.ts";
 import { eventually } from "../../../lib/testing/eventually.ts";
 import { listSnapshots } from "../../snapshot/catalog.ts";
 import { type ArtifactStore, isRejectedCredentials, isUnlistable, MissingArtifact } from "../store.ts";
-import { openS3 } from "./bucket.ts";
-
-process.env["AWS_ACCESS_KEY_ID"] = "id";
-process.env["AWS_SECRET_ACCESS_KEY"] = "secret";
-
-interface MockRequest {
-  readonly method: string;
-  readonly url: URL;
-  readonly headers: IncomingMessage["headers"];
-  readonly body: Uint8Array;
-}
-interface MockResponse {
-  readonly status: number;
-  readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: string;
-}
-
-/** The clock of the mock is years behind the clock of this machine. */
-const serverTimeMs = Date.UTC(2020, 0, 10);
-
-const errorOf = (code: string, more = "") =>
-  `<Error><Code>${code}</Code><Message>${code}</Message>${more}</Error>`;
-
-/** Serves one mock bucket. If `rule` returns a response, it overrides the default behavior. */
-async function storeWith(
-  t: TestContext,
-  rule: (requestLog: MockRequest) => MockResponse | undefined,
-  stop?: AbortSignal,
-) {
-  const objects = new Map<string, Uint8Array>();
-  const requestLog: string[] = [];
-  const respond = (request: MockRequest): MockResponse => {
-    const { method, url, headers, body } = request;
-    requestLog.push(`${method} ${url.search.replace(/[?&]x-id=\w+/, "")}`);
-    const override = rule(request);
-    if (override !== undefined) return override;
-    const found = objects.get(url.pathname);
-    if (method === "PUT") {
-      if (found !== undefined && headers["if-none-match"] === "*") return { status: 412 };
-      objects.set(url.pathname, body);
-      return { status: 200, headers: { etag: '"e"' } };
-    }
-    if (method === "DELETE") {
-      objects.delete(url.pathname);
-      return { status: 204 };
-    }
-    if (found === undefined) return { status: 404, body: errorOf("NoSuchKey") };
-    return { status: 200, headers: { "last-modified": new Date(serverTimeMs).toUTCString() } };
-  };
-  const server = createServer(async (request: IncomingMessage, response: ServerResponse) => {
-    const chunks: Uint8Array[] = [];
-    for await (const chunk of request) chunks.push(chunk as Uint8Array);
-    const { method = "", url = "", headers } = request;
-    const {
-      status,
-      headers: more,
-      body,
-    } = respond({
-      method,
-      headers,
-      body: concatBytes(chunks),
-      url: new URL(url, "http://localhost"),
-    });
-    response.writeHead(status, { "content-type": "application/xml", ...more });
-    response.end(method === "HEAD" ? undefined : body);
-  });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  t.after(() => {
-    server.closeAllConnections();
-    server.close();
-  });
-  const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const at = { scheme: "s3", bucket: "backups", key: "a.db" } as const;
-  const location = { ...at, servers: { s3: { endpoint, region: "us-east-1", isPathStyle: true } } };
-  return { store: openS3(location, stop ?? new AbortController().signal), objects, requestLog };
-}
+import { errorOf, failure, serverTimeMs, stored, storeWith } from "../testing/mock-s3.ts";
+import type { MockRequest, MockResponse } from "../testing/mock-server.ts";
 
 async function* bytes(text: string): AsyncGenerator<Uint8Array> {
   yield utf8(text);
@@ -94,22 +18,12 @@ async function* bytes(text: string): AsyncGenerator<Uint8Array> {
 
 test("works with only get, put and delete permissions, where a missing object returns 403", async (t) => {
   const { store, objects } = await storeWith(t, ({ method }) =>
-    method === "HEAD" && objects.size === 0 ? { status: 403 } : undefined,
+    method !== "PUT" && objects.size === 0 ? failure(403, "AccessDenied") : undefined,
   );
   assert.equal(await store.exists(), false);
   assert.equal(await store.write(bytes("a")), true);
   assert.equal(await store.write(bytes("b")), false);
-  assert.deepEqual([...objects.values()].map(String), [String(utf8("a"))]);
-});
-
-test("retries without If-None-Match when the server does not implement it", async (t) => {
-  const { store, objects } = await storeWith(t, ({ headers }) =>
-    headers["if-none-match"] === undefined
-      ? undefined
-      : { status: 501, body: errorOf("NotImplemented", "<Header>If-None-Match</Header>") },
-  );
-  assert.equal(await store.write(bytes("a")), true);
-  assert.equal(objects.size, 1);
+  assert.deepEqual([...objects.values()].map(String), ["a"]);
 });
 
 test("sends Content-MD5 with every body, as Object Lock requires", async (t) => {
@@ -180,7 +94,9 @@ test("a permanent deletion also removes the object's versions and unfinished mul
 });
 
 test("a permanent deletion succeeds without the permission to list", async (t) => {
-  const { store } = await storeWith(t, ({ method }) => (method === "GET" ? { status: 403 } : undefined));
+  const { store } = await storeWith(t, ({ method }) =>
+    method === "GET" ? failure(403, "AccessDenied") : undefined,
+  );
   await store.remove({ isPermanent: true });
 });
 
@@ -197,11 +113,11 @@ test("works with Google Cloud Storage, which checks signatures strictly and igno
       return { status: 200, body: `<ListVersionsResult>${versions}</ListVersionsResult>` };
     if (method !== "PUT") return undefined;
     objects.set(url.pathname, body);
-    return { status: 200, headers: { etag: '"e"' } };
+    return stored;
   });
   assert.equal(await store.write(bytes("a")), true);
   assert.equal(await store.write(bytes("b")), false, "the existence check prevents the overwrite");
-  assert.deepEqual([...objects.values()].map(String), [String(utf8("a"))]);
+  assert.deepEqual([...objects.values()].map(String), ["a"]);
   await store.remove({ isPermanent: true });
   assert.equal(requestLog.filter((line) => line.startsWith("DELETE")).length, 1);
 });
@@ -214,7 +130,7 @@ test("works with Cloudflare R2, which needs equal part sizes and supports neithe
       return { status: 501, body: errorOf("NotImplemented") };
     if (url.searchParams.has("versions")) return { status: 501, body: errorOf("NotImplemented") };
     if (method === "PUT" && url.searchParams.has("partNumber")) parts.push(body.length);
-    if (method === "PUT") return { status: 200, headers: { etag: '"e"' } };
+    if (method === "PUT") return stored;
     if (method !== "POST") return undefined;
     return url.searchParams.has("uploads")
       ? {
@@ -250,8 +166,6 @@ test("a finished write leaves no listener on the AbortSignal, since a listener w
   );
 });
 
-const failure = (status: number, code: string): MockResponse => ({ status, body: errorOf(code) });
-
 async function readAll(store: ArtifactStore): Promise<void> {
   for await (const _ of store.read());
 }
@@ -260,8 +174,7 @@ test("probe() detects whether the server enforces If-None-Match, and deletes its
   const secondPuts: readonly (readonly [MockResponse, boolean])[] = [
     [failure(412, "PreconditionFailed"), true],
     [failure(403, "RetentionPolicyNotMet"), true],
-    [{ status: 200 }, false],
-    [failure(501, "NotImplemented"), false],
+    [stored, false],
   ];
   for (const [response, isExclusive] of secondPuts) {
     const { store, objects } = await storeWith(t, ({ method }) =>
@@ -293,7 +206,7 @@ test("a write does not overwrite an existing object, even if probe() found that 
   const { store, objects } = await storeWith(t, ({ method, url, body }) => {
     if (method !== "PUT") return undefined;
     objects.set(url.pathname, body);
-    return { status: 200 };
+    return stored;
   });
   await store.extendedBy("probe").probe();
   assert.equal(await store.write(bytes("a")), true);
@@ -405,7 +318,7 @@ test("an expired session token is recognized in the response to a HEAD, which ha
   const { store } = await storeWith(t, () => failure(400, "ExpiredToken"));
   for (const request of [() => store.exists(), () => store.write(bytes("a")), () => store.modifiedMs()]) {
     const error = (await request().catch((thrown: unknown) => thrown)) as Error;
-    assert.match(error.message, /session token may have expired/);
+    assert.match(error.message, /ExpiredToken/);
     assert.equal(isRejectedCredentials(error), true);
     assert.equal(isRejectedCredentials(new Error("wrapped", { cause: error })), true);
   }
@@ -444,19 +357,10 @@ test("a snapshot whose manifest is in Glacier is listed with that problem, and t
   const { store } = await storeWith(t, ({ method, url }) => {
     if (url.searchParams.has("list-type"))
       return { status: 200, body: `<ListBucketResult>${files.join("")}</ListBucketResult>` };
-    return method === "HEAD" ? { status: 200 } : failure(403, "InvalidObjectState");
+    return method === "HEAD" ? stored : failure(403, "InvalidObjectState");
   });
   const [listed] = await listSnapshots(store.extendedBy("/"));
   assert.match(listed?.problem ?? "", /1\.db\.manifest\.json is archived/);
-});
-
-test("a web page is not read as the content of an object", async (t) => {
-  const { store } = await storeWith(t, () => ({
-    status: 200,
-    headers: { "content-type": "text/html" },
-    body: "<p>",
-  }));
-  await assert.rejects(readAll(store), /the response is a web page/);
 });
 
 test("a write whose response is lost recognizes its own object", async (t) => {
@@ -468,8 +372,8 @@ test("a write whose response is lost recognizes its own object", async (t) => {
     }
     if (writeId === undefined) return undefined;
     return method === "PUT"
-      ? { status: 412 }
-      : { status: 200, headers: { "x-amz-meta-etcdlikewrite": writeId } };
+      ? failure(412, "PreconditionFailed")
+      : { status: 200, headers: { etag: '"e"', "x-amz-meta-etcdlikewrite": writeId } };
   });
   assert.equal(await store.write(bytes("a")), true);
 });
@@ -487,7 +391,7 @@ test("a listing that fails with an expired token is not taken for a denied one",
 test("a failed upload that cannot be aborted reports both errors, and that the credentials were rejected", async (t) => {
   const begun = "<InitiateMultipartUploadResult><UploadId>u</UploadId></InitiateMultipartUploadResult>";
   const { store } = await storeWith(t, ({ method }) => {
-    if (method === "HEAD") return undefined;
+    if (method === "HEAD" || method === "GET") return undefined;
     return method === "POST" ? { status: 200, body: begun } : failure(400, "ExpiredToken");
   });
   const written = store.write([new Uint8Array(17 << 20)]);

@@ -1,6 +1,6 @@
-// A bucket in S3-compatible storage, through the AWS SDK. The header If-None-Match makes a write create-only. Permissions
-// to get, put and delete objects are enough, except for `list`. Cleanup steps that need more permissions are skipped if
-// the server rejects them.
+// A bucket in S3-compatible storage, through the AWS SDK. Permissions to get, put and delete objects are enough, except for
+// `list`. Cleanup steps that need more permissions are skipped if the server rejects them. The SDK takes any response with
+// status 200 for a success, so each method checks that it has what S3 would return.
 
 import type { Readable } from "node:stream";
 import {
@@ -11,6 +11,7 @@ import {
   DeleteObjectCommand,
   GetObjectCommand,
   HeadObjectCommand,
+  type HeadObjectCommandOutput,
   ListMultipartUploadsCommand,
   ListObjectsV2Command,
   ListObjectVersionsCommand,
@@ -22,19 +23,26 @@ import {
 import { md5Of } from "../parts.ts";
 import {
   type Bucket,
+  codeOf,
   ifAllowed,
   type ObjectFacts,
   type Page,
-  statusOf,
+  ServiceError,
   textOf,
+  unless,
   type Write,
 } from "../rest/bucket.ts";
+import { isTransient } from "../rest/http-client.ts";
 import { RestStore } from "../rest/rest-store.ts";
 import { type ArtifactLocation, type ArtifactStore, abandonedAfterMs, type S3Server } from "../store.ts";
 import { writeIdKey } from "../write-id.ts";
-import { clientOf, type HttpResponse } from "./client.ts";
+import { clientOf, foreignResponseText, type HttpResponse } from "./client.ts";
 
-type Condition = { readonly IfNoneMatch?: "*" };
+type Headers = Readonly<Record<string, string>>;
+
+const standardCondition: Headers = { "if-none-match": "*" };
+/** For a server that rejects the standard. Alibaba OSS obeys it in a bucket without versioning, and others ignore it. */
+const fallbackCondition: Headers = { "x-oss-forbid-overwrite": "true" };
 
 export function openS3(location: ArtifactLocation, stop: AbortSignal): ArtifactStore {
   return new RestStore(new S3Bucket(location), location, stop);
@@ -44,7 +52,8 @@ class S3Bucket implements Bucket {
   readonly #name: string;
   readonly #server: S3Server;
   readonly #client: S3Client;
-  #mayIgnoreCondition = true;
+  /** How the server has treated If-None-Match on a PUT in the last probe. */
+  #support: "unknown" | "enforced" | "rejected" = "unknown";
 
   constructor({ bucket, servers }: ArtifactLocation) {
     this.#name = bucket;
@@ -52,32 +61,43 @@ class S3Bucket implements Bucket {
     this.#client = clientOf(servers.s3);
   }
 
-  /** True until a probe has seen the server honor If-None-Match on a PUT. */
   get mayIgnoreCondition(): boolean {
-    return this.#mayIgnoreCondition;
+    return this.#support !== "enforced";
   }
 
   async stat(Key: string): Promise<ObjectFacts> {
-    const head = await this.#client.send(new HeadObjectCommand({ Bucket: this.#name, Key }));
+    const object = { Bucket: this.#name, Key };
+    const head = await this.#client.send(new HeadObjectCommand(object)).catch(async (error: unknown) => {
+      // The response to a HEAD request has no body, and so no error code.
+      if (!(error instanceof ServiceError) || isTransient(error.status)) throw error;
+      const response = await this.#client.send(new GetObjectCommand(object));
+      (response.Body as Readable).destroy();
+      return response;
+    });
+    checkResponse(isObject(head));
     return { modifiedMs: head.LastModified?.getTime() ?? 0, writeId: head.Metadata?.[writeIdKey] };
   }
 
   async get(Key: string): Promise<AsyncIterable<Uint8Array>> {
-    const { Body, ETag, ContentType } = await this.#client.send(
-      new GetObjectCommand({ Bucket: this.#name, Key }),
-    );
-    if (ETag !== undefined || ContentType?.includes("html") !== true) return Body as Readable;
-    // The page of a gateway or a filter would pass for a damaged file.
-    (Body as Readable).destroy();
-    throw new Error("the response is a web page, and not an S3 object");
+    const response = await this.#client.send(new GetObjectCommand({ Bucket: this.#name, Key }));
+    const body = response.Body as Readable;
+    if (!isObject(response)) body.destroy();
+    checkResponse(isObject(response));
+    return body;
   }
 
   async put(write: Write, Body: Uint8Array): Promise<void> {
     const object = { ...this.#newObjectOf(write), Body, ContentMD5: md5Of(Body) };
-    const send = (condition: Condition) =>
-      this.#client.send(new PutObjectCommand({ ...object, ...condition }), optionsOf(write));
+    const send = async (condition: Headers) => {
+      const command = new PutObjectCommand(object);
+      command.middlewareStack.add(addingHeaders(condition), { step: "build" });
+      checkResponse((await this.#client.send(command, optionsOf(write))).ETag !== undefined);
+    };
     if (write.writeId === undefined) await send({});
     else if (write.isProbe) await this.#probe(send);
+    // A writer that relies on the condition must fail rather than go on without it.
+    else if (this.#support === "enforced") await send(standardCondition);
+    else if (this.#support === "rejected") await send(fallbackCondition);
     else await createOnly(send);
   }
 
@@ -93,18 +113,16 @@ class S3Bucket implements Bucket {
         const { ETag } = await this.#client.send(part, optionsOf(write));
         Parts.push({ PartNumber, ETag });
       }
-      await createOnly((condition) => {
-        const complete = new CompleteMultipartUploadCommand({
-          ...upload,
-          MultipartUpload: { Parts },
-          ...condition,
-        });
-        return this.#client.send(complete, optionsOf(write));
+      await createOnly(async (condition) => {
+        const command = new CompleteMultipartUploadCommand({ ...upload, MultipartUpload: { Parts } });
+        command.middlewareStack.add(addingHeaders(condition), { step: "build" });
+        const { ETag, Key } = await this.#client.send(command, optionsOf(write));
+        checkResponse((ETag ?? Key) !== undefined);
       });
     } catch (error) {
       // Otherwise the parts would take space until a lifecycle rule removes them.
       await this.#client.send(new AbortMultipartUploadCommand(upload)).catch((abortError: unknown) => {
-        if (statusOf(abortError) === 404) return;
+        if (codeOf(abortError) === "NoSuchUpload") return;
         const text = `${textOf(error)}; the parts already uploaded could not be removed: ${textOf(abortError)}`;
         throw new Error(text, { cause: error });
       });
@@ -113,10 +131,8 @@ class S3Bucket implements Bucket {
   }
 
   async delete(Key: string): Promise<void> {
-    await this.#client.send(new DeleteObjectCommand({ Bucket: this.#name, Key })).catch((error: unknown) => {
-      // A bucket that does not exist holds no object either.
-      if (statusOf(error) !== 404) throw error;
-    });
+    const { $metadata } = await this.#client.send(new DeleteObjectCommand({ Bucket: this.#name, Key }));
+    checkResponse($metadata.httpStatusCode === 204 || $metadata.requestId !== undefined);
   }
 
   async deleteLeftovers(key: string): Promise<void> {
@@ -127,7 +143,7 @@ class S3Bucket implements Bucket {
   /** S3 has no directories, but the key of an object can end with a slash. */
   async deleteDirectory(prefix: string, isPermanent: boolean): Promise<void> {
     if (!isPermanent) return;
-    await this.delete(prefix);
+    await unless(({ failure }) => failure === "missing", this.delete(prefix));
     await this.deleteLeftovers(prefix);
   }
 
@@ -140,9 +156,12 @@ class S3Bucket implements Bucket {
     const page = await this.#client.send(
       new ListObjectsV2Command({ Bucket: this.#name, Prefix, ContinuationToken }),
     );
-    // The SDK takes any response with status 200 for an empty listing, such as the page of a web console.
     if ((page.Name ?? page.IsTruncated ?? page.Contents) === undefined)
       throw new Error("the response is not an S3 listing");
+    if (page.IsTruncated && !page.NextContinuationToken)
+      throw new Error(
+        "the listing is truncated, and has no continuation token; the server must support ListObjectsV2",
+      );
     const files = (page.Contents ?? []).flatMap(({ Key, Size = 0, LastModified }) =>
       Key === undefined ? [] : [{ name: Key, sizeBytes: Size, modifiedMs: LastModified?.getTime() ?? 0 }],
     );
@@ -159,13 +178,17 @@ class S3Bucket implements Bucket {
     };
   }
 
-  /** Only status 412 shows that the server has checked the condition. Object Lock rejects an overwrite with 403. */
-  async #probe(send: (condition: Condition) => Promise<unknown>): Promise<void> {
-    this.#mayIgnoreCondition = true;
-    await send({ IfNoneMatch: "*" }).catch((error: unknown) => {
-      this.#mayIgnoreCondition = statusOf(error) !== 412;
-      throw error;
-    });
+  /** Only the error code shows that the server has checked the condition. Object Lock rejects an overwrite too. */
+  async #probe(send: (condition: Headers) => Promise<void>): Promise<void> {
+    this.#support = "unknown";
+    await createOnly((condition) =>
+      send(condition).catch((error: unknown) => {
+        if (condition === standardCondition && codeOf(error) === "PreconditionFailed")
+          this.#support = "enforced";
+        if (condition === standardCondition && codeOf(error) === "NotImplemented") this.#support = "rejected";
+        throw error;
+      }),
+    );
   }
 
   /** In a versioned bucket, the deletion of an object has only hidden its versions. */
@@ -205,17 +228,31 @@ class S3Bucket implements Bucket {
   }
 }
 
-/**
- * Sends a write with If-None-Match, so that it fails if the object exists. A server that does not implement the header
- * responds with 501. The write is then repeated without it, because the store has already checked for the object.
- */
-async function createOnly(send: (condition: Condition) => Promise<unknown>): Promise<void> {
+/** Sends a write that fails if the object exists. If the server supports neither condition, the store's check remains. */
+async function createOnly(send: (condition: Headers) => Promise<void>): Promise<void> {
   try {
-    await send({ IfNoneMatch: "*" });
+    await send(standardCondition);
   } catch (error) {
-    if (statusOf(error) !== 501) throw error;
-    await send({});
+    if (codeOf(error) !== "NotImplemented") throw error;
+    await send(fallbackCondition);
   }
+}
+
+/** Returns a middleware of the SDK, which has no parameter for other vendors' headers. */
+function addingHeaders(headers: Headers) {
+  return <Args extends { request: unknown }, Result>(next: (args: Args) => Result) =>
+    (args: Args): Result => {
+      Object.assign((args.request as { headers: Headers }).headers, headers);
+      return next(args);
+    };
+}
+
+function isObject({ ETag, LastModified }: HeadObjectCommandOutput): boolean {
+  return (ETag ?? LastModified) !== undefined;
+}
+
+function checkResponse(isFromS3: boolean): void {
+  if (!isFromS3) throw new Error(foreignResponseText);
 }
 
 function optionsOf({ signal }: Write): { readonly abortSignal?: AbortSignal } {

@@ -4,34 +4,49 @@ import { isUtf8 } from "node:buffer";
 import { readFileSync, statSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { S3Client, type S3ClientConfig } from "@aws-sdk/client-s3";
+import { Readable } from "node:stream";
+import { setTimeout as sleep } from "node:timers/promises";
+import { S3Client, type S3ClientConfig, type ServiceOutputTypes } from "@aws-sdk/client-s3";
+import { backoffMs } from "../../../lib/backoff.ts";
 import { createAgents, expectContinueBytesMin, timeoutsMs } from "../agents.ts";
-import { type Failure, ServiceError } from "../rest/bucket.ts";
+import { CredentialsError, type Failure, ServiceError } from "../rest/bucket.ts";
+import { attemptsMax } from "../rest/http-client.ts";
 import { withDeadline } from "../rest/token-cache.ts";
 import type { S3Server } from "../store.ts";
 
-const attemptsMax = 5;
+/** The SDK asks EC2's metadata service only once, although that service throttles, and it hides why it got no credentials. */
+const lookups = { attemptsMax: 3, firstMs: 500, maxMs: 1_000 };
 
-/** The S3 error codes for bad credentials. Status 403 alone may also mean a quota, a lock, clock skew or Glacier. */
-const credentialErrorCodes = [
-  "AccessDenied",
-  "InvalidAccessKeyId",
-  "InvalidSecurity",
-  "SignatureDoesNotMatch",
-  "ExpiredToken",
-  "InvalidToken",
-  "InvalidTokenId",
-  "TokenRefreshRequired",
-];
+/** The services' error codes that say more than their status. Status 403 may also mean a quota, a lock or clock skew. */
+const failures: ReadonlyMap<string, Failure> = new Map([
+  ["NoSuchKey", "missing"],
+  ["PreconditionFailed", "exists"],
+  // Alibaba OSS
+  ["FileAlreadyExists", "exists"],
+  ["InvalidObjectState", "cold"],
+  ["AccessDenied", "forbidden"],
+  ["InvalidAccessKeyId", "credentials"],
+  ["InvalidSecurity", "credentials"],
+  ["SignatureDoesNotMatch", "credentials"],
+  ["ExpiredToken", "credentials"],
+  ["InvalidToken", "credentials"],
+  ["InvalidTokenId", "credentials"],
+  ["TokenRefreshRequired", "credentials"],
+]);
+
+export const foreignResponseText = "the response is not from S3";
 
 export interface HttpResponse {
   readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: unknown;
 }
 
-/** The SDK puts the server's error code into `name`. An error without a response has no status. */
+/** An error without a response has no status. */
 interface SdkError extends Error {
   readonly $metadata?: { readonly httpStatusCode?: number; readonly attempts?: number };
   readonly $response?: HttpResponse;
+  /** The server's error code. `name` is no substitute, because the SDK derives it from the status if there is none. */
+  readonly Code?: string;
   /** The bucket's region, from the response body. */
   readonly Region?: string;
 }
@@ -69,9 +84,9 @@ export function clientOf({ endpoint, region, isPathStyle }: S3Server): S3Client 
         region = actual;
         return next(request);
       };
-      return withDeadline(client.config.credentials(), "AWS credentials", abandonLookup)
-        .then(() => next(request).catch(retryIfAdjustable))
-        .catch(rethrow);
+      return withDeadline(lookUpCredentials(client), "AWS credentials", abandonLookup).then(() =>
+        next(request).catch(retryIfAdjustable).then(unlessPage, rethrow),
+      );
     },
     { step: "initialize" },
   );
@@ -84,6 +99,24 @@ function regionOf({ $metadata, $response, Region }: SdkError): string | undefine
   return isElsewhere ? ($response?.headers?.["x-amz-bucket-region"] ?? Region) : undefined;
 }
 
+/** The SDK caches the credentials, and keeps using them if their renewal fails. */
+async function lookUpCredentials(client: S3Client): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      await client.config.credentials();
+      return;
+    } catch (error) {
+      const { name, message, Code } = error as SdkError;
+      // The token service's rejection says nothing about the object, so it must not become a ServiceError.
+      if (failures.has(Code ?? name)) throw new CredentialsError(`AWS gave no credentials: ${message}`);
+      if (name !== "CredentialsProviderError") throw error;
+      checkCredentialFiles();
+      if (attempt === lookups.attemptsMax) throw error;
+      await sleep(backoffMs(attempt, lookups));
+    }
+  }
+}
+
 /** The SDK reads these files itself, and skips one in another encoding without a word. */
 function checkCredentialFiles(): void {
   const { AWS_SHARED_CREDENTIALS_FILE: credentials, AWS_CONFIG_FILE: config } = process.env;
@@ -94,46 +127,26 @@ function checkCredentialFiles(): void {
   }
 }
 
+/** The page of a gateway or a filter can have an ETag too. Google's S3 API gives its empty responses this content type. */
+function unlessPage<T extends { readonly response: unknown; readonly output: ServiceOutputTypes }>(
+  result: T,
+): T {
+  const { headers = {}, body } = result.response as HttpResponse;
+  const { httpStatusCode, requestId } = result.output.$metadata;
+  const isEmpty = httpStatusCode === 204 || headers["content-length"] === "0";
+  if (isEmpty || requestId !== undefined || !headers["content-type"]?.includes("html")) return result;
+  if (body instanceof Readable) body.destroy();
+  throw new Error(foreignResponseText);
+}
+
 function rethrow(error: SdkError): never {
-  if (error.name === "CredentialsProviderError") checkCredentialFiles();
-  const status = error.$metadata?.httpStatusCode;
-  throw status === undefined ? error : new S3Error(error, status);
-}
-
-class S3Error extends ServiceError {
-  readonly #isAboutCredentials: boolean;
-
-  constructor({ name, message, $metadata }: SdkError, status: number) {
-    // Some SDK errors have only a name and no message.
-    const text = message === "" || message === "UnknownError" ? name : message;
-    const response = { status, wasRetried: ($metadata?.attempts ?? 1) > 1 };
-    super(failureOf(status, name), response, { code: text === name ? undefined : name, text });
-    // The response to a HEAD request has no body, and so no error code.
-    const isUnexplained = message === "UnknownError" && [400, 403].includes(status);
-    if (isUnexplained)
-      this.message = `HTTP ${status} without a reason; the credentials may be wrong, or the session token may have expired`;
-    this.#isAboutCredentials = status === 401 || credentialErrorCodes.includes(name) || isUnexplained;
-  }
-
-  /** The code decides this, and not the failure: an expired token gets status 400, and may be renewed. */
-  override get isAboutCredentials(): boolean {
-    return this.#isAboutCredentials;
-  }
-
-  /** Without the list permission, a missing object gets status 403. */
-  override get mayBeMissing(): boolean {
-    return this.status === 403 || this.status === 404;
-  }
-
-  /** S3-compatible servers differ in the status with which they reject a request that they do not offer. */
-  override get isNotAllowed(): boolean {
-    return (this.status >= 400 && this.status < 500) || this.status === 501;
-  }
-}
-
-function failureOf(status: number, code: string): Failure {
-  if (code === "InvalidObjectState") return "cold";
-  if (status === 404 && code !== "NoSuchBucket") return "missing";
-  if (status === 412) return "exists";
-  return [403, 404, 501].includes(status) ? "denied" : "failed";
+  const { $metadata, Code: code, message } = error;
+  const status = $metadata?.httpStatusCode;
+  if (status === undefined) throw error;
+  const response = { status, wasRetried: ($metadata?.attempts ?? 1) > 1 };
+  if (code === undefined) throw new ServiceError(response, { text: foreignResponseText });
+  const text = message === "" || message === "UnknownError" ? code : message;
+  // Without the list permission, a missing object gets this code too.
+  const mayBeMissing = code === "AccessDenied";
+  throw new ServiceError(response, { code, text, failure: failures.get(code), mayBeMissing });
 }

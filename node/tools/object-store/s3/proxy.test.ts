@@ -19,6 +19,11 @@ import { openS3 } from "./bucket.ts";
 /** For bodies of 2 MiB or more, the SDK opens a separate connection unless it has been given an agent. */
 const largeBody = new Uint8Array(3 << 20);
 
+const respondAsEmptyBucket: RequestListener = ({ method }, response) => {
+  if (method === "PUT") response.writeHead(200, { etag: '"e"' }).end();
+  else response.writeHead(404).end("<Error><Code>NoSuchKey</Code></Error>");
+};
+
 /** `writeWith` writes a file, and returns for each request to the server whether it came through the proxy. */
 async function serverBehindProxy(t: TestContext, scheme: "http" | "https", host = "127.0.0.1") {
   const proxyPorts = new Set<number | undefined>();
@@ -26,7 +31,7 @@ async function serverBehindProxy(t: TestContext, scheme: "http" | "https", host 
   const respond: RequestListener = (request, response) => {
     const isProxied = request.headers.via !== undefined || proxyPorts.has(request.socket.remotePort);
     requests.push(`${request.method} ${isProxied ? "proxied" : "direct"}`);
-    request.resume().on("end", () => response.writeHead(request.method === "HEAD" ? 404 : 200).end());
+    request.resume().on("end", () => respondAsEmptyBucket(request, response));
   };
   const port = await listen(
     t,
@@ -35,7 +40,7 @@ async function serverBehindProxy(t: TestContext, scheme: "http" | "https", host 
   const proxy = createServer((request, response) => {
     const { method, url = "", headers } = request;
     const forwarded = send(url, { method, headers: { ...headers, via: "proxy" }, agent: false }, (from) =>
-      from.pipe(response.writeHead(from.statusCode ?? 502)),
+      from.pipe(response.writeHead(from.statusCode ?? 502, from.headers)),
     );
     request.pipe(forwarded);
   }).on("connect", (_request, client) => {
@@ -73,8 +78,12 @@ for (const [scheme, variable, other] of [
 ] as const) {
   test(`requests to an ${scheme} endpoint use ${variable}, unless NO_PROXY names the host`, async (t) => {
     const { proxyUrl, writeWith } = await serverBehindProxy(t, scheme);
-    const direct = ["HEAD direct", "PUT direct"];
-    assert.deepEqual(await writeWith({ [variable]: proxyUrl }), ["HEAD proxied", "PUT proxied"]);
+    const direct = ["HEAD direct", "GET direct", "PUT direct"];
+    assert.deepEqual(await writeWith({ [variable]: proxyUrl }), [
+      "HEAD proxied",
+      "GET proxied",
+      "PUT proxied",
+    ]);
     assert.deepEqual(await writeWith({ [variable]: proxyUrl, NO_PROXY: "127.0.0.1" }), direct);
     assert.deepEqual(await writeWith({ [other]: proxyUrl }), direct);
   });
@@ -99,7 +108,7 @@ test("an entry of NO_PROXY covers its subdomains", async (t) => {
 
 test("HTTP_PROXY takes precedence over an http_proxy that the platform has added", async (t) => {
   const { proxyUrl, writeWith } = await serverBehindProxy(t, "http");
-  const proxied = ["HEAD proxied", "PUT proxied"];
+  const proxied = ["HEAD proxied", "GET proxied", "PUT proxied"];
   assert.deepEqual(await writeWith({ HTTP_PROXY: proxyUrl, http_proxy: "http://127.0.0.1:1" }), proxied);
   assert.deepEqual(await writeWith({ http_proxy: proxyUrl }), proxied);
 });
@@ -108,7 +117,7 @@ test("an upload that a gateway rejects with 417 is repeated without the Expect h
   let storedBytes = 0;
   const gateway = createServer(async (request, response) => {
     storedBytes += (await buffer(request)).length;
-    response.writeHead(request.method === "HEAD" ? 404 : 200).end();
+    respondAsEmptyBucket(request, response);
   }).on("checkContinue", (_request, response) => response.writeHead(417).end());
   const server = {
     endpoint: `http://127.0.0.1:${await listen(t, gateway)}`,
