@@ -12,7 +12,7 @@ test("the archive keeps its invariants in the first simulated runs", async () =>
 test("the archive keeps its invariants in simulated runs that include restores, rejected restores and pruning [long]", async () => {
   const { failures, counts } = await runSeeds({
     simulator: "archive",
-    first: 101,
+    first: 161,
     seeds: isFull ? 100 : 20,
   });
   assert.deepEqual(failures, []);
