@@ -6,6 +6,7 @@ import type { DefragmentOutcome } from "../lib/backend.ts";
 import { nodeId, noNode } from "../lib/ids.ts";
 import type { SliceLimits } from "../lib/job.ts";
 import { defragmentInTurn } from "../lib/maintenance-limits.ts";
+import { alarmText } from "../wire/alarm-text.ts";
 import {
   AlarmAction,
   type AlarmRequest,
@@ -21,7 +22,6 @@ import {
   type StatusRequest,
   type StatusResponse,
 } from "../wire/rpc.ts";
-import { alarmText } from "./alarm-text.ts";
 import type { Call } from "./call.ts";
 import { ApiError, apiError, apiErrors, revisionError } from "./errors.ts";
 import { moveLeadership } from "./leadership.ts";

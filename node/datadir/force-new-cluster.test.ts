@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { confChangeOf, type MembershipChange } from "../core/membership/change.ts";
-import type { DurableState } from "../core/replica/durable-state.ts";
 import { emptyBytes, utf8 } from "../lib/bytes.ts";
 import { type NodeId, nodeId } from "../lib/ids.ts";
 import { silentLogger } from "../lib/log.ts";
@@ -11,9 +10,12 @@ import { CommitHintWriter } from "../storage/commit-hint.ts";
 import { nodeDisk } from "../storage/disk.ts";
 import { createLog, type LogOptions, openLog } from "../storage/wal/open-log.ts";
 import { SyncWal } from "../storage/wal/testing/sync-wal.ts";
+import { codecs } from "../wire/codecs.ts";
 import type { ConfState, Entry } from "../wire/raft.ts";
 import { raftCodecs } from "../wire/raft-codec.ts";
+import { AlarmAction, AlarmType, type InternalRaftRequest } from "../wire/rpc.ts";
 import { forceNewCluster } from "./force-new-cluster.ts";
+import type { StoredState } from "./stored-state.ts";
 
 const [self, second, third, learner] = [1n, 2n, 3n, 4n].map(nodeId) as [NodeId, NodeId, NodeId, NodeId];
 const term = 5;
@@ -21,6 +23,7 @@ const term = 5;
 interface Given {
   readonly changes: readonly MembershipChange[];
   readonly commit: number;
+  readonly tail?: Uint8Array;
   /** A Raft snapshot to save, with this index and configuration. */
   readonly snapshot?: { readonly index: number; readonly confState: ConfState };
 }
@@ -30,12 +33,24 @@ function member(id: NodeId, isLearner = false): MembershipChange {
   return { kind: "add", member: { id, name: "", peerUrls, clientUrls: [], isLearner } };
 }
 
+function entryOf(request: Partial<InternalRaftRequest>): Uint8Array {
+  return codecs.InternalRaftRequest.encode(codecs.InternalRaftRequest.create(request));
+}
+
 function confStateOf(voters: readonly NodeId[], learners: readonly NodeId[] = []): ConfState {
   return { voters, learners, votersOutgoing: [], learnersNext: [], autoLeave: false };
 }
 
 /** Creates a WAL with one entry per membership change, followed by a normal entry. */
-function logWith(t: TestContext, { changes, commit, snapshot }: Given): LogOptions {
+function logWith(
+  t: TestContext,
+  {
+    changes,
+    commit,
+    snapshot,
+    tail = entryOf({ put: codecs.PutRequest.create({ key: utf8("tail") }) }),
+  }: Given,
+): LogOptions {
   const memberDir = scratchDir(t);
   const options: LogOptions = { disk: nodeDisk, memberDir };
   const wal = new SyncWal(options, createLog(options, { nodeId: self, clusterId: 9n }).position);
@@ -43,7 +58,7 @@ function logWith(t: TestContext, { changes, commit, snapshot }: Given): LogOptio
     const data = raftCodecs.ConfChange.encode(confChangeOf(change, 0n));
     wal.appendEntry({ type: "EntryConfChange", term, index: i + 1, data });
   });
-  wal.appendEntry({ type: "EntryNormal", term, index: changes.length + 1, data: utf8("tail") });
+  wal.appendEntry({ type: "EntryNormal", term, index: changes.length + 1, data: tail });
   wal.appendHardState({ term, vote: self, commit });
   wal.write();
   if (snapshot !== undefined) wal.saveSnapshot({ ...snapshot, term, data: utf8('{"Root":{}}') }, 0);
@@ -52,7 +67,7 @@ function logWith(t: TestContext, { changes, commit, snapshot }: Given): LogOptio
 }
 
 /** Forces a new cluster, and returns the entries after the old commit index as text. */
-function forced(options: LogOptions, commit: number, stored?: DurableState): readonly string[] {
+function forced(options: LogOptions, commit: number, stored?: StoredState): readonly string[] {
   const opened = forceNewCluster(options, openLog(options), stored, silentLogger);
   const { hardState, entries, snapshot } = opened.contents;
   assert.equal(hardState.commit, snapshot.index + entries.length, "everything in the log is committed");
@@ -61,7 +76,11 @@ function forced(options: LogOptions, commit: number, stored?: DurableState): rea
 }
 
 function textOf({ type, data }: Entry): string {
-  if (type === "EntryNormal") return data.length === 0 ? "empty" : Buffer.from(data).toString();
+  if (data.length === 0) return "empty";
+  if (type === "EntryNormal") {
+    const { alarm } = codecs.InternalRaftRequest.decode(data);
+    return alarm?.action === AlarmAction.DEACTIVATE ? `disarm ${alarm.memberID}` : "tail";
+  }
   const { type: kind, nodeId: id } = raftCodecs.ConfChange.decode(data);
   return `${kind} ${id}`;
 }
@@ -98,8 +117,19 @@ test("does not remove an already removed member again, and removes a promoted le
 test("uses the store's applied index when it is ahead of the synced commit index", (t) => {
   const changes = [member(self), member(second), member(third)];
   const options = logWith(t, { changes, commit: 1 });
-  const stored = { index: 2, term, confState: confStateOf([self, second]) };
+  const stored = { index: 2, term, confState: confStateOf([self, second]), alarms: [] };
   assert.deepEqual(forced(options, 2, stored), ["ConfChangeRemoveNode 2"]);
+});
+
+test("disarms the alarms of other members, in the store and in the WAL, once", (t) => {
+  const tail = entryOf({
+    alarm: { action: AlarmAction.ACTIVATE, memberID: third, alarm: AlarmType.CORRUPT },
+  });
+  const options = logWith(t, { changes: [member(self), member(second)], tail, commit: 3 });
+  const alarms = [nodeId(0n), self, second].map((memberID) => ({ memberID, alarm: AlarmType.NOSPACE }));
+  const stored = { index: 2, term, confState: confStateOf([self, second]), alarms };
+  assert.deepEqual(forced(options, 3, stored), ["ConfChangeRemoveNode 2", "disarm 2", "disarm 3"]);
+  assert.deepEqual(forced(options, 6, stored), []);
 });
 
 test("promotes the local learner before it removes the voters", (t) => {

@@ -1,8 +1,9 @@
 // `--force-new-cluster` turns one member's data into a single-member cluster, when the other members are permanently
 // lost. All uncommitted entries are dropped. Then committed entries are appended to the WAL: one that promotes this
-// member, if it was a learner, and one that removes each other member, learners included. Data, IDs and revisions are
-// preserved. The operation is idempotent.
+// member, if it was a learner, one that removes each other member, learners included, and one that disarms each alarm of
+// another member. Data, IDs and revisions are preserved. The operation is idempotent.
 
+import { readEntry } from "../core/apply/entry.ts";
 import { confChangeOf, type MembershipChange } from "../core/membership/change.ts";
 import type { DurableState } from "../core/replica/durable-state.ts";
 import type { LogContents } from "../core/replica/log-store.ts";
@@ -13,17 +14,20 @@ import { type CommitHint, readCommitHint } from "../storage/commit-hint.ts";
 import { runSteps } from "../storage/disk-steps.ts";
 import { type LogOptions, type OpenedLog, openLog, walOptions } from "../storage/wal/open-log.ts";
 import { Wal } from "../storage/wal/wal.ts";
+import { alarmText } from "../wire/alarm-text.ts";
+import { codecs } from "../wire/codecs.ts";
 import type { Entry } from "../wire/raft.ts";
 import { raftCodecs } from "../wire/raft-codec.ts";
+import { AlarmAction, type AlarmMember } from "../wire/rpc.ts";
+import type { StoredState } from "./stored-state.ts";
 
 /**
- * Updates the WAL and returns it reopened. `stored` is the last entry that the store has applied. Throws an Error when
- * the cluster has removed this member.
+ * Updates the WAL and returns it reopened. Throws an Error when the cluster has removed this member.
  */
 export function forceNewCluster(
   location: LogOptions,
   opened: OpenedLog,
-  stored: DurableState | undefined,
+  stored: StoredState | undefined,
   log: Logger,
 ): OpenedLog {
   const { contents, position } = opened;
@@ -36,6 +40,12 @@ export function forceNewCluster(
     const data = raftCodecs.ConfChange.encode(confChangeOf(change, 0n));
     return { type: "EntryConfChange", term, index: commit + 1 + at, data };
   });
+  // An alarm without a member ID may be about this member's data, so it stays.
+  const alarms = alarmsAt(contents, stored, commit).filter(
+    ({ memberID }) => memberID !== contents.nodeId && memberID !== noNode,
+  );
+  for (const alarm of alarms)
+    entries.push({ type: "EntryNormal", term, index: commit + 1 + entries.length, data: disarmingOf(alarm) });
   if (entries.length === 0 && last > commit) {
     // An empty entry overwrites the first uncommitted entry, which also discards all later entries.
     entries.push({ type: "EntryNormal", term, index: commit + 1, data: emptyBytes });
@@ -45,6 +55,7 @@ export function forceNewCluster(
     "commit-index": commit,
     "discarded-entries": last - commit,
     "removed-members": [...roles.keys()].filter((id) => id !== contents.nodeId).map(hexId),
+    "disarmed-alarms": alarms.map((alarm) => alarmText(alarm).trim()),
   });
   if (entries.length === 0 && commit === contents.hardState.commit) return opened;
   const wal = new Wal(walOptions(location), position);
@@ -84,6 +95,30 @@ function rolesAt(
     if (type === "ConfChangeRemoveNode") roles.delete(nodeId);
   }
   return roles;
+}
+
+/** Returns the active alarms as of the commit index. */
+function alarmsAt(
+  { snapshot, entries }: LogContents,
+  stored: StoredState | undefined,
+  commit: number,
+): AlarmMember[] {
+  const active = new Map(stored?.alarms.map((alarm) => [alarmText(alarm), alarm]));
+  for (const entry of entries.slice(
+    Math.max(0, (stored?.index ?? 0) - snapshot.index),
+    commit - snapshot.index,
+  )) {
+    const alarm = entry.type === "EntryNormal" && entry.data.length > 0 ? readEntry(entry).alarm : undefined;
+    if (alarm?.action === AlarmAction.ACTIVATE) active.set(alarmText(alarm), alarm);
+    if (alarm?.action === AlarmAction.DEACTIVATE) active.delete(alarmText(alarm));
+  }
+  return [...active.values()];
+}
+
+function disarmingOf({ memberID, alarm }: AlarmMember): Uint8Array {
+  const { create, encode } = codecs.InternalRaftRequest;
+  const header = codecs.RequestHeader.create({});
+  return encode(create({ header, alarm: { action: AlarmAction.DEACTIVATE, memberID, alarm } }));
 }
 
 function soleVoterChanges(self: NodeId, roles: ReadonlyMap<NodeId, Role>): MembershipChange[] {

@@ -1,10 +1,10 @@
 // Reads the values of a member's status metrics.
 
-import { alarmName } from "../api/alarm-text.ts";
 import type { ServingReplica } from "../core/replica/replica.ts";
 import { writeStages } from "../core/replica/stall-monitor.ts";
 import { noNode } from "../lib/ids.ts";
 import type { StatusReading } from "../observe/status.ts";
+import { alarmName } from "../wire/alarm-text.ts";
 import type { StoreChecker } from "./corruption/store-checker.ts";
 
 export function statusReading(replica: ServingReplica, checker: StoreChecker): StatusReading {

@@ -1,10 +1,18 @@
 // Tracks the active alarms, by member and type. They are persisted in the store, so they survive a restart.
 
-import type { Backend } from "../../lib/backend.ts";
+import type { Backend, BackendReader } from "../../lib/backend.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
 import type { NodeId } from "../../lib/ids.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { AlarmAction, type AlarmMember, type AlarmRequest, AlarmType } from "../../wire/rpc.ts";
+
+export function readAlarms(reader: BackendReader): AlarmMember[] {
+  const raised: AlarmMember[] = [];
+  const cursor = reader.cursor("alarm", { start: emptyBytes });
+  while (cursor.next()) raised.push(codecs.AlarmMember.decode(cursor.key));
+  cursor.close();
+  return raised;
+}
 
 export class Alarms {
   readonly #backend: Backend;
@@ -17,11 +25,7 @@ export class Alarms {
 
   /** Reads the alarms again after the store was replaced. */
   restored(): void {
-    const raised: AlarmMember[] = [];
-    const cursor = this.#backend.cursor("alarm", { start: emptyBytes });
-    while (cursor.next()) raised.push(codecs.AlarmMember.decode(cursor.key));
-    cursor.close();
-    this.#active = raised;
+    this.#active = readAlarms(this.#backend);
   }
 
   /** Returns the active alarms of one type, or all of them for NONE. */

@@ -1,7 +1,6 @@
 // Starts the gRPC and HTTP servers, which call the services, and opens their listeners.
 
 import { Readable } from "node:stream";
-import { alarmName, alarmText } from "../../api/alarm-text.ts";
 import type { AuditLog } from "../../api/audit/audit-log.ts";
 import { LeaderMonitor } from "../../api/leader-monitor.ts";
 import type { MemberApi } from "../../api/member-api.ts";
@@ -26,6 +25,7 @@ import type { Profiler } from "../../observe/profiles/profiler.ts";
 import { realClock } from "../../observe/real-clock.ts";
 import { type MemberMetrics, metricsContentType } from "../../observe/registry.ts";
 import type { Tracer } from "../../observe/tracing/tracer.ts";
+import { alarmName, alarmText } from "../../wire/alarm-text.ts";
 import { services as methods } from "../../wire/services.ts";
 import { type Listeners, openListeners } from "./client-listeners.ts";
 import type { ConnectionLimit } from "./connection-limit.ts";

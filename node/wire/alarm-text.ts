@@ -1,6 +1,6 @@
 // Formats alarms as etcd prints an AlarmMember message, for the Status response, logs, health checks and metrics.
 
-import { type AlarmMember, AlarmType } from "../wire/rpc.ts";
+import { type AlarmMember, AlarmType } from "./rpc.ts";
 
 const alarmNames: ReadonlyMap<number, string> = new Map(
   Object.entries(AlarmType).map(([name, number]) => [number, name]),
