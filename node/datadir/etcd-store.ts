@@ -18,8 +18,6 @@ export interface EtcdStore extends StoreSummary {
   readonly confState: ConfState | undefined;
   /** For example "3.6.0"; undefined for etcd 3.5 and older. */
   readonly storageVersion: string | undefined;
-  /** Undefined until the cluster has agreed on a version. */
-  readonly clusterVersion: string | undefined;
 }
 
 /**
@@ -49,8 +47,8 @@ function isOfEtcd(path: string, memberPath: string): boolean {
 export function readEtcdStore(path: string): EtcdStore {
   return withBolt(path, (reader) => {
     const contents = contentsOfBolt(reader);
-    const { confState, storageVersion, clusterVersion } = contents.metadata;
-    return { path, ...summaryOf(contents), confState, storageVersion, clusterVersion };
+    const { confState, storageVersion } = contents.metadata;
+    return { path, ...summaryOf(contents), confState, storageVersion };
   });
 }
 

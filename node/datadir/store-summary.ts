@@ -21,6 +21,8 @@ export interface StoreSummary {
   readonly lastChange: LastChange | "none" | "unknown";
   /** True when authentication is enabled or an alarm is active, so a put in the WAL may have been rejected. */
   readonly mayRejectPuts: boolean;
+  /** Undefined until the cluster has agreed on a version. */
+  readonly clusterVersion: string | undefined;
 }
 
 export interface LastChange {
@@ -71,6 +73,7 @@ export function summaryOf({ small, metadata, lastRecord }: StoreContents): Store
     memberIds: [...small("members").keys()],
     lastChange: lastChangeOf(lastRecord, metadata.compactRevision ?? 0),
     mayRejectPuts: metadata.isAuthEnabled || small("alarm").size > 0,
+    clusterVersion: metadata.clusterVersion,
   };
 }
 

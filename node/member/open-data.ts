@@ -2,6 +2,7 @@
 // --force-new-cluster, the member leaves its former cluster.
 
 import type { MemberConfig } from "../config/member-config.ts";
+import { etcdReleasesFor } from "../core/membership/etcd-releases.ts";
 import type { Member } from "../core/membership/member.ts";
 import { checkDataDir } from "../datadir/check-data-dir.ts";
 import { findEtcdStore } from "../datadir/etcd-store.ts";
@@ -102,10 +103,16 @@ export async function openData(
       error: etcdStore.message,
     });
   } else if (etcdStore !== undefined) {
+    // etcd replays the WAL, in which etcdlike raises the cluster version as soon as the other members allow it.
+    const later = [checked.own?.clusterVersion, config.wantedDataVersion].map((clusterVersion) => ({
+      clusterVersion,
+    }));
+    const releases = etcdStore.index >= snapshot.index ? etcdReleasesFor(etcdStore, ...later) : [];
     log.info("the original store of etcd is kept for a rollback", {
       path: originalDbPath(dataDir.member),
       "consistent-index": etcdStore.index,
-      "etcd-can-start-on-it": etcdStore.index >= snapshot.index,
+      "etcd-can-start-on-it": releases.length === etcdReleasesFor(etcdStore).length,
+      "etcd-releases": releases,
     });
   }
   const wal = config.forceNewCluster

@@ -156,7 +156,13 @@ async function measureRestore(baseRevision: number, count: number): Promise<void
   const revision = baseRevision + count;
   const out = join(dir, "restored.db");
   const startedMs = performance.now();
-  const restore = await startCommand("restore", `--to-revision=${revision}`, "--out", out);
+  const restore = await startCommand(
+    "restore",
+    `--to-revision=${revision}`,
+    "--bump-revision=0",
+    "--out",
+    out,
+  );
   const peak = await peakAnonymous(
     must(restore.child.pid, "the restore runs"),
     restore.printed("Restored revision"),

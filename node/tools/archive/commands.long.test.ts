@@ -178,6 +178,24 @@ test("rehearse --check reports a missing segment even if the trial restore does 
   assert.match(JSON.parse(stdout).verification.message, /0005\.seg is missing/);
 });
 
+test("a restore raises the revision by default, and records that for the other members and the next restore", async (t) => {
+  const { dir, location } = copy(t);
+  const restore = async (name: string, ...flags: readonly string[]) => {
+    const out = join(dir, name);
+    await archive("restore", location, "--to-revision=4", "--out", out, ...flags);
+    return JSON.parse((await runInProcess(["snapshot", "status", out, "-w", "json"])).stdout).revision;
+  };
+  assert.equal(await restore("kept", "--bump-revision=0"), 4);
+  assert.deepEqual(readdirSync(join(location, "ranges")), readdirSync(join(stored, "ranges")));
+  assert.equal(await restore("first"), 2_000_000_000);
+  assert.equal(await restore("second", "--to-revision=3"), 4_000_000_000);
+  assert.equal(
+    readdirSync(join(location, "ranges")).filter((name) => name.startsWith("restored-")).length,
+    1,
+  );
+  assert.equal((await archive("verify", location)).exitCode, 0);
+});
+
 test("archive delete rejects deleting the only restorable timeline", async (t) => {
   const { location } = copy(t);
   const { exitCode, stderr } = await archive("delete", location, "--timeline=1", "--yes");
@@ -218,6 +236,7 @@ test("wrong arguments are rejected before anything is read", async () => {
       ],
       /is relative/,
     ],
+    [["restore", "--mark-compacted=false"], /needs --bump-revision 0/],
     [["run"], /--endpoints is required/],
     [["run", "--endpoints=localhost:1", "--age-recipient="], /invalid age recipient: got ""/],
     [["run", "--endpoints=localhost:1", "--age-recipient=AGE-SECRET-KEY-1X"], /got a private key, expected/],

@@ -14,6 +14,7 @@ import {
   headSchema,
   type Mark,
   type RangeRecord,
+  type RestoreRecord,
   rangeSchema,
   type SegmentHeader,
   type StoredMark,
@@ -58,6 +59,9 @@ export const names = {
   /** An empty file, which says that a member with this directory has contradicted the range. */
   rejection: (range: number, directory: string) =>
     `ranges/${padded(range, 6)}.rejected-${directory.replace(":", "-")}`,
+  /** An empty file. It is in a directory that exists, so that a restore by another user creates none that the archiver cannot read. */
+  restore: ({ revision, position, clusterId, memberId }: RestoreRecord) =>
+    `ranges/restored-${revision}-${position.replace(":", "-")}-${clusterId}-${memberId}`,
   base: (range: number, { mark, copy }: BaseName) =>
     `bases/${padded(range, 6)}-${padded(mark.index, 16)}${copy === 0 ? "" : `.${padded(copy, 10)}`}.json`,
   snapshot: (range: number, base: BaseName & Packed) =>
@@ -71,9 +75,17 @@ export const names = {
 } as const;
 
 export function isArchiveFile(name: string): boolean {
-  return /(?:^|\/)(?:ranges\/(?:\d{6}\.|probe-)|bases\/\d{6}-\d{16}\.|segments\/\d{6}\/\d{7}\/)[^/]+$/.test(
+  return /(?:^|\/)(?:ranges\/(?:\d{6}\.|probe-|restored-)|bases\/\d{6}-\d{16}\.|segments\/\d{6}\/\d{7}\/)[^/]+$/.test(
     name,
   );
+}
+
+/** Returns the record that a file's name holds, or undefined for another file. */
+export function restoreRecordOf(name: string): RestoreRecord | undefined {
+  const match = /^ranges\/restored-(\d{1,15})-(\d+)-(\d+)-([0-9a-f]+)-([0-9a-f]+)$/.exec(name);
+  if (match === null) return undefined;
+  const [, revision, range, index, clusterId = "", memberId = ""] = match;
+  return { revision: Number(revision), position: `${range}:${index}`, clusterId, memberId };
 }
 
 /** Returns the file name prefix that a base snapshot's record and data file share. Prefixes sort by creation order. */

@@ -94,6 +94,17 @@ export const rangeSchema = recordOf({
 /** A contiguous sequence of archived Raft entries, which begins after `lastIndex`. */
 export type RangeRecord = v.InferOutput<typeof rangeSchema>;
 
+/** Says that `archive restore` has created a member's data directory, or a snapshot file. Its file name holds all fields. */
+export interface RestoreRecord {
+  /** The revision at which the restored cluster starts. */
+  readonly revision: number;
+  /** The restored state, as RANGE:INDEX. */
+  readonly position: string;
+  /** The IDs that follow from the command's flags, in hexadecimal. */
+  readonly clusterId: string;
+  readonly memberId: string;
+}
+
 const periodSchema = partOf({
   /** The period's first segment, and the last Raft index before that segment. */
   sequence: count,

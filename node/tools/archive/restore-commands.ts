@@ -4,6 +4,7 @@ import { createReadStream, existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import type { Arguments, Flags } from "../../common/cli/flags.ts";
 import { joinLineages, type Lineage } from "../../common/lineage.ts";
+import { canStartText } from "../../core/membership/etcd-releases.ts";
 import type { Sharing } from "../../lib/files/private-files.ts";
 import { plainLine } from "../../lib/text/plain-text.ts";
 import { type CommandResult, fail, printed, uintOf } from "../command.ts";
@@ -34,14 +35,22 @@ import type { RangeRecord } from "./records.ts";
 import { rehearse } from "./rehearse.ts";
 import type { RestoreJob, Workspace } from "./replay.ts";
 import {
-  type Ancestry,
   countKeys,
+  type NewHistory,
   type RestoredState,
   type RestoreResult,
   restoreToSnapshot,
+  type Start,
   trialRestore,
 } from "./restore.ts";
 import { hasEtcdSource, restoreForEtcd } from "./restore-for-etcd.ts";
+import {
+  checkLatestState,
+  clusterIdOf,
+  planRestore,
+  readRestoreRecords,
+  writeRestoreRecord,
+} from "./restore-record.ts";
 import { progressReporter, withWorkspace, workspaceFlags } from "./workspace.ts";
 
 const layouts = ["etcd", "etcdlike"] as const;
@@ -54,7 +63,8 @@ const pointFlags: Flags = {
 export const restore = withArchive({
   synopsis: "LOCATION [--to-time TIME | --to-revision N] (--data-dir DIR | --out FILE) [flags]",
   summary: "Creates a data directory or an etcd snapshot file from an archive.",
-  details: "Without a target, restores the latest state.",
+  details: `Without a target, restores the latest state. The new cluster starts above every revision that the old one can have had.
+The command records that revision in the archive, so that the other members get the same one.`,
   flags: {
     ...pointFlags,
     out: { value: "FILE", help: "write an etcd snapshot file instead of a data directory" },
@@ -63,6 +73,13 @@ export const restore = withArchive({
       help: "the program that the data directory is for (default: etcd under the name etcdutl, or if the archive has entries from etcd)",
     },
     ...{ ...shared.restoreFlags, ...workspaceFlags },
+    "bump-revision": {
+      value: "N",
+      help: "increase the revision by exactly N, and write nothing to the archive; 0 keeps the revision and the history",
+    },
+    "mark-compacted": {
+      help: "accepted as in etcdutl; a raised revision always marks the earlier ones as compacted",
+    },
     "scratch-dir": { value: "DIR", help: "directory for temporary files (default: next to the output)" },
   },
   ignores: shared.ignoredByRestore,
@@ -108,60 +125,87 @@ export const bootstrap = withArchive({
 
 /** The output is created only after the whole replay has succeeded. */
 async function runRestore(context: ArchiveContext): Promise<CommandResult> {
-  const { given, archive, write } = context;
+  const { given, archive, write, log } = context;
   const target = targetOf(given);
+  const bumpRevision = bumpRevisionOf(given);
   const out = given.text("out") ?? "";
   if (out !== "")
     for (const name of ["data-dir", "wal-dir", "layout", "root-password-file"]) given.oneOf("out", name);
   const options = out === "" ? shared.restoreOptionsOf(context) : undefined;
-  if (options !== undefined) await checkRestore(options);
-  const bumpRevision = options?.bumpRevision ?? snapshotBumpOf(given);
+  const cluster = options && (await checkRestore(options));
+  const hasPeers = (cluster?.members.length ?? 1) > 1;
   const layout =
     given.parsed("layout", "etcd or etcdlike", (text) => layouts.find((one) => one === text)) ??
     options?.layout;
-  // With a relative time or the latest state as the target, members restored one by one would get different data.
-  if (new Set(options?.initialCluster.map(({ name }) => name)).size > 1) {
-    const advice = "every member must be restored to the same revision, so name it with --to-revision";
-    if (/ago\s*$/i.test(given.text("to-time") ?? "")) fail(`--to-time is relative, but ${advice}`);
-    if (target.kind === "latest")
-      write(2, `Warning: if the archiver is still running, the latest state can change: ${advice}\n`);
-  }
+  if (hasPeers) checkCommonTarget(context, target, bumpRevision);
   if (existsSync(out)) throw new Error(`${out} exists`);
   const overview = await overviewOf(archive);
+  const highestRevision = highestRevisionOf(overview);
+  const records = bumpRevision === undefined ? await readRestoreRecords(archive) : [];
+  const request = { highestRevision, records, cluster };
+  const startOf = ({ revision, position }: RestoredState): Start => {
+    if (bumpRevision !== undefined) return { startRevision: bumpRevision && revision + bumpRevision };
+    const record = planRestore(request, position);
+    return { startRevision: record.revision, ...(hasPeers && { clusterId: clusterIdOf(record) }) };
+  };
   const output = options?.dataDir ?? out;
   const restoreIn = async (workspace: Workspace) => {
     const job = await restoreJobOf({ archive, overview, workspace }, target);
-    const ancestry = { range: job.point.range.id, lineage: lineageOfRange(overview, job.point.range) };
+    const { range, end } = job.point;
+    if (target.kind === "latest") checkLatestState(request, `${range.number}:${end.index}`);
+    const history = { ancestry: { range: range.id, lineage: lineageOfRange(overview, range) }, startOf, log };
+    if (options === undefined) return restoreToFile(job, { out, sharing: serversOf(given) }, history);
     const isForEtcd = layout === undefined ? hasEtcdSource(overview) : layout === "etcd";
-    const restoreDataDir = isForEtcd ? restoreForEtcd : restoreForEtcdlike;
-    const { revision, timeline, memberCount } =
-      options === undefined
-        ? await restoreToFile(job, { out, sharing: serversOf(given) }, { ancestry, bumpRevision })
-        : await restoreDataDir(job, options, ancestry);
-    const missing = highestRevisionOf(overview) - revision;
-    if (bumpRevision > 0 && bumpRevision <= missing) {
-      const advice = `Clients that have seen it will miss changes; restore again with a --bump-revision well above ${missing}`;
-      write(2, `Warning: the cluster has already been at revision ${revision + missing}. ${advice}\n`);
-    }
-    if (options !== undefined) write(2, fewerMembersWarning(options, memberCount));
-    return printed(`Restored revision ${revision} of timeline ${timeline} to ${plainLine(output)}\n`);
+    return (isForEtcd ? restoreForEtcd : restoreForEtcdlike)(job, options, history);
   };
-  return withWorkspace(context, restoreIn, nearestDirectory(dirname(resolve(output))));
+  const result = await withWorkspace(context, restoreIn, nearestDirectory(dirname(resolve(output))));
+  const { revision, timeline, position, memberCount, etcdReleases } = result;
+  const { startRevision } = startOf(result);
+  if (bumpRevision === undefined) {
+    await writeRestoreRecord(archive, planRestore(request, position), records).catch(({ message }: Error) =>
+      write(
+        2,
+        `Warning: the restore is not recorded, so archive the new cluster before you restore again: ${message}\n`,
+      ),
+    );
+  } else if (startRevision > 0 && startRevision <= highestRevision) {
+    const advice = "Clients that have seen it will miss changes; restore again without --bump-revision";
+    write(2, `Warning: the cluster has already been at revision ${highestRevision}. ${advice}\n`);
+  }
+  if (options !== undefined) write(2, fewerMembersWarning(options, memberCount));
+  const lines = [`Restored revision ${revision} of timeline ${timeline} to ${plainLine(output)}`];
+  if (startRevision > 0)
+    lines.push(`The cluster starts at revision ${startRevision}, and all earlier revisions are compacted.`);
+  return printed(`${lines.join("\n")}\n${canStartText(etcdReleases)}.\n`);
 }
 
-/** Unlike for a data directory, --mark-compacted is accepted without a bump, and then has no effect. */
-function snapshotBumpOf(given: Arguments): number {
-  const bumpRevision = uintOf(given, "bump-revision");
-  if (bumpRevision > 0 && !given.isSet("mark-compacted")) fail("--bump-revision needs --mark-compacted");
-  return bumpRevision;
+/** Returns undefined if the command chooses the revision. --mark-compacted is implied by every bump. */
+function bumpRevisionOf(given: Arguments): number | undefined {
+  const amount = given.has("bump-revision") ? uintOf(given, "bump-revision") : undefined;
+  if (amount !== 0 && given.has("mark-compacted") && !given.isSet("mark-compacted"))
+    fail("--mark-compacted=false needs --bump-revision 0");
+  return amount;
+}
+
+/** With a relative time or the latest state as the target, members restored one by one could get different data. */
+function checkCommonTarget(
+  { given, write }: ArchiveContext,
+  target: Target,
+  bumpRevision: number | undefined,
+): void {
+  const advice = "every member must be restored to the same revision, so name it with --to-revision";
+  if (/ago\s*$/i.test(given.text("to-time") ?? "")) fail(`--to-time is relative, but ${advice}`);
+  // Without --bump-revision, the record of the first member's restore guards the others.
+  if (target.kind === "latest" && bumpRevision !== undefined)
+    write(2, `Warning: if the archiver is still running, the latest state can change: ${advice}\n`);
 }
 
 async function restoreToFile(
   job: RestoreJob,
   { out, sharing }: { readonly out: string; readonly sharing: Sharing },
-  standalone: { readonly ancestry: Ancestry; readonly bumpRevision: number },
+  history: NewHistory,
 ): Promise<RestoreResult> {
-  const { path, ...result } = await restoreToSnapshot(job, standalone);
+  const { path, ...result } = await restoreToSnapshot(job, history);
   if (await new FileStore(out, sharing).write(createReadStream(path, { highWaterMark: 1 << 20 })))
     return result;
   throw new Error(`${out} exists`);
@@ -170,11 +214,11 @@ async function restoreToFile(
 async function restoreForEtcdlike(
   job: RestoreJob,
   options: Omit<RestoreOptions, "path">,
-  ancestry: Ancestry,
+  { ancestry, startOf }: NewHistory,
 ): Promise<RestoreResult> {
   const { path, ...result } = await restoreToSnapshot(job);
-  await restoreSnapshot({ ...options, path, ...ancestry, layout: "etcdlike" });
-  return result;
+  await restoreSnapshot({ ...options, path, ...ancestry, ...startOf(result), layout: "etcdlike" });
+  return { ...result, etcdReleases: [] };
 }
 
 async function restoreJobOf(
@@ -221,8 +265,9 @@ async function runBootstrap(context: ArchiveContext): Promise<Result> {
   const { given, archive, location, uri } = context;
   const target = targetOf(given);
   let reached: RestoredState | undefined;
-  const member = shared.firstMemberOf(context);
-  const isFromHighest = given.isSet("bump-from-highest") && member.bumpRevision > 0;
+  const member = shared.bootstrappedMemberOf(context);
+  const isFromHighest =
+    member.bumpRevision > 0 && (given.isSet("bump-from-highest") || !given.has("bump-revision"));
   // A user who names a timeline or a point expects the archive to exist.
   const mayStartEmpty =
     given.isSet("allow-empty") && target.kind === "latest" && target.timeline === undefined;
@@ -236,17 +281,18 @@ async function runBootstrap(context: ArchiveContext): Promise<Result> {
     };
     const overview = await overviewOf(archive);
     const job = await restoreJobOf({ archive, overview, workspace }, target);
-    const { path, memberCount: _, ...rest } = await restoreToSnapshot(job);
-    reached = rest;
+    const { path, timeline, revision, position } = await restoreToSnapshot(job);
+    reached = { timeline, revision, position };
     const { range } = job.point;
     clusterIds = clusterIdsOfRange(overview, range);
-    const more = isFromHighest ? Math.max(0, highestRevisionOf(overview) - rest.revision) : 0;
+    const { startRevision = 0, bumpRevision } = member;
+    const highest = Math.max(revision, highestRevisionOf(overview));
     return {
       path,
       overrides: {
         range: range.id,
         lineage: lineageOfRange(overview, range),
-        bumpRevision: member.bumpRevision + more,
+        startRevision: isFromHighest && highest >= startRevision ? highest + bumpRevision : startRevision,
       },
       digest: await digestOf(createReadStream(path, { highWaterMark: 1 << 20 })),
       hashCheck: "required",

@@ -10,10 +10,9 @@ import { dbPath } from "../../storage/lmdb/db-link.ts";
 import { writeBuckets, writeNewFile } from "../datadir/export-data-dir.ts";
 import { hashRootPassword, setRootPassword } from "../datadir/root-password.ts";
 import { createDataDir, firstStateOf, type RestoreOptions } from "../datadir/snapshot-restore.ts";
-import { storeOrigin } from "../datadir/stored-origin.ts";
 import type { Overview } from "./overview.ts";
 import { type RestoreJob, withReplay } from "./replay.ts";
-import { type Ancestry, bumpRevisionOf, originOf, type RestoreResult, resultOf } from "./restore.ts";
+import { type NewHistory, prepareStore, type RestoreResult, resultOf } from "./restore.ts";
 
 /** Whether any part of the archive was read from etcd, which cannot start on etcdlike's layout. */
 export function hasEtcdSource({ ranges }: Overview): boolean {
@@ -24,18 +23,17 @@ export function hasEtcdSource({ ranges }: Overview): boolean {
 export function restoreForEtcd(
   job: RestoreJob,
   options: Omit<RestoreOptions, "path">,
-  ancestry: Ancestry,
+  history: NewHistory,
 ): Promise<RestoreResult> {
-  const { bumpRevision, rootPassword, log } = options;
+  const { rootPassword, log } = options;
   return withReplay(job, async (replay) => {
     await replay.complete();
     job.workspace.onProgress("writing the data directory");
     const { backend } = replay;
     const result = resultOf(replay, job.point);
-    await createDataDir(options, async (memberDir, cluster) => {
-      const origin = originOf(replay, ancestry);
-      storeOrigin(backend, origin);
-      bumpRevisionOf(replay, bumpRevision);
+    const start = history.startOf(result);
+    await createDataDir({ ...options, ...start }, async (memberDir, cluster) => {
+      const origin = prepareStore(replay, history, start);
       if (rootPassword !== undefined && !setRootPassword(backend, await hashRootPassword(rootPassword)))
         log.warn("the archive has no user root, so no password was set");
       clear(backend, "members");

@@ -1,15 +1,19 @@
 // Restores a point of an archive to an ordinary etcd snapshot file, or computes its KV hash and key count.
 
 import { join } from "node:path";
+import { etcdReleasesFor } from "../../core/membership/etcd-releases.ts";
 import type { HashKv } from "../../core/mvcc/hash-kv.ts";
 import { writeBump } from "../../core/mvcc/record-import.ts";
 import type { Store } from "../../core/mvcc/store.ts";
+import { StoreMetadata } from "../../datadir/store-metadata.ts";
 import { assert, must } from "../../lib/assert.ts";
 import { createScratchDir } from "../../lib/files/scratch.ts";
 import { hexId } from "../../lib/ids.ts";
+import type { Logger } from "../../lib/log.ts";
 import { nodeDisk, withoutSyncs } from "../../storage/disk.ts";
 import { newOrigin } from "../../storage/origin.ts";
 import type { Backup, Origin } from "../../wire/rpc.ts";
+import { dropAlarms } from "../datadir/drop-alarms.ts";
 import { writeBuckets, writeNewFile } from "../datadir/export-data-dir.ts";
 import { storeOrigin } from "../datadir/stored-origin.ts";
 import { appendOwnDigest } from "../snapshot/digest.ts";
@@ -32,10 +36,22 @@ export interface RestoredState {
 export interface RestoreResult extends RestoredState {
   /** The number of members that the archived cluster had. */
   readonly memberCount: number;
+  /** The etcd releases that can start on the output. */
+  readonly etcdReleases: readonly string[];
 }
 
-/** The range that is restored, and its lineage. The restored cluster keeps them, so that its timeline gets a parent. */
-export type Ancestry = Pick<Backup, "range" | "lineage">;
+export interface NewHistory {
+  /** The range that is restored, and its lineage. The restored cluster keeps them, so that its timeline gets a parent. */
+  readonly ancestry: Pick<Backup, "range" | "lineage">;
+  readonly startOf: (state: RestoredState) => Start;
+  readonly log: Logger;
+}
+
+/** The first revision of the restored cluster, and its ID if that does not follow from its members. */
+export interface Start {
+  readonly startRevision: number;
+  readonly clusterId?: bigint;
+}
 
 /**
  * Writes the snapshot into the workspace, with etcd's checksum at its end. `standalone` is for a file that another program
@@ -43,19 +59,17 @@ export type Ancestry = Pick<Backup, "range" | "lineage">;
  */
 export async function restoreToSnapshot(
   job: RestoreJob,
-  standalone?: { readonly ancestry: Ancestry; readonly bumpRevision: number },
+  standalone?: NewHistory,
 ): Promise<RestoreResult & { readonly path: string }> {
   const { directory, onProgress } = job.workspace;
   const path = join(directory, "snapshot.db");
   const reached = await withReplay(job, async (replay) => {
     await replay.complete();
     onProgress("writing the snapshot");
-    if (standalone !== undefined) {
-      storeOrigin(replay.backend, originOf(replay, standalone.ancestry));
-      bumpRevisionOf(replay, standalone.bumpRevision);
-    }
+    const result = resultOf(replay, job.point);
+    if (standalone !== undefined) prepareStore(replay, standalone, standalone.startOf(result));
     writeNewFile(withoutSyncs(nodeDisk), path, (file) => writeBuckets(replay.backend, file));
-    return resultOf(replay, job.point);
+    return result;
   });
   await appendOwnDigest(path);
   return { ...reached, path };
@@ -103,21 +117,21 @@ export async function countKeys({ archive, point, workspace }: RestoreJob): Prom
 }
 
 export function resultOf(replay: Replay, point: Point): RestoreResult {
-  return { ...restoredStateOf(replay, point), memberCount: replay.memberIds.size };
+  const etcdReleases = etcdReleasesFor(StoreMetadata.of(replay.backend));
+  return { ...restoredStateOf(replay, point), memberCount: replay.memberIds.size, etcdReleases };
 }
 
-export function originOf({ memberIds, index, store }: Replay, ancestry: Ancestry): Origin {
-  return newOrigin({
-    members: [...memberIds].map(hexId),
-    index,
-    revision: store.currentRevision,
-    ...ancestry,
-  });
-}
-
-/** Raises the revision in the replay's backend, and marks it as compacted. Its store must not be used afterwards. */
-export function bumpRevisionOf({ backend, store }: Replay, amount: number): void {
-  if (amount > 0) writeBump(backend, store.currentRevision, amount);
+/** Turns the replay's backend into the store of a new cluster, and returns its origin. `replay.store` is then out of date. */
+export function prepareStore(
+  { backend, memberIds, index, store: { currentRevision: revision } }: Replay,
+  { ancestry, log }: NewHistory,
+  { startRevision }: Start,
+): Origin {
+  const origin = newOrigin({ members: [...memberIds].map(hexId), index, revision, ...ancestry });
+  storeOrigin(backend, origin);
+  dropAlarms(backend, log);
+  if (startRevision > revision) writeBump(backend, revision, startRevision - revision);
+  return origin;
 }
 
 function restoredStateOf({ store, index }: Replay, { range }: Point): RestoredState {

@@ -70,7 +70,7 @@ export class CompactedError extends Error {
   constructor(revision: number) {
     super(
       `Revision ${revision} has been compacted. To read it, open a snapshot from that time with "etcdlike console --snapshot FILE". ` +
-        `If the cluster has an archive, "etcdlike archive restore LOCATION --to-revision ${revision} --out FILE" creates one.`,
+        `If the cluster has an archive, "etcdlike archive restore LOCATION --to-revision ${revision} --bump-revision 0 --out FILE" creates one.`,
     );
   }
 }

@@ -1,5 +1,5 @@
 // `etcdlike snapshot restore` creates the data directory for a member of a new cluster, from an etcdlike or etcd
-// snapshot file. Keys, leases and alarms come from the snapshot. The members and their IDs are derived from the flags,
+// snapshot file. Keys, leases and users come from the snapshot. The members and their IDs are derived from the flags,
 // and the WAL begins with the entries that add those members. The directory is built under a temporary name and renamed
 // atomically at the end.
 
@@ -10,6 +10,7 @@ import { checkOwnMember, type InitialMember } from "../../config/member-config.t
 import { SameUrls } from "../../config/same-urls.ts";
 import { confChangeOf } from "../../core/membership/change.ts";
 import { dataVersionOf, isVersionTooNew } from "../../core/membership/cluster-version.ts";
+import { canStartText, etcdReleasesFor } from "../../core/membership/etcd-releases.ts";
 import { bootstrapClusterId, bootstrapMemberId } from "../../core/membership/identity.ts";
 import type { Member } from "../../core/membership/member.ts";
 import { Members } from "../../core/membership/members.ts";
@@ -43,6 +44,7 @@ import { Wal } from "../../storage/wal/wal.ts";
 import type { ConfState, Entry } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import type { Origin } from "../../wire/rpc.ts";
+import { dropAlarms } from "./drop-alarms.ts";
 import { writeBuckets, writeNewFile } from "./export-data-dir.ts";
 import { withSnapshot } from "./open-snapshot.ts";
 import { hashRootPassword, setRootPassword } from "./root-password.ts";
@@ -61,6 +63,10 @@ export interface RestoreOptions {
   readonly hashCheck: "required" | "ifPresent" | "skipped";
   /** The amount to add to the revision. If nonzero, everything up to the new revision is marked as compacted. */
   readonly bumpRevision: number;
+  /** If the snapshot's revision is lower, it is raised to this one, in place of `bumpRevision`. */
+  readonly startRevision?: number | undefined;
+  /** By default, the cluster ID follows from the member IDs, as in etcd. */
+  readonly clusterId?: bigint | undefined;
   /** The new root password. If undefined, the snapshot's password is kept. */
   readonly rootPassword?: string | undefined;
   /** The program whose store is written, by default etcdlike. Both programs start on etcd's, which etcdlike imports. */
@@ -116,6 +122,7 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<number> 
       const { range = "", lineage = [], directories = [] } = options;
       return newOrigin({ members: [...memberIds, ...directories], index, revision, range, lineage });
     });
+    log.info(canStartText(options.layout === "etcd" ? etcdReleasesFor(contentsOfBolt(reader).metadata) : []));
     return [...reader.records("members")].length;
   });
   log.info("restored snapshot", fields);
@@ -137,10 +144,11 @@ export function fewerMembersWarning(
 }
 
 /** Validates the cluster settings and target directories as `restoreSnapshot` does. */
-export async function checkRestore(options: Omit<RestoreOptions, "path">): Promise<void> {
-  await newCluster(options);
+export async function checkRestore(options: Omit<RestoreOptions, "path">): Promise<NewCluster> {
+  const cluster = await newCluster(options);
   removeInterruptedRestore(options.dataDir);
   checkTarget(options);
+  return cluster;
 }
 
 async function newCluster(options: Omit<RestoreOptions, "path">): Promise<NewCluster> {
@@ -162,7 +170,7 @@ async function newCluster(options: Omit<RestoreOptions, "path">): Promise<NewClu
   const voters = members.map(({ id }) => id);
   const self = members.find(({ name }) => name === options.name) as Member;
   const confState = { ...emptyConfState, voters };
-  return { id: bootstrapClusterId(voters, sha1), members, self: self.id, confState };
+  return { id: options.clusterId ?? bootstrapClusterId(voters, sha1), members, self: self.id, confState };
 }
 
 /** Removes the scratch directories of a killed restore or bootstrap. */
@@ -284,7 +292,8 @@ async function buildStore(
       isCopied,
       complete(backend, records) {
         ({ revision } = records);
-        if (options.bumpRevision > 0) bump(records, options);
+        bump(records, options);
+        dropAlarms(backend, log);
         if (rootHash !== undefined) {
           if (setRootPassword(backend, rootHash)) log.info("set a new password for the user root");
           else log.warn("the snapshot has no user root, so no password was set");
@@ -319,12 +328,14 @@ export function firstStateOf({ members, confState }: NewCluster): DurableState {
   return { index: members.length, term: firstTerm, confState };
 }
 
-function bump(records: RecordImport, { bumpRevision, log }: RestoreOptions): void {
+function bump(records: RecordImport, { bumpRevision, startRevision = 0, log }: RestoreOptions): void {
   const from = records.revision;
-  const to = records.bump(bumpRevision);
+  const amount = from < startRevision ? startRevision - from : bumpRevision;
+  if (amount === 0) return;
+  const to = records.bump(amount);
   log.info("bumping latest revision", {
     "latest-revision": from,
-    "bump-amount": bumpRevision,
+    "bump-amount": amount,
     "new-latest-revision": to,
   });
 }

@@ -70,6 +70,7 @@ of losses to a file. Otherwise the result is one line of JSON, and the list goes
 async function run(context: Context): Promise<CommandResult> {
   const { given, words } = context;
   const flag = given.oneOf("data-dir", "snapshot-file") === "snapshot-file" ? "snapshot-file" : "data-dir";
+  given.oneOf("snapshot-file", "start-revision");
   const target: Target = { flag, path: given.required(flag) };
   // Released versions ignored this flag, so any other value means the default.
   const format = given.text("write-out");

@@ -1,10 +1,12 @@
 // Writes the recovered store as a snapshot, unless a loss needs the user's consent.
 
 import { join } from "node:path";
+import { canStartText } from "../../core/membership/etcd-releases.ts";
 import { writeBump } from "../../core/mvcc/record-import.ts";
 import type { NodeId } from "../../lib/ids.ts";
 import { nodeDisk, withoutSyncs } from "../../storage/disk.ts";
 import { type Context, uintOf } from "../command.ts";
+import { dropAlarms } from "../datadir/drop-alarms.ts";
 import { writeBuckets, writeNewFile } from "../datadir/export-data-dir.ts";
 import { hashRootPassword, setRootPassword } from "../datadir/root-password.ts";
 import { appendOwnDigest } from "../snapshot/digest.ts";
@@ -64,6 +66,8 @@ export async function writeSnapshot(
     if (!isRestored && password !== undefined && !setRootPassword(backend, await hashRootPassword(password)))
       log.warn("the snapshot has no user root, so no password was set");
     if (!isRestored && bumpRevision > 0) writeBump(backend, store.currentRevision, bumpRevision);
+    dropAlarms(backend, log);
+    if (!isRestored) log.info(canStartText(report.findings?.etcdReleases ?? []));
     writeNewFile(withoutSyncs(nodeDisk), path, (file) => writeBuckets(backend, file));
     return { path, bumpRevision, memberId };
   });

@@ -57,7 +57,9 @@ export const restore: Command = {
   flags: { ...restoreFlags, ...identityFlag },
   ignores: ignoredByRestore,
   async run(context) {
-    const options = restoreOptionsOf(context, ArgumentsError);
+    if (uintOf(context.given, "bump-revision") > 0 !== context.given.isSet("mark-compacted"))
+      throw new ArgumentsError("--mark-compacted required if --revision-bump > 0");
+    const options = restoreOptionsOf(context);
     const count = await restoreWithManifest({
       ...options,
       path: context.words[0] ?? "",

@@ -21,7 +21,9 @@ export interface FirstMemberOptions extends Omit<RestoreOptions, "path" | "hashC
 
 export interface SnapshotFile extends Pick<RestoreOptions, "path" | "hashCheck"> {
   readonly digest: Digest;
-  readonly overrides?: Partial<Pick<RestoreOptions, "range" | "lineage" | "directories" | "bumpRevision">>;
+  readonly overrides?: Partial<
+    Pick<RestoreOptions, "range" | "lineage" | "directories" | "bumpRevision" | "startRevision">
+  >;
 }
 
 export type BootstrapResult =

@@ -2,6 +2,7 @@
 // file system's error for an unreadable file.
 
 import { type Arguments, checkedText, type Flags } from "../../common/cli/flags.ts";
+import { defaultBumpRevision, startRevisionAt, startRevisionVariable } from "../../common/start-revision.ts";
 import { parseInitialCluster } from "../../config/member-config.ts";
 import { parseUrls } from "../../config/values.ts";
 import { checkRecipients, parseIdentities } from "../../lib/age.ts";
@@ -89,15 +90,8 @@ export const ignoredByRestore: Flags = {
   "initial-memory-map-size": { value: "BYTES", help: "" },
 };
 
-/** Parses the restore flags. Throws `ErrorClass` if only one of --bump-revision and --mark-compacted is set. */
-export function restoreOptionsOf(
-  { given, log, isEtcdutl }: Context,
-  ErrorClass: new (text: string) => Error = Error,
-): Omit<RestoreOptions, "path"> {
+export function restoreOptionsOf({ given, log, isEtcdutl }: Context): Omit<RestoreOptions, "path"> {
   const text = (name: string) => given.text(name) ?? "";
-  const bumpRevision = uintOf(given, "bump-revision");
-  if (bumpRevision > 0 !== given.isSet("mark-compacted"))
-    throw new ErrorClass("--mark-compacted required if --revision-bump > 0");
   const advertised = parseUrls(text("initial-advertise-peer-urls"));
   if (!advertised.ok) throw new Error(advertised.error);
   return {
@@ -108,7 +102,7 @@ export function restoreOptionsOf(
     initialClusterToken: text("initial-cluster-token"),
     initialAdvertisePeerUrls: advertised.value.map((url) => url.text),
     hashCheck: given.isSet("skip-hash-check") ? "skipped" : "required",
-    bumpRevision,
+    bumpRevision: uintOf(given, "bump-revision"),
     rootPassword: passwordInFile(given),
     layout: isEtcdutl ? "etcd" : undefined,
     log,
@@ -117,6 +111,15 @@ export function restoreOptionsOf(
 
 export const firstMemberFlags: Flags = {
   ...memberFlags,
+  "bump-revision": {
+    value: "N",
+    help: "increase the revision by N (default: raise it to a revision that grows with the current time)",
+  },
+  "start-revision": {
+    value: "N",
+    variable: startRevisionVariable,
+    help: "raise a lower revision to N, in place of --bump-revision",
+  },
   "initial-cluster-state": { value: "new|existing", default: "new", help: "with existing, do nothing" },
   "root-password-file": {
     value: "FILE",
@@ -142,10 +145,19 @@ export function firstMemberOf(context: Context): FirstMemberOptions {
     initialAdvertisePeerUrls: [url],
     clusterState: given.text("initial-cluster-state") ?? "",
     bumpRevision: uintOf(given, "bump-revision"),
+    startRevision: given.integer("start-revision", 0),
     rootPassword: rootPasswordOf(context),
     layout: isEtcdutl ? "etcd" : undefined,
     log,
   };
+}
+
+/** Like `firstMemberOf`, for a backup. Other clusters may have been restored from it, so the revision is raised by default. */
+export function bootstrappedMemberOf(context: Context): FirstMemberOptions {
+  const member = firstMemberOf(context);
+  if (context.given.has("bump-revision")) return member;
+  const { startRevision = startRevisionAt(Date.now()) } = member;
+  return { ...member, bumpRevision: defaultBumpRevision, startRevision };
 }
 
 export function rootPasswordOf({ given, environment }: Context): string | undefined {

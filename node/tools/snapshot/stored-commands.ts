@@ -8,7 +8,13 @@ import { type ArtifactStore, uriOf } from "../object-store/store.ts";
 import { type DescribedSnapshot, describedOf, isOfCluster, listSnapshots } from "./catalog.ts";
 import type { Digest } from "./digest.ts";
 import { bootstrapMember, type SnapshotFile } from "./first-member.ts";
-import { allowEmptyFlag, firstMemberFlags, firstMemberOf, identitiesOf, identityFlag } from "./flags.ts";
+import {
+  allowEmptyFlag,
+  bootstrappedMemberOf,
+  firstMemberFlags,
+  identitiesOf,
+  identityFlag,
+} from "./flags.ts";
 import { historiesOf, type Inheritance, inheritanceOf } from "./histories.ts";
 import { clusterNamesOf, historyNamed } from "./latest.ts";
 import { snapshotJson, snapshotTable } from "./list-output.ts";
@@ -67,7 +73,7 @@ async function runBootstrap(context: Context): Promise<Result> {
   checkSelection(context);
   const { given, words, log } = context;
   if (given.isSet("allow-empty") && !given.isSet("latest")) fail("--allow-empty needs --latest");
-  const member = { ...firstMemberOf(context), identities: identitiesOf(context) };
+  const member = { ...bootstrappedMemberOf(context), identities: identitiesOf(context) };
   // A user who names a history or a time expects its backups.
   const mayStartEmpty = given.isSet("allow-empty") && !given.has("history") && !given.has("before");
   let fetched: FetchedSnapshot | undefined;

@@ -184,6 +184,7 @@ test("missed log entries start a new range in the archive, and a restore with th
     "restore",
     location,
     `--to-revision=${early}`,
+    "--bump-revision=0",
     "--data-dir",
     dataDir,
     ...identity,

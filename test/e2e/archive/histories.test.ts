@@ -109,7 +109,7 @@ test("the archiver follows a restored cluster with a new ID without --adopt-clus
 
   const early = [location, "--timeline=1", "--to-revision=2"];
   const warned = await runCommand(["archive", "restore", ...early, "--data-dir", join(dir, "low"), ...bump]);
-  assert.match(warned.stderr, /already been at revision 1003\..* above 1001/);
+  assert.match(warned.stderr, /already been at revision 1003\..* without --bump-revision/);
   const third = await restore(
     "third",
     "archive",

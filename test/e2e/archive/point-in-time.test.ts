@@ -45,6 +45,7 @@ test("a point-in-time restore has exactly the writes up to that time, including 
       location,
       "--to-time",
       new Date(timeMs).toISOString(),
+      "--bump-revision=0",
       "--out",
       out,
     ]);
@@ -59,7 +60,7 @@ test("a point-in-time restore has exactly the writes up to that time, including 
   assert.equal(files(), before, "an idle cluster adds no files");
   await stopArchiver(second);
 
-  await mustRun(["archive", "restore", location, "--out", join(dir, "latest.db")]);
+  await mustRun(["archive", "restore", location, "--bump-revision=0", "--out", join(dir, "latest.db")]);
   await tool("etcdutl", "snapshot", "restore", join(dir, "latest.db"), "--data-dir", join(dir, "etcd"));
   const etcd = await startMember(t, { kind: "etcd", dataDir: join(dir, "etcd") });
   assert.equal(await etcdctl(etcd, "get", "n", "--print-value-only"), "last\n");

@@ -12,8 +12,6 @@ import { startMember } from "../../tools/member.ts";
 import { etcdlike } from "../support/command.ts";
 import { mustRun, startArchiver, untilArchived } from "./support.ts";
 
-const bump = ["--bump-revision=1000000000", "--mark-compacted"];
-
 test("three members are restored as one cluster, and get back the good writes after the mistake", async (t) => {
   const dir = scratchDir(t);
   const location = join(dir, "archive");
@@ -27,15 +25,7 @@ test("three members are restored as one cluster, and get back the good writes af
   for (const member of cluster.members) await cluster.kill(member);
 
   const restore = (name: string, ...flags: readonly string[]) =>
-    etcdlike(
-      "archive",
-      "restore",
-      location,
-      "--to-revision=2",
-      `--data-dir=${join(dir, name)}`,
-      ...bump,
-      ...flags,
-    );
+    etcdlike("archive", "restore", location, "--to-revision=2", `--data-dir=${join(dir, name)}`, ...flags);
   assert.match(
     (await restore("alone")).stderr,
     /Warning: the source had 3 members, but --initial-cluster has 1/,
@@ -62,9 +52,9 @@ test("three members are restored as one cluster, and get back the good writes af
       }),
     ),
   );
-  await untilArchived([location], 1_000_000_002);
+  await untilArchived([location], 4_000_000_000);
   await etcdctl(endpoints, "put", "app/2", "after");
-  await untilArchived([location], 1_000_000_003);
+  await untilArchived([location], 4_000_000_001);
   const log = (await mustRun(["archive", "log", location])).trim().split("\n");
   assert.deepEqual(
     log.map((line) => line.split(/ +/).slice(-2).join(" ")),

@@ -155,7 +155,7 @@ test("a new member bootstraps from the snapshot of a real etcd", async (t) => {
     "--initial-advertise-peer-urls",
     "http://127.0.0.1:2380",
   ];
-  const bootstrapped = await agent("bootstrap", uri("of-etcd.db"), ...args);
+  const bootstrapped = await agent("bootstrap", uri("of-etcd.db"), ...args, "--bump-revision=0");
   assert.equal(bootstrapped.restored, true, bootstrapped.error);
   const ours = await startMember(t, { kind: "etcdlike", dataDir });
   assert.deepEqual([await hashKv(ours), await allKeys(ours)], expected);

@@ -70,3 +70,20 @@ test("a copy of the original store onto member/snap/db loses no write, whether o
   await write("etcdlike");
   await write("etcdlike");
 });
+
+test("after a takeover from etcd 3.5, the log names only the releases that start on the raised cluster version", async (t) => {
+  const location = { dataDir: scratchDir(t), ports: await freePorts() };
+  const serveEtcd = (tool: string) => startMember(t, { kind: "etcd", tool, ...location });
+  const original = await serveEtcd("etcd-3.5");
+  await etcdctl(original, "put", "a", "0");
+  await original.stop();
+  const member = await startMember(t, { kind: "etcdlike", ...location });
+  const line = await logged(member, "the original store of etcd is kept for a rollback");
+  assert.deepEqual([line["etcd-can-start-on-it"], line["etcd-releases"]], [false, ["3.6", "3.7"]]);
+  await logged(member, "updated cluster version");
+  await member.stop();
+  const db = `${location.dataDir}/member/snap/db`;
+  renameSync(`${db}.before-etcdlike`, db);
+  await assert.rejects(serveEtcd("etcd-3.5"), /invalid downgrade/);
+  assert.equal(await etcdctl(await serveEtcd("etcd"), "get", "--print-value-only", "a"), "0\n");
+});

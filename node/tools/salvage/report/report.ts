@@ -1,6 +1,8 @@
 // Tells the user what a salvage has lost, and what its files cannot prove. It writes the complete list, and keeps what the
 // JSON result and the summary need.
 
+import { etcdReleasesFor } from "../../../core/membership/etcd-releases.ts";
+import { StoreMetadata } from "../../../datadir/store-metadata.ts";
 import { keyText } from "../../../lib/text/key-text.ts";
 import type { Result } from "../../snapshot/result.ts";
 import type { Loss } from "../losses.ts";
@@ -23,6 +25,8 @@ export interface Findings extends Pick<Salvaged, "basis" | "position" | "hasChec
   readonly unverifiedCount: number;
   /** The amount by which the revision is raised. */
   readonly bump: number;
+  /** The etcd releases that can start on a snapshot file of the store. */
+  readonly etcdReleases: readonly string[];
 }
 
 /** The result must fit into a termination message, so it has only the beginning of the first losses. */
@@ -68,7 +72,16 @@ export class Report {
     const { basis, position, hasChecksums, mayHavePeers } = salvaged;
     const counts = countKeys(salvaged);
     const origin = { basis, position, hasChecksums, mayHavePeers };
-    this.findings = { ...origin, counts, lossesByKind, lastKnownRevision, unverifiedCount, bump };
+    const etcdReleases = etcdReleasesFor(StoreMetadata.of(salvaged.replay.backend));
+    this.findings = {
+      ...origin,
+      counts,
+      lossesByKind,
+      lastKnownRevision,
+      unverifiedCount,
+      bump,
+      etcdReleases,
+    };
   }
 
   /** The fields for the command's result. */

@@ -1,6 +1,7 @@
 // The short report for a person: how many keys came back, what is certain, what is lost, and the next step.
 
 import { tableLines } from "../../../common/cli/table.ts";
+import { canStartText } from "../../../core/membership/etcd-releases.ts";
 import { plainLine } from "../../../lib/text/plain-text.ts";
 import type { Loss } from "../losses.ts";
 import type { KeyCount, KeyCounts } from "./key-counts.ts";
@@ -109,6 +110,7 @@ function nextSteps({ findings, target, end }: Pick<Summary, "findings" | "target
       ? [`Start the member with --data-dir ${target.path}`]
       : [
           `Restore ${target.path} with "etcdutl snapshot restore" or "etcdlike snapshot restore", and start the member.`,
+          `${canStartText(findings.etcdReleases)}.`,
         ];
   if (findings.lossesByKind.size > 0)
     steps.push("Then check the listed keys, and write the lost ones again.");

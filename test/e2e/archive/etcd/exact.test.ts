@@ -38,7 +38,15 @@ for (const [seed, tool] of etcdTools.entries()) {
     await mustRun(["archive", "rehearse", location, "--endpoints", urlOf(first), "--check"]);
     const out = join(dir, "restored.db");
     for (const { revision, buckets } of samples) {
-      await mustRun(["archive", "restore", location, `--to-revision=${revision}`, "--out", out]);
+      await mustRun([
+        "archive",
+        "restore",
+        location,
+        `--to-revision=${revision}`,
+        "--bump-revision=0",
+        "--out",
+        out,
+      ]);
       assert.deepEqual(await bucketsOf(out), buckets, `revision ${revision}`);
       rmSync(out);
     }

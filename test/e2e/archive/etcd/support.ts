@@ -89,7 +89,7 @@ export async function hashOf(url: string, ...flags: string[]): Promise<number> {
   return JSON.parse(await etcdctl(url, "endpoint", "hashkv", "-w", "json", ...flags))[0].HashKV.hash;
 }
 
-/** Restores an archive into a new directory, and starts a single etcd on it, which checks its data strictly. */
+/** Restores an archive into a new directory, and starts a single etcd on it, which checks its data strictly. By default, it keeps the revision. */
 export async function restoredEtcd(
   t: TestContext,
   { dir, location }: Pick<Setup, "dir" | "location">,
@@ -98,7 +98,16 @@ export async function restoredEtcd(
   const ports = await freePorts();
   const [dataDir, peerUrl] = [mkdtempSync(join(dir, "restored-")), `http://127.0.0.1:${ports.peer}`];
   const memberFlags = ["--initial-cluster", `default=${peerUrl}`, "--initial-advertise-peer-urls", peerUrl];
-  await mustRun(["archive", "restore", location, "--data-dir", dataDir, ...memberFlags, ...flags]);
+  await mustRun([
+    "archive",
+    "restore",
+    location,
+    "--data-dir",
+    dataDir,
+    ...memberFlags,
+    "--bump-revision=0",
+    ...flags,
+  ]);
   const member = await start({ kind: "etcd", tool, dataDir, ports, env: { ETCD_VERIFY: "all" } });
   t.after(() => member.stop());
   return member;
