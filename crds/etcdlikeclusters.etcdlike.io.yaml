@@ -2410,7 +2410,7 @@ spec:
                         bumpRevision:
                           type: integer
                           format: int64
-                          description: Number of revisions to skip. An in-place restore counts them from the cluster's status.revisionCeiling, and a new cluster from the highest revision in its snapshot or archive. All earlier revisions are marked as compacted, so that watchers do not mistake the restored history for the old one. 0 keeps the revision of the backup. Defaults to 1000000000.
+                          description: 0 keeps the revision of the backup. Otherwise the restored cluster starts at a revision that grows with the time of the restore, and all earlier revisions are marked as compacted, so that watchers do not mistake the restored history for the old one. If the backup or status.revisionCeiling is already above that revision, this number is added to it. Defaults to 1000000000.
                           default: 1000000000
                           minimum: 0
                           maximum: 1000000000000
@@ -3137,7 +3137,7 @@ spec:
                 revisionCeiling:
                   type: integer
                   format: int64
-                  description: A revision above all that the cluster is known to have had, on any timeline. It never decreases, and an in-place restore counts its bumpRevision from it.
+                  description: A revision above all that the cluster is known to have had, on any timeline. It never decreases, and an in-place restore never starts below it.
                   minimum: 0
                 restoredFrom:
                   type: string

@@ -278,7 +278,10 @@ test("every directory imports only from lower layers", () => {
     for (const target of targets) {
       const below = dirOf(target);
       // These files are the lowest layer of the operator.
-      if (["node/common/lib.ts", "node/common/lineage.ts"].includes(target) && dir.startsWith("operator"))
+      if (
+        ["node/common/lib.ts", "node/common/lineage.ts", "node/common/start-revision.ts"].includes(target) &&
+        dir.startsWith("operator")
+      )
         continue;
       if (below === dir || allowed.includes(below) || ports.includes(target)) continue;
       wrong.push(`${path} imports ${target}`);

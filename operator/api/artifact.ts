@@ -1,4 +1,5 @@
 // Declares where snapshots are stored, in the form that several custom resources share.
+import { defaultBumpRevision } from "../../node/common/start-revision.ts";
 import { nonEmptyName } from "./fields.ts";
 import { historyId } from "./history.ts";
 import {
@@ -413,15 +414,13 @@ export const artifactSource = object(
 
 export type ArtifactSource = Infer<typeof artifactSource>;
 
-export const defaultBumpRevision = 1_000_000_000;
-
-/** A restored cluster skips this many revisions, so that watchers do not mistake the new history for the old one. */
+/** A restored cluster skips revisions, so that watchers do not mistake the new history for the old one. */
 export const bumpRevision = integer({
   description:
-    "Number of revisions to skip. An in-place restore counts them from the cluster's status.revisionCeiling, " +
-    "and a new cluster from the highest revision in its snapshot or archive. All earlier revisions are marked " +
-    "as compacted, so that watchers do not mistake the restored history for the old one. 0 keeps the " +
-    "revision of the backup. Defaults to 1000000000.",
+    "0 keeps the revision of the backup. Otherwise the restored cluster starts at a revision that grows with the " +
+    "time of the restore, and all earlier revisions are marked as compacted, so that watchers do not mistake the " +
+    "restored history for the old one. If the backup or status.revisionCeiling is already above that revision, " +
+    "this number is added to it. Defaults to 1000000000.",
   minimum: 0,
   maximum: 1_000_000_000_000,
   default: defaultBumpRevision,

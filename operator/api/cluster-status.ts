@@ -374,7 +374,7 @@ export const clusterStatus = object(
     revisionCeiling: optional(
       int64(
         "A revision above all that the cluster is known to have had, on any timeline. It never decreases, " +
-          "and an in-place restore counts its bumpRevision from it.",
+          "and an in-place restore never starts below it.",
       ),
     ),
     restoredFrom: optional(

@@ -1,6 +1,8 @@
-// A restored cluster must not use a revision twice, because a resumed watch would silently miss writes. The status keeps a
-// ceiling above all revisions so far, and a restore counts its bump from there.
-import { defaultBumpRevision } from "../api/artifact.ts";
+// A restored cluster must not use a revision twice, because a resumed watch would silently miss writes. A restore starts at
+// the revision that belongs to its time, which needs no record of earlier clusters. The status also keeps a ceiling above all
+// revisions so far, so that a restore in place does not depend on the clock.
+import { defaultBumpRevision, startRevisionAt } from "../../node/common/start-revision.ts";
+import type { Member } from "./objects.ts";
 import type { Observation } from "./observation.ts";
 
 /**
@@ -17,12 +19,7 @@ export function revisionCeilingOf({ cluster, probes, restores }: Observation): n
   const restoreCount = (status.restored?.length ?? 0) + (spec.bootstrap?.restoreFrom === undefined ? 0 : 1);
   const known = [
     ...Object.values(probes).map((probe) => (probe.hasResponded ? probe.revision : 0)),
-    ...restores.flatMap(
-      ({ spec: { bumpRevision }, status: { phase, revision = 0, highestRevision } = {} }) => [
-        highestRevision,
-        phase === "Succeeded" ? revision + bumpRevision : 0,
-      ],
-    ),
+    ...restores.map((restore) => restore.status?.highestRevision),
     status.archive?.lastRecoverableRevision,
     status.lastBackup?.revision,
     status.compaction?.revision,
@@ -34,8 +31,24 @@ export function revisionCeilingOf({ cluster, probes, restores }: Observation): n
 }
 
 /**
- * Returns the --bump-revision for the in-place restore in progress, raised to clear the revision ceiling. The restore
- * treats the flag as an increment. Call this after the old members stop, so the ceiling covers their last writes.
+ * Returns the revision to which the first member of a restored cluster raises a lower one. The time is that of the member's
+ * creation, so a retry gets the same result. Call this after the old members stop, so the ceiling covers their last writes.
+ */
+export function startRevisionOf(
+  observation: Observation,
+  { metadata }: Member,
+  bumpRevision: number,
+): number {
+  const byTime = startRevisionAt(Date.parse(metadata.creationTimestamp ?? "") || 0);
+  const ceiling = revisionCeilingOf(observation) ?? 0;
+  // A needless bump would put the cluster ahead of the time, and a recovery without the status would start below it.
+  const isAhead = ceiling - 2 * ceilingStep > byTime;
+  return isAhead ? ceiling + bumpRevision : Math.max(byTime, ceiling);
+}
+
+/**
+ * Returns the --bump-revision for the in-place restore in progress, raised to clear the revision ceiling. It applies if the
+ * backup is at or above the start revision, and with the previous release's image, which knows no start revision.
  */
 export function revisionBumpOf(observation: Observation, bumpRevision: number): number {
   if (bumpRevision === 0) return 0;

@@ -2,6 +2,7 @@
 // upgrading the operator restarts no member. A changed template hash triggers a rolling update.
 
 import { must } from "../../node/common/lib.ts";
+import { startRevisionVariable } from "../../node/common/start-revision.ts";
 import { annotations, apiVersion, clusterLabels, labels, resources } from "../api/group.ts";
 import type * as k8s from "../lib/manifests.ts";
 import { isJoined, migrationUrlOf } from "../model/migration.ts";
@@ -17,7 +18,7 @@ import {
 } from "../model/names.ts";
 import type { Cluster, Member } from "../model/objects.ts";
 import type { Observation, Settings } from "../model/observation.ts";
-import { revisionBumpOf } from "../model/revisions.ts";
+import { revisionBumpOf, startRevisionOf } from "../model/revisions.ts";
 import { maxDbBytesOf, scaledTimeoutOf } from "../model/time-limits.ts";
 import { identityLabelsOf } from "./artifact.ts";
 import { hashOf } from "./hash.ts";
@@ -123,16 +124,18 @@ function restoreIdentityOf({ spec }: Member, initialClusterState: "new" | "exist
 function withRestore(
   spec: k8s.PodSpec,
   observation: Observation,
-  { metadata, spec: { restoreFrom, clusterToken } }: Member,
+  member: Member,
   initialClusterState: "new" | "existing",
 ): k8s.PodSpec {
+  const { restoreFrom, clusterToken } = member.spec;
   if (restoreFrom === undefined || initialClusterState === "existing") return spec;
   const { cluster, settings, passwords } = observation;
-  const { name } = metadata;
+  const { name } = member.metadata;
   const { bumpRevision, archive } = restoreFrom;
   const isInPlace = cluster.status?.operation?.type === "Restore";
   // A new cluster has no status.revisionCeiling, so the bump starts from the archive's highest revision.
   const bumpsFromArchive = !isInPlace && archive !== undefined && bumpRevision > 0;
+  const startRevision = String(startRevisionOf(observation, member, bumpRevision));
   const access = restoreAccessOf(restoreFrom, observation);
   const container: k8s.Container = {
     name: restoreContainer,
@@ -150,6 +153,7 @@ function withRestore(
       fromAnnotation("ETCD_INITIAL_CLUSTER_STATE", annotations.initialClusterState),
       { name: "AWS_EC2_METADATA_DISABLED", value: "true" },
       ...access.env,
+      ...(bumpRevision > 0 ? [{ name: startRevisionVariable, value: startRevision }] : []),
       ...(bumpsFromArchive ? [{ name: "ETCDLIKE_BUMP_FROM_HIGHEST", value: "true" }] : []),
       ...rootPasswordEnvOf(cluster, passwords),
     ],

@@ -6,6 +6,7 @@ import type { StoredObject } from "../testing/memory-api.ts";
 import { Run, snapshotFile } from "../testing/run.ts";
 
 const backupRevision = 500;
+const startMs = Date.UTC(2027, 0, 1);
 
 /** Makes members report the revision in the returned object, which the test can change. */
 function withRevision({ sim }: Run, revision: number): { revision: number } {
@@ -25,8 +26,17 @@ function seedPodOf({ sim }: Run, before: readonly string[] = []): StoredObject |
     .find((pod) => !before.includes(pod.metadata.name) && containerOf(pod, "initContainers") !== undefined);
 }
 
-/** Runs a restore to its end, and returns the --bump-revision of its first member. */
-async function bumpOf(run: Run, name: string, { spec = {}, status = {} } = {}): Promise<number> {
+function startRevisionOf(run: Run, pod: StoredObject | undefined): number {
+  const agent = containerOf(pod as StoredObject, "initContainers");
+  return Number(variableOf(run.sim.api, agent, "ETCDLIKE_START_REVISION") ?? 0);
+}
+
+async function bumpOf(run: Run, name: string, options = {}): Promise<number> {
+  return (await restored(run, name, options)).bump;
+}
+
+/** Runs a restore to its end, and returns the --bump-revision and the start revision of its first member. */
+async function restored(run: Run, name: string, { spec = {}, status = {} } = {}) {
   const before = run.sim.podNames();
   await run.restore(name, "survivor" in spec ? spec : undefined);
   run.sim.api.edit("etcdlikerestores", name, {
@@ -35,13 +45,15 @@ async function bumpOf(run: Run, name: string, { spec = {}, status = {} } = {}): 
   });
   await run.until(() => seedPodOf(run, before) !== undefined);
   const text = JSON.stringify(seedPodOf(run, before));
+  const start = startRevisionOf(run, seedPodOf(run, before));
   assert.doesNotMatch(text, /ETCDLIKE_BUMP_FROM_HIGHEST/);
   await run.until(() => run.cluster().status?.lastRestore?.name === name && run.isReady());
-  return Number(/--bump-revision=(\d+)/.exec(text)?.[1]);
+  return { bump: Number(/--bump-revision=(\d+)/.exec(text)?.[1]), start };
 }
 
 async function readyAt(revision: number) {
   const run = new Run({ spec: { replicas: 1 } });
+  run.sim.nowMs = startMs;
   const state = withRevision(run, revision);
   await run.until(() => run.isReady());
   return { run, state };
@@ -74,7 +86,7 @@ test("a restore bumps the revision past writes that arrive while the restore is 
 
 test("after a restore with bumpRevision 0, the next restore still bumps the revision past every revision used before", async () => {
   const { run, state } = await readyAt(50_000_000);
-  assert.equal(await bumpOf(run, "first", { spec: { bumpRevision: 0 } }), 0);
+  assert.deepEqual(await restored(run, "first", { spec: { bumpRevision: 0 } }), { bump: 0, start: 0 });
   state.revision = backupRevision;
   await run.runFor(5);
   assert.ok(backupRevision + (await bumpOf(run, "second")) > 50_000_000);
@@ -93,8 +105,8 @@ test("a restore from a surviving member bumps the revision to just above the hig
   const [member = ""] = run.sim.podNames();
   run.sim.damage(member);
   await run.runFor(5);
-  const restored = state.revision + (await bumpOf(run, "back", { spec: { survivor: { member } } }));
-  assert.ok(restored > 3_000_000_000 && restored < 3_100_000_000, String(restored));
+  const revision = state.revision + (await bumpOf(run, "back", { spec: { survivor: { member } } }));
+  assert.ok(revision > 3_000_000_000 && revision < 3_100_000_000, String(revision));
 });
 
 test("the first member salvages a survivor with --accept-loss only if the restore sets acceptLoss", async () => {
@@ -113,8 +125,8 @@ test("a restore bumps the revision past the bumps of restores that ran before th
   const { run } = await readyAt(1_000_000_600);
   const { api } = run.sim;
   // The second of these three, whose objects are gone, restored a snapshot of the first one's timeline.
-  const restored = ["1", "2", "3"].map((digit) => digit.repeat(16));
-  api.edit("etcdlikeclusters", "c", { status: { revisionCeiling: null, restored } });
+  const ids = ["1", "2", "3"].map((digit) => digit.repeat(16));
+  api.edit("etcdlikeclusters", "c", { status: { revisionCeiling: null, restored: ids } });
   assert.ok(backupRevision + (await bumpOf(run, "fourth")) > 2_000_100_000);
 
   await run.restore("large");
@@ -122,7 +134,32 @@ test("a restore bumps the revision past the bumps of restores that ran before th
     spec: { bumpRevision: 50_000_000_000 },
     status: { phase: "Succeeded", revision: backupRevision },
   });
-  assert.ok(backupRevision + (await bumpOf(run, "fifth")) > 50_000_100_000);
+  assert.ok((await restored(run, "fifth")).start > 50_000_100_000);
+});
+
+test("a restore in place starts above a cluster that is ahead of the time", async () => {
+  const { run, state } = await readyAt(50_000_000_000_000);
+  const { start } = await restored(run, "back");
+  assert.ok(start > state.revision + 1_000_000 && start < state.revision + 3_000_000, String(start));
+});
+
+test("a new cluster from the same snapshot starts above the earlier one, and a retry starts at the same revision", async () => {
+  const startAfter = async (seconds: number) => {
+    const run = new Run({
+      spec: { replicas: 1, bootstrap: { restoreFrom: { source: snapshotFile, bumpRevision: 1_000 } } },
+    });
+    run.sim.nowMs = startMs + seconds * 1_000;
+    await run.until(() => seedPodOf(run) !== undefined);
+    const first = seedPodOf(run) as StoredObject;
+    run.sim.api.erase("pods", first.metadata.name);
+    run.sim.tick(10);
+    await run.until(() => seedPodOf(run) !== undefined);
+    assert.equal(startRevisionOf(run, seedPodOf(run)), startRevisionOf(run, first));
+    return startRevisionOf(run, first);
+  };
+  const [first, second] = [await startAfter(1), await startAfter(61)];
+  assert.equal(second - first, 6_000_000);
+  assert.ok(first > 1e12 && second < 1e14);
 });
 
 test("writes do not change the status at every reconcile", async () => {

@@ -40,6 +40,12 @@ function listIn({ env = [] }: Command, variable: string): readonly string[] | un
   return env.find(({ name }) => name === variable)?.value?.split(",");
 }
 
+/** Returns the revision at which the command starts a cluster whose data has the revision `restored`. */
+export function raisedRevisionOf(command: Command, restored: number): number {
+  const start = Number(listIn(command, "ETCDLIKE_START_REVISION")?.[0] ?? 0);
+  return restored < start ? start : restored + Number(flagOf(command, "bump-revision"));
+}
+
 export class Bucket {
   /** By name, oldest first. */
   readonly files = new Map<string, StoredFile>();
@@ -69,7 +75,7 @@ export class Bucket {
       sha256: createHash("sha256").update(name).digest("hex"),
       release: "0.6.0",
       revision,
-      totalKeys: revision,
+      totalKeys: 1,
       verified: true,
     };
     if (!this.files.has(name)) this.files.set(name, { manifest, history, isDamaged: false });

@@ -5,7 +5,8 @@ import { destination, stepSeconds, type World } from "./world.ts";
 
 const clusterRef = { name: "c" };
 const activeDeadlineSeconds = 600;
-const restoreFrom = { ifNoBackup: "StartEmpty", latest: destination, bumpRevision: 1_000 };
+const bumpRevision = 1_000_000_000;
+const restoreFrom = { ifNoBackup: "StartEmpty", latest: destination, bumpRevision };
 
 export function applySchedule(world: World): void {
   const spec = {
@@ -29,7 +30,7 @@ export function takeSnapshot(world: World): string {
 }
 
 function restore(world: World, source: object): void {
-  const spec = { clusterRef, consent: "c", bumpRevision: 1_000, activeDeadlineSeconds, ...source };
+  const spec = { clusterRef, consent: "c", bumpRevision, activeDeadlineSeconds, ...source };
   world.create(kinds.restore, `back-${world.run.sim.nowMs}`, { spec });
 }
 

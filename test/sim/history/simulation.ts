@@ -2,7 +2,7 @@
 // damaged. It runs the real reconcilers and the agent's real choices, and judges them by the true history of each file:
 //
 // - Safety. Retention deletes only within the history of the cluster, and never the last good backup of a history. `latest`
-//   never chooses between unrelated histories.
+//   never chooses between unrelated histories. A restored cluster starts above every revision that its history has had.
 // - Liveness. One history is never taken for several, and retention does expire its snapshots.
 // - Truth. `SingleHistory`, `lastBackup` and `Verified` agree with the files.
 import { Violation } from "../../../operator/clusters/testing/violation.ts";

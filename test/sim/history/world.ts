@@ -13,7 +13,14 @@ import { kinds, type Resource, resourcePath } from "../../../operator/kube/objec
 import type { Snapshot } from "../../../operator/model/snapshot-objects.ts";
 import { type Choices, choicesOf } from "../choices.ts";
 import { BackupOperator } from "../operator/backup-operator.ts";
-import { Bucket, type Command, type Output, type Source, type StoredFile } from "./bucket.ts";
+import {
+  Bucket,
+  type Command,
+  type Output,
+  raisedRevisionOf,
+  type Source,
+  type StoredFile,
+} from "./bucket.ts";
 
 export const stepSeconds = 5;
 const plaintext = { mode: "None", source: "Auto" };
@@ -30,7 +37,12 @@ export const destination = {
 interface Beginning {
   readonly history: number;
   readonly file?: StoredFile;
+  /** The revision at which a restored cluster starts. */
+  readonly revision: number;
 }
+
+/** Clients write at this rate while a cluster has a quorum. */
+const revisionsPerSecond = 20_000;
 
 export class World {
   readonly random: SeededRandom;
@@ -50,6 +62,9 @@ export class World {
   /** By the name of a first member. */
   readonly #beginnings = new Map<string, Beginning>();
   #historyCount = 0;
+  /** The revision of the newest cluster, and the highest one that any cluster of a history has handed out. */
+  #revision = 1;
+  readonly #highestRevisions = new Map<number, number>();
 
   constructor(seed: number, print?: (line: string) => void) {
     this.random = new SeededRandom(seed);
@@ -67,7 +82,14 @@ export class World {
       this.crashOdds > 0 && this.oneIn(this.crashOdds) ? this.pick(["before", "after"] as const) : "no";
     this.run = new Run({ spec, crash });
     const { sim } = this.run;
+    // The revision of a restore follows the time since 2025.
+    sim.nowMs = Date.UTC(2026, 10, 10, 22, 13, 20);
     const nowMs = () => sim.nowMs;
+    const probeMember = sim.probeMember.bind(sim);
+    sim.probeMember = async (at) => {
+      const { probe, ...rest } = await probeMember(at);
+      return { ...rest, probe: probe.hasResponded ? { ...probe, revision: this.#revision } : probe };
+    };
     const startedMs = sim.nowMs;
     this.trace = (text) => print?.(`${String((sim.nowMs - startedMs) / 1_000).padStart(6)} ${text}`);
     this.bucket = new Bucket(nowMs);
@@ -130,17 +152,31 @@ export class World {
       for (const pod of founders) this.#runInitContainer(pod);
       run.sim.tick(stepSeconds);
       this.#recordFormation();
+      this.#write();
     }
   }
 
   #recordFormation(): void {
     const { clusterId, entries } = this.run.sim;
     if (clusterId === "" || this.histories.has(clusterId)) return;
-    this.histories.set(
-      clusterId,
-      this.#beginnings.get(entries[0]?.name ?? "")?.history ?? ++this.#historyCount,
-    );
-    this.trace(`cluster ${clusterId} has history ${this.histories.get(clusterId)}`);
+    const { history = ++this.#historyCount, revision = 1 } =
+      this.#beginnings.get(entries[0]?.name ?? "") ?? {};
+    this.histories.set(clusterId, history);
+    this.trace(`cluster ${clusterId} has history ${history}, and starts at revision ${revision}`);
+    const highest = this.#highestRevisions.get(history) ?? 0;
+    if (revision <= highest)
+      throw new Violation(
+        `safety: a cluster starts at revision ${revision}, but its history has had ${highest}`,
+      );
+    this.#revision = revision;
+  }
+
+  #write(): void {
+    const { clusterId, hasQuorum } = this.run.sim;
+    const history = this.histories.get(clusterId);
+    if (!hasQuorum || history === undefined) return;
+    this.#revision += revisionsPerSecond * stepSeconds;
+    this.#highestRevisions.set(history, this.#revision);
   }
 
   /** A Pod whose init container has failed does not start its member. */
@@ -161,7 +197,9 @@ export class World {
       return;
     }
     const history = (isSurvivor ? this.histories.get(clusterId) : file?.history) ?? ++this.#historyCount;
-    this.#beginnings.set(name, { history, ...(file && { file }) });
+    const restored = isSurvivor ? this.#revision : file?.manifest.revision;
+    const revision = restored === undefined ? 1 : raisedRevisionOf(command, restored);
+    this.#beginnings.set(name, { history, revision, ...(file && { file }) });
     this.note(
       isSurvivor ? "a survivor is restored" : file ? "a snapshot is restored" : "a cluster finds no backup",
     );
@@ -206,7 +244,7 @@ export class World {
   }
 
   #sourceOf({ args = [] }: Command): Source | undefined {
-    const { clusterId, entries, hasQuorum, acknowledgedWrites } = this.run.sim;
+    const { clusterId, entries, hasQuorum } = this.run.sim;
     const endpoints = args.find((arg) => arg.startsWith("--endpoints=")) ?? "";
     const reports = entries
       .filter(({ name }) => name !== "" && endpoints.includes(`//${name}.`))
@@ -223,8 +261,6 @@ export class World {
         return { clusterId, memberId: id, members: entries.map((one) => one.id), origin };
       });
     const history = this.histories.get(clusterId);
-    return hasQuorum && history !== undefined
-      ? { history, revision: acknowledgedWrites, reports }
-      : undefined;
+    return hasQuorum && history !== undefined ? { history, revision: this.#revision, reports } : undefined;
   }
 }
