@@ -6,7 +6,7 @@
 //   etcdlike-scratch-RANDOM/.lock-SCOPE  created once the lock is held; names the processes that can see the lock
 //
 // A PID proves nothing in another PID namespace, but a lock does. A network file system may keep its locks on each host,
-// so the directory of another host or an earlier boot must also have been idle for a day.
+// so there the directory of another host or an earlier boot must also have been idle for a day.
 
 import { randomBytes } from "node:crypto";
 import {
@@ -165,9 +165,12 @@ function lockStateOf(dir: string): "free" | "held" | "unknown" {
   return "free";
 }
 
-/** Processes see each other's locks if they share a kernel, and reach the directory through the same device. */
+/** Processes see each other's locks on a block device. Elsewhere, they must share a kernel and a file system. */
 function scopeFileOf(dir: string): string {
-  return join(dir, `${lockName}-${kernelId()}-${statSync(dir).dev}`);
+  const { dev } = statSync(dir);
+  // Linux gives the major number 0 to file systems without a device of their own, such as NFS, FUSE and 9p.
+  const isOnBlockDevice = process.platform === "linux" && ((dev >> 8) & 0xfff) !== 0;
+  return join(dir, `${lockName}-${isOnBlockDevice ? "disk" : `${kernelId()}-${dev}`}`);
 }
 
 function kernelId(): string {

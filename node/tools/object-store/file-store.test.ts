@@ -109,3 +109,26 @@ test("a pinned store changes nothing in a directory that has taken the place of 
     [["a"], "other", 4],
   );
 });
+
+test("files are private unless they are shared, and a replaced manifest stays shared", async (t) => {
+  const dir = scratchDir(t);
+  await new FileStore(join(dir, "a")).write([]);
+  await new FileStore(`${dir}/`, { isGroupReadable: true }).extendedBy("b").write([]);
+  for (const name of ["a", "b"]) await new FileStore(join(dir, name)).replace(utf8("{}"));
+  assert.deepEqual(
+    ["a", "b"].map((name) => statSync(join(dir, name)).mode & 0o777),
+    [0o600, 0o640],
+  );
+});
+
+test("two writes of one file leave each other's data alone, and a listing shows neither", async (t) => {
+  const dir = scratchDir(t);
+  const store = new FileStore(join(dir, "a"));
+  async function* slowly() {
+    yield utf8("slow");
+    assert.deepEqual(await Array.fromAsync(new FileStore(`${dir}/`).list()), []);
+    assert.equal(await store.write([utf8("fast")]), true);
+  }
+  assert.equal(await store.write(slowly()), false);
+  assert.deepEqual([namesIn(dir), readFileSync(join(dir, "a"), "utf8")], [["a"], "fast"]);
+});

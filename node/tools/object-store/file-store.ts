@@ -1,12 +1,12 @@
 // Stores an artifact as a file. It is written under a temporary name, synced, and hard-linked to its final name.
 
 import { randomBytes } from "node:crypto";
-import { createReadStream, rmSync, type Stats } from "node:fs";
+import { constants, createReadStream, rmSync, type Stats } from "node:fs";
 import { link, lstat, readdir, rename, rmdir, stat, unlink } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { onExit } from "../../lib/files/exit-cleanup.ts";
 import { ensurePrivateDir, openPrivateFile, type Sharing } from "../../lib/files/private-files.ts";
-import { createScratchDir, isScratchName } from "../../lib/files/scratch.ts";
+import { createScratchDir, isScratchName, removeAbandonedScratch } from "../../lib/files/scratch.ts";
 import { nodeDisk, syncParent } from "../../storage/disk.ts";
 import { rejectStaleFile } from "../datadir/open-snapshot.ts";
 import {
@@ -53,11 +53,16 @@ export class FileStore implements ArtifactStore {
     return this.#writePart(chunks, (part) => this.#publish(part)).catch(throwStoreError);
   }
 
-  replace(bytes: Uint8Array): Promise<void> {
-    return this.#writePart([bytes], async (part) => {
+  /** Manifests and heads hold no data. They stay shared, because a reader of the group may also update a manifest. */
+  async replace(bytes: Uint8Array): Promise<void> {
+    const wasShared = (((await statIfExists(this.#path))?.mode ?? 0) & constants.S_IRGRP) !== 0;
+    const publish = async (part: string) => {
       await rename(part, this.#path);
       syncParent(nodeDisk, this.#path);
-    }).catch(throwStoreError);
+    };
+    return this.#writePart([bytes], publish, wasShared ? { isGroupReadable: true } : this.#options).catch(
+      throwStoreError,
+    );
   }
 
   async modifiedMs(): Promise<number> {
@@ -82,7 +87,11 @@ export class FileStore implements ArtifactStore {
     return new FileStore(this.#path, { ...this.#options, checkPin });
   }
 
-  async #writePart<T>(chunks: Chunks, publish: (part: string) => Promise<T>): Promise<T> {
+  async #writePart<T>(
+    chunks: Chunks,
+    publish: (part: string) => Promise<T>,
+    sharing: Sharing = this.#options,
+  ): Promise<T> {
     const dir = dirname(this.#path);
     await this.#options.checkPin?.();
     ensurePrivateDir(dir, this.#options);
@@ -93,7 +102,7 @@ export class FileStore implements ArtifactStore {
     const part = join(scratch?.path ?? dir, name);
     using _ = onExit(() => rmSync(part, { force: true }));
     try {
-      const file = await openPrivateFile(part, this.#options);
+      const file = await openPrivateFile(part, sharing);
       try {
         for await (const chunk of chunks) await file.writeFile(chunk);
         await file.sync();
@@ -126,7 +135,9 @@ export class FileStore implements ArtifactStore {
     // A directory that is not empty is kept.
     if (this.#path.endsWith("/")) return rmdir(this.#path).catch(() => {});
     await unlink(this.#path).catch(ignoreMissing).catch(throwStoreError);
-    if (isPermanent) await this.#removeParts().catch(throwStoreError);
+    if (!isPermanent) return;
+    removeAbandonedScratch(dirname(this.#path));
+    await this.#removeParts().catch(throwStoreError);
   }
 
   async removeUnfinished(): Promise<void> {
