@@ -131,7 +131,7 @@ export function registerArchiveMetrics(
   );
   gauge(
     "restorable",
-    "1 if the latest archived state can be restored. 0 if a file is missing, the key does not fit, or the location belongs to another cluster. Absent while that is unknown.",
+    "1 if the latest archived state can be restored. 0 if a file is missing or damaged, the key does not fit, or the location belongs to another cluster. Absent while that is unknown.",
     "isRestorable",
   );
   gauge("rehearsal_failed", "1 if the last rehearsal failed, and 0 if it succeeded.", "isRehearsalFailed");

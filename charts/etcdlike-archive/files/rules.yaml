@@ -27,7 +27,7 @@ groups:
           severity: critical
         annotations:
           summary: "The etcd archive {{ $labels.namespace }}/{{ $labels.archive }} cannot be restored"
-          description: "The first base snapshot is not stored yet, a file is missing, or the location belongs to another cluster."
+          description: "The first base snapshot is not stored yet, a file is missing or damaged, or the location belongs to another cluster."
       - alert: EtcdArchiveDamaged
         expr: "time() - max by (namespace, archive) (etcdlike_archive_last_damage_timestamp_seconds) < 21600"
         for: 1m

@@ -203,7 +203,7 @@ groups:
           severity: critical
         annotations:
           summary: "The archive of {{ $labels.namespace }}/{{ $labels.cluster }} cannot be restored"
-          description: "A file is missing, the key does not fit, or the location belongs to another cluster. See the condition ArchiveReady."
+          description: "A file is missing or damaged, the key does not fit, or the location belongs to another cluster. See the condition ArchiveReady."
       - alert: EtcdlikeArchiveDamaged
         expr: "time() - max by (namespace, cluster) (etcdlike_cluster_archive_last_damage_timestamp_seconds) < 21600"
         for: 1m

@@ -15,13 +15,13 @@ import {
 } from "../object-store/store.ts";
 import { Digester } from "../snapshot/digest.ts";
 import { unpack } from "../snapshot/packing.ts";
-import { ArchiveError, decodeSegment, names, type Segment } from "./format.ts";
+import { ArchiveError, ChecksumError, decodeSegment, names, type Segment } from "./format.ts";
 import type { BaseRecord, LogPosition, Period, RangeRecord, SegmentHeader } from "./records.ts";
 
 /** The maximum size of a file to read. A segment is closed at 8 MiB, but holds at least one request of any size. */
 const fileBytesMax = 1 << 30;
 /** The number of segments to prefetch, which hides the latency of object storage. */
-const readAheadCount = 4;
+export const readAheadCount = 4;
 
 /** The state of an archived range after its last segment. */
 export interface Tail
@@ -112,9 +112,7 @@ export class Archive {
         storageError ?? new ArchiveError(`${name} cannot be read: ${(cause as Error).message}`, { cause })
       );
     }
-    if (digest.result().sha256 !== base.sha256) {
-      throw new ArchiveError(`${name} is truncated or damaged: its checksum does not match`);
-    }
+    if (digest.result().sha256 !== base.sha256) throw new ChecksumError(name);
   }
 
   /** Yields the segments from a base snapshot up to `lastSequence`, and verifies their hash chain. */

@@ -4,6 +4,7 @@
 
 import { backoffMs } from "../../lib/backoff.ts";
 import type { Archive } from "./archive.ts";
+import { lostBaseOf } from "./bases.ts";
 import { type Candidate, newRangeOf, survey } from "./choose-cluster.ts";
 import { hasLostPeers } from "./etcd/directories.ts";
 import { encodeRecord, names } from "./format.ts";
@@ -12,6 +13,7 @@ import { OtherWriters, type Writers } from "./other-writers.ts";
 import { damageOf, type Overview, overviewOf, type Row, rowsOf, rowsUpTo } from "./overview.ts";
 import { backoff, Problems, type ProblemsOptions } from "./problems.ts";
 import { writeSettleMs } from "./range-writer.ts";
+import { ReadBackTask } from "./read-back-task.ts";
 import type { RangeRecord } from "./records.ts";
 import {
   type ArchiveSettings,
@@ -22,7 +24,7 @@ import {
   type SessionOptions,
 } from "./session.ts";
 import { EntrySource, isRejectedLogin, membersOf, type SourceOptions } from "./source.ts";
-import type { ListScope } from "./spans.ts";
+import type { ListScope, RangeState } from "./spans.ts";
 import { StorageProbe } from "./storage-probe.ts";
 import { clockToleranceMs, sleep } from "./time.ts";
 import { Turn } from "./turns.ts";
@@ -50,8 +52,8 @@ export interface ArchiverState {
   readonly rows: readonly Row[];
   /** The archive range that the archiver is currently writing. */
   readonly current: RangeRecord | undefined;
-  /** Whether the newest archived state can be restored. */
-  readonly isRestorable: boolean;
+  /** Whether the newest archived state can be restored. Undefined if its files exist, but have not been read back yet. */
+  readonly isRestorable: boolean | undefined;
   /** The age of the latest restorable point in time. */
   readonly lagMs: number;
   /** The Unix time at which the archiver last found a missing or damaged file. */
@@ -75,6 +77,7 @@ export class Archiver {
   readonly #needs: BaseNeeds = { base: false };
   /** The archive for changes. It is pinned to the directory in which the archiver has chosen its range. */
   #archive: Archive;
+  #readBack: ReadBackTask | undefined;
   #isReady = false;
   /** The ID of the last range that this process has created. */
   #ownRangeId: string | undefined;
@@ -103,12 +106,10 @@ export class Archiver {
   get state(): ArchiverState {
     const overview = this.#overview;
     const { record, writer } = this.#session ?? {};
-    const range = record
-      ? overview.ranges.find((one) => one.record.id === record.id)
-      : overview.ranges.at(-1);
-    const isRestorable = range?.isRestorable === true;
+    const range = this.#range;
+    const isRestorable = range?.isRestorable === true && this.#readBack?.isIntact(range.record.id);
     const rows = overview.ranges.flatMap((one) =>
-      one === range && isRestorable && writer !== undefined ? rowsUpTo(one, writer.tail) : rowsOf([one]),
+      one === range && one.isRestorable && writer !== undefined ? rowsUpTo(one, writer.tail) : rowsOf([one]),
     );
     const lastMs = (rows.findLast((row) => row.range === range) ?? rows.at(-1))?.last.timeMs;
     const lagMs = lastMs === undefined ? undefined : this.#source.nowMs - lastMs;
@@ -126,6 +127,13 @@ export class Archiver {
     };
   }
 
+  /** The range that is being written, or else the newest one. */
+  get #range(): RangeState | undefined {
+    const { ranges } = this.#overview;
+    const id = this.#session?.record.id;
+    return id === undefined ? ranges.at(-1) : ranges.find(({ record }) => record.id === id);
+  }
+
   /**
    * Archives until `stop` is aborted and the last entries are stored. Storing may hang, so callers need a timeout. Resolves
    * with an Error unless the entries are known to be stored and restorable.
@@ -139,7 +147,7 @@ export class Archiver {
     const { isRestorable, hasUnknownEntry } = this.state;
     if (hasUnknownEntry) return this.unstoredError("the archiver has stopped at an unknown entry");
     if (this.#unstoredReason !== undefined) return this.unstoredError(this.#unstoredReason);
-    if (!isRestorable) return this.#errorWithProblems("the stored entries cannot be restored");
+    if (isRestorable === false) return this.#errorWithProblems("the stored entries cannot be restored");
     if (this.#problems.has("member"))
       this.#options.log.warn("no member responds, so only the entries that are known so far are stored");
     return undefined;
@@ -165,6 +173,7 @@ export class Archiver {
     const replaced = replacement.signal;
     replaced.addEventListener("abort", () => this.#onReplaced());
     this.#archive = await this.#problems.withRetry(() => archive.pinned(() => replacement.abort()), stop);
+    this.#readBack = this.#newReadBack(AbortSignal.any([stop, replaced]));
     while (!replaced.aborted) {
       const choice = await this.#chooseRange(stop, replaced);
       if (choice !== undefined && !replaced.aborted) {
@@ -185,6 +194,23 @@ export class Archiver {
     this.#reportDamage([replacedText]);
   }
 
+  #newReadBack(stop: AbortSignal): ReadBackTask {
+    return new ReadBackTask({
+      ...this.#options,
+      archive: this.#archive,
+      stop,
+      report: (error) => this.#problems.report("read-back", error),
+      refresh: () => this.#refresh("start"),
+      onDamage: (texts, lostBase) => {
+        const range = this.#range;
+        const newest = range?.bases.at(-1);
+        if (range && newest && names.base(range.record.number, newest) === lostBase) this.#needs.base = true;
+        const unreported = texts.filter((text) => !damageOf(this.#overview).includes(text));
+        if (unreported.length > 0) this.#reportDamage(unreported);
+      },
+    });
+  }
+
   #sessionOptionsOf(
     range: RangeRecord,
     storage: Pick<SessionOptions, "isExclusive" | "replaced">,
@@ -201,6 +227,7 @@ export class Archiver {
       isConnected: () => !this.#problems.has("member"),
       withRetry: (request) => this.#problems.withRetry(request, storage.replaced),
       needs: this.#needs,
+      checkedFiles: () => this.#readBack?.checkedFilesOf(range.id),
       isOwnRange: range.id === this.#ownRangeId,
       checkClock: (signal) => this.#checkClock(signal),
       onFork: (text) => {
@@ -213,6 +240,7 @@ export class Archiver {
         if (this.#session?.record.id !== id) this.#options.log.info("archiving", fields);
         this.#session = session;
         this.#unstoredReason = "the range was still being written";
+        if (this.#range !== undefined) this.#readBack?.onListed(this.#range);
       },
     };
   }
@@ -381,6 +409,7 @@ export class Archiver {
       if (found.length > 0) this.#reportDamage(found);
       this.#overview = overview;
       this.#newestRange = overview.ranges.at(-1)?.record ?? this.#newestRange;
+      if (from !== "end" && this.#range !== undefined) this.#readBack?.onListed(this.#range);
       return overview;
     };
     const result = this.#lastRefresh.then(read, read);
@@ -434,16 +463,4 @@ function waitErrorOf(writers: Writers): Error | undefined {
   return new Error(
     `the restored cluster is not archived yet: waiting to see whether another archiver still writes timeline ${timeline}`,
   );
-}
-
-/**
- * Returns an error message if the newest base snapshot of the archiver's range, or else of the newest one, has disappeared
- * since `before`. Only a later range lets retention delete it.
- */
-function lostBaseOf(before: Overview, after: Overview, rangeId: string | undefined): readonly string[] {
-  const range = before.ranges.find(({ record }) => record.id === rangeId) ?? before.ranges.at(-1);
-  const base = range?.bases.at(-1);
-  if (range === undefined || base === undefined || after.lastNumber > range.record.number) return [];
-  const name = names.base(range.record.number, base);
-  return after.ranges.at(-1)?.baseFiles.some((file) => file.name === name) ? [] : [`${name} is missing`];
 }

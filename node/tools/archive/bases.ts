@@ -8,7 +8,7 @@ import { type Packing, pack, packedBy } from "../snapshot/packing.ts";
 import type { Archive, Tail } from "./archive.ts";
 import { walRecordOf } from "./etcd/directories.ts";
 import { encodeRecord, names } from "./format.ts";
-import { isBlocking } from "./overview.ts";
+import { isBlocking, type Overview } from "./overview.ts";
 import type { RangeWriter } from "./range-writer.ts";
 import type { BaseRecord, RangeRecord } from "./records.ts";
 import { type EntrySource, membersOf } from "./source.ts";
@@ -27,6 +27,22 @@ export function isBaseDue(range: RangeState, tail: Tail, intervalMs: number): bo
   const bytesMax = Math.max(replayBytes.min, replayBytes.perSnapshotByte * last.snapshotBytes);
   const ageMs = Math.max(tail.completeMs - last.mark.timeMs, tail.coveredMs - last.coveredMs);
   return ageMs >= intervalMs || tail.totalBytes - last.totalBytes >= bytesMax;
+}
+
+/**
+ * Returns an error message if the newest base snapshot of the archiver's range, or else of the newest one, has disappeared
+ * since `before`. Only a later range lets retention delete it.
+ */
+export function lostBaseOf(
+  before: Overview,
+  after: Overview,
+  rangeId: string | undefined,
+): readonly string[] {
+  const range = before.ranges.find(({ record }) => record.id === rangeId) ?? before.ranges.at(-1);
+  const base = range?.bases.at(-1);
+  if (range === undefined || base === undefined || after.lastNumber > range.record.number) return [];
+  const name = names.base(range.record.number, base);
+  return after.ranges.at(-1)?.baseFiles.some((file) => file.name === name) ? [] : [`${name} is missing`];
 }
 
 export interface BaseOptions {

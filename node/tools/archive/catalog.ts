@@ -4,9 +4,11 @@ import type { StoredFile } from "../object-store/store.ts";
 import { type Archive, asArchiveError } from "./archive.ts";
 import {
   ArchiveError,
+  checksumText,
   decodeBase,
   decodeHead,
   decodeRange,
+  markedFilesOf,
   NewerFormatError,
   names,
   rangeNumberOf,
@@ -119,10 +121,12 @@ async function readRange(
   const damage: Damage[] = hasRecord ? [] : [{ text: loss }];
   if (head instanceof ArchiveError) damage.push({ text: head.message });
   const sizes = new Map(files.map(({ name, sizeBytes }) => [name, sizeBytes]));
+  const marked = markedFilesOf(files);
   const ofRange = intact.filter(({ rangeId }) => rangeId === own.id);
   const bases: BaseRecord[] = [];
   for (const [name, base] of recorded) {
-    const text = base instanceof ArchiveError ? base.message : baseErrorOf(base, { name, range: own, sizes });
+    const text =
+      base instanceof ArchiveError ? base.message : baseErrorOf(base, { name, range: own, sizes, marked });
     const sequence = base instanceof ArchiveError ? sequenceBefore(name, number, ofRange) : base.sequence;
     if (text === undefined) bases.push(base as BaseRecord);
     else damage.push({ text, sequence });
@@ -148,7 +152,12 @@ async function readRange(
 
 function baseErrorOf(
   base: BaseRecord,
-  { name, range, sizes }: { name: string; range: RangeRecord; sizes: ReadonlyMap<string, number> },
+  {
+    name,
+    range,
+    sizes,
+    marked,
+  }: { name: string; range: RangeRecord; sizes: ReadonlyMap<string, number>; marked: ReadonlySet<string> },
 ): string | undefined {
   if (base.rangeId !== range.id) return `${name} belongs to another archive or range`;
   if (names.base(range.number, base) !== name)
@@ -156,6 +165,7 @@ function baseErrorOf(
   const snapshot = names.snapshot(range.number, base);
   const bytes = sizes.get(snapshot);
   if (bytes === undefined) return `${snapshot} is missing`;
+  if (marked.has(snapshot)) return checksumText(snapshot);
   return bytes === (base.storedBytes ?? bytes)
     ? undefined
     : `${snapshot} is truncated: it has ${bytes} bytes`;

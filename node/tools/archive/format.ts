@@ -4,6 +4,7 @@
 import { createHash } from "node:crypto";
 import type * as v from "valibot";
 import { concatBytes, equalBytes, textOf, utf8 } from "../../lib/bytes.ts";
+import type { StoredFile } from "../object-store/store.ts";
 import type { Packed } from "../snapshot/packing.ts";
 import { parseRecord, valueText } from "../snapshot/schema.ts";
 import { legacyDefaults } from "./legacy.ts";
@@ -25,6 +26,7 @@ const format = 1;
 /** The format of a segment from a WAL. Releases before 0.6.0 would take its marks for exact, and the segment for damaged. */
 const walSegmentFormat = 2;
 const checksumBytes = 32;
+const markerSuffix = ".damaged";
 /** The number of segment files per directory, chosen so that a directory fits into one page of a bucket's listing. */
 export const segmentsPerFolder = 1_000;
 
@@ -44,6 +46,17 @@ export function headIntervalMsOf(windowMs: number): number {
 /** A file of the archive is missing, damaged or misplaced, or cannot be decrypted. The message names it. */
 export class ArchiveError extends Error {
   override readonly name = "ArchiveError";
+}
+
+/** The file's bytes differ from those that were written. */
+export class ChecksumError extends ArchiveError {
+  constructor(name: string) {
+    super(checksumText(name));
+  }
+}
+
+export function checksumText(name: string): string {
+  return `${name} is truncated or damaged: its checksum does not match`;
 }
 
 /** The file is intact, but has the format of a later release. */
@@ -72,7 +85,22 @@ export const names = {
   dir: (range: number, sequence: number) =>
     `${names.segments(range)}${padded(Math.floor(sequence / segmentsPerFolder), 7)}/`,
   segment: (range: number, sequence: number) => `${names.dir(range, sequence)}${padded(sequence, 10)}.seg`,
+  /** An empty file, which says that an archiver has found a wrong checksum in a segment or a base snapshot. */
+  marker: (name: string) => name + markerSuffix,
 } as const;
+
+/** Returns the names of the files that have a marker. A file that was replaced after it was marked counts as repaired. */
+export function markedFilesOf(files: readonly StoredFile[]): ReadonlySet<string> {
+  const markers = files.filter(({ name }) => name.endsWith(markerSuffix));
+  const markedMs = new Map(markers.map(({ name, modifiedMs }) => [unmarkedNameOf(name), modifiedMs]));
+  const marked = files.filter(({ name, modifiedMs }) => modifiedMs <= (markedMs.get(name) ?? -Infinity));
+  return new Set(marked.map(({ name }) => name));
+}
+
+/** Returns the name of the file that a marker belongs to. Other names stay as they are. */
+export function unmarkedNameOf(name: string): string {
+  return name.endsWith(markerSuffix) ? name.slice(0, -markerSuffix.length) : name;
+}
 
 export function isArchiveFile(name: string): boolean {
   return /(?:^|\/)(?:ranges\/(?:\d{6}\.|probe-|restored-)|bases\/\d{6}-\d{16}\.|segments\/\d{6}\/\d{7}\/)[^/]+$/.test(
@@ -153,7 +181,7 @@ export function decodeSegment(bytes: Uint8Array, name: string): Segment {
   const content = bytes.subarray(0, Math.max(0, bytes.length - checksumBytes));
   const checksum = createHash("sha256").update(content).digest();
   if (!equalBytes(checksum, bytes.subarray(content.length))) {
-    throw new ArchiveError(`${name} is truncated or damaged: its checksum does not match`);
+    throw new ChecksumError(name);
   }
   const bodyStart = content.indexOf(0x0a) + 1;
   const header = decodeRecord(content.subarray(0, bodyStart), name, segmentSchema, [

@@ -3,7 +3,7 @@
 
 import type { Archive } from "./archive.ts";
 import { decodeHead, encodeRecord, names } from "./format.ts";
-import type { HeadRecord, RangeRecord } from "./records.ts";
+import type { CheckedFiles, HeadRecord, RangeRecord } from "./records.ts";
 import type { Time } from "./time.ts";
 
 export interface HeadWriterOptions {
@@ -15,10 +15,12 @@ export interface HeadWriterOptions {
   readonly writerId: string;
   /** Whether the archiver reaches its member. */
   readonly isConnected: () => boolean;
+  /** Returns the files that the archiver has read back. */
+  readonly checkedFiles: () => CheckedFiles | undefined;
   readonly time: Pick<Time, "nowMs">;
 }
 
-export type Progress = Omit<HeadRecord, "rangeId" | "intervalMs" | "writerId">;
+export type Progress = Omit<HeadRecord, "rangeId" | "intervalMs" | "writerId" | "checked">;
 
 export class HeadWriter {
   readonly #options: HeadWriterOptions;
@@ -54,6 +56,7 @@ export class HeadWriter {
       coveredMs: Math.max(progress.coveredMs, same.coveredMs),
       intervalMs: isClosed ? null : intervalMs,
       writerId,
+      checked: this.#options.checkedFiles(),
     });
     await archive.at(names.head(range.number)).replace(head);
   }

@@ -10,7 +10,15 @@ export const backoff = { firstMs: 250, maxMs: 5_000 };
 const warningIntervalMs = 60_000;
 
 export type Component =
-  "cluster" | "timeline" | "member" | "clock" | "storage" | "range" | "base snapshot" | "retention";
+  | "cluster"
+  | "timeline"
+  | "member"
+  | "clock"
+  | "storage"
+  | "range"
+  | "base snapshot"
+  | "read-back"
+  | "retention";
 
 export interface ProblemsOptions {
   readonly log: Logger;

@@ -64,6 +64,7 @@ function writerOn(
     isExclusive: true,
     time: { ...realClock, wallMs: Date.now },
     newestBase: () => null,
+    checkedFiles: () => undefined,
     onFork: assert.fail,
     isConnected: () => true,
     withRetry,
@@ -216,6 +217,7 @@ test("a writer does not close the head of another one that has written it lately
     headIntervalMs: 60_000,
     time: realClock,
     isConnected: () => true,
+    checkedFiles: () => undefined,
   };
   const [first, second] = ["a", "b"].map((writerId) => new HeadWriter({ ...settings, writerId }));
   const progress = { sequence: 1, completeMs: 1_000, coveredMs: 0, endIndex: 1, base: null };

@@ -189,6 +189,18 @@ export const baseSchema = recordOf({
 });
 export type BaseRecord = v.InferOutput<typeof baseSchema>;
 
+const checkedSchema = partOf({
+  /** The file name of a base snapshot's record, and the last segment after it that was read. */
+  base: baseName,
+  sequence: count,
+  /** The latest modification time of these files, by the storage's clock. A later one shows that a file has changed. */
+  modifiedMs: time,
+  /** After this Unix time, the files must be read again, because damage need not change a modification time. */
+  untilMs: time,
+});
+/** The files that an archiver has read back and found intact. */
+export type CheckedFiles = v.InferOutput<typeof checkedSchema>;
+
 export const headSchema = recordOf({
   rangeId: hex,
   sequence: count,
@@ -202,6 +214,8 @@ export const headSchema = recordOf({
   intervalMs: v.nullable(count),
   /** A random ID of the archiver's session that has written the head. Absent before 0.6.0. */
   writerId: v.exactOptional(hex),
+  /** It saves `archive status` from reading these files. Absent before 0.7.0. */
+  checked: v.optional(checkedSchema),
 });
 /** Points to a range's last segment, and records how long the cluster has been idle since. */
 export type HeadRecord = v.InferOutput<typeof headSchema>;

@@ -5,7 +5,7 @@
 import { abandonedAfterMs } from "../object-store/store.ts";
 import type { Archive } from "./archive.ts";
 import { recordedDirectoriesOf } from "./etcd/directories.ts";
-import { names, segmentsPerFolder, sequenceOf, stemOf } from "./format.ts";
+import { names, segmentsPerFolder, sequenceOf, stemOf, unmarkedNameOf } from "./format.ts";
 import { windowStartOf } from "./lineage.ts";
 import type { Overview } from "./overview.ts";
 import type { BaseRecord } from "./records.ts";
@@ -96,14 +96,15 @@ async function deleteBefore(
     return count;
   // Keep one more segment than is needed, because it may be the last segment of the range.
   const firstKept = first === undefined ? Number.POSITIVE_INFINITY : first.sequence - 1;
-  const sequences: number[] = [];
+  const expired: { readonly name: string; readonly sequence: number }[] = [];
   for await (const { name } of archive.files(names.segments(number))) {
-    const sequence = sequenceOf(name) ?? firstKept;
-    if (sequence < firstKept) sequences.push(sequence);
+    const sequence = sequenceOf(unmarkedNameOf(name)) ?? firstKept;
+    if (sequence < firstKept && unmarkedNameOf(name) === names.segment(number, sequence))
+      expired.push({ name, sequence });
   }
   const dirs = new Set<string>();
-  for (const sequence of sequences.sort((a, b) => a - b)) {
-    await remove(names.segment(number, sequence));
+  for (const { name, sequence } of expired.sort((a, b) => a.sequence - b.sequence)) {
+    await remove(name);
     if (sequence - (sequence % segmentsPerFolder) + segmentsPerFolder <= firstKept)
       dirs.add(names.dir(number, sequence));
   }

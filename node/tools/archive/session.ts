@@ -12,7 +12,7 @@ import { unknownCluster } from "./legacy.ts";
 import type { Overview } from "./overview.ts";
 import type { Component } from "./problems.ts";
 import { RangeWriter } from "./range-writer.ts";
-import type { BaseRecord, RangeRecord } from "./records.ts";
+import type { BaseRecord, CheckedFiles, RangeRecord } from "./records.ts";
 import { prune } from "./retention.ts";
 import { type EntrySource, type MemberInfo, membersOf } from "./source.ts";
 import type { ListScope, RangeState } from "./spans.ts";
@@ -79,6 +79,7 @@ export interface SessionOptions extends ArchiveSettings {
   /** Aborted when `archive` accepts no more changes. The session then ends without storing its queue. */
   readonly replaced: AbortSignal;
   readonly needs: BaseNeeds;
+  readonly checkedFiles: () => CheckedFiles | undefined;
   /** Whether this process has created the range. */
   readonly isOwnRange: boolean;
   /** Returns whether this host's clock agrees with the storage's. Only a local member needs that. */
@@ -169,14 +170,19 @@ export async function runSession(
   };
 }
 
+export function checkIntervalMsOf({ segmentIntervalMs, windowMs }: ArchiveSettings): number {
+  return Math.min(scan.segmentIntervals * segmentIntervalMs, Math.max(1_000, windowMs / 4), minuteMs);
+}
+
+/** Retention deletes a base snapshot together with its segments, so a short window needs frequent snapshots. */
+export function baseIntervalMsOf({ baseIntervalMs, windowMs }: ArchiveSettings): number {
+  return Math.min(baseIntervalMs, windowMs);
+}
+
 /** Rereads the archive periodically. When the archiver must choose a range again, returns the reason. */
 async function checkRegularly(context: Context): Promise<string> {
-  const { record, writer, time, windowMs, segmentIntervalMs, refresh, state, report, ending } = context;
-  const intervalMs = Math.min(
-    scan.segmentIntervals * segmentIntervalMs,
-    Math.max(1_000, windowMs / 4),
-    minuteMs,
-  );
+  const { record, writer, time, refresh, state, report, ending } = context;
+  const intervalMs = checkIntervalMsOf(context);
   const known = new Set(context.overview().ranges.map((one) => one.record.id));
   for (let count = 1; ; count++) {
     await rewriteLostRecords(context).catch((error: Error) => report("retention", error));
@@ -228,11 +234,9 @@ async function renewRecord(archive: Archive, record: RangeRecord): Promise<void>
 }
 
 async function takeBases(context: Context): Promise<never> {
-  const { archive, record, writer, packing, baseIntervalMs, windowMs, time, log, report, state, needs } =
-    context;
+  const { archive, record, writer, packing, windowMs, time, log, report, state, needs } = context;
   const stop = context.ending.signal;
-  // Retention deletes a base snapshot together with its segments, so a short window needs frequent snapshots.
-  const intervalMs = Math.min(baseIntervalMs, windowMs);
+  const intervalMs = baseIntervalMsOf(context);
   const hasSettings = (base: BaseRecord | undefined) =>
     base?.windowMs === windowMs &&
     base.encryption === packedBy(packing).encryption &&
@@ -267,7 +271,7 @@ async function takeBases(context: Context): Promise<never> {
         });
         // Rewrite the range record so that lifecycle rules keep it. If Object Lock forbids that, the base has a copy.
         await renewRecord(archive, base.range ?? record).catch(() => {});
-        await context.withRetry(() => context.refresh("end"));
+        await context.withRetry(() => context.refresh("base"));
         log.info("stored a base snapshot", { revision: base.mark.revision, bytes: base.snapshotBytes });
         report("base snapshot", undefined);
         [failures, needs.base] = [0, false];

@@ -1,8 +1,17 @@
 // Finds out which parts of one range can be restored, from a listing of its segments and a few of their headers.
 
+import type { StoredFile } from "../object-store/store.ts";
 import { type Archive, asArchiveError, emptyTailOf, type Tail, tailAfter } from "./archive.ts";
 import type { Damage, Range } from "./catalog.ts";
-import { ArchiveError, mayExceedLastMark, names, segmentsPerFolder, sequenceOf } from "./format.ts";
+import {
+  ArchiveError,
+  checksumText,
+  markedFilesOf,
+  mayExceedLastMark,
+  names,
+  segmentsPerFolder,
+  sequenceOf,
+} from "./format.ts";
 import type { BaseRecord, Period } from "./records.ts";
 
 /** If the last segment is damaged, up to this many earlier segments are tried. */
@@ -42,12 +51,16 @@ export interface Span {
   readonly times: readonly PeriodTimes[];
 }
 
-/** A run of missing segments, by sequence number, with both ends included. */
+/** A run of missing, empty or marked segments, by sequence number, with both ends included. */
 type Hole = readonly [first: number, last: number];
 
 export interface RangeState extends Range {
   readonly spans: readonly Span[];
   readonly holes: readonly Hole[];
+  /** The message for each segment in `holes` that exists, by sequence number. */
+  readonly unusable: ReadonlyMap<number, string>;
+  /** The modification times of the listed segments since the newest base snapshot, by sequence number. */
+  readonly segmentTimes: ReadonlyMap<number, number>;
   /** The range's state after its last segment; undefined if that segment is missing or damaged. */
   readonly tail: Tail | undefined;
   /** Whether the newest archived state of the range can be restored. */
@@ -65,7 +78,7 @@ export interface ListScope {
 
 export async function stateOf(archive: Archive, range: Range, scope: ListScope): Promise<RangeState> {
   const { record, head, bases } = range;
-  const { holes, empty, lastSequence } = await listSegments(archive, range, scope);
+  const { holes, unusable, segmentTimes, lastSequence } = await listSegments(archive, range, scope);
   const damage: Damage[] = [...range.damage];
   const tails = new Map<number, Tail | undefined>([[0, emptyTailOf(record)]]);
   const tailAt = async (sequence: number): Promise<Tail | undefined> => {
@@ -104,11 +117,11 @@ export async function stateOf(archive: Archive, range: Range, scope: ListScope):
   for (const [first, last] of holes.filter(([, one]) => one >= (bases[0]?.sequence ?? lastSequence))) {
     const sequence = Math.max(first, bases[0]?.sequence ?? last);
     const others = last > sequence ? `, like the ${last - sequence} segments after it` : "";
-    const fault = empty.has(sequence) ? "truncated or damaged: it is empty" : "missing";
-    damage.push({ text: `${names.segment(record.number, sequence)} is ${fault}${others}`, sequence: last });
+    const text = unusable.get(sequence) ?? `${names.segment(record.number, sequence)} is missing`;
+    damage.push({ text: text + others, sequence: last });
   }
   const isRestorable = (spans.at(-1)?.lastSequence ?? -1) >= lastSequence && !(head instanceof ArchiveError);
-  return { ...range, lastSequence, damage, spans, holes, tail, isRestorable };
+  return { ...range, lastSequence, damage, spans, holes, unusable, segmentTimes, tail, isRestorable };
 }
 
 /** If lost segments were written again by a second archiver, a base snapshot can be ahead of them, or of their clock period. */
@@ -173,14 +186,19 @@ async function spanOf(
 async function listSegments(archive: Archive, range: Range, { from, before }: ListScope) {
   const { record, bases } = range;
   const listed: number[] = [];
-  const empty = new Set<number>();
+  const unusable = new Map<number, string>();
+  const segmentTimes = new Map<number, number>();
   const list = async (dir: string): Promise<boolean> => {
     const count = listed.length;
-    for await (const { name, sizeBytes } of archive.files(dir)) {
+    const files: readonly StoredFile[] = await Array.fromAsync(archive.files(dir));
+    const marked = markedFilesOf(files);
+    for (const { name, sizeBytes, modifiedMs } of files) {
       const sequence = sequenceOf(name);
       if (sequence === undefined || name !== names.segment(record.number, sequence)) continue;
       listed.push(sequence);
-      if (sizeBytes === 0) empty.add(sequence);
+      if (sizeBytes === 0) unusable.set(sequence, `${name} is truncated or damaged: it is empty`);
+      else if (marked.has(name)) unusable.set(sequence, checksumText(name));
+      if (sequence >= (bases.at(-1)?.sequence ?? Infinity)) segmentTimes.set(sequence, modifiedMs);
     }
     return listed.length > count;
   };
@@ -198,14 +216,15 @@ async function listSegments(archive: Archive, range: Range, { from, before }: Li
   const holes = (before?.holes ?? [])
     .filter(([first]) => first < start)
     .map(([first, last]): Hole => [first, Math.min(last, start - 1)]);
+  for (const [sequence, text] of before?.unusable ?? []) if (sequence < start) unusable.set(sequence, text);
   let next = Math.max(1, start);
   for (const sequence of [
-    ...listed.filter((one) => one > 0 && !empty.has(one)).sort((a, b) => a - b),
+    ...listed.filter((one) => one > 0 && !unusable.has(one)).sort((a, b) => a - b),
     lastSequence + 1,
   ]) {
     if (sequence > next)
       holes.push([(holes.at(-1)?.[1] === next - 1 && holes.pop()?.[0]) || next, sequence - 1]);
     next = sequence + 1;
   }
-  return { holes, empty, lastSequence };
+  return { holes, unusable, segmentTimes, lastSequence };
 }

@@ -3,55 +3,67 @@
 import { plainLine } from "../../lib/text/plain-text.ts";
 import { type CommandResult, fail, formatFlag, printed, wantsJson } from "../command.ts";
 import { identitiesOf, identityFlag } from "../snapshot/flags.ts";
-import { checkFlags, stalenessOf, withArchive } from "./flags.ts";
+import { type ArchiveContext, checkFlags, stalenessOf, withArchive } from "./flags.ts";
 import { statusJson, statusText } from "./output.ts";
-import { damageOf, isBlocking, overviewOf, rowsOf } from "./overview.ts";
+import { damageOf, overviewOf, rowsOf } from "./overview.ts";
 import { ambiguityOf, notFoundError } from "./points.ts";
+import { isUnchanged, type ReadBackJob, readBack } from "./read-back.ts";
 import { deleteRanges } from "./retention.ts";
 import { checkKeys, verifyArchive } from "./verify.ts";
 import { progressReporter } from "./workspace.ts";
 
+/** Retention can delete a base snapshot while it is read only if a newer one exists, so a second attempt is rare. */
+const attemptsMax = 3;
+
 export const status = withArchive({
   synopsis: "LOCATION [flags]",
-  summary: "Prints the times and revisions that can be restored, and the files that are missing.",
-  details: "With --age-identity, also checks that the key decrypts every base snapshot.",
+  summary: "Prints the times and revisions that can be restored, and fails if a file is missing or damaged.",
+  details: `It reads the files of the latest state, except those that the archiver has recently read back.
+With --age-identity, also checks that the key decrypts every base snapshot.`,
   flags: { ...formatFlag, ...checkFlags, ...identityFlag },
   async run(context) {
     const { given, archive, uri } = context;
     const isJson = wantsJson(given);
-    const overview = await overviewOf(archive);
-    const all = damageOf(overview);
+    const identities = identitiesOf(context);
+    const { overview, damage } = await checkedOverviewOf(context);
     const newest = overview.ranges.at(-1);
     if (newest === undefined || rowsOf(overview.ranges).length === 0)
-      return withProblems("", [...all, `there is no archive with a base snapshot at ${uri}`]);
-    // Damage that is followed by an intact base snapshot is only a warning, unless --check is set.
-    const oldDamage = overview.ranges
-      .flatMap((range) =>
-        range.damage.filter(
-          (one) => one.sequence !== undefined && (range !== newest || !isBlocking(range, one)),
-        ),
-      )
-      .map(({ text }) => text)
-      .filter(() => !given.isSet("check"));
-    const identities = identitiesOf(context);
-    const ambiguity = given.isSet("check") ? ambiguityOf(overview) : undefined;
-    const errors = [
-      ...all.filter((text) => !oldDamage.includes(text)),
+      return withProblems("", [...damage, `there is no archive with a base snapshot at ${uri}`]);
+    const ambiguity = ambiguityOf(overview);
+    const problems = [
+      ...damage,
       ...(newest.bases.length === 0 ? [`range ${newest.record.number} has no base snapshot yet`] : []),
       ...(identities.length === 0 ? [] : await checkKeys(archive, overview, identities)),
       ...stalenessOf(given, overview),
       ...(ambiguity === undefined ? [] : [ambiguity]),
     ];
-    const result = withProblems(
-      isJson ? statusJson(overview, [...oldDamage, ...errors]) : statusText(overview),
-      errors,
-    );
-    return {
-      ...result,
-      stderr: oldDamage.map((text) => `Warning: ${plainLine(text)}\n`).join("") + result.stderr,
-    };
+    return withProblems(isJson ? statusJson(overview, problems) : statusText(overview), problems);
   },
 });
+
+/** Returns the overview, and a message for each file that it or a read of the latest state's files finds missing or damaged. */
+async function checkedOverviewOf(context: ArchiveContext) {
+  const { archive } = context;
+  for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    const overview = await overviewOf(archive);
+    const range = overview.ranges.at(-1);
+    const base = range?.bases.at(-1);
+    const onProgress = progressReporter(context);
+    const faults = range && base ? await readUnchecked({ archive, range, base, onProgress }) : [];
+    if (faults === undefined) continue;
+    const texts = faults.map(({ error }) => error.message);
+    return { overview, damage: [...new Set([...damageOf(overview), ...texts])] };
+  }
+  throw new Error(`retention has deleted the newest base snapshot ${attemptsMax} times while it was read`);
+}
+
+function readUnchecked(job: ReadBackJob) {
+  const { range, base } = job;
+  const checked = range.head instanceof Error ? undefined : range.head?.checked;
+  return checked !== undefined && Date.now() < checked.untilMs && isUnchanged(job, checked)
+    ? readBack(job, { readsBase: false, firstSequence: Math.max(checked.sequence, base.sequence) })
+    : readBack(job, { readsBase: true, firstSequence: base.sequence });
+}
 
 export const verify = withArchive({
   synopsis: "LOCATION [flags]",

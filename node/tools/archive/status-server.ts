@@ -17,12 +17,16 @@ const lastGapMsOf = ({ overview }: ArchiverState) =>
 const lastPointOf = ({ rows, current }: ArchiverState) =>
   (rows.findLast(({ range }) => range.record.id === current?.id) ?? rows.at(-1))?.last;
 
-const gauges: readonly (readonly [name: string, help: string, value: (state: ArchiverState) => number])[] = [
+const gauges: readonly (readonly [
+  name: string,
+  help: string,
+  value: (state: ArchiverState) => number | undefined,
+])[] = [
   ["lag_seconds", "Age of the newest moment that can be restored.", ({ lagMs }) => lagMs / 1000],
   [
     "restorable",
-    "1 if the newest archived state can be restored, otherwise 0.",
-    (state) => Number(state.isRestorable),
+    "1 if the files of the newest archived state have been read back and are intact, otherwise 0. Absent during the first check.",
+    ({ isRestorable }) => (isRestorable === undefined ? undefined : Number(isRestorable)),
   ],
   [
     "failures",
@@ -102,7 +106,9 @@ export async function serveStatus(
       help,
       registers: [registry],
       collect() {
-        this.set(value(state()));
+        const now = value(state());
+        if (now === undefined) this.remove();
+        else this.set(now);
       },
     });
   }

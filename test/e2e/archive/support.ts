@@ -86,6 +86,7 @@ export interface Status {
     readonly first: Moment;
     readonly last: Moment;
     readonly bases: readonly Moment[];
+    readonly problem?: string;
   }[];
   readonly gaps: readonly { readonly after: Moment; readonly before: Moment }[];
 }
@@ -98,9 +99,13 @@ export async function statusWhen(
 ): Promise<Status> {
   let last = "";
   const poll = async () => {
-    const { code, stdout, stderr } = await runStatus([...locationArgs, "-w", "json"], env);
+    const { stdout, stderr } = await runStatus([...locationArgs, "-w", "json"], env);
     last = `${stdout}${stderr}`;
-    return code === 0 && isReached(JSON.parse(stdout)) && (JSON.parse(stdout) as Status);
+    const status: Status | undefined = stdout === "" ? undefined : JSON.parse(stdout);
+    // The exit code is also 1 for damage before the newest base snapshot, and for several timelines.
+    const isRestorable =
+      status?.ranges.at(-1)?.problem === undefined && !/no base snapshot yet|ranges\//.test(stderr);
+    return status !== undefined && isRestorable && isReached(status) && status;
   };
   return eventually("the archive has the status", poll).catch((cause: unknown) => {
     throw new Error(`the archive stays at ${last}`, { cause });

@@ -55,7 +55,7 @@ function verifySlowly({ env, model }: FaultContext): void {
   );
 }
 
-/** Once an archiver has had time to notice the last loss, it may report healthy only if its newest state is restorable. */
+/** Once an archiver has started since the last loss, or had time to notice it, it may report healthy only if its newest state is restorable. */
 async function checkHealth(context: FaultContext): Promise<void> {
   const { env, model } = context;
   for (const { process, name } of env.hosts) {
@@ -64,7 +64,8 @@ async function checkHealth(context: FaultContext): Promise<void> {
       env.fail("rule 5", `${name} reports damage, but nothing was lost`);
     const isHealthy =
       isRestorable === true && current !== undefined && (lagMs ?? 0) < 10_000 && problems?.length === 0;
-    if (!isHealthy || env.trueMs - model.lossMs < env.windowMs / 2 + 5_000) continue;
+    const hasStartedSince = (process?.startedMs ?? 0) > model.lossMs;
+    if (!isHealthy || (!hasStartedSince && env.trueMs - model.lossMs < env.windowMs / 2 + 5_000)) continue;
     env.count("healthy archiver");
     const view = await viewOf(context);
     const range = view.overview.ranges.find(({ record }) => record.id === current.id);

@@ -199,6 +199,22 @@ export const faults: Readonly<Record<string, (context: FaultContext) => void>> =
     );
     lose(context, (name) => name === lost);
   },
+  "a file is damaged": ({ env, model, host }) => {
+    const pattern = env.chance(3) ? /\.db$/ : /\.seg$/;
+    const recent = [...env.bucket.files].filter(([name]) => pattern.test(name)).slice(-3);
+    const [name, file] = env.pick(recent) ?? [];
+    if (file === undefined || model.damaged.has(file)) return;
+    env.trace(`  damage ${name}`);
+    const position = env.random.below(file.bytes.length);
+    // An overwrite changes the modification time, and a failing disk does not.
+    Object.assign(file, {
+      bytes: file.bytes.map((byte, i) => (i === position ? byte ^ 1 : byte)),
+      modifiedMs: env.chance(2) ? env.trueMs : file.modifiedMs,
+    });
+    model.damaged.add(file);
+    model.lossMs = env.trueMs;
+    if (env.chance(2)) env.restart(host, env.between(1, 2_000));
+  },
   "a directory is lost": (context) => {
     const file = context.env.pick([...context.env.bucket.files.keys()]) ?? "";
     const prefix = context.env.pick(["", "bases/", "ranges/", "segments/", file.replace(/[^/]*$/, "")]) ?? "";

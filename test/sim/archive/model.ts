@@ -9,6 +9,7 @@ import {
   decodeSegment,
   names,
   rangeNumberOf,
+  unmarkedNameOf,
 } from "../../../node/tools/archive/format.ts";
 import type { Point } from "../../../node/tools/archive/points.ts";
 import { unpackEntries } from "../../../node/wire/packed-entries.ts";
@@ -43,8 +44,10 @@ export class Model {
   readonly infos = new Map<File, FileInfo>();
   /** The IDs of the clusters that the user has allowed the archiver to adopt. */
   readonly adopted = new Set<bigint>();
-  /** When a fault last deleted a file, other than by a safe lifecycle rule. */
+  /** When a fault last deleted or damaged a file, other than by a safe lifecycle rule. */
   lossMs = Number.NEGATIVE_INFINITY;
+  /** The files whose bytes a fault has changed. */
+  readonly damaged = new Set<File>();
   readonly #env: () => SimEnvironment;
   readonly #ranges = new Map<string, History>();
   /** The files of the bucket in which each range began. */
@@ -73,6 +76,10 @@ export class Model {
     const env = this.#env();
     env.trace(`  write ${name}`);
     if (name === names.range(rangeNumberOf(name))) this.#onRange(name, file);
+    const marked = env.bucket.files.get(unmarkedNameOf(name));
+    if (unmarkedNameOf(name) !== name) env.count("marker");
+    if (unmarkedNameOf(name) !== name && marked !== undefined && !this.damaged.has(marked))
+      env.fail("rule 5", `${name} is written for an intact file`);
     const about = { name, writtenMs: env.trueMs, takenMs: env.trueMs, isPruned: false };
     if (name.endsWith(".seg")) {
       const { rangeId, sequence, lastIndex: index } = decodeSegment(file.bytes, name).header;

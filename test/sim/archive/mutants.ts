@@ -99,5 +99,9 @@ export const mutants: readonly Mutant[] = [
     name: "an overwritten segment goes unnoticed",
     ...{ breaks: "rule 5", file: "range-writer.ts", from: "if (!isExclusive && ", to: "if (false && " },
   },
+  {
+    name: "damaged bytes go unnoticed",
+    ...{ breaks: "rule 5", file: "read-back.ts", from: "isNeeded ? faults :", to: "isNeeded ? [] :" },
+  },
   ...etcdMutants,
 ];

@@ -84,6 +84,13 @@ export function isFork({ env, model }: CheckContext, { message }: ArchiveError):
   return isForked;
 }
 
+/** No listing shows damaged bytes, so a restore may fail at a damaged file that no archiver has marked. */
+function isUnmarkedDamage({ env, model }: CheckContext, { message }: ArchiveError): boolean {
+  const [name = ""] = message.split(" ");
+  const file = env.bucket.files.get(name);
+  return file !== undefined && model.damaged.has(file) && !env.bucket.files.has(names.marker(name));
+}
+
 function mismatchOf(
   { env, model, markDelayMsOf = () => exactMs }: CheckContext,
   target: Target,
@@ -158,7 +165,8 @@ export async function checkRestores(context: CheckContext, view: View): Promise<
       { kind: "revision", revision, timeline },
     ] as const) {
       const result = await restore(context, view, target);
-      if (result instanceof ArchiveError && !isAmbiguity(result) && !isFork(context, result))
+      if (!(result instanceof ArchiveError) || isAmbiguity(result)) continue;
+      if (!isFork(context, result) && !isUnmarkedDamage(context, result))
         env.fail("rule 5", `status lists ${JSON.stringify(target)}, but ${result.message}`);
     }
   }

@@ -269,6 +269,7 @@ export const faults: Readonly<Record<string, Fault>> = {
       ...["the archiver's clock jumps", "the archiver is killed", "the archiver is stopped"],
       ...["processes die during writes", "requests and responses are lost", "the storage is down"],
       ...["a file is lost", "a directory is lost", "old files expire", "the volume is unmounted"],
+      "a file is damaged",
     ].map(common),
   ),
 };
