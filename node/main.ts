@@ -11,8 +11,8 @@ import { configureCollector } from "./lib/memory/garbage.ts";
 import { mountsFile, parseMounts } from "./lib/mounts.ts";
 import { installLookup } from "./lib/net/lookup.ts";
 import { commandPoolThreads, memberPoolThreads, startThreadPool } from "./lib/thread-pool.ts";
+import { CommandOutput } from "./observe/command-output.ts";
 import { createLogger } from "./observe/logger.ts";
-import { writeAll } from "./observe/write-all.ts";
 import { logStart, openLog, printToAndExit } from "./startup-output.ts";
 
 /** `argv` excludes the program name. Under the name `etcdutl`, the program never starts a member. */
@@ -39,18 +39,18 @@ export async function main(
   // LMDB and SQLite create files too.
   process.umask(0o077);
   const { runEtcdutl, runTool } = await import("./tools/commands.ts");
+  const output = new CommandOutput();
   const terminal = {
     log: createLogger(defaultLog),
     environment,
     isTerminal: isatty(1),
     stdoutDescriptor: 1,
-    write: writeAll,
+    write: output.write.bind(output),
   };
   const result = await (isEtcdutl ? runEtcdutl : runTool)(argv, terminal);
   if (result !== undefined) {
     await handlePendingSignals();
-    writeAll(1, result.stdout);
-    printToAndExit(2, result.stderr, result.exitCode);
+    output.exit(result);
   }
   if (decision !== undefined) exitWithoutMember(argv, decision);
 }

@@ -7,8 +7,8 @@ import type { Notice } from "./config/sources.ts";
 import { exitProcess } from "./lib/exit-process.ts";
 import type { Logger } from "./lib/log.ts";
 import { describeSystemError } from "./lib/text/system-errors.ts";
+import { CommandOutput } from "./observe/command-output.ts";
 import { createLogger, type LimitedLogger } from "./observe/logger.ts";
-import { writeAll } from "./observe/write-all.ts";
 
 /** Exits with an error on stderr if a log output cannot be opened. */
 export function openLog(config: LogConfig): LimitedLogger {
@@ -30,6 +30,7 @@ export function logStart(log: Logger, argv: readonly string[], notices: readonly
 
 /** Writes synchronously, so that no output to a pipe is lost at exit. */
 export function printToAndExit(descriptor: 1 | 2, text: string, exitCode: number): never {
-  writeAll(descriptor, text);
-  exitProcess(exitCode);
+  const output = new CommandOutput();
+  output.write(descriptor, text);
+  return output.exit({ exitCode });
 }

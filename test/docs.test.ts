@@ -11,9 +11,11 @@ import { exitCodes } from "../node/lib/fatal.ts";
 import { nodeId } from "../node/lib/ids.ts";
 import { createMetrics } from "../node/observe/registry.ts";
 import { program } from "../node/tools/commands.ts";
+import { program as plugin } from "../operator/plugin/main.ts";
 import { chartValues } from "./docs/chart-values.ts";
 import { helpTexts } from "./docs/commands.ts";
 import { example, exampleNames } from "./docs/examples.ts";
+import { exitCodeRows } from "./docs/exit-codes.ts";
 import { code, prose, table } from "./docs/markdown.ts";
 import { referencePages } from "./docs/reference.ts";
 
@@ -217,6 +219,19 @@ test("descriptions are escaped for Markdown, except in code spans", () => {
   assert.equal(prose("* <id> _a._tcp a_b [x] `<*>`"), "\\* \\<id\\> \\_a.\\_tcp a_b \\[x\\] `<*>`");
   assert.equal(code("a`b"), "`` a`b ``");
   assert.equal(table(["h"], [["`a|b`"]]), "| h |\n|---|\n| `a\\|b` |");
+});
+
+test("the table of exit codes has one row for each command", () => {
+  const names = [
+    ...Object.keys(program.commands),
+    ...Object.keys(plugin.commands).map((name) => `${plugin.name} ${name}`),
+  ];
+  assert.deepEqual(
+    exitCodeRows()
+      .map(({ command }) => command)
+      .sort(),
+    names.sort(),
+  );
 });
 
 test("the exit code reference lists every exit code", () => {

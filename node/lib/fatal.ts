@@ -49,6 +49,13 @@ export function fatalOfSystemError(error: NodeJS.ErrnoException, file: string): 
   return new FatalError(reason, `${error.message} (${file})`, { file }, error);
 }
 
+/** False for a failure of the disk or of SQLite, which says nothing about the data that was being read. */
+export function isFaultOfData(error: unknown): error is Error {
+  if (error instanceof FatalError)
+    return !["DISK_FULL", "IO_ERROR", "ADDRESS_SPACE_FULL"].includes(error.reason);
+  return error instanceof Error && !("syscall" in error) && !("errcode" in error);
+}
+
 /** Like `assert`, for a relation between stored records. Each has a valid checksum, so the disk has lost a write. */
 export function assertStored(
   condition: boolean,

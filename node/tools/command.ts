@@ -14,7 +14,7 @@ export interface Terminal {
   readonly isTerminal?: boolean;
   /** The descriptor to which `write` sends standard output, for a command that must not block. Tests have none. */
   readonly stdoutDescriptor?: number;
-  /** Writes immediately to standard output (1) or standard error (2). Returns false if the reader has gone. */
+  /** Writes immediately to standard output (1) or standard error (2). Returns false if the write fails. */
   readonly write: (descriptor: 1 | 2, data: string | Uint8Array) => boolean;
 }
 

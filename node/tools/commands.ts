@@ -4,6 +4,7 @@
 import { completionScript, shells } from "../common/cli/completion.ts";
 import { UsageError } from "../common/cli/flags.ts";
 import { commandsText, helpText } from "../common/cli/help.ts";
+import { InterruptedError } from "../common/cli/interruption.ts";
 import {
   ArgumentsError,
   findCommand,
@@ -124,6 +125,7 @@ function unusedVariables({ name, flags }: Match, { environment }: Terminal): rea
 
 function failureOf(error: Error, found: Match<Command> | undefined, first: string): CommandResult {
   const reason = `Error: ${plainLine(error.message)}\n`;
+  if (error instanceof InterruptedError) return { exitCode: error.exitCode, stdout: "", stderr: reason };
   if (!(error instanceof UsageError)) return { exitCode: 1, stdout: "", stderr: reason };
   // An unknown command exits with 1, as in etcd and etcdutl. `archive` has no etcd equivalent, and uses 2.
   if (found === undefined) return { exitCode: first === "archive" ? 2 : 1, stdout: "", stderr: reason };

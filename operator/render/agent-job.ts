@@ -160,7 +160,12 @@ function podSpecOf(job: AgentJob): k8s.PodSpec {
     ? [{ name: "ETCDLIKE_CHECK_LOGIN", value: "true" }, ...loginEnvOf(cluster)]
     : [];
   const args = argsOf(job, access.args);
-  const env = [...manifestEnvOf(job), ...damagedEnvOf(job.damagedFiles ?? []), ...login];
+  const env = [
+    ...resultEnvOf(task),
+    ...manifestEnvOf(job),
+    ...damagedEnvOf(job.damagedFiles ?? []),
+    ...login,
+  ];
   return agentPodOf({
     cluster,
     settings,
@@ -230,6 +235,19 @@ export function agentPodOf({
       ...(secretName === undefined ? [] : [{ name: "client-tls", secret: { secretName, items } }]),
     ],
   };
+}
+
+/**
+ * Kubernetes repeats an agent that fails, so a verdict must not count as a failure, and an attempt must accept the work of the one
+ * before it. These are variables, because a cluster's image may be of the previous release, which would reject a new flag.
+ */
+export function resultEnvOf(task: Task): readonly k8s.EnvVar[] {
+  const names = {
+    Take: ["ETCDLIKE_REPORT_ONLY", "ETCDLIKE_REUSE_EXISTING"],
+    Verify: ["ETCDLIKE_REPORT_ONLY"],
+    Delete: ["ETCDLIKE_IGNORE_MISSING"],
+  }[task];
+  return names.map((name) => ({ name, value: "true" }));
 }
 
 /** Returns the snapshot manifest's settings as environment variables. */

@@ -11,7 +11,7 @@ import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
 import { maxDbBytesOf, scaledTimeoutOf } from "../model/time-limits.ts";
 import { clientSecretNameOf, hasTls } from "../model/tls-names.ts";
-import { agentMetadataOf, agentPodOf, jobWithPodSpec, scratchArg } from "./agent-job.ts";
+import { agentMetadataOf, agentPodOf, jobWithPodSpec, resultEnvOf, scratchArg } from "./agent-job.ts";
 import { accessTo, identityLabelsOf, packingArgsOf, sourceIn } from "./artifact.ts";
 import { withFastEviction } from "./pod-parts.ts";
 
@@ -104,7 +104,7 @@ export function rehearsalJobOf(config: ArchiveConfig, dueMs: number): ArchiveJob
   const { cluster } = config;
   const name = `${rehearsalPrefixOf(cluster)}${Math.floor(dueMs / 60_000)}`;
   const activeDeadlineSeconds = scaledTimeoutOf(rehearsalDeadlineSeconds, maxDbBytesOf(cluster));
-  const pod = podOf(config, "rehearse", [scratchArg]);
+  const pod = podOf(config, "rehearse", [scratchArg], resultEnvOf("Verify"));
   return {
     name,
     body: jobWithPodSpec({ ...ownerOf(config, "rehearse"), name, activeDeadlineSeconds }, pod),

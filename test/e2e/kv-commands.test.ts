@@ -197,7 +197,7 @@ test("watch prints each event once across restarts, and exits when its reader ha
   assert.match(watch.stderr, /^(Warning: .*; reconnecting\n){2}$/);
   watch.child.stdout.destroy();
   await etcdctl(member, "put", "k", "unread");
-  assert.equal((await watch.finished).code, 0);
+  assert.equal((await watch.finished).code, 141);
   await member.stop();
 });
 

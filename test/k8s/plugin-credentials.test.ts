@@ -148,8 +148,10 @@ test("an expired client certificate from a credential plugin is replaced, with o
     const cluster = scheme === "direct" ? {} : { "proxy-url": `${scheme}://127.0.0.1:${proxy.port}` };
     const expired = { ...(await statusOf(`old-${scheme}`)), expirationTimestamp: "2020-01-01T00:00:00Z" };
     const variables = await loginWith([expired, await statusOf(`new-${scheme}`)], { cluster });
-    const { code, stderr } = await user.start(["kubectl", "etcdlike", "status", "first"], variables).finished;
-    assert.equal(code, 0, stderr);
+    const { stdout, stderr } = await user.start(["kubectl", "etcdlike", "status", "first"], variables)
+      .finished;
+    assert.match(stdout, /^Cluster: +default\/first$/m, stderr);
+    assert.doesNotMatch(stdout, /not checked/i);
     assert.equal(plane.auditOf(`old-${scheme}`).length, 1);
     assert.equal(plane.auditOf(`new-${scheme}`).length, 3);
     assert.equal((await runs()).length, 2, "the three concurrent requests share one login");
@@ -201,7 +203,7 @@ test("an expired token of the oidc auth-provider is refreshed, and the kubeconfi
   const variables = {
     KUBECONFIG: await write("oidc", configOf({ "auth-provider": { name: "oidc", config } })),
   };
-  const { code, stderr } = await user.start(["kubectl", "etcdlike", "status"], variables).finished;
+  const { code, stderr } = await user.start(["kubectl", "etcdlike", "backups"], variables).finished;
   assert.equal(code, 0, stderr);
   assert.match(await readFile(variables.KUBECONFIG, "utf8"), /refresh-token: rotated/);
   assert.match((await assertBothWork(variables)).username ?? "", /:oidc$/);

@@ -13,7 +13,7 @@ import { ClusterUnderTest } from "./cluster-under-test.ts";
 import { deleteCluster } from "./first-cluster.ts";
 import { exemptFrom, installOperator } from "./install.ts";
 import { namespace } from "./namespaces.ts";
-import { assertFails, installPlugin, plugin } from "./plugin-user.ts";
+import { assertFails, installPlugin, plugin, statusText } from "./plugin-user.ts";
 
 const [first, twin] = [new ClusterUnderTest(namespace, "first"), new ClusterUnderTest(namespace, "twin")];
 const { identity, recipient } = await newIdentity();
@@ -101,7 +101,7 @@ test("a deleted base snapshot is reported and healed", async (t) => {
   await untilHealth(first, /^True Healed/);
   t.diagnostic(await first.condition("ArchiveReady"));
   assert.match(await eventsOf("ArchiveDamaged"), /missing or damaged/);
-  assert.match(await plugin("status first"), /Notice: In the continuous archive, .* missing or damaged/);
+  assert.match(await statusText(), /Notice: In the continuous archive, .* missing or damaged/);
   await putAndArchive("c");
 });
 

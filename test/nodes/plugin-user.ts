@@ -69,8 +69,16 @@ export async function assertFails(command: string, message: RegExp, expectedCode
   assert.equal(code, expectedCode, stderr);
 }
 
+/** Runs `status`, asserts that its exit code fits the page, and returns its standard output. */
+export async function statusText(flags = "first"): Promise<string> {
+  const { code, stdout, stderr } = await finishWithInput(start(`status ${flags}`));
+  const hasProblem = /^(Critical|Warning): |"severity": "(Critical|Warning)"/m.test(stdout);
+  assert.ok(hasProblem ? code === 1 : code === 0 || code === 3, `exit code ${code}: ${stdout}${stderr}`);
+  return stdout;
+}
+
 export async function statusPage(): Promise<StatusPage> {
-  return JSON.parse(await plugin("status first -o json"));
+  return JSON.parse(await statusText("first -o json"));
 }
 
 /** Waits until `status` reports a problem whose cause matches. Returns it, and the page as text. */
@@ -83,18 +91,20 @@ export async function untilProblem(
       (candidate) => candidate.code === code && cause.test(candidate.cause),
     ) ?? sleep(3_000, undefined);
   const problem = await poll(`${code} with ${cause}`, find).catch(async (error) => {
-    throw new Error(await plugin("status first"), { cause: error });
+    throw new Error(await statusText(), { cause: error });
   });
-  const text = await plugin("status first");
+  const text = await statusText();
   assert.match(text, cause);
   return { ...problem, text };
 }
 
 /** Returns the names of the files in a new report, and all their text. */
 export async function report(name: string) {
-  const { file, files, omitted } = JSON.parse(
-    await plugin(`report first --file ${name} --request-timeout 10s -o json`),
+  const { code, stdout, stderr } = await finishWithInput(
+    start(`report first --file ${name} --request-timeout 10s -o json`),
   );
+  const { file, files, omitted } = JSON.parse(stdout);
+  assert.equal(code, omitted.length === 0 ? 0 : 3, stderr);
   return {
     files: files as string[],
     omitted: omitted as string[],

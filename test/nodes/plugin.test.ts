@@ -29,6 +29,7 @@ import {
   report,
   start,
   statusPage,
+  statusText,
   untilProblem,
   userDir,
 } from "./plugin-user.ts";
@@ -134,7 +135,7 @@ test("kubectl's flags choose the user, and a missing permission is named", async
   );
   await grant("clusters", "get", "etcdlikeclusters");
   assert.match(
-    await plugin(`status first ${viewer}`),
+    await statusText(`first ${viewer}`),
     /State: +Healthy.*Not checked: etcdlikesnapshots: user "ann" lacks/s,
   );
   await assertFails(`etcdctl first ${viewer} -- get a`, /permission to get secrets in namespace plugin/);
@@ -167,7 +168,7 @@ test("a list of kubeconfigs is merged as kubectl does, and its proxy is used", a
   );
   assert.equal(stdout, "OK\n", stderr);
   assert.ok(connections >= 4, `${connections} connections`);
-  assert.match(await plugin(`status --kubeconfig ${file}`), /plugin\/first/);
+  assert.match(await statusText(`--kubeconfig ${file}`), /plugin\/first/);
 });
 
 test("etcdctl gets the credentials through private files and environment variables, and the files are removed after a signal", async () => {
@@ -326,7 +327,7 @@ test("restore goes back to a time in the archive", async () => {
   assert.match(await plugin(`restore first --to-time ${time} --yes`), /was restored/);
   assert.equal(await valueAt("app/a"), "before");
   await untilArchived(await put("app/c", "restored"));
-  assert.match(await plugin("status first"), /^TIMELINE .*^1 +- .*^2 .*^3 +2 /ms);
+  assert.match(await statusText(), /^TIMELINE .*^1 +- .*^2 .*^3 +2 /ms);
 });
 
 test("status names an update that waits for a fenced member, and logs follows the restart", async (t) => {
@@ -392,7 +393,7 @@ test("a cluster with certificates that are not valid for 127.0.0.1 is reached, a
   await second.ready();
   await assertFails("status", /name one of the clusters in namespace plugin: first, second/, 2);
   assert.match(
-    await plugin("status second"),
+    await statusText("second"),
     /Client certificates are valid until .*\n.*Renew the certificate in Secret given/,
   );
   assert.equal(await plugin("etcdctl second -- put a 1"), "OK\n");

@@ -327,6 +327,7 @@ const release: readonly Omit<Suite, "tier">[] = [
       "test/e2e/",
       "docs/operations/etcd-does-not-start.md",
       "docs/operations/audit-log.md",
+      "docs/reference/exit-codes.md",
     ],
     needs: ["Go", "root", "Chromium", "micromamba"],
   },

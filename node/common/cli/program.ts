@@ -40,6 +40,9 @@ export interface Match<Command extends Declaration = Declaration> {
   readonly wantsHelp: boolean;
 }
 
+/** The exit code of a command that has done or checked only a part of what it was asked to. */
+export const partialExitCode = 3;
+
 export class ArgumentsError extends UsageError {}
 
 const helpFlag: Flags = { help: { short: "h", help: "print the help of a command" } };

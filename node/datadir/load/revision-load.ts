@@ -26,7 +26,7 @@ import { nodeDisk } from "../../storage/disk.ts";
 import { ExternalSort } from "../../storage/external-sort.ts";
 import { seedOf } from "../../storage/lmdb/envelope.ts";
 import { dataFileName, Environment } from "../../storage/lmdb/environment.ts";
-import { fatalOfStoreError } from "../../storage/lmdb/errors.ts";
+import { availableBytesAt, fatalOfFailedWrite } from "../../storage/lmdb/errors.ts";
 import { BulkFile } from "../../storage/lmdb/page-writing/bulk-file.ts";
 import type { TreeWriter } from "../../storage/lmdb/page-writing/tree-writer.ts";
 import { KeyValueScan } from "../../wire/hot-kv.ts";
@@ -77,7 +77,7 @@ export class RevisionLoad {
       await new Promise<void>((done) => environment.close(done));
       return new RevisionLoad(dir, onProgress);
     } catch (error) {
-      throw fatalOfStoreError(error, dir);
+      throw failureOf(error, dir);
     }
   }
 
@@ -108,7 +108,7 @@ export class RevisionLoad {
       const place = { bucket: "index", headKey: indexKeyOf(rootTable, kv.key, endings.head) } as const;
       this.#versions.add(scratchHistoryKey(place, version.main, version.sub), scratchVersion(version));
     } catch (error) {
-      throw fatalOfStoreError(error, this.#path);
+      throw failureOf(error, this.#path);
     }
   }
 
@@ -178,14 +178,14 @@ export class RevisionLoad {
 
   async #waitForSync(): Promise<void> {
     const error = await this.#syncing;
-    if (error !== undefined) throw fatalOfStoreError(error, this.#path);
+    if (error !== undefined) throw failureOf(error, this.#path);
   }
 
   #guardIo<T>(work: () => T): T {
     try {
       return work();
     } catch (error) {
-      throw fatalOfStoreError(error, this.#path);
+      throw failureOf(error, this.#path);
     }
   }
 
@@ -202,4 +202,8 @@ export class RevisionLoad {
     const text = `cannot read the record after revision ${this.revision} in the bucket "key": ${reason}`;
     return new Error(text, { cause });
   }
+}
+
+function failureOf(error: unknown, path: string): Error {
+  return fatalOfFailedWrite(error, path, { flushBytes: 0, availableBytes: availableBytesAt(path) });
 }

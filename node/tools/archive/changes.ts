@@ -51,12 +51,12 @@ export interface ChangeFilter {
 
 const sliceLimits = { recordsMax: 1_000, bytesMax: 4 << 20 };
 
-/** Calls `onChange` for each change, oldest first. Returns warnings about gaps and likely parents. Rejects as `withReplay` does. */
+/** Calls `onChange` for each change, oldest first. Returns warnings about gaps and about likely parents. Rejects as `withReplay` does. */
 export async function listChanges(
   { archive, workspace }: { readonly archive: Archive; readonly workspace: Workspace },
   { prefix, sinceMs, untilMs, timeline }: ChangeFilter,
   onChange: (change: Change, values: ChangeValues) => void,
-): Promise<readonly string[]> {
+): Promise<{ readonly gaps: readonly string[]; readonly doubts: readonly string[] }> {
   const overview = await overviewOf(archive);
   const ranges = overview.ranges.filter(({ record }) => (timeline ?? record.timeline) === record.timeline);
   if (rowsOf(ranges).length === 0) throw notFoundError(overview, { kind: "latest", timeline });
@@ -99,7 +99,10 @@ export async function listChanges(
   const lost = damaged.flatMap(({ damage }) => damage.filter(({ sequence }) => sequence !== undefined));
   if (lost.length > 0)
     throw new ArchiveError(`changes may be missing: ${lost.map(({ text }) => text).join("; ")}`);
-  return [...gapWarningsOf(overview.ranges, { sinceMs, untilMs, timeline }), ...doubtsOf(overview.ranges)];
+  return {
+    gaps: gapWarningsOf(overview.ranges, { sinceMs, untilMs, timeline }),
+    doubts: doubtsOf(overview.ranges),
+  };
 }
 
 function previousValueOf(key: Uint8Array, { history, currentRevision }: Store): Uint8Array | undefined {

@@ -126,14 +126,14 @@ const faults: readonly (readonly [string, (segment: Path, location: string) => v
 ];
 
 for (const [index, [name, damage, message]] of faults.entries()) {
-  test(`verify and restore fail on ${name}, name the file and write nothing`, async (t) => {
+  test(`status, verify and restore fail on ${name}, name the file and write nothing`, async (t) => {
     const { dir, location } = copy(t);
     damage((sequence) => join(location, names.segment(1, sequence)), location);
     const restores = [
       ["restore", "--data-dir", join(dir, "data")],
       ["restore", "--out", join(dir, "s.db")],
     ];
-    for (const command of [["verify"], ...restores.filter((_, i) => isFull || i === index % 2)]) {
+    for (const command of [["status"], ["verify"], ...restores.filter((_, i) => isFull || i === index % 2)]) {
       const { exitCode, stderr } = await archive(...command, location);
       assert.equal(exitCode, 1);
       assert.match(stderr, message);
@@ -154,7 +154,7 @@ test("an archive from release 0.2.0 can be restored without its ranges/ file, an
   }
 });
 
-test("--check exits with 1 for a stale archive or a failed rehearsal", async () => {
+test("a failed rehearsal exits with 1, and so does a stale archive with --check or --max-lag", async () => {
   const stale = ["--check", "--max-lag=1s"];
   const recent = ["--check", "--max-lag=36500d"];
   for (const [argv, exitCode] of [
@@ -163,7 +163,10 @@ test("--check exits with 1 for a stale archive or a failed rehearsal", async () 
     [["status", ...stale], 1],
     [["rehearse", ...recent], 0],
     [["rehearse", ...stale], 1],
-    [["rehearse", "--to-revision=8"], 0],
+    [["status", "--max-lag=1s"], 1],
+    [["rehearse"], 0],
+    [["rehearse", "--to-revision=8"], 1],
+    [["rehearse", "--to-revision=8", "--report-only"], 0],
     [["rehearse", "--to-revision=8", ...recent], 1],
   ] as const)
     assert.equal((await archive(...argv, stored)).exitCode, exitCode, argv.join(" "));

@@ -63,18 +63,18 @@ export function targetOf(given: Arguments): Target {
 }
 
 export const checkFlags: Flags = {
-  check: { help: "exit with 1 for any damage, a negative verdict or a stale archive" },
+  check: { help: "also fail if the archive is stale" },
   "max-lag": {
     value: "DURATION",
     default: "5m",
-    help: "with --check, the age at which the archive's end counts as stale",
+    help: "also fail if the archive's end is older than this; --check uses the default",
   },
 };
 
-/** With --check, returns an error if the archive is stale or its last timestamp is untrustworthy. */
+/** With --check or --max-lag, returns an error if the archive is stale or its last timestamp is untrustworthy. */
 export function stalenessOf(given: Arguments, { ranges }: Overview): readonly string[] {
   const [maxLagMs, end] = [given.durationMs("max-lag", "1s"), rowsOf(ranges).at(-1)];
-  if (!given.isSet("check") || end === undefined) return [];
+  if (!(given.isSet("check") || given.has("max-lag")) || end === undefined) return [];
   const lagMs = Date.now() - end.last.timeMs;
   const time = timeText(end.last.timeMs);
   if (lagMs > maxLagMs)

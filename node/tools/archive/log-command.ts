@@ -1,5 +1,6 @@
 // The command `archive log`.
 
+import { partialExitCode } from "../../common/cli/program.ts";
 import { textOf } from "../../lib/bytes.ts";
 import { bytesOfString } from "../../lib/text/go-string.ts";
 import { keyOfText } from "../../lib/text/key-text.ts";
@@ -90,18 +91,22 @@ async function run(context: ArchiveContext): Promise<CommandResult> {
       );
     }
   };
-  const warnings = await withWorkspace(context, (workspace) =>
+  const { gaps, doubts } = await withWorkspace(context, (workspace) =>
     listChanges({ archive, workspace }, filter, onChange),
   );
-  for (const warning of warnings) write(2, `Warning: ${warning}\n`);
-  if (selector === undefined) return printed(first === undefined && !isJson ? changeHeading() : "");
+  for (const warning of [...gaps, ...doubts]) write(2, `Warning: ${warning}\n`);
+  const listed = (stdout: string) => ({
+    ...printed(stdout),
+    exitCode: gaps.length === 0 ? 0 : partialExitCode,
+  });
+  if (selector === undefined) return listed(first === undefined && !isJson ? changeHeading() : "");
   if (first === undefined) {
     const when = given.has("since") || given.has("until") ? " in that time" : "";
     throw new Error(
       `the archive has no ${onlyDeletions ? "deletion" : "change"} for ${selectorText(selector)}${when}`,
     );
   }
-  return printed(isJson || lastDeletion === undefined ? "" : adviceFor(lastDeletion, selector, context));
+  return listed(isJson || lastDeletion === undefined ? "" : adviceFor(lastDeletion, selector, context));
 }
 
 /** A Namespace always has a deletionTimestamp before it is removed, so the removal of an encrypted one says nothing. */

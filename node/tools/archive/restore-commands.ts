@@ -23,7 +23,7 @@ import { directoryIdsOf } from "../snapshot/descent.ts";
 import { digestOf } from "../snapshot/digest.ts";
 import { bootstrapMember } from "../snapshot/first-member.ts";
 import * as shared from "../snapshot/flags.ts";
-import { type Result, resultFlag, withJsonResult } from "../snapshot/result.ts";
+import { type Result, reportOnlyFlag, resultFlag, withJsonResult } from "../snapshot/result.ts";
 import type { Archive } from "./archive.ts";
 import { type ArchiveContext, checkFlags, stalenessOf, targetFlags, targetOf, withArchive } from "./flags.ts";
 import { ArchiveError } from "./format.ts";
@@ -94,9 +94,11 @@ The result is one line of JSON.`,
   flags: {
     ...pointFlags,
     ...checkFlags,
+    check: { help: "also fail if the archive is stale, or has damage that this restore does not need" },
     ...shared.loginCheckFlag,
     ...workspaceFlags,
     ...resultFlag,
+    ...reportOnlyFlag,
     ...connectionFlags,
   },
   run: withJsonResult(runRehearsal),

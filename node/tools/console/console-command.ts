@@ -113,10 +113,9 @@ export async function serve(
   const port = await start(listener.port);
   const stopped = Promise.race([once(process, "SIGINT"), once(process, "SIGTERM")]);
   const query = sessions instanceof TokenSession ? `?token=${sessions.token}` : "";
-  write(
-    1,
-    `${tls === undefined ? `http://${address}` : `https://${hostForUrl(tls.cert, address)}`}:${port}/${query}\n`,
-  );
+  const origin = tls === undefined ? `http://${address}` : `https://${hostForUrl(tls.cert, address)}`;
+  // Nobody could open a console whose token was not printed.
+  if (!write(1, `${origin}:${port}/${query}\n`)) return;
   write(2, greeting);
   await stopped;
 }

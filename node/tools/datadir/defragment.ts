@@ -37,13 +37,18 @@ async function defragment(memberPath: string, log: Logger): Promise<void> {
   if (outcome.ok) await Promise.race([mergeIndexUpdates(engine), failure]);
   const after = engine.size();
   await new Promise<void>((done) => engine.close(done));
-  if (!outcome.ok) throw new Error(`failed to defragment ${memberPath}: ${JSON.stringify(outcome)}`);
+  if (!outcome.ok) throw new Error(`failed to defragment ${memberPath}: ${reasonOf(outcome)}`);
   log.info("finished defragmenting directory", {
     directory: memberPath,
     "previous-db-size-bytes": before.sizeBytes,
     "current-db-size-bytes": after.sizeBytes,
     "current-db-size-in-use-bytes": after.sizeInUseBytes,
   });
+}
+
+function reasonOf(outcome: DefragmentOutcome & { readonly ok: false }): string {
+  if (outcome.reason !== "noSpace") return outcome.reason === "failed" ? outcome.text : outcome.reason;
+  return `it needs ${outcome.neededBytes} bytes of free space, but the disk has ${outcome.availableBytes}`;
 }
 
 /** Merges the postponed key index updates. Runs after the defragmentation, which frees the disk space for the merge. */

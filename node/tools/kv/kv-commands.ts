@@ -7,6 +7,7 @@ import { rangeOf, spanOfPrefix } from "../../common/etcd-client/key-pages.ts";
 import { firstResponding, type MethodOf } from "../../common/etcd-client/member-client.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { type LeaseId, leaseId } from "../../lib/ids.ts";
+import { closedPipeExitCode } from "../../observe/command-output.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { services } from "../../wire/services.ts";
 import { type Command, type CommandResult, type Context, fail, printed } from "../command.ts";
@@ -207,7 +208,8 @@ export const watch: Command = {
     } finally {
       await output.finish();
     }
-    return printed();
+    // Only the end of its output ends a watch without an error.
+    return { ...printed(), exitCode: closedPipeExitCode };
   },
 };
 

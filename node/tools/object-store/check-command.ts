@@ -1,7 +1,7 @@
 // The command `etcdlike storage check`, which runs the storage contract against a user's own bucket or volume.
 
 import { randomBytes } from "node:crypto";
-import { constants } from "node:os";
+import { untilInterrupted } from "../../common/cli/interruption.ts";
 import { plainLine } from "../../lib/text/plain-text.ts";
 import type { Command } from "../command.ts";
 import { contractCases } from "./contract.ts";
@@ -24,32 +24,16 @@ ${storageHelp}`,
     const stop = new AbortController();
     const dir = await openStore(location, stop.signal);
     const print = (line: string) => void write(1, `${plainLine(line)}\n`);
-    // Files that are left would keep a location from counting as empty. A second signal ends the process at once.
-    let interruption: NodeJS.Signals | undefined;
-    const ignoreSignals = () => process.off("SIGINT", interrupt).off("SIGTERM", interrupt);
-    const interrupt = (signal: NodeJS.Signals) => {
-      ignoreSignals();
-      interruption = signal;
-      stop.abort();
-    };
-    process.on("SIGINT", interrupt).on("SIGTERM", interrupt);
-    try {
+    // Files that are left would keep a location from counting as empty.
+    const results = await untilInterrupted(stop, async () => {
       // Wrong credentials or a wrong address end the command here, instead of failing every check in the same way.
       await dir.extendedBy("first").write([]);
       print(`Checking in ${uriOf(location)}`);
-      const results = await runChecks(dir, stop.signal, print);
-      if (interruption !== undefined)
-        return {
-          exitCode: 128 + constants.signals[interruption],
-          stdout: "",
-          stderr: "The check was interrupted.\n",
-        };
-      const failedCount = results.filter((hasPassed) => !hasPassed).length;
-      print(`${results.length - failedCount} passed, ${failedCount} failed`);
-      return { exitCode: failedCount === 0 ? 0 : 1, stdout: "", stderr: "" };
-    } finally {
-      ignoreSignals();
-    }
+      return runChecks(dir, stop.signal, print);
+    });
+    const failedCount = results.filter((hasPassed) => !hasPassed).length;
+    print(`${results.length - failedCount} passed, ${failedCount} failed`);
+    return { exitCode: failedCount === 0 ? 0 : 1, stdout: "", stderr: "" };
   },
 };
 

@@ -15,10 +15,3 @@ export function unlessDamaged<T>(read: () => T): T | undefined {
     throw error;
   }
 }
-
-/** False for a failure of the disk or of SQLite, which says nothing about the data that was being read. */
-export function isFaultOfData(error: unknown): error is Error {
-  if (error instanceof FatalError)
-    return !["DISK_FULL", "IO_ERROR", "ADDRESS_SPACE_FULL"].includes(error.reason);
-  return error instanceof Error && !("syscall" in error) && !("errcode" in error);
-}

@@ -9,13 +9,13 @@
 // The sweeps in test/damage damage real directories, and compare the results with what the undamaged member served.
 
 import { must } from "../../lib/assert.ts";
+import { isFaultOfData } from "../../lib/fatal.ts";
 import type { NodeId } from "../../lib/ids.ts";
 import type { Replay } from "../archive/replay.ts";
 import { attempt, type Job, type Outcome } from "./attempt.ts";
 import type { Base } from "./base.ts";
 import { uncheckedValues } from "./base-losses.ts";
 import { candidateOf } from "./candidate.ts";
-import { isFaultOfData } from "./damage.ts";
 import { HistoryError } from "./history-checks.ts";
 import type { Losses } from "./losses.ts";
 import { mayHavePeers } from "./peers.ts";

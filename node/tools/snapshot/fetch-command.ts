@@ -1,11 +1,12 @@
 // The command `snapshot fetch`.
 
-import { createReadStream, lstatSync } from "node:fs";
+import { createReadStream, lstatSync, renameSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { fileKindOf, sniffBytes } from "../../lib/file-kind.ts";
 import { createScratchDir } from "../../lib/files/scratch.ts";
+import { StoredSnapshot } from "../../storage/bbolt/snapshot-file.ts";
 import type { Command, Context } from "../command.ts";
 import { withSnapshot } from "../datadir/open-snapshot.ts";
 import { FileStore } from "../object-store/file-store.ts";
@@ -30,7 +31,7 @@ import { digestFault, fetchTo } from "./verify.ts";
 export const fetchCommand: Command = {
   synopsis: "LOCATION --out FILE [flags]",
   summary: "Downloads a snapshot as it is stored, or unpacked for etcdutl.",
-  details: `If the file is damaged according to --sha256 or its manifest, the command fails. It keeps the file, except with --unpack.\n${locationHelp}`,
+  details: `If the file is damaged according to --sha256, its manifest or its own checksum, the command fails. Except with --unpack, it keeps the file as FILE.damaged.\n${locationHelp}`,
   wordCount: [1, 1],
   flags: {
     out: { value: "FILE", help: "path to write the snapshot to" },
@@ -61,7 +62,11 @@ async function fetchAsStored(context: Context, chosen: ChosenSnapshot, out: stri
   const digest = new Digester();
   await writeOutput(context, out, digest.through(chosen.store.read())).catch(rethrowAsDamage(chosen));
   const result = await resultOf(context, chosen, out, digest.result());
-  const kind = fileKindOf(await buffer(createReadStream(out, { end: sniffBytes - 1 })));
+  if ("error" in result) {
+    renameSync(out, `${out}.damaged`);
+    return { ...result, keptAs: `${out}.damaged` };
+  }
+  const kind = await kindOf(out);
   if (kind?.packing !== undefined)
     context.log.info(`the file is ${kind.name}; pass --unpack for a file that etcdutl can read`, { out });
   return result;
@@ -92,6 +97,18 @@ async function writeOutput({ given }: Context, out: string, chunks: Chunks): Pro
   if (!(await new FileStore(out, serversOf(given)).write(chunks))) throw existsError(out);
 }
 
+async function kindOf(path: string) {
+  return fileKindOf(await buffer(createReadStream(path, { end: sniffBytes - 1 })));
+}
+
+/** The checksum of a compressed or encrypted snapshot can be checked only by --unpack. */
+async function ownChecksumFault(path: string, digest: Digest) {
+  using file = new StoredSnapshot(path);
+  const isPlain = file.hasDigest && (await kindOf(path))?.packing === undefined;
+  if (!isPlain || (await endsWithOwnDigest(path, digest))) return undefined;
+  return { message: "the snapshot is damaged: it does not match the SHA-256 at its end" };
+}
+
 function existsError(out: string): Error {
   return new Error(`--out ${out} exists`);
 }
@@ -104,7 +121,8 @@ async function resultOf(
   digest: Digest,
 ): Promise<Result> {
   const artifact = { ...chosen.artifact, ...digest };
-  const fault = digestFault(digest, chosen.sha256 ?? chosen.manifest?.sha256);
+  const expected = chosen.sha256 ?? chosen.manifest?.sha256;
+  const fault = expected === undefined ? await ownChecksumFault(path, digest) : digestFault(digest, expected);
   if (fault === undefined || (chosen.sha256 === undefined && (await endsWithOwnDigest(path, digest))))
     return { artifact, ...chosen.skipped, ...(await warningOfReplacedFile(context, chosen, digest)) };
   const isDamaged = await recordDamage(chosen.store, { digest }, context.log);

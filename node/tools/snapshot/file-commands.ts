@@ -106,5 +106,10 @@ function summarize(
 ): Promise<CommandResult> {
   const format = outputFormat(context.given.text("write-out") ?? "");
   const input = { path: context.words[0] ?? "", scratchDir: tmpdir(), identities: identitiesOf(context) };
-  return withSnapshot(input, (file) => printed(`${textOf(file, format)}\n`));
+  return withSnapshot(input, (file) => {
+    const text = textOf(file, format);
+    // etcdutl does not check the checksum, so it succeeds for a file that it cannot restore.
+    if (file.hasDigest && context.isEtcdutl !== true) file.verifyDigest();
+    return printed(`${text}\n`);
+  });
 }

@@ -136,7 +136,7 @@ test("fetch fails if a named file differs from its manifest, and --latest then s
   const out = join(scratchDir(t), "out");
   const { exitCode, stdout } = await run("fetch", join(dir, "bad.db"), "--out", out);
   assert.deepEqual([exitCode, JSON.parse(stdout).damaged], [1, ["bad.db"]]);
-  assert.deepEqual(readFileSync(out), bytes);
+  assert.deepEqual(readFileSync(`${out}.damaged`), bytes);
   assert.equal(await latest(), "good.db");
 });
 

@@ -21,10 +21,14 @@ export interface ManifestInput {
   readonly verdict: Verdict | undefined;
 }
 
-/** Creates or updates the manifest. An existing manifest keeps its cluster, history, time and checksum. Rejects with an Error. */
+/**
+ * Creates or updates the manifest. That of an existing file keeps its cluster, history, time and checksum. A manifest beside a
+ * new file is left from a deleted one, and is replaced. Rejects with an Error.
+ */
 export async function updateManifest(store: ArtifactStore, findings: ManifestInput): Promise<void> {
-  const { verdict } = findings;
-  const known = (await readManifest(store)) ?? (await newManifest(store, findings));
+  const { verdict, takenMs } = findings;
+  const stored = takenMs === undefined ? await readManifest(store) : undefined;
+  const known = stored ?? (await newManifest(store, findings));
   if (known === undefined) return;
   if (verdict === undefined) return writeManifest(store, known);
   // A wrong --sha256 says nothing about the file.

@@ -2,6 +2,8 @@
 
 import { existsSync, writeFileSync } from "node:fs";
 import { type Flags, UsageError } from "../../common/cli/flags.ts";
+import { InterruptedError } from "../../common/cli/interruption.ts";
+import { partialExitCode } from "../../common/cli/program.ts";
 import { plainText } from "../../lib/text/plain-text.ts";
 import type { CommandResult, Context } from "../command.ts";
 
@@ -38,22 +40,38 @@ export const resultFlag: Flags = {
   },
 };
 
-/** Wraps a command so that it prints its result as JSON. Without --check, a failed verification still exits with 0. */
+export const reportOnlyFlag: Flags = {
+  "report-only": {
+    variable: "ETCDLIKE_REPORT_ONLY",
+    help: "exit with 0 whenever there is a verdict, for a program that reads the JSON result",
+  },
+};
+
+/** Wraps a command so that it prints its result as JSON, and derives its exit code from that result. */
 export function withJsonResult<C extends Context>(work: (context: C) => Promise<Result>) {
   return async (context: C): Promise<CommandResult> => {
     const { given } = context;
+    const isReportOnly = given.isSet("report-only");
     const result: Result = await work(context).catch((error: unknown) => {
-      if (!(error instanceof Error) || error instanceof UsageError) throw error;
+      if (!(error instanceof Error) || error instanceof UsageError || error instanceof InterruptedError)
+        throw error;
       return {
         error: error.message.slice(0, messageCharsMax),
         ...(error instanceof ResultError && error.fields),
       };
     });
-    const failsCheck = given.isSet("check") && Object(result["verification"]).isSound === false;
     const line = `${plainText(JSON.stringify(result))}\n`;
     const path =
       given.value("result-file") ?? (existsSync(defaultResultFile) ? defaultResultFile : undefined);
     if (path !== undefined) writeFileSync(path, line);
-    return { exitCode: "error" in result || failsCheck ? 1 : 0, stdout: line, stderr: "" };
+    return { exitCode: exitCodeOf(result, isReportOnly), stdout: line, stderr: "" };
   };
+}
+
+function exitCodeOf(result: Result, isReportOnly: boolean): number {
+  if ("error" in result) return 1;
+  if (isReportOnly) return 0;
+  const { isSound, loginProblem } = Object(result["verification"]);
+  if (isSound === false || loginProblem !== undefined) return 1;
+  return result["isPartial"] === true ? partialExitCode : 0;
 }

@@ -144,9 +144,9 @@ test("verify distinguishes a wrong checksum, unexpected content and an unrestora
     writeFileSync(path, content);
     const { result, exitCode } = await run("verify", path, "--scratch-dir", dir, ...known);
     assert.equal(result.verification?.["reason"], reason, JSON.stringify([known, result]));
-    assert.equal(exitCode, 0, "a failed verification is a result, not an error");
-    const checked = await run("verify", path, "--scratch-dir", dir, ...known, "--check");
-    assert.deepEqual([checked.exitCode, checked.result], [1, result]);
+    assert.equal(exitCode, 1);
+    const reported = await run("verify", path, "--scratch-dir", dir, ...known, "--report-only");
+    assert.deepEqual([reported.exitCode, reported.result], [0, result]);
   }
   const bare = bytes.subarray(0, bytes.length - 32);
   writeFileSync(path, bare);
@@ -257,6 +257,7 @@ test("each command reads the environment variables that its help lists", async (
       ETCDCTL_USER: "root:password",
       ETCDCTL_ENDPOINTS: closed,
       ETCDLIKE_RECORD: "true",
+      ETCDLIKE_REUSE_EXISTING: "true",
     };
     const environment = new Proxy(values, {
       get(_values, name: string) {
@@ -277,7 +278,7 @@ test("upload logs a warning for a mix of classic and post-quantum recipients, an
   const path = join(scratchDir(t), "a.db");
   writeFileSync(path, snapshotFile());
   const keys = [await newIdentity(), await newIdentity(["age1pq1"])];
-  const argv = ["upload", path, "--endpoints", `http://127.0.0.1:${await freePort()}`];
+  const argv = ["upload", path, "--reuse-existing", "--endpoints", `http://127.0.0.1:${await freePort()}`];
   const warnings: string[] = [];
   const log = { ...silentLogger, warn: (message: string) => void warnings.push(message) };
   const recipients = keys.flatMap(({ recipient }) => ["--age-recipient", recipient]);

@@ -1,10 +1,12 @@
 // The commands `snapshot list|bootstrap|delete`, and helpers that they share with the other snapshot commands.
 
 import { dirname, join } from "node:path";
-import { type Command, type Context, fail, formatFlag, printed, wantsJson } from "../command.ts";
+import { partialExitCode } from "../../common/cli/program.ts";
+import { plainLine } from "../../lib/text/plain-text.ts";
+import { type Command, type Context, fail, formatFlag, wantsJson } from "../command.ts";
 import { bucketForms, serversOf, storageFlags, storageHelp } from "../object-store/flags.ts";
 import { isEmptyDir, openStore, parseDir, parseLocation } from "../object-store/location.ts";
-import { type ArtifactStore, uriOf } from "../object-store/store.ts";
+import { type ArtifactStore, MissingArtifact, uriOf } from "../object-store/store.ts";
 import { type DescribedSnapshot, describedOf, isOfCluster, listSnapshots } from "./catalog.ts";
 import type { Digest } from "./digest.ts";
 import { bootstrapMember, type SnapshotFile } from "./first-member.ts";
@@ -18,7 +20,7 @@ import {
 import { historiesOf, type Inheritance, inheritanceOf } from "./histories.ts";
 import { clusterNamesOf, historyNamed } from "./latest.ts";
 import { snapshotJson, snapshotTable } from "./list-output.ts";
-import { removeManifest } from "./manifest.ts";
+import { manifestSuffix, removeManifest } from "./manifest.ts";
 import { recordDamage } from "./record.ts";
 import { type Result, ResultError, resultFlag, withJsonResult } from "./result.ts";
 import {
@@ -49,7 +51,12 @@ export const list: Command = {
   async run({ given, words: [dir = ""] }) {
     const format = wantsJson(given) ? snapshotJson : snapshotTable;
     const listed = await listSnapshots(await openStore(parseDir(dir, serversOf(given))));
-    return printed(format(listed, { isWide: given.isSet("wide") }));
+    const isWide = given.isSet("wide");
+    const stderr = listed
+      .filter(({ problem, isMissing }) => problem !== undefined && (isWide || isMissing !== true))
+      .map(({ name, problem }) => `Warning: ${plainLine(`${name}: ${problem}`)}\n`)
+      .join("");
+    return { exitCode: stderr === "" ? 0 : partialExitCode, stdout: format(listed, { isWide }), stderr };
   },
 };
 
@@ -136,6 +143,7 @@ export const deleteCommand: Command = {
       value: "NAME",
       help: "with --history, only the snapshots of this cluster; required if several share the folder",
     },
+    "ignore-missing": { variable: "ETCDLIKE_IGNORE_MISSING", help: "succeed if the snapshot does not exist" },
     ...resultFlag,
     ...storageFlags,
   },
@@ -143,7 +151,11 @@ export const deleteCommand: Command = {
     const { given, words } = context;
     if (given.has("history")) return deleteHistory(context);
     const location = parseLocation(words[0] ?? "", serversOf(given));
-    await deleteSnapshot(await openStore(location));
+    const store = await openStore(location);
+    const isWrongName = !given.isSet("ignore-missing") && (await isAbsent(store));
+    // A name without a current file can still have old versions and unfinished writes.
+    await deleteSnapshot(store);
+    if (isWrongName) throw new MissingArtifact(uriOf(location));
     return { artifact: { uri: uriOf(location) } };
   }),
 };
@@ -166,6 +178,12 @@ async function deleteHistory({ given, words }: Context): Promise<Result> {
   // The oldest go first, so that an interruption leaves the history's newest snapshots.
   for (const { name } of snapshots) await deleteSnapshot(dir.extendedBy(name));
   return { history: history.id, deleted: snapshots.length };
+}
+
+/** Credentials that may only delete cannot tell, so a failed request counts as a file that exists. */
+async function isAbsent(store: ArtifactStore): Promise<boolean> {
+  const files = [store, store.extendedBy(manifestSuffix)];
+  return !(await Promise.all(files.map((file) => file.exists().catch(() => true)))).includes(true);
 }
 
 async function deleteSnapshot(store: ArtifactStore): Promise<void> {

@@ -1,6 +1,7 @@
 // Takes a snapshot from a member and stores it. An etcdlike member protects itself from a slow reader, so its snapshot is
 // streamed to the storage. That of any other server goes through a temporary file (see spool.ts).
 
+import { addAbortListener } from "node:events";
 import {
   type ClusterAccess,
   type MemberClient,
@@ -35,6 +36,8 @@ export interface EtcdSize {
 export interface UploadOptions extends ClusterAccess {
   readonly store: ArtifactStore;
   readonly packing: Packing;
+  /** Whether a file that exists counts as the result of an earlier attempt. Otherwise it makes the upload fail. */
+  readonly reusesExisting: boolean;
   /** Whether a member without a leader may be used if there is no other. */
   readonly allowsNoLeader?: boolean;
   /** The directory for etcd's snapshot. If it is undefined, the default places are tried. */
@@ -50,20 +53,25 @@ export interface UploadOptions extends ClusterAccess {
 /** Takes and stores a snapshot. On failure, rejects with an Error and writes no file. */
 export async function upload(options: UploadOptions): Promise<UploadResult> {
   const { store, access, packing, log } = options;
-  // Each snapshot has a unique location, so an existing file is from an earlier attempt that did not report its result.
-  if (await isTaken(store)) return { ...(await digestOf(store.read())), member: undefined };
+  if (await isTaken(store)) return existingFile(options);
   const member = await sourceMember(options);
   log.info("taking a snapshot", { endpoint: member.endpoint, "is-leader": member.isLeader });
   return withClient(member.endpoint, access, async (client) => {
+    using _ = addAbortListener(options.signal, () => client.close());
     const digest = new Digester();
     const takenMs = Date.now();
     const write = (packed: AsyncIterable<Uint8Array>) => store.write(digest.through(packed));
     const { isWritten, ...size } = (await isEtcdlike(client))
       ? { isWritten: await write(pack(client.snapshot(), packing)) }
       : await copyFromEtcd(client, options, write);
-    if (!isWritten) return { ...(await digestOf(store.read())), member: undefined };
-    return { ...digest.result(), member, takenMs, ...size };
+    return isWritten ? { ...digest.result(), member, takenMs, ...size } : existingFile(options);
   });
+}
+
+async function existingFile({ store, reusesExisting }: UploadOptions): Promise<UploadResult> {
+  if (!reusesExisting)
+    throw new Error("no snapshot was stored, because the file exists: give each snapshot a name of its own");
+  return { ...(await digestOf(store.read())), member: undefined };
 }
 
 async function copyFromEtcd(

@@ -2,6 +2,7 @@
 
 import { dirname } from "node:path";
 import type { Flags } from "../../common/cli/flags.ts";
+import { untilInterrupted } from "../../common/cli/interruption.ts";
 import { type ClusterAccess, type KvHash, MemberClient } from "../../common/etcd-client/member-client.ts";
 import { isLineage, type Lineage, lineageMax } from "../../common/lineage.ts";
 import { newIdentity } from "../../lib/age.ts";
@@ -23,7 +24,7 @@ import { lineageOf } from "./histories.ts";
 import type { Packing } from "./packing.ts";
 import { askMembers, type MemberReport, type Provenance, provenanceOf } from "./provenance.ts";
 import { type ManifestInput, manifestIfReadable, recordDamage, updateManifest } from "./record.ts";
-import { type Result, resultFlag, withJsonResult } from "./result.ts";
+import { type Result, reportOnlyFlag, resultFlag, withJsonResult } from "./result.ts";
 import { checkSpaceIn } from "./scratch-file.ts";
 import {
   type ChosenSnapshot,
@@ -40,6 +41,8 @@ import { type EtcdSize, upload } from "./upload.ts";
 import { type Verdict, verify } from "./verify.ts";
 
 const warningCharsMax = 500;
+const uncomparedText =
+  "the KV hash was not compared: no member has responded, or the cluster has been compacted since the snapshot";
 
 const verifyFlags: Flags = {
   "scratch-dir": {
@@ -48,7 +51,14 @@ const verifyFlags: Flags = {
   },
   revision: { value: "N", help: "expected revision of the restored store" },
   hash: { value: "N", help: "expected KV hash of the restored store" },
-  ...{ ...loginCheckFlag, ...identityFlag, ...resultFlag, ...storageFlags, ...connectionFlags },
+  ...{
+    ...loginCheckFlag,
+    ...identityFlag,
+    ...resultFlag,
+    ...reportOnlyFlag,
+    ...storageFlags,
+    ...connectionFlags,
+  },
   // This overrides etcdctl's boolean --cluster flag.
   cluster: { value: "NAME", variable: "ETCDLIKE_CLUSTER", help: "cluster name that the manifest records" },
 };
@@ -56,11 +66,15 @@ const verifyFlags: Flags = {
 export const uploadCommand: Command = {
   synopsis: "LOCATION --endpoints URL,... [flags]",
   summary: "Takes a snapshot from a member, preferably a follower, and stores it with a manifest.",
-  details: `An existing file is never overwritten. With --scratch-dir, the stored file is also verified. Requires the root role.
+  details: `It fails if the file exists. With --scratch-dir, the stored file is also verified. Requires the root role.
 A snapshot of etcd is first downloaded to --scratch-dir or $TMPDIR, so that slow storage cannot harm that etcd.\n${locationHelp}`,
   wordCount: [1, 1],
   flags: {
     ...packingFlags,
+    "reuse-existing": {
+      variable: "ETCDLIKE_REUSE_EXISTING",
+      help: "if the file exists, report it instead of failing; for a retry under a name that is unique to one snapshot",
+    },
     "reuse-before": {
       value: "TIME",
       variable: "ETCDLIKE_REUSE_BEFORE",
@@ -89,7 +103,8 @@ export const verifyCommand: Command = {
   details: `With the flag --endpoints, the KV hash is also compared with the cluster's.\n${locationHelp}`,
   wordCount: [1, 1],
   flags: {
-    check: { help: "exit with 1 if the snapshot is not sound" },
+    // The manual of 0.6.0 shows this flag in a crontab. It asked for what is now the default.
+    check: { help: "" },
     record: { variable: "ETCDLIKE_RECORD", help: "write the result to the manifest" },
     ...verifyFlags,
     ...selectionFlags,
@@ -115,7 +130,17 @@ export const verifyCommand: Command = {
     const warning = given.isSet("record") ? await record(context, store, findings) : {};
     const replaced = digest && (await warningOfReplacedFile(context, chosen, digest));
     const damage = isDamaged ? damageOf(chosen) : chosen.skipped;
-    return { artifact, verification: resultOf(verdict), ...damage, ...replaced, ...warning };
+    const isUnrecorded = given.isSet("record") && replaced?.warning !== undefined;
+    const isUncompared = isCompared && verdict.isSound && !verdict.isCompared;
+    return {
+      artifact,
+      verification: resultOf(verdict),
+      ...damage,
+      ...(isUncompared && { warning: uncomparedText }),
+      ...replaced,
+      ...warning,
+      ...((isUnrecorded || isUncompared) && { isPartial: true }),
+    };
   }),
 };
 
@@ -146,20 +171,22 @@ async function runUpload(context: Context): Promise<Result> {
   const reports = earlier === undefined ? await askMembers(connection, log) : [];
   const stopping = new AbortController();
   const store = await openStore(location, stopping.signal);
-  const stop = () => stopping.abort(new Error("the upload was stopped by SIGTERM"));
-  process.once("SIGTERM", stop);
-  const taking = upload({
+  const options = {
     store,
     ...connection,
     packing,
     log,
+    reusesExisting: given.isSet("reuse-existing") || earlier !== undefined,
     allowsNoLeader: given.isSet("without-quorum"),
     scratchDir,
     destinationDir: location.scheme === "file" ? dirname(location.key) : undefined,
     timeoutMs,
     signal: stopping.signal,
-  });
-  const { member, takenMs, etcdSize, ...digest } = await taking.finally(() => process.off("SIGTERM", stop));
+  };
+  // A bucket keeps the parts of an upload that is not cancelled. A part of a file is removed at the exit.
+  const { member, takenMs, etcdSize, ...digest } = await (location.scheme === "file"
+    ? upload(options)
+    : untilInterrupted(stopping, () => upload(options)));
   // The running cluster may have different data than a reused file, so their hashes are not compared.
   const cluster = earlier === undefined ? connection : undefined;
   const sha256 = earlier?.manifest?.sha256 ?? digest.sha256;
@@ -251,13 +278,14 @@ async function earlierFile({ given, log }: Context, location: ArtifactLocation) 
   return found ? { ...found, location: locationIn(dir, found.name) } : undefined;
 }
 
-/** A snapshot without a manifest can still be restored, so a failure here is only a warning in the result. */
+/** A snapshot without a manifest can still be restored, but --latest does not choose it, so the result is then partial. */
 async function record({ given }: Context, store: ArtifactStore, findings: Omit<ManifestInput, "cluster">) {
   try {
     await updateManifest(store, { ...findings, cluster: given.value("cluster") });
     return {};
   } catch (error) {
-    return { warning: `the manifest was not written: ${(error as Error).message}`.slice(0, warningCharsMax) };
+    const warning = `the manifest was not written: ${(error as Error).message}`.slice(0, warningCharsMax);
+    return { warning, isPartial: true };
   }
 }
 

@@ -8,6 +8,7 @@ import { Overlay } from "../../core/mvcc/overlay/overlay.ts";
 import { contentsOfBolt, summaryOf } from "../../datadir/store-summary.ts";
 import { withStore } from "../../datadir/stored-state.ts";
 import { KeyError } from "../../lib/age.ts";
+import { isFaultOfData } from "../../lib/fatal.ts";
 import { openPrivateFile } from "../../lib/files/private-files.ts";
 import { createScratchDir } from "../../lib/files/scratch.ts";
 import type { Logger } from "../../lib/log.ts";
@@ -45,6 +46,8 @@ export type Verdict =
       readonly digest: Digest;
       readonly content: StoreSummary;
       readonly source: SnapshotSource;
+      /** Whether the KV hash was compared with a cluster member's. */
+      readonly isCompared: boolean;
       readonly loginProblem?: string;
     }
   | (Fault & { readonly digest: Digest });
@@ -106,9 +109,11 @@ async function verifyIn(work: string, options: VerifyOptions): Promise<Verdict> 
   const loginProblem =
     loginCheck &&
     (await withStore(memberPath, (engine) => loginProblemOf(new Overlay(engine), loginCheck.login)));
-  const fault = contentFault(content, expected, await options.hashOfCluster(content.revision));
+  const clusterHash = comparableHashOf(await options.hashOfCluster(content.revision), content);
+  const fault = contentFault(content, expected, clusterHash);
   if (fault !== undefined) return { ...fault, digest };
-  return { isSound: true, digest, content, source, ...(loginProblem && { loginProblem }) };
+  const isCompared = clusterHash !== undefined;
+  return { isSound: true, digest, content, source, isCompared, ...(loginProblem && { loginProblem }) };
 }
 
 /** Writes the artifact to a new file in a scratch directory. Rejects with the store's or the disk's error. */
@@ -168,19 +173,27 @@ async function restoredContent(
 
 /** A disk error or a missing or wrong private key does not mean that the snapshot is bad. */
 export function isFaultOfFile(error: Error): boolean {
-  return !isSystemError(error) && !(error instanceof KeyError);
-}
-
-function isSystemError(error: Error): boolean {
+  const { cause } = error;
   return (
-    typeof (error as NodeJS.ErrnoException).syscall === "string" ||
-    (error.cause instanceof Error && isSystemError(error.cause))
+    isFaultOfData(error) &&
+    !(error instanceof KeyError) &&
+    (!(cause instanceof Error) || isFaultOfFile(cause))
   );
 }
 
-function contentFault(content: StoreSummary, expected: ExpectedValues, cluster: KvHash | undefined) {
+/**
+ * Hashes are comparable only at the same compact revision, because they cover the records that compaction kept. The hash at
+ * the compact revision itself was computed by the compaction, under a slightly different rule.
+ */
+function comparableHashOf(cluster: KvHash | undefined, { revision, compactRevision }: StoreSummary) {
+  return cluster?.compactRevision === compactRevision && compactRevision !== revision
+    ? cluster.hash
+    : undefined;
+}
+
+function contentFault(content: StoreSummary, expected: ExpectedValues, clusterHash: number | undefined) {
   const fault = (message: string) => ({ isSound: false, reason: "ContentDiffers", message }) as const;
-  const { revision, hash, compactRevision } = content;
+  const { revision, hash } = content;
   if (expected.revision !== undefined && revision !== expected.revision) {
     return fault(`the restored store is at revision ${revision}, expected ${expected.revision}`);
   }
@@ -189,11 +202,8 @@ function contentFault(content: StoreSummary, expected: ExpectedValues, cluster: 
       `the hash of the restored store at revision ${revision} is ${hash}, expected ${expected.hash}`,
     );
   }
-  // Hashes are comparable only at the same compact revision, because they cover the records that compaction kept. The
-  // hash at the compact revision itself was computed by the compaction, under a slightly different rule.
-  if (cluster?.compactRevision !== compactRevision || compactRevision === revision) return undefined;
-  if (cluster.hash === hash) return undefined;
+  if (clusterHash === undefined || clusterHash === hash) return undefined;
   return fault(
-    `the hash of the restored store at revision ${revision} is ${hash}, but that of the cluster is ${cluster.hash}`,
+    `the hash of the restored store at revision ${revision} is ${hash}, but that of the cluster is ${clusterHash}`,
   );
 }

@@ -2,6 +2,7 @@
 // real members in test/e2e/usage.
 
 import type { Arguments } from "../../common/cli/flags.ts";
+import { partialExitCode } from "../../common/cli/program.ts";
 import { firstResponding, MemberClient, RequestError } from "../../common/etcd-client/member-client.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
 import { bytesOfString } from "../../lib/text/go-string.ts";
@@ -23,7 +24,6 @@ import {
   topOutput,
 } from "./usage-output.ts";
 
-const partialExitCode = 3;
 const pageRowsMax = 1000;
 const rowLimits = { usual: 20, max: 100_000 };
 /** Limits the descent through prefixes with a single child, because each level costs another scan. */

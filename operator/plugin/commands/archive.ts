@@ -23,8 +23,11 @@ export const accessFlags: Flags = {
 };
 
 const flags: Flags = {
-  check: { help: "status: exit with 1 if the archive is stale or damaged" },
-  "max-lag": { value: "DURATION", help: "status: the lag that --check accepts (default: 5m)" },
+  check: { help: "status: also fail if the archive is stale" },
+  "max-lag": {
+    value: "DURATION",
+    help: "status: also fail if the archive's end is older than this (default with --check: 5m)",
+  },
   prefix: { value: "PREFIX", help: "log: only the keys with this prefix" },
   since: { value: "TIME", help: 'log: from a time such as 2026-03-10T02:00:00Z or "10m ago"' },
   until: { value: "TIME", help: "log: up to this time" },

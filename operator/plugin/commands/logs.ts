@@ -1,6 +1,7 @@
 // The command `logs`, which merges the logs of several Pods by timestamp.
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { partialExitCode } from "../../../node/common/cli/program.ts";
 import { ApiError, isStatus } from "../../kube/client.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { type Api, explain } from "../api.ts";
@@ -49,7 +50,7 @@ export const logs: Command = {
     };
     const pods = await podsOf(context, cluster);
     const lastTimes = new Map<string, string>();
-    const failed = new Set<string>();
+    const failed = new Map<string, unknown>();
     for await (const line of mergeByTime(pods.map((pod) => tryReadLog(api, pod, query, failed)))) {
       lastTimes.set(line.pod, line.time);
       await show(line);
@@ -60,7 +61,9 @@ export const logs: Command = {
       return follow(api, { list: () => podsOf(context, cluster), lastTimes, queries, show });
     }
     if (pods.length === 0) note(`Cluster ${cluster.metadata.name} has no such Pods.`);
-    return pods.length > 0 && failed.size === pods.length ? 1 : 0;
+    if (pods.length > 0 && failed.size === pods.length) return 1;
+    // Status 400 says that there is no such log, as for a container that has not started or restarted.
+    return failed.values().every((error) => isStatus(error, 400)) ? 0 : partialExitCode;
   },
 };
 
@@ -84,14 +87,19 @@ export function newestPods(pods: readonly Pod[], count: number): readonly Pod[] 
 }
 
 /** Yields a Pod's log. Errors other than 401 and 403 only print a warning, so that the other Pods' logs still appear. */
-async function* tryReadLog(api: Api, pod: Pod, query: Query, failed: Set<string>): AsyncGenerator<LogLine> {
+async function* tryReadLog(
+  api: Api,
+  pod: Pod,
+  query: Query,
+  failed: Map<string, unknown>,
+): AsyncGenerator<LogLine> {
   try {
     yield* logOf(api, pod, query);
   } catch (error) {
     if (isStatus(error, 401, 403)) throw error;
     if (!failed.has(pod.metadata.name))
       note(`Warning: cannot read the log of ${pod.metadata.name}: ${explain(error)}`);
-    failed.add(pod.metadata.name);
+    failed.set(pod.metadata.name, error);
   }
 }
 
@@ -120,7 +128,7 @@ interface FollowOptions {
 
 /** Runs until a signal terminates the process. When a container exits, its log is reopened from the last line. */
 async function follow(api: Api, { list, lastTimes, queries, show }: FollowOptions): Promise<never> {
-  const [reading, failed, finished] = [new Set<string>(), new Set<string>(), new Set<string>()];
+  const [reading, failed, finished] = [new Set<string>(), new Map<string, unknown>(), new Set<string>()];
   const fatal = Promise.withResolvers<never>();
   const read = async (pod: Pod) => {
     const { name } = pod.metadata;

@@ -4,6 +4,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
 import { pack } from "tar-stream";
+import { partialExitCode } from "../../../node/common/cli/program.ts";
 import { onExit, openPrivateFile } from "../../../node/common/files.ts";
 import { plainLine } from "../../../node/common/lib.ts";
 import { labels } from "../../api/group.ts";
@@ -35,7 +36,7 @@ export const report: Command = {
   synopsis: "[CLUSTER] [flags]",
   summary: "Writes an archive for a bug report, without secrets, keys or values.",
   details: `The archive has the status page, the Kubernetes objects, Events, logs and metrics. It keeps the names of objects, nodes, users
-and buckets, and addresses. What cannot be read is listed in its file omitted.txt.`,
+and buckets, and addresses. What cannot be read is listed in its file omitted.txt, and the exit code is then 3.`,
   wordCount: [0, 1],
   flags: {
     file: { value: "FILE", help: "the .tar.gz file to create (default: a new one in this directory)" },
@@ -67,9 +68,10 @@ and buckets, and addresses. What cannot be read is listed in its file omitted.tx
     await Promise.all([written, collected.then(() => archive.finalize())]);
     removal[Symbol.dispose]();
     const missing = omitted.length === 0 ? "" : `; ${omitted.length} could not be read`;
-    return finish(context, { file, files: files.sort(), omitted }, [
+    await finish(context, { file, files: files.sort(), omitted }, [
       `Wrote ${file} with ${countText(files.length, "file")}${missing}. Look through it before you share it.`,
     ]);
+    return omitted.length === 0 ? 0 : partialExitCode;
   },
 };
 

@@ -1,5 +1,6 @@
 // The command `status`. It reads only Kubernetes objects, so it works while no member responds.
 
+import { partialExitCode } from "../../../node/common/cli/program.ts";
 import { isStatus } from "../../kube/client.ts";
 import { kinds, type Resource } from "../../kube/objects.ts";
 import type { Cluster } from "../../model/objects.ts";
@@ -12,14 +13,16 @@ import { pageLines, pageOf } from "../status/page.ts";
 export const status: Command = {
   synopsis: "[CLUSTER]",
   summary: "Shows the members, backups and certificates, and what to do about each problem.",
-  details:
-    "The exit code is 0 whatever the state of the cluster. Scripts can read .state and .problems with -o json.",
+  details: `The exit code is 1 if a problem is Critical or a Warning, and otherwise 3 if something could not be checked. Scripts can read
+.state and .problems with -o json.`,
   wordCount: [0, 1],
   flags: {},
   async run(context) {
     const facts = await readFacts(context.api, await context.api.cluster(context.words[0]));
     const page = pageOf(facts);
-    return finish(context, page, pageLines(page, facts.nowMs));
+    await finish(context, page, pageLines(page, facts.nowMs));
+    if (page.problems.some(({ severity }) => severity !== "Notice")) return 1;
+    return page.unchecked.length > 0 ? partialExitCode : 0;
   },
 };
 

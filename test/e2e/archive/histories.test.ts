@@ -26,7 +26,8 @@ import {
 } from "./support.ts";
 
 async function verdictOf(location: string, ...target: readonly string[]) {
-  return JSON.parse(await mustRun(["archive", "rehearse", location, ...target])).verification;
+  return JSON.parse(await mustRun(["archive", "rehearse", location, "--report-only", ...target]))
+    .verification;
 }
 
 test("a cluster that restarts empty is archived only with --adopt-cluster, and its earlier data stays in the archive", async (t) => {
@@ -56,8 +57,8 @@ test("a cluster that restarts empty is archived only with --adopt-cluster, and i
     ),
   );
   assert.equal((await verdictOf(location, "--timeline=1")).totalKeys, 5);
-  assert.match(await mustRun(["archive", "status", location]), /Timeline 1 is not known to be replaced/);
-  const checked = await runCommand(["archive", "status", location, "--check"]);
+  const checked = await runCommand(["archive", "status", location]);
+  assert.match(checked.stdout, /Timeline 1 is not known to be replaced/);
   assert.deepEqual([checked.code, /the latest state is ambiguous/.test(checked.stderr)], [1, true]);
 
   const deletion = ["archive", "delete", location, "--timeline=1"];

@@ -92,9 +92,11 @@ test("a follower's snapshot is uploaded, verified, and read by etcdutl", async (
   assert.deepEqual([isSound, revision, totalKeys], [true, status.revision, status.totalKey]);
   assert.equal((await hashKv(first, Number(revision))).split(",")[0], String(hash));
 
-  // A repeated upload replaces nothing and reports the same artifact.
+  // A repeated upload replaces nothing. It fails, unless it is declared as a retry.
   await etcdctl(first, "put", "later", "x");
-  const again = await agent("upload", uri("first.db"), ...endpoints, ...scratchFlags);
+  const upload = ["upload", uri("first.db"), ...endpoints, ...scratchFlags];
+  assert.match((await agent(...upload)).error ?? "", /the file exists/);
+  const again = await agent(...upload, "--reuse-existing");
   assert.deepEqual(again.artifact, uploaded.artifact);
   assert.equal(again.endpoint, undefined);
 });

@@ -43,7 +43,7 @@ test("a trial restore reports why the restored cluster would reject the credenti
   await etcdctlLines(member, enabling);
   await etcdctl(member, "--user=root:right", "snapshot", "save", locked);
   const problemOf = async (file: string, user: string, check = "true") => {
-    const env = { ETCDCTL_USER: user, ETCDLIKE_CHECK_LOGIN: check };
+    const env = { ETCDCTL_USER: user, ETCDLIKE_CHECK_LOGIN: check, ETCDLIKE_REPORT_ONLY: "true" };
     const { verification } = await agent(env, "verify", file, `--scratch-dir=${dir}`);
     assert.equal(verification.isSound, true);
     return verification.loginProblem;

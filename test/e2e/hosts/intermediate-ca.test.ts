@@ -52,7 +52,14 @@ test("clients accept an intermediate CA as their trust anchor", async (t) => {
     },
     "the backup agent connecting to object storage": async (caFile) => {
       const env = { NODE_EXTRA_CA_CERTS: caFile, AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret" };
-      const args = ["snapshot", "delete", "s3://bucket/key", `--s3-endpoint=${server}`, "--s3-path-style"];
+      const args = [
+        "snapshot",
+        "delete",
+        "s3://bucket/key",
+        "--ignore-missing",
+        `--s3-endpoint=${server}`,
+        "--s3-path-style",
+      ];
       const { code, stderr } = await runCommand(args, { env, timeoutMs: 120_000 });
       assert.equal(code, 0, stderr);
     },
