@@ -12,7 +12,7 @@ test("the archive keeps its invariants in the first simulated runs", async () =>
 test("the archive keeps its invariants in simulated runs that include restores, rejected restores and pruning [long]", async () => {
   const { failures, counts } = await runSeeds({
     simulator: "archive",
-    first: 161,
+    first: 41,
     seeds: isFull ? 100 : 20,
   });
   assert.deepEqual(failures, []);
@@ -23,6 +23,7 @@ test("the archive keeps its invariants in simulated runs that include restores, 
     "range: gap",
     "consent",
     "drill",
+    "marker",
   ])
     assert.ok(counts.has(what), `no seed has reached "${what}"`);
 });
