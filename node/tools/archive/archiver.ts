@@ -140,7 +140,7 @@ export class Archiver {
    */
   async run(stop: AbortSignal): Promise<Error | undefined> {
     try {
-      for (;;) await this.#archiveUntilReplaced(stop);
+      while (!stop.aborted) await this.#archiveUntilReplaced(stop);
     } catch (error) {
       if (!stop.aborted) throw error;
     }
@@ -178,12 +178,15 @@ export class Archiver {
       const choice = await this.#chooseRange(stop, replaced);
       if (choice !== undefined && !replaced.aborted) {
         const options = this.#sessionOptionsOf(choice.range.record, { isExclusive, replaced });
+        const isLast = stop.aborted;
         const { reason, isComplete } = await runSession(options, choice, stop);
         this.#unstoredReason = isComplete ? undefined : reason;
-        if (!stop.aborted)
-          log.info("stopped writing the range", { range: choice.range.record.number, reason });
+        if (isComplete && stop.aborted) return;
+        log.info("stopped writing the range", { range: choice.range.record.number, reason });
+        if (isLast) return;
       }
-      await sleep(time, backoff.firstMs, stop);
+      // After a stop, one more attempt follows at once, because sessions also end in normal operation.
+      await sleep(time, backoff.firstMs, stop).catch(() => {});
     }
   }
 
@@ -254,12 +257,17 @@ export class Archiver {
     const turn = local && new Turn(this.#options);
     this.#watched = undefined;
     for (let attempts = 0; !replaced.aborted; attempts++) {
+      const unstoredReason = this.#unstoredReason;
+      this.#unstoredReason ??= "no range is being written";
       if (attempts % clockCheckAttempts === 0) await this.#checkClock(stop);
       await this.#problems.withRetry(() => this.#refresh("base"), stop);
-      const { options, failures } = await this.#survey(stop);
+      // The survey has its own timeouts, and must outlast a stop for the last session. Every pause below ends with the stop.
+      const { options, failures } = await this.#survey(new AbortController().signal);
       const [best] = options;
       const rejections = failures.filter(isRejectedLogin);
       const isOffline = best === undefined && rejections.length === 0;
+      // While no member responds, no further entries become known.
+      if (isOffline) this.#unstoredReason = unstoredReason;
       waitingSinceMs = isOffline ? undefined : (waitingSinceMs ?? time.nowMs());
       const mayWait = failures.length > 0 && time.nowMs() - (waitingSinceMs ?? 0) < takeoverDelayMs;
       const writers = this.#writersBeside(best);
@@ -297,6 +305,7 @@ export class Archiver {
           await sleep(time, writeSettleMs, stop);
           continue;
         }
+        stop.throwIfAborted();
         await this.#startRange({ ...best, concurrent: writers.concurrent }, options);
         if (attempts < 3) continue;
       } else if (rejections[0] !== undefined && (!mayWait || rejections.length === endpoints.length)) {

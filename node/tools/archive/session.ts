@@ -52,7 +52,7 @@ export interface Session {
 
 export interface SessionEnd {
   readonly reason: string;
-  /** Whether the session was stopped, and has stored the entries before the stop. */
+  /** Whether the entries before a stop are stored or, if no member responds, all that are known. */
   readonly isComplete: boolean;
 }
 
@@ -101,7 +101,6 @@ export async function runSession(
   stop: AbortSignal,
 ): Promise<SessionEnd> {
   const { source, time, windowMs, isConnected, replaced } = options;
-  stop.throwIfAborted();
   const members = [...new Set([...range.record.members, ...membersOf(member)])];
   const record = { ...range.record, clusterId: member.clusterId, members };
   const tail = must(range.tail, "a range that is continued has a tail");
@@ -148,6 +147,7 @@ export async function runSession(
     writer.run(),
     ...[checkRegularly, takeBases, pruneRegularly].map((loop) => loop(context)),
   ];
+  if (stop.aborted) void drain();
   const ignoreAbort = (error: unknown) => {
     if (!signal.aborted) throw error;
     return undefined;
@@ -159,13 +159,13 @@ export async function runSession(
   replaced.removeEventListener("abort", abandon);
   if (replaced.aborted) return { reason: replacedText, isComplete: false };
   const { lastIndex, completeMs } = writer.tail;
-  const reason = reasons.find(Boolean);
+  const [mismatch, conflict] = reasons;
   const isPastStop = isDrained || completeMs > stoppedMs;
   // Without a member, only the entries that it is known to have can be missed.
   const knownIndex = Math.max(member.lastIndex, source.local?.committedIndex ?? 0);
-  const hasAllKnown = !isConnected() && reason === undefined && lastIndex >= knownIndex;
+  const hasAllKnown = !isConnected() && (mismatch ?? conflict) === undefined && lastIndex >= knownIndex;
   return {
-    reason: reason ?? `the archive ends with entry ${lastIndex}`,
+    reason: reasons.find(Boolean) ?? `the archive ends with entry ${lastIndex}`,
     isComplete: !writer.hasUnstoredEntries && (isPastStop || hasAllKnown),
   };
 }

@@ -42,6 +42,19 @@ test("a stop succeeds once the entries that were committed before it are stored"
   assert.ok(storedIndexOf(env) >= index);
 });
 
+test("a stop between two sessions stores the entries too", async () => {
+  const { env, log, stop } = start();
+  await env.runFor(8_000);
+  env.addHost(new Map([["member", () => env.main.members]]));
+  const hasEnded = () => /archiver 1: stopped writing the range/.test(log());
+  for (let i = 0; i < 1_000 && !hasEnded(); i++) await env.runFor(200);
+  assert.ok(hasEnded());
+  env.main.append("write");
+  const { index } = env.main.last;
+  assert.equal(await stop(), "stored");
+  assert.ok(storedIndexOf(env) >= index);
+});
+
 test("a stop without a member succeeds if every known entry is stored, and says that it could not ask", async () => {
   const { env, log, stop } = start();
   await env.runFor(8_000);
@@ -106,6 +119,6 @@ test("a stop fails while the archiver rejects its cluster, and the log says why 
 test("a stop fails if the member is too far ahead to catch up with", async () => {
   const { env, stop } = start();
   await env.runFor(8_000);
-  for (let i = 0; i < 4_000; i++) env.main.append("write");
+  for (let i = 0; i < 8_000; i++) env.main.append("write");
   assert.match(await stop(), /not stored: .*ends with entry \d+/);
 });

@@ -97,7 +97,9 @@ test("after a gap, a member that was forced out of its cluster does not displace
     );
     await cluster.run(joined, "existing");
   }
-  await stopArchiver(archiver);
+  // If a join has cost the quorum for long, the archiver leaves the next entries to the others, and exits with 1.
+  archiver.child.kill("SIGTERM");
+  await archiver.finished;
   const other = cluster.member(1);
   const othersArchiver = archiveBeside(t, other, location);
   await untilArchived([location], await write(urlOf(other), "joined", "1"));
