@@ -52,6 +52,13 @@ test("watchers that have used up the budget lock out no lease, stream or request
   assert.deepEqual([memory.leaseCountMax, fill(memory.streams), fill(memory.requests)], [3200, 80, 213]);
 });
 
+test("watchers and other streams leave space for renewals", () => {
+  const { memory, hub } = setUp();
+  for (let i = 0; i < 100; i++) fill(memory.streams);
+  hub.watcherBytes = memory.watcherBytesMax;
+  assert.deepEqual([fill(memory.streams), fill(memory.vitalStreams)], [0, 80]);
+});
+
 test("requests in flight are bounded, and take nothing from the others", () => {
   const { memory } = setUp();
   assert.equal(fill(memory.requests), 640);

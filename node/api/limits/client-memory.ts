@@ -1,5 +1,5 @@
 // The memory budget for what clients keep on a member: watchers, leases, streams and requests in flight. Each of the first
-// three may use what the other two leave. A member rejects what does not fit, and never takes back what it has accepted.
+// three may use what the others leave. A member rejects what does not fit, and never takes back what it has accepted.
 
 import { ApiError, apiErrors, type ErrorEntry } from "../errors.ts";
 
@@ -36,13 +36,14 @@ export interface MemoryHolder {
 
 export class ClientMemory {
   /** For the calls that stay open for as long as their client wants. */
-  readonly streams = new CallPool(tooManyStreams, () => this.#left(this.#leaseBytes + this.#watcherBytes));
+  readonly streams: CallPool = new CallPool(tooManyStreams, () => this.#leftFor(this.streams.bytes));
+  /** For lease renewals and snapshots. They have their own guaranteed share, because data is lost without them. */
+  readonly vitalStreams: CallPool = new CallPool(tooManyStreams, () =>
+    this.#leftFor(this.vitalStreams.bytes),
+  );
   /** For all other calls. They end soon, so they only borrow, and never make the member reject anything else. */
   readonly requests = new CallPool(apiErrors.tooManyRequests, () =>
-    Math.max(
-      this.#budgetBytes / 6,
-      this.#left(this.#leaseBytes + this.#watcherBytes + this.streams.bytes) / 2,
-    ),
+    Math.max(this.#budgetBytes / 6, this.#leftFor(0) / 2),
   );
   readonly #budgetBytes: number;
   readonly #state: ClientState;
@@ -53,11 +54,11 @@ export class ClientMemory {
   }
 
   get watcherBytesMax(): number {
-    return this.#left(this.#leaseBytes + this.streams.bytes);
+    return this.#leftFor(this.#state.hub.watcherBytes);
   }
 
   get leaseCountMax(): number {
-    return leaseCountMaxOf(this.#left(this.#watcherBytes + this.streams.bytes));
+    return leaseCountMaxOf(this.#leftFor(this.#leaseBytes));
   }
 
   /** Leases beyond the limit do not count, because their renewals need streams. */
@@ -65,12 +66,11 @@ export class ClientMemory {
     return Math.min(this.#state.lessor.size * leaseBytes, this.#budgetBytes / 2);
   }
 
-  get #watcherBytes(): number {
-    return this.#state.hub.watcherBytes;
-  }
-
-  #left(othersBytes: number): number {
-    return Math.max(guaranteedShare * this.#budgetBytes, this.#budgetBytes - othersBytes);
+  /** Returns the limit of a kind of use that holds `ownBytes`. */
+  #leftFor(ownBytes: number): number {
+    const keptBytes =
+      this.#leaseBytes + this.#state.hub.watcherBytes + this.streams.bytes + this.vitalStreams.bytes;
+    return Math.max(guaranteedShare * this.#budgetBytes, this.#budgetBytes - keptBytes + ownBytes);
   }
 }
 

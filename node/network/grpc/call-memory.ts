@@ -16,6 +16,10 @@ export interface CallCost {
 
 /** These unary calls wait for another client. */
 const waitingPaths: readonly string[] = [services.lock.lock.path, services.election.campaign.path];
+const vitalPaths: readonly string[] = [
+  services.lease.leaseKeepAlive.path,
+  services.maintenance.snapshot.path,
+];
 
 /** The RSS of each kind of call, rounded up. A waiter has a watch, and first a transaction and a sorted range. */
 const kibibytes = {
@@ -27,13 +31,13 @@ const kibibytes = {
   gatewayConnection: 40,
 } as const;
 
-export function costOf({ kind, path }: Route, { requests, streams }: ClientMemory): CallCost {
+export function costOf({ kind, path }: Route, { requests, streams, vitalStreams }: ClientMemory): CallCost {
   const type = waitingPaths.includes(path) ? "waiter" : kind;
   const callBytes = kibibytes[type] * 1024;
   if (type === "direct" || type === "unary")
     return { pool: requests, callBytes, gatewayCallBytes: callBytes, copies: 0 };
   const gatewayCallBytes = callBytes + kibibytes.gatewayConnection * 1024;
-  return { pool: streams, callBytes, gatewayCallBytes, copies: 4 };
+  return { pool: vitalPaths.includes(path) ? vitalStreams : streams, callBytes, gatewayCallBytes, copies: 4 };
 }
 
 /** Returns the memory that a call needs for its metadata. */
