@@ -8,6 +8,7 @@ import { findEtcdStore, readEtcdStore } from "../../datadir/etcd-store.ts";
 import { summaryOfStore } from "../../datadir/read-store.ts";
 import { isStaleStore, staleNoteName } from "../../datadir/stale-store.ts";
 import { readStoreCopy } from "../../datadir/store-copy.ts";
+import { StoreMetadata } from "../../datadir/store-metadata.ts";
 import { contentsOfBolt, summaryOf } from "../../datadir/store-summary.ts";
 import { decrypted, KeyError } from "../../lib/age.ts";
 import { fileKindOf, lmdbKind, sniffBytes, wrongFormatText } from "../../lib/file-kind.ts";
@@ -22,6 +23,7 @@ import { rejectIfDiverged } from "../../storage/diverged-mark.ts";
 import { dbPath, originalDbName } from "../../storage/lmdb/db-link.ts";
 import { dataFileName } from "../../storage/lmdb/environment.ts";
 import { hasLmdbMagic } from "../../storage/lmdb/pages/data-file.ts";
+import { readStoreFile } from "../../storage/lmdb/pages/file-reader.ts";
 import { findLiveStore } from "../../storage/lmdb/store-dir.ts";
 import { formatName } from "../../storage/lmdb/store-format.ts";
 import {
@@ -69,19 +71,29 @@ export async function withSnapshot<T>(
   }
 }
 
-/** Throws if the file is a stale etcd store. Any other problem is reported when the file is read. */
+/** Throws if the file is a stale member/snap/db. Any other problem is reported when the file is read. */
 export function rejectStaleFile(path: string): void {
   using file = new StoredSnapshot(path);
-  const index = file.hasDigest ? undefined : appliedIndexOf(file);
+  const index = hasLmdbMagic(file) ? lmdbIndexOf(path) : boltIndexOf(file);
   if (index === undefined || !isStaleStore(path, index)) return;
   throw new Error(
-    `${path} is stale: etcdlike took over its data directory at index ${index}, and every later write is missing ` +
+    `${path} is stale: its data directory has a newer store, and every write after index ${index} is missing ` +
       'from this file. Use "etcdctl snapshot save" on a running member, or name the data directory of a stopped one ' +
       "instead of this file. To use the old data anyway, copy this file alone to another directory",
   );
 }
 
-function appliedIndexOf(file: StoredSnapshot): number | undefined {
+function lmdbIndexOf(path: string): number | undefined {
+  try {
+    return readStoreFile(nodeDisk, path, (reader) => StoreMetadata.of(reader).appliedIndex);
+  } catch {
+    // The conversion reports the damage.
+    return undefined;
+  }
+}
+
+function boltIndexOf(file: StoredSnapshot): number | undefined {
+  if (file.hasDigest) return undefined;
   try {
     return summaryOf(contentsOfBolt(new BoltReader(file))).index;
   } catch (error) {

@@ -172,7 +172,7 @@ test("the member/snap/db that an earlier release has left after a takeover is re
       await agent("verify", file, "--scratch-dir", dir),
       await agent("bootstrap", file, ...member),
     ]) {
-      assert.match(stdout + stderr, /is stale: etcdlike took over its data directory at index \d+/);
+      assert.match(stdout + stderr, /is stale: its data directory has a newer store/);
       assert.equal(exitCode, 1);
     }
     assert.ok(!existsSync(join(target, "member")));
@@ -189,4 +189,15 @@ test("the member/snap/db that an earlier release has left after a takeover is re
     (await snapshot("restore", join(dir, "alone"), "--skip-hash-check", "--data-dir", target)).exitCode,
     0,
   );
+});
+
+test("a member/snap/db that no longer links to the live store is rejected as stale", async (t) => {
+  const dir = scratchDir(t);
+  const path = join(dir, "data/member/snap/db");
+  await withMember(join(dir, "data"), {}, (call) => put(call, "stock", "before"));
+  cpSync(path, join(dir, "old"));
+  await withMember(join(dir, "data"), {}, (call) => put(call, "stock", "after"));
+  assert.equal((await snapshot("status", path)).exitCode, 0);
+  renameSync(join(dir, "old"), path);
+  assert.match((await snapshot("status", path)).stderr, /is stale/);
 });
