@@ -37,6 +37,7 @@ import { RevisionView } from "./range/revision-view.ts";
 import { recordAt } from "./records.ts";
 import { assertRecordKey, mainOf, type Revision, recordKey, subOf } from "./revision.ts";
 import { readUnfinishedTxn } from "./unfinished.ts";
+import { versionOverheadBytes } from "./usage/history-profile.ts";
 import { PrefixCounter } from "./usage/prefix-counter.ts";
 import {
   type LeaseAttachments,
@@ -75,6 +76,7 @@ export class Store {
   readonly #backend: Backend;
   readonly #host: TxnHost;
   readonly #counts: KeyCounts;
+  #putBytes = 0;
   readonly #total: KeyTotal;
   // Invariant: compaction.revision <= currentRevision.
   #currentRevision: Revision;
@@ -163,6 +165,11 @@ export class Store {
   /** True while a transaction has begun and not ended, also across a crash. */
   get isInTransaction(): boolean {
     return this.#isWriting || this.#isInterrupted;
+  }
+
+  /** The approximate space that all puts have taken since the member started. */
+  get putBytes(): number {
+    return this.#putBytes;
   }
 
   /** True when a crash interrupted a transaction, which the first `beginWrite` continues. */
@@ -299,7 +306,8 @@ export class Store {
     return new HashAllJob(this.#backend, this.#currentRevision);
   }
 
-  #endWrite(revision: Revision, { puts, deletes }: TxnCounts): void {
+  #endWrite(revision: Revision, { puts, putBytes, deletes }: TxnCounts): void {
+    this.#putBytes += putBytes + puts * versionOverheadBytes;
     this.#isWriting = false;
     this.#counts.publish();
     if (revision === this.#currentRevision) return;

@@ -81,6 +81,8 @@ export interface TxnResult {
 /** The numbers of puts and deletes in a transaction. After a crash, only those since it resumed are counted. */
 export interface TxnCounts {
   readonly puts: number;
+  /** The size of the puts' records, and of their keys in the index. */
+  readonly putBytes: number;
   readonly deletes: number;
 }
 
@@ -118,6 +120,7 @@ export class WriteTxn {
   readonly completedSteps: number;
   #changes: number;
   #puts = 0;
+  #putBytes = 0;
   #deletes = 0;
   #events: WatchEvent[] = [];
   /** True when some events are no longer in `#events`. */
@@ -262,7 +265,7 @@ export class WriteTxn {
     this.#isEnded = true;
     if (this.#hasResumeMarker) clearUnfinished(this.#host.backend);
     const events = this.#isPartial ? [] : this.#events;
-    this.#host.end(this.revision, { puts: this.#puts, deletes: this.#deletes });
+    this.#host.end(this.revision, { puts: this.#puts, putBytes: this.#putBytes, deletes: this.#deletes });
     return { revision: this.revision, events };
   }
 
@@ -313,7 +316,10 @@ export class WriteTxn {
     const wasLive = head !== undefined && !head.isTombstone;
     this.#host.prefixes.noteChange(key, written, record.length, wasLive ? head : undefined);
     if (isTombstone) this.#deletes++;
-    else this.#puts++;
+    else {
+      this.#puts++;
+      this.#putBytes += record.length + key.length;
+    }
     if (wasLive === isTombstone) this.#host.onKeyChange(key, isTombstone ? -1 : 1);
     const previous = wasLive && head.main < main ? (replaced ?? head) : undefined;
     this.#events.push(

@@ -13,16 +13,13 @@ import type { ScanView } from "./scan.ts";
 
 const stepsMax = 1024;
 /** The approximate space that a version takes besides its record and the key of its index entry. */
-const versionOverheadBytes = 95;
+export const versionOverheadBytes = 95;
 
 export interface CompactionGoal {
   readonly wantedBytes: number;
   /** The history that must remain, except for the part of it that is in the last step taken. */
   readonly keptBytes: number;
   readonly revisionMax: number;
-  /** A revision after `oldRevision` qualifies only if puts have added `laterBytesMin` to the history since. */
-  readonly oldRevision: number;
-  readonly laterBytesMin: number;
 }
 
 export interface CompactionPlan {
@@ -35,8 +32,6 @@ export class HistoryProfile implements Job {
   readonly #stepRevisions: number;
   /** The bytes that each step of `#stepRevisions` revisions frees, oldest first. */
   readonly #freedBytes = new Float64Array(stepsMax);
-  /** The bytes that the puts of each step have added, except for keys that have no other version. */
-  readonly #putBytes = new Float64Array(stepsMax);
   /** Where the scans go on: that of the last compaction's own revision until it is done, and that of the older versions. */
   #keptStart: Uint8Array | undefined;
   #start: Uint8Array = emptyBytes;
@@ -87,8 +82,7 @@ export class HistoryProfile implements Job {
     let leftCount = entriesMax;
     for (; leftCount > 0 && cursor.next(); leftCount--) {
       // The record and the index each hold the key.
-      if (isTombstoneKey(cursor.key))
-        this.#count(this.#freedBytes, compactRevision + 1, 2 * cursor.value.length);
+      if (isTombstoneKey(cursor.key)) this.#count(compactRevision + 1, 2 * cursor.value.length);
     }
     const next = leftCount === 0 ? successor(cursor.key) : undefined;
     cursor.close();
@@ -101,30 +95,23 @@ export class HistoryProfile implements Job {
     const removedAt = version.isTombstone ? version.main + 1 : this.#newer;
     this.#newer = version.main;
     const isCounted = version.isTombstone && version.main === compactRevision;
-    const isFreed = !isCounted && removedAt > compactRevision && removedAt <= currentRevision;
-    const isPut = !version.isTombstone && version.main > compactRevision && version.main <= currentRevision;
-    if (!isFreed && !isPut) return;
-    const bytes = recordSize(reader, version) + headKey.length;
-    if (isFreed) this.#count(this.#freedBytes, removedAt, bytes);
-    if (isPut) this.#count(this.#putBytes, version.main, bytes);
+    if (!isCounted && removedAt > compactRevision && removedAt <= currentRevision)
+      this.#count(removedAt, recordSize(reader, version) + headKey.length);
   }
 
-  #count(steps: Float64Array, revision: number, bytes: number): void {
+  #count(revision: number, bytes: number): void {
     const step = Math.floor((revision - this.#view.compactRevision - 1) / this.#stepRevisions);
-    steps[step] = (steps[step] as number) + bytes + versionOverheadBytes;
+    this.#freedBytes[step] = (this.#freedBytes[step] as number) + bytes + versionOverheadBytes;
   }
 
   /** Returns the lowest revision whose compaction meets the goal, or comes closest, and the bytes that it frees. */
-  plan({ wantedBytes, keptBytes, revisionMax, oldRevision, laterBytesMin }: CompactionGoal): CompactionPlan {
+  plan({ wantedBytes, keptBytes, revisionMax }: CompactionGoal): CompactionPlan {
     const { compactRevision, currentRevision } = this.#view;
     const goalBytes = Math.min(wantedBytes, this.#freedBytes.reduce((a, b) => a + b) - keptBytes);
     const plan = { revision: compactRevision, freedBytes: 0 };
-    let laterBytes = this.#putBytes.reduce((a, b) => a + b);
     for (const [step, bytes] of this.#freedBytes.entries()) {
       const revision = Math.min(compactRevision + (step + 1) * this.#stepRevisions, currentRevision);
-      laterBytes -= this.#putBytes[step] as number;
       if (plan.freedBytes >= goalBytes || revision > revisionMax) break;
-      if (revision > oldRevision && laterBytes < laterBytesMin) break;
       if (bytes > 0) plan.revision = revision;
       plan.freedBytes += bytes;
     }

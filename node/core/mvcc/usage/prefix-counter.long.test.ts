@@ -155,11 +155,8 @@ test("a history profile plans the lowest revision that frees enough, within the 
   const view = store.openView();
   const profile = new HistoryProfile(view);
   while (!profile.step({ ...shortSlice, recordsMax: 50 }));
-  const all = { wantedBytes: 1e6, keptBytes: 0, revisionMax: Infinity, oldRevision: 0, laterBytesMin: 0 };
   const plan = (wantedBytes: number, keptBytes = 0, revisionMax = Infinity) =>
-    profile.plan({ ...all, wantedBytes, keptBytes, revisionMax }).revision;
-  assert.equal(profile.plan({ ...all, oldRevision: 120, laterBytesMin: Infinity }).revision, 120);
-  assert.equal(profile.plan({ ...all, oldRevision: 120, laterBytesMin: 19_500 }).revision, 181);
+    profile.plan({ wantedBytes, keptBytes, revisionMax }).revision;
   assert.deepEqual(
     [plan(9_500), plan(1e6), plan(1e6, 50_500), plan(1e6, 0, 150), plan(1e6, 1e6)],
     [112, 201, 151, 150, -1],

@@ -58,6 +58,11 @@ export class MemberReports {
     return Math.min(this.#ownLeaseCountMax, this.#heardLeaseCountMax, ...this.#leaseCountsMax.values());
   }
 
+  /** True if this member leads, and another sends no reports, like an etcd. */
+  get hasSilentMember(): boolean {
+    return this.#leaseCountsMax.values().some((count) => count === Infinity);
+  }
+
   /** The recent reports of other members. Only a leader gets any. */
   get others(): ReadonlyMap<NodeId, MemberReport> {
     return this.#others;

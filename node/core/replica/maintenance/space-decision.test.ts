@@ -80,6 +80,32 @@ const rules: Readonly<Record<string, Rule>> = {
     },
   },
 
+  "new keys after a deletion are not rejected, even if freeing its space takes longer than a write may wait":
+    {
+      traits: (pick) => ({ ...healthy(pick), leader: "self", errorShare: 0, workTicksMax: 100 }),
+      check(model) {
+        for (let i = 0; i < 84; i++) model.put(percent, percent);
+        for (let i = 0; i < 10; i++) model.delete(5 * percent);
+        for (let i = 0; i < 1_000; i++) model.put(0.02 * percent, 0.02 * percent);
+        assert.equal(model.counts.rejections, 0);
+      },
+      defects: { "puts are not counted": blindTo(() => ({ putBytes: 0 })) },
+    },
+
+  "beside an etcd, whose file is larger, puts never take the store far above 80 % of the quota": {
+    traits: (pick) => ({ ...healthy(pick), leader: "self", sparseShare: 0, workTicksMax: pick(1, 5) }),
+    check(model, pick) {
+      model.hasSilentMember = true;
+      for (let i = pick(5, 60); i > 0; i--) model.put(percent, percent);
+      model.delete(pick(0, 0.9) * model.liveBytes);
+      for (let i = 0; i < 600; i++) {
+        model.put(0.2 * percent, 0);
+        assert.ok(model.sizeBytes < 88 * percent, `the file has ${model.sizeBytes} bytes`);
+      }
+    },
+    defects: { "the etcd is not seen": blindTo(() => ({ hasSilentMember: false })) },
+  },
+
   "after a large deletion, the alarm is disarmed and writes go on": {
     traits: (pick) => ({ ...healthy(pick), workTicksMax: pick(1, 5) }),
     check(model, pick) {
@@ -252,6 +278,8 @@ const full: SpaceState = {
   currentRevision: 9,
   compactRevision: 0,
   oldRevision: () => 0,
+  putBytes: 0,
+  hasSilentMember: false,
   watchedRevision: Infinity,
   compactedLast: false,
   compactsNearQuota: false,

@@ -17,6 +17,10 @@ export interface Measurement extends EngineSize {
   readonly compactRevision: number;
   /** The revision of `keptHistoryMs` ago, or 0 if this member has not been running for that long. */
   oldRevision(): number;
+  /** The space that all puts have taken since this member started. */
+  readonly putBytes: number;
+  /** True if another member may be an etcd, whose file is larger, and whose writes do not wait for a compaction. */
+  readonly hasSilentMember: boolean;
   /** The oldest revision that a watcher on any member has yet to read, or infinity. */
   readonly watchedRevision: number;
   /** True if this member proposed the last compaction. */
@@ -53,6 +57,8 @@ export interface Trend {
   readonly recentGrowthBytes: number;
   /** The sum of all growth since this member last began a defragmentation. */
   readonly growthBytes: number;
+  /** A measurement for about each `freedMin` of the quota that was put, oldest first. */
+  readonly putMarks: readonly { readonly revision: number; readonly putBytes: number }[];
   /** The unused space within pages, as estimated from a sample of them, and the store at that time. */
   readonly sample: {
     readonly bytes: number;
@@ -124,11 +130,11 @@ function historyStep(state: SpaceState): SpaceDecision["history"] {
   const dueShare = isNearlyFull(state) ? freedMin : state.isLeader ? compactAt - compactedTo : Infinity;
   if (excessBytesOf(state) < dueShare * quotaBytes) return "none";
   if (!isScanValid) return "scan";
-  const goal = compactionGoalOf(state);
-  const plan = scan.plan(goal);
+  const plan = scan.plan(compactionGoalOf(state, isFilling(state)));
   if (plan.freedBytes >= freedMin * quotaBytes) return plan;
-  const reachableRevision = goal.laterBytesMin === Infinity ? goal.oldRevision : state.currentRevision;
-  if (scan.coveredRevision >= Math.min(reachableRevision, goal.revisionMax)) return "none";
+  // The scan that a filling store will need is done ahead, because writes may stop soon afterwards.
+  const reachableRevision = Math.min(compactionGoalOf(state, true).revisionMax, state.currentRevision);
+  if (scan.coveredRevision >= reachableRevision) return "none";
   // Only a scan shows how much a deletion has freed. So one is repeated now and then, and once before NOSPACE is raised.
   const isWorthRepeating =
     state.sizeInUseBytes - scan.sizeInUseBytes >= freedMin * quotaBytes ||
@@ -138,25 +144,32 @@ function historyStep(state: SpaceState): SpaceDecision["history"] {
 }
 
 /**
- * The last hour of history is removed only for writes. Any of it may go once they cannot go on. Before that, the store must
- * be nearly full, or be filling up again within the hour. A revision then goes if the overwrites since would not fit a
- * second time, which a deletion alone never causes.
+ * The last hour of history is removed only for writes. Any of it may go once they cannot go on. In a store that is filling,
+ * a revision also goes if the puts since would not fit a second time, which a deletion alone never causes.
  */
-function compactionGoalOf(state: SpaceState): CompactionGoal {
+function compactionGoalOf(state: SpaceState, isFilling: boolean): CompactionGoal {
   const { quotaBytes, usedBytes } = state;
-  const oldRevision = state.oldRevision();
   const areWritesStopped =
     state.write !== undefined || usedBytes >= quotaBytes || (state.hasAlarm && isNearlyFull(state));
-  const isFilling = isNearlyFull(state) || (state.compactedLast && state.compactRevision > oldRevision);
-  const freeBytes = Math.max(quotaBytes - usedBytes, quotaShares.freedMin * quotaBytes);
+  const freeBytes = Math.max(
+    state.hasSilentMember ? 0 : quotaBytes - usedBytes,
+    quotaShares.freedMin * quotaBytes,
+  );
+  const outgrown = state.trend.putMarks.findLast(({ putBytes }) => state.putBytes - putBytes >= freeBytes);
+  const oldRevision = Math.max(state.oldRevision(), (isFilling && outgrown?.revision) || 0);
+  // A watcher with `prev_kv` also reads the revision before its next one.
+  const unwatchedRevision = isNearlyFull(state) ? Infinity : state.watchedRevision - 1;
   return {
     wantedBytes: excessBytesOf(state),
     keptBytes: quotaShares.keptHistory * quotaBytes,
-    // A watcher with `prev_kv` also reads the revision before its next one.
-    revisionMax: isNearlyFull(state) ? Infinity : state.watchedRevision - 1,
-    oldRevision,
-    laterBytesMin: areWritesStopped ? 0 : isFilling ? freeBytes : Infinity,
+    revisionMax: Math.min(areWritesStopped ? Infinity : oldRevision, unwatchedRevision),
   };
+}
+
+/** True if this or another store may be nearly full, or if the last hour of history has already been too large. */
+function isFilling(state: SpaceState): boolean {
+  const hasOverflowed = state.compactedLast && state.compactRevision > state.oldRevision();
+  return isNearlyFull(state) || state.hasSilentMember || hasOverflowed;
 }
 
 /**
@@ -200,6 +213,7 @@ export const initialTrend: Trend = {
   sizeInUseBytes: Infinity,
   recentGrowthBytes: 0,
   growthBytes: 0,
+  putMarks: [],
   sample: noSample,
   errorBytes: 0,
   restsUntilMs: 0,
@@ -219,7 +233,15 @@ export function withMeasurement(trend: Trend, now: Measurement, sparseBytes: () 
     sample = { bytes: sparseBytes(), sizeInUseBytes, compactRevision: isCompacting ? 0 : compactRevision };
   const errorBytes = Math.min(trend.errorBytes, sample.bytes);
   const growthBytes = trend.growthBytes + addedBytes;
-  return { ...trend, atMs, sizeInUseBytes, recentGrowthBytes, growthBytes, sample, errorBytes };
+  const putMarks = withPutMark(trend.putMarks, now);
+  return { ...trend, atMs, sizeInUseBytes, recentGrowthBytes, growthBytes, putMarks, sample, errorBytes };
+}
+
+/** The marks reach back by one quota. */
+function withPutMark(marks: Trend["putMarks"], now: Measurement): Trend["putMarks"] {
+  const { putBytes, currentRevision: revision, quotaBytes } = now;
+  if (putBytes - (marks.at(-1)?.putBytes ?? -Infinity) < quotaShares.freedMin * quotaBytes) return marks;
+  return [...marks.slice(-1 / quotaShares.freedMin), { revision, putBytes }];
 }
 
 /** `before` is the trend at the start of a defragmentation that has succeeded. */

@@ -148,6 +148,8 @@ export class SpaceKeeper {
       currentRevision: store.currentRevision,
       compactRevision: store.compactRevision,
       oldRevision: () => timeMarks.at(timeMarks.nowMs() - keptHistoryMs)?.revision ?? 0,
+      putBytes: store.putBytes,
+      hasSilentMember: reports.hasSilentMember,
       watchedRevision: Math.min(...watched),
       compactedLast: store.compactRevision === this.#compactedRevision,
       compactsNearQuota: this.isEnabled && loop.isRunning,

@@ -35,11 +35,10 @@ export interface Traits {
   readonly workTicksMax: number;
 }
 
-/** One revision: the bytes that its compaction frees, and those that it has overwritten. */
+/** One revision, and the bytes that its compaction frees. */
 interface Change {
   readonly revision: number;
   readonly freedBytes: number;
-  readonly putBytes: number;
 }
 
 export class SpaceModel {
@@ -48,6 +47,7 @@ export class SpaceModel {
   sizeBytes = 0;
   writtenBytes = 0;
   hasAlarm = false;
+  hasSilentMember = false;
   revision = 1;
   compactRevision = 0;
   /** No test runs for an hour, so it sets the revision up to which the history counts as old. */
@@ -97,21 +97,17 @@ export class SpaceModel {
       this.#bufferedBytes += bytes;
       this.writtenBytes += bytes;
       this.liveBytes += bytes;
-      this.#remove(bytes - newBytes, bytes - newBytes);
+      this.delete(bytes - newBytes);
     } else this.counts.rejections++;
     this.#write = verdict === "noSpace" ? { bytes, sinceMs: this.nowMs } : undefined;
     this.tick();
     this.#write = undefined;
   }
 
-  delete(bytes: number): void {
-    this.#remove(bytes, 0);
-  }
-
-  #remove(freedBytes: number, putBytes: number): void {
+  delete(freedBytes: number): void {
     this.liveBytes -= freedBytes;
     this.#historyBytes += freedBytes;
-    this.#changes.push({ revision: ++this.revision, freedBytes, putBytes });
+    this.#changes.push({ revision: ++this.revision, freedBytes });
   }
 
   tick(): void {
@@ -159,6 +155,8 @@ export class SpaceModel {
       currentRevision: this.revision,
       compactRevision: this.compactRevision,
       oldRevision: () => this.oldRevision,
+      putBytes: this.writtenBytes,
+      hasSilentMember: this.hasSilentMember,
       watchedRevision: Infinity,
       compactedLast: this.compactRevision > 0,
       requestTimeoutMs,
@@ -230,16 +228,11 @@ export class SpaceModel {
 }
 
 function planOf(changes: readonly Change[], goal: CompactionGoal): CompactionPlan {
-  let [historyBytes, laterBytes] = [0, 0];
-  for (const { freedBytes, putBytes } of changes) {
-    historyBytes += freedBytes;
-    laterBytes += putBytes;
-  }
+  const historyBytes = changes.reduce((sum, { freedBytes }) => sum + freedBytes, 0);
   const plan = { revision: 0, freedBytes: 0 };
-  for (const { revision, freedBytes, putBytes } of changes) {
-    laterBytes -= putBytes;
+  for (const { revision, freedBytes } of changes) {
     if (plan.freedBytes >= Math.min(goal.wantedBytes, historyBytes - goal.keptBytes)) break;
-    if (revision > goal.oldRevision && laterBytes < goal.laterBytesMin) break;
+    if (revision > goal.revisionMax) break;
     plan.revision = revision;
     plan.freedBytes += freedBytes;
   }
