@@ -1,6 +1,7 @@
 // A restore starts above every revision that the cluster has had.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { startRevisionAt } from "../../../node/common/start-revision.ts";
 import { containerOf, variableOf } from "../testing/kubelet.ts";
 import type { StoredObject } from "../testing/memory-api.ts";
 import { Run, snapshotFile } from "../testing/run.ts";
@@ -135,6 +136,16 @@ test("a restore bumps the revision past the bumps of restores that ran before th
     status: { phase: "Succeeded", revision: backupRevision },
   });
   assert.ok((await restored(run, "fifth")).start > 50_000_100_000);
+});
+
+test("restores in place do not get ahead of the time, so a recovery without the status starts above them", async () => {
+  const { run, state } = await readyAt(900);
+  for (const name of ["first", "second"]) {
+    const { start } = await restored(run, name, { spec: { bumpRevision: 1_000_000_000 } });
+    assert.ok(start > state.revision && start <= startRevisionAt(run.sim.nowMs), String(start));
+    state.revision = start + 5_000;
+    await run.runFor(30);
+  }
 });
 
 test("a restore in place starts above a cluster that is ahead of the time", async () => {

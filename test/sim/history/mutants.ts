@@ -29,13 +29,6 @@ export const mutants: readonly Mutant[] = [
     to: "0",
   },
   {
-    name: "a restore in place gets ahead of the time",
-    breaks: "safety: a cluster starts",
-    file: "operator/model/revisions.ts",
-    from: "ceiling - 2 * ceilingStep > byTime",
-    to: "ceiling > 0",
-  },
-  {
     name: "a restore from a survivor begins another history",
     breaks: "truth: the bucket has",
     file: lineage,
