@@ -73,7 +73,7 @@ test("three members are restored as one cluster, and get back the good writes af
   const whole = await mustRun([
     ...undo.with(2, "--timeline=2"),
     "--prefix=",
-    "--to-revision=1000000003",
+    "--to-revision=4000000001",
     "--dry-run",
   ]);
   assert.match(whole, /0 to create, 0 to change, 1 to delete/);
