@@ -43,7 +43,7 @@ test("a cluster that restarts empty is archived only with --adopt-cluster, and i
   const empty = await startMember(t, { kind: "etcdlike", ports: member.ports });
   await first.printed(`--adopt-cluster ${clusterId}`);
   assert.equal((await verdictOf(location)).totalKeys, 5);
-  await stopArchiver(first);
+  await stopArchiver(first, /the remaining entries were not stored/);
 
   const second = startArchiver(t, [...args, "--adopt-cluster", clusterId]);
   await put(connect(t, empty.clientUrl), "a", "new");
