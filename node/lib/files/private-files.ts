@@ -2,7 +2,16 @@
 // Scratch space (scratch.ts) builds on this, and the member's store and WAL follow the same rule in storage/disk.ts.
 // test/file-creation.test.ts rejects other ways to create a file.
 
-import { chmodSync, closeSync, fchmodSync, mkdirSync, openSync, statSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  closeSync,
+  existsSync,
+  fchmodSync,
+  mkdirSync,
+  openSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { dirname } from "node:path";
 
@@ -42,7 +51,9 @@ export function writePrivateFile(path: string, content: string | Uint8Array): vo
 /** Creates a directory and its missing parents. Existing directories keep their modes. */
 export function ensurePrivateDir(path: string, { isGroupReadable }: Sharing = {}): void {
   if (statSync(path, { throwIfNoEntry: false })?.isDirectory()) return;
-  if (dirname(path) !== path) ensurePrivateDir(dirname(path), { isGroupReadable });
+  // If the parent is a file, mkdir reports that better than an attempt to create the parent.
+  if (!existsSync(dirname(path)) && dirname(path) !== path)
+    ensurePrivateDir(dirname(path), { isGroupReadable });
   const mode = isGroupReadable ? 0o750 : 0o700;
   // Another process may have created it meanwhile.
   if (mkdirSync(path, { mode, recursive: true }) === undefined) return;

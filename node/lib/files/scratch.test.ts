@@ -2,13 +2,13 @@
 
 import assert from "node:assert/strict";
 import {
-  chownSync,
   closeSync,
   cpSync,
   existsSync,
   mkdirSync,
   readdirSync,
   renameSync,
+  statSync,
   symlinkSync,
   utimesSync,
   writeFileSync,
@@ -17,7 +17,13 @@ import { basename, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { must } from "../assert.ts";
 import { scratchDir } from "../testing/scratch.ts";
-import { createScratchDir, createUnnamedFile, hasScratchInUse, openUnnamedFile } from "./scratch.ts";
+import {
+  createScratchDir,
+  createUnnamedFile,
+  hasScratchInUse,
+  openUnnamedFile,
+  removeAbandonedScratch,
+} from "./scratch.ts";
 
 /** Returns a directory as a killed process leaves it: a copy has the same files, but no lock. */
 function abandonedIn(t: TestContext, parent: string): string {
@@ -88,10 +94,12 @@ test("a directory that is still being created, another name and a symbolic link 
   assert.deepEqual([readdirSync(parent), existsSync(join(target, "data"))], [names, true]);
 });
 
-test("another user's directory is kept", { skip: process.getuid?.() !== 0 && "needs root" }, (t) => {
+test("another user's directory is kept", (t) => {
   const parent = scratchDir(t);
   const path = abandonedIn(t, parent);
-  chownSync(path, 1234, 1234);
-  nextRun(parent);
+  const { uid } = statSync(path);
+  removeAbandonedScratch(parent, uid + 1);
   assert.ok(existsSync(join(path, "data")));
+  removeAbandonedScratch(parent, uid);
+  assert.ok(!existsSync(path));
 });
