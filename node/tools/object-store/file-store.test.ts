@@ -66,6 +66,13 @@ test("writing and deleting a file keeps the partial files of other writers", asy
   assert.deepEqual(namesIn(dir), []);
 });
 
+test("writing a file keeps other programs' partial files that begin with its name", async (t) => {
+  const dir = scratchDir(t);
+  for (const name of ["backup.tar.part", `backup.1${part}`, `backup${part}`]) create(dir, name);
+  await new FileStore(join(dir, "backup")).write([utf8("a")]);
+  assert.deepEqual(namesIn(dir), ["backup", `backup.1${part}`, "backup.tar.part"]);
+});
+
 test("a file that is deleted just before it is opened is reported as missing", async (t) => {
   const store = new FileStore(join(scratchDir(t), "a"));
   t.mock.method(store, "exists", async () => true);

@@ -194,12 +194,11 @@ export class FileStore implements ArtifactStore {
       if (!isCode(error, "EACCES")) ignoreMissing(error);
       return [];
     });
-    const own = names.filter(
-      (name) => name.startsWith(`${basename(this.#path)}.`) && name.endsWith(partSuffix),
-    );
+    const parts = names.filter((name) => partPattern.test(name));
+    const own = parts.filter((name) => name.replace(partPattern, "") === basename(this.#path));
     for (const name of own) await unlink(join(dir, name)).catch(ignoreMissing);
     // Also remove old partial files with other names, because a scheduled upload uses a new name every time.
-    for (const name of names.filter((one) => partPattern.test(one))) {
+    for (const name of parts) {
       const found = await stat(join(dir, name)).catch(ignoreMissing);
       if (found !== undefined && Date.now() - found.mtimeMs > abandonedAfterMs)
         await unlink(join(dir, name)).catch(() => {});

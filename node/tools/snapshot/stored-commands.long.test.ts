@@ -84,7 +84,7 @@ test("a file is written atomically and never overwritten, and partial files of i
   assert.equal(await store.exists(), false);
   await assert.rejects(store.write(chunks("one", "cut")), /broke off/);
   assert.deepEqual(readdirSync(join(path, "..")), []);
-  writeFileSync(`${path}.77.part`, "left");
+  writeFileSync(`${path}.0123456789abcdef.part`, "left");
   assert.equal(await store.write(chunks("one", "two")), true);
   assert.equal(await store.write(chunks("three")), false);
   assert.equal(readFileSync(path, "utf8"), "onetwo");
