@@ -6,7 +6,10 @@ import { dirname, join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { fileKindOf, sniffBytes } from "../../lib/file-kind.ts";
 import { createScratchDir } from "../../lib/files/scratch.ts";
+import { BoltError } from "../../storage/bbolt/format.ts";
+import { BoltReader, notBoltReason } from "../../storage/bbolt/reader.ts";
 import { StoredSnapshot } from "../../storage/bbolt/snapshot-file.ts";
+import { hasLmdbMagic } from "../../storage/lmdb/pages/data-file.ts";
 import type { Command, Context } from "../command.ts";
 import { withSnapshot } from "../datadir/open-snapshot.ts";
 import { FileStore } from "../object-store/file-store.ts";
@@ -59,13 +62,13 @@ export const fetchCommand: Command = {
 };
 
 async function fetchAsStored(context: Context, chosen: ChosenSnapshot, out: string): Promise<Result> {
-  const digest = new Digester();
-  await writeOutput(context, out, digest.through(chosen.store.read())).catch(rethrowAsDamage(chosen));
-  const result = await resultOf(context, chosen, out, digest.result());
-  if ("error" in result) {
-    renameSync(out, `${out}.damaged`);
-    return { ...result, keptAs: `${out}.damaged` };
-  }
+  const digester = new Digester();
+  await writeOutput(context, out, digester.through(chosen.store.read())).catch(rethrowAsDamage(chosen));
+  const digest = digester.result();
+  const fault = await faultOf(chosen, out, digest);
+  if (fault !== undefined) renameSync(out, `${out}.damaged`);
+  const result = await resultOf(context, chosen, digest, fault);
+  if (fault !== undefined) return { ...result, keptAs: `${out}.damaged` };
   const kind = await kindOf(out);
   if (kind?.packing !== undefined)
     context.log.info(`the file is ${kind.name}; pass --unpack for a file that etcdutl can read`, { out });
@@ -78,10 +81,11 @@ async function fetchUnpacked(context: Context, chosen: ChosenSnapshot, out: stri
   const scratchDir = scratch.path;
   const path = join(scratchDir, "snapshot");
   const digest = await fetchTo(chosen.store, path).catch(rethrowAsDamage(chosen));
-  const result = await resultOf(context, chosen, path, digest);
+  const result = await resultOf(context, chosen, digest, await faultOf(chosen, path, digest));
   if ("error" in result) return result;
   const hasChecksum = await withSnapshot({ path, scratchDir, identities }, async (file) => {
     if (file.hasDigest) file.verifyDigest();
+    else checkLength(file);
     await writeOutput(context, out, plainBlocksOf(file));
     return file.hasDigest;
   }).catch((cause: Error) => {
@@ -102,11 +106,36 @@ async function kindOf(path: string) {
 }
 
 /** The checksum of a compressed or encrypted snapshot can be checked only by --unpack. */
-async function ownChecksumFault(path: string, digest: Digest) {
+async function contentFault(path: string, digest: Digest): Promise<string | undefined> {
   using file = new StoredSnapshot(path);
-  const isPlain = file.hasDigest && (await kindOf(path))?.packing === undefined;
-  if (!isPlain || (await endsWithOwnDigest(path, digest))) return undefined;
-  return { message: "the snapshot is damaged: it does not match the SHA-256 at its end" };
+  if ((await kindOf(path))?.packing !== undefined || hasLmdbMagic(file)) return undefined;
+  if (file.hasDigest) {
+    const isIntact = await endsWithOwnDigest(path, digest);
+    return isIntact ? undefined : "the snapshot is damaged: it does not match the SHA-256 at its end";
+  }
+  const reason = notBoltReason(file);
+  if (reason !== undefined) return `the file is ${reason}`;
+  try {
+    checkLength(file);
+    return undefined;
+  } catch (error) {
+    if (error instanceof BoltError) return error.message;
+    throw error;
+  }
+}
+
+/** Throws BoltError if the file is truncated, which also removes its checksum. */
+function checkLength(file: StoredSnapshot): void {
+  new BoltReader(file);
+}
+
+async function faultOf(chosen: ChosenSnapshot, path: string, digest: Digest): Promise<string | undefined> {
+  const expected = chosen.sha256 ?? chosen.manifest?.sha256;
+  if (expected === undefined) return contentFault(path, digest);
+  const fault = digestFault(digest, expected)?.message;
+  const isReplaced =
+    fault !== undefined && chosen.sha256 === undefined && (await endsWithOwnDigest(path, digest));
+  return isReplaced ? undefined : fault;
 }
 
 function existsError(out: string): Error {
@@ -117,14 +146,14 @@ function existsError(out: string): Error {
 async function resultOf(
   context: Context,
   chosen: ChosenSnapshot,
-  path: string,
   digest: Digest,
+  fault: string | undefined,
 ): Promise<Result> {
   const artifact = { ...chosen.artifact, ...digest };
-  const expected = chosen.sha256 ?? chosen.manifest?.sha256;
-  const fault = expected === undefined ? await ownChecksumFault(path, digest) : digestFault(digest, expected);
-  if (fault === undefined || (chosen.sha256 === undefined && (await endsWithOwnDigest(path, digest))))
-    return { artifact, ...chosen.skipped, ...(await warningOfReplacedFile(context, chosen, digest)) };
+  if (fault === undefined) {
+    const warning = await warningOfReplacedFile(context, chosen, digest);
+    return { artifact, ...chosen.skipped, ...warning, ...(chosen.skipsNewer && { isPartial: true }) };
+  }
   const isDamaged = await recordDamage(chosen.store, { digest }, context.log);
-  return { artifact, error: fault.message, ...(isDamaged && damageOf(chosen)) };
+  return { artifact, error: fault, ...(isDamaged && damageOf(chosen)) };
 }

@@ -206,13 +206,16 @@ test("latest does not take an empty cluster's snapshot because the other history
   assert.equal(surveyOf([file, newer], "b").filesWithoutManifest, 1);
   const withKeys = { ...newer, manifest: { ...newer.manifest, totalKeys: 1 } };
   const filter = { cluster: undefined, beforeMs: undefined };
-  assert.deepEqual(skippedFilesOf([file, withKeys], "b", filter), { unverified: ["a"] });
+  assert.deepEqual(skippedFilesOf([file, withKeys], "b", filter), {
+    skipped: { unverified: ["a"] },
+    skipsNewer: false,
+  });
 });
 
 test("the files of another history do not count as skipped", () => {
   const listed = snapshotsOf(full, { ...empty, verified: false, verifiedAt: "2026-03-10T00:00:00Z" });
   assert.deepEqual(
-    skippedFilesOf(listed, "a", { cluster: undefined, beforeMs: undefined, history: "a1" }),
+    skippedFilesOf(listed, "a", { cluster: undefined, beforeMs: undefined, history: "a1" }).skipped,
     {},
   );
 });

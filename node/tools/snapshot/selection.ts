@@ -47,6 +47,8 @@ export interface ChosenSnapshot {
   readonly artifact: { readonly uri: string; readonly name?: string };
   /** Only with --latest. */
   readonly skipped?: SkippedFiles;
+  /** True if a newer file is damaged or unverified, so that a result for this one is partial. */
+  readonly skipsNewer?: boolean;
 }
 
 export function checkSelection({ given }: Context): void {
@@ -86,7 +88,7 @@ export async function selectSnapshot(context: Context, scratchDir: () => string)
     manifest,
     sha256: sha256 ?? manifest.sha256,
     artifact: { uri: uriOf(locationIn(location, name)), name },
-    skipped: skippedFilesOf(listed, name, filter),
+    ...skippedFilesOf(listed, name, filter),
   };
 }
 

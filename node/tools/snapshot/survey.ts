@@ -50,7 +50,7 @@ export function skippedFilesOf(
   listed: readonly ListedSnapshot[],
   chosen: string,
   { cluster, beforeMs = Infinity, history }: LatestFilter,
-): SkippedFiles {
+): { readonly skipped: SkippedFiles; readonly skipsNewer: boolean } {
   const others = history === undefined ? [] : otherHistoriesOf(listed, chosen);
   const unrelated = new Set(others?.flatMap(({ snapshots }) => snapshots.map(({ name }) => name)));
   const firstKnown = listed.findIndex((one) => (one.manifest ?? one.mismatchedManifest) !== undefined);
@@ -63,7 +63,10 @@ export function skippedFilesOf(
   const isUnverified = (one: ListedSnapshot) => one.manifest?.verified !== true && !isDamaged(one);
   const damaged = newestNamesOf(skipped.filter(isDamaged), reportedDamageMax);
   const unverified = newestNamesOf(skipped.filter(isUnverified), reportedUnverifiedMax);
-  return { ...(damaged.length > 0 && { damaged }), ...(unverified.length > 0 && { unverified }) };
+  return {
+    skipped: { ...(damaged.length > 0 && { damaged }), ...(unverified.length > 0 && { unverified }) },
+    skipsNewer: skipped.some((one) => newer.includes(one) && (isDamaged(one) || isUnverified(one))),
+  };
 }
 
 /** Whether the file has failed a check, is missing, or has another size than its manifest says. */

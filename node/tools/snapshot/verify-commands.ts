@@ -19,6 +19,7 @@ import { serversOf, storageFlags } from "../object-store/flags.ts";
 import { locationIn, openStore, parseLocation, splitLocation } from "../object-store/location.ts";
 import { type ArtifactLocation, type ArtifactStore, isUnlistable, uriOf } from "../object-store/store.ts";
 import { findEarlierUpload, listSnapshots, takenMsOf } from "./catalog.ts";
+import type { Digest } from "./digest.ts";
 import { identitiesOf, identityFlag, loginCheckFlag, packingFlags, packingOf } from "./flags.ts";
 import { lineageOf } from "./histories.ts";
 import type { Packing } from "./packing.ts";
@@ -38,7 +39,7 @@ import { isEtcdlike } from "./server-kind.ts";
 import { locationHelp } from "./stored-commands.ts";
 import { type Survey, surveyOf } from "./survey.ts";
 import { type EtcdSize, upload } from "./upload.ts";
-import { type Verdict, verify } from "./verify.ts";
+import { digestFault, type Verdict, verify } from "./verify.ts";
 
 const warningCharsMax = 500;
 const uncomparedText =
@@ -139,7 +140,7 @@ export const verifyCommand: Command = {
       ...(isUncompared && { warning: uncomparedText }),
       ...replaced,
       ...warning,
-      ...((isUnrecorded || isUncompared) && { isPartial: true }),
+      ...((isUnrecorded || isUncompared || chosen.skipsNewer) && { isPartial: true }),
     };
   }),
 };
@@ -187,6 +188,7 @@ async function runUpload(context: Context): Promise<Result> {
   const { member, takenMs, etcdSize, ...digest } = await (location.scheme === "file"
     ? upload(options)
     : untilInterrupted(stopping, () => upload(options)));
+  if (member === undefined && !isVerified) await checkReusedFile(context, store, digest);
   // The running cluster may have different data than a reused file, so their hashes are not compared.
   const cluster = earlier === undefined ? connection : undefined;
   const sha256 = earlier?.manifest?.sha256 ?? digest.sha256;
@@ -209,6 +211,12 @@ async function runUpload(context: Context): Promise<Result> {
     ...(declared && (await reportOnHistory(context, location, provenance))),
     ...warning,
   };
+}
+
+async function checkReusedFile({ log }: Context, store: ArtifactStore, digest: Digest): Promise<void> {
+  const manifest = await manifestIfReadable(store, log);
+  const fault = manifest && digestFault(digest, manifest.sha256);
+  if (fault !== undefined) throw new Error(`the existing file does not match its manifest: ${fault.message}`);
 }
 
 /** The directory may be on etcd's disk. A verification keeps the stored file, each unpacked layer and the restored store. */

@@ -10,6 +10,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  truncateSync,
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
@@ -59,6 +60,19 @@ const snapshotCopyIn = (dir: string) => join(copyInto(dir, dirname(snapshot)), "
 function damagedSnapshotIn(dir: string): string {
   const path = snapshotCopyIn(dir);
   return damage(path, readFileSync(path).indexOf("large/2") + 1_000);
+}
+
+function truncated(path: string, bytes: number): string {
+  truncateSync(path, bytes);
+  return path;
+}
+
+/** Returns the arguments for the latest snapshot of a folder whose newest file is truncated. */
+function latestBeforeDamagedIn(dir: string): readonly string[] {
+  const folder = dirname(snapshotCopyIn(dir));
+  for (const suffix of ["", ".manifest.json"]) cpSync(`${snapshot}${suffix}`, join(folder, `b.db${suffix}`));
+  truncated(join(folder, "b.db"), 100);
+  return [folder, "--latest"];
 }
 
 function withoutManifest(path: string): string {
@@ -218,7 +232,10 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     ...readerScenario("snapshot", scratchFlags),
     // The download fits, and the restored store does not.
     spareBytes: 3 << 20,
-    partial: [[(dir) => [snapshot, ...scratchFlags(dir), ...offline], /was not compared/]],
+    partial: [
+      [(dir) => [snapshot, ...scratchFlags(dir), ...offline], /was not compared/],
+      [(dir) => [...latestBeforeDamagedIn(dir), ...scratchFlags(dir)], /"damaged":\["b.db"\]/],
+    ],
   },
   "snapshot list": {
     works: () => [dirname(snapshot)],
@@ -231,7 +248,13 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     fails: [
       [(dir) => [damagedSnapshotIn(dir), `--out=${outIn(dir)}`], /"keptAs":".*out.damaged"/],
       [(dir) => [withoutManifest(damagedSnapshotIn(dir)), `--out=${outIn(dir)}`], /the SHA-256 at its end/],
+      [
+        (dir) => [withoutManifest(truncated(snapshotCopyIn(dir), 20_480)), `--out=${outIn(dir)}`],
+        /is truncated/,
+      ],
+      [(dir) => [withoutManifest(truncated(snapshotCopyIn(dir), 0)), `--out=${outIn(dir)}`], /is empty/],
     ],
+    partial: [[(dir) => [...latestBeforeDamagedIn(dir), `--out=${outIn(dir)}`], /"isPartial":true/]],
   },
   "snapshot delete": {
     works: (dir) => [snapshotCopyIn(dir)],

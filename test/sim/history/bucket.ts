@@ -107,7 +107,7 @@ export class Bucket {
         beforeMs: undefined,
         history: flagOf(command, "history"),
       };
-      const skipped = skippedFilesOf(this.#list(), name, filter);
+      const { skipped } = skippedFilesOf(this.#list(), name, filter);
       const details = isBootstrap
         ? { lineage: lineageOf(manifest) }
         : { verification: verificationOf(manifest) };
