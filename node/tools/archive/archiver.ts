@@ -136,7 +136,7 @@ export class Archiver {
 
   /**
    * Archives until `stop` is aborted and the last entries are stored. Storing may hang, so callers need a timeout. Resolves
-   * with an Error unless the entries are known to be stored and restorable.
+   * with an Error unless the entries are stored, or if they are known not to be restorable.
    */
   async run(stop: AbortSignal): Promise<Error | undefined> {
     try {

@@ -4,11 +4,11 @@ import type { StoredFile } from "../object-store/store.ts";
 import { type Archive, asArchiveError } from "./archive.ts";
 import {
   ArchiveError,
-  checksumText,
   decodeBase,
   decodeHead,
   decodeRange,
   markedFilesOf,
+  markedText,
   NewerFormatError,
   names,
   rangeNumberOf,
@@ -165,7 +165,7 @@ function baseErrorOf(
   const snapshot = names.snapshot(range.number, base);
   const bytes = sizes.get(snapshot);
   if (bytes === undefined) return `${snapshot} is missing`;
-  if (marked.has(snapshot)) return checksumText(snapshot);
+  if (marked.has(snapshot)) return markedText(snapshot);
   return bytes === (base.storedBytes ?? bytes)
     ? undefined
     : `${snapshot} is truncated: it has ${bytes} bytes`;

@@ -55,7 +55,11 @@ export class ChecksumError extends ArchiveError {
   }
 }
 
-export function checksumText(name: string): string {
+export function markedText(name: string): string {
+  return `${checksumText(name)}, according to the marker ${name}${markerSuffix}`;
+}
+
+function checksumText(name: string): string {
   return `${name} is truncated or damaged: its checksum does not match`;
 }
 

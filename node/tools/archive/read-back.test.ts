@@ -98,7 +98,7 @@ for (const name of [baseFile, names.segment(1, 3)]) {
     assert.equal((await checkAfter(12 * hourMs)).isIntact, false);
     assert.deepEqual(lostBases, ["bases/000001-0000000000000005.json"]);
     assert.deepEqual(damageOf(await overview()), [
-      `${name} is truncated or damaged: its checksum does not match`,
+      `${name} is truncated or damaged: its checksum does not match, according to the marker ${name}.damaged`,
     ]);
     assert.equal((await overview()).ranges[0]?.isRestorable, false);
     // The same change again puts the byte back.

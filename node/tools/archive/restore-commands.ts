@@ -19,6 +19,7 @@ import {
 import { FileStore } from "../object-store/file-store.ts";
 import { serversOf } from "../object-store/flags.ts";
 import { isEmptyDir } from "../object-store/location.ts";
+import { withDeadline } from "../object-store/rest/token-cache.ts";
 import { directoryIdsOf } from "../snapshot/descent.ts";
 import { digestOf } from "../snapshot/digest.ts";
 import { bootstrapMember } from "../snapshot/first-member.ts";
@@ -164,7 +165,8 @@ async function runRestore(context: ArchiveContext): Promise<CommandResult> {
   const { revision, timeline, position, memberCount, etcdReleases } = result;
   const { startRevision } = startOf(result);
   if (bumpRevision === undefined) {
-    await writeRestoreRecord(archive, planRestore(request, position), records).catch(({ message }: Error) =>
+    const writing = writeRestoreRecord(archive, planRestore(request, position), records);
+    await withDeadline(writing, "response from the storage").catch(({ message }: Error) =>
       write(
         2,
         `Warning: the restore is not recorded, so archive the new cluster before you restore again: ${message}\n`,

@@ -19,20 +19,28 @@ import type { RestoreRecord } from "./records.ts";
 /** A restored cluster starts one to two steps above the highest known revision, which covers writes that were not archived. */
 const revisionStep = 1_000_000_000;
 
+/** Within this time after the last run, a member's second run corrects its first, unless the archive has the new cluster. */
+const repetitionMs = 3_600_000;
+
 /** The cluster and member ID in the record of a snapshot file, whose cluster is not known. */
 const noId = "0";
+
+export type StoredRestoreRecord = RestoreRecord & { readonly ageMs: number };
 
 export interface RestoreRequest {
   /** The archive's highest revision. Read it before the records, so that they cover every restore that it reflects. */
   readonly highestRevision: number;
-  readonly records: readonly RestoreRecord[];
+  readonly records: readonly StoredRestoreRecord[];
   /** Undefined for a snapshot file. */
   readonly cluster: Pick<NewCluster, "id" | "self" | "members"> | undefined;
 }
 
-export async function readRestoreRecords(archive: Archive): Promise<readonly RestoreRecord[]> {
+export async function readRestoreRecords(archive: Archive): Promise<readonly StoredRestoreRecord[]> {
   const files = await Array.fromAsync(archive.files("ranges/"));
-  return files.flatMap(({ name }) => restoreRecordOf(name) ?? []);
+  return files.flatMap(({ name, modifiedMs }) => {
+    const record = restoreRecordOf(name);
+    return record === undefined ? [] : [{ ...record, ageMs: Date.now() - modifiedMs }];
+  });
 }
 
 /** Returns the record of a restore to `position`. It continues the newest restore, or begins one above all others. */
@@ -55,8 +63,8 @@ export function checkLatestState(request: RestoreRequest, position: string): voi
   if (other === undefined || open.some((one) => one.memberId === memberId || one.position === position))
     return;
   throw new ArchiveError(
-    `the latest state has changed since another member of this cluster was restored. Pass --to-position ${other.position} ` +
-      `to get that member's state, or restore every member with --to-position ${position}`,
+    "the latest state has changed since another member of this cluster was restored. To join the members of that " +
+      `restore, pass --to-position ${other.position}. To get the latest state, restore every member with --to-position ${position}`,
   );
 }
 
@@ -73,20 +81,27 @@ export async function writeRestoreRecord(
 ): Promise<void> {
   await archive.at(names.restore(record)).replace(emptyBytes);
   // A record that may not be deleted does no harm.
-  for (const earlier of known.filter(({ revision }) => revision < record.revision))
+  for (const earlier of known.filter((one) => one.revision < record.revision && ends(record, one)))
     await Promise.allSettled([archive.at(names.restore(earlier)).remove()]);
 }
 
 /** Returns the records of the newest restore, if it is one of this cluster and this member can still take part in it. */
 function openRestoreOf({ highestRevision, records, cluster }: RestoreRequest): readonly RestoreRecord[] {
   const { clusterId, memberId } = idsOf(cluster);
-  const revision = newestRevisionOf(records);
+  if (cluster?.members.length === 1) return [];
+  const revision = newestRevisionOf(records.filter((record) => ends(record, { clusterId })));
   const own = records.filter((record) => record.revision === revision && record.clusterId === clusterId);
   const restoredIds = new Set(own.map((record) => record.memberId));
-  // A quorum may have served already. A member that it lacks is late, and one of its own members begins another restore.
-  if (cluster !== undefined && restoredIds.size > cluster.members.length / 2)
-    return restoredIds.has(memberId) ? [] : own;
-  return highestRevision < revision - revisionStep / 2 ? own : [];
+  const isUnused = highestRevision < revision - revisionStep / 2;
+  if (cluster === undefined || restoredIds.size <= cluster.members.length / 2) return isUnused ? own : [];
+  // A quorum may have served already. A member that it lacks is late.
+  const isRepeated = isUnused && own.some(({ ageMs }) => ageMs < repetitionMs);
+  return isRepeated || !restoredIds.has(memberId) ? own : [];
+}
+
+/** A snapshot file may be only for a look at the data, so it does not end the restore of a cluster. */
+function ends(later: Pick<RestoreRecord, "clusterId">, earlier: Pick<RestoreRecord, "clusterId">): boolean {
+  return later.clusterId !== noId || earlier.clusterId === noId;
 }
 
 function newestRevisionOf(records: readonly RestoreRecord[]): number {

@@ -5,8 +5,8 @@ import { type Archive, asArchiveError, emptyTailOf, type Tail, tailAfter } from 
 import type { Damage, Range } from "./catalog.ts";
 import {
   ArchiveError,
-  checksumText,
   markedFilesOf,
+  markedText,
   mayExceedLastMark,
   names,
   segmentsPerFolder,
@@ -197,7 +197,7 @@ async function listSegments(archive: Archive, range: Range, { from, before }: Li
       if (sequence === undefined || name !== names.segment(record.number, sequence)) continue;
       listed.push(sequence);
       if (sizeBytes === 0) unusable.set(sequence, `${name} is truncated or damaged: it is empty`);
-      else if (marked.has(name)) unusable.set(sequence, checksumText(name));
+      else if (marked.has(name)) unusable.set(sequence, markedText(name));
       if (sequence >= (bases.at(-1)?.sequence ?? Infinity)) segmentTimes.set(sequence, modifiedMs);
     }
     return listed.length > count;

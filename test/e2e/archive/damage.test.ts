@@ -59,7 +59,9 @@ for (const [kind, pattern] of Object.entries(victims)) {
         const now = await report();
         return now.isRestorable === true && now;
       });
-      assert.deepEqual(healed.damage, [`${victim} is truncated or damaged: its checksum does not match`]);
+      assert.deepEqual(healed.damage, [
+        `${victim} is truncated or damaged: its checksum does not match, according to the marker ${victim}.damaged`,
+      ]);
       assert.ok(healed.lastDamageAt !== undefined);
       await assertReported();
       const rehearsal = await mustRun(["archive", "rehearse", location], { ETCDLIKE_AGE_IDENTITY: identity });

@@ -51,7 +51,7 @@ test("members of etcd and etcdlike get the same revision while the archive grows
   );
   await untilArchived([location], await write(urlOf(a), "later", "1"));
   const [, position] =
-    /latest state has changed .* Pass (--to-position \S+)/.exec((await restore(b)).stderr) ?? [];
+    /latest state has changed .* pass (--to-position \d+:\d+)/.exec((await restore(b)).stderr) ?? [];
   const target = position?.split(" ") ?? [];
   assert.equal((await restore(b, ...target)).code, 0);
   await stopArchiver(archiver);

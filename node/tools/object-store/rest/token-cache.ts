@@ -47,7 +47,7 @@ export function cached(fetchToken: () => Promise<Token>): TokenSource {
   };
 }
 
-/** Settles like a request for credentials, or calls `onLate` and rejects. `what` names them in the error. */
+/** Settles like the request, or calls `onLate` and rejects. `what` names its result in the error. */
 export function withDeadline<T>(request: Promise<T>, what: string, onLate?: () => void): Promise<T> {
   const { promise: late, reject } = Promise.withResolvers<never>();
   const timer = setTimeout(() => {

@@ -16,6 +16,7 @@ import { codecs } from "../../../../node/wire/codecs.ts";
 import type { ClusterMember } from "../../../tools/cluster.ts";
 import { etcdctl } from "../../../tools/etcdctl.ts";
 import { freePort } from "../../../tools/ports.ts";
+import { runCommand } from "../../support/command.ts";
 import { connect, mustRun, put, statusWhen, stopArchiver, untilArchived } from "../support.ts";
 import { archiveBeside, expectRevision, gaugeOf, type Setup, startEtcd, urlOf, write } from "./support.ts";
 
@@ -73,7 +74,9 @@ test("uncommitted writes that a received snapshot replaces are not archived, and
     ranges.map(({ timeline }) => timeline),
     [1, 1],
   );
-  assert.doesNotMatch(await mustRun(["archive", "log", setup.location]), /uncommitted/);
+  const log = await runCommand(["archive", "log", setup.location]);
+  assert.equal(log.code, 3, "the log spans the gap");
+  assert.doesNotMatch(log.stdout, /uncommitted/);
   await expectRevision(t, setup, urlOf(leader), ranges.at(-1)?.last.revision ?? 0);
 });
 
