@@ -6,189 +6,13 @@ import { globSync, readFileSync } from "node:fs";
 import { dirname, join, normalize, relative } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { core, mayImport } from "./tools/layers.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 
-const core = [
-  "node/core/apply",
-  "node/core/auth",
-  "node/core/lease",
-  "node/core/membership",
-  "node/core/mvcc",
-  "node/core/raft",
-  "node/core/replica",
-  "node/core/usage",
-  "node/core/watch",
-] as const;
-
-/** The directories that every tool may import. */
-const belowTools = [
-  "node/lib",
-  "node/wire",
-  "node/config",
-  ...core,
-  "node/storage",
-  "node/datadir",
-  "node/observe",
-  "node/common/cli",
-  "node/common",
-  "node/common/etcd-client",
-];
-const tools = (...names: readonly string[]) => names.map((name) => `node/tools/${name}`);
-
-/**
- * Every source directory, and the lower layers that it may import. A file belongs to the longest directory name that is
- * a prefix of its path. `lib` and `wire` may be used by all layers above them.
- */
-const mayImport: Readonly<Record<string, readonly string[]>> = {
-  "node/lib": [],
-  "node/wire": ["node/lib", "proto"],
-  "node/config": ["node/lib"],
-  "node/core/watch": ["node/lib", "node/wire"],
-  "node/core/raft": ["node/lib", "node/wire"],
-  "node/core/lease": ["node/lib", "node/wire"],
-  "node/core/auth": ["node/lib", "node/wire"],
-  "node/core/membership": ["node/lib", "node/wire"],
-  "node/core/mvcc": ["node/lib", "node/wire", "node/core/watch"],
-  "node/core/usage": ["node/lib", "node/core/watch"],
-  "node/core/apply": [
-    "node/lib",
-    "node/wire",
-    "node/core/auth",
-    "node/core/lease",
-    "node/core/membership",
-    "node/core/mvcc",
-    "node/core/watch",
-  ],
-  "node/core/replica": ["node/lib", "node/wire", ...core],
-  "node/api": ["node/lib", "node/wire", ...core],
-  "node/storage": ["node/lib", "node/wire"],
-  "node/network/grpc": ["node/lib", "node/wire", "node/api"],
-  "node/network/http": ["node/lib", "node/wire", "node/api"],
-  "node/network/peer": ["node/lib", "node/wire"],
-  "node/network/discovery": ["node/lib", "node/wire", "node/config", "node/common/etcd-client"],
-  "node/network/tls": ["node/lib", "node/config", "node/common/pki"],
-  "node/observe": ["node/lib", "node/wire", "node/api", "node/common"],
-  "node/datadir": ["node/lib", "node/wire", "node/config", ...core, "node/storage"],
-  "node/common/cli": ["node/lib"],
-  "node/common": ["node/lib"],
-  "node/common/pki": [],
-  "node/local": ["node/lib", "node/observe", "node/common/pki"],
-  "node/common/etcd-client": ["node/lib", "node/wire"],
-  "node/member": [
-    "node/lib",
-    "node/wire",
-    "node/config",
-    ...core,
-    "node/api",
-    "node/storage",
-    "node/network/grpc",
-    "node/network/http",
-    "node/network/peer",
-    "node/network/discovery",
-    "node/network/tls",
-    "node/observe",
-    "node/datadir",
-  ],
-  "node/tools/datadir": belowTools,
-  "node/tools/object-store": [...belowTools, ...tools("datadir")],
-  "node/tools/snapshot": [...belowTools, ...tools("datadir", "object-store")],
-  "node/tools/kubernetes": ["node/lib", "node/wire"],
-  "node/tools/archive": [...belowTools, ...tools("datadir", "object-store", "snapshot", "kubernetes")],
-  "node/tools/salvage": [...belowTools, ...tools("datadir", "snapshot", "archive", "kubernetes")],
-  "node/tools/undo": [...belowTools, ...tools("object-store", "archive", "kubernetes")],
-  "node/tools/usage": belowTools,
-  "node/tools/kv": belowTools,
-  "node/tools/audit": belowTools,
-  "node/tools/console/web": [],
-  "node/tools/console": [...belowTools, ...tools("archive", "undo", "usage", "kubernetes")],
-  "node/tools/demo": [...belowTools, ...tools("console"), "node/local"],
-  "node/tools": [
-    ...belowTools,
-    ...tools("datadir", "snapshot", "archive", "salvage", "undo", "usage", "kv", "audit", "console", "demo"),
-    "node/tools/object-store",
-    "node/member",
-  ],
-  "node/executable": ["node/lib", "node"],
-  node: ["node/lib", "node/config", "node/observe", "node/member", "node/tools", "node/local"],
-
-  "operator/lib": [],
-  "operator/api": ["operator/lib"],
-  "operator/kube": ["operator/lib"],
-  "operator/pki": ["operator/lib", "node/common/pki"],
-  "operator/runtime": ["operator/lib", "operator/kube", "node/common"],
-  "operator/model": ["operator/lib", "operator/api", "operator/kube"],
-  "operator/render": ["operator/lib", "operator/api", "operator/model"],
-  "operator/member": ["operator/lib", "operator/model", "proto", "node/common", "node/common/etcd-client"],
-  "operator/clusters/base": ["operator/lib", "operator/api", "operator/model", "operator/render"],
-  "operator/clusters/*/decide": [
-    "node/common",
-    "operator/lib",
-    "operator/api",
-    "operator/model",
-    "operator/render",
-    "operator/clusters/base",
-  ],
-  "operator/clusters/decide": [
-    "operator/clusters/base",
-    "operator/clusters/*/decide",
-    "operator/lib",
-    "operator/api",
-    "operator/model",
-    "operator/render",
-  ],
-  "operator/clusters": [
-    "operator/lib",
-    "operator/api",
-    "operator/kube",
-    "operator/model",
-    "operator/render",
-    "operator/member",
-    "operator/pki",
-    "node/common/pki",
-    "operator/clusters/base",
-    "operator/clusters/*/decide",
-    "operator/clusters/decide",
-  ],
-  "operator/snapshots/decide": ["operator/lib", "operator/api", "operator/model", "operator/render"],
-  "operator/snapshots": [
-    "operator/lib",
-    "operator/api",
-    "operator/kube",
-    "operator/runtime",
-    "operator/model",
-    "operator/render",
-    "operator/snapshots/decide",
-  ],
-  "operator/plugin": [
-    "node/common/cli",
-    "node/common",
-    "operator/lib",
-    "operator/api",
-    "operator/kube",
-    "operator/model",
-    "operator/render",
-    "operator/member",
-    "operator/pki",
-    "node/common/pki",
-  ],
-  operator: [
-    "operator/lib",
-    "operator/api",
-    "operator/kube",
-    "operator/runtime",
-    "operator/model",
-    "operator/member",
-    "operator/pki",
-    "node/common/pki",
-    "operator/clusters",
-    "operator/snapshots",
-  ],
-};
-
 /** Files that declare a port interface. Adapters may import them from any layer. */
 const ports: readonly string[] = [
-  "node/tools/archive/format.ts",
+  "node/tools/archive/format/format.ts",
   "node/tools/command.ts",
   "node/tools/connection.ts",
   "node/tools/console/calls.ts",
@@ -279,7 +103,12 @@ test("every directory imports only from lower layers", () => {
       const below = dirOf(target);
       // These files are the lowest layer of the operator.
       if (
-        ["node/common/lib.ts", "node/common/lineage.ts", "node/common/start-revision.ts"].includes(target) &&
+        [
+          "node/common/lib.ts",
+          "node/common/lineage.ts",
+          "node/common/timelines.ts",
+          "node/common/start-revision.ts",
+        ].includes(target) &&
         dir.startsWith("operator")
       )
         continue;

@@ -23,7 +23,7 @@ import {
   type RangeRequest,
   type SearchRequest,
 } from "../../wire/rpc.ts";
-import type { Replay } from "../archive/replay.ts";
+import type { Replay } from "../archive/restore/replay.ts";
 import { accountsMax, accountsOf, nameText } from "./accounts.ts";
 import { patternOf } from "./browse.ts";
 import type { Overview } from "./calls.ts";

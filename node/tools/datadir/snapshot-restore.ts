@@ -77,6 +77,10 @@ export interface RestoreOptions {
   readonly lineage?: Lineage | undefined;
   /** MEMBER:DIRECTORY for each member of the backup's cluster whose data directory ID is known. */
   readonly directories?: readonly string[] | undefined;
+  /** The IDs of the clusters that were stopped for good to make way for this one. */
+  readonly replaces?: readonly string[] | undefined;
+  /** The newest revision of the backup's timeline that the storage has. */
+  readonly endRevision?: number | undefined;
   /** The age private keys for an encrypted snapshot. */
   readonly identities?: readonly string[] | undefined;
   readonly log: Logger;
@@ -119,8 +123,9 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<number> 
       const build = options.layout === "etcd" ? buildEtcdStore : buildStore;
       const revision = await build(reader, memberDir, cluster, options);
       const { index, memberIds } = summaryOf(contentsOfBolt(reader));
-      const { range = "", lineage = [], directories = [] } = options;
-      return newOrigin({ members: [...memberIds, ...directories], index, revision, range, lineage });
+      const { range = "", lineage = [], directories = [], replaces = [], endRevision = 0 } = options;
+      const members = [...memberIds, ...directories];
+      return newOrigin({ members, index, revision, range, lineage, replaces, endRevision });
     });
     log.info(canStartText(options.layout === "etcd" ? etcdReleasesFor(contentsOfBolt(reader).metadata) : []));
     return [...reader.records("members")].length;

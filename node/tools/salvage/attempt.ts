@@ -7,7 +7,7 @@ import { loadStore, type StoreSource } from "../../datadir/load/load-store.ts";
 import type { Backend } from "../../lib/backend.ts";
 import { createScratchDir } from "../../lib/files/scratch.ts";
 import { KeyValueScan } from "../../wire/hot-kv.ts";
-import { type Replay, withLoadedStore } from "../archive/replay.ts";
+import { type Replay, withLoadedStore } from "../archive/restore/replay.ts";
 import { keepAuth } from "./auth.ts";
 import type { Base } from "./base.ts";
 import { lossesOfBase } from "./base-losses.ts";

@@ -5,7 +5,7 @@ import { isTombstoneKey, mainOf } from "../../core/mvcc/revision.ts";
 import type { Bucket } from "../../lib/backend.ts";
 import { compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { KeyValueScan } from "../../wire/hot-kv.ts";
-import type { Replay } from "../archive/replay.ts";
+import type { Replay } from "../archive/restore/replay.ts";
 import type { Base } from "./base.ts";
 import { lostLeaseTtlSeconds } from "./base-leases.ts";
 import { type Loss, strayLoss } from "./losses.ts";

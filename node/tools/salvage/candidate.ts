@@ -2,7 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { emptyBytes } from "../../lib/bytes.ts";
-import type { Replay } from "../archive/replay.ts";
+import type { Replay } from "../archive/restore/replay.ts";
 import type { Job, Outcome } from "./attempt.ts";
 import { type Base, isProvenByChecksums } from "./base.ts";
 import { currentKeyValues } from "./key-values.ts";

@@ -10,7 +10,7 @@ import { emptyBytes, equalBytes } from "../../lib/bytes.ts";
 import { nodeDisk } from "../../storage/disk.ts";
 import { readWal } from "../../storage/wal/read.ts";
 import { KeyValueScan } from "../../wire/hot-kv.ts";
-import type { Replay } from "../archive/replay.ts";
+import type { Replay } from "../archive/restore/replay.ts";
 import type { Base } from "./base.ts";
 import { unlessDamaged } from "./damage.ts";
 import type { Loss } from "./losses.ts";

@@ -5,7 +5,7 @@ import { emptyBytes, successor } from "../../lib/bytes.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { KeyValueScan } from "../../wire/hot-kv.ts";
 import type { DeleteRangeRequest } from "../../wire/rpc.ts";
-import type { Replay } from "../archive/replay.ts";
+import type { Replay } from "../archive/restore/replay.ts";
 
 const keysPerPage = 10_000;
 

@@ -1,7 +1,7 @@
 // Finds out whether a salvaged member had peers, which may have acknowledged writes that it lacks.
 
 import { idsOf } from "../../datadir/store-match.ts";
-import type { Replay } from "../archive/replay.ts";
+import type { Replay } from "../archive/restore/replay.ts";
 import type { Base } from "./base.ts";
 import type { WalScan } from "./wal/scan.ts";
 

@@ -11,7 +11,7 @@
 import { must } from "../../lib/assert.ts";
 import { isFaultOfData } from "../../lib/fatal.ts";
 import type { NodeId } from "../../lib/ids.ts";
-import type { Replay } from "../archive/replay.ts";
+import type { Replay } from "../archive/restore/replay.ts";
 import { attempt, type Job, type Outcome } from "./attempt.ts";
 import type { Base } from "./base.ts";
 import { uncheckedValues } from "./base-losses.ts";

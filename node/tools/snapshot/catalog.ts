@@ -1,6 +1,6 @@
 // Lists the snapshots in a directory with their manifests.
 
-import { isArchiveFile } from "../archive/format.ts";
+import { isArchiveFile } from "../archive/format/format.ts";
 import type { ArtifactStore, StoredFile } from "../object-store/store.ts";
 import { type Manifest, ManifestError, manifestSuffix, readManifest } from "./manifest.ts";
 

@@ -22,7 +22,10 @@ export interface FirstMemberOptions extends Omit<RestoreOptions, "path" | "hashC
 export interface SnapshotFile extends Pick<RestoreOptions, "path" | "hashCheck"> {
   readonly digest: Digest;
   readonly overrides?: Partial<
-    Pick<RestoreOptions, "range" | "lineage" | "directories" | "bumpRevision" | "startRevision">
+    Pick<
+      RestoreOptions,
+      "range" | "lineage" | "directories" | "endRevision" | "bumpRevision" | "startRevision"
+    >
   >;
 }
 

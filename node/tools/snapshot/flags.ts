@@ -2,6 +2,7 @@
 // file system's error for an unreadable file.
 
 import { type Arguments, checkedText, type Flags } from "../../common/cli/flags.ts";
+import { isLineage, type Lineage, lineageMax } from "../../common/lineage.ts";
 import { defaultBumpRevision, startRevisionAt, startRevisionVariable } from "../../common/start-revision.ts";
 import { parseInitialCluster } from "../../config/member-config.ts";
 import { parseUrls } from "../../config/values.ts";
@@ -120,6 +121,11 @@ export const firstMemberFlags: Flags = {
     variable: startRevisionVariable,
     help: "raise a lower revision to N, in place of --bump-revision",
   },
+  replaces: {
+    value: "ID,...",
+    variable: "ETCDLIKE_REPLACES",
+    help: "for the operator: the IDs of the clusters that it has stopped for good to make way for this one",
+  },
   "initial-cluster-state": { value: "new|existing", default: "new", help: "with existing, do nothing" },
   "root-password-file": {
     value: "FILE",
@@ -146,6 +152,7 @@ export function firstMemberOf(context: Context): FirstMemberOptions {
     clusterState: given.text("initial-cluster-state") ?? "",
     bumpRevision: uintOf(given, "bump-revision"),
     startRevision: given.integer("start-revision", 0),
+    replaces: idListOf(given, "replaces"),
     rootPassword: rootPasswordOf(context),
     layout: isEtcdutl ? "etcd" : undefined,
     log,
@@ -158,6 +165,13 @@ export function bootstrappedMemberOf(context: Context): FirstMemberOptions {
   if (context.given.has("bump-revision")) return member;
   const { startRevision = startRevisionAt(Date.now()) } = member;
   return { ...member, bumpRevision: defaultBumpRevision, startRevision };
+}
+
+export function idListOf(given: Arguments, flag: string): Lineage | undefined {
+  const expected = `up to ${lineageMax} hexadecimal IDs with commas between them`;
+  const text = given.value(flag);
+  const ids = text?.split(",");
+  return ids === undefined || isLineage(ids) ? ids : fail(`--${flag} is "${text}", expected ${expected}`);
 }
 
 export function rootPasswordOf({ given, environment }: Context): string | undefined {

@@ -4,10 +4,10 @@ import { dirname } from "node:path";
 import type { Flags } from "../../common/cli/flags.ts";
 import { untilInterrupted } from "../../common/cli/interruption.ts";
 import { type ClusterAccess, type KvHash, MemberClient } from "../../common/etcd-client/member-client.ts";
-import { isLineage, type Lineage, lineageMax } from "../../common/lineage.ts";
+import type { Lineage } from "../../common/lineage.ts";
 import { newIdentity } from "../../lib/age.ts";
 import { resolvableFirst } from "../../lib/net/lookup.ts";
-import { type Command, type Context, fail } from "../command.ts";
+import type { Command, Context } from "../command.ts";
 import {
   connectionFlags,
   connectionOf,
@@ -20,7 +20,7 @@ import { locationIn, openStore, parseLocation, splitLocation } from "../object-s
 import { type ArtifactLocation, type ArtifactStore, isUnlistable, uriOf } from "../object-store/store.ts";
 import { findEarlierUpload, listSnapshots, takenMsOf } from "./catalog.ts";
 import type { Digest } from "./digest.ts";
-import { identitiesOf, identityFlag, loginCheckFlag, packingFlags, packingOf } from "./flags.ts";
+import { identitiesOf, identityFlag, idListOf, loginCheckFlag, packingFlags, packingOf } from "./flags.ts";
 import { lineageOf } from "./histories.ts";
 import type { Packing } from "./packing.ts";
 import { askMembers, type MemberReport, type Provenance, provenanceOf } from "./provenance.ts";
@@ -155,7 +155,7 @@ async function recordFailure({ log }: Context, chosen: ChosenSnapshot, verdict: 
 async function runUpload(context: Context): Promise<Result> {
   const { given, words, log } = context;
   const connection = connectionOf(given);
-  const declared = declaredLineageOf(context);
+  const declared = idListOf(given, "lineage");
   const { compression, recipients } = await packingOf(context);
   const scratchDir = given.value("scratch-dir");
   const isVerified = scratchDir !== undefined;
@@ -230,15 +230,6 @@ async function checkSpaceToVerify(
     const text = `the snapshot is stored, but cannot be verified in --scratch-dir ${dir}: ${cause.message}`;
     throw new Error(text, { cause });
   });
-}
-
-function declaredLineageOf({ given }: Context): Lineage | undefined {
-  const text = given.value("lineage");
-  if (text === undefined) return undefined;
-  const ids = text.split(",");
-  return isLineage(ids)
-    ? ids
-    : fail(`--lineage is "${text}", expected up to ${lineageMax} hexadecimal IDs with commas between them`);
 }
 
 /** An attempt that was killed leaves a file without a manifest. If IDs are never reused, the file's members tell whose it is. */

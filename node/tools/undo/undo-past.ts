@@ -12,12 +12,12 @@ import { hexId } from "../../lib/ids.ts";
 import { keyText } from "../../lib/text/key-text.ts";
 import type { KeyValue } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
-import type { Archive } from "../archive/archive.ts";
-import { timeOfRevision } from "../archive/marks.ts";
-import { overviewOf, parentTimelineOf, timeText } from "../archive/overview.ts";
-import { findPoint, type Target } from "../archive/points.ts";
-import { type Workspace, withReplay, withSnapshotStore } from "../archive/replay.ts";
-import { mismatchOf } from "../archive/source.ts";
+import type { Archive } from "../archive/format/archive.ts";
+import { timeOfRevision } from "../archive/read/marks.ts";
+import { overviewOf, parentTimelineOf, timeText } from "../archive/read/overview.ts";
+import { findPoint, type Target } from "../archive/read/points.ts";
+import { type Workspace, withReplay, withSnapshotStore } from "../archive/restore/replay.ts";
+import { mismatchOf } from "../archive/source/source.ts";
 import { clusterSource, type KeySource, storeSource } from "./key-source.ts";
 import { queryTimes, revisionAt, tryReadAt } from "./undo.ts";
 

@@ -16,7 +16,7 @@ import {
 import { dirname, join } from "node:path";
 import { after, test } from "node:test";
 import { startCluster } from "../../../node/index.ts";
-import { decodeSegment } from "../../../node/tools/archive/format.ts";
+import { decodeSegment } from "../../../node/tools/archive/format/format.ts";
 import { exitCodeRows } from "../../docs/exit-codes.ts";
 import { freePort } from "../../tools/ports.ts";
 import { mustRun } from "../archive/support.ts";

@@ -6,7 +6,7 @@ import { TimeMarks } from "../../../node/core/replica/time-marks.ts";
 import { emptyBytes, utf8 } from "../../../node/lib/bytes.ts";
 import { hexId, nodeId } from "../../../node/lib/ids.ts";
 import type { Random } from "../../../node/lib/random.ts";
-import { type Connection, serviceConnection } from "../../../node/tools/archive/connection.ts";
+import { type Connection, serviceConnection } from "../../../node/tools/archive/source/connection.ts";
 import { sleep, type Time } from "../../../node/tools/archive/time.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
 import { packEntries } from "../../../node/wire/packed-entries.ts";

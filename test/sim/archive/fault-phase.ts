@@ -1,7 +1,7 @@
 // The first phase of a seed: it injects a few kinds of faults, and checks the archive after each.
 
-import { ArchiveError } from "../../../node/tools/archive/format.ts";
-import { verifyArchive } from "../../../node/tools/archive/verify.ts";
+import { ArchiveError } from "../../../node/tools/archive/format/format.ts";
+import { verifyArchive } from "../../../node/tools/archive/restore/verify.ts";
 import { type FaultContext, noteFault } from "./faults.ts";
 import { checkLocalDamage, checkRestores, isFork, restore, type View, viewOf } from "./rules.ts";
 

@@ -1,7 +1,7 @@
 // The faults injected into clusters, clocks, archivers and object storage. Each seed uses a random subset.
 
 import { hexId } from "../../../node/lib/ids.ts";
-import { rangeNumberOf } from "../../../node/tools/archive/format.ts";
+import { rangeNumberOf } from "../../../node/tools/archive/format/format.ts";
 import type { History, Member } from "./cluster.ts";
 import type { Host } from "./environment.ts";
 import { type CheckContext, lifecycleMsOf } from "./rules.ts";
@@ -68,7 +68,7 @@ function restoreOf({ env, model }: FaultContext, parent: History, isSameId: bool
   const restoredFrom =
     env.chance(5) || (hasTwin && info === undefined)
       ? undefined
-      : { members, index, revision, range: info?.rangeId ?? "", lineage: [] };
+      : { members, index, revision, range: info?.rangeId ?? "", lineage: [], replaces: [], endRevision: 0 };
   return env.create({
     clusterId: isSameId ? parent.origin.clusterId : BigInt(env.histories.length + 1),
     size: parent.members.length,

@@ -2,7 +2,7 @@
 // against that (rules 2 and 3).
 
 import { textOf } from "../../../node/lib/bytes.ts";
-import { type Archive, entriesOf } from "../../../node/tools/archive/archive.ts";
+import { type Archive, entriesOf } from "../../../node/tools/archive/format/archive.ts";
 import {
   decodeBase,
   decodeRange,
@@ -10,8 +10,8 @@ import {
   names,
   rangeNumberOf,
   unmarkedNameOf,
-} from "../../../node/tools/archive/format.ts";
-import type { Point } from "../../../node/tools/archive/points.ts";
+} from "../../../node/tools/archive/format/format.ts";
+import type { Point } from "../../../node/tools/archive/read/points.ts";
 import { unpackEntries } from "../../../node/wire/packed-entries.ts";
 import type { Committed, History } from "./cluster.ts";
 import type { SimEnvironment } from "./environment.ts";

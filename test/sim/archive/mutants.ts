@@ -9,7 +9,7 @@ export const sourceDir = "node/tools/archive";
 /** Every run has these edits, so that its few hundred segments fill several directories, and a small WAL takes several reads. */
 export const commonEdits: readonly Edit[] = [
   {
-    file: "format.ts",
+    file: "format/format.ts",
     from: "segmentsPerFolder = 1_000",
     to: "segmentsPerFolder = 16",
   },
@@ -20,30 +20,40 @@ export const commonEdits: readonly Edit[] = [
 export const mutants: readonly Mutant[] = [
   {
     name: "the newest timeline is the latest state, whatever it descends from",
-    ...{ breaks: "rule 1", file: "points.ts", from: "|| rival === undefined)", to: "|| true)" },
+    ...{ breaks: "rule 1", file: "read/points.ts", from: "|| rival === undefined)", to: "|| true)" },
   },
   {
     name: "a member's clock is always trusted",
-    ...{ breaks: "rule 1", file: "source.ts", from: "skewMs: isTrusted ? 0 : skewMs", to: "skewMs: 0" },
+    ...{
+      breaks: "rule 1",
+      file: "source/source.ts",
+      from: "skewMs: isTrusted ? 0 : skewMs",
+      to: "skewMs: 0",
+    },
   },
   {
     name: "entries without times count as written at the member's restart",
-    ...{ breaks: "rule 1", file: "range-writer.ts", from: "isSameClock && !isUntimed", to: "isSameClock" },
+    ...{
+      breaks: "rule 1",
+      file: "write/range-writer.ts",
+      from: "isSameClock && !isUntimed",
+      to: "isSameClock",
+    },
   },
   {
     name: "the window is measured by the member's clock",
-    ...{ breaks: "rule 2", file: "lineage.ts", from: "coveredSince(base, span)" },
+    ...{ breaks: "rule 2", file: "read/lineage.ts", from: "coveredSince(base, span)" },
     to: "span.times.at(-1).last.timeMs - base.mark.timeMs",
   },
   {
     name: "every timeline descends from the one before",
-    ...{ breaks: "rule 2", file: "lineage.ts", from: 'parent === "unknown") return undefined' },
+    ...{ breaks: "rule 2", file: "read/lineage.ts", from: 'parent === "unknown") return undefined' },
     to: 'parent === "unknown") return ranges.findLast((one) => one.record.number < number)',
   },
   {
     name: "a copy replaces a cluster that is still running",
     breaks: "rule 2",
-    file: "lineage.ts",
+    file: "read/lineage.ts",
     from: "return hasEnded && ",
     to: "return last?.record.number < number && ",
   },
@@ -51,7 +61,7 @@ export const mutants: readonly Mutant[] = [
     name: "any cluster is archived",
     ...{
       breaks: "rule 3",
-      file: "archiver.ts",
+      file: "write/archiver.ts",
       from: 'kind === "foreign" || isCopy(option, writers)',
       to: "false",
     },
@@ -59,19 +69,24 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a range is continued on another volume",
     breaks: "rule 4",
-    file: "archiver.ts",
+    file: "write/archiver.ts",
     from: "archive: this.#archive,\n      source",
     to: "source",
   },
   {
     name: "an idle cluster counts as ended",
-    ...{ breaks: "rule 1", file: "other-writers.ts", from: "(writeIntervalMsOf(range) ?? 0) + ", to: "" },
+    ...{
+      breaks: "rule 1",
+      file: "write/other-writers.ts",
+      from: "(writeIntervalMsOf(range) ?? 0) + ",
+      to: "",
+    },
   },
   {
     name: "a drill replaces a timeline that it has seen being written",
     ...{
       breaks: "rule 1",
-      file: "archiver.ts",
+      file: "write/archiver.ts",
       from: "concurrent: writers.concurrent",
       to: "concurrent: []",
     },
@@ -79,29 +94,29 @@ export const mutants: readonly Mutant[] = [
   {
     name: "an idle cluster gets no new base",
     breaks: "rule 4",
-    file: "bases.ts",
+    file: "write/bases.ts",
     from: "return ageMs >= intervalMs",
     to: "return (ageMs >= intervalMs && tail.lastIndex > last.mark.index)",
   },
   {
     name: "a range needs its own record",
-    ...{ breaks: "rule 4", file: "catalog.ts", from: "standInFor(number, intact);", to: "undefined;" },
+    ...{ breaks: "rule 4", file: "read/catalog.ts", from: "standInFor(number, intact);", to: "undefined;" },
   },
   {
     name: "status overlooks missing segments",
-    ...{ breaks: "rule 5", file: "spans.ts", from: "if (sequence > next)", to: "if (false)" },
+    ...{ breaks: "rule 5", file: "read/spans.ts", from: "if (sequence > next)", to: "if (false)" },
   },
   {
     name: "verify reports what retention has deleted",
-    ...{ breaks: "rule 5", file: "verify.ts", from: "if (isNeeded()) problems", to: "problems" },
+    ...{ breaks: "rule 5", file: "restore/verify.ts", from: "if (isNeeded()) problems", to: "problems" },
   },
   {
     name: "an overwritten segment goes unnoticed",
-    ...{ breaks: "rule 5", file: "range-writer.ts", from: "if (!isExclusive && ", to: "if (false && " },
+    ...{ breaks: "rule 5", file: "write/range-writer.ts", from: "if (!isExclusive && ", to: "if (false && " },
   },
   {
     name: "damaged bytes go unnoticed",
-    ...{ breaks: "rule 5", file: "read-back.ts", from: "isNeeded ? faults :", to: "isNeeded ? [] :" },
+    ...{ breaks: "rule 5", file: "read/read-back.ts", from: "isNeeded ? faults :", to: "isNeeded ? [] :" },
   },
   ...etcdMutants,
 ];

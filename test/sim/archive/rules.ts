@@ -1,16 +1,21 @@
 // Runs the real commands' code to find what an archive can restore, and checks it against the model (rules 1, 4 and 5).
 
 import { hexId } from "../../../node/lib/ids.ts";
-import { Archive, asArchiveError } from "../../../node/tools/archive/archive.ts";
-import { ArchiveError, decodeRange, names, rangeNumberOf } from "../../../node/tools/archive/format.ts";
+import { Archive, asArchiveError } from "../../../node/tools/archive/format/archive.ts";
+import {
+  ArchiveError,
+  decodeRange,
+  names,
+  rangeNumberOf,
+} from "../../../node/tools/archive/format/format.ts";
 import {
   damageOf,
   type Overview,
   overviewOf,
   type Row,
   rowsOf,
-} from "../../../node/tools/archive/overview.ts";
-import { findPoint, type Target } from "../../../node/tools/archive/points.ts";
+} from "../../../node/tools/archive/read/overview.ts";
+import { findPoint, type Target } from "../../../node/tools/archive/read/points.ts";
 import type { Committed, History } from "./cluster.ts";
 import type { SimEnvironment } from "./environment.ts";
 import type { Model, State } from "./model.ts";

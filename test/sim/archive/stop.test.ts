@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../../node/lib/assert.ts";
-import { decodeSegment } from "../../../node/tools/archive/format.ts";
+import { decodeSegment } from "../../../node/tools/archive/format/format.ts";
 import { SimEnvironment } from "./environment.ts";
 
 function start(prepare: (env: SimEnvironment) => void = () => {}) {

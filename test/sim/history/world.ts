@@ -256,6 +256,8 @@ export class World {
           revision: 0,
           range: "",
           lineage: lineageOf(manifest),
+          replaces: [],
+          endRevision: 0,
         };
         const origin = { directory: `d${id}`, restoredFrom };
         return { clusterId, memberId: id, members: entries.map((one) => one.id), origin };

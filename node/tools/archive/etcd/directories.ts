@@ -1,12 +1,12 @@
 // After a gap, no entry shows whether a member of etcd still has the archived history: a cluster that was created again with
 // the same flags has the same IDs. So the archive records the directory of each member that has continued it.
 
-import type { Archive } from "../archive.ts";
-import type { WalOwner } from "../connection.ts";
-import { names } from "../format.ts";
-import type { WalRecord } from "../records.ts";
-import type { MemberInfo } from "../source.ts";
-import type { RangeState } from "../spans.ts";
+import type { Archive } from "../format/archive.ts";
+import { names } from "../format/format.ts";
+import type { WalRecord } from "../format/records.ts";
+import type { RangeState } from "../read/spans.ts";
+import type { WalOwner } from "../source/connection.ts";
+import type { MemberInfo } from "../source/source.ts";
 
 /** Members that were replaced long ago are forgotten. */
 const countMax = 16;

@@ -4,7 +4,7 @@
 // response's revision is only a lower bound for its commit index. The next response can make it exact, which is why the
 // newest mark is not final.
 
-import type { Mark } from "../records.ts";
+import type { Mark } from "../format/records.ts";
 
 /** An hour of constant writes. Writes before the oldest mark can be restored only by revision. */
 const countMax = 36_000;

@@ -10,7 +10,12 @@ import { withoutToken } from "../../../wire/login-token.ts";
 import { packEntries } from "../../../wire/packed-entries.ts";
 import type { Entry } from "../../../wire/raft.ts";
 import type { BaseResponse, Greeting, Origin } from "../../../wire/rpc.ts";
-import { type Connection, type EntriesUpdate, type LocalMember, MismatchError } from "../connection.ts";
+import {
+  type Connection,
+  type EntriesUpdate,
+  type LocalMember,
+  MismatchError,
+} from "../source/connection.ts";
 import { sleep } from "../time.ts";
 import { UnknownEntryError } from "./errors.ts";
 import type { EtcdSnapshot } from "./etcd-client.ts";

@@ -4,10 +4,10 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { SeededRandom } from "../../../lib/random.ts";
 import type { TimeMark } from "../../../wire/rpc.ts";
-import { emptyTailOf, type Tail, tailAfter } from "../archive.ts";
-import { encodeRecord, encodeSegment, names } from "../format.ts";
-import { legacyDefaults } from "../legacy.ts";
-import type { RangeRecord, SegmentHeader } from "../records.ts";
+import { emptyTailOf, type Tail, tailAfter } from "../format/archive.ts";
+import { encodeRecord, encodeSegment, names } from "../format/format.ts";
+import { legacyDefaults } from "../format/legacy.ts";
+import type { RangeRecord, SegmentHeader } from "../format/records.ts";
 
 const plain = { compression: "none", encryption: "none" } as const;
 export const rangeCount = 3;

@@ -9,7 +9,7 @@ import { RecordImport } from "../../../core/mvcc/record-import.ts";
 import { smallBucketsByName } from "../../../lib/backend.ts";
 import { isNamedBucket, setByName } from "../../../lib/named-records.ts";
 import { MemoryEngine } from "../../../storage/testing/memory-engine.ts";
-import { Replay } from "../../archive/replay.ts";
+import { Replay } from "../../archive/restore/replay.ts";
 import { type SalvageOptions, withSalvagedStore } from "../salvage.ts";
 
 export const withStore: NonNullable<SalvageOptions["withStore"]> =

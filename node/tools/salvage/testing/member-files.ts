@@ -15,7 +15,7 @@ import { SyncWal } from "../../../storage/wal/testing/sync-wal.ts";
 import { codecs } from "../../../wire/codecs.ts";
 import { KeyValueScan } from "../../../wire/hot-kv.ts";
 import type { InternalRaftRequest, TxnRequest } from "../../../wire/rpc.ts";
-import { Replay } from "../../archive/replay.ts";
+import { Replay } from "../../archive/restore/replay.ts";
 
 export type Request = Partial<InternalRaftRequest>;
 /** "flush" commits the store. Requests after the last flush are only in the WAL. */

@@ -10,7 +10,7 @@ import { equalBytes } from "../../../lib/bytes.ts";
 import { leaseId, noLease } from "../../../lib/ids.ts";
 import { KeyValueScan } from "../../../wire/hot-kv.ts";
 import { CompareTarget } from "../../../wire/rpc.ts";
-import type { Replay } from "../../archive/replay.ts";
+import type { Replay } from "../../archive/restore/replay.ts";
 import { keepAuth } from "../auth.ts";
 import type { Base } from "../base.ts";
 import { keysIn } from "../key-values.ts";

@@ -12,7 +12,7 @@ import {
   type PutRequest,
   type TxnRequest,
 } from "../../../wire/rpc.ts";
-import { requestOf } from "../../archive/replay.ts";
+import { requestOf } from "../../archive/restore/replay.ts";
 
 /** Throws an Error if this version does not understand the entry. */
 export function operationsOf(entry: Entry): Operations {

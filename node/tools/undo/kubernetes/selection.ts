@@ -2,7 +2,7 @@
 
 import { must } from "../../../lib/assert.ts";
 import { stringOfBytes } from "../../../lib/text/go-string.ts";
-import { idOfSelected } from "../../archive/selector-flags.ts";
+import { idOfSelected } from "../../archive/commands/selector-flags.ts";
 import {
   idOfNamespace,
   keyOfObject,

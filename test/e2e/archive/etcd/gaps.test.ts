@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { eventually } from "../../../../node/lib/testing/eventually.ts";
-import { headIntervalMsMax } from "../../../../node/tools/archive/format.ts";
+import { headIntervalMsMax } from "../../../../node/tools/archive/format/format.ts";
 import type { Cluster, ClusterMember } from "../../../tools/cluster.ts";
 import { etcdctl } from "../../../tools/etcdctl.ts";
 import { freePort } from "../../../tools/ports.ts";

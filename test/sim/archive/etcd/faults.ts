@@ -100,6 +100,8 @@ function restore(context: EtcdContext, { isInPlace }: Pick<Restore, "isInPlace">
     revision,
     range: info?.rangeId ?? "",
     lineage: [],
+    replaces: [],
+    endRevision: 0,
   };
   const originPlace = (info && env.pick(["directory", "store", "none"] as const)) ?? "none";
   deployment.cluster.end();

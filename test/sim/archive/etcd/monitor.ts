@@ -8,8 +8,8 @@ import {
   marksOf,
   names,
   rangeNumberOf,
-} from "../../../../node/tools/archive/format.ts";
-import type { Mark } from "../../../../node/tools/archive/records.ts";
+} from "../../../../node/tools/archive/format/format.ts";
+import type { Mark } from "../../../../node/tools/archive/format/records.ts";
 import { unpackEntries } from "../../../../node/wire/packed-entries.ts";
 import type { Committed, History } from "../cluster.ts";
 import type { Process, SimEnvironment } from "../environment.ts";

@@ -47,15 +47,15 @@ const bugs: readonly Mutant[] = [
   },
   {
     name: "the clock of an archiver beside etcd confirms itself",
-    ...{ breaks: "rule 1", file: "source.ts", from: " : [storageClock];", to: " : [wallClock()];" },
+    ...{ breaks: "rule 1", file: "source/source.ts", from: " : [storageClock];", to: " : [wallClock()];" },
   },
   {
     name: "a forced member continues the range of its former cluster",
-    ...{ breaks: "rule 6", file: "continuity.ts", from: "term > bootstrapTerm &&", to: "false &&" },
+    ...{ breaks: "rule 6", file: "source/continuity.ts", from: "term > bootstrapTerm &&", to: "false &&" },
   },
   {
     name: "a forced member gets a timeline while its former cluster is being archived",
-    ...{ breaks: "rule 7", file: "archiver.ts", from: "isShared ? undefined :", to: "" },
+    ...{ breaks: "rule 7", file: "write/archiver.ts", from: "isShared ? undefined :", to: "" },
   },
   {
     name: "an unknown entry is archived",
@@ -88,12 +88,17 @@ const bugs: readonly Mutant[] = [
   },
   {
     name: "an archiver starts a range for a gap while another one continues",
-    ...{ breaks: "rule 7", file: "turns.ts", from: 'if (blocker !== undefined) return "gap"' },
+    ...{ breaks: "rule 7", file: "write/turns.ts", from: 'if (blocker !== undefined) return "gap"' },
     to: "if (blocker !== undefined) return undefined",
   },
   {
     name: "a starting archiver begins a clock period while another one writes",
-    ...{ breaks: "rule 7", file: "turns.ts", from: '? "times" : undefined', to: "? undefined : undefined" },
+    ...{
+      breaks: "rule 7",
+      file: "write/turns.ts",
+      from: '? "times" : undefined',
+      to: "? undefined : undefined",
+    },
   },
   {
     name: "every archiver takes a base snapshot as soon as it is due",

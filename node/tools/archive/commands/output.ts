@@ -1,0 +1,135 @@
+// Formats the output of `etcdlike archive status` and `etcdlike archive log`.
+
+import { tableText } from "../../../common/cli/table.ts";
+import { keyText } from "../../../lib/text/key-text.ts";
+import { plainLine, plainText } from "../../../lib/text/plain-text.ts";
+import { abandonedTimelinesOf, lineageOf, provenLineageOf } from "../read/lineage.ts";
+import { type Overview, parentTimelineOf, type Row, rowsOf, timeText } from "../read/overview.ts";
+import type { Moment } from "../read/spans.ts";
+import type { Change } from "../restore/changes.ts";
+
+/** Returns the table of restorable intervals, then a line for each gap, clock skew and timeline that is never pruned. */
+export function statusText({ ranges }: Overview): string {
+  const rows = rowsOf(ranges);
+  const cells = rows.map(({ range: { record }, span, first, last }) => [
+    ...[record.timeline, record.clusterId, timeText(first.timeMs), timeText(last.timeMs)],
+    ...[first.revision, last.revision, span.bases.length, span.bases.at(-1)?.encryption],
+    ...[
+      last.revision === span.lastRevision ? (span.keyCount ?? undefined) : undefined,
+      parentTimelineOf(ranges, record),
+    ],
+  ]);
+  const headings = [
+    "TIMELINE",
+    "CLUSTER",
+    "FROM",
+    "TO",
+    "FIRST REVISION",
+    "LAST REVISION",
+    "BASES",
+    "ENCRYPTION",
+    "KEYS",
+    "PARENT",
+  ];
+  const momentText = ({ timeMs, revision }: Moment) => `${timeText(timeMs)} (revision ${revision})`;
+  const gaps = gapsOf(rows).map(({ timeline, after, before, hasRevisions }) => {
+    const what = hasRevisions ? "only revisions, not times, can" : "nothing can";
+    return `Gap on timeline ${timeline}: ${what} be restored between ${momentText(after)} and ${momentText(before)}.\n`;
+  });
+  const clocks = rows
+    .filter(({ period }) => period.skewMs !== 0)
+    .map(
+      ({ period, first, last }) =>
+        `The member's clock was ${period.skewMs / 1000} s off from ${momentText(first)} to ${momentText(last)}: restore these by revision.\n`,
+    );
+  return tableText([headings, ...cells]) + [...gaps, ...clocks, ...keptTimelineLines(ranges)].join("");
+}
+
+/** Returns a line for each timeline that the retention of the newest one never deletes. */
+function keptTimelineLines(ranges: Overview["ranges"]): readonly string[] {
+  const newest = ranges.at(-1);
+  if (newest === undefined) return [];
+  const timelinesOf = (some: Overview["ranges"]) => some.map(({ record }) => record.timeline);
+  const expiring = timelinesOf(provenLineageOf(ranges, newest));
+  const ancestors = timelinesOf(lineageOf(ranges, newest));
+  const abandoned = abandonedTimelinesOf(ranges, newest);
+  const fateOf = (timeline: number) => {
+    const newestText = `timeline ${newest.record.timeline}`;
+    if (ancestors.includes(timeline)) return `is a likely, but not a proven, ancestor of ${newestText}`;
+    if (abandoned.includes(timeline)) return "was abandoned by a later restore";
+    return `is not known to be replaced by ${newestText}`;
+  };
+  return [...new Set(rowsOf(ranges).map(({ range }) => range.record.timeline))]
+    .filter((timeline) => !expiring.includes(timeline))
+    .map(
+      (timeline) => `Timeline ${timeline} ${fateOf(timeline)}: it stays until "archive delete" removes it.\n`,
+    );
+}
+
+export function statusJson({ ranges }: Overview, problems: readonly string[]): string {
+  const rows = rowsOf(ranges);
+  const shown = ({ timeMs, revision }: Moment) => ({ time: timeText(timeMs), revision });
+  return `${JSON.stringify({
+    ranges: rows.map(({ range, span, period, first, last }) => {
+      const { number, timeline, clusterId } = range.record;
+      return {
+        ...{ range: number, timeline, clusterId, parentTimeline: parentTimelineOf(ranges, range.record) },
+        ...{ first: shown(first), last: shown(last), clockSkewSeconds: period.skewMs / 1000 || undefined },
+        keyCount: last.revision === span.lastRevision ? (span.keyCount ?? undefined) : undefined,
+        bases: span.bases.map(({ mark, compression, encryption }) => ({
+          ...shown(mark),
+          compression,
+          encryption,
+        })),
+        problem: range.isRestorable || span !== range.spans.at(-1) ? undefined : range.damage.at(-1)?.text,
+      };
+    }),
+    gaps: gapsOf(rows).map(({ after, before, ...rest }) => ({
+      ...rest,
+      after: shown(after),
+      before: shown(before),
+    })),
+    problems,
+  })}\n`;
+}
+
+function gapsOf(rows: readonly Row[]) {
+  return rows.flatMap(({ range: { record }, span, first }, i) => {
+    const { timeline } = record;
+    const earlier = rows.slice(0, i).findLast(({ range }) => range.record.timeline === timeline);
+    return earlier === undefined
+      ? []
+      : [{ timeline, after: earlier.last, before: first, hasRevisions: earlier.span === span }];
+  });
+}
+
+/** The widths of the columns depend only on the first change, because the lines are printed while the log is read. */
+function changeRow(cells: readonly string[], key: string, first: Change | undefined): string {
+  const widths = [24, 10, Math.max(12, plainLine(first?.user ?? "").length), 6, 12];
+  return `${cells.map((cell, i) => cell.padEnd(widths[i] ?? 0)).join("  ")}  ${key}\n`;
+}
+
+/** An archive with several timelines has one more column, so the heading depends on the first change. */
+export function changeHeading(first?: Change): string {
+  return changeRow(["TIME", "REVISION", "USER", "TYPE", ...(first?.fate ? ["TIMELINE"] : [])], "KEY", first);
+}
+
+export function changeLine(
+  { timeMs, timeline, fate, revision, user, type, key }: Change,
+  first: Change,
+): string {
+  const cells = [
+    timeMs === undefined ? "-" : timeText(timeMs),
+    String(revision),
+    plainLine(user) || "-",
+    type,
+  ];
+  if (fate !== undefined) cells.push(fate === "kept" ? String(timeline) : `${timeline}:${fate}`);
+  return changeRow(cells, keyText(key), first);
+}
+
+/** Returns one line of JSON, with the fields of `more` at its end. The key is in base64, as in etcdctl's output. */
+export function changeJson({ timeMs, key, ...rest }: Change, more: object): string {
+  const time = timeMs === undefined ? undefined : timeText(timeMs);
+  return `${plainText(JSON.stringify({ time, ...rest, key: Buffer.from(key).toString("base64"), ...more }))}\n`;
+}

@@ -1,0 +1,317 @@
+// The commands `archive restore|rehearse|bootstrap`.
+
+import { createReadStream, existsSync } from "node:fs";
+import { dirname, resolve } from "node:path";
+import type { Arguments, Flags } from "../../../common/cli/flags.ts";
+import { joinLineages, type Lineage } from "../../../common/lineage.ts";
+import { canStartText } from "../../../core/membership/etcd-releases.ts";
+import type { Sharing } from "../../../lib/files/private-files.ts";
+import { plainLine } from "../../../lib/text/plain-text.ts";
+import { type CommandResult, fail, printed, uintOf } from "../../command.ts";
+import { connectionFlags, loginOf, withMembers } from "../../connection.ts";
+import {
+  checkRestore,
+  fewerMembersWarning,
+  nearestDirectory,
+  type RestoreOptions,
+  restoreSnapshot,
+} from "../../datadir/snapshot-restore.ts";
+import { FileStore } from "../../object-store/file-store.ts";
+import { serversOf } from "../../object-store/flags.ts";
+import { isEmptyDir } from "../../object-store/location.ts";
+import { withDeadline } from "../../object-store/rest/token-cache.ts";
+import { directoryIdsOf } from "../../snapshot/descent.ts";
+import { digestOf } from "../../snapshot/digest.ts";
+import { bootstrapMember } from "../../snapshot/first-member.ts";
+import * as shared from "../../snapshot/flags.ts";
+import { type Result, reportOnlyFlag, resultFlag, withJsonResult } from "../../snapshot/result.ts";
+import type { Archive } from "../format/archive.ts";
+import { ArchiveError } from "../format/format.ts";
+import { unknownCluster } from "../format/legacy.ts";
+import type { RangeRecord } from "../format/records.ts";
+import { ancestryOf } from "../read/lineage.ts";
+import { damageOf, highestRevisionOf, type Overview, overviewOf } from "../read/overview.ts";
+import { findPoint, type Target } from "../read/points.ts";
+import { rehearse } from "../restore/rehearse.ts";
+import type { RestoreJob, Workspace } from "../restore/replay.ts";
+import {
+  countKeys,
+  type NewHistory,
+  type RestoredState,
+  type RestoreResult,
+  restoreToSnapshot,
+  type Start,
+  trialRestore,
+} from "../restore/restore.ts";
+import { hasEtcdSource, restoreForEtcd } from "../restore/restore-for-etcd.ts";
+import {
+  checkLatestState,
+  clusterIdOf,
+  planRestore,
+  readRestoreRecords,
+  writeRestoreRecord,
+} from "../restore/restore-record.ts";
+import { type ArchiveContext, checkFlags, stalenessOf, targetFlags, targetOf, withArchive } from "./flags.ts";
+import { progressReporter, withWorkspace, workspaceFlags } from "./workspace.ts";
+
+const layouts = ["etcd", "etcdlike"] as const;
+
+const pointFlags: Flags = {
+  ...targetFlags,
+  "to-position": { value: "RANGE:INDEX", help: "the state that an earlier rehearsal has reported" },
+};
+
+export const restore = withArchive({
+  synopsis: "LOCATION [--to-time TIME | --to-revision N] (--data-dir DIR | --out FILE) [flags]",
+  summary: "Creates a data directory or an etcd snapshot file from an archive.",
+  details: `Without a target, restores the latest state. The new cluster starts above every revision that the old one can have had.
+The command records that revision in the archive, so that the other members get the same one.`,
+  flags: {
+    ...pointFlags,
+    out: { value: "FILE", help: "write an etcd snapshot file instead of a data directory" },
+    layout: {
+      value: "etcd|etcdlike",
+      help: "the program that the data directory is for (default: etcd under the name etcdutl, or if the archive has entries from etcd)",
+    },
+    ...{ ...shared.restoreFlags, ...workspaceFlags },
+    "bump-revision": {
+      value: "N",
+      help: "increase the revision by exactly N, and write nothing to the archive; 0 keeps the revision and the history",
+    },
+    "mark-compacted": {
+      help: "accepted as in etcdutl; a raised revision always marks the earlier ones as compacted",
+    },
+    "scratch-dir": { value: "DIR", help: "directory for temporary files (default: next to the output)" },
+  },
+  ignores: shared.ignoredByRestore,
+  run: runRestore,
+});
+
+export const rehearseCommand = withArchive({
+  synopsis: "LOCATION [--endpoints URL,... | --to-time TIME | --to-revision N] [flags]",
+  summary: "Restores an archive into a temporary directory, to prove that this works.",
+  details: `With --endpoints, compares the KV hash with the running cluster's, and --check-login has no effect.
+The result is one line of JSON.`,
+  flags: {
+    ...pointFlags,
+    ...checkFlags,
+    check: { help: "also fail if the archive is stale, or has damage that this restore does not need" },
+    ...shared.loginCheckFlag,
+    ...workspaceFlags,
+    ...resultFlag,
+    ...reportOnlyFlag,
+    ...connectionFlags,
+  },
+  run: withJsonResult(runRehearsal),
+});
+
+export const bootstrap = withArchive({
+  synopsis: "LOCATION --data-dir DIR --name NAME [flags]",
+  summary: "Restores an archive for a single member, unless its data directory already contains data.",
+  details: "The result is one line of JSON.",
+  flags: {
+    ...{
+      ...pointFlags,
+      ...shared.firstMemberFlags,
+      ...shared.defaultMemberFlags,
+      ...shared.identityFlag,
+      ...resultFlag,
+    },
+    ...shared.allowEmptyFlag,
+    "bump-from-highest": {
+      variable: "ETCDLIKE_BUMP_FROM_HIGHEST",
+      help: "count --bump-revision from the highest revision of any timeline",
+    },
+  },
+  run: withJsonResult(runBootstrap),
+});
+
+/** The output is created only after the whole replay has succeeded. */
+async function runRestore(context: ArchiveContext): Promise<CommandResult> {
+  const { given, archive, write, log } = context;
+  const target = targetOf(given);
+  const bumpRevision = bumpRevisionOf(given);
+  const out = given.text("out") ?? "";
+  if (out !== "")
+    for (const name of ["data-dir", "wal-dir", "layout", "root-password-file"]) given.oneOf("out", name);
+  const options = out === "" ? shared.restoreOptionsOf(context) : undefined;
+  const cluster = options && (await checkRestore(options));
+  const hasPeers = (cluster?.members.length ?? 1) > 1;
+  const layout =
+    given.parsed("layout", "etcd or etcdlike", (text) => layouts.find((one) => one === text)) ??
+    options?.layout;
+  if (hasPeers) checkCommonTarget(context, target, bumpRevision);
+  if (existsSync(out)) throw new Error(`${out} exists`);
+  const overview = await overviewOf(archive);
+  const highestRevision = highestRevisionOf(overview);
+  const records = bumpRevision === undefined ? await readRestoreRecords(archive) : [];
+  const request = { highestRevision, records, cluster };
+  const startOf = ({ revision, position }: RestoredState): Start => {
+    if (bumpRevision !== undefined) return { startRevision: bumpRevision && revision + bumpRevision };
+    const record = planRestore(request, position);
+    return { startRevision: record.revision, ...(hasPeers && { clusterId: clusterIdOf(record) }) };
+  };
+  const output = options?.dataDir ?? out;
+  const restoreIn = async (workspace: Workspace) => {
+    const job = await restoreJobOf({ archive, overview, workspace }, target);
+    const { range, end } = job.point;
+    if (target.kind === "latest") checkLatestState(request, `${range.number}:${end.index}`);
+    const history = { ancestry: { range: range.id, lineage: lineageOfRange(overview, range) }, startOf, log };
+    if (options === undefined) return restoreToFile(job, { out, sharing: serversOf(given) }, history);
+    const isForEtcd = layout === undefined ? hasEtcdSource(overview) : layout === "etcd";
+    return (isForEtcd ? restoreForEtcd : restoreForEtcdlike)(job, options, history);
+  };
+  const result = await withWorkspace(context, restoreIn, nearestDirectory(dirname(resolve(output))));
+  const { revision, timeline, position, memberCount, etcdReleases } = result;
+  const { startRevision } = startOf(result);
+  if (bumpRevision === undefined) {
+    const writing = writeRestoreRecord(archive, planRestore(request, position), records);
+    await withDeadline(writing, "response from the storage").catch(({ message }: Error) =>
+      write(
+        2,
+        `Warning: the restore is not recorded, so archive the new cluster before you restore again: ${message}\n`,
+      ),
+    );
+  } else if (startRevision > 0 && startRevision <= highestRevision) {
+    const advice = "Clients that have seen it will miss changes; restore again without --bump-revision";
+    write(2, `Warning: the cluster has already been at revision ${highestRevision}. ${advice}\n`);
+  }
+  if (options !== undefined) write(2, fewerMembersWarning(options, memberCount));
+  const lines = [`Restored revision ${revision} of timeline ${timeline} to ${plainLine(output)}`];
+  if (startRevision > 0)
+    lines.push(`The cluster starts at revision ${startRevision}, and all earlier revisions are compacted.`);
+  return printed(`${lines.join("\n")}\n${canStartText(etcdReleases)}.\n`);
+}
+
+/** Returns undefined if the command chooses the revision. --mark-compacted is implied by every bump. */
+function bumpRevisionOf(given: Arguments): number | undefined {
+  const amount = given.has("bump-revision") ? uintOf(given, "bump-revision") : undefined;
+  if (amount !== 0 && given.has("mark-compacted") && !given.isSet("mark-compacted"))
+    fail("--mark-compacted=false needs --bump-revision 0");
+  return amount;
+}
+
+/** With a relative time or the latest state as the target, members restored one by one could get different data. */
+function checkCommonTarget(
+  { given, write }: ArchiveContext,
+  target: Target,
+  bumpRevision: number | undefined,
+): void {
+  const advice = "every member must be restored to the same revision, so name it with --to-revision";
+  if (/ago\s*$/i.test(given.text("to-time") ?? "")) fail(`--to-time is relative, but ${advice}`);
+  // Without --bump-revision, the record of the first member's restore guards the others.
+  if (target.kind === "latest" && bumpRevision !== undefined)
+    write(2, `Warning: if the archiver is still running, the latest state can change: ${advice}\n`);
+}
+
+async function restoreToFile(
+  job: RestoreJob,
+  { out, sharing }: { readonly out: string; readonly sharing: Sharing },
+  history: NewHistory,
+): Promise<RestoreResult> {
+  const { path, ...result } = await restoreToSnapshot(job, history);
+  if (await new FileStore(out, sharing).write(createReadStream(path, { highWaterMark: 1 << 20 })))
+    return result;
+  throw new Error(`${out} exists`);
+}
+
+async function restoreForEtcdlike(
+  job: RestoreJob,
+  options: Omit<RestoreOptions, "path">,
+  { ancestry, startOf }: NewHistory,
+): Promise<RestoreResult> {
+  const { path, ...result } = await restoreToSnapshot(job);
+  await restoreSnapshot({ ...options, path, ...ancestry, ...startOf(result), layout: "etcdlike" });
+  return { ...result, etcdReleases: [] };
+}
+
+async function restoreJobOf(
+  { archive, overview, workspace }: { archive: Archive; overview: Overview; workspace: Workspace },
+  target: Target,
+) {
+  const point = await findPoint(archive, target, {
+    overview,
+    countKeys: (one) => countKeys({ archive, point: one, workspace }),
+  });
+  return { archive, point, workspace };
+}
+
+async function runRehearsal(context: ArchiveContext): Promise<Result> {
+  const { given, archive, uri } = context;
+  const target = targetOf(given);
+  const isLatest = target.kind === "latest" && target.timeline === undefined;
+  if (given.has("endpoints") && !isLatest)
+    fail("--endpoints compares the cluster's current revision, so it excludes a target");
+  const isCompared = isLatest && (given.text("endpoints") ?? given.value("discovery-srv")) !== undefined;
+  const cluster = isCompared ? await withMembers(context) : undefined;
+  const loginCheck = given.isSet("check-login") ? { login: loginOf(given) } : undefined;
+  try {
+    const overview = await overviewOf(archive);
+    const [stale] = isLatest ? stalenessOf(given, overview) : [];
+    if (stale !== undefined) throw new ArchiveError(stale);
+    const [damage] = given.isSet("check") ? damageOf(overview) : [];
+    if (damage !== undefined) throw new ArchiveError(damage);
+    const restored = await withWorkspace(context, async (workspace) =>
+      cluster === undefined
+        ? trialRestore(await restoreJobOf({ archive, overview, workspace }, target), { loginCheck })
+        : rehearse({ archive, overview, workspace }, cluster),
+    );
+    const highestRevision = Math.max(restored.revision, highestRevisionOf(overview));
+    return { archive: { uri }, verification: { isSound: true, ...restored, highestRevision, isCompared } };
+  } catch (error) {
+    if (!(error instanceof ArchiveError)) throw error;
+    const message = error.message.slice(0, 2_000);
+    return { archive: { uri }, verification: { isSound: false, reason: "NotRestorable", message } };
+  }
+}
+
+async function runBootstrap(context: ArchiveContext): Promise<Result> {
+  const { given, archive, location, uri } = context;
+  const target = targetOf(given);
+  let reached: RestoredState | undefined;
+  const member = shared.bootstrappedMemberOf(context);
+  const isFromHighest =
+    member.bumpRevision > 0 && (given.isSet("bump-from-highest") || !given.has("bump-revision"));
+  // A user who names a timeline or a point expects the archive to exist.
+  const mayStartEmpty =
+    given.isSet("allow-empty") && target.kind === "latest" && target.timeline === undefined;
+  let clusterIds: Lineage | undefined;
+  const result = await bootstrapMember(member, async (directory) => {
+    if (mayStartEmpty && (await isEmptyDir(location))) return undefined;
+    const workspace = {
+      directory,
+      identities: shared.identitiesOf(context),
+      onProgress: progressReporter(context),
+    };
+    const overview = await overviewOf(archive);
+    const job = await restoreJobOf({ archive, overview, workspace }, target);
+    const { path, timeline, revision, position } = await restoreToSnapshot(job);
+    reached = { timeline, revision, position };
+    const { range } = job.point;
+    clusterIds = clusterIdsOfRange(overview, range);
+    const { startRevision = 0, bumpRevision } = member;
+    const highest = Math.max(revision, highestRevisionOf(overview));
+    return {
+      path,
+      overrides: {
+        range: range.id,
+        lineage: lineageOfRange(overview, range),
+        startRevision: isFromHighest && highest >= startRevision ? highest + bumpRevision : startRevision,
+      },
+      digest: await digestOf(createReadStream(path, { highWaterMark: 1 << 20 })),
+      hashCheck: "required",
+    };
+  });
+  return { ...result, ...(reached && { archive: { uri, ...reached }, lineage: clusterIds }) };
+}
+
+/** Returns the lineage that a restored data directory inherits. Cluster IDs can recur, so it has IDs of data directories. */
+function lineageOfRange({ ranges }: Overview, range: RangeRecord): Lineage {
+  return joinLineages(...ancestryOf(ranges, range).map(({ members }) => directoryIdsOf(members)));
+}
+
+/** Returns the same lineage as cluster IDs, for the operator, whose clusters never share one. */
+function clusterIdsOfRange({ ranges }: Overview, range: RangeRecord): Lineage {
+  const ids = ancestryOf(ranges, range).map(({ clusterId }) => clusterId);
+  return joinLineages(ids.filter((id) => id !== unknownCluster));
+}

@@ -1,0 +1,184 @@
+// Reads an archive's JSON metadata files (records). A lost or damaged record never affects another range.
+
+import type { StoredFile } from "../../object-store/store.ts";
+import { type Archive, asArchiveError } from "../format/archive.ts";
+import {
+  ArchiveError,
+  decodeBase,
+  decodeHead,
+  decodeRange,
+  markedFilesOf,
+  markedText,
+  NewerFormatError,
+  names,
+  rangeNumberOf,
+  stemOf,
+} from "../format/format.ts";
+import { guessedRangeOf, provenSequenceOf, withGuessedTimelines } from "../format/legacy.ts";
+import type { BaseRecord, HeadRecord, RangeRecord } from "../format/records.ts";
+
+const filesMax = 100_000;
+const recordPattern = /^bases\/\d{6}-\d{16}(\.\d+)?\.json$/;
+const filePattern = /^(ranges\/\d{6}(\.head)?\.json|bases\/\d{6}-\d{16}\.[\w.]+)$/;
+
+/** A file that is missing or damaged. */
+export interface Damage {
+  readonly text: string;
+  /** The first unusable segment; restores work again from the next intact base snapshot. Undefined if no data is lost. */
+  readonly sequence?: number | undefined;
+}
+
+export interface Range {
+  /** The range's metadata. If its file is lost, this is a base snapshot's copy, or a guess with `unknownCluster`. */
+  readonly record: RangeRecord;
+  readonly hasRecord: boolean;
+  /** The head record, which points to the range's last segment, or an ArchiveError if that record is damaged. */
+  readonly head: HeadRecord | ArchiveError | undefined;
+  /** The base snapshots that have both a record and a data file, oldest first. */
+  readonly bases: readonly BaseRecord[];
+  /** The highest segment sequence number that any of the range's metadata files refers to, or 0. */
+  readonly lastSequence: number;
+  /** The range's files in bases/, with or without a record. */
+  readonly baseFiles: readonly StoredFile[];
+  /** Whether another archive has written base snapshots with this range's number. */
+  readonly hasForeignBases: boolean;
+  readonly damage: readonly Damage[];
+}
+
+export interface Catalog {
+  /** The readable ranges, sorted by range number. */
+  readonly ranges: readonly Range[];
+  /** The ranges that have no usable record, each with the reason. */
+  readonly unreadable: readonly { readonly number: number; readonly text: string }[];
+  /** The highest range number in the name of any metadata or base snapshot file. */
+  readonly lastNumber: number;
+}
+
+/** Reads the metadata of all ranges, reusing unchanged records from `before`. Rejects if the storage is unreachable. */
+export async function catalogOf(archive: Archive, before: readonly Range[] = []): Promise<Catalog> {
+  const byNumber = new Map<number, StoredFile[]>();
+  let count = 0;
+  // A range's record is written before its base snapshots and deleted after them, so bases/ is listed first.
+  for (const dir of ["bases/", "ranges/"]) {
+    for await (const file of archive.files(dir)) {
+      if (++count > filesMax) throw new ArchiveError(`the archive has more than ${filesMax} records`);
+      if (!filePattern.test(file.name)) continue;
+      byNumber.getOrInsert(rangeNumberOf(file.name), []).push(file);
+    }
+  }
+  const lastNumber = Math.max(0, ...byNumber.keys());
+  const ranges: Range[] = [];
+  const unreadable: { number: number; text: string }[] = [];
+  for (const [number, files] of [...byNumber].sort(([a], [b]) => a - b)) {
+    const range = await readRange(
+      archive,
+      { number, files },
+      before.find(({ record }) => record.number === number),
+    );
+    if (typeof range !== "string") ranges.push(range);
+    // Ignore an old range that has only its head record left: a bucket lifecycle rule deletes that file last.
+    else if (number === lastNumber || files.some(({ name }) => name !== names.head(number)))
+      unreadable.push({ number, text: range });
+  }
+  return { ranges: withGuessedTimelines(ranges), unreadable, lastNumber };
+}
+
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: One pass classifies every file of a range.
+async function readRange(
+  archive: Archive,
+  { number, files }: { readonly number: number; readonly files: readonly StoredFile[] },
+  before: Range | undefined,
+): Promise<Range | string> {
+  const read = <T>(name: string, decode: (bytes: Uint8Array, name: string) => T) =>
+    archive
+      .read(name)
+      .then((bytes) => bytes && decode(bytes, name))
+      .catch(asArchiveError);
+  // Read the head record first: the listing may be stale, but retention keeps the base snapshot that this record names.
+  const anyHead = await read(names.head(number), decodeHead);
+  const recorded = new Map<string, BaseRecord | ArchiveError>();
+  const known = new Map(before?.bases.map((base) => [names.base(number, base), base]));
+  const knownMs = new Map(before?.baseFiles.map(({ name, modifiedMs }) => [name, modifiedMs]));
+  for (const { name, modifiedMs } of files.filter((file) => recordPattern.test(file.name))) {
+    // Retention may have deleted the record since the listing.
+    const base = (knownMs.get(name) === modifiedMs && known.get(name)) || (await read(name, decodeBase));
+    if (base !== undefined) recorded.set(name, base);
+  }
+  const intact = [...recorded.values()]
+    .filter((one): one is BaseRecord => !(one instanceof ArchiveError))
+    .sort((a, b) => a.sequence - b.sequence || a.mark.index - b.mark.index || a.copy - b.copy);
+  const stored = await read(names.range(number), (bytes, name) => {
+    const one = decodeRange(bytes, name);
+    if (one.number === number) return one;
+    throw new ArchiveError(`${name} is misplaced: it is range ${one.number}`);
+  });
+  const loss = stored instanceof ArchiveError ? stored.message : `${names.range(number)} is missing`;
+  const hasRecord = stored !== undefined && !(stored instanceof ArchiveError);
+  const own = hasRecord ? stored : standInFor(number, intact);
+  if (own === undefined || stored instanceof NewerFormatError) return loss;
+
+  const head = anyHead instanceof ArchiveError || anyHead?.rangeId === own.id ? anyHead : undefined;
+  const damage: Damage[] = hasRecord ? [] : [{ text: loss }];
+  if (head instanceof ArchiveError) damage.push({ text: head.message });
+  const sizes = new Map(files.map(({ name, sizeBytes }) => [name, sizeBytes]));
+  const marked = markedFilesOf(files);
+  const ofRange = intact.filter(({ rangeId }) => rangeId === own.id);
+  const bases: BaseRecord[] = [];
+  for (const [name, base] of recorded) {
+    const text =
+      base instanceof ArchiveError ? base.message : baseErrorOf(base, { name, range: own, sizes, marked });
+    const sequence = base instanceof ArchiveError ? sequenceBefore(name, number, ofRange) : base.sequence;
+    if (text === undefined) bases.push(base as BaseRecord);
+    else damage.push({ text, sequence });
+  }
+  const named = head instanceof ArchiveError ? undefined : head;
+  for (const name of new Set([...ofRange.map(({ previousBase }) => previousBase), named?.base])) {
+    if (typeof name !== "string" || recorded.has(name)) continue;
+    if (name === named?.base && (await archive.at(name).exists())) continue;
+    damage.push({ text: `${name} is missing`, sequence: sequenceBefore(name, number, ofRange) });
+  }
+  const members = new Set([own, ...ofRange.map(({ range }) => range)].flatMap((one) => one?.members ?? []));
+  return {
+    record: { ...own, members: [...members] },
+    hasRecord,
+    head,
+    damage,
+    hasForeignBases: ofRange.length < intact.length,
+    bases: intact.filter((base) => bases.includes(base)),
+    lastSequence: Math.max(named?.sequence ?? 0, ...ofRange.map(provenSequenceOf)),
+    baseFiles: files.filter(({ name }) => name.startsWith("bases/")),
+  };
+}
+
+function baseErrorOf(
+  base: BaseRecord,
+  {
+    name,
+    range,
+    sizes,
+    marked,
+  }: { name: string; range: RangeRecord; sizes: ReadonlyMap<string, number>; marked: ReadonlySet<string> },
+): string | undefined {
+  if (base.rangeId !== range.id) return `${name} belongs to another archive or range`;
+  if (names.base(range.number, base) !== name)
+    return `${name} is misplaced: it describes the snapshot at index ${base.mark.index}`;
+  const snapshot = names.snapshot(range.number, base);
+  const bytes = sizes.get(snapshot);
+  if (bytes === undefined) return `${snapshot} is missing`;
+  if (marked.has(snapshot)) return markedText(snapshot);
+  return bytes === (base.storedBytes ?? bytes)
+    ? undefined
+    : `${snapshot} is truncated: it has ${bytes} bytes`;
+}
+
+/** Estimates the position of a base snapshot whose record is lost: before the next snapshot, or at the range's end. */
+function sequenceBefore(name: string, range: number, bases: readonly BaseRecord[]): number {
+  const next = bases.find((base) => stemOf(names.base(range, base)) > stemOf(name));
+  return (next?.sequence ?? Number.POSITIVE_INFINITY) - 1;
+}
+
+function standInFor(number: number, bases: readonly BaseRecord[]): RangeRecord | undefined {
+  const copy = bases.findLast(({ range }) => range?.number === number)?.range;
+  const [first] = bases;
+  return copy ?? (first && guessedRangeOf(number, first));
+}

@@ -1,0 +1,282 @@
+// Finds the base snapshot and the last entry for a restore target. An ambiguous target is rejected.
+
+import { must } from "../../../lib/assert.ts";
+import type { Archive } from "../format/archive.ts";
+import { ArchiveError } from "../format/format.ts";
+import { isLegacyRestore } from "../format/legacy.ts";
+import type { BaseRecord, RangeRecord } from "../format/records.ts";
+import { clockToleranceMs } from "../time.ts";
+import { abandonedTimelinesOf, concurrentTimelinesOf, firstRangeOf, lineageOf } from "./lineage.ts";
+import { stateAt, timeOfRevision } from "./marks.ts";
+import { damageOf, type Overview, overviewOf, type Row, rowsOf, timeText } from "./overview.ts";
+import type { RangeState } from "./spans.ts";
+
+export type Target = { readonly timeline?: number | undefined } & (
+  | { readonly kind: "latest" }
+  | { readonly kind: "time"; readonly timeMs: number }
+  | { readonly kind: "revision"; readonly revision: number }
+  /** A range number and Raft index, which identify the same entry even as the archive grows. */
+  | { readonly kind: "position"; readonly range: number; readonly index: number }
+);
+
+/** A restore point: a base snapshot, and the segments to replay up to the entry with `end.index` or `end.revision`. */
+export interface Point {
+  readonly range: RangeRecord;
+  readonly base: BaseRecord;
+  readonly lastSequence: number;
+  readonly end:
+    | { readonly index: number; readonly revision?: undefined }
+    | { readonly revision: number; readonly index?: undefined };
+}
+
+export interface FindOptions {
+  /** If absent, the overview is read from the archive. */
+  readonly overview?: Overview;
+  /** Counts the keys at a restore point, for the error about an ambiguous target. Undefined if that takes too long. */
+  readonly countKeys?: (point: Point) => Promise<number | undefined>;
+}
+
+/** An archived state that the restore target may refer to. */
+interface Candidate {
+  readonly row: Row;
+  readonly point: Point;
+  readonly timeMs: number;
+  readonly revision: number;
+}
+
+const listedMax = 5;
+
+/** Resolves a target to a restore point. If it is ambiguous or unavailable, the ArchiveError lists the alternatives. */
+export async function findPoint(archive: Archive, target: Target, choice: FindOptions = {}): Promise<Point> {
+  const overview = choice.overview ?? (await overviewOf(archive));
+  const { candidates, problem } = await candidatesOf(archive, overview, target);
+  const [chosen] = candidates;
+  if (chosen === undefined) throw notFoundError(overview, target);
+  if (problem === undefined) return chosen.point;
+  const texts: string[] = [];
+  for (const { row, point, timeMs, revision } of candidates.slice(-listedMax)) {
+    const exact = await choice.countKeys?.(point);
+    const atEnd = point.end.index === row.span.lastIndex ? "" : ` at revision ${row.span.lastRevision}`;
+    const keys = exact === undefined ? keysText(row.span.keyCount, atEnd) : keysText(exact);
+    const { timeline, clusterId } = row.range.record;
+    texts.push(
+      `timeline ${timeline} of cluster ${clusterId} at ${timeText(timeMs)}, revision ${revision}, ${keys}`,
+    );
+  }
+  const way = target.kind === "latest" && sharesTimeline(candidates) ? "a time" : "a timeline";
+  throw new ArchiveError(`${problem}. Choose with ${way} or a revision: ${texts.join("; ")}`);
+}
+
+/** While the archive's volume was unmounted, another cluster may have used the same timeline number. */
+function sharesTimeline(candidates: readonly Candidate[]): boolean {
+  return new Set(candidates.map(({ row }) => row.range.record.timeline)).size < candidates.length;
+}
+
+interface Matches {
+  readonly candidates: readonly Candidate[];
+  /** The reason why no candidate can be chosen automatically. */
+  readonly problem?: string | undefined;
+}
+
+function candidatesOf(archive: Archive, overview: Overview, target: Target): Matches | Promise<Matches> {
+  const ranges = overview.ranges.filter(
+    ({ record }) => (target.timeline ?? record.timeline) === record.timeline,
+  );
+  switch (target.kind) {
+    case "latest":
+      return atLatest(overview, ranges, target);
+    case "position":
+      return atPosition(rowsOf(ranges), target);
+    case "time":
+      return atTime(archive, overview, rowsOf(ranges), target.timeMs);
+    case "revision":
+      return atRevision(archive, overview, rowsOf(ranges), target.revision);
+  }
+}
+
+/** `ranges` are the ranges of the target's timeline, or all ranges if the target names no timeline. */
+function atLatest(overview: Overview, ranges: readonly RangeState[], { timeline }: Target): Matches {
+  const newest = ranges.at(-1);
+  if (newest === undefined) return { candidates: [] };
+  const lastRows = new Map(rowsOf(ranges).map((row) => [firstRangeOf(overview.ranges, row.range), row]));
+  const candidates = [...lastRows.values()].map((row) => {
+    const { lastIndex, lastRevision } = row.span;
+    return { row, point: pointAt(row, lastIndex), timeMs: row.last.timeMs, revision: lastRevision };
+  });
+  const lost = overview.unreadable.filter(
+    ({ number }) => timeline === undefined && number > newest.record.number,
+  );
+  if (lost.length > 0 || !newest.isRestorable) {
+    const why =
+      [...newest.damage, ...lost].map(({ text }) => text).join("; ") || "it has no base snapshot yet";
+    return { candidates, problem: `the newest archived state cannot be restored: ${why}` };
+  }
+  const problem = ambiguityOf(overview, ranges);
+  if (problem === undefined) return { candidates: candidates.filter(({ row }) => row.range === newest) };
+  return { candidates, problem };
+}
+
+/** Returns why a restore of the latest state of these ranges would ask for a timeline, or undefined. */
+export function ambiguityOf(overview: Overview, ranges = overview.ranges): string | undefined {
+  const newest = ranges.at(-1);
+  const rival = newest && conflictingRangeOf(newest, ranges, overview);
+  if (newest === undefined || rival === undefined) return undefined;
+  const { timeline, clusterId } = newest.record;
+  const reason =
+    timeline === rival.record.timeline
+      ? `clusters ${rival.record.clusterId} and ${clusterId} both have timeline ${timeline}`
+      : `timeline ${timeline} is not known to replace timeline ${rival.record.timeline}`;
+  return `the latest state is ambiguous, because ${reason}`;
+}
+
+/** Returns a range that makes "latest" ambiguous: it precedes or overlaps `newest`'s timeline, which has not replaced it. */
+function conflictingRangeOf(
+  newest: RangeState,
+  ranges: readonly RangeState[],
+  { ranges: all }: Overview,
+): RangeState | undefined {
+  const [start, lineage] = [firstRangeOf(all, newest), lineageOf(all, newest)];
+  const own = ranges.filter((range) => firstRangeOf(all, range) === start);
+  const sinceMs = (rowsOf(own)[0]?.first.timeMs ?? 0) + clockToleranceMs;
+  const others = ranges.filter((range) => !lineage.includes(range));
+  const abandoned = abandonedTimelinesOf(all, newest);
+  const overlapping = rowsOf(others).findLast(
+    ({ last, period }) => period.skewMs === 0 && last.timeMs > sinceMs,
+  );
+  if (overlapping !== undefined) return overlapping.range;
+  // An idle cluster's timeline overlaps only with its archiver's next write.
+  const concurrent = others.findLast(({ record }) => concurrentTimelinesOf(newest).includes(record.timeline));
+  if (concurrent !== undefined) return concurrent;
+  const before = ranges.findLast(
+    (range) =>
+      !own.includes(range) &&
+      !abandoned.includes(range.record.timeline) &&
+      range.spans.length + range.damage.length > 0,
+  );
+  return before !== undefined && others.includes(before) && !isLegacyRestore(start, before)
+    ? before
+    : undefined;
+}
+
+function atPosition(
+  rows: readonly Row[],
+  { range: number, index }: Target & { readonly kind: "position" },
+): Matches {
+  const row = rows.find(
+    ({ range, span }) =>
+      range.record.number === number && (span.bases[0]?.mark.index ?? 0) <= index && index <= span.lastIndex,
+  );
+  return { candidates: row === undefined ? [] : [{ row, point: pointAt(row, index), ...row.last }] };
+}
+
+async function atTime(
+  archive: Archive,
+  overview: Overview,
+  rows: readonly Row[],
+  timeMs: number,
+): Promise<Matches> {
+  const bounds = {
+    starts: ({ first }: Row) => first.timeMs <= timeMs,
+    ends: ({ last }: Row) => timeMs <= last.timeMs,
+  };
+  const matching = rows.filter((row) => bounds.starts(row) && bounds.ends(row));
+  const states = new Map<string, Candidate>();
+  for (const row of matching.slice(-2 * listedMax)) {
+    const { index, revision } = await stateAt(archive, row, timeMs);
+    const history = firstRangeOf(overview.ranges, row.range).record.number;
+    states.set(`${history} ${index}`, { row, point: pointAt(row, index), timeMs, revision });
+  }
+  const candidates = [...states.values()];
+  const what = `the time ${timeText(timeMs)}`;
+  const isTrusted = ({ period }: Row) => period.skewMs === 0;
+  const ambiguity = ambiguityText(
+    overview,
+    rows.filter((row) => isTrusted(row) || matching.includes(row)),
+    bounds,
+  );
+  if (ambiguity !== undefined) return { candidates, problem: `${what} ${ambiguity}` };
+  if (candidates.length > 1)
+    return { candidates, problem: `${what} is ambiguous, because a clock has shown it more than once` };
+  if (matching.some(isTrusted)) return { candidates };
+  const seconds = (matching[0]?.period.skewMs ?? 0) / 1000;
+  const other = matching[0]?.range.tail?.wal ? "storage" : "archiver";
+  return {
+    candidates,
+    problem: `${what} is uncertain, because the member's clock differed from the ${other}'s by ${seconds} s`,
+  };
+}
+
+async function atRevision(
+  archive: Archive,
+  overview: Overview,
+  rows: readonly Row[],
+  revision: number,
+): Promise<Matches> {
+  const bounds = {
+    starts: ({ span }: Row) => span.firstRevision <= revision,
+    ends: ({ span }: Row) => revision <= span.revisionMax,
+  };
+  const matching = rows.filter((row) => bounds.starts(row) && bounds.ends(row));
+  const ambiguity = ambiguityText(overview, rows, bounds);
+  const candidates: Candidate[] = [];
+  for (const row of [
+    ...new Map(matching.map((one) => [firstRangeOf(overview.ranges, one.range), one])).values(),
+  ].slice(-listedMax)) {
+    const { bases, lastSequence } = row.span;
+    // A base snapshot at exactly this revision may also hold later leases and users, so prefer an earlier snapshot.
+    const base = bases.findLast(({ mark }) => mark.revision < revision) ?? (bases[0] as BaseRecord);
+    const point = { range: row.range.record, base, lastSequence, end: { revision } };
+    const timeMs = ambiguity === undefined ? undefined : await timeOfRevision(archive, point, revision);
+    candidates.push({ row, point, revision, timeMs: timeMs ?? base.mark.timeMs });
+  }
+  return { candidates, problem: ambiguity && `revision ${revision} ${ambiguity}` };
+}
+
+/** Returns an error text if several timelines span the target. A timeline with a gap at the target also counts. */
+function ambiguityText(
+  { ranges }: Overview,
+  rows: readonly Row[],
+  { starts, ends }: Readonly<Record<"starts" | "ends", (row: Row) => boolean>>,
+): string | undefined {
+  const timelines = [...Map.groupBy(rows, ({ range }) => firstRangeOf(ranges, range))]
+    .filter(([, own]) => own.some(starts) && own.some(ends))
+    .map(([{ record }]) => record.timeline);
+  return timelines.length > 1 ? `is on several timelines (${timelines.join(", ")})` : undefined;
+}
+
+function pointAt({ range, span }: Row, index: number): Point {
+  const base = must(
+    span.bases.findLast(({ mark }) => mark.index <= index),
+    "the span holds the index",
+  );
+  return { range: range.record, base, lastSequence: span.lastSequence, end: { index } };
+}
+
+function targetText(target: Target): string {
+  if (target.kind === "time") return `the time ${timeText(target.timeMs)}`;
+  if (target.kind === "revision") return `revision ${target.revision}`;
+  return target.kind === "latest" ? "anything" : `position ${target.range}:${target.index}`;
+}
+
+function keysText(count: number | null, at = ""): string {
+  return count === null ? "an unknown number of keys" : `${count} ${count === 1 ? "key" : "keys"}${at}`;
+}
+
+export const noArchiveText = "there is no archive with a base snapshot at this location";
+
+/** Returns the error that lists what can be restored instead of the target. */
+export function notFoundError(overview: Overview, target: Target): ArchiveError {
+  const rows = rowsOf(overview.ranges);
+  const damage = damageOf(overview).slice(-listedMax);
+  if (rows.length === 0) return new ArchiveError([...damage, noArchiveText].join("; "));
+  const texts = rows.slice(-listedMax).map(({ range: { record }, span, first, last }) => {
+    const revisions = `revisions ${span.firstRevision} to ${span.lastRevision}`;
+    const about = `cluster ${record.clusterId}, ${keysText(span.keyCount)}, timeline ${record.timeline}, ${revisions}`;
+    return `${timeText(first.timeMs)} to ${timeText(last.timeMs)} (${about})`;
+  });
+  const of = target.timeline === undefined ? "" : ` on timeline ${target.timeline}`;
+  const has = `${rows.length > texts.length ? "..., " : ""}${texts.join(", ")}`;
+  return new ArchiveError(
+    [`the archive does not hold ${targetText(target)}${of}. It has ${has}`, ...damage].join("; "),
+  );
+}

@@ -1,0 +1,161 @@
+// Lists the key changes in an archive. An entry's effect depends on the preceding state, so this replays the entries.
+
+import type { Store } from "../../../core/mvcc/store.ts";
+import { emptyBytes, equalBytes } from "../../../lib/bytes.ts";
+import { KeyValueScan } from "../../../wire/hot-kv.ts";
+import { readCompressionFrame } from "../../kubernetes/compression.ts";
+import type { Archive } from "../format/archive.ts";
+import { ArchiveError } from "../format/format.ts";
+import type { BaseRecord } from "../format/records.ts";
+import { type Fate, fatesOf, lineageOf, provenLineageOf } from "../read/lineage.ts";
+import { overviewOf, rowsOf } from "../read/overview.ts";
+import { notFoundError } from "../read/points.ts";
+import type { RangeState } from "../read/spans.ts";
+import { type ReplayedEntry, type Workspace, withReplay } from "./replay.ts";
+
+export interface Change {
+  /** An upper bound on the time of the change. Undefined if the archive has no timestamp for it. */
+  readonly timeMs: number | undefined;
+  readonly timeline: number;
+  /** Absent if the archive has one timeline. */
+  readonly fate?: Fate;
+  readonly revision: number;
+  /** The user who made the change; empty if authentication is disabled. */
+  readonly user: string;
+  /** "revoke" is the deletion of a key whose lease expired or was revoked. */
+  readonly type: "put" | "delete" | "revoke";
+  readonly key: Uint8Array;
+  /** The size of the value as it is stored. */
+  readonly valueBytes: number;
+  /** The size of the content of a value that kube-apiserver has compressed. Absent for other values. */
+  readonly uncompressedBytes?: number;
+}
+
+/** Reads what a change has changed. It is valid only until `onChange` returns. */
+export interface ChangeValues {
+  /** The store right after the change. */
+  readonly store: Store;
+  /** Returns the value that a put wrote, or that a deletion removed. */
+  last(): Uint8Array;
+  /** Returns the key's value at the revision before the change, if the key existed. */
+  previous(): Uint8Array | undefined;
+}
+
+export interface ChangeFilter {
+  readonly prefix: Uint8Array;
+  /** The time interval to list, in Unix time. */
+  readonly sinceMs: number;
+  readonly untilMs: number;
+  readonly timeline: number | undefined;
+}
+
+const sliceLimits = { recordsMax: 1_000, bytesMax: 4 << 20 };
+
+/** Calls `onChange` for each change, oldest first. Returns warnings about gaps and about likely parents. Rejects as `withReplay` does. */
+export async function listChanges(
+  { archive, workspace }: { readonly archive: Archive; readonly workspace: Workspace },
+  { prefix, sinceMs, untilMs, timeline }: ChangeFilter,
+  onChange: (change: Change, values: ChangeValues) => void,
+): Promise<{ readonly gaps: readonly string[]; readonly doubts: readonly string[] }> {
+  const overview = await overviewOf(archive);
+  const ranges = overview.ranges.filter(({ record }) => (timeline ?? record.timeline) === record.timeline);
+  if (rowsOf(ranges).length === 0) throw notFoundError(overview, { kind: "latest", timeline });
+  const hasTimelines = new Set(overview.ranges.map(({ record }) => record.timeline)).size > 1;
+  const fateOf = fatesOf(overview.ranges);
+  for (const [record, span] of ranges.flatMap((range) =>
+    range.spans.map((one) => [range.record, one] as const),
+  )) {
+    const { bases, times, lastIndex, lastSequence } = span;
+    // After a clock jump, the timestamps are not in order.
+    const isInOrder = times.length === 1;
+    if (isInOrder && times.some(({ first, last }) => last.timeMs < sinceMs || first.timeMs > untilMs))
+      continue;
+    const base = bases.findLast(({ mark }) => isInOrder && mark.timeMs < sinceMs) ?? (bases[0] as BaseRecord);
+    const point = { range: record, base, lastSequence, end: { index: lastIndex } };
+    const onRevision = ({ request, store, timeMs }: ReplayedEntry): boolean => {
+      if (timeMs !== undefined && (timeMs < sinceMs || timeMs > untilMs))
+        return isInOrder && timeMs > untilMs;
+      const about = {
+        timeMs,
+        timeline: record.timeline,
+        ...(hasTimelines && { fate: fateOf(record.timeline, store.currentRevision) }),
+        revision: store.currentRevision,
+        user: request.username,
+      };
+      for (const { type, key, kv } of lastEventsOf(store)) {
+        if (!equalBytes(key.subarray(0, prefix.length), prefix)) continue;
+        const { value } = new KeyValueScan(kv);
+        const previous = () => previousValueOf(key, store);
+        onChange(
+          { ...about, type: request.leaseRevoke === undefined ? type : "revoke", key, ...sizesOf(value) },
+          { store, previous, last: () => (type === "put" ? value : (previous() ?? emptyBytes)) },
+        );
+      }
+      return false;
+    };
+    await withReplay({ archive, point, workspace }, () => {}, onRevision);
+  }
+  const damaged = ranges.filter((range) => (rowsOf([range])[0]?.last.timeMs ?? 0) < untilMs);
+  const lost = damaged.flatMap(({ damage }) => damage.filter(({ sequence }) => sequence !== undefined));
+  if (lost.length > 0)
+    throw new ArchiveError(`changes may be missing: ${lost.map(({ text }) => text).join("; ")}`);
+  return {
+    gaps: gapWarningsOf(overview.ranges, { sinceMs, untilMs, timeline }),
+    doubts: doubtsOf(overview.ranges),
+  };
+}
+
+function previousValueOf(key: Uint8Array, { history, currentRevision }: Store): Uint8Array | undefined {
+  const record = history.keyValueAt(key, currentRevision - 1);
+  return record && new KeyValueScan(record).value;
+}
+
+function sizesOf(value: Uint8Array): Pick<Change, "valueBytes" | "uncompressedBytes"> {
+  const frame = readCompressionFrame(value);
+  return { valueBytes: value.length, ...(frame?.ok && { uncompressedBytes: frame.content.length }) };
+}
+
+/** Names the revisions that the cluster has written in a gap, or between --force-new-cluster and the next base snapshot. */
+function gapWarningsOf(
+  ranges: readonly RangeState[],
+  { sinceMs, untilMs, timeline }: Omit<ChangeFilter, "prefix">,
+): readonly string[] {
+  const rows = rowsOf(ranges);
+  return rows.flatMap(({ range: { record }, span, first }, i) => {
+    const { parent } = record;
+    const continued =
+      typeof parent === "object" && (parent?.isForced || parent?.isAfterGap) ? parent.timeline : undefined;
+    const lastOf = (wanted: number | undefined) =>
+      rows.slice(0, i).findLast(({ range }) => range.record.timeline === wanted);
+    const before = lastOf(record.timeline) ?? lastOf(continued);
+    if (before === undefined || before.span.lastRevision >= span.firstRevision || before.span === span)
+      return [];
+    if (
+      (timeline ?? record.timeline) !== record.timeline ||
+      first.timeMs < sinceMs ||
+      before.last.timeMs > untilMs
+    )
+      return [];
+    const revisions = `revisions ${before.span.lastRevision + 1} to ${span.firstRevision}`;
+    return [
+      `the list may lack the changes of ${revisions}, which are only in a base snapshot of timeline ${record.timeline}`,
+    ];
+  });
+}
+
+function doubtsOf(ranges: readonly RangeState[]): readonly string[] {
+  const newest = ranges.at(-1);
+  const likely = newest && lineageOf(ranges, newest)[provenLineageOf(ranges, newest).length];
+  if (likely === undefined) return [];
+  return [
+    `timeline ${likely.record.timeline} is not a proven ancestor of the newest timeline, which may lack changes that are not marked as abandoned`,
+  ];
+}
+
+function* lastEventsOf({ history, currentRevision: revision }: Store) {
+  for (let sub: number | undefined = 0; sub !== undefined;) {
+    const { events, nextSub } = history.readPart({ revision, sub }, sliceLimits);
+    for (const { event } of events) yield event;
+    sub = nextSub;
+  }
+}
