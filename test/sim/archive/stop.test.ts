@@ -122,3 +122,43 @@ test("a stop fails if the member is too far ahead to catch up with", async () =>
   for (let i = 0; i < 8_000; i++) env.main.append("write");
   assert.match(await stop(), /not stored: .*ends with entry \d+/);
 });
+
+for (const [files, pattern] of [
+  ["segments", /\.seg$/],
+  ["segments and heads", /./],
+] as const) {
+  test(`a stop fails if the storage has acknowledged the last ${files} without storing them`, async () => {
+    const { env, stop } = start();
+    await env.runFor(8_000);
+    env.bucket.droppedWrites = pattern;
+    env.main.append("write");
+    assert.match(await stop(), /cannot be restored: .*\.seg is missing/);
+  });
+}
+
+/** Starts an archiver whose reads of base snapshots end after `delayMs`, and calls `onRead` before they do. */
+function startWithSlowReads(delayMs: number, onRead = (_env: SimEnvironment, _name: string) => {}) {
+  return start((env) => {
+    env.bucket.onRead = async (name) => {
+      if (!name.endsWith(".db")) return;
+      await new Promise<void>((resolve) => env.after(delayMs, resolve));
+      onRead(env, name);
+    };
+  });
+}
+
+test("a stop during the first read-back waits for its result", async () => {
+  const damage = ({ bucket }: SimEnvironment, name: string) => {
+    must(bucket.files.get(name), "it is listed").bytes.fill(0);
+    bucket.droppedWrites = /\.damaged$/;
+  };
+  for (const [{ env, archiver, stop }, result] of [
+    [startWithSlowReads(8_000), /^stored$/],
+    [startWithSlowReads(4_000, damage), /cannot be restored/],
+    [startWithSlowReads(60_000), /not read back within 10 s/],
+  ] as const) {
+    await env.runFor(6_000);
+    assert.equal(archiver.state.isRestorable, undefined);
+    assert.match(await stop(), result);
+  }
+});

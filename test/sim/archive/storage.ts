@@ -24,6 +24,10 @@ export interface Bucket {
   readonly lockMs: number;
   /** Creating a file whose name matches this fails as if it existed. */
   falseConflicts?: RegExp | undefined;
+  /** A write of a file whose name matches this is acknowledged, and stores nothing. */
+  droppedWrites?: RegExp | undefined;
+  /** A read of a file waits for the result. */
+  onRead?: ((name: string) => Promise<void> | undefined) | undefined;
   readonly onWrite?: (name: string, file: File) => void;
   readonly onRemove?: (name: string, file: File) => void;
 }
@@ -73,6 +77,7 @@ export class MemoryStore implements ArtifactStore {
 
   async *read(): AsyncGenerator<Uint8Array> {
     await this.#transmit(false);
+    if (this.#bucket.onRead !== undefined) await this.#bucket.onRead(this.#name);
     const file = this.#bucket.files.get(this.#name);
     if (file === undefined) throw new MissingArtifact(this.#name);
     yield file.bytes;
@@ -124,6 +129,7 @@ export class MemoryStore implements ArtifactStore {
 
   #put(bytes: Uint8Array): Promise<void> | undefined {
     this.#unlocked();
+    if (this.#bucket.droppedWrites?.test(this.#name)) return undefined;
     const file = { bytes, modifiedMs: this.#bucket.trueMs() };
     this.#bucket.onWrite?.(this.#name, file);
     this.#bucket.files.set(this.#name, file);

@@ -27,7 +27,7 @@ const { cluster: _, ...fixedConnectionFlags } = connectionFlags;
 export const run = withArchive({
   synopsis: "LOCATION --endpoints URL,... [--etcd-data-dir DIR] [flags]",
   summary: "Archives base snapshots and all committed Raft entries, until SIGTERM or SIGINT.",
-  details: `It exits with 1 if it leaves entries unstored.
+  details: `It exits with 0 only if it has stored all entries, and has found them in the archive.
 Requires the root role. For etcd, run one archiver beside each member, with its --etcd-data-dir and its endpoint.`,
   flags: {
     window: { value: "DURATION", default: "7d", help: "recovery window; older data is deleted" },

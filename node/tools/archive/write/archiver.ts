@@ -2,6 +2,7 @@
 // and finds the cluster that continues it (choose-cluster.ts). It then runs a session for that range (session.ts) until
 // no member can continue the range. Member and storage failures are retried, and show up as lag.
 
+import { must } from "../../../lib/assert.ts";
 import { backoffMs } from "../../../lib/backoff.ts";
 import { hasLostPeers } from "../etcd/directories.ts";
 import type { Archive } from "../format/archive.ts";
@@ -14,6 +15,7 @@ import { EntrySource, isRejectedLogin, membersOf, type SourceOptions } from "../
 import { clockToleranceMs, sleep } from "../time.ts";
 import { lostBaseOf } from "./bases.ts";
 import { type Candidate, newRangeOf, survey } from "./choose-cluster.ts";
+import { finalProblemOf } from "./final-check.ts";
 import { OtherWriters, type Writers } from "./other-writers.ts";
 import { backoff, Problems, type ProblemsOptions } from "./problems.ts";
 import { writeSettleMs } from "./range-writer.ts";
@@ -78,6 +80,8 @@ export class Archiver {
   /** The archive for changes. It is pinned to the directory in which the archiver has chosen its range. */
   #archive: Archive;
   #readBack: ReadBackTask | undefined;
+  /** Aborted when `run` returns. The read-back outlasts a stop, because the result depends on it. */
+  readonly #ended = new AbortController();
   #isReady = false;
   /** The ID of the last range that this process has created. */
   #ownRangeId: string | undefined;
@@ -136,7 +140,7 @@ export class Archiver {
 
   /**
    * Archives until `stop` is aborted and the last entries are stored. Storing may hang, so callers need a timeout. Resolves
-   * with an Error unless the entries are stored, or if they are known not to be restorable.
+   * with an Error unless the entries are stored, and were seen to be restorable.
    */
   async run(stop: AbortSignal): Promise<Error | undefined> {
     try {
@@ -144,10 +148,20 @@ export class Archiver {
     } catch (error) {
       if (!stop.aborted) throw error;
     }
-    const { isRestorable, hasUnknownEntry } = this.state;
-    if (hasUnknownEntry) return this.unstoredError("the archiver has stopped at an unknown entry");
+    return this.#finalError().finally(() => this.#ended.abort());
+  }
+
+  async #finalError(): Promise<Error | undefined> {
+    if (this.#problems.hasUnknownEntry)
+      return this.unstoredError("the archiver has stopped at an unknown entry");
     if (this.#unstoredReason !== undefined) return this.unstoredError(this.#unstoredReason);
-    if (isRestorable === false) return this.#errorWithProblems("the stored entries cannot be restored");
+    const problem = await finalProblemOf({
+      time: this.#options.time,
+      written: must(this.#session, "a session has stored the entries").writer.tail,
+      list: (stop) => this.#problems.withRetry(() => this.#refresh("base"), stop).then(() => this.#range),
+      readBack: must(this.#readBack, "the read-back begins before the first session"),
+    });
+    if (problem !== undefined) return this.#errorWithProblems(problem);
     if (this.#problems.has("member"))
       this.#options.log.warn("no member responds, so only the entries that are known so far are stored");
     return undefined;
@@ -173,7 +187,7 @@ export class Archiver {
     const replaced = replacement.signal;
     replaced.addEventListener("abort", () => this.#onReplaced());
     this.#archive = await this.#problems.withRetry(() => archive.pinned(() => replacement.abort()), stop);
-    this.#readBack = this.#newReadBack(AbortSignal.any([stop, replaced]));
+    this.#readBack = this.#newReadBack(AbortSignal.any([this.#ended.signal, replaced]));
     while (!replaced.aborted) {
       const choice = await this.#chooseRange(stop, replaced);
       if (choice !== undefined && !replaced.aborted) {

@@ -43,7 +43,7 @@ export class ReadBackTask {
   readonly #options: ReadBackOptions;
   #known: Knowledge | undefined;
   #listed: RangeState | undefined;
-  #isRunning = false;
+  #running: Promise<void> | undefined;
 
   constructor(options: ReadBackOptions) {
     this.#options = options;
@@ -61,17 +61,27 @@ export class ReadBackTask {
   /** Checks a range in the background. `range` must come from a listing of all segments since its newest base snapshot. */
   onListed(range: RangeState): void {
     this.#listed = range;
-    if (!this.#isRunning) void this.#run();
+    if (!this.#options.stop.aborted) this.#running ??= this.#run();
+  }
+
+  /** Whether the range's files are intact. Unless the last check has found that, this waits for the next result. */
+  async verdictOf(range: RangeState): Promise<boolean> {
+    const { id } = range.record;
+    if (this.isIntact(id) === true) return true;
+    // A first attempt that the storage has failed is repeated without the usual pause.
+    if (this.isIntact(id) === undefined) delete this.#known?.lastAttempt;
+    this.onListed(range);
+    await this.#running;
+    return this.isIntact(id) === true;
   }
 
   async #run(): Promise<void> {
-    this.#isRunning = true;
     for (let range = this.#listed; range !== undefined && !this.#options.stop.aborted; range = this.#listed) {
       this.#listed = undefined;
       if (this.#known?.rangeId !== range.record.id) this.#known = { rangeId: range.record.id, failures: 0 };
       await this.#attempt(range, this.#known);
     }
-    this.#isRunning = false;
+    this.#running = undefined;
   }
 
   async #attempt(range: RangeState, known: Knowledge): Promise<void> {
