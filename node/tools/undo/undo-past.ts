@@ -14,10 +14,10 @@ import type { KeyValue } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
 import type { Archive } from "../archive/format/archive.ts";
 import { timeOfRevision } from "../archive/read/marks.ts";
-import { overviewOf, parentTimelineOf, timeText } from "../archive/read/overview.ts";
+import { overviewOf, timeText } from "../archive/read/overview.ts";
 import { findPoint, type Target } from "../archive/read/points.ts";
 import { type Workspace, withReplay, withSnapshotStore } from "../archive/restore/replay.ts";
-import { mismatchOf } from "../archive/source/source.ts";
+import { relationTo } from "./descent.ts";
 import { clusterSource, type KeySource, storeSource } from "./key-source.ts";
 import { queryTimes, revisionAt, tryReadAt } from "./undo.ts";
 
@@ -94,7 +94,6 @@ async function timeInCluster({ cluster }: OldStateOptions, revision: number): Pr
 async function fromArchive<T>(archive: Archive, options: OldStateOptions, use: OnOldState<T>): Promise<T> {
   const { cluster, client, target, workspace } = options;
   const overview = await overviewOf(archive);
-  const { ranges } = overview;
   const point = await findPoint(archive, target, { overview });
   const { timeline, clusterId } = point.range;
   const { header } = await client.call(services.cluster.memberList, { linearizable: false });
@@ -102,21 +101,17 @@ async function fromArchive<T>(archive: Archive, options: OldStateOptions, use: O
     ...{ clusterId: hexId(one.header?.clusterId ?? 0n), memberId: hexId(one.header?.memberId ?? 0n) },
     directory: one.directory || undefined,
   }));
-  const own = ranges.findLast(({ record }) =>
-    members.every((member) => mismatchOf(member, record) === undefined),
-  )?.record;
-  let ancestor = own?.timeline;
-  for (let left = ranges.length; ancestor !== undefined && ancestor !== timeline && left > 0; left--)
-    ancestor = parentTimelineOf(ranges, { timeline: ancestor });
+  const relation = relationTo(overview, { members, range: point.range });
   const source = `timeline ${timeline} of the archive`;
-  if (ancestor !== timeline) {
+  if (relation === undefined) {
     const what = `cluster ${clusterId}, and this cluster (${members[0]?.clusterId}) is not known to descend from it`;
-    rejectForeign(options, `${source} is the history of ${what}`);
+    rejectForeign(options, `${source} belongs to ${what}`);
   }
   return withReplay({ archive, point, workspace }, async ({ backend, store }) => {
     const revision = store.currentRevision;
     const timeMs = await timeOfRevision(archive, point, revision);
-    const checkHistory = own?.timeline === timeline ? checkerOf(options, source, revision) : undefined;
+    const isShared = revision <= (relation?.sharedRevision ?? 0);
+    const checkHistory = isShared ? checkerOf(options, source, revision) : undefined;
     return use({ reader: storeSource({ backend, store }, revision), timeMs, source, checkHistory });
   });
 }

@@ -241,9 +241,7 @@ export async function checkSteadyState(
     env.fail("rule 4", `after a lifecycle rule: ${oldest.message}`);
   // After a gap, a member of etcd that was never archived cannot prove its history, so retention keeps the earlier ranges.
   const { overview } = await viewOf(context);
-  const unproven = overview.ranges.findLast(
-    ({ record: { parent } }) => typeof parent === "object" && parent?.isAfterGap,
-  );
+  const unproven = overview.ranges.findLast(({ record }) => record.isAfterGap);
   const own = model.present.filter(
     (info) =>
       info.history === history &&

@@ -91,10 +91,10 @@ async function run(context: ArchiveContext): Promise<CommandResult> {
       );
     }
   };
-  const { gaps, doubts } = await withWorkspace(context, (workspace) =>
+  const { gaps } = await withWorkspace(context, (workspace) =>
     listChanges({ archive, workspace }, filter, onChange),
   );
-  for (const warning of [...gaps, ...doubts]) write(2, `Warning: ${warning}\n`);
+  for (const warning of gaps) write(2, `Warning: ${warning}\n`);
   const listed = (stdout: string) => ({
     ...printed(stdout),
     exitCode: gaps.length === 0 ? 0 : partialExitCode,

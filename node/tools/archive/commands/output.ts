@@ -3,20 +3,20 @@
 import { tableText } from "../../../common/cli/table.ts";
 import { keyText } from "../../../lib/text/key-text.ts";
 import { plainLine, plainText } from "../../../lib/text/plain-text.ts";
-import { abandonedTimelinesOf, lineageOf, provenLineageOf } from "../read/lineage.ts";
-import { type Overview, parentTimelineOf, type Row, rowsOf, timeText } from "../read/overview.ts";
+import { type Overview, type Row, rowsOf, timeText } from "../read/overview.ts";
 import type { Moment } from "../read/spans.ts";
+import { abandonedOf, expiringOf, parentNumberOf, timelineOf, tipsOf } from "../read/timelines.ts";
 import type { Change } from "../restore/changes.ts";
 
 /** Returns the table of restorable intervals, then a line for each gap, clock skew and timeline that is never pruned. */
-export function statusText({ ranges }: Overview): string {
+export function statusText({ ranges, tree }: Overview): string {
   const rows = rowsOf(ranges);
   const cells = rows.map(({ range: { record }, span, first, last }) => [
     ...[record.timeline, record.clusterId, timeText(first.timeMs), timeText(last.timeMs)],
     ...[first.revision, last.revision, span.bases.length, span.bases.at(-1)?.encryption],
     ...[
       last.revision === span.lastRevision ? (span.keyCount ?? undefined) : undefined,
-      parentTimelineOf(ranges, record),
+      parentNumberOf(timelineOf(tree, record)),
     ],
   ]);
   const headings = [
@@ -42,38 +42,39 @@ export function statusText({ ranges }: Overview): string {
       ({ period, first, last }) =>
         `The member's clock was ${period.skewMs / 1000} s off from ${momentText(first)} to ${momentText(last)}: restore these by revision.\n`,
     );
-  return tableText([headings, ...cells]) + [...gaps, ...clocks, ...keptTimelineLines(ranges)].join("");
+  return (
+    tableText([headings, ...cells]) + [...gaps, ...clocks, ...keptTimelineLines({ ranges, tree })].join("")
+  );
 }
 
-/** Returns a line for each timeline that the retention of the newest one never deletes. */
-function keptTimelineLines(ranges: Overview["ranges"]): readonly string[] {
-  const newest = ranges.at(-1);
+/** Returns a line for each timeline of `ranges` that the retention of the newest tip never deletes. */
+function keptTimelineLines({ ranges, tree }: Pick<Overview, "ranges" | "tree">): readonly string[] {
+  const newest = tipsOf(tree).at(-1);
   if (newest === undefined) return [];
-  const timelinesOf = (some: Overview["ranges"]) => some.map(({ record }) => record.timeline);
-  const expiring = timelinesOf(provenLineageOf(ranges, newest));
-  const ancestors = timelinesOf(lineageOf(ranges, newest));
-  const abandoned = abandonedTimelinesOf(ranges, newest);
-  const fateOf = (timeline: number) => {
-    const newestText = `timeline ${newest.record.timeline}`;
-    if (ancestors.includes(timeline)) return `is a likely, but not a proven, ancestor of ${newestText}`;
-    if (abandoned.includes(timeline)) return "was abandoned by a later restore";
-    return `is not known to be replaced by ${newestText}`;
-  };
-  return [...new Set(rowsOf(ranges).map(({ range }) => range.record.timeline))]
+  const [expiring, abandoned] = [expiringOf(tree, newest), abandonedOf(tree)];
+  return [...new Set(rowsOf(ranges).map(({ range }) => timelineOf(tree, range.record)))]
     .filter((timeline) => !expiring.includes(timeline))
-    .map(
-      (timeline) => `Timeline ${timeline} ${fateOf(timeline)}: it stays until "archive delete" removes it.\n`,
-    );
+    .map((timeline) => {
+      const fate = abandoned.includes(timeline)
+        ? "was abandoned by a later restore"
+        : `does not expire with timeline ${newest.number}`;
+      return `Timeline ${timeline.number} ${fate}: it stays until "archive delete" removes it.\n`;
+    });
 }
 
-export function statusJson({ ranges }: Overview, problems: readonly string[]): string {
+export function statusJson({ ranges, tree }: Overview, problems: readonly string[]): string {
   const rows = rowsOf(ranges);
   const shown = ({ timeMs, revision }: Moment) => ({ time: timeText(timeMs), revision });
   return `${JSON.stringify({
     ranges: rows.map(({ range, span, period, first, last }) => {
       const { number, timeline, clusterId } = range.record;
       return {
-        ...{ range: number, timeline, clusterId, parentTimeline: parentTimelineOf(ranges, range.record) },
+        ...{
+          range: number,
+          timeline,
+          clusterId,
+          parentTimeline: parentNumberOf(timelineOf(tree, range.record)),
+        },
         ...{ first: shown(first), last: shown(last), clockSkewSeconds: period.skewMs / 1000 || undefined },
         keyCount: last.revision === span.lastRevision ? (span.keyCount ?? undefined) : undefined,
         bases: span.bases.map(({ mark, compression, encryption }) => ({

@@ -29,9 +29,9 @@ import type { Archive } from "../format/archive.ts";
 import { ArchiveError } from "../format/format.ts";
 import { unknownCluster } from "../format/legacy.ts";
 import type { RangeRecord } from "../format/records.ts";
-import { ancestryOf } from "../read/lineage.ts";
 import { damageOf, highestRevisionOf, type Overview, overviewOf } from "../read/overview.ts";
 import { findPoint, type Target } from "../read/points.ts";
+import { endRevisionOf, timelineOf } from "../read/timelines.ts";
 import { rehearse } from "../restore/rehearse.ts";
 import type { RestoreJob, Workspace } from "../restore/replay.ts";
 import {
@@ -156,7 +156,7 @@ async function runRestore(context: ArchiveContext): Promise<CommandResult> {
     const job = await restoreJobOf({ archive, overview, workspace }, target);
     const { range, end } = job.point;
     if (target.kind === "latest") checkLatestState(request, `${range.number}:${end.index}`);
-    const history = { ancestry: { range: range.id, lineage: lineageOfRange(overview, range) }, startOf, log };
+    const history = { ancestry: ancestryOf(overview, range), startOf, log };
     if (options === undefined) return restoreToFile(job, { out, sharing: serversOf(given) }, history);
     const isForEtcd = layout === undefined ? hasEtcdSource(overview) : layout === "etcd";
     return (isForEtcd ? restoreForEtcd : restoreForEtcdlike)(job, options, history);
@@ -294,8 +294,7 @@ async function runBootstrap(context: ArchiveContext): Promise<Result> {
     return {
       path,
       overrides: {
-        range: range.id,
-        lineage: lineageOfRange(overview, range),
+        ...ancestryOf(overview, range),
         startRevision: isFromHighest && highest >= startRevision ? highest + bumpRevision : startRevision,
       },
       digest: await digestOf(createReadStream(path, { highWaterMark: 1 << 20 })),
@@ -305,13 +304,25 @@ async function runBootstrap(context: ArchiveContext): Promise<Result> {
   return { ...result, ...(reached && { archive: { uri, ...reached }, lineage: clusterIds }) };
 }
 
-/** Returns the lineage that a restored data directory inherits. Cluster IDs can recur, so it has IDs of data directories. */
-function lineageOfRange({ ranges }: Overview, range: RangeRecord): Lineage {
-  return joinLineages(...ancestryOf(ranges, range).map(({ members }) => directoryIdsOf(members)));
+/** Returns what a restored data directory records of its source. Cluster IDs can recur, so the lineage has IDs of data directories. */
+function ancestryOf(overview: Overview, range: RangeRecord): NewHistory["ancestry"] {
+  return {
+    range: range.id,
+    lineage: joinLineages(...recordsUpTo(overview, range).map(({ members }) => directoryIdsOf(members))),
+    endRevision: endRevisionOf(timelineOf(overview.tree, range)),
+  };
 }
 
 /** Returns the same lineage as cluster IDs, for the operator, whose clusters never share one. */
-function clusterIdsOfRange({ ranges }: Overview, range: RangeRecord): Lineage {
-  const ids = ancestryOf(ranges, range).map(({ clusterId }) => clusterId);
+function clusterIdsOfRange(overview: Overview, range: RangeRecord): Lineage {
+  const ids = recordsUpTo(overview, range).map(({ clusterId }) => clusterId);
   return joinLineages(ids.filter((id) => id !== unknownCluster));
+}
+
+/** Returns the records of the range and of all ranges that its data descends from, newest first. */
+function recordsUpTo({ tree }: Overview, range: RangeRecord): readonly RangeRecord[] {
+  return tree
+    .ancestryOf(timelineOf(tree, range))
+    .flatMap(({ ranges }) => ranges.toReversed().map(({ record }) => record))
+    .filter(({ number }) => number <= range.number);
 }

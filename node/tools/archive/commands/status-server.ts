@@ -3,9 +3,10 @@
 import { once } from "node:events";
 import { Gauge, Registry } from "prom-client";
 import { createServer } from "../../../lib/net/node-http.ts";
-import { abandonedTimelinesOf, isAfterGap } from "../read/lineage.ts";
-import { damageOf, parentTimelineOf, timeText } from "../read/overview.ts";
+import { isAfterGap } from "../format/descent.ts";
+import { damageOf, timeText } from "../read/overview.ts";
 import type { Moment } from "../read/spans.ts";
+import { abandonedOf, parentNumberOf, timelineOf, tipsOf } from "../read/timelines.ts";
 import type { ArchiverState } from "../write/archiver.ts";
 
 const idleTimeoutMs = 10_000;
@@ -40,7 +41,7 @@ const gauges: readonly (readonly [
   ],
   [
     "foreign_cluster",
-    "1 if the archiver rejects its cluster, because the archive has another history, otherwise 0.",
+    "1 if the archiver rejects its cluster, because the archive belongs to another one, otherwise 0.",
     (state) => Number(state.foreignCluster !== undefined),
   ],
   [
@@ -70,9 +71,8 @@ function statusText(state: ArchiverState): string {
   const time = (timeMs: number | undefined) => (timeMs === undefined ? undefined : timeText(timeMs));
   const moment = (one: Moment | undefined) => one && { time: timeText(one.timeMs), revision: one.revision };
   const recipients = overview.ranges.flatMap(({ bases }) => bases.map((base) => base.recipients));
-  const abandoned = overview.ranges
-    .slice(-1)
-    .flatMap((newest) => abandonedTimelinesOf(overview.ranges, newest));
+  const { tree } = overview;
+  const [abandoned, tips] = [abandonedOf(tree), tipsOf(tree)];
   return JSON.stringify({
     first: moment(rows[0]?.first),
     last: moment(lastPointOf(state)),
@@ -84,8 +84,9 @@ function statusText(state: ArchiverState): string {
     ranges: rows.slice(-listedMax).map(({ range: { record }, span, first, last }) => ({
       timeline: record.timeline,
       clusterId: record.clusterId,
-      parentTimeline: parentTimelineOf(overview.ranges, record),
-      isAbandoned: abandoned.includes(record.timeline) || undefined,
+      parentTimeline: parentNumberOf(timelineOf(tree, record)),
+      isAbandoned: abandoned.includes(timelineOf(tree, record)) || undefined,
+      isReplaced: !tips.includes(timelineOf(tree, record)) || undefined,
       ...{ first: moment(first), last: moment(last), keyCount: span.keyCount ?? undefined },
     })),
     recipients: [

@@ -2,6 +2,7 @@
 // the same flags has the same IDs. So the archive records the directory of each member that has continued it.
 
 import type { Archive } from "../format/archive.ts";
+import { descentOf } from "../format/descent.ts";
 import { names } from "../format/format.ts";
 import type { WalRecord } from "../format/records.ts";
 import type { RangeState } from "../read/spans.ts";
@@ -55,8 +56,7 @@ export function archivedPeersOf({ memberId }: MemberInfo, range: RangeState): re
  */
 export function isOfOtherForcedCluster({ wal, greeting }: MemberInfo, range: RangeState): boolean {
   const { record, tail } = range;
-  if (wal === undefined || typeof record.parent !== "object" || record.parent?.isForced !== true)
-    return false;
+  if (wal === undefined || descentOf(record).kind !== "forced") return false;
   const hasRequestId = tail?.anchor?.index !== record.anchor?.index && tail?.anchor?.requestId !== "0";
   if (hasRequestId || record.reason !== "restore") return false;
   return !archivedMembersOf(range).some((id) => greeting.members.includes(id));

@@ -58,23 +58,21 @@ export type TimelineEnd = v.InferOutput<typeof endSchema>;
 
 const parentSchema = partOf({
   ...endSchema.entries,
-  /** The other timelines of the same history that this restore or an earlier one has left behind. Absent before 0.6.0. */
+  /** As a range's `replaces`. Only 0.6.0 wrote it. */
   abandoned: v.exactOptional(listOf(endSchema)),
-  /** The timelines, possibly this one, whose cluster was running beside the restored one. Absent before 0.6.0. */
+  /** The timelines, possibly this one, that went on after the restore, and so are not replaced. Absent before 0.6.0. */
   concurrent: v.exactOptional(listOf(count)),
-  /** The backup only fits this timeline, and could also be from a recreated cluster with the same IDs. Absent before 0.6.0. */
+  /** The parent is a guess. Only 0.6.0 wrote it. */
   isUnproven: flag,
   /** The revision that was restored, before any bump. Absent if it is unknown, as in files from before release 0.4.0. */
   revision: v.exactOptional(count),
-  /** The cluster was not restored, but the archive has a gap after which it may be another one. Absent before 0.6.0. */
+  /** As a range's `isAfterGap`. Only 0.6.0 wrote it. */
   isAfterGap: flag,
   /** The cluster was not restored, but started with --force-new-cluster after the parent's last write. Absent before 0.6.0. */
   isForced: flag,
   /** The ID of the restore, if it was found in the member's store. Absent before 0.6.0. */
   restoreId: v.exactOptional(hex),
 });
-/** The timeline that a cluster was restored from. */
-export type ParentTimeline = v.InferOutput<typeof parentSchema>;
 
 export const rangeSchema = recordOf({
   ...positionSchema.entries,
@@ -86,8 +84,12 @@ export const rangeSchema = recordOf({
   clusterId: hex,
   reason: v.picklist(["first", "gap", "restore"]),
   startedMs: time,
-  /** The timeline that this timeline was restored from. Null if none is proven; "unknown" in files of release 0.2.0. */
+  /** The timeline that this one was restored from, or null; "unknown" in files of 0.2.0. Read it with `descentOf`. */
   parent: v.union([parentSchema, v.null(), v.literal("unknown")]),
+  /** The timelines besides the parent whose place this one has taken. Absent before 0.7.0. */
+  replaces: v.exactOptional(listOf(endSchema)),
+  /** The timeline follows a gap, after which nothing proves that the cluster is the same one. Absent before 0.7.0. */
+  isAfterGap: flag,
   /** Each element is a member ID, or MEMBER:DIRECTORY with the ID of the member's data directory. */
   members: memberList,
 });

@@ -3,15 +3,19 @@
 
 import type { Archive, Tail } from "../format/archive.ts";
 import { headIntervalMsOf, names, rangeNumberOf } from "../format/format.ts";
-import type { BaseRecord, RangeRecord } from "../format/records.ts";
+import type { BaseRecord } from "../format/records.ts";
 import { type Catalog, catalogOf, type Damage } from "./catalog.ts";
-import { lastRangesOf, type WindowStart, windowStartOf } from "./lineage.ts";
 import { type ListScope, type PeriodTimes, type RangeState, type Span, stateOf } from "./spans.ts";
+import { type Tree, treeOf } from "./timelines.ts";
+import { type WindowStart, windowStartOf } from "./window.ts";
 
 export interface Overview extends Pick<Catalog, "unreadable" | "lastNumber"> {
   /** The archive's ranges, sorted by number. Their `damage` omits files that are older than the recovery window. */
   readonly ranges: readonly RangeState[];
+  readonly tree: Tree;
 }
+
+export const emptyOverview: Overview = { ranges: [], tree: treeOf([]), unreadable: [], lastNumber: 0 };
 
 /** One row of `archive status`: a time interval in which every point can be restored. */
 export interface Row extends PeriodTimes {
@@ -31,8 +35,12 @@ export async function overviewOf(
     const known = before?.ranges.find(({ record }) => record.id === range.record.id);
     ranges.push(await stateOf(archive, range, { from, before: known }));
   }
-  const overview = { ...rest, ranges: withoutExpiredDamage(ranges) };
+  const overview = withRanges(rest, withoutExpiredDamage(ranges));
   return damageOf(overview).length === 0 ? overview : withoutPrunedDamage(archive, overview);
+}
+
+function withRanges(overview: Omit<Overview, "ranges" | "tree">, ranges: readonly RangeState[]): Overview {
+  return { ...overview, ranges, tree: treeOf(ranges) };
 }
 
 /** Drops damage reports for files that retention deleted during the read. Retention deletes records before segments. */
@@ -51,7 +59,8 @@ async function withoutPrunedDamage(archive: Archive, overview: Overview): Promis
     };
   });
   const numbers = new Set([...left].map(rangeNumberOf));
-  return { ...overview, ranges, unreadable: overview.unreadable.filter(({ number }) => numbers.has(number)) };
+  const unreadable = overview.unreadable.filter(({ number }) => numbers.has(number));
+  return withRanges({ ...overview, unreadable }, ranges);
 }
 
 export function rowsOf(ranges: readonly RangeState[]): readonly Row[] {
@@ -96,14 +105,6 @@ export function highestRevisionOf({ ranges }: Overview): number {
   );
 }
 
-export function parentTimelineOf(
-  ranges: readonly RangeState[],
-  { timeline }: Pick<RangeRecord, "timeline">,
-): number | undefined {
-  const parent = ranges.find(({ record }) => record.timeline === timeline)?.record.parent;
-  return typeof parent === "object" ? parent?.timeline : undefined;
-}
-
 export function timeText(timeMs: number): string {
   return new Date(timeMs).toISOString();
 }
@@ -113,15 +114,16 @@ function withoutExpiredDamage(ranges: readonly RangeState[]): readonly RangeStat
   const newest = ranges.findLast(({ bases }) => bases.length > 0);
   const windowMs = newest?.bases.at(-1)?.windowMs ?? undefined;
   if (newest === undefined || windowMs === undefined) return ranges;
-  // Several clusters may be archived at once, each with its own retention.
-  const lastRanges = lastRangesOf(ranges);
+  if (ranges.every(({ damage }) => damage.length === 0)) return ranges;
+  const tree = treeOf(ranges);
   // Allow some slack: an idle archive's end time is in its head record, which two archivers may overwrite in turn.
   const checkedMsOf = (base: BaseRecord | undefined) => {
     const own = base?.windowMs ?? windowMs;
     return own - headIntervalMsOf(own);
   };
-  const starts = lastRanges.flatMap(
-    (last) => windowStartOf(ranges, last, checkedMsOf(last.bases.at(-1))) ?? [],
+  // Several clusters may be archived at once, each with its own retention.
+  const starts = tree.timelines.flatMap(
+    ({ last }) => windowStartOf(tree, last, checkedMsOf(last.bases.at(-1))) ?? [],
   );
   const endMs = rowsOf([newest]).at(-1)?.last.timeMs ?? 0;
   return ranges.map((range) => {

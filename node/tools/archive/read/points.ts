@@ -3,13 +3,10 @@
 import { must } from "../../../lib/assert.ts";
 import type { Archive } from "../format/archive.ts";
 import { ArchiveError } from "../format/format.ts";
-import { isLegacyRestore } from "../format/legacy.ts";
 import type { BaseRecord, RangeRecord } from "../format/records.ts";
-import { clockToleranceMs } from "../time.ts";
-import { abandonedTimelinesOf, concurrentTimelinesOf, firstRangeOf, lineageOf } from "./lineage.ts";
 import { stateAt, timeOfRevision } from "./marks.ts";
 import { damageOf, type Overview, overviewOf, type Row, rowsOf, timeText } from "./overview.ts";
-import type { RangeState } from "./spans.ts";
+import { type ArchiveTimeline, timelineOf, tipsOf } from "./timelines.ts";
 
 export type Target = { readonly timeline?: number | undefined } & (
   | { readonly kind: "latest" }
@@ -84,7 +81,7 @@ function candidatesOf(archive: Archive, overview: Overview, target: Target): Mat
   );
   switch (target.kind) {
     case "latest":
-      return atLatest(overview, ranges, target);
+      return atLatest(overview, target);
     case "position":
       return atPosition(rowsOf(ranges), target);
     case "time":
@@ -94,68 +91,44 @@ function candidatesOf(archive: Archive, overview: Overview, target: Target): Mat
   }
 }
 
-/** `ranges` are the ranges of the target's timeline, or all ranges if the target names no timeline. */
-function atLatest(overview: Overview, ranges: readonly RangeState[], { timeline }: Target): Matches {
-  const newest = ranges.at(-1);
+function atLatest(overview: Overview, { timeline: number }: Target): Matches {
+  const { tree, unreadable } = overview;
+  const named = tree.timelines.filter((one) => (number ?? one.number) === one.number);
+  const tips = number === undefined ? tipsOf(tree) : named.filter((one) => !one.isEmpty);
+  const newest = tips.at(-1)?.last;
   if (newest === undefined) return { candidates: [] };
-  const lastRows = new Map(rowsOf(ranges).map((row) => [firstRangeOf(overview.ranges, row.range), row]));
-  const candidates = [...lastRows.values()].map((row) => {
-    const { lastIndex, lastRevision } = row.span;
-    return { row, point: pointAt(row, lastIndex), timeMs: row.last.timeMs, revision: lastRevision };
-  });
-  const lost = overview.unreadable.filter(
-    ({ number }) => timeline === undefined && number > newest.record.number,
-  );
-  if (lost.length > 0 || !newest.isRestorable) {
-    const why =
-      [...newest.damage, ...lost].map(({ text }) => text).join("; ") || "it has no base snapshot yet";
-    return { candidates, problem: `the newest archived state cannot be restored: ${why}` };
-  }
-  const problem = ambiguityOf(overview, ranges);
-  if (problem === undefined) return { candidates: candidates.filter(({ row }) => row.range === newest) };
-  return { candidates, problem };
+  const lost = unreadable.filter((one) => number === undefined && one.number > newest.record.number);
+  if (lost.length === 0 && newest.isRestorable)
+    return { candidates: tips.flatMap(lastStateOf), problem: ambiguityAmong(tips) };
+  const why = [...newest.damage, ...lost].map(({ text }) => text).join("; ") || "it has no base snapshot yet";
+  return {
+    candidates: named.flatMap(lastStateOf),
+    problem: `the newest archived state cannot be restored: ${why}`,
+  };
 }
 
-/** Returns why a restore of the latest state of these ranges would ask for a timeline, or undefined. */
-export function ambiguityOf(overview: Overview, ranges = overview.ranges): string | undefined {
-  const newest = ranges.at(-1);
-  const rival = newest && conflictingRangeOf(newest, ranges, overview);
-  if (newest === undefined || rival === undefined) return undefined;
-  const { timeline, clusterId } = newest.record;
+/** Returns the timeline's last restorable state, if it has one. */
+function lastStateOf({ ranges }: ArchiveTimeline): readonly Candidate[] {
+  const row = rowsOf(ranges).at(-1);
+  if (row === undefined) return [];
+  const { lastIndex, lastRevision } = row.span;
+  return [{ row, point: pointAt(row, lastIndex), timeMs: row.last.timeMs, revision: lastRevision }];
+}
+
+/** Returns why a restore of the latest state would ask for a timeline, or undefined. */
+export function ambiguityOf({ tree }: Overview): string | undefined {
+  return ambiguityAmong(tipsOf(tree));
+}
+
+function ambiguityAmong(tips: readonly ArchiveTimeline[]): string | undefined {
+  if (tips.length < 2) return undefined;
+  const numbers = [...new Set(tips.map(({ number }) => number))];
+  const clusterIds = tips.map(({ last }) => last.record.clusterId);
   const reason =
-    timeline === rival.record.timeline
-      ? `clusters ${rival.record.clusterId} and ${clusterId} both have timeline ${timeline}`
-      : `timeline ${timeline} is not known to replace timeline ${rival.record.timeline}`;
+    numbers.length === 1
+      ? `clusters ${clusterIds.join(" and ")} both have timeline ${numbers[0]}`
+      : `any of the timelines ${numbers.join(", ")} may hold the newest data`;
   return `the latest state is ambiguous, because ${reason}`;
-}
-
-/** Returns a range that makes "latest" ambiguous: it precedes or overlaps `newest`'s timeline, which has not replaced it. */
-function conflictingRangeOf(
-  newest: RangeState,
-  ranges: readonly RangeState[],
-  { ranges: all }: Overview,
-): RangeState | undefined {
-  const [start, lineage] = [firstRangeOf(all, newest), lineageOf(all, newest)];
-  const own = ranges.filter((range) => firstRangeOf(all, range) === start);
-  const sinceMs = (rowsOf(own)[0]?.first.timeMs ?? 0) + clockToleranceMs;
-  const others = ranges.filter((range) => !lineage.includes(range));
-  const abandoned = abandonedTimelinesOf(all, newest);
-  const overlapping = rowsOf(others).findLast(
-    ({ last, period }) => period.skewMs === 0 && last.timeMs > sinceMs,
-  );
-  if (overlapping !== undefined) return overlapping.range;
-  // An idle cluster's timeline overlaps only with its archiver's next write.
-  const concurrent = others.findLast(({ record }) => concurrentTimelinesOf(newest).includes(record.timeline));
-  if (concurrent !== undefined) return concurrent;
-  const before = ranges.findLast(
-    (range) =>
-      !own.includes(range) &&
-      !abandoned.includes(range.record.timeline) &&
-      range.spans.length + range.damage.length > 0,
-  );
-  return before !== undefined && others.includes(before) && !isLegacyRestore(start, before)
-    ? before
-    : undefined;
 }
 
 function atPosition(
@@ -183,8 +156,8 @@ async function atTime(
   const states = new Map<string, Candidate>();
   for (const row of matching.slice(-2 * listedMax)) {
     const { index, revision } = await stateAt(archive, row, timeMs);
-    const history = firstRangeOf(overview.ranges, row.range).record.number;
-    states.set(`${history} ${index}`, { row, point: pointAt(row, index), timeMs, revision });
+    const [id] = timelineOf(overview.tree, row.range.record).ids;
+    states.set(`${id} ${index}`, { row, point: pointAt(row, index), timeMs, revision });
   }
   const candidates = [...states.values()];
   const what = `the time ${timeText(timeMs)}`;
@@ -220,7 +193,7 @@ async function atRevision(
   const ambiguity = ambiguityText(overview, rows, bounds);
   const candidates: Candidate[] = [];
   for (const row of [
-    ...new Map(matching.map((one) => [firstRangeOf(overview.ranges, one.range), one])).values(),
+    ...new Map(matching.map((one) => [timelineOf(overview.tree, one.range.record), one])).values(),
   ].slice(-listedMax)) {
     const { bases, lastSequence } = row.span;
     // A base snapshot at exactly this revision may also hold later leases and users, so prefer an earlier snapshot.
@@ -234,13 +207,13 @@ async function atRevision(
 
 /** Returns an error text if several timelines span the target. A timeline with a gap at the target also counts. */
 function ambiguityText(
-  { ranges }: Overview,
+  { tree }: Overview,
   rows: readonly Row[],
   { starts, ends }: Readonly<Record<"starts" | "ends", (row: Row) => boolean>>,
 ): string | undefined {
-  const timelines = [...Map.groupBy(rows, ({ range }) => firstRangeOf(ranges, range))]
+  const timelines = [...Map.groupBy(rows, ({ range }) => timelineOf(tree, range.record))]
     .filter(([, own]) => own.some(starts) && own.some(ends))
-    .map(([{ record }]) => record.timeline);
+    .map(([{ number }]) => number);
   return timelines.length > 1 ? `is on several timelines (${timelines.join(", ")})` : undefined;
 }
 

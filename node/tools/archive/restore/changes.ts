@@ -7,10 +7,9 @@ import { readCompressionFrame } from "../../kubernetes/compression.ts";
 import type { Archive } from "../format/archive.ts";
 import { ArchiveError } from "../format/format.ts";
 import type { BaseRecord } from "../format/records.ts";
-import { type Fate, fatesOf, lineageOf, provenLineageOf } from "../read/lineage.ts";
-import { overviewOf, rowsOf } from "../read/overview.ts";
+import { type Overview, overviewOf, rowsOf } from "../read/overview.ts";
 import { notFoundError } from "../read/points.ts";
-import type { RangeState } from "../read/spans.ts";
+import { type Fate, fatesOf, timelineOf } from "../read/timelines.ts";
 import { type ReplayedEntry, type Workspace, withReplay } from "./replay.ts";
 
 export interface Change {
@@ -51,17 +50,16 @@ export interface ChangeFilter {
 
 const sliceLimits = { recordsMax: 1_000, bytesMax: 4 << 20 };
 
-/** Calls `onChange` for each change, oldest first. Returns warnings about gaps and about likely parents. Rejects as `withReplay` does. */
+/** Calls `onChange` for each change, oldest first. Returns warnings about gaps. Rejects as `withReplay` does. */
 export async function listChanges(
   { archive, workspace }: { readonly archive: Archive; readonly workspace: Workspace },
   { prefix, sinceMs, untilMs, timeline }: ChangeFilter,
   onChange: (change: Change, values: ChangeValues) => void,
-): Promise<{ readonly gaps: readonly string[]; readonly doubts: readonly string[] }> {
+): Promise<{ readonly gaps: readonly string[] }> {
   const overview = await overviewOf(archive);
   const ranges = overview.ranges.filter(({ record }) => (timeline ?? record.timeline) === record.timeline);
   if (rowsOf(ranges).length === 0) throw notFoundError(overview, { kind: "latest", timeline });
   const hasTimelines = new Set(overview.ranges.map(({ record }) => record.timeline)).size > 1;
-  const fateOf = fatesOf(overview.ranges);
   for (const [record, span] of ranges.flatMap((range) =>
     range.spans.map((one) => [range.record, one] as const),
   )) {
@@ -72,13 +70,14 @@ export async function listChanges(
       continue;
     const base = bases.findLast(({ mark }) => isInOrder && mark.timeMs < sinceMs) ?? (bases[0] as BaseRecord);
     const point = { range: record, base, lastSequence, end: { index: lastIndex } };
+    const fateOf = fatesOf(overview.tree, record);
     const onRevision = ({ request, store, timeMs }: ReplayedEntry): boolean => {
       if (timeMs !== undefined && (timeMs < sinceMs || timeMs > untilMs))
         return isInOrder && timeMs > untilMs;
       const about = {
         timeMs,
         timeline: record.timeline,
-        ...(hasTimelines && { fate: fateOf(record.timeline, store.currentRevision) }),
+        ...(hasTimelines && { fate: fateOf(store.currentRevision) }),
         revision: store.currentRevision,
         user: request.username,
       };
@@ -99,10 +98,7 @@ export async function listChanges(
   const lost = damaged.flatMap(({ damage }) => damage.filter(({ sequence }) => sequence !== undefined));
   if (lost.length > 0)
     throw new ArchiveError(`changes may be missing: ${lost.map(({ text }) => text).join("; ")}`);
-  return {
-    gaps: gapWarningsOf(overview.ranges, { sinceMs, untilMs, timeline }),
-    doubts: doubtsOf(overview.ranges),
-  };
+  return { gaps: gapWarningsOf(overview, { sinceMs, untilMs, timeline }) };
 }
 
 function previousValueOf(key: Uint8Array, { history, currentRevision }: Store): Uint8Array | undefined {
@@ -117,14 +113,13 @@ function sizesOf(value: Uint8Array): Pick<Change, "valueBytes" | "uncompressedBy
 
 /** Names the revisions that the cluster has written in a gap, or between --force-new-cluster and the next base snapshot. */
 function gapWarningsOf(
-  ranges: readonly RangeState[],
+  { ranges, tree }: Overview,
   { sinceMs, untilMs, timeline }: Omit<ChangeFilter, "prefix">,
 ): readonly string[] {
   const rows = rowsOf(ranges);
   return rows.flatMap(({ range: { record }, span, first }, i) => {
-    const { parent } = record;
-    const continued =
-      typeof parent === "object" && (parent?.isForced || parent?.isAfterGap) ? parent.timeline : undefined;
+    const { descent } = timelineOf(tree, record);
+    const continued = descent.kind === "forced" ? descent.parent.timeline : undefined;
     const lastOf = (wanted: number | undefined) =>
       rows.slice(0, i).findLast(({ range }) => range.record.timeline === wanted);
     const before = lastOf(record.timeline) ?? lastOf(continued);
@@ -141,15 +136,6 @@ function gapWarningsOf(
       `the list may lack the changes of ${revisions}, which are only in a base snapshot of timeline ${record.timeline}`,
     ];
   });
-}
-
-function doubtsOf(ranges: readonly RangeState[]): readonly string[] {
-  const newest = ranges.at(-1);
-  const likely = newest && lineageOf(ranges, newest)[provenLineageOf(ranges, newest).length];
-  if (likely === undefined) return [];
-  return [
-    `timeline ${likely.record.timeline} is not a proven ancestor of the newest timeline, which may lack changes that are not marked as abandoned`,
-  ];
 }
 
 function* lastEventsOf({ history, currentRevision: revision }: Store) {

@@ -41,8 +41,8 @@ export interface RestoreResult extends RestoredState {
 }
 
 export interface NewHistory {
-  /** The range that is restored, and its lineage. The restored cluster keeps them, so that its timeline gets a parent. */
-  readonly ancestry: Pick<Backup, "range" | "lineage">;
+  /** The restored cluster keeps this, so that its timeline gets a parent, and replaces it unless that goes on. */
+  readonly ancestry: Pick<Backup, "range" | "lineage" | "endRevision">;
   readonly startOf: (state: RestoredState) => Start;
   readonly log: Logger;
 }
@@ -132,7 +132,6 @@ export function prepareStore(
     index,
     revision,
     replaces: [],
-    endRevision: 0,
     ...ancestry,
   });
   storeOrigin(backend, origin);

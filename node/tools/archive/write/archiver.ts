@@ -6,11 +6,20 @@ import { must } from "../../../lib/assert.ts";
 import { backoffMs } from "../../../lib/backoff.ts";
 import { hasLostPeers } from "../etcd/directories.ts";
 import type { Archive } from "../format/archive.ts";
+import { isAfterGap } from "../format/descent.ts";
 import { encodeRecord, names } from "../format/format.ts";
 import type { RangeRecord } from "../format/records.ts";
-import { isAfterGap, lastRangesOf } from "../read/lineage.ts";
-import { damageOf, type Overview, overviewOf, type Row, rowsOf, rowsUpTo } from "../read/overview.ts";
+import {
+  damageOf,
+  emptyOverview,
+  type Overview,
+  overviewOf,
+  type Row,
+  rowsOf,
+  rowsUpTo,
+} from "../read/overview.ts";
 import type { ListScope, RangeState } from "../read/spans.ts";
+import { lastRangesOf } from "../read/timelines.ts";
 import { EntrySource, isRejectedLogin, membersOf, type SourceOptions } from "../source/source.ts";
 import { clockToleranceMs, sleep } from "../time.ts";
 import { lostBaseOf } from "./bases.ts";
@@ -37,7 +46,6 @@ const takeoverDelayMs = 30_000;
 const yieldingIntervalMs = 3_000;
 /** While an archiver chooses a range, it checks a doubtful clock again after this many attempts. */
 const clockCheckAttempts = 20;
-const emptyOverview: Overview = { ranges: [], unreadable: [], lastNumber: 0 };
 
 export interface ArchiverOptions
   extends ArchiveSettings,

@@ -1,5 +1,5 @@
-// Deletes archive files. Retention deletes only files before the recovery window of the current range and its ancestors
-// (lineage.ts); any other history needs `deleteRanges`. Records are deleted before the files that they describe, so an
+// Deletes archive files. Retention deletes only files before the recovery window of the current timeline and of the ancestors
+// that it has replaced (window.ts); any other timeline needs `deleteRanges`. Records are deleted before the files that they describe, so an
 // interrupted run leaves no record of a missing file, and the next run removes the rest.
 
 import { abandonedAfterMs } from "../../object-store/store.ts";
@@ -7,14 +7,14 @@ import { recordedDirectoriesOf } from "../etcd/directories.ts";
 import type { Archive } from "../format/archive.ts";
 import { names, segmentsPerFolder, sequenceOf, stemOf, unmarkedNameOf } from "../format/format.ts";
 import type { BaseRecord } from "../format/records.ts";
-import { windowStartOf } from "../read/lineage.ts";
 import type { Overview } from "../read/overview.ts";
 import type { RangeState } from "../read/spans.ts";
+import { windowStartOf } from "../read/window.ts";
 
 /** Returns the number of deleted files. Deletes nothing while the newest state of `current` is not restorable. */
 export async function prune(
   archive: Archive,
-  { ranges }: Overview,
+  { tree }: Overview,
   {
     current,
     windowMs,
@@ -22,7 +22,7 @@ export async function prune(
   }: { readonly current: RangeState; readonly windowMs: number; readonly stop: AbortSignal },
 ): Promise<number> {
   if (!current.isRestorable) return 0;
-  const start = windowStartOf(ranges, current, windowMs);
+  const start = windowStartOf(tree, current, windowMs);
   const shared = [start?.range, ...(start?.expired ?? [])].find((range) => range?.hasForeignBases);
   if (shared !== undefined)
     throw new Error(
