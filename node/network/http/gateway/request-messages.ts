@@ -4,6 +4,7 @@
 import type { Readable } from "node:stream";
 import { ApiError, apiError } from "../../../api/errors.ts";
 import { emptyBytes } from "../../../lib/bytes.ts";
+import { withDeadline } from "../../../lib/deadline.ts";
 import type { JsonMessage } from "../../../wire/json-fields.ts";
 import { protobufOf } from "../../../wire/json-request.ts";
 import { JsonScanner } from "../../../wire/json-scanner.ts";
@@ -36,7 +37,10 @@ export async function* messagesOf(
     for (;;) {
       const next = await new Promise<IteratorResult<Uint8Array>>((resolve, reject) => {
         interrupt = reject;
-        withDeadline(chunks.next(), deadlineMs).then(resolve, reject);
+        const read = chunks.next();
+        const bounded =
+          deadlineMs === undefined ? read : withDeadline(read, deadlineMs - performance.now(), tooSlow);
+        bounded.then(resolve, reject);
       });
       if (next.done === true) break;
       const chunk = next.value;
@@ -63,15 +67,8 @@ export async function* messagesOf(
   }
 }
 
-/** Returns the result of `work`, or rejects with an ApiError at `deadlineMs`. */
-async function withDeadline<T>(work: Promise<T>, deadlineMs: number | undefined): Promise<T> {
-  if (deadlineMs === undefined) return work;
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<never>((_resolve, reject) => {
-    const error = new ApiError("DeadlineExceeded", "etcdserver: the body of the request took too long");
-    timer = setTimeout(() => reject(error), Math.max(0, deadlineMs - performance.now()));
-  });
-  return Promise.race([work, late]).finally(() => clearTimeout(timer));
+function tooSlow(): ApiError {
+  return new ApiError("DeadlineExceeded", "etcdserver: the body of the request took too long");
 }
 
 function tooLarge(jsonBytesMax: number): ApiError {

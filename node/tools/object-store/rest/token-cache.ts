@@ -1,5 +1,7 @@
 // Keeps an OAuth access token for as long as it is valid, and renews it in the background before that.
 
+import { withDeadline } from "../../../lib/deadline.ts";
+
 export interface Token {
   readonly value: string;
   /** In Unix time. */
@@ -16,16 +18,17 @@ const renewalPauseMs = 10_000;
 /** The time for a request to reach the service. */
 const transitMs = 2_000;
 
-/** Requests may wait for the token, so a library or a helper program that hangs must not keep it pending. */
-const deadlineMs = 120_000;
+/** Requests wait for their credentials, so a library or a helper program that hangs must not keep them pending. */
+export const credentialsTimeoutMs = 120_000;
 
 /** Concurrent callers share one call of `fetchToken`. A failure is not cached. */
 export function cached(fetchToken: () => Promise<Token>): TokenSource {
   let token: Token | undefined;
   let pending: Promise<Token> | undefined;
   let nextRenewalMs = 0;
+  const lateError = () => new Error(`got no access token within ${credentialsTimeoutMs / 1000} s`);
   const renew = () => {
-    pending ??= withDeadline(fetchToken(), "access token")
+    pending ??= withDeadline(fetchToken(), credentialsTimeoutMs, lateError)
       .then((fetched) => {
         token = fetched;
         return fetched;
@@ -45,14 +48,4 @@ export function cached(fetchToken: () => Promise<Token>): TokenSource {
     }
     return token.value;
   };
-}
-
-/** Settles like the request, or calls `onLate` and rejects. `what` names its result in the error. */
-export function withDeadline<T>(request: Promise<T>, what: string, onLate?: () => void): Promise<T> {
-  const { promise: late, reject } = Promise.withResolvers<never>();
-  const timer = setTimeout(() => {
-    onLate?.();
-    reject(new Error(`got no ${what} within ${deadlineMs / 1000} s`));
-  }, deadlineMs);
-  return Promise.race([request, late]).finally(() => clearTimeout(timer));
 }

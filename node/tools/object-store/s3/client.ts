@@ -8,10 +8,11 @@ import { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { S3Client, type S3ClientConfig, type ServiceOutputTypes } from "@aws-sdk/client-s3";
 import { backoffMs } from "../../../lib/backoff.ts";
+import { withDeadline } from "../../../lib/deadline.ts";
 import { createAgents, expectContinueBytesMin, timeoutsMs } from "../agents.ts";
 import { CredentialsError, type Failure, ServiceError } from "../rest/bucket.ts";
 import { attemptsMax } from "../rest/http-client.ts";
-import { withDeadline } from "../rest/token-cache.ts";
+import { credentialsTimeoutMs } from "../rest/token-cache.ts";
 import type { S3Server } from "../store.ts";
 
 /** The SDK asks EC2's metadata service only once, although that service throttles, and it hides why it got no credentials. */
@@ -70,8 +71,9 @@ export function clientOf({ endpoint, region, isPathStyle }: S3Server): S3Client 
   };
   const client = new S3Client(config);
   // All requests share the SDK's lookup of the credentials, which waits for ever for a `credential_process`.
-  const abandonLookup = (): void => {
+  const abandonLookup = (): Error => {
     client.config.credentials = new S3Client(config).config.credentials;
+    return new Error(`got no AWS credentials within ${credentialsTimeoutMs / 1000} s`);
   };
   client.middlewareStack.add(
     (next) => (request) => {
@@ -84,7 +86,7 @@ export function clientOf({ endpoint, region, isPathStyle }: S3Server): S3Client 
         region = actual;
         return next(request);
       };
-      return withDeadline(lookUpCredentials(client), "AWS credentials", abandonLookup).then(() =>
+      return withDeadline(lookUpCredentials(client), credentialsTimeoutMs, abandonLookup).then(() =>
         next(request).catch(retryIfAdjustable).then(unlessPage, rethrow),
       );
     },
