@@ -11,7 +11,11 @@ export interface BackupSummary {
 }
 
 export const maxAgeFlag: Flags = {
-  "max-age": { value: "DURATION", variable: "ETCDLIKE_MAX_AGE", help: "fail if the backup is older than this" },
+  "max-age": {
+    value: "DURATION",
+    variable: "ETCDLIKE_MAX_AGE",
+    help: "fail if the backup is older than this",
+  },
 };
 
 /** Throws a ResultError if the backup is older than --max-age allows. */

@@ -45,7 +45,7 @@ With --age-identity, also checks that the key decrypts every base snapshot.`,
 async function checkedOverviewOf(context: ArchiveContext) {
   const { archive } = context;
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
-    const overview = await overviewOf(archive);
+    const overview = await overviewOf(archive, { trustsMarkers: true });
     const range = overview.ranges.at(-1);
     const base = range?.bases.at(-1);
     const onProgress = progressReporter(context);

@@ -16,6 +16,7 @@ import {
 } from "../format/format.ts";
 import { guessedRangeOf, provenSequenceOf, withGuessedTimelines } from "../format/legacy.ts";
 import type { BaseRecord, HeadRecord, RangeRecord } from "../format/records.ts";
+import { type MarkerCheck, trustMarker } from "./markers.ts";
 
 const filesMax = 100_000;
 const recordPattern = /^bases\/\d{6}-\d{16}(\.\d+)?\.json$/;
@@ -55,7 +56,11 @@ export interface Catalog {
 }
 
 /** Reads the metadata of all ranges, reusing unchanged records from `before`. Rejects if the storage is unreachable. */
-export async function catalogOf(archive: Archive, before: readonly Range[] = []): Promise<Catalog> {
+export async function catalogOf(
+  archive: Archive,
+  before: readonly Range[] = [],
+  isDamaged = trustMarker,
+): Promise<Catalog> {
   const byNumber = new Map<number, StoredFile[]>();
   let count = 0;
   // A range's record is written before its base snapshots and deleted after them, so bases/ is listed first.
@@ -72,7 +77,7 @@ export async function catalogOf(archive: Archive, before: readonly Range[] = [])
   for (const [number, files] of [...byNumber].sort(([a], [b]) => a - b)) {
     const range = await readRange(
       archive,
-      { number, files },
+      { number, files, isDamaged },
       before.find(({ record }) => record.number === number),
     );
     if (typeof range !== "string") ranges.push(range);
@@ -86,7 +91,7 @@ export async function catalogOf(archive: Archive, before: readonly Range[] = [])
 // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: One pass classifies every file of a range.
 async function readRange(
   archive: Archive,
-  { number, files }: { readonly number: number; readonly files: readonly StoredFile[] },
+  { number, files, isDamaged }: { number: number; files: readonly StoredFile[]; isDamaged: MarkerCheck },
   before: Range | undefined,
 ): Promise<Range | string> {
   const read = <T>(name: string, decode: (bytes: Uint8Array, name: string) => T) =>
@@ -121,8 +126,15 @@ async function readRange(
   const damage: Damage[] = hasRecord ? [] : [{ text: loss }];
   if (head instanceof ArchiveError) damage.push({ text: head.message });
   const sizes = new Map(files.map(({ name, sizeBytes }) => [name, sizeBytes]));
-  const marked = markedFilesOf(files);
+  const marked = new Set(markedFilesOf(files));
   const ofRange = intact.filter(({ rangeId }) => rangeId === own.id);
+  for (const base of ofRange) {
+    const name = names.snapshot(number, base);
+    const readAll = async () => {
+      for await (const _ of archive.snapshot(own, base, undefined));
+    };
+    if (marked.has(name) && !(await isDamaged(name, readAll))) marked.delete(name);
+  }
   const bases: BaseRecord[] = [];
   for (const [name, base] of recorded) {
     const text =

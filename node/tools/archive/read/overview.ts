@@ -5,6 +5,7 @@ import type { Archive, Tail } from "../format/archive.ts";
 import { headIntervalMsOf, names, rangeNumberOf } from "../format/format.ts";
 import type { BaseRecord } from "../format/records.ts";
 import { type Catalog, catalogOf, type Damage } from "./catalog.ts";
+import { checkMarkersOf, trustMarker } from "./markers.ts";
 import { type ListScope, type PeriodTimes, type RangeState, type Span, stateOf } from "./spans.ts";
 import { type Tree, treeOf } from "./timelines.ts";
 import { type WindowStart, windowStartOf } from "./window.ts";
@@ -23,17 +24,24 @@ export interface Row extends PeriodTimes {
   readonly span: Span;
 }
 
+export interface OverviewOptions {
+  readonly from?: ListScope["from"];
+  readonly before?: Overview;
+  /** Takes a file with a marker for damaged. By default it is read, and its checksum decides. */
+  readonly trustsMarkers?: boolean;
+}
+
 /** Reads the state of all ranges. Rejects with the storage's error if the storage is unreachable. */
 export async function overviewOf(
   archive: Archive,
-  from: ListScope["from"] = "start",
-  before?: Overview,
+  { from = "start", before, trustsMarkers = false }: OverviewOptions = {},
 ): Promise<Overview> {
-  const { ranges: stored, ...rest } = await catalogOf(archive, before?.ranges);
+  const isDamaged = trustsMarkers ? trustMarker : checkMarkersOf(archive);
+  const { ranges: stored, ...rest } = await catalogOf(archive, before?.ranges, isDamaged);
   const ranges: RangeState[] = [];
   for (const range of stored) {
     const known = before?.ranges.find(({ record }) => record.id === range.record.id);
-    ranges.push(await stateOf(archive, range, { from, before: known }));
+    ranges.push(await stateOf(archive, range, { from, before: known, isDamaged }));
   }
   const overview = withRanges(rest, withoutExpiredDamage(ranges));
   return damageOf(overview).length === 0 ? overview : withoutPrunedDamage(archive, overview);

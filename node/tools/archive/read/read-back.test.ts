@@ -109,6 +109,22 @@ for (const name of [baseFile, names.segment(1, 3)]) {
   });
 }
 
+for (const name of [baseFile, names.segment(1, 3)]) {
+  test(`a marker beside an intact ${name} hides nothing from a reader, which deletes it if it may`, async (t) => {
+    const { location, overview } = setUp(t);
+    const marker = join(location, names.marker(name));
+    writeFileSync(marker, "");
+    const remove = t.mock.method(FileStore.prototype, "remove", () => Promise.reject(new Error("read-only")));
+    assert.partialDeepStrictEqual((await overview()).ranges, [{ isRestorable: true, damage: [] }]);
+    remove.mock.restore();
+    const exitCodes = [];
+    for (const command of ["status", "verify", "status"])
+      exitCodes.push((await runInProcess(["archive", command, location])).exitCode);
+    assert.deepEqual(exitCodes, [1, 0, 0]);
+    assert.equal(existsSync(marker), false);
+  });
+}
+
 test("a file with a new modification time is read at the next listing", async (t) => {
   const { checkAfter, damage } = setUp(t);
   await checkAfter(0);

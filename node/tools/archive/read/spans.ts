@@ -13,6 +13,7 @@ import {
 } from "../format/format.ts";
 import type { BaseRecord, Period } from "../format/records.ts";
 import type { Damage, Range } from "./catalog.ts";
+import type { MarkerCheck } from "./markers.ts";
 
 /** If the last segment is damaged, up to this many earlier segments are tried. */
 const damagedSegmentsMax = 100;
@@ -74,6 +75,7 @@ export interface RangeState extends Range {
 export interface ListScope {
   readonly from: "start" | "base" | "end";
   readonly before?: RangeState | undefined;
+  readonly isDamaged: MarkerCheck;
 }
 
 export async function stateOf(archive: Archive, range: Range, scope: ListScope): Promise<RangeState> {
@@ -183,7 +185,7 @@ async function spanOf(
   };
 }
 
-async function listSegments(archive: Archive, range: Range, { from, before }: ListScope) {
+async function listSegments(archive: Archive, range: Range, { from, before, isDamaged }: ListScope) {
   const { record, bases } = range;
   const listed: number[] = [];
   const unusable = new Map<number, string>();
@@ -197,7 +199,8 @@ async function listSegments(archive: Archive, range: Range, { from, before }: Li
       if (sequence === undefined || name !== names.segment(record.number, sequence)) continue;
       listed.push(sequence);
       if (sizeBytes === 0) unusable.set(sequence, `${name} is truncated or damaged: it is empty`);
-      else if (marked.has(name)) unusable.set(sequence, markedText(name));
+      else if (marked.has(name) && (await isDamaged(name, () => archive.segment(record, sequence))))
+        unusable.set(sequence, markedText(name));
       if (sequence >= (bases.at(-1)?.sequence ?? Infinity)) segmentTimes.set(sequence, modifiedMs);
     }
     return listed.length > count;

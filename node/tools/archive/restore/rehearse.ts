@@ -95,7 +95,7 @@ async function waitForRevision(
   { onProgress }: Workspace,
 ): Promise<void> {
   for (let seconds = 0; ; seconds += 2) {
-    const end = endOf(await overviewOf(archive, "end"), clusterId);
+    const end = endOf(await overviewOf(archive, { from: "end", trustsMarkers: true }), clusterId);
     if (end !== undefined && end.lastRevision >= revision) return;
     if (seconds >= waitSecondsMax) {
       const has = end === undefined ? "nothing" : textOf(end);

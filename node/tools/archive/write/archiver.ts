@@ -432,7 +432,7 @@ export class Archiver {
   #refresh(from: ListScope["from"]): Promise<Overview> {
     const read = async () => {
       const before = this.#overview;
-      const overview = await overviewOf(this.#options.archive, from, before);
+      const overview = await overviewOf(this.#options.archive, { from, before, trustsMarkers: true });
       const lost = lostBaseOf(before, overview, this.#session?.record.id);
       const known = new Set(damageOf(before));
       const found = [...new Set([...lost, ...damageOf(overview)])].filter((text) => !known.has(text));
