@@ -6,6 +6,7 @@
 import { rmdirSync, rmSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
 import type { Lineage } from "../../common/lineage.ts";
+import { raisedRevision } from "../../common/start-revision.ts";
 import { checkOwnMember, type InitialMember } from "../../config/member-config.ts";
 import { SameUrls } from "../../config/same-urls.ts";
 import { confChangeOf } from "../../core/membership/change.ts";
@@ -333,12 +334,12 @@ export function firstStateOf({ members, confState }: NewCluster): DurableState {
   return { index: members.length, term: firstTerm, confState };
 }
 
-function bump(records: RecordImport, { bumpRevision, startRevision = 0, log }: RestoreOptions): void {
+function bump(records: RecordImport, options: RestoreOptions): void {
   const from = records.revision;
-  const amount = from < startRevision ? startRevision - from : bumpRevision;
+  const amount = raisedRevision(from, options) - from;
   if (amount === 0) return;
   const to = records.bump(amount);
-  log.info("bumping latest revision", {
+  options.log.info("bumping latest revision", {
     "latest-revision": from,
     "bump-amount": amount,
     "new-latest-revision": to,

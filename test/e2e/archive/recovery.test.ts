@@ -31,8 +31,9 @@ test("three members are restored as one cluster, and get back the good writes af
     /Warning: the source had 3 members, but --initial-cluster has 1/,
   );
   const all = `--initial-cluster=${cluster.members.map(({ name, peerUrl }) => `${name}=${peerUrl}`)}`;
+  let start = 0;
   for (const { name, peerUrl } of cluster.members) {
-    const { code, stderr } = await restore(
+    const { code, stdout, stderr } = await restore(
       name,
       `--name=${name}`,
       `--initial-advertise-peer-urls=${peerUrl}`,
@@ -40,6 +41,7 @@ test("three members are restored as one cluster, and get back the good writes af
     );
     assert.equal(code, 0);
     assert.doesNotMatch(stderr, /Warning/);
+    start ||= Number(/starts at revision (\d+)/.exec(stdout)?.[1]);
   }
   await Promise.all(
     cluster.members.map(({ name, ports }) =>
@@ -52,9 +54,9 @@ test("three members are restored as one cluster, and get back the good writes af
       }),
     ),
   );
-  await untilArchived([location], 4_000_000_000);
+  await untilArchived([location], start);
   await etcdctl(endpoints, "put", "app/2", "after");
-  await untilArchived([location], 4_000_000_001);
+  await untilArchived([location], start + 1);
   const log = (await mustRun(["archive", "log", location])).trim().split("\n");
   assert.deepEqual(
     log.map((line) => line.split(/ +/).slice(-2).join(" ")),
@@ -73,7 +75,7 @@ test("three members are restored as one cluster, and get back the good writes af
   const whole = await mustRun([
     ...undo.with(2, "--timeline=2"),
     "--prefix=",
-    "--to-revision=4000000001",
+    `--to-revision=${start + 1}`,
     "--dry-run",
   ]);
   assert.match(whole, /0 to create, 0 to change, 1 to delete/);

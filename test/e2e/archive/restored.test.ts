@@ -45,10 +45,9 @@ test("members of etcd and etcdlike get the same revision while the archive grows
     ]);
   const [a, b, late] = membersIn("first");
   assert.ok(a && b && late);
-  assert.match(
-    (await restore(a)).stdout,
-    /^Restored revision 3 .*\nThe cluster starts at revision 2000000000,/,
-  );
+  const startOf = ({ stdout }: { stdout: string }) =>
+    Number(/^Restored revision 3 .*\nThe cluster starts at revision (\d+),/.exec(stdout)?.[1]);
+  const start = startOf(await restore(a));
   await untilArchived([location], await write(urlOf(a), "later", "1"));
   const [, position] =
     /latest state has changed .* pass (--to-position \d+:\d+)/.exec((await restore(b)).stderr) ?? [];
@@ -59,8 +58,8 @@ test("members of etcd and etcdlike get the same revision while the archive grows
   t.after(() => Promise.all([a, b, late].map((member) => cluster.kill(member))));
   await Promise.all([a, b].map((member) => cluster.run(member, "new")));
   const next = archiveBeside(t, a, location);
-  assert.equal(await write(urlOf(a), "new", "1"), 2_000_000_001);
-  await untilArchived([location], 2_000_000_001);
+  assert.equal(await write(urlOf(a), "new", "1"), start + 1);
+  await untilArchived([location], start + 1);
   await stopArchiver(next);
 
   assert.equal((await restore(late, ...target)).code, 0);
@@ -73,8 +72,10 @@ test("members of etcd and etcdlike get the same revision while the archive grows
     assert.equal(await hashOf(urlOf(member)), await hashOf(urlOf(a)));
     await assert.rejects(etcdctl(urlOf(member), "get", "kept", "--rev=4"), /has been compacted/);
   }
-  for (const member of membersIn("second"))
-    assert.match((await restore(member, ...target)).stdout, /starts at revision 4000000000,/);
+  const again = await Promise.all(membersIn("second").map((member) => restore(member, ...target)));
+  const [second = 0, ...others] = again.map(startOf);
+  assert.ok(second > start + 1);
+  assert.deepEqual(others, [second, second]);
 });
 
 for (const [index, tool] of etcdTools.entries()) {

@@ -5,8 +5,10 @@ import assert from "node:assert/strict";
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { startRevisionAt } from "../../../common/start-revision.ts";
 import { isFull } from "../../../lib/testing/mode.ts";
 import { scratchDir } from "../../../lib/testing/scratch.ts";
+import { FileStore } from "../../object-store/file-store.ts";
 import { runInProcess } from "../../testing/run.ts";
 import { decodeSegment, encodeSegment, names } from "../format/format.ts";
 import type { SegmentHeader } from "../format/records.ts";
@@ -181,21 +183,47 @@ test("rehearse --check reports a missing segment even if the trial restore does 
   assert.match(JSON.parse(stdout).verification.message, /0005\.seg is missing/);
 });
 
-test("a restore raises the revision by default, and records that for the other members and the next restore", async (t) => {
+test("each restore and bootstrap starts above the one before, and only several members need a record", async (t) => {
   const { dir, location } = copy(t);
+  const revisionOf = async (path: string) =>
+    JSON.parse((await runInProcess(["snapshot", "status", path, "-w", "json"])).stdout).revision;
   const restore = async (name: string, ...flags: readonly string[]) => {
-    const out = join(dir, name);
-    await archive("restore", location, "--to-revision=4", "--out", out, ...flags);
-    return JSON.parse((await runInProcess(["snapshot", "status", out, "-w", "json"])).stdout).revision;
+    await archive("restore", location, "--to-revision=4", "--out", join(dir, name), ...flags);
+    return revisionOf(join(dir, name));
   };
   assert.equal(await restore("kept", "--bump-revision=0"), 4);
+  const first = await restore("first");
+  const beforeBootstrap = startRevisionAt(Date.now());
+  await archive("bootstrap", location, "--data-dir", join(dir, "new"), "--name=m");
+  const second = await revisionOf(join(dir, "new", "member", "snap", "db"));
+  const third = await restore("third");
+  assert.ok(7 < first && first <= beforeBootstrap && beforeBootstrap <= second && second < third);
   assert.deepEqual(readdirSync(join(location, "ranges")), readdirSync(join(stored, "ranges")));
-  assert.equal(await restore("first"), 2_000_000_000);
-  assert.equal(await restore("second", "--to-revision=3"), 4_000_000_000);
-  assert.equal(
-    readdirSync(join(location, "ranges")).filter((name) => name.startsWith("restored-")).length,
-    1,
-  );
+});
+
+test("without a record, several members get no output but the flags that give them one revision", async (t) => {
+  const { dir, location } = copy(t);
+  const restore = (name: "a" | "b", ...flags: readonly string[]) =>
+    archive(
+      ...["restore", location, "--data-dir", join(dir, name), "--name", name, ...flags],
+      ...[
+        "--initial-cluster=a=http://a:2380,b=http://b:2380",
+        `--initial-advertise-peer-urls=http://${name}:2380`,
+      ],
+    );
+  const write = t.mock.method(FileStore.prototype, "write", () => Promise.reject(new Error("read-only")));
+  const { exitCode, stderr } = await restore("a");
+  assert.deepEqual([exitCode, readdirSync(dir)], [1, ["archive"]]);
+  const [, position = "", amount = ""] =
+    /read-only.* --to-position (\S+) and --bump-revision (\d+)/.exec(stderr) ?? [];
+  for (const name of ["a", "b"] as const) {
+    const { stdout } = await restore(name, "--to-position", position, "--bump-revision", amount);
+    assert.match(stdout, new RegExp(`starts at revision ${7 + Number(amount)},`));
+    rmSync(join(dir, name), { recursive: true });
+  }
+  write.mock.restore();
+  assert.match((await restore("a")).stdout, /begins a new restore/);
+  assert.match((await restore("b")).stdout, /joins the restore/);
   assert.equal((await archive("verify", location)).exitCode, 0);
 });
 

@@ -4,6 +4,7 @@ import { createReadStream, existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import type { Arguments, Flags } from "../../../common/cli/flags.ts";
 import { joinLineages, type Lineage } from "../../../common/lineage.ts";
+import { raisedRevision, startRevisionAbove } from "../../../common/start-revision.ts";
 import { canStartText } from "../../../core/membership/etcd-releases.ts";
 import type { Sharing } from "../../../lib/files/private-files.ts";
 import { plainLine } from "../../../lib/text/plain-text.ts";
@@ -19,7 +20,6 @@ import {
 import { FileStore } from "../../object-store/file-store.ts";
 import { serversOf } from "../../object-store/flags.ts";
 import { isEmptyDir } from "../../object-store/location.ts";
-import { withDeadline } from "../../object-store/rest/token-cache.ts";
 import { directoryIdsOf } from "../../snapshot/descent.ts";
 import { digestOf } from "../../snapshot/digest.ts";
 import { bootstrapMember } from "../../snapshot/first-member.ts";
@@ -44,13 +44,7 @@ import {
   trialRestore,
 } from "../restore/restore.ts";
 import { hasEtcdSource, restoreForEtcd } from "../restore/restore-for-etcd.ts";
-import {
-  checkLatestState,
-  clusterIdOf,
-  planRestore,
-  readRestoreRecords,
-  writeRestoreRecord,
-} from "../restore/restore-record.ts";
+import { highestKnownRevisionOf, type RestoreRequest, takePartInRestore } from "../restore/restore-record.ts";
 import { type ArchiveContext, checkFlags, stalenessOf, targetFlags, targetOf, withArchive } from "./flags.ts";
 import { progressReporter, withWorkspace, workspaceFlags } from "./workspace.ts";
 
@@ -65,7 +59,7 @@ export const restore = withArchive({
   synopsis: "LOCATION [--to-time TIME | --to-revision N] (--data-dir DIR | --out FILE) [flags]",
   summary: "Creates a data directory or an etcd snapshot file from an archive.",
   details: `Without a target, restores the latest state. The new cluster starts above every revision that the old one can have had.
-The command records that revision in the archive, so that the other members get the same one.`,
+For several members, the command records that revision in the archive, so that all get the same one.`,
   flags: {
     ...pointFlags,
     out: { value: "FILE", help: "write an etcd snapshot file instead of a data directory" },
@@ -143,44 +137,64 @@ async function runRestore(context: ArchiveContext): Promise<CommandResult> {
   if (hasPeers) checkCommonTarget(context, target, bumpRevision);
   if (existsSync(out)) throw new Error(`${out} exists`);
   const overview = await overviewOf(archive);
-  const highestRevision = highestRevisionOf(overview);
-  const records = bumpRevision === undefined ? await readRestoreRecords(archive) : [];
-  const request = { highestRevision, records, cluster };
-  const startOf = ({ revision, position }: RestoredState): Start => {
-    if (bumpRevision !== undefined) return { startRevision: bumpRevision && revision + bumpRevision };
-    const record = planRestore(request, position);
-    return { startRevision: record.revision, ...(hasPeers && { clusterId: clusterIdOf(record) }) };
+  const highestRevision = await highestKnownRevisionOf(archive, overview);
+  let start: ChosenStart = { startRevision: 0 };
+  const startOf = async (state: RestoredState): Promise<Start> => {
+    const request = { highestRevision, state, isLatest: target.kind === "latest", cluster };
+    start = await chooseStart(archive, request, bumpRevision);
+    return start;
   };
   const output = options?.dataDir ?? out;
   const restoreIn = async (workspace: Workspace) => {
     const job = await restoreJobOf({ archive, overview, workspace }, target);
-    const { range, end } = job.point;
-    if (target.kind === "latest") checkLatestState(request, `${range.number}:${end.index}`);
-    const history = { ancestry: ancestryOf(overview, range), startOf, log };
+    const history = { ancestry: ancestryOf(overview, job.point.range), startOf, log };
     if (options === undefined) return restoreToFile(job, { out, sharing: serversOf(given) }, history);
     const isForEtcd = layout === undefined ? hasEtcdSource(overview) : layout === "etcd";
     return (isForEtcd ? restoreForEtcd : restoreForEtcdlike)(job, options, history);
   };
   const result = await withWorkspace(context, restoreIn, nearestDirectory(dirname(resolve(output))));
-  const { revision, timeline, position, memberCount, etcdReleases } = result;
-  const { startRevision } = startOf(result);
-  if (bumpRevision === undefined) {
-    const writing = writeRestoreRecord(archive, planRestore(request, position), records);
-    await withDeadline(writing, "response from the storage").catch(({ message }: Error) =>
-      write(
-        2,
-        `Warning: the restore is not recorded, so archive the new cluster before you restore again: ${message}\n`,
-      ),
-    );
-  } else if (startRevision > 0 && startRevision <= highestRevision) {
+  const { revision, timeline, memberCount, etcdReleases } = result;
+  const { startRevision, advice: startAdvice } = start;
+  if (bumpRevision !== undefined && startRevision > 0 && startRevision <= highestRevisionOf(overview)) {
     const advice = "Clients that have seen it will miss changes; restore again without --bump-revision";
-    write(2, `Warning: the cluster has already been at revision ${highestRevision}. ${advice}\n`);
+    write(2, `Warning: the cluster has already been at revision ${highestRevisionOf(overview)}. ${advice}\n`);
   }
   if (options !== undefined) write(2, fewerMembersWarning(options, memberCount));
   const lines = [`Restored revision ${revision} of timeline ${timeline} to ${plainLine(output)}`];
   if (startRevision > 0)
     lines.push(`The cluster starts at revision ${startRevision}, and all earlier revisions are compacted.`);
+  if (startAdvice !== undefined) lines.push(startAdvice);
   return printed(`${lines.join("\n")}\n${canStartText(etcdReleases)}.\n`);
+}
+
+interface ChosenStart extends Start {
+  /** What the user must do for the other members. */
+  readonly advice?: string;
+}
+
+/** `request.cluster` is undefined for a snapshot file. */
+async function chooseStart(
+  archive: Archive,
+  {
+    cluster,
+    ...request
+  }: Omit<RestoreRequest, "cluster"> & { readonly cluster: RestoreRequest["cluster"] | undefined },
+  bumpRevision: number | undefined,
+): Promise<ChosenStart> {
+  if (bumpRevision !== undefined)
+    return { startRevision: bumpRevision && request.state.revision + bumpRevision };
+  const startRevision = startRevisionAbove(request.highestRevision, Date.now());
+  if (cluster === undefined)
+    return {
+      startRevision,
+      advice: "Restore all members from this file, because another run gives another revision.",
+    };
+  if (cluster.members.length === 1) return { startRevision };
+  const { isFirst, ...start } = await takePartInRestore(archive, { ...request, cluster });
+  const advice = isFirst
+    ? "This member begins a new restore. Restore each other member now, even if you have restored it before."
+    : "This member joins the restore that another one has begun.";
+  return { ...start, advice };
 }
 
 /** Returns undefined if the command chooses the revision. --mark-compacted is implied by every bump. */
@@ -221,7 +235,7 @@ async function restoreForEtcdlike(
   { ancestry, startOf }: NewHistory,
 ): Promise<RestoreResult> {
   const { path, ...result } = await restoreToSnapshot(job);
-  await restoreSnapshot({ ...options, path, ...ancestry, ...startOf(result), layout: "etcdlike" });
+  await restoreSnapshot({ ...options, path, ...ancestry, ...(await startOf(result)), layout: "etcdlike" });
   return { ...result, etcdReleases: [] };
 }
 
@@ -289,13 +303,12 @@ async function runBootstrap(context: ArchiveContext): Promise<Result> {
     reached = { timeline, revision, position };
     const { range } = job.point;
     clusterIds = clusterIdsOfRange(overview, range);
-    const { startRevision = 0, bumpRevision } = member;
-    const highest = Math.max(revision, highestRevisionOf(overview));
+    const highest = Math.max(revision, await highestKnownRevisionOf(archive, overview));
     return {
       path,
       overrides: {
         ...ancestryOf(overview, range),
-        startRevision: isFromHighest && highest >= startRevision ? highest + bumpRevision : startRevision,
+        startRevision: isFromHighest ? raisedRevision(highest, member) : member.startRevision,
       },
       digest: await digestOf(createReadStream(path, { highWaterMark: 1 << 20 })),
       hashCheck: "required",

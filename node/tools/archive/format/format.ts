@@ -79,6 +79,8 @@ export const names = {
   /** An empty file. It is in a directory that exists, so that a restore by another user creates none that the archiver cannot read. */
   restore: ({ revision, position, clusterId, memberId }: RestoreRecord) =>
     `ranges/restored-${revision}-${position.replace(":", "-")}-${clusterId}-${memberId}`,
+  /** It holds the name of the first record of the restore that follows the one with this revision, or 0. */
+  nextRestore: (revision: number) => `ranges/restored-after-${revision}`,
   base: (range: number, { mark, copy }: BaseName) =>
     `bases/${padded(range, 6)}-${padded(mark.index, 16)}${copy === 0 ? "" : `.${padded(copy, 10)}`}.json`,
   snapshot: (range: number, base: BaseName & Packed) =>

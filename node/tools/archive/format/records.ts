@@ -96,7 +96,7 @@ export const rangeSchema = recordOf({
 /** A contiguous sequence of archived Raft entries, which begins after `lastIndex`. */
 export type RangeRecord = v.InferOutput<typeof rangeSchema>;
 
-/** Says that `archive restore` has created a member's data directory, or a snapshot file. Its file name holds all fields. */
+/** Says that `archive restore` creates the data directory of one of several members. Its file name holds all fields. */
 export interface RestoreRecord {
   /** The revision at which the restored cluster starts. */
   readonly revision: number;

@@ -31,7 +31,7 @@ export function restoreForEtcd(
     job.workspace.onProgress("writing the data directory");
     const { backend } = replay;
     const result = resultOf(replay, job.point);
-    const start = history.startOf(result);
+    const start = await history.startOf(result);
     await createDataDir({ ...options, ...start }, async (memberDir, cluster) => {
       const origin = prepareStore(replay, history, start);
       if (rootPassword !== undefined && !setRootPassword(backend, await hashRootPassword(rootPassword)))

@@ -1,126 +1,107 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
+import { startRevisionAt } from "../../../common/start-revision.ts";
 import { nodeId } from "../../../lib/ids.ts";
-import { names, restoreRecordOf } from "../format/format.ts";
-import type { RestoreRecord } from "../format/records.ts";
-import {
-  checkLatestState,
-  clusterIdOf,
-  planRestore,
-  type RestoreRequest,
-  type StoredRestoreRecord,
-} from "./restore-record.ts";
+import { scratchDir } from "../../../lib/testing/scratch.ts";
+import { FileStore } from "../../object-store/file-store.ts";
+import { Archive } from "../format/archive.ts";
+import { takePartInRestore } from "./restore-record.ts";
 
-const billion = 1_000_000_000;
+const startMs = Date.UTC(2027, 0, 1);
+const minuteMs = 60_000;
 
-/** An archive, and the runs of `archive restore` on it. Member 0 stands for a snapshot file. */
-class Restores {
-  highestRevision = 11;
-  records: readonly StoredRestoreRecord[] = [];
-
-  requestOf(member: number, { size = 3, id = 7n } = {}): RestoreRequest {
-    const members = Array.from({ length: size }, (_, i) => {
-      return { id: nodeId(BigInt(i + 1)), name: "", peerUrls: [], clientUrls: [], isLearner: false };
+/** An archive, and the runs of `archive restore` on it, which are a minute apart. */
+function setUp(t: TestContext) {
+  t.mock.timers.enable({ apis: ["Date"], now: startMs });
+  const archive = new Archive(new FileStore(`${scratchDir(t)}/`));
+  const members = [1n, 2n, 3n].map((id) => {
+    return { id: nodeId(id), name: "", peerUrls: [], clientUrls: [], isLearner: false };
+  });
+  const run = (
+    member: number,
+    { position = "1:5", id = 7n, highestRevision = 11, isLatest = false } = {},
+  ) => {
+    t.mock.timers.tick(minuteMs);
+    const cluster = { id, self: nodeId(BigInt(member)), members };
+    return takePartInRestore(archive, {
+      highestRevision,
+      state: { position, revision: 4 },
+      isLatest,
+      cluster,
     });
-    const cluster = member === 0 ? undefined : { id, self: nodeId(BigInt(member)), members };
-    return { highestRevision: this.highestRevision, records: this.records, cluster };
-  }
+  };
+  return {
+    run,
 
-  /** Returns the start revision in billions. */
-  run(member: number, { position = "1:5", size = 3, id = 7n } = {}): number {
-    const record = planRestore(this.requestOf(member, { size, id }), position);
-    this.records = [
-      ...this.records,
-      { ...(restoreRecordOf(names.restore(record)) as RestoreRecord), ageMs: 0 },
-    ];
-    return record.revision / billion;
-  }
-
-  waitAnHour(): void {
-    this.records = this.records.map((record) => ({ ...record, ageMs: record.ageMs + 3_600_000 }));
-  }
+    /** Restores the members one after another, and returns the minute whose revision each one gets. */
+    async minutesOf(order: readonly number[], options?: Parameters<typeof run>[1]) {
+      const minutes = [];
+      for (const member of order)
+        minutes.push(
+          ((await run(member, options)).startRevision - revisionAt(0)) / (revisionAt(1) - revisionAt(0)),
+        );
+      return minutes;
+    },
+  };
 }
 
-test("members get the same revision although the archive grows past a step between their restores", () => {
-  const restores = new Restores();
-  restores.highestRevision = billion - 1;
-  assert.equal(restores.run(1), 2);
-  restores.highestRevision = billion + 1;
-  assert.deepEqual([restores.run(2), restores.run(3)], [2, 2]);
+const revisionAt = (minute: number) => startRevisionAt(startMs + minute * minuteMs);
+
+test("members get the revision of the first one, and a member's second run begins a new restore", async (t) => {
+  const { minutesOf } = setUp(t);
+  assert.deepEqual(await minutesOf([1, 1, 2, 3, 2, 3, 1]), [1, 2, 2, 2, 5, 5, 5]);
 });
 
-test("members get the same revision although retention deletes the highest timeline between their restores", () => {
-  const restores = new Restores();
-  restores.highestRevision = 5 * billion;
-  assert.equal(restores.run(1), 7);
-  restores.highestRevision = 11;
-  assert.equal(restores.run(2), 7);
+test("members that run at the same time get the same revision and cluster ID, which the next restore does not get", async (t) => {
+  const { run } = setUp(t);
+  const rounds = [];
+  for (let round = 0; round < 2; round++) {
+    const all = await Promise.all([1, 2, 3].map((member, i) => run(member, { highestRevision: 1e14 + i })));
+    assert.equal(all.filter(({ isFirst }) => isFirst).length, 1);
+    assert.equal(new Set(all.map((one) => `${one.startRevision} ${one.clusterId}`)).size, 1);
+    rounds.push(...all.slice(0, 1));
+  }
+  const [first, second] = rounds;
+  assert.ok(first && second && first.startRevision > 1e14 && second.startRevision > first.startRevision);
+  assert.notEqual(first.clusterId, second.clusterId);
 });
 
-test("a late member gets the revision of a quorum that already serves and is archived", () => {
-  const restores = new Restores();
-  assert.deepEqual([restores.run(1), restores.run(2)], [2, 2]);
-  restores.highestRevision = 2 * billion + 50;
-  assert.equal(restores.run(3), 2);
+test("a late member gets the revision of a quorum that already serves and is archived", async (t) => {
+  const { minutesOf } = setUp(t);
+  assert.deepEqual(await minutesOf([1, 2]), [1, 1]);
+  assert.deepEqual(await minutesOf([3], { highestRevision: revisionAt(1) + 50 }), [1]);
 });
 
-test("members can repeat their restores in any order, also after a look at a snapshot file", () => {
-  const restores = new Restores();
-  assert.deepEqual(
-    [1, 1, 0, 2, 3, 3, 1, 2, 3].map((member) => restores.run(member)),
-    [2, 2, 4, 2, 2, 2, 2, 2, 2],
-  );
+test("a restore without a quorum is not continued once another cluster has passed its revision", async (t) => {
+  const { minutesOf } = setUp(t);
+  await minutesOf([1]);
+  assert.deepEqual(await minutesOf([2, 3, 1], { highestRevision: revisionAt(1) + 50 }), [2, 2, 2]);
 });
 
-test("members that disagree agree once each is restored again", () => {
-  const restores = new Restores();
-  for (const member of [1, 2]) restores.run(member);
-  restores.highestRevision = 2 * billion;
-  const all = () => [3, 1, 2].map((member) => restores.run(member));
-  assert.deepEqual(
-    [all(), all()],
-    [
-      [2, 4, 4],
-      [4, 4, 4],
-    ],
-  );
+test("another target or another cluster begins a new restore, which ends the earlier one", async (t) => {
+  const { minutesOf } = setUp(t);
+  await minutesOf([1]);
+  assert.deepEqual(await minutesOf([2], { position: "1:4" }), [2]);
+  assert.deepEqual(await minutesOf([3], { position: "1:4", id: 8n }), [3]);
+  assert.deepEqual(await minutesOf([3]), [4]);
 });
 
-test("a second restore starts above the first, which was never archived", () => {
-  const restores = new Restores();
-  const all = (options = {}) => [2, 3, 1].map((member) => restores.run(member, options));
-  assert.deepEqual(all(), [2, 2, 2]);
-  restores.waitAnHour();
-  assert.deepEqual(all(), [4, 4, 4]);
-  assert.deepEqual(all({ position: "1:4" }), [6, 6, 6]);
-  assert.deepEqual([restores.run(1, { size: 1, id: 8n }), restores.run(1, { size: 1, id: 8n })], [8, 10]);
+test("the latest state is rejected for a member whose peer was restored to an earlier one", async (t) => {
+  const { run } = setUp(t);
+  await run(1);
+  await assert.rejects(run(2, { position: "1:6", isLatest: true }), /pass --to-position 1:5\. .* 1:6$/);
+  assert.equal((await run(2, { isLatest: true })).isFirst, false);
+  assert.equal((await run(1, { position: "1:6", isLatest: true })).isFirst, true);
 });
 
-test("an abandoned restore is not continued after another restore, or once the old cluster has come close to it", () => {
-  const restores = new Restores();
-  assert.deepEqual([restores.run(1), restores.run(1, { id: 8n }), restores.run(2)], [2, 4, 6]);
-  restores.highestRevision = 6 * billion - 1;
-  assert.equal(restores.run(3), 8);
-});
-
-test("snapshot files of one state get the same revision until the archive shows that it has been used", () => {
-  const restores = new Restores();
-  assert.deepEqual([restores.run(0), restores.run(0)], [2, 2]);
-  restores.highestRevision = 2 * billion;
-  assert.deepEqual([restores.run(0), restores.run(0, { position: "1:4" })], [4, 6]);
-});
-
-test("the latest state is rejected for a member whose peer was restored to an earlier one", () => {
-  const restores = new Restores();
-  restores.run(1);
-  assert.throws(() => checkLatestState(restores.requestOf(2), "1:6"), /pass --to-position 1:5\./);
-  checkLatestState(restores.requestOf(2), "1:5");
-  checkLatestState(restores.requestOf(1), "1:6");
-});
-
-test("members with different data or different revisions get different cluster IDs", () => {
-  const record = { revision: billion, position: "1:5", clusterId: "7", memberId: "1" };
-  assert.equal(clusterIdOf({ ...record, memberId: "2" }), clusterIdOf(record));
-  for (const change of [{ revision: 2 * billion }, { position: "1:6" }, { clusterId: "8" }])
-    assert.notEqual(clusterIdOf({ ...record, ...change }), clusterIdOf(record));
+test("a storage that does not respond fails the restore, with the flags that replace the record", async (t) => {
+  const { run } = setUp(t);
+  t.mock.timers.reset();
+  t.mock.timers.enable({ apis: ["Date", "setTimeout"], now: startMs });
+  t.mock.method(FileStore.prototype, "write", () => {
+    t.mock.timers.tick(minuteMs);
+    return new Promise(() => {});
+  });
+  const advice = `--to-position 1:5 and --bump-revision ${revisionAt(2) - 4}$`;
+  await assert.rejects(run(1), new RegExp(`has not responded within 30 s.*${advice}`));
 });

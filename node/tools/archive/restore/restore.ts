@@ -43,7 +43,8 @@ export interface RestoreResult extends RestoredState {
 export interface NewHistory {
   /** The restored cluster keeps this, so that its timeline gets a parent, and replaces it unless that goes on. */
   readonly ancestry: Pick<Backup, "range" | "lineage" | "endRevision">;
-  readonly startOf: (state: RestoredState) => Start;
+  /** Called once, after the replay and before any output exists. */
+  readonly startOf: (state: RestoredState) => Promise<Start>;
   readonly log: Logger;
 }
 
@@ -67,7 +68,7 @@ export async function restoreToSnapshot(
     await replay.complete();
     onProgress("writing the snapshot");
     const result = resultOf(replay, job.point);
-    if (standalone !== undefined) prepareStore(replay, standalone, standalone.startOf(result));
+    if (standalone !== undefined) prepareStore(replay, standalone, await standalone.startOf(result));
     writeNewFile(withoutSyncs(nodeDisk), path, (file) => writeBuckets(replay.backend, file));
     return result;
   });
