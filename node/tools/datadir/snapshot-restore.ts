@@ -49,7 +49,7 @@ import { dropAlarms } from "./drop-alarms.ts";
 import { writeBuckets, writeNewFile } from "./export-data-dir.ts";
 import { withSnapshot } from "./open-snapshot.ts";
 import { hashRootPassword, setRootPassword } from "./root-password.ts";
-import { storedOriginKey } from "./stored-origin.ts";
+import { storedOriginKey, storedOriginOf } from "./stored-origin.ts";
 
 export interface RestoreOptions {
   readonly path: string;
@@ -123,7 +123,12 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<number> 
     await createDataDir(options, async (memberDir, cluster) => {
       const build = options.layout === "etcd" ? buildEtcdStore : buildStore;
       const revision = await build(reader, memberDir, cluster, options);
-      const { index, memberIds } = summaryOf(contentsOfBolt(reader));
+      const contents = contentsOfBolt(reader);
+      const { index, memberIds } = summaryOf(contents);
+      // A file from `archive restore --out` names its source. Later snapshots of a cluster from it keep that record.
+      const stored = storedOriginOf(contents.small("meta"))?.restoredFrom;
+      if (stored?.index === index && options.lineage === undefined)
+        return newOrigin({ ...stored, replaces: [...stored.replaces, ...(options.replaces ?? [])] });
       const { range = "", lineage = [], directories = [], replaces = [], endRevision = 0 } = options;
       const members = [...memberIds, ...directories];
       return newOrigin({ members, index, revision, range, lineage, replaces, endRevision });

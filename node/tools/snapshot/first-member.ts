@@ -24,7 +24,7 @@ export interface SnapshotFile extends Pick<RestoreOptions, "path" | "hashCheck">
   readonly overrides?: Partial<
     Pick<
       RestoreOptions,
-      "range" | "lineage" | "directories" | "endRevision" | "bumpRevision" | "startRevision"
+      "range" | "lineage" | "directories" | "endRevision" | "replaces" | "bumpRevision" | "startRevision"
     >
   >;
 }

@@ -58,7 +58,7 @@ test("a cluster that restarts empty is archived only with --adopt-cluster, and i
   );
   assert.equal((await verdictOf(location, "--timeline=1")).totalKeys, 5);
   const checked = await runCommand(["archive", "status", location]);
-  assert.match(checked.stdout, /Timeline 1 is not known to be replaced/);
+  assert.match(checked.stdout, /Timeline 1 does not expire with timeline 2/);
   assert.deepEqual([checked.code, /the latest state is ambiguous/.test(checked.stderr)], [1, true]);
 
   const deletion = ["archive", "delete", location, "--timeline=1"];
@@ -99,11 +99,10 @@ test("the archiver follows a restored cluster with a new ID without --adopt-clus
     await statusWhen([location], ({ ranges }) => ranges.at(-1)?.last.revision === revision);
     return { revision, stderr };
   };
-  await etcdctl(member, "snapshot", "save", join(dir, "s.db"));
   const bump = ["--bump-revision=1000", "--mark-compacted"];
+  await mustRun(["archive", "restore", location, "--out", join(dir, "s.db"), "--bump-revision=0"]);
   assert.equal((await restore("second", "snapshot", "restore", join(dir, "s.db"), ...bump)).revision, 1003);
   assert.equal((await verdictOf(location)).revision, 1003);
-  assert.match(await mustRun(["archive", "status", location]), /Timeline 1 is a likely, but not a proven/);
   const [change = ""] = (await mustRun(["archive", "log", location, "-w", "json"])).split("\n");
   const { timeline, fate } = JSON.parse(change);
   assert.deepEqual([timeline, fate], [1, "kept"]);
@@ -118,9 +117,10 @@ test("the archiver follows a restored cluster with a new ID without --adopt-clus
     ...early,
     "--bump-revision=1000",
     "--bump-from-highest",
+    `--replaces=${(await connect(t, clientUrl).status()).clusterId}`,
   );
   assert.equal(third.revision, 2004);
-  assert.equal((await verdictOf(location)).revision, 2004, "timeline 3 has left its sibling behind");
+  assert.equal((await verdictOf(location)).revision, 2004, "timeline 3 has replaced its sibling");
   assert.match(await mustRun(["archive", "status", location, "--check"]), /Timeline 2 was abandoned/);
   await stopArchiver(archiver);
 
@@ -163,6 +163,36 @@ test("a drill that archives into the location of an idle cluster does not become
   const { code, stderr } = await runCommand(["archive", "restore", location, "--out", `${location}.db`]);
   assert.deepEqual([code, /the latest state is ambiguous/.test(stderr)], [1, true]);
 });
+
+for (const [what, backUp, restore, parentTimeline] of [
+  ["the archive", undefined, "archive", 1],
+  ["a snapshot with a manifest", "upload", "snapshot", 1],
+  ["a snapshot without a manifest", "save", "snapshot", undefined],
+] as const) {
+  test(`a drill from ${what} does not become the latest state, even if production is lost before its archiver starts`, async (t) => {
+    const dir = scratchDir(t);
+    const [location, file, dataDir] = [join(dir, "archive"), join(dir, "s.db"), join(dir, "drill")];
+    const member = await startMember(t, { kind: "etcdlike" });
+    const original = startArchiver(t, [location, "--endpoints", member.clientUrl]);
+    await untilArchived([location], 1);
+    await untilArchived([location], await put(connect(t, member.clientUrl), "a", "early"));
+    if (backUp === "save") await etcdctl(member, "snapshot", "save", file);
+    if (backUp === "upload") await mustRun(["snapshot", "upload", file, "--endpoints", member.clientUrl]);
+    await mustRun([restore, "restore", backUp === undefined ? location : file, "--data-dir", dataDir]);
+    await put(connect(t, member.clientUrl), "b", "late");
+    await stopArchiver(original);
+    await member.kill();
+
+    const drill = await startMember(t, { kind: "etcdlike", dataDir });
+    startArchiver(t, [location, "--endpoints", drill.clientUrl]);
+    const { ranges } = await statusWhen([location], (status) => status.ranges.at(-1)?.timeline === 2);
+    assert.equal(ranges.at(-1)?.parentTimeline, parentTimeline);
+    assert.match(
+      (await verdictOf(location)).message,
+      /any of the timelines 1, 2 may hold the newest data.*: timeline 1 .* revision 3, 2 keys; timeline 2 .* 1 key/,
+    );
+  });
+}
 
 test("a restore or undo by time gives the correct state or is rejected, even if a member's clock was wrong for a while", async (t) => {
   const dir = scratchDir(t);

@@ -49,6 +49,11 @@ export const targetFlags: Flags = {
   ...timelineFlag,
 };
 
+export const pointFlags: Flags = {
+  ...targetFlags,
+  "to-position": { value: "RANGE:INDEX", help: "the state that an earlier rehearsal has reported" },
+};
+
 export function targetOf(given: Arguments): Target {
   const name = given.oneOf("to-time", "to-revision", "to-position");
   const timeline = given.integer("timeline", 0);

@@ -3,13 +3,15 @@
 import { tableText } from "../../../common/cli/table.ts";
 import { keyText } from "../../../lib/text/key-text.ts";
 import { plainLine, plainText } from "../../../lib/text/plain-text.ts";
+import { openBootstrapOf } from "../read/bootstraps.ts";
 import { type Overview, type Row, rowsOf, timeText } from "../read/overview.ts";
 import type { Moment } from "../read/spans.ts";
 import { abandonedOf, expiringOf, parentNumberOf, timelineOf, tipsOf } from "../read/timelines.ts";
 import type { Change } from "../restore/changes.ts";
 
 /** Returns the table of restorable intervals, then a line for each gap, clock skew and timeline that is never pruned. */
-export function statusText({ ranges, tree }: Overview): string {
+export function statusText(overview: Overview): string {
+  const { ranges, tree } = overview;
   const rows = rowsOf(ranges);
   const cells = rows.map(({ range: { record }, span, first, last }) => [
     ...[record.timeline, record.clusterId, timeText(first.timeMs), timeText(last.timeMs)],
@@ -42,13 +44,21 @@ export function statusText({ ranges, tree }: Overview): string {
       ({ period, first, last }) =>
         `The member's clock was ${period.skewMs / 1000} s off from ${momentText(first)} to ${momentText(last)}: restore these by revision.\n`,
     );
-  return (
-    tableText([headings, ...cells]) + [...gaps, ...clocks, ...keptTimelineLines({ ranges, tree })].join("")
-  );
+  const notes = [...gaps, ...clocks, ...keptTimelineLines(overview), ...bootstrapLines(overview)];
+  return tableText([headings, ...cells]) + notes.join("");
+}
+
+function bootstrapLines(overview: Overview): readonly string[] {
+  const record = openBootstrapOf(overview);
+  if (record === undefined || record instanceof Error) return [];
+  const { revision, startedMs } = record;
+  return [
+    `A cluster was restored to revision ${revision} at ${timeText(startedMs)}, and is not archived yet.\n`,
+  ];
 }
 
 /** Returns a line for each timeline of `ranges` that the retention of the newest tip never deletes. */
-function keptTimelineLines({ ranges, tree }: Pick<Overview, "ranges" | "tree">): readonly string[] {
+function keptTimelineLines({ ranges, tree }: Overview): readonly string[] {
   const newest = tipsOf(tree).at(-1);
   if (newest === undefined) return [];
   const [expiring, abandoned] = [expiringOf(tree, newest), abandonedOf(tree)];

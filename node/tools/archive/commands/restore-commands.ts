@@ -1,10 +1,9 @@
-// The commands `archive restore|rehearse|bootstrap`.
+// The commands `archive restore|rehearse`.
 
 import { createReadStream, existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import type { Arguments, Flags } from "../../../common/cli/flags.ts";
-import { joinLineages, type Lineage } from "../../../common/lineage.ts";
-import { raisedRevision, startRevisionAbove } from "../../../common/start-revision.ts";
+import type { Arguments } from "../../../common/cli/flags.ts";
+import { startRevisionAbove } from "../../../common/start-revision.ts";
 import { canStartText } from "../../../core/membership/etcd-releases.ts";
 import type { Sharing } from "../../../lib/files/private-files.ts";
 import { plainLine } from "../../../lib/text/plain-text.ts";
@@ -19,41 +18,30 @@ import {
 } from "../../datadir/snapshot-restore.ts";
 import { FileStore } from "../../object-store/file-store.ts";
 import { serversOf } from "../../object-store/flags.ts";
-import { isEmptyDir } from "../../object-store/location.ts";
-import { directoryIdsOf } from "../../snapshot/descent.ts";
-import { digestOf } from "../../snapshot/digest.ts";
-import { bootstrapMember } from "../../snapshot/first-member.ts";
 import * as shared from "../../snapshot/flags.ts";
 import { type Result, reportOnlyFlag, resultFlag, withJsonResult } from "../../snapshot/result.ts";
 import type { Archive } from "../format/archive.ts";
 import { ArchiveError } from "../format/format.ts";
-import { unknownCluster } from "../format/legacy.ts";
-import type { RangeRecord } from "../format/records.ts";
-import { damageOf, highestRevisionOf, type Overview, overviewOf } from "../read/overview.ts";
-import { findPoint, type Target } from "../read/points.ts";
-import { endRevisionOf, timelineOf } from "../read/timelines.ts";
+import { damageOf, highestRevisionOf, overviewOf, timeText } from "../read/overview.ts";
+import { summaryOf, type Target } from "../read/points.ts";
+import { ancestryOf } from "../restore/ancestry.ts";
 import { rehearse } from "../restore/rehearse.ts";
 import type { RestoreJob, Workspace } from "../restore/replay.ts";
 import {
-  countKeys,
   type NewHistory,
   type RestoredState,
   type RestoreResult,
+  restoreJobOf,
   restoreToSnapshot,
   type Start,
   trialRestore,
 } from "../restore/restore.ts";
 import { hasEtcdSource, restoreForEtcd } from "../restore/restore-for-etcd.ts";
 import { highestKnownRevisionOf, type RestoreRequest, takePartInRestore } from "../restore/restore-record.ts";
-import { type ArchiveContext, checkFlags, stalenessOf, targetFlags, targetOf, withArchive } from "./flags.ts";
-import { progressReporter, withWorkspace, workspaceFlags } from "./workspace.ts";
+import { type ArchiveContext, checkFlags, pointFlags, stalenessOf, targetOf, withArchive } from "./flags.ts";
+import { withWorkspace, workspaceFlags } from "./workspace.ts";
 
 const layouts = ["etcd", "etcdlike"] as const;
-
-const pointFlags: Flags = {
-  ...targetFlags,
-  "to-position": { value: "RANGE:INDEX", help: "the state that an earlier rehearsal has reported" },
-};
 
 export const restore = withArchive({
   synopsis: "LOCATION [--to-time TIME | --to-revision N] (--data-dir DIR | --out FILE) [flags]",
@@ -99,27 +87,6 @@ The result is one line of JSON.`,
   run: withJsonResult(runRehearsal),
 });
 
-export const bootstrap = withArchive({
-  synopsis: "LOCATION --data-dir DIR --name NAME [flags]",
-  summary: "Restores an archive for a single member, unless its data directory already contains data.",
-  details: "The result is one line of JSON.",
-  flags: {
-    ...{
-      ...pointFlags,
-      ...shared.firstMemberFlags,
-      ...shared.defaultMemberFlags,
-      ...shared.identityFlag,
-      ...resultFlag,
-    },
-    ...shared.allowEmptyFlag,
-    "bump-from-highest": {
-      variable: "ETCDLIKE_BUMP_FROM_HIGHEST",
-      help: "count --bump-revision from the highest revision of any timeline",
-    },
-  },
-  run: withJsonResult(runBootstrap),
-});
-
 /** The output is created only after the whole replay has succeeded. */
 async function runRestore(context: ArchiveContext): Promise<CommandResult> {
   const { given, archive, write, log } = context;
@@ -147,7 +114,7 @@ async function runRestore(context: ArchiveContext): Promise<CommandResult> {
   const output = options?.dataDir ?? out;
   const restoreIn = async (workspace: Workspace) => {
     const job = await restoreJobOf({ archive, overview, workspace }, target);
-    const history = { ancestry: ancestryOf(overview, job.point.range), startOf, log };
+    const history = { ancestry: ancestryOf(overview, job.point), startOf, log };
     if (options === undefined) return restoreToFile(job, { out, sharing: serversOf(given) }, history);
     const isForEtcd = layout === undefined ? hasEtcdSource(overview) : layout === "etcd";
     return (isForEtcd ? restoreForEtcd : restoreForEtcdlike)(job, options, history);
@@ -239,17 +206,6 @@ async function restoreForEtcdlike(
   return { ...result, etcdReleases: [] };
 }
 
-async function restoreJobOf(
-  { archive, overview, workspace }: { archive: Archive; overview: Overview; workspace: Workspace },
-  target: Target,
-) {
-  const point = await findPoint(archive, target, {
-    overview,
-    countKeys: (one) => countKeys({ archive, point: one, workspace }),
-  });
-  return { archive, point, workspace };
-}
-
 async function runRehearsal(context: ArchiveContext): Promise<Result> {
   const { given, archive, uri } = context;
   const target = targetOf(given);
@@ -265,77 +221,24 @@ async function runRehearsal(context: ArchiveContext): Promise<Result> {
     if (stale !== undefined) throw new ArchiveError(stale);
     const [damage] = given.isSet("check") ? damageOf(overview) : [];
     if (damage !== undefined) throw new ArchiveError(damage);
-    const restored = await withWorkspace(context, async (workspace) =>
-      cluster === undefined
-        ? trialRestore(await restoreJobOf({ archive, overview, workspace }, target), { loginCheck })
-        : rehearse({ archive, overview, workspace }, cluster),
-    );
+    const { takenAt, ...restored } = await withWorkspace(context, async (workspace) => {
+      if (cluster !== undefined) {
+        const takenAt = timeText(Date.now());
+        return { ...(await rehearse({ archive, overview, workspace }, cluster)), takenAt };
+      }
+      const job = await restoreJobOf({ archive, overview, workspace }, target);
+      const { takenAt } = await summaryOf(archive, overview, { target, point: job.point });
+      return { ...(await trialRestore(job, { loginCheck })), takenAt };
+    });
     const highestRevision = Math.max(restored.revision, highestRevisionOf(overview));
-    return { archive: { uri }, verification: { isSound: true, ...restored, highestRevision, isCompared } };
+    return {
+      archive: { uri },
+      verification: { isSound: true, ...restored, highestRevision, isCompared },
+      backup: { takenAt, revision: restored.revision, totalKeys: restored.totalKeys },
+    };
   } catch (error) {
     if (!(error instanceof ArchiveError)) throw error;
     const message = error.message.slice(0, 2_000);
     return { archive: { uri }, verification: { isSound: false, reason: "NotRestorable", message } };
   }
-}
-
-async function runBootstrap(context: ArchiveContext): Promise<Result> {
-  const { given, archive, location, uri } = context;
-  const target = targetOf(given);
-  let reached: RestoredState | undefined;
-  const member = shared.bootstrappedMemberOf(context);
-  const isFromHighest =
-    member.bumpRevision > 0 && (given.isSet("bump-from-highest") || !given.has("bump-revision"));
-  // A user who names a timeline or a point expects the archive to exist.
-  const mayStartEmpty =
-    given.isSet("allow-empty") && target.kind === "latest" && target.timeline === undefined;
-  let clusterIds: Lineage | undefined;
-  const result = await bootstrapMember(member, async (directory) => {
-    if (mayStartEmpty && (await isEmptyDir(location))) return undefined;
-    const workspace = {
-      directory,
-      identities: shared.identitiesOf(context),
-      onProgress: progressReporter(context),
-    };
-    const overview = await overviewOf(archive);
-    const job = await restoreJobOf({ archive, overview, workspace }, target);
-    const { path, timeline, revision, position } = await restoreToSnapshot(job);
-    reached = { timeline, revision, position };
-    const { range } = job.point;
-    clusterIds = clusterIdsOfRange(overview, range);
-    const highest = Math.max(revision, await highestKnownRevisionOf(archive, overview));
-    return {
-      path,
-      overrides: {
-        ...ancestryOf(overview, range),
-        startRevision: isFromHighest ? raisedRevision(highest, member) : member.startRevision,
-      },
-      digest: await digestOf(createReadStream(path, { highWaterMark: 1 << 20 })),
-      hashCheck: "required",
-    };
-  });
-  return { ...result, ...(reached && { archive: { uri, ...reached }, lineage: clusterIds }) };
-}
-
-/** Returns what a restored data directory records of its source. Cluster IDs can recur, so the lineage has IDs of data directories. */
-function ancestryOf(overview: Overview, range: RangeRecord): NewHistory["ancestry"] {
-  return {
-    range: range.id,
-    lineage: joinLineages(...recordsUpTo(overview, range).map(({ members }) => directoryIdsOf(members))),
-    endRevision: endRevisionOf(timelineOf(overview.tree, range)),
-  };
-}
-
-/** Returns the same lineage as cluster IDs, for the operator, whose clusters never share one. */
-function clusterIdsOfRange(overview: Overview, range: RangeRecord): Lineage {
-  const ids = recordsUpTo(overview, range).map(({ clusterId }) => clusterId);
-  return joinLineages(ids.filter((id) => id !== unknownCluster));
-}
-
-/** Returns the records of the range and of all ranges that its data descends from, newest first. */
-function recordsUpTo({ tree }: Overview, range: RangeRecord): readonly RangeRecord[] {
-  return tree
-    .ancestryOf(timelineOf(tree, range))
-    .flatMap(({ ranges }) => ranges.toReversed().map(({ record }) => record))
-    .filter(({ number }) => number <= range.number);
 }

@@ -7,7 +7,7 @@ import { damageOf, overviewOf, rowsOf } from "../read/overview.ts";
 import { ambiguityOf, notFoundError } from "../read/points.ts";
 import { isUnchanged, type ReadBackJob, readBack } from "../read/read-back.ts";
 import { checkKeys, verifyArchive } from "../restore/verify.ts";
-import { deleteRanges } from "../write/retention.ts";
+import { deleteOldBootstraps, deleteRanges } from "../write/retention.ts";
 import { type ArchiveContext, checkFlags, stalenessOf, withArchive } from "./flags.ts";
 import { statusJson, statusText } from "./output.ts";
 import { progressReporter } from "./workspace.ts";
@@ -98,6 +98,7 @@ export const deleteTimeline = withArchive({
     const table = statusText({ ...overview, ranges });
     if (!given.isSet("yes"))
       return withProblems(table, ["nothing was deleted: pass --yes to delete this timeline"]);
+    await deleteOldBootstraps(archive, overview);
     return printed(
       `${table}Deleted timeline ${timeline}, with ${await deleteRanges(archive, ranges)} files.\n`,
     );

@@ -4,7 +4,7 @@
 import type { Archive } from "../format/archive.ts";
 import { descentOf } from "../format/descent.ts";
 import { names } from "../format/format.ts";
-import type { WalRecord } from "../format/records.ts";
+import type { Place, WalRecord } from "../format/records.ts";
 import type { RangeState } from "../read/spans.ts";
 import type { WalOwner } from "../source/connection.ts";
 import type { MemberInfo } from "../source/source.ts";
@@ -21,8 +21,9 @@ export function walRecordOf(before: WalRecord | undefined, { version, directory 
 }
 
 /** Returns the directories that a range has recorded, oldest first. */
-export function recordedDirectoriesOf({ bases, tail }: RangeState): readonly string[] {
-  return [...bases, tail].flatMap((file) => file?.wal?.directories ?? []);
+export function recordedDirectoriesOf({ places, bases, tail }: RangeState): readonly string[] {
+  const written = [...bases, tail].flatMap((file) => file?.wal?.directories ?? []);
+  return [...places.map(({ directory }) => directory), ...written];
 }
 
 /** Compares a member's directory with the last one that a timeline has recorded for that member. */
@@ -66,6 +67,18 @@ export function isOfOtherForcedCluster({ wal, greeting }: MemberInfo, range: Ran
 export function hasLostPeers(member: MemberInfo, range: RangeState): boolean {
   const peers = member.wal === undefined ? [] : archivedPeersOf(member, range);
   return peers.length > 0 && !peers.some((id) => member.greeting.members.includes(id));
+}
+
+/** Records where a member of the range has its data. A cluster that is later restored there has taken the range's place. */
+export async function recordPlace(
+  archive: Archive,
+  place: Place,
+  { record, places }: RangeState,
+): Promise<void> {
+  if (places.some(({ directory, dataDir }) => directory === place.directory && dataDir === place.dataDir))
+    return;
+  // Without the record, such a restore only leaves two timelines to choose from.
+  await Promise.allSettled([archive.create(names.place(record.number, place), [])]);
 }
 
 /** Withdraws the rejections of a directory that has continued the timeline again, as after its right data was put back. */

@@ -35,6 +35,8 @@ export interface EtcdMemberOptions {
   readonly readOrigin: () => Promise<Origin | undefined>;
   /** Returns an ID in hexadecimal that changes when the directory `member` is created again. */
   readonly directoryId: () => string;
+  /** Returns the same kind of ID for the directory that holds `member`. */
+  readonly dataDirId: () => string;
   /** Returns a new client. Throws for unusable TLS files. */
   readonly connect: () => EtcdClient;
   readonly time: Time;

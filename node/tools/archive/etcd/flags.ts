@@ -1,6 +1,7 @@
 // The flags of `archive run` for a member of etcd.
 
 import { tmpdir } from "node:os";
+import { dirname } from "node:path";
 import type { Arguments, Flags } from "../../../common/cli/flags.ts";
 import { type ClusterAccess, MemberClient } from "../../../common/etcd-client/member-client.ts";
 import { dataDirPaths } from "../../../storage/data-dir.ts";
@@ -46,6 +47,7 @@ export async function etcdMemberOf(
     files: walFilesIn(given.value("etcd-wal-dir") ?? wal),
     readOrigin: () => readOrigin(member),
     directoryId: () => directoryIdOf(member),
+    dataDirId: () => directoryIdOf(dirname(member)),
     connect: () => etcdClientOf(new MemberClient(endpoint, access), scratchDir),
     time,
   });

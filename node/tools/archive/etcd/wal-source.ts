@@ -108,7 +108,7 @@ export class WalSource implements LocalMember {
   async *#follow(stream: Stream, stop: AbortSignal): AsyncGenerator<EntriesUpdate> {
     const member = this.#member;
     const { cursor, marks, isProbe } = stream;
-    const directoryId = member.options.directoryId();
+    const [directoryId, dataDir] = [member.options.directoryId(), member.options.dataDirId()];
     let greeting: Greeting | undefined = stream.greeting;
     let unsent: Watermark | undefined = stream.watermark;
     let sent: Watermark | undefined;
@@ -135,7 +135,7 @@ export class WalSource implements LocalMember {
       if (isSearching ? !isProbe : entries.length > 0 || completeMs > 0) {
         const packed = packEntries(entries.map(withoutToken));
         const { header, commitIndex, version } = status;
-        const wal = { commitIndex, version, directory: `${hexId(header.memberId)}:${directoryId}` };
+        const wal = { commitIndex, version, dataDir, directory: `${hexId(header.memberId)}:${directoryId}` };
         const fields = { header, wal, startIndex, completeMs, greeting, totals: undefined };
         yield { ...fields, entries: packed, marks: marks.within(startIndex, endIndex) };
         greeting = undefined;

@@ -10,10 +10,13 @@ import { parseRecord, valueText } from "../../snapshot/schema.ts";
 import { legacyDefaults } from "./legacy.ts";
 import {
   type BaseRecord,
+  type BootstrapRecord,
   baseSchema,
+  bootstrapSchema,
   type HeadRecord,
   headSchema,
   type Mark,
+  type Place,
   type RangeRecord,
   type RestoreRecord,
   rangeSchema,
@@ -81,6 +84,11 @@ export const names = {
     `ranges/restored-${revision}-${position.replace(":", "-")}-${clusterId}-${memberId}`,
   /** It holds the name of the first record of the restore that follows the one with this revision, or 0. */
   nextRestore: (revision: number) => `ranges/restored-after-${revision}`,
+  /** An empty file. Every archiver of a WAL writes one, also if it stores no segment. */
+  place: (range: number, { directory, dataDir }: Place) =>
+    `ranges/${padded(range, 6)}.member-${directory.replace(":", "-")}-${dataDir}`,
+  /** `range` is the highest range number at the time, and `count` orders the records. */
+  bootstrap: (range: number, count: number) => `ranges/${padded(range, 6)}.bootstrap-${count}.json`,
   base: (range: number, { mark, copy }: BaseName) =>
     `bases/${padded(range, 6)}-${padded(mark.index, 16)}${copy === 0 ? "" : `.${padded(copy, 10)}`}.json`,
   snapshot: (range: number, base: BaseName & Packed) =>
@@ -120,6 +128,12 @@ export function restoreRecordOf(name: string): RestoreRecord | undefined {
   if (match === null) return undefined;
   const [, revision, range, index, clusterId = "", memberId = ""] = match;
   return { revision: Number(revision), position: `${range}:${index}`, clusterId, memberId };
+}
+
+/** Returns the record that a file's name holds, or undefined for another file. */
+export function placeOf(name: string): Place | undefined {
+  const [, memberId, id, dataDir] = /^ranges\/\d{6}\.member-(\w+)-(\w+)-(\w+)$/.exec(name) ?? [];
+  return dataDir === undefined ? undefined : { directory: `${memberId}:${id}`, dataDir };
 }
 
 /** Returns the file name prefix that a base snapshot's record and data file share. Prefixes sort by creation order. */
@@ -163,7 +177,9 @@ export function storedMarkOf({ timeMs, index, revision, isLowerBound }: Mark): S
 }
 
 /** Encodes a metadata record as one line of JSON. */
-export function encodeRecord(record: RangeRecord | HeadRecord | BaseRecord | SegmentHeader): Uint8Array {
+export function encodeRecord(
+  record: RangeRecord | HeadRecord | BaseRecord | BootstrapRecord | SegmentHeader,
+): Uint8Array {
   const isWalSegment = "marks" in record && record.wal !== undefined;
   return utf8(`${JSON.stringify({ format: isWalSegment ? walSegmentFormat : format, ...record })}\n`);
 }
@@ -173,6 +189,8 @@ export function encodeRecord(record: RangeRecord | HeadRecord | BaseRecord | Seg
 export const decodeRange = (bytes: Uint8Array, name: string) => decodeRecord(bytes, name, rangeSchema);
 export const decodeHead = (bytes: Uint8Array, name: string) => decodeRecord(bytes, name, headSchema);
 export const decodeBase = (bytes: Uint8Array, name: string) => decodeRecord(bytes, name, baseSchema);
+export const decodeBootstrap = (bytes: Uint8Array, name: string) =>
+  decodeRecord(bytes, name, bootstrapSchema);
 
 export function encodeSegment(
   header: SegmentHeader,

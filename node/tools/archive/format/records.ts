@@ -107,6 +107,24 @@ export interface RestoreRecord {
   readonly memberId: string;
 }
 
+export const bootstrapSchema = recordOf({
+  /** The highest range number at the restore, and the Unix time of the restore. */
+  lastRange: count,
+  startedMs: time,
+  /** The restored state: its range, Raft index, revision and Unix time. */
+  rangeId: hex,
+  ...timeMarkFields,
+  /** The revision at which the new cluster starts. */
+  startRevision: count,
+  /** The timelines whose place the new cluster takes, and the IDs of the clusters that were stopped for it. */
+  replaces: listOf(endSchema),
+  stoppedClusters: listOf(hex),
+  /** The timelines that were tips at the restore. One of them may be that of a running cluster. */
+  tips: listOf(endSchema),
+});
+/** Says that `archive bootstrap` has restored a cluster which is to continue the archive. */
+export type BootstrapRecord = v.InferOutput<typeof bootstrapSchema>;
+
 const periodSchema = partOf({
   /** The period's first segment, and the last Raft index before that segment. */
   sequence: count,
@@ -130,6 +148,14 @@ const walSchema = partOf({
 });
 /** Describes the members of etcd whose WALs a range was read from. */
 export type WalRecord = v.InferOutput<typeof walSchema>;
+
+/** Where a member of etcd that continues a range has its data. Its file name holds all fields. */
+export interface Place {
+  /** As in `WalRecord.directories`. */
+  readonly directory: string;
+  /** The ID of --etcd-data-dir itself, which stays when a restore exchanges the directory `member` in it. */
+  readonly dataDir: string;
+}
 
 export const segmentSchema = recordOf({
   ...positionSchema.entries,

@@ -5,22 +5,25 @@ import { type Archive, asArchiveError } from "../format/archive.ts";
 import {
   ArchiveError,
   decodeBase,
+  decodeBootstrap,
   decodeHead,
   decodeRange,
   markedFilesOf,
   markedText,
   NewerFormatError,
   names,
+  placeOf,
   rangeNumberOf,
   stemOf,
 } from "../format/format.ts";
 import { guessedRangeOf, provenSequenceOf, withGuessedTimelines } from "../format/legacy.ts";
-import type { BaseRecord, HeadRecord, RangeRecord } from "../format/records.ts";
+import type { BaseRecord, BootstrapRecord, HeadRecord, Place, RangeRecord } from "../format/records.ts";
 import { type MarkerCheck, trustMarker } from "./markers.ts";
 
 const filesMax = 100_000;
 const recordPattern = /^bases\/\d{6}-\d{16}(\.\d+)?\.json$/;
 const filePattern = /^(ranges\/\d{6}(\.head)?\.json|bases\/\d{6}-\d{16}\.[\w.]+)$/;
+const bootstrapPattern = /^ranges\/\d{6}\.bootstrap-(\d{1,9})\.json$/;
 
 /** A file that is missing or damaged. */
 export interface Damage {
@@ -43,6 +46,7 @@ export interface Range {
   readonly baseFiles: readonly StoredFile[];
   /** Whether another archive has written base snapshots with this range's number. */
   readonly hasForeignBases: boolean;
+  readonly places: readonly Place[];
   readonly damage: readonly Damage[];
 }
 
@@ -53,6 +57,10 @@ export interface Catalog {
   readonly unreadable: readonly { readonly number: number; readonly text: string }[];
   /** The highest range number in the name of any metadata or base snapshot file. */
   readonly lastNumber: number;
+  /** The files with the records of `archive bootstrap`, oldest first. */
+  readonly bootstrapFiles: readonly { readonly name: string; readonly count: number }[];
+  /** The newest of those records, unless a later range has a base snapshot. */
+  readonly bootstrap: BootstrapRecord | ArchiveError | undefined;
 }
 
 /** Reads the metadata of all ranges, reusing unchanged records from `before`. Rejects if the storage is unreachable. */
@@ -62,13 +70,14 @@ export async function catalogOf(
   isDamaged = trustMarker,
 ): Promise<Catalog> {
   const byNumber = new Map<number, StoredFile[]>();
+  const otherNames: string[] = [];
   let count = 0;
   // A range's record is written before its base snapshots and deleted after them, so bases/ is listed first.
   for (const dir of ["bases/", "ranges/"]) {
     for await (const file of archive.files(dir)) {
       if (++count > filesMax) throw new ArchiveError(`the archive has more than ${filesMax} records`);
-      if (!filePattern.test(file.name)) continue;
-      byNumber.getOrInsert(rangeNumberOf(file.name), []).push(file);
+      if (filePattern.test(file.name)) byNumber.getOrInsert(rangeNumberOf(file.name), []).push(file);
+      else otherNames.push(file.name);
     }
   }
   const lastNumber = Math.max(0, ...byNumber.keys());
@@ -80,12 +89,34 @@ export async function catalogOf(
       { number, files, isDamaged },
       before.find(({ record }) => record.number === number),
     );
-    if (typeof range !== "string") ranges.push(range);
+    const places = otherNames.flatMap((name) => (rangeNumberOf(name) === number && placeOf(name)) || []);
+    if (typeof range !== "string") ranges.push({ ...range, places });
     // Ignore an old range that has only its head record left: a bucket lifecycle rule deletes that file last.
     else if (number === lastNumber || files.some(({ name }) => name !== names.head(number)))
       unreadable.push({ number, text: range });
   }
-  return { ranges: withGuessedTimelines(ranges), unreadable, lastNumber };
+  const bootstraps = await readBootstraps(archive, otherNames, ranges);
+  return { ranges: withGuessedTimelines(ranges), unreadable, lastNumber, ...bootstraps };
+}
+
+async function readBootstraps(
+  archive: Archive,
+  fileNames: readonly string[],
+  ranges: readonly Range[],
+): Promise<Pick<Catalog, "bootstrap" | "bootstrapFiles">> {
+  const bootstrapFiles = fileNames
+    .map((name) => ({ name, count: Number(bootstrapPattern.exec(name)?.[1]) }))
+    .filter(({ count }) => count > 0)
+    .sort((a, b) => a.count - b.count);
+  const name = bootstrapFiles.at(-1)?.name;
+  const lastWithBase = ranges.findLast(({ bases }) => bases.length > 0)?.record.number ?? 0;
+  if (name === undefined || rangeNumberOf(name) < lastWithBase)
+    return { bootstrapFiles, bootstrap: undefined };
+  const bootstrap = await archive
+    .read(name)
+    .then((bytes) => bytes && decodeBootstrap(bytes, name))
+    .catch(asArchiveError);
+  return { bootstrapFiles, bootstrap };
 }
 
 // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: One pass classifies every file of a range.
@@ -93,7 +124,7 @@ async function readRange(
   archive: Archive,
   { number, files, isDamaged }: { number: number; files: readonly StoredFile[]; isDamaged: MarkerCheck },
   before: Range | undefined,
-): Promise<Range | string> {
+): Promise<Omit<Range, "places"> | string> {
   const read = <T>(name: string, decode: (bytes: Uint8Array, name: string) => T) =>
     archive
       .read(name)

@@ -37,20 +37,35 @@ export async function stateAt(archive: Archive, row: Row, timeMs: number): Promi
 }
 
 /** Returns the first recorded time at which the cluster had reached `revision`, or undefined if a segment is damaged. */
-export async function timeOfRevision(
+export function timeOfRevision(
   archive: Archive,
-  {
-    range,
-    base,
-    lastSequence,
-  }: { readonly range: RangeRecord; readonly base: BaseRecord; readonly lastSequence: number },
+  extent: Extent,
   revision: number,
 ): Promise<number | undefined> {
-  if (base.mark.revision >= revision) return base.mark.timeMs;
+  return firstTimeOf(archive, extent, (mark) => mark.revision >= revision);
+}
+
+/** As `timeOfRevision`, for a Raft index. */
+export function timeOfIndex(archive: Archive, extent: Extent, index: number): Promise<number | undefined> {
+  return firstTimeOf(archive, extent, (mark) => mark.index >= index);
+}
+
+interface Extent {
+  readonly range: RangeRecord;
+  readonly base: BaseRecord;
+  readonly lastSequence: number;
+}
+
+async function firstTimeOf(
+  archive: Archive,
+  { range, base, lastSequence }: Extent,
+  isReached: (mark: TimeMark) => boolean,
+): Promise<number | undefined> {
+  if (isReached(base.mark)) return base.mark.timeMs;
   let found: TimeMark | undefined;
   const result = await bisect(archive, range, { first: base.sequence, last: lastSequence }, (header) => {
-    found = marksOf(header).find((mark) => mark.revision >= revision) ?? found;
-    return (header.lastMark?.revision ?? 0) < revision;
+    found = marksOf(header).find(isReached) ?? found;
+    return header.lastMark === null || !isReached(header.lastMark);
   }).catch(asArchiveError);
   return result instanceof ArchiveError ? undefined : found?.timeMs;
 }

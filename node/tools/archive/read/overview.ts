@@ -10,13 +10,20 @@ import { type ListScope, type PeriodTimes, type RangeState, type Span, stateOf }
 import { type Tree, treeOf } from "./timelines.ts";
 import { type WindowStart, windowStartOf } from "./window.ts";
 
-export interface Overview extends Pick<Catalog, "unreadable" | "lastNumber"> {
+export interface Overview extends Omit<Catalog, "ranges"> {
   /** The archive's ranges, sorted by number. Their `damage` omits files that are older than the recovery window. */
   readonly ranges: readonly RangeState[];
   readonly tree: Tree;
 }
 
-export const emptyOverview: Overview = { ranges: [], tree: treeOf([]), unreadable: [], lastNumber: 0 };
+export const emptyOverview: Overview = {
+  ranges: [],
+  tree: treeOf([]),
+  unreadable: [],
+  lastNumber: 0,
+  bootstrapFiles: [],
+  bootstrap: undefined,
+};
 
 /** One row of `archive status`: a time interval in which every point can be restored. */
 export interface Row extends PeriodTimes {
@@ -105,10 +112,10 @@ export function isBlocking({ bases }: RangeState, { sequence }: Damage): boolean
   return sequence === undefined || sequence >= (bases.at(-1)?.sequence ?? 0);
 }
 
-/** Returns the highest revision on any timeline, or 0. For an archive of a busy etcd, this is an upper bound. */
-export function highestRevisionOf({ ranges }: Overview): number {
+/** Returns the highest revision of any timeline or recorded bootstrap, or 0. For an archive of a busy etcd, this is an upper bound. */
+export function highestRevisionOf({ ranges, bootstrap }: Overview): number {
   return Math.max(
-    0,
+    bootstrap instanceof Error ? 0 : (bootstrap?.startRevision ?? 0),
     ...ranges.flatMap(({ tail, spans }) => [tail?.lastMark?.revision ?? 0, spans.at(-1)?.revisionMax ?? 0]),
   );
 }

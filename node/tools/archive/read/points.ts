@@ -1,10 +1,12 @@
 // Finds the base snapshot and the last entry for a restore target. An ambiguous target is rejected.
 
 import { must } from "../../../lib/assert.ts";
+import type { BackupSummary } from "../../snapshot/backup-age.ts";
 import type { Archive } from "../format/archive.ts";
 import { ArchiveError } from "../format/format.ts";
-import type { BaseRecord, RangeRecord } from "../format/records.ts";
-import { stateAt, timeOfRevision } from "./marks.ts";
+import type { BaseRecord, BootstrapRecord, RangeRecord } from "../format/records.ts";
+import { openBootstrapOf, rivalsOf } from "./bootstraps.ts";
+import { stateAt, timeOfIndex, timeOfRevision } from "./marks.ts";
 import { damageOf, type Overview, overviewOf, type Row, rowsOf, timeText } from "./overview.ts";
 import { type ArchiveTimeline, timelineOf, tipsOf } from "./timelines.ts";
 
@@ -64,9 +66,31 @@ export async function findPoint(archive: Archive, target: Target, choice: FindOp
   throw new ArchiveError(`${problem}. Choose with ${way} or a revision: ${texts.join("; ")}`);
 }
 
+/** Returns what is known of the target's state without a replay. */
+export async function summaryOf(
+  archive: Archive,
+  { ranges }: Overview,
+  { target, point }: { readonly target: Target; readonly point: Point },
+): Promise<BackupSummary> {
+  const { base, end } = point;
+  const row = rowsOf(ranges).findLast(({ span }) => span.bases.includes(base));
+  const { span, last } = must(row, "a point lies in a row");
+  const isAtEnd = end.index === span.lastIndex;
+  const content = isAtEnd
+    ? { revision: span.lastRevision, totalKeys: span.keyCount ?? undefined }
+    : { revision: end.revision };
+  const writtenMs = () =>
+    end.index === undefined
+      ? timeOfRevision(archive, point, end.revision)
+      : timeOfIndex(archive, point, end.index);
+  const timeMs = target.kind === "time" ? target.timeMs : isAtEnd ? last.timeMs : await writtenMs();
+  return { takenAt: timeText(timeMs ?? base.mark.timeMs), ...content };
+}
+
 /** While the archive's volume was unmounted, another cluster may have used the same timeline number. */
 function sharesTimeline(candidates: readonly Candidate[]): boolean {
-  return new Set(candidates.map(({ row }) => row.range.record.timeline)).size < candidates.length;
+  const records = candidates.map(({ row }) => row.range.record);
+  return records.some((a) => records.some((b) => a.timeline === b.timeline && a.id !== b.id));
 }
 
 interface Matches {
@@ -98,6 +122,10 @@ function atLatest(overview: Overview, { timeline: number }: Target): Matches {
   const newest = tips.at(-1)?.last;
   if (newest === undefined) return { candidates: [] };
   const lost = unreadable.filter((one) => number === undefined && one.number > newest.record.number);
+  const bootstrap = number === undefined && lost.length === 0 ? openBootstrapOf(overview) : undefined;
+  if (bootstrap instanceof Error)
+    return { candidates: named.flatMap(lastStateOf), problem: unknownText(bootstrap) };
+  if (bootstrap !== undefined) return atBootstrap(overview, bootstrap);
   if (lost.length === 0 && newest.isRestorable)
     return { candidates: tips.flatMap(lastStateOf), problem: ambiguityAmong(tips) };
   const why = [...newest.damage, ...lost].map(({ text }) => text).join("; ") || "it has no base snapshot yet";
@@ -105,6 +133,36 @@ function atLatest(overview: Overview, { timeline: number }: Target): Matches {
     candidates: named.flatMap(lastStateOf),
     problem: `the newest archived state cannot be restored: ${why}`,
   };
+}
+
+/** The latest state is the restored one, unless a timeline contradicts the record. */
+function atBootstrap(overview: Overview, record: BootstrapRecord): Matches {
+  const { rangeId, index, timeMs, revision } = record;
+  const source = overview.ranges.find((range) => range.record.id === rangeId)?.record;
+  const position = { kind: "position", range: source?.number ?? 0, index } as const;
+  const [restored] = atPosition(rowsOf(overview.ranges), position).candidates;
+  if (restored === undefined) {
+    const problem = `the newest restore began with revision ${revision}, which the archive no longer holds`;
+    return { candidates: overview.tree.timelines.flatMap(lastStateOf), problem };
+  }
+  const rivals = rivalsOf(overview, record);
+  return {
+    candidates: [{ ...restored, timeMs, revision }, ...rivals.flatMap(lastStateOf)],
+    problem: ambiguityBeside(record, rivals),
+  };
+}
+
+function ambiguityBeside(
+  { revision }: BootstrapRecord,
+  rivals: readonly ArchiveTimeline[],
+): string | undefined {
+  if (rivals.length === 0) return undefined;
+  const numbers = rivals.map(({ number }) => number).join(" or ");
+  return `the latest state is ambiguous, because a cluster was restored to revision ${revision}, but timeline ${numbers} may hold newer data`;
+}
+
+function unknownText({ message }: ArchiveError): string {
+  return `the latest state is ambiguous, because the record of a restore cannot be read: ${message}`;
 }
 
 /** Returns the timeline's last restorable state, if it has one. */
@@ -116,8 +174,12 @@ function lastStateOf({ ranges }: ArchiveTimeline): readonly Candidate[] {
 }
 
 /** Returns why a restore of the latest state would ask for a timeline, or undefined. */
-export function ambiguityOf({ tree }: Overview): string | undefined {
-  return ambiguityAmong(tipsOf(tree));
+export function ambiguityOf(overview: Overview): string | undefined {
+  const bootstrap = openBootstrapOf(overview);
+  if (bootstrap === undefined) return ambiguityAmong(tipsOf(overview.tree));
+  return bootstrap instanceof Error
+    ? unknownText(bootstrap)
+    : ambiguityBeside(bootstrap, rivalsOf(overview, bootstrap));
 }
 
 function ambiguityAmong(tips: readonly ArchiveTimeline[]): string | undefined {

@@ -61,7 +61,8 @@ function groupsOf(ranges: readonly RangeState[]): readonly (readonly RangeState[
   return [...new Set(groups.values())];
 }
 
-function hasContent({ spans, damage }: RangeState): boolean {
+/** Whether the range has a base snapshot, or is known to have lost a file. */
+export function hasContent({ spans, damage }: RangeState): boolean {
   return spans.length + damage.length > 0;
 }
 
@@ -125,6 +126,10 @@ export function endsOfReplaced(tree: Tree, replaced: readonly ArchiveTimeline[])
 
 export function timelineOf(tree: Tree, { id }: RangeRecord): ArchiveTimeline {
   return must(tree.find(id), "every range has a timeline");
+}
+
+export function timelinesOfClusters(tree: Tree, clusterIds: readonly string[]): readonly ArchiveTimeline[] {
+  return tree.timelines.filter(({ last }) => clusterIds.includes(last.record.clusterId));
 }
 
 /** Returns the timelines that may hold the newest data. */

@@ -12,7 +12,7 @@ import { hexId } from "../../../lib/ids.ts";
 import type { Logger } from "../../../lib/log.ts";
 import { nodeDisk, withoutSyncs } from "../../../storage/disk.ts";
 import { newOrigin } from "../../../storage/origin.ts";
-import type { Backup, Origin } from "../../../wire/rpc.ts";
+import type { Origin } from "../../../wire/rpc.ts";
 import { dropAlarms } from "../../datadir/drop-alarms.ts";
 import { writeBuckets, writeNewFile } from "../../datadir/export-data-dir.ts";
 import { storeOrigin } from "../../datadir/stored-origin.ts";
@@ -20,7 +20,9 @@ import { appendOwnDigest } from "../../snapshot/digest.ts";
 import { loginProblemOf } from "../../snapshot/login-check.ts";
 import type { StoreSummary, VerifyOptions } from "../../snapshot/verify.ts";
 import { asArchiveError } from "../format/archive.ts";
-import type { Point } from "../read/points.ts";
+import type { Overview } from "../read/overview.ts";
+import { findPoint, type Point, type Target } from "../read/points.ts";
+import type { Ancestry } from "./ancestry.ts";
 import { type Replay, type RestoreJob, withReplay } from "./replay.ts";
 
 const countKeysBytesMax = 256 << 20;
@@ -41,8 +43,7 @@ export interface RestoreResult extends RestoredState {
 }
 
 export interface NewHistory {
-  /** The restored cluster keeps this, so that its timeline gets a parent, and replaces it unless that goes on. */
-  readonly ancestry: Pick<Backup, "range" | "lineage" | "endRevision">;
+  readonly ancestry: Ancestry;
   /** Called once, after the replay and before any output exists. */
   readonly startOf: (state: RestoredState) => Promise<Start>;
   readonly log: Logger;
@@ -54,6 +55,15 @@ export interface Start {
   readonly clusterId?: bigint;
 }
 
+/** Rejects as `findPoint` does. */
+export async function restoreJobOf(
+  { overview, ...job }: Omit<RestoreJob, "point"> & { readonly overview: Overview },
+  target: Target,
+): Promise<RestoreJob> {
+  const options = { overview, countKeys: (point: Point) => countKeys({ ...job, point }) };
+  return { ...job, point: await findPoint(job.archive, target, options) };
+}
+
 /**
  * Writes the snapshot into the workspace, with etcd's checksum at its end. `standalone` is for a file that another program
  * may restore. Rejects as `withReplay` does.
@@ -61,13 +71,17 @@ export interface Start {
 export async function restoreToSnapshot(
   job: RestoreJob,
   standalone?: NewHistory,
-): Promise<RestoreResult & { readonly path: string }> {
+): Promise<RestoreResult & { readonly path: string; readonly index: number; readonly totalKeys: number }> {
   const { directory, onProgress } = job.workspace;
   const path = join(directory, "snapshot.db");
   const reached = await withReplay(job, async (replay) => {
     await replay.complete();
     onProgress("writing the snapshot");
-    const result = resultOf(replay, job.point);
+    const result = {
+      ...resultOf(replay, job.point),
+      index: replay.index,
+      totalKeys: keyCountOf(replay.store),
+    };
     if (standalone !== undefined) prepareStore(replay, standalone, await standalone.startOf(result));
     writeNewFile(withoutSyncs(nodeDisk), path, (file) => writeBuckets(replay.backend, file));
     return result;
@@ -93,8 +107,7 @@ export function trialRestore(
     await replay.complete();
     job.workspace.onProgress("hashing the store");
     const { hash } = hashOf(store);
-    while (store.keyCount === undefined && !store.stepCounts());
-    const totalKeys = must(store.keyCount, "a replay ends with a whole revision");
+    const totalKeys = keyCountOf(store);
     const content = { hash, compactRevision: store.compactRevision, totalKeys, storageVersion };
     const loginProblem = loginCheck && (await loginProblemOf(replay.backend, loginCheck.login));
     return { ...restoredStateOf(replay, job.point), ...content, loginProblem };
@@ -102,7 +115,7 @@ export function trialRestore(
 }
 
 /** Returns the number of keys at a restore point. Returns undefined if the replay would take long, or if it fails. */
-export async function countKeys({ archive, point, workspace }: RestoreJob): Promise<number | undefined> {
+async function countKeys({ archive, point, workspace }: RestoreJob): Promise<number | undefined> {
   const { range, base, lastSequence } = point;
   using scratch = createScratchDir(workspace.directory);
   try {
@@ -132,7 +145,6 @@ export function prepareStore(
     members: [...memberIds].map(hexId),
     index,
     revision,
-    replaces: [],
     ...ancestry,
   });
   storeOrigin(backend, origin);
@@ -143,6 +155,11 @@ export function prepareStore(
 
 function restoredStateOf({ store, index }: Replay, { range }: Point): RestoredState {
   return { timeline: range.timeline, revision: store.currentRevision, position: `${range.number}:${index}` };
+}
+
+function keyCountOf(store: Store): number {
+  while (store.keyCount === undefined && !store.stepCounts());
+  return must(store.keyCount, "a replay ends with a whole revision");
 }
 
 function hashOf(store: Store): HashKv {

@@ -4,7 +4,7 @@
 import { type MemberClient, RequestError } from "../../../common/etcd-client/member-client.ts";
 import type { BaseResponse, EntriesResponse, Origin } from "../../../wire/rpc.ts";
 import { services } from "../../../wire/services.ts";
-import type { Mark } from "../format/records.ts";
+import type { Mark, Place } from "../format/records.ts";
 
 export interface EntriesUpdate extends EntriesResponse {
   readonly marks: readonly Mark[];
@@ -12,12 +12,10 @@ export interface EntriesUpdate extends EntriesResponse {
 }
 
 /** Describes a member whose WAL is read. */
-export interface WalOwner {
+export interface WalOwner extends Place {
   /** The commit index that the member reported together with the header's revision. */
   readonly commitIndex: number;
   readonly version: string;
-  /** As in `WalRecord.directories`. */
-  readonly directory: string;
 }
 
 /** The streams behave as the methods of the service etcdlikepb.Archive. */

@@ -5,6 +5,7 @@ import {
   compareDirectory,
   hasLostPeers,
   isOfOtherForcedCluster,
+  recordPlace,
   rejectDirectory,
 } from "../etcd/directories.ts";
 import type { Archive } from "../format/archive.ts";
@@ -141,6 +142,7 @@ async function confirmContinuation(member: MemberInfo, range: RangeState, contex
   if (member.wal === undefined) return;
   if (!fitsRevisions(member, range)) throw staleWalError(member, range);
   await acceptDirectory(context.archive, member.wal, rangesOfTimeline(range, context));
+  await recordPlace(context.archive, member.wal, range);
 }
 
 /** Returns undefined unless the member can follow the range after a gap. Records a directory that contradicts the range. */

@@ -229,7 +229,7 @@ test("a writer does not close the head of another one that has written it lately
 
 test("a writer of a WAL does not continue the segment of another one whose entry differs", async (t) => {
   const archive = new Archive(new FileStore(`${scratchDir(t)}/`));
-  const wal = { commitIndex: 0, version: "3.6.0", directory: "1:1" };
+  const wal = { dataDir: "d", commitIndex: 0, version: "3.6.0", directory: "1:1" };
   const write = async (terms: readonly number[]) => {
     const entries = terms.map(
       (term, i): Entry => ({ type: "EntryNormal", term, index: i + 1, data: Uint8Array.of(0x08, 1) }),

@@ -9,7 +9,7 @@ import { unknownCluster } from "../format/legacy.ts";
 import { looksRestored } from "../format/records.ts";
 import type { Overview } from "../read/overview.ts";
 import type { RangeState } from "../read/spans.ts";
-import { type ArchiveTimeline, endRevisionOf, type Tree } from "../read/timelines.ts";
+import { type ArchiveTimeline, endRevisionOf, type Tree, timelinesOfClusters } from "../read/timelines.ts";
 import { type EntrySource, type MemberInfo, mismatchOf } from "../source/source.ts";
 
 /** Where a cluster has left its parent. It is empty for a copy of a data directory. */
@@ -43,18 +43,29 @@ export async function restoreOf(member: MemberInfo, context: Context): Promise<R
   });
   if (original !== undefined) return { ...restoredFrom(original), fork: {} };
   const { backup, restoreId } = await originOf(member, context);
-  const stopped = tree.timelines.filter(({ last }) => backup?.replaces.includes(last.record.clusterId));
-  const replaces = stopped.map(({ last }) => last);
+  const stopped = timelinesOfClusters(tree, backup?.replaces ?? []).map(({ last }) => last);
   const parent = backup && timelineOfBackup(tree, backup);
   if (backup === undefined || parent === undefined)
-    return { ...withoutParent(member, backup, ranges), replaces };
+    return { ...withoutParent(member, backup, ranges), replaces: stopped };
   // A parent with revisions that the restore did not know went on, as production does beside a drill.
   const hasEnded = endRevisionOf(parent) <= Math.max(backup.endRevision, backup.revision);
   return {
     ...restoredFrom(parent),
     fork: { revision: backup.revision, ...(restoreId && { restoreId }) },
-    replaces: hasEnded ? [parent.last, ...replaces] : replaces,
+    replaces: [...(hasEnded ? [parent.last] : []), ...stopped, ...displacedBy(member, tree)],
   };
+}
+
+/**
+ * Returns the timeline that was last archived from the member's data directory. Its cluster had to stop for the exchange, however
+ * long it ran after the restore.
+ */
+function displacedBy({ wal }: MemberInfo, tree: Tree): readonly RangeState[] {
+  if (wal === undefined) return [];
+  const isHere = ({ places }: RangeState) => places.some(({ dataDir }) => dataDir === wal.dataDir);
+  const range = tree.timelines.map(({ last }) => last).findLast(isHere);
+  // Without an exchange, this is a member that has left that cluster, and has the origin of an earlier restore.
+  return range === undefined || recordedDirectoriesOf(range).includes(wal.directory) ? [] : [range];
 }
 
 function restoredFrom({ last, number }: ArchiveTimeline): Restore {

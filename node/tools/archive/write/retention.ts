@@ -7,6 +7,7 @@ import { recordedDirectoriesOf } from "../etcd/directories.ts";
 import type { Archive } from "../format/archive.ts";
 import { names, segmentsPerFolder, sequenceOf, stemOf, unmarkedNameOf } from "../format/format.ts";
 import type { BaseRecord } from "../format/records.ts";
+import { openBootstrapOf } from "../read/bootstraps.ts";
 import type { Overview } from "../read/overview.ts";
 import type { RangeState } from "../read/spans.ts";
 import { windowStartOf } from "../read/window.ts";
@@ -14,7 +15,7 @@ import { windowStartOf } from "../read/window.ts";
 /** Returns the number of deleted files. Deletes nothing while the newest state of `current` is not restorable. */
 export async function prune(
   archive: Archive,
-  { tree }: Overview,
+  overview: Overview,
   {
     current,
     windowMs,
@@ -22,7 +23,8 @@ export async function prune(
   }: { readonly current: RangeState; readonly windowMs: number; readonly stop: AbortSignal },
 ): Promise<number> {
   if (!current.isRestorable) return 0;
-  const start = windowStartOf(tree, current, windowMs);
+  await deleteOldBootstraps(archive, overview);
+  const start = windowStartOf(overview.tree, current, windowMs);
   const shared = [start?.range, ...(start?.expired ?? [])].find((range) => range?.hasForeignBases);
   if (shared !== undefined)
     throw new Error(
@@ -45,6 +47,16 @@ export async function prune(
   return count + unrecorded.length;
 }
 
+/** Deletes the records of `archive bootstrap` once they are needless, so that a later loss of files cannot revive them. */
+export async function deleteOldBootstraps(archive: Archive, overview: Overview): Promise<void> {
+  if (openBootstrapOf(overview) !== undefined) return;
+  // The newest goes last, because it supersedes the others. If Object Lock keeps one, a later run tries again.
+  for (const { name } of overview.bootstrapFiles) {
+    const [{ status }] = await Promise.allSettled([archive.at(name).remove()]);
+    if (status === "rejected") return;
+  }
+}
+
 /** Deletes whole ranges in the given order. Returns the number of deleted files. */
 export async function deleteRanges(
   archive: Archive,
@@ -56,7 +68,14 @@ export async function deleteRanges(
     const { number } = range.record;
     count += (await deleteBefore(archive, range, undefined, stop)) + 2;
     const rejections = [...new Set(recordedDirectoriesOf(range))].map((one) => names.rejection(number, one));
-    for (const name of [...rejections, names.segments(number), names.head(number), names.range(number)])
+    const places = range.places.map((place) => names.place(number, place));
+    for (const name of [
+      ...rejections,
+      ...places,
+      names.segments(number),
+      names.head(number),
+      names.range(number),
+    ])
       await archive.at(name).remove();
   }
   return count;

@@ -78,6 +78,27 @@ test("three members start on a restore in place, and the archive continues as a 
   assert.equal(await etcdctl(urlOf(first), "get", "mistake"), "mistake\n1\n");
 });
 
+test("a restore that is prepared beside the running cluster replaces it once the directories are exchanged, twice in a row", async (t) => {
+  const setup = await startEtcd(t);
+  const { cluster, first, dir, location } = setup;
+  let archiver = await archiveMistake(t, setup);
+  for (const timeline of [2, 3]) {
+    const restored = join(dir, `restored-${timeline}`);
+    const target = ["--timeline=1", "--to-revision=2"];
+    await mustRun(["archive", "restore", location, ...target, ...restoreFlagsOf(cluster, first, restored)]);
+    await untilArchived([location], await write(urlOf(first), "after-the-restore", "1"));
+    await stopArchiver(archiver);
+    await cluster.end(first);
+    renameSync(join(first.dataDir, "member"), join(dir, `before-${timeline}`));
+    renameSync(join(restored, "member"), join(first.dataDir, "member"));
+    await cluster.run(first, "new");
+    archiver = archiveBeside(t, first, location);
+    await parentsWith(location, timeline);
+    await mustRun(["archive", "status", location, "--check"]);
+  }
+  assert.equal(JSON.parse(await mustRun(["archive", "rehearse", location])).verification.timeline, 3);
+});
+
 test("the archiver of a member that has joined a restored cluster finds the parent too", async (t) => {
   const setup = await startEtcd(t);
   const { cluster, first, location } = setup;
@@ -209,7 +230,8 @@ test("the archiver of a stopped cluster does not bring back its deleted timeline
   await mustRun(["archive", "delete", location, "--timeline=2", "--yes"]);
   await eventually("the archiver sees the deletion", async () => (await gaugeOf(port, "restorable")) === 0);
   await stopArchiver(archiver);
-  assert.deepEqual(readdirSync(join(location, "ranges")).sort(), ["000001.head.json", "000001.json"]);
+  const numbers = readdirSync(join(location, "ranges")).map((name) => name.slice(0, 6));
+  assert.deepEqual(new Set(numbers), new Set(["000001"]));
   await mustRun(["archive", "restore", location, "--out", join(dir, "latest.db")]);
 });
 

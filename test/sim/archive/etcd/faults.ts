@@ -4,7 +4,7 @@ import { hexId } from "../../../../node/lib/ids.ts";
 import type { Host } from "../environment.ts";
 import { faults as commonFaults, type FaultContext, undoAfter } from "../faults.ts";
 import type { Deployment, Restore } from "./deployment.ts";
-import type { Machine } from "./machine.ts";
+import { type Machine, newVolume } from "./machine.ts";
 import type { Member } from "./member.ts";
 import type { Monitor } from "./monitor.ts";
 
@@ -123,7 +123,7 @@ function remount({ env, deployment }: EtcdContext): void {
   env.trace("the archivers are configured with the new directories");
   for (const machine of deployment.machines)
     if (machine.volume.directory !== machine.member.directory)
-      machine.volume = { directory: machine.member.directory };
+      machine.volume = newVolume(env, machine.member);
 }
 
 /** Loses two machines, and restarts the third with --force-new-cluster. It lacks what was committed since its isolation. */

@@ -12,7 +12,12 @@ import type { DataDirectory, Member } from "./member.ts";
 
 /** A path for a data directory. It is empty between moving the old directory away and creating the new one. */
 export interface Volume {
+  readonly id: string;
   directory: DataDirectory | undefined;
+}
+
+export function newVolume(env: SimEnvironment, { directory }: Member): Volume {
+  return { id: env.random.bits32().toString(16), directory };
 }
 
 export class Machine implements LocalEtcd, Endpoint {
@@ -31,7 +36,7 @@ export class Machine implements LocalEtcd, Endpoint {
   constructor(env: SimEnvironment, member: Member) {
     this.#env = env;
     this.member = member;
-    this.volume = { directory: member.directory };
+    this.volume = newVolume(env, member);
     this.#mounted = this.volume;
   }
 
@@ -64,6 +69,7 @@ export class Machine implements LocalEtcd, Endpoint {
       files,
       readOrigin,
       directoryId: () => (volume.directory?.inode ?? 0).toString(16),
+      dataDirId: () => volume.id,
       time,
       connect: () => clientOf(this.#env, this, time),
     });
