@@ -4,7 +4,6 @@
 import { completionScript, shells } from "../common/cli/completion.ts";
 import { UsageError } from "../common/cli/flags.ts";
 import { commandsText, helpText } from "../common/cli/help.ts";
-import { InterruptedError } from "../common/cli/interruption.ts";
 import {
   ArgumentsError,
   findCommand,
@@ -15,6 +14,7 @@ import {
 } from "../common/cli/program.ts";
 import { flagGroups } from "../config/flags.ts";
 import { usage } from "../config/usage.ts";
+import { InterruptedError } from "../lib/interruption.ts";
 import { plainLine } from "../lib/text/plain-text.ts";
 import { buildVersion, compatibleVersion } from "../lib/version.ts";
 import {

@@ -24,8 +24,8 @@ import { type FileHandle, unlink } from "node:fs/promises";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
+import { onExit } from "../interruption.ts";
 import { isBusy } from "../sqlite.ts";
-import { onExit } from "./exit-cleanup.ts";
 import { createPrivateFile, ensurePrivateDir, openPrivateFile, writePrivateFile } from "./private-files.ts";
 
 const namePattern = /^etcdlike-scratch-[0-9a-f]{16}$/;

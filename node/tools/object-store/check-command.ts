@@ -1,7 +1,7 @@
 // The command `etcdlike storage check`, which runs the storage contract against a user's own bucket or volume.
 
 import { randomBytes } from "node:crypto";
-import { untilInterrupted } from "../../common/cli/interruption.ts";
+import { untilInterrupted } from "../../lib/interruption.ts";
 import { plainLine } from "../../lib/text/plain-text.ts";
 import type { Command } from "../command.ts";
 import { contractCases } from "./contract.ts";

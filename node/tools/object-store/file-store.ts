@@ -4,9 +4,9 @@ import { randomBytes } from "node:crypto";
 import { constants, createReadStream, rmSync, type Stats } from "node:fs";
 import { link, lstat, readdir, rename, rmdir, stat, unlink } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
-import { onExit } from "../../lib/files/exit-cleanup.ts";
 import { ensurePrivateDir, openPrivateFile, type Sharing } from "../../lib/files/private-files.ts";
 import { createScratchDir, isScratchName, removeAbandonedScratch } from "../../lib/files/scratch.ts";
+import { onExit } from "../../lib/interruption.ts";
 import { nodeDisk, syncParent } from "../../storage/disk.ts";
 import { rejectStaleFile } from "../datadir/open-snapshot.ts";
 import {

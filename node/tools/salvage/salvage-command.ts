@@ -2,8 +2,8 @@
 
 import { createReadStream, existsSync, realpathSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
-import { handlePendingSignals } from "../../lib/files/exit-cleanup.ts";
 import { createScratchDir } from "../../lib/files/scratch.ts";
+import { handlePendingSignals } from "../../lib/interruption.ts";
 import { type Logger, silentLogger } from "../../lib/log.ts";
 import { plainLine } from "../../lib/text/plain-text.ts";
 import { dataDirPaths } from "../../storage/data-dir.ts";

@@ -2,8 +2,8 @@
 
 import { existsSync, writeFileSync } from "node:fs";
 import { type Flags, UsageError } from "../../common/cli/flags.ts";
-import { InterruptedError } from "../../common/cli/interruption.ts";
 import { partialExitCode } from "../../common/cli/program.ts";
+import { InterruptedError } from "../../lib/interruption.ts";
 import { plainText } from "../../lib/text/plain-text.ts";
 import type { CommandResult, Context } from "../command.ts";
 

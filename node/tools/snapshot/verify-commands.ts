@@ -2,10 +2,10 @@
 
 import { dirname } from "node:path";
 import type { Flags } from "../../common/cli/flags.ts";
-import { untilInterrupted } from "../../common/cli/interruption.ts";
 import { type ClusterAccess, type KvHash, MemberClient } from "../../common/etcd-client/member-client.ts";
 import type { Lineage } from "../../common/lineage.ts";
 import { newIdentity } from "../../lib/age.ts";
+import { untilInterrupted } from "../../lib/interruption.ts";
 import { resolvableFirst } from "../../lib/net/lookup.ts";
 import type { Command, Context } from "../command.ts";
 import {
