@@ -9,11 +9,13 @@ import {
   renameSync,
   rmSync,
   statfsSync,
+  statSync,
   truncateSync,
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
@@ -74,6 +76,10 @@ for (const release of allReleases) {
     t.after(() => execFileSync("umount", ["--lazy", dataDir]));
     const etcd = await startEtcd(t, release, dataDir);
     const client = clientOf(t, etcd);
+    // etcd preallocates its next WAL file of 64 MB in the background, which must not change the free space afterwards.
+    await eventually("etcd has preallocated its next WAL file", async () =>
+      globSync(`${dataDir}/member/wal/*.tmp`).some((path) => statSync(path).size >= 64_000_000),
+    );
     const filler = join(dataDir, "filler");
     const { bavail, bsize } = statfsSync(dataDir);
     writeFileSync(filler, Buffer.alloc(bavail * bsize - 1_000_000));
