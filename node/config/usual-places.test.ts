@@ -66,6 +66,8 @@ test("a member does not create a store in its default directory while a volume h
     ["/srv/my\\040data", "/srv/my data"],
     ["/etcd rw nfs4", "/etcd"],
     ["/var/etcd", "/var/etcd/default.etcd"],
+    ["/etcd-data", "/etcd-data/data"],
+    ["/vol", "/vol/any name"],
   ] as const) {
     const paths = [`${dir}/member/snap/db`];
     assert.match(errorOn({ paths, mounts: [mount] }) ?? "", new RegExp(`while ${dir} holds a store`));
@@ -82,8 +84,37 @@ test("mounts that cannot be the member's volume do not keep it from starting", (
     ["/dev/shm", "/dev/shm/default.etcd/member/CURRENT"],
     ["/boot/efi", "/boot/efi!"],
     ["/etcd-backups", "/etcd-backups/monday.db"],
+    ["/etcd-data", "/etcd-data/lost+found!"],
+    ["/home", "/home/etcd!"],
+    ["/srv", "/srv/data!"],
   ] as const)
     assert.equal(errorOn({ paths: [path], mounts: [mount] }), undefined, mount);
+});
+
+test("a mount inside a volume is searched only if it may be a volume itself", () => {
+  const paths = ["/mnt/other/member/snap/db"];
+  for (const inner of ["/mnt/other rw nfs4", "/mnt/other ro"])
+    assert.equal(errorOn({ paths, mounts: ["/mnt", inner] }), undefined, inner);
+  assert.match(
+    errorOn({ paths, mounts: ["/mnt", "/mnt/other"] }) ?? "",
+    /while \/mnt\/other holds a store: /,
+  );
+});
+
+test("an unreadable directory on a volume counts if it has the name of a data directory", () => {
+  for (const dir of ["/etcd-data/data", "/etcd-data/m1.etcd"])
+    assert.match(
+      errorOn({ paths: [`${dir}!`], mounts: ["/etcd-data"] }) ?? "",
+      new RegExp(`${dir} may hold`),
+    );
+});
+
+test("on a volume with many entries, the search is limited, but includes the usual names", () => {
+  const files = Array.from({ length: 300 }, (_, i) => `/vol/file${i}`);
+  const errorWith = (name: string) =>
+    errorOn({ paths: [...files, `/vol/${name}/member/CURRENT`], mounts: ["/vol"] });
+  assert.equal(errorWith("last"), undefined);
+  for (const name of ["data", "m1.etcd"]) assert.match(errorWith(name) ?? "", /holds a store/);
 });
 
 test("a member does not create its store outside a new volume that is meant for it", (t) => {
@@ -139,6 +170,8 @@ test("the store of a member with another name counts, unless named members share
   t.mock.method(process, "cwd", () => "/var/lib/etcd");
   assert.match(errorOn({ paths }) ?? "", /m1.etcd holds a store/);
   assert.equal(errorOn({ paths, argv: ["--name=m2"] }), undefined);
+  const unnamed = ["/var/lib/etcd/data/member/CURRENT"];
+  assert.match(errorOn({ paths: unnamed, argv: ["--name=m2"] }) ?? "", /data holds a store/);
 });
 
 test("a store in a --data-dir that a file overrides keeps a member from creating an empty one", () => {

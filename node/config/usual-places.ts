@@ -30,11 +30,10 @@ export interface Host {
 }
 
 /** Throws a ConfigError if `dataDir` has no store, while the member's data is, or should be, somewhere else. */
-export function rejectEmptyStoreBesideData(choice: DefaultDataDir, { listDir, mounts }: Host): void {
-  if (findStore(choice.dataDir, listDir) !== undefined) return;
+export function rejectEmptyStoreBesideData(choice: DefaultDataDir, host: Host): void {
+  if (findStore(choice.dataDir, host.listDir) !== undefined) return;
   const own = resolve(choice.dataDir);
-  const volumes = volumesOf(mounts);
-  const found = findOtherStores(choice, volumes, listDir);
+  const found = findOtherStores(choice, host);
   const [first] = found;
   if (first !== undefined) {
     throw new ConfigError(
@@ -42,7 +41,7 @@ export function rejectEmptyStoreBesideData(choice: DefaultDataDir, { listDir, mo
         `set ${choice.setting} to the directory with the data, or to ${own} for an empty store${imageAdvice(first.dir)}`,
     );
   }
-  const missed = findMissedVolume(choice, volumes);
+  const missed = findMissedVolume(choice, volumesOf(host.mounts));
   if (missed !== undefined) {
     throw new ConfigError(
       `the member would create its store in ${own}, which is not on a volume, while ${missed} is: ` +
@@ -93,13 +92,13 @@ interface Found {
 
 function findOtherStores(
   { dataDir, memberName, ignoredDataDir }: DefaultDataDir,
-  volumes: readonly string[],
-  listDir: ListDir,
+  host: Host,
 ): readonly Found[] {
   // Members with their own names may share a working directory.
   const isNamedSibling = (dir: string) =>
     dirname(dir) === dirname(resolve(dataDir)) &&
     memberName !== "default" &&
+    dir.endsWith(".etcd") &&
     basename(dir) !== "default.etcd";
   const candidates = new Set([
     ...(ignoredDataDir ? [ignoredDataDir] : []),
@@ -107,12 +106,12 @@ function findOtherStores(
     // kubeadm and Ansible roles use this directory itself, and Debian's package the next one.
     "/var/lib/etcd",
     "/var/lib/etcd/default",
-    ...["/", "/var/lib/etcd", ownParentDir, ...volumes]
-      .flatMap((dir) => dataDirsIn(dir, listDir))
+    ...["/", "/var/lib/etcd", ownParentDir, ...volumesOf(host.mounts)]
+      .flatMap((dir) => dataDirsIn(dir, host))
       .filter((dir) => !isNamedSibling(dir)),
   ]);
   return [...candidates].flatMap((dir) => {
-    const store = findStore(dir, listDir);
+    const store = findStore(dir, host.listDir);
     return store === undefined ? [] : [{ dir, store }];
   });
 }
@@ -131,15 +130,28 @@ function findMissedVolume(
   return [ignoredDataDir, bitnamiDataDir, ...namesakes].find((dir) => dir !== "" && isBelowAny(volumes, dir));
 }
 
-/**
- * Returns each NAME.etcd in `parent`, and `parent` itself if it is a data directory. A parent that cannot be read has none:
- * our systemd unit closes its directory to all users, whose own members must still start.
- */
-function dataDirsIn(parent: string, listDir: ListDir): readonly string[] {
+/** The search of one directory ends after this many entries, apart from those with the usual names. */
+const entriesSearchedMax = 256;
+const usualNames = /\.etcd$|^data$/;
+/** These count as data directories even if they cannot be read. Others may be lost+found, or another user's home. */
+const evidentDataDirs = /\.etcd$|etcd.*\/data$/;
+
+/** Returns the data directories directly below `parent`, and `parent` itself if it is one. */
+function dataDirsIn(parent: string, { listDir, mounts }: Host): readonly string[] {
+  const names = readableNamesIn(parent, listDir);
+  // A mount point is searched as a volume or not at all, and the root directory is no volume.
+  const isSearched = (dir: string) => parent !== "/" && !mounts.some(({ point }) => point === dir);
+  const below = names
+    .filter((name, i) => i < entriesSearchedMax || usualNames.test(name))
+    .map((name) => join(parent, name))
+    .filter((dir) => evidentDataDirs.test(dir) || (isSearched(dir) && findStore(dir, listDir) === "present"));
+  return names.includes("member") ? [parent, ...below] : below;
+}
+
+/** Our systemd unit closes its directory to all users, whose own members must still start. */
+function readableNamesIn(dir: string, listDir: ListDir): readonly string[] {
   try {
-    const names = listDir(parent);
-    const named = names.filter((name) => name.endsWith(".etcd")).map((name) => join(parent, name));
-    return names.includes("member") ? [parent, ...named] : named;
+    return listDir(dir);
   } catch {
     return [];
   }
