@@ -1,6 +1,7 @@
 // Releases up to 0.6.0 left etcd's store in member/snap/db after a takeover, without updating it, and wrote a note beside
 // it. A member now sets that file aside when it starts. Until then, and in the backups of that time, it must not be
-// taken for current data. Neither must the link to a store that 0.6.0 has replaced after a rollback.
+// taken for current data. Neither must the link to a store that 0.6.0 has replaced without a commit, which it can
+// do after a kill (storage/lmdb/link-mark.ts).
 
 import { realpathSync } from "node:fs";
 import { basename, dirname } from "node:path";

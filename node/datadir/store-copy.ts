@@ -11,6 +11,7 @@ import { FatalError } from "../lib/fatal.ts";
 import type { FileRange } from "../storage/bbolt/snapshot-file.ts";
 import { type Disk, nodeDisk } from "../storage/disk.ts";
 import { fatalOfStoreError } from "../storage/lmdb/errors.ts";
+import { isMarkOvertaken } from "../storage/lmdb/link-mark.ts";
 import { checkFile, checkOpenable } from "../storage/lmdb/pages/file-check.ts";
 import { readStoreFile } from "../storage/lmdb/pages/file-reader.ts";
 import { PageError, transactionOf } from "../storage/lmdb/pages/page.ts";
@@ -47,6 +48,21 @@ export function readStoreCopy<T>(range: FileRange, label: string, read: (reader:
       { cause: error },
     );
   }
+}
+
+/** Throws if the LMDB file in `range` may be a store that 0.6.0 has replaced. Damage is reported when the file is read. */
+export function rejectIfRolledBack(range: FileRange, label: string): void {
+  try {
+    if (!isMarkOvertaken(diskOf(range), label)) return;
+  } catch (error) {
+    if (error instanceof FatalError) return;
+    throw error;
+  }
+  throw new Error(
+    `${label} may be stale: its member was rolled back to etcdlike 0.6.0, which does not keep member/snap/db current. ` +
+      'Use "etcdctl snapshot save" on a running member, or name the data directory of a stopped one instead of this ' +
+      'file. "etcdlike snapshot salvage" recovers the data of this file anyway',
+  );
 }
 
 function checkNoReuse(disk: Disk, { file, bytes }: FileRange, transactionId: number): void {

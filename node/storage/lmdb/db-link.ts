@@ -4,6 +4,7 @@
 // A symbolic link would not do, because `cp -a`, tar and rsync copy it without the data. etcd and etcdutl reject an
 // LMDB file before they write to it. A member never opens the store by this name, so after a crash, or in a copy of the
 // directory, the next start only has to create the link again. The name is always replaced by one rename.
+// 0.6.0 does not maintain the link. link-mark.ts covers a rollback to it.
 
 import { dirname } from "node:path";
 import { utf8 } from "../../lib/bytes.ts";

@@ -24,7 +24,7 @@ import { Defragmentation, type DefragmentResult } from "./defragment/defragmenta
 import { reserveBytes } from "./defragment/recorded-flushes.ts";
 import { dataFileName, Environment } from "./environment.ts";
 import { availableBytesAt, fatalOfFailedWrite } from "./errors.ts";
-import { LmdbGeneration, liveGeneration } from "./generation.ts";
+import { LmdbGeneration, leaveGeneration, liveGeneration } from "./generation.ts";
 import { readDataFile } from "./pages/data-file.ts";
 import { OverflowWaste } from "./pages/overflow-waste.ts";
 import { pageBytes } from "./pages/page-size.ts";
@@ -363,9 +363,20 @@ export class LmdbEngine implements Engine {
     const done = this.#onClosed;
     if (done === undefined || this.#closingCount > 0 || this.#defragmentation !== undefined) return;
     const thread = this.#thread;
-    const closeHere = (): void => closeStore(this.#store, done);
+    const closeHere = (): void => closeStore(this.#store, () => this.#leave(done));
     if (thread === undefined) setImmediate(closeHere);
     else thread.send({ kind: "close", dir: this.#store.dir }, () => thread.end(closeHere));
+  }
+
+  #leave(done: () => void): void {
+    const { file } = this.#store;
+    try {
+      orFatal(file, () => leaveGeneration(this.#memberPath, file, this.#disk));
+    } catch (error) {
+      if (!(error instanceof FatalError)) throw error;
+      this.#fail(error);
+    }
+    done();
   }
 
   #openStore(dir: string): OpenStore {

@@ -1,7 +1,9 @@
 // Finds or creates the generation (`store-N` directory) that an engine opens. An LmdbGeneration is one not yet live.
 
 import type { StoreGeneration } from "../../lib/backend.ts";
+import { dbPath } from "./db-link.ts";
 import { dataFileName, Environment, lockFileName } from "./environment.ts";
+import { markStore, orderSlotPair } from "./link-mark.ts";
 import { extendDataFile } from "./pages/data-file.ts";
 import { checkOpenable } from "./pages/file-check.ts";
 import { prepareFreeList } from "./pages/free-list.ts";
@@ -26,9 +28,19 @@ export function liveGeneration(storeDir: StoreDir, disk: StoreDisk, syncs: boole
   // PID, but in a container every run has the same PID. A stale slot would prevent free pages from being reused.
   const lockFile = `${live}/${lockFileName}`;
   if (disk.stat(lockFile) !== undefined) disk.unlink(lockFile);
+  // `prepareFreeList` would order the list too, but needs free disk space for that.
+  orderSlotPair(disk, file, "descending");
   prepareFreeList(disk, file);
+  markStore(disk, file);
   storeDir.linkLive();
   return live;
+}
+
+/** Prepares the file of a closed store for a rollback, if snap/db links to it (link-mark.ts). */
+export function leaveGeneration(memberPath: string, file: string, disk: StoreDisk): void {
+  if (!disk.isSameFile(file, dbPath(memberPath))) return;
+  markStore(disk, file);
+  orderSlotPair(disk, file, "ascending");
 }
 
 /** Creates a store with all buckets and without records. */

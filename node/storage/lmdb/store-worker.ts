@@ -11,6 +11,7 @@ import { FlushRecorder } from "./defragment/recorded-flushes.ts";
 import { dataFileName, Environment, lockFileName } from "./environment.ts";
 import { availableBytesAt, fatalOfFailedWrite, fatalOfStoreError } from "./errors.ts";
 import { ExitLock, type ExitLockMemory } from "./exit-lock.ts";
+import { markStore } from "./link-mark.ts";
 import { createLockFile } from "./mapping.ts";
 import { prepareFreeList } from "./pages/free-list.ts";
 import { StoreDir } from "./store-dir.ts";
@@ -167,6 +168,7 @@ function generations(): StoreDir {
 function announce({ dir, index, hasPostponed }: Extract<StoreRequest, { kind: "announce" }>): string {
   // The pages come from another member, so check their free list as at a start.
   prepareFreeList(nodeDisk, `${dir}/${dataFileName}`);
+  markStore(nodeDisk, `${dir}/${dataFileName}`);
   // Create the lock file here, so that the main thread does not have to write it when it opens the store.
   createLockFile(`${dir}/${lockFileName}`);
   generations().seal(dir, formatOf({ hasPostponed }));

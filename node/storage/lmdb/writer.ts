@@ -9,6 +9,7 @@ import { failpoints } from "../../lib/failpoints.ts";
 import { nodeDisk } from "../disk.ts";
 import { seedOf, trailerBytes, writeTrailer } from "./envelope.ts";
 import { type Database, type Environment, keyBytesMax, type PageUsage } from "./environment.ts";
+import { markCommit } from "./link-mark.ts";
 import { commitDirectly } from "./page-writing/direct-commit.ts";
 import type { Change } from "./page-writing/tree-update.ts";
 import { BucketTree } from "./pages/bucket-tree.ts";
@@ -61,6 +62,7 @@ export class StoreWriter {
     };
     const lastId = withTreeFile(nodeDisk, environment.file, check, this.#checked);
     failpoints.active?.reach("beforeStartDBTxn");
+    markCommit(nodeDisk, environment.file, lastId + 1);
     let use = this.#writeWithLmdb(arena, lastId);
     this.isDirect = use === undefined;
     use ??= this.#writeDirectly(arena);

@@ -7,7 +7,7 @@ import { constants, inflateRawSync } from "node:zlib";
 import { findEtcdStore, readEtcdStore } from "../../datadir/etcd-store.ts";
 import { summaryOfStore } from "../../datadir/read-store.ts";
 import { isStaleStore, staleNoteName } from "../../datadir/stale-store.ts";
-import { readStoreCopy } from "../../datadir/store-copy.ts";
+import { readStoreCopy, rejectIfRolledBack } from "../../datadir/store-copy.ts";
 import { StoreMetadata } from "../../datadir/store-metadata.ts";
 import { contentsOfBolt, summaryOf } from "../../datadir/store-summary.ts";
 import { decrypted, KeyError } from "../../lib/age.ts";
@@ -108,7 +108,10 @@ async function unpack(range: FileRange, label: string, files: OpenFiles, layers:
   const head = readAt(range, 0, sniffBytes);
   const kind = fileKindOf(head);
   if (kind?.packing === undefined) {
-    if (hasLmdbMagic(new StoredSnapshot(range))) return convertStore(range, label, files);
+    if (hasLmdbMagic(new StoredSnapshot(range))) {
+      rejectIfRolledBack(range, label);
+      return convertStore(range, label, files);
+    }
     const reason = notBoltReason(new StoredSnapshot(range));
     if (reason !== undefined) throw new Error(`${label} is ${reason}`);
     if (!hasCrlfOnly(range)) return range;

@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { copyFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { scratchDir } from "../../../node/lib/testing/scratch.ts";
@@ -18,6 +18,20 @@ import { etcdlike } from "../support/command.ts";
 import { put } from "../support/kv.ts";
 
 const run = promisify(execFile);
+
+/** Restores a copy of member/snap/db. Returns the error message, or undefined if the restore succeeds. */
+async function errorOfCopy(t: TestContext, dataDir: string): Promise<string | undefined> {
+  const dir = scratchDir(t);
+  copyFileSync(join(dataDir, "member/snap/db"), join(dir, "db"));
+  const flags = ["--skip-hash-check", "--data-dir", join(dir, "restored")];
+  const { code, stderr } = await etcdlikeSnapshot("restore", join(dir, "db"), ...flags);
+  return code === 0 ? undefined : stderr;
+}
+
+async function expectRejectedCopy(t: TestContext, dataDir: string): Promise<void> {
+  assert.ok(!isLinked(dataDir), "0.6.0 has replaced the store");
+  assert.match((await errorOfCopy(t, dataDir)) ?? "", /may be stale: .* 0\.6\.0.*etcdctl snapshot save/);
+}
 
 test("copies of member/snap/db restore the current data after a takeover and a defragmentation", async (t) => {
   const dir = scratchDir(t);
@@ -96,19 +110,56 @@ test("member/snap/db is the live store after a join with a snapshot", async (t) 
   await joined.stop();
   assert.notEqual(readFileSync(`${joined.dataDir}/member/CURRENT`, "utf8"), "store-1\n");
   assert.ok(isLinked(joined.dataDir));
+  assert.equal(await errorOfCopy(t, joined.dataDir), undefined);
 });
 
-test("the last release runs on a directory with the link, and the next upgrade renews the link", async (t) => {
-  const dataDir = join(scratchDir(t), "data");
-  const first = await startMember(t, { kind: "etcdlike", dataDir });
-  const options = { kind: "etcdlike", dataDir, ports: first.ports } as const;
-  await etcdctl(first, "put", "a", "1");
-  await first.stop();
-  const released = await startMember(t, { ...options, program: await releasedProgram() });
-  await etcdctl(released, "defrag");
-  await etcdctl(released, "put", "b", "2");
-  await released.stop();
-  const again = await startMember(t, options);
-  assert.equal(await etcdctl(again, "get", "--print-value-only", "a", "c"), "1\n2\n");
-  assert.ok(isLinked(dataDir));
+test("a copy is rejected after 0.6.0 has received a snapshot, and restores after the next upgrade", async (t) => {
+  const flags = ["--snapshot-count=5", "--snapshot-catchup-entries=1"];
+  const cluster = await TestCluster.start(t, { kinds: ["etcdlike", "etcdlike", "etcdlike"], flags });
+  const [first, rolledBack] = [cluster.member(0), cluster.member(2)];
+  await rolledBack.stop();
+  for (let i = 0; i < 20; i++) await put(first.client, "a", `${i}`);
+  for (const member of cluster.running)
+    await eventually("a Raft snapshot", async () => (await member.log()).includes("saved snapshot to disk"));
+  rolledBack.program = await releasedProgram();
+  await rolledBack.start();
+  await expectAgreement(cluster);
+  await rolledBack.stop();
+  await expectRejectedCopy(t, rolledBack.dataDir);
+  rolledBack.program = undefined;
+  await rolledBack.start();
+  assert.equal(await errorOfCopy(t, rolledBack.dataDir), undefined);
 });
+
+test("a copy is rejected after an offline defragmentation by 0.6.0, which commits no data", async (t) => {
+  const dataDir = join(scratchDir(t), "data");
+  const member = await startMember(t, { kind: "etcdlike", dataDir });
+  await etcdctl(member, "put", "a", "1");
+  await member.stop();
+  assert.equal((await etcdlike("defrag", "--data-dir", dataDir)).code, 0);
+  assert.equal(await errorOfCopy(t, dataDir), undefined);
+  await run(process.execPath, [await releasedProgram(), "defrag", "--data-dir", dataDir]);
+  await expectRejectedCopy(t, dataDir);
+});
+
+for (const end of ["stop", "kill"] as const) {
+  test(`after a ${end} and a rollback to 0.6.0, a copy is rejected until the next upgrade renews the link`, async (t) => {
+    const dataDir = join(scratchDir(t), "data");
+    const first = await startMember(t, { kind: "etcdlike", dataDir });
+    const options = { kind: "etcdlike", dataDir, ports: first.ports } as const;
+    await etcdctl(first, "put", "a", "1");
+    await etcdctl(first, "defrag");
+    await first[end]();
+    assert.equal(await errorOfCopy(t, dataDir), undefined);
+    const released = await startMember(t, { ...options, program: await releasedProgram() });
+    await etcdctl(released, "defrag");
+    await etcdctl(released, "put", "b", "2");
+    await released.stop();
+    await expectRejectedCopy(t, dataDir);
+    assert.equal((await etcdlikeSnapshot("status", dataDir)).code, 0);
+    const again = await startMember(t, options);
+    assert.equal(await etcdctl(again, "get", "--print-value-only", "a", "c"), "1\n2\n");
+    assert.ok(isLinked(dataDir));
+    assert.equal(await errorOfCopy(t, dataDir), undefined);
+  });
+}

@@ -13,6 +13,7 @@ import { nodeDisk } from "../../disk.ts";
 import { dataFileName, Environment } from "../environment.ts";
 import { availableBytesAt } from "../errors.ts";
 import { ExitLock, type ExitLockMemory } from "../exit-lock.ts";
+import { markStore } from "../link-mark.ts";
 import { extendDataFile, type Meta, readDataFile } from "../pages/data-file.ts";
 import { sealGeneration } from "../store-dir.ts";
 import { readFormat } from "../store-format.ts";
@@ -102,6 +103,7 @@ async function run(): Promise<FromDefragmentWorker> {
   checkRecordCounts({ ...files, meta: last });
   if (nodeDisk.stat(flushLogPath) !== undefined) nodeDisk.unlink(flushLogPath);
   extendDataFile(nodeDisk, files.target, readDataFile(nodeDisk, files.target));
+  markStore(nodeDisk, files.target);
   // Flushes to the live store are paused now, so its format also applies to the copy.
   sealGeneration(nodeDisk, target, readFormat(nodeDisk, source));
   failpoints.active?.reach("defragBeforeRename");

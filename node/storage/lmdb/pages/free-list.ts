@@ -32,10 +32,13 @@ export interface FreeList {
 }
 
 /**
- * Reads the free list of a file that nobody is writing, and passes each record to `onRecord`. Throws a PageError if the
- * list is damaged or cut off.
+ * Reads the free list of a file that nobody is writing, and passes each record to `onRecord`, with the position of its
+ * value in the file. Throws a PageError if the list is damaged or cut off.
  */
-export function readFreeList(file: TreeFile, onRecord?: (id: number, value: Uint8Array) => void): FreeList {
+export function readFreeList(
+  file: TreeFile,
+  onRecord?: (id: number, value: Uint8Array, position: number) => void,
+): FreeList {
   const { freeListRoot, lastPage } = file.meta;
   const list = { roles: new Uint8Array(lastPage + 1), isPlain: true };
   /** Twice the last key, plus 1 if it was that of a record. A record may repeat only the key of the branch above it. */
@@ -70,7 +73,9 @@ export function readFreeList(file: TreeFile, onRecord?: (id: number, value: Uint
         ? page.view(page.keyEnd(node), page.valueEnd(node))
         : file.readOverflow(first, page.valueBytes(node));
     readSlots(list, first ?? page.number, value);
-    onRecord?.(id, value);
+    const position =
+      first === undefined ? page.number * pageBytes + page.keyEnd(node) : first * pageBytes + headerBytes;
+    onRecord?.(id, value, position);
   };
   if (freeListRoot !== undefined) visit(freeListRoot, 0);
   return list;
