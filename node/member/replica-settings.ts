@@ -6,12 +6,7 @@ import { defaultRecordsPerTurn } from "../core/apply/turn-budget.ts";
 import { defaultCheckpointIntervalMs } from "../core/lease/lessor.ts";
 import type { ReplicaSettings } from "../core/replica/options.ts";
 import { fitToMemory, mebibyte } from "../lib/memory-limit.ts";
-import {
-  clientBudgetBytes,
-  type MemoryLimits,
-  processLimits,
-  responseLimits,
-} from "./memory/memory-budget.ts";
+import { clientLimits, type MemoryLimits, processLimits, responseLimits } from "./memory/memory-budget.ts";
 
 export function replicaSettings(
   config: MemberConfig,
@@ -55,7 +50,7 @@ export function replicaSettings(
     progressNotifyIntervalMs: config.watchProgressNotifyIntervalMs,
 
     prioritizesRevocations: config.featureGates.PriorityRequest,
-    leaseCountMax: leaseCountMaxOf(clientBudgetBytes(limits)),
+    leaseCountMax: leaseCountMaxOf(clientLimits(limits).budgetBytes),
     hasLeaseCheckpoints: config.featureGates.LeaseCheckpoint,
     leaseCheckpointIntervalMs: defaultCheckpointIntervalMs,
 

@@ -32,12 +32,7 @@ import { runInFileShare } from "../storage/async-disk.ts";
 import { dataDirPaths } from "../storage/data-dir.ts";
 import { originReader } from "../storage/origin.ts";
 import type { WalWriter } from "../storage/wal/wal-writer.ts";
-import {
-  clientBudgetBytes,
-  processLimits,
-  responseBudgets,
-  usageScanLimits,
-} from "./memory/memory-budget.ts";
+import { clientLimits, processLimits, responseBudgets, usageScanLimits } from "./memory/memory-budget.ts";
 import type { Removal } from "./peers/removal.ts";
 
 export interface ServicesOptions {
@@ -67,7 +62,7 @@ export function createServices({
   const leader = new LeaderClient({ replica: api.replica, clock: realClock });
   const admission = new Admission(responseBudgets(), { clock: realClock, log });
   const kv = new KvService(api, admission, minorGc);
-  const memory = new ClientMemory(clientBudgetBytes(processLimits()), api.replica);
+  const memory = new ClientMemory(clientLimits(processLimits()), api.replica);
   const lease = new LeaseService({ api, leader, calls, newLeaseId, admission, memory });
   const callerParts = { api, kv, lease, readSlots: createReadSlots() };
   const snapshot = new SnapshotService(api, snapshotFiles);

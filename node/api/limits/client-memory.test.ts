@@ -5,9 +5,9 @@ import { type CallPool, ClientMemory } from "./client-memory.ts";
 const callBytes = 8 * 1024;
 const budgetBytes = 1600 * callBytes;
 
-function setUp() {
+function setUp(freeBytes = Infinity) {
   const state = { hub: { watcherBytes: 0 }, lessor: { size: 0 } };
-  return { ...state, memory: new ClientMemory(budgetBytes, state) };
+  return { ...state, memory: new ClientMemory({ budgetBytes, freeBytes }, state) };
 }
 
 /** Opens calls until one is rejected, and returns their number. */
@@ -57,6 +57,22 @@ test("watchers and other streams leave space for renewals", () => {
   for (let i = 0; i < 100; i++) fill(memory.streams);
   hub.watcherBytes = memory.watcherBytesMax;
   assert.deepEqual([fill(memory.streams), fill(memory.vitalStreams)], [0, 80]);
+});
+
+test("connections shrink the budget once they have used the memory beside it", () => {
+  const { memory } = setUp(2 * budgetBytes);
+  memory.connectionBytes = budgetBytes / 2;
+  assert.equal(memory.watcherBytesMax, budgetBytes);
+  memory.connectionBytes = budgetBytes;
+  assert.equal(memory.watcherBytesMax, budgetBytes / 2);
+});
+
+test("watchers and leases leave space for connections", () => {
+  const { memory, hub, lessor } = setUp((budgetBytes * 4) / 3);
+  const leaseCountMax = memory.leaseCountMax;
+  hub.watcherBytes = memory.watcherBytesMax;
+  lessor.size = leaseCountMax;
+  assert.equal(Math.round(memory.connectionBytesMax), Math.round(budgetBytes / 3));
 });
 
 test("requests in flight are bounded, and take nothing from the others", () => {

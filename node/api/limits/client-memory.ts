@@ -1,5 +1,6 @@
 // The memory budget for what clients keep on a member: watchers, leases, streams and requests in flight. Each of the first
 // three may use what the others leave. A member rejects what does not fit, and never takes back what it has accepted.
+// Connections are mostly outside the JavaScript heap, so they shrink the budget only once the process's memory gets scarce.
 
 import { ApiError, apiErrors, type ErrorEntry } from "../errors.ts";
 
@@ -12,6 +13,9 @@ const guaranteedShare = 1 / 16;
 /** A client that holds more than this must leave a fifth of a pool to the others. */
 const modestClientBytes = 128 * 1024;
 
+/** The budget and the connections get this part of the free memory. Only connections may take the rest. */
+export const budgetShare = 0.75;
+
 const tooManyStreams: ErrorEntry = {
   code: "ResourceExhausted",
   message: "etcdlike: too many streams or lock waiters for this member's memory",
@@ -20,6 +24,12 @@ const tooManyStreams: ErrorEntry = {
 /** Returns the most leases that a member with this budget accepts. They may take half of it. */
 export function leaseCountMaxOf(budgetBytes: number): number {
   return Math.min(leasesMax, Math.floor(budgetBytes / 2 / leaseBytes));
+}
+
+export interface ClientMemoryLimits {
+  readonly budgetBytes: number;
+  /** The part of the process's memory limit that the member does not need for itself. */
+  readonly freeBytes: number;
 }
 
 /** The state that the replica keeps for clients. */
@@ -45,11 +55,15 @@ export class ClientMemory {
   readonly requests = new CallPool(apiErrors.tooManyRequests, () =>
     Math.max(this.#budgetBytes / 6, this.#leftFor(0) / 2),
   );
+  /** The memory of the open client connections. Only their listeners change this. */
+  connectionBytes = 0;
   readonly #budgetBytes: number;
+  readonly #freeBytes: number;
   readonly #state: ClientState;
 
-  constructor(budgetBytes: number, state: ClientState) {
+  constructor({ budgetBytes, freeBytes }: ClientMemoryLimits, state: ClientState) {
     this.#budgetBytes = budgetBytes;
+    this.#freeBytes = freeBytes;
     this.#state = state;
   }
 
@@ -61,6 +75,15 @@ export class ClientMemory {
     return leaseCountMaxOf(this.#leftFor(this.#leaseBytes));
   }
 
+  /** Leases do not count here: those that other members grant could otherwise keep a backup from connecting. */
+  get connectionBytesMax(): number {
+    return this.#freeBytes - this.#localBytes;
+  }
+
+  get #localBytes(): number {
+    return this.#state.hub.watcherBytes + this.streams.bytes + this.vitalStreams.bytes;
+  }
+
   /** Leases beyond the limit do not count, because their renewals need streams. */
   get #leaseBytes(): number {
     return Math.min(this.#state.lessor.size * leaseBytes, this.#budgetBytes / 2);
@@ -68,9 +91,9 @@ export class ClientMemory {
 
   /** Returns the limit of a kind of use that holds `ownBytes`. */
   #leftFor(ownBytes: number): number {
-    const keptBytes =
-      this.#leaseBytes + this.#state.hub.watcherBytes + this.streams.bytes + this.vitalStreams.bytes;
-    return Math.max(guaranteedShare * this.#budgetBytes, this.#budgetBytes - keptBytes + ownBytes);
+    const budgetBytes = Math.min(this.#budgetBytes, budgetShare * this.#freeBytes - this.connectionBytes);
+    const othersBytes = this.#leaseBytes + this.#localBytes - ownBytes;
+    return Math.max(guaranteedShare * this.#budgetBytes, budgetBytes - othersBytes);
   }
 }
 

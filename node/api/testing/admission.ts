@@ -19,5 +19,5 @@ export function clientMemoryOf(
   budgetBytes = 2 ** 33,
   state: ClientState = { hub: { watcherBytes: 0 }, lessor: { size: 0 } },
 ): ClientMemory {
-  return new ClientMemory(budgetBytes, state);
+  return new ClientMemory({ budgetBytes, freeBytes: Infinity }, state);
 }

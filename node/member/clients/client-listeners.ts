@@ -10,7 +10,7 @@ import type { MemberHttpServer } from "../../network/http/server.ts";
 import type { Credentials } from "../../network/tls/credentials.ts";
 import { createTlsServer } from "../../network/tls/server.ts";
 import { bindAddress, hasTls, isUnix, listenError, listenUrlsOf } from "../listen-address.ts";
-import type { ConnectionLimit } from "./connection-limit.ts";
+import type { ConnectionCost, ConnectionLimit } from "./connection-limit.ts";
 
 export interface ListenerServers {
   readonly grpc: GrpcServer;
@@ -23,6 +23,7 @@ export interface ListenerServers {
   readonly tls: Credentials | undefined;
   /** Limits the number of open connections. If it is undefined, there is no limit. */
   readonly connections?: ConnectionLimit;
+  readonly memory?: ConnectionCost["memory"];
 }
 
 export interface Listeners {
@@ -47,7 +48,7 @@ interface Binding {
 /** Opens the listeners of the given kinds. If an address cannot be bound, closes the others and rejects. */
 export async function openListeners(
   config: MemberConfig,
-  { grpc, http, metrics, overHttp2, tls, connections }: ListenerServers,
+  { grpc, http, metrics, overHttp2, tls, connections, memory }: ListenerServers,
   log: Logger,
   kinds: readonly ListenerKind[] = ["client", "metrics"],
 ): Promise<Listeners> {
@@ -90,11 +91,12 @@ export async function openListeners(
     for (const { urls, traffic } of bindings) {
       const url = urls[0] as EndpointUrl;
       const isSecure = urls.some(hasTls);
+      const cost: ConnectionCost | undefined = memory && { memory, kind: isSecure ? "tls" : "plaintext" };
       const port = await bind(url, all, {
         ...traffic,
         isPortReused: config.socketReusePort,
         prepareListener: (server) =>
-          connections?.watch(server, traffic === metricsOnly ? "metrics" : "client"),
+          connections?.watch(server, traffic === metricsOnly ? "metrics" : "client", cost),
         onAcceptError: (error) => log.warn("cannot accept a connection", { error }),
         ...(isSecure && tls !== undefined ? withTls(tls, traffic === metricsOnly && !isUnix(url), log) : {}),
         allowsPlaintext: !urls.every(hasTls),

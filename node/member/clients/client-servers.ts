@@ -120,7 +120,15 @@ export async function openClientServers(options: ClientServersOptions): Promise<
     http: new GrpcServer({ ...common, routes: [], http: (request) => clientHttp.inject(request) }),
     metrics: new GrpcServer({ ...common, routes: [], http: (request) => metricsHttp.inject(request) }),
   };
-  const servers = { grpc, http: clientHttp, metrics: metricsHttp, overHttp2, tls, connections };
+  const servers = {
+    grpc,
+    http: clientHttp,
+    metrics: metricsHttp,
+    overHttp2,
+    tls,
+    connections,
+    memory: services.memory,
+  };
   const metricsListeners = await openListeners(config, servers, log, ["metrics"]);
   return {
     async listen() {

@@ -7,7 +7,7 @@ import { eventually } from "../../lib/testing/eventually.ts";
 import { Credentials } from "../../network/tls/credentials.ts";
 import { createTlsServer } from "../../network/tls/server.ts";
 import { ask, createHarness } from "../../network/tls/testing/harness.ts";
-import { type Caller, ConnectionLimit } from "./connection-limit.ts";
+import { type Caller, type ConnectionCost, ConnectionLimit } from "./connection-limit.ts";
 
 /** Clients may use a quarter of this limit, and clients and peers together half. */
 const descriptorLimit = 8;
@@ -19,13 +19,18 @@ interface Listener {
 }
 
 /** Starts a server that writes a greeting to each accepted connection. */
-async function listen(t: TestContext, limit: ConnectionLimit, caller: Caller): Promise<Listener> {
+async function listen(
+  t: TestContext,
+  limit: ConnectionLimit,
+  caller: Caller,
+  cost?: ConnectionCost,
+): Promise<Listener> {
   const sockets: Socket[] = [];
   const server = createServer((socket) => {
     sockets.push(socket.on("error", () => {}));
     socket.write("hello");
   });
-  limit.watch(server, caller);
+  limit.watch(server, caller, cost);
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => server.close());
   return { server, sockets };
@@ -59,6 +64,29 @@ test("limits client connections to the descriptors not reserved for the member a
   assert.ok(await isAccepted(t, client), "a freed slot is reused");
   assert.ok(!(await isAccepted(t, http)));
   assert.equal(warnings.length, 2, "reaching the limit again logs again");
+});
+
+test("limits client connections to the memory that is left, and still accepts peers", async (t) => {
+  const warnings: string[] = [];
+  const log = { ...silentLogger, warn: (message: string) => warnings.push(message) };
+  const limit = new ConnectionLimit({ descriptorLimit: 0, log });
+  const memory = { connectionBytes: 0, connectionBytesMax: 180 * 1024 };
+  const tls = await listen(t, limit, "client", { memory, kind: "tls" });
+  const plaintext = await listen(t, limit, "client", { memory, kind: "plaintext" });
+  const peer = await listen(t, limit, "member");
+  const accepted: boolean[] = [];
+  for (const listener of [tls, tls, tls, plaintext, plaintext, peer])
+    accepted.push(await isAccepted(t, listener));
+  assert.deepEqual(accepted, [true, true, false, true, false, true]);
+  assert.deepEqual(warnings, ["rejecting connections: memory limit of the process is too low"]);
+
+  memory.connectionBytesMax *= 2;
+  assert.ok(
+    (await isAccepted(t, tls)) || (await isAccepted(t, tls)),
+    "memory that is freed elsewhere is used",
+  );
+  for (const socket of [...tls.sockets, ...plaintext.sockets]) await once(socket.destroy(), "close");
+  assert.equal(memory.connectionBytes, 0);
 });
 
 test("reserves 150 descriptors as etcd does, and accepts any number of connections if the limit is unknown", () => {

@@ -2,10 +2,13 @@
 // its store has to exit. The connections of all listeners are counted together, and Node closes any excess.
 // etcd leaves them waiting in the kernel's accept queue; Node's servers cannot stop accepting while they listen.
 //
+// Client connections also count against the member's memory (api/limits/client-memory.ts).
+//
 // A metrics listener accepts every connection, because a rejected probe gets a working member restarted. It closes an
 // older connection instead. Metrics connections have a reserve, and beyond it borrow the slots that clients leave free.
 
 import type { Server, Socket } from "node:net";
+import type { ClientMemory } from "../../api/limits/client-memory.ts";
 import type { Logger } from "../../lib/log.ts";
 
 /** The kind of a listener's connections. Peer connections are still accepted after the client limit is reached. */
@@ -26,7 +29,17 @@ const metricsMax = 500;
 /** The fraction of the limit below which the connection count must fall before rejections are logged again. */
 const lowWaterMark = 0.9;
 
+/** The RSS of an idle connection, rounded up. With TLS, most of it is buffers, which grow with the first large messages. */
+const connectionBytes = { plaintext: 12 * 1024, tls: 80 * 1024 } as const;
+
+/** Where the connections of a client listener are counted. */
+export interface ConnectionCost {
+  readonly memory: Pick<ClientMemory, "connectionBytes" | "connectionBytesMax">;
+  readonly kind: keyof typeof connectionBytes;
+}
+
 interface Listener {
+  readonly cost: ConnectionCost | undefined;
   readonly server: Server;
   readonly caller: Exclude<Caller, "metrics">;
   connectionCount: number;
@@ -59,7 +72,7 @@ export class ConnectionLimit {
   }
 
   /** Counts the connections that the server accepts, and limits them. Call it before the server listens. */
-  watch(server: Server, caller: Caller): void {
+  watch(server: Server, caller: Caller, cost?: ConnectionCost): void {
     if (caller === "metrics") {
       server.on("connection", (socket: Socket) => {
         this.#trimMetrics(1);
@@ -67,14 +80,14 @@ export class ConnectionLimit {
       });
       return;
     }
-    const listener: Listener = { server, caller, connectionCount: 0 };
+    const listener: Listener = { server, caller, cost, connectionCount: 0 };
     this.#listeners.push(listener);
     server.on("connection", (socket: Socket) => {
       this.#count(listener, 1);
       this.#trimMetrics(0);
       socket.once("close", () => this.#count(listener, -1));
     });
-    server.on("drop", () => this.#onRejected());
+    server.on("drop", () => this.#onRejected(listener));
     this.#updateLimits();
   }
 
@@ -101,7 +114,10 @@ export class ConnectionLimit {
   #count(listener: Listener, change: 1 | -1): void {
     listener.connectionCount += change;
     this.#counts[listener.caller] += change;
+    const { cost } = listener;
+    if (cost !== undefined) cost.memory.connectionBytes += change * connectionBytes[cost.kind];
     const isBelowLowWater =
+      (cost === undefined || cost.memory.connectionBytes < cost.memory.connectionBytesMax * lowWaterMark) &&
       this.#counts.client < this.#clientsMax * lowWaterMark &&
       this.#connectionCount < this.#connectionsMax * lowWaterMark;
     if (isBelowLowWater) this.#isRejecting = false;
@@ -110,19 +126,32 @@ export class ConnectionLimit {
 
   /** Node applies `maxConnections` per server, so the connections of the other servers are subtracted. */
   #updateLimits(): void {
-    for (const { server, caller, connectionCount } of this.#listeners) {
+    for (const { server, caller, cost, connectionCount } of this.#listeners) {
       const freeSlots = this.#connectionsMax - this.#connectionCount;
       const ownSlots = caller === "client" ? this.#clientSlots : freeSlots;
-      server.maxConnections = connectionCount + Math.max(0, ownSlots);
+      server.maxConnections = connectionCount + Math.max(0, Math.min(ownSlots, memorySlotsOf(cost)));
     }
   }
 
-  #onRejected(): void {
+  #onRejected({ cost }: Listener): void {
+    // Watchers and streams may have freed memory since a connection was last counted.
+    this.#updateLimits();
     if (this.#isRejecting) return;
     this.#isRejecting = true;
-    this.#options.log.warn("rejecting connections: file descriptor limit of the process is too low", {
-      limit: this.#options.descriptorLimit,
-      connections: this.#connectionCount,
-    });
+    const { log, descriptorLimit: limit } = this.#options;
+    const connections = this.#connectionCount;
+    if (cost !== undefined && this.#clientSlots > 0)
+      log.warn("rejecting connections: memory limit of the process is too low", { connections });
+    else
+      log.warn("rejecting connections: file descriptor limit of the process is too low", {
+        limit,
+        connections,
+      });
   }
+}
+
+function memorySlotsOf(cost: ConnectionCost | undefined): number {
+  if (cost === undefined) return Number.POSITIVE_INFINITY;
+  const { memory, kind } = cost;
+  return Math.floor((memory.connectionBytesMax - memory.connectionBytes) / connectionBytes[kind]);
 }

@@ -3,6 +3,7 @@
 // the queues. `npm run bench -- memory-limit` tests them under a container's limit.
 
 import { getHeapStatistics } from "node:v8";
+import { budgetShare, type ClientMemoryLimits } from "../../api/limits/client-memory.ts";
 import { type BudgetLimits, ResponseBudget, type ResponseBudgets } from "../../api/limits/response-budget.ts";
 import type { ScanLimits } from "../../api/usage/usage-service.ts";
 import { fitToMemory, mebibyte, memoryLimitBytes } from "../../lib/memory-limit.ts";
@@ -53,11 +54,12 @@ export function responseLimits({ memory, heap }: MemoryLimits): Record<keyof Res
 /** The memory that a member needs apart from what its clients keep on it. */
 const otherMemoryBytes = 88 * mebibyte;
 
-/** Returns the budget of `ClientMemory`. The upper bound keeps the number of watchers below the 2^24 entries of a Map. */
-export function clientBudgetBytes({ memory, heap }: MemoryLimits): number {
+/** Returns the limits of `ClientMemory`. The upper bound keeps the number of watchers below the 2^24 entries of a Map. */
+export function clientLimits({ memory, heap }: MemoryLimits): ClientMemoryLimits {
   // The heap limit includes the young generation, which V8 sizes by the memory, and which holds nothing for long.
   const oldGeneration = Math.max(heap / 4, heap - Math.min(192 * mebibyte, memory / 20));
-  return 0.75 * Math.min(Math.max(memory / 4, memory - otherMemoryBytes), oldGeneration, 8192 * mebibyte);
+  const freeBytes = Math.max(memory / 4, memory - otherMemoryBytes);
+  return { budgetBytes: budgetShare * Math.min(freeBytes, oldGeneration, 8192 * mebibyte), freeBytes };
 }
 
 /** The limits of usage scans. 32 MiB holds a million key versions. A 128 MiB member runs 1 scan, a 512 MiB member 4. */
