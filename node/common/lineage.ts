@@ -69,5 +69,5 @@ export function historyText({
     revision === undefined ? "unknown revision" : `revision ${revision}`,
     totalKeys === undefined ? "unknown number of keys" : count(totalKeys, "key"),
   ];
-  return `history ${id}${cluster === undefined ? "" : ` of ${cluster}`} (${details.join(", ")})`;
+  return `timeline ${id}${cluster === undefined ? "" : ` of ${cluster}`} (${details.join(", ")})`;
 }

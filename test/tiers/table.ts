@@ -405,10 +405,18 @@ const nightly: readonly Omit<Suite, "tier">[] = [
   {
     name: "history-sim",
     checks:
-      "No history loses its last good backup while clusters are deleted, applied again and restored, for 5,000 seeds.",
+      "No timeline loses its last good backup while clusters are deleted, applied again and restored, for 5,000 seeds.",
     command: "node test/sim/main.ts --history",
     minutes: 15,
     covers: ["operator/", "node/common/", "node/tools/snapshot/", "test/sim/"],
+  },
+  {
+    name: "sites-sim",
+    checks:
+      "The latest snapshot is right beside twins, drills, returning sites and wrong clocks, for 10,000 fresh seeds.",
+    command: "node test/sim/main.ts --sites --fresh --seeds 10000 --mutants",
+    minutes: 1,
+    covers: ["node/common/", "node/tools/snapshot/", "test/sim/"],
   },
   {
     name: "fresh-seeds",

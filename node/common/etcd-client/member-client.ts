@@ -32,6 +32,7 @@ export interface MemberStatus {
   readonly hasLeader: boolean;
   readonly isLearner: boolean;
   readonly raftIndex: number;
+  readonly revision: number;
 }
 
 export interface KvHash {
@@ -70,6 +71,7 @@ export class MemberClient {
       hasLeader: status.leader !== 0n,
       isLearner: status.isLearner,
       raftIndex: status.raftIndex,
+      revision: status.header?.revision ?? 0,
     };
   }
 

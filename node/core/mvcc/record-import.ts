@@ -34,9 +34,11 @@ export class RecordImport {
   readonly #index: KeyIndex;
   readonly #leases: ImportedLeases;
   #revision: Revision;
+  #keyCount: number;
 
-  /** `revision` is that of the last record that the backend already has. */
-  constructor(backend: Backend, leases: ImportedLeases, revision: Revision = 0) {
+  /** `revision` is that of the last record that the backend already has, and `keyCount` counts the keys in its index. */
+  constructor(backend: Backend, leases: ImportedLeases, revision: Revision = 0, keyCount = 0) {
+    this.#keyCount = keyCount;
     this.#revision = revision;
     this.#backend = backend;
     this.#index = new KeyIndex(backend);
@@ -46,6 +48,10 @@ export class RecordImport {
   /** The main revision of the last record. */
   get revision(): Revision {
     return this.#revision;
+  }
+
+  get keyCount(): number {
+    return this.#keyCount;
   }
 
   /**
@@ -67,6 +73,7 @@ export class RecordImport {
     const location = this.#index.ensureLocation(key);
     const head = headOf(this.#backend, location);
     this.#index.push(location, head, next);
+    this.#keyCount += Number(next.version > 0) - Number((head?.version ?? 0) > 0);
     if (head !== undefined && head.lease !== noLease) {
       this.#leases.detach(head.lease, key, recordKey(head.main, head.sub, false));
     }

@@ -80,7 +80,7 @@ async function writeRemainingData(
     }
   }
   const leases = new Lessor(overlay);
-  const records = new RecordImport(overlay, leases, revisions.revision);
+  const records = new RecordImport(overlay, leases, revisions.revision, revisions.keyCount);
   for (const { recordKey, attachment } of revisions.remaining()) {
     if (attachment === undefined)
       records.index(recordKey, must(overlay.get("key", recordKey), "a record that was loaded is missing"));

@@ -57,6 +57,7 @@ export class RevisionLoad {
   readonly #garbage = new GarbageLimit();
   #lastRevision = { main: 0, sub: -1 };
   #syncedBytes = 0;
+  #keyCount = 0;
   /** The sync that runs while more pages are written. It resolves with its error, if any. */
   #syncing: Promise<unknown> | undefined;
 
@@ -84,6 +85,11 @@ export class RevisionLoad {
   /** The main revision of the last record. */
   get revision(): Revision {
     return this.#lastRevision.main;
+  }
+
+  /** After `finish`, the number of keys that exist, except the very long ones. */
+  get keyCount(): number {
+    return this.#keyCount;
   }
 
   /** True when enough bytes are unsynced that the caller must await `pause` before it adds more records. */
@@ -160,7 +166,7 @@ export class RevisionLoad {
         history.addRecord(versions.key, versions.value, crcSeeds.history);
       } else {
         heads.addRecord(headKey, versions.value, crcSeeds.index);
-        this.#addLeaseAttachment(headKey, versions.value);
+        this.#noteHead(headKey, versions.value);
         lastKey.set(headKey);
         lastBytes = headKey.length;
       }
@@ -169,8 +175,10 @@ export class RevisionLoad {
     this.#versions.close();
   }
 
-  #addLeaseAttachment(headKey: Uint8Array, head: Uint8Array): void {
-    const { lease, main, sub } = decodeVersion(head);
+  #noteHead(headKey: Uint8Array, head: Uint8Array): void {
+    const { lease, main, sub, version } = decodeVersion(head);
+    // Neither a deletion nor the record of a bump has a version.
+    if (version > 0) this.#keyCount++;
     if (lease === noLease) return;
     const key = textOf(rootTable, headKey, userKeyEnd(rootTable, headKey));
     this.#attachments.add(attachmentKey(lease, recordKey(main, sub, false)), key);

@@ -105,8 +105,16 @@ export interface NewCluster {
   readonly confState: ConfState;
 }
 
-/** Returns the number of members in the snapshot. On failure, leaves no files and rejects with an Error or FatalError. */
-export async function restoreSnapshot(options: RestoreOptions): Promise<number> {
+/** What a snapshot has held, before any bump. */
+export interface RestoredContent {
+  readonly revision: number;
+  readonly totalKeys: number;
+}
+
+/** Also returns the number of members in the snapshot. On failure, leaves no files and rejects with an Error or FatalError. */
+export async function restoreSnapshot(
+  options: RestoreOptions,
+): Promise<RestoredContent & { readonly memberCount: number }> {
   const { path, dataDir, walDir, identities, log } = options;
   await checkRestore(options);
   const fields = {
@@ -117,17 +125,19 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<number> 
   };
   log.info("restoring snapshot", fields);
   const input = { path, scratchDir: nearestDirectory(dataDir), identities };
+  let content = { revision: 0, totalKeys: 0 };
   const memberCount = await withSnapshot(input, async (file) => {
     const reader = checkedReader(file, options);
     checkContent(reader);
     await createDataDir(options, async (memberDir, cluster) => {
       const build = options.layout === "etcd" ? buildEtcdStore : buildStore;
-      const revision = await build(reader, memberDir, cluster, options);
+      content = await build(reader, memberDir, cluster, options);
+      const { revision } = content;
       const contents = contentsOfBolt(reader);
       const { index, memberIds } = summaryOf(contents);
       // A file from `archive restore --out` names its source. Later snapshots of a cluster from it keep that record.
       const stored = storedOriginOf(contents.small("meta"))?.restoredFrom;
-      if (stored?.index === index && options.lineage === undefined)
+      if (stored?.index === index && (options.directories ?? options.range) === undefined)
         return newOrigin({ ...stored, replaces: [...stored.replaces, ...(options.replaces ?? [])] });
       const { range = "", lineage = [], directories = [], replaces = [], endRevision = 0 } = options;
       const members = [...memberIds, ...directories];
@@ -137,7 +147,7 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<number> 
     return [...reader.records("members")].length;
   });
   log.info("restored snapshot", fields);
-  return memberCount;
+  return { ...content, memberCount };
 }
 
 /** Returns a line for standard error if the new cluster has fewer members than the source had, and otherwise "". */
@@ -162,7 +172,7 @@ export async function checkRestore(options: Omit<RestoreOptions, "path">): Promi
   return cluster;
 }
 
-async function newCluster(options: Omit<RestoreOptions, "path">): Promise<NewCluster> {
+export async function newCluster(options: Omit<RestoreOptions, "path" | "hashCheck">): Promise<NewCluster> {
   const { initialCluster, initialClusterToken } = options;
   const problem = await checkOwnMember(options, new SameUrls(options.log));
   if (problem !== undefined) throw new Error(problem);
@@ -282,13 +292,13 @@ function removeMarker(marker: string): void {
   nodeDisk.fsyncDir(dirname(marker));
 }
 
-/** Builds the new member's store from the snapshot, and returns the snapshot's revision. */
+/** Builds the new member's store from the snapshot. */
 async function buildStore(
   reader: BoltReader,
   memberPath: string,
   cluster: NewCluster,
   options: RestoreOptions,
-): Promise<number> {
+): Promise<RestoredContent> {
   const isCopied = (bucket: Bucket, name: string): boolean =>
     !replacedBuckets.includes(bucket) && !(bucket === "meta" && replacedMetaKeys.includes(name));
   const dataVersion = dataVersionOf(
@@ -297,12 +307,12 @@ async function buildStore(
   );
   const { rootPassword, log } = options;
   const rootHash = rootPassword === undefined ? undefined : await hashRootPassword(rootPassword);
-  let revision = 0;
+  let content = { revision: 0, totalKeys: 0 };
   await buildGeneration(memberPath, (generation) =>
     loadStore(generation, reader, {
       isCopied,
       complete(backend, records) {
-        ({ revision } = records);
+        content = { revision: records.revision, totalKeys: records.keyCount };
         bump(records, options);
         dropAlarms(backend, log);
         if (rootHash !== undefined) {
@@ -316,7 +326,7 @@ async function buildStore(
       },
     }),
   );
-  return revision;
+  return content;
 }
 
 /** Like `buildStore`, but writes etcd's store. It is converted from a temporary LMDB store, which can be changed. */
@@ -325,13 +335,13 @@ async function buildEtcdStore(
   memberPath: string,
   cluster: NewCluster,
   options: RestoreOptions,
-): Promise<number> {
+): Promise<RestoredContent> {
   using scratch = createScratchDir(memberPath);
-  const revision = await buildStore(reader, scratch.path, cluster, options);
+  const content = await buildStore(reader, scratch.path, cluster, options);
   readStore(findLiveStore(scratch.path, 0) as string, (store) =>
     writeNewFile(nodeDisk, dbPath(memberPath), (file) => writeBuckets(store, file)),
   );
-  return revision;
+  return content;
 }
 
 /** Returns the state of a new member's store, which has applied the entries that add the members. */

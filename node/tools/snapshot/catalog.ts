@@ -2,7 +2,14 @@
 
 import { isArchiveFile } from "../archive/format/format.ts";
 import type { ArtifactStore, StoredFile } from "../object-store/store.ts";
-import { type Manifest, ManifestError, manifestSuffix, readManifest } from "./manifest.ts";
+import {
+  type Identity,
+  type Manifest,
+  ManifestError,
+  manifestSuffix,
+  readListedManifest,
+} from "./manifest.ts";
+import { isRestoreRecord, readRestoreRecord, type StoredRestore } from "./restore-record.ts";
 
 /** The maximum number of files to list, because the list is sorted in memory. */
 const filesMax = 200_000;
@@ -13,7 +20,7 @@ export interface ListedSnapshot extends StoredFile {
   readonly manifest?: Manifest;
   /** The reason why the file's manifest was ignored. */
   readonly problem?: string;
-  /** The manifest that was ignored because the file is missing or has another size. It still names the history. */
+  /** The manifest that was ignored because the file is missing or has another size. It still names the timeline. */
   readonly mismatchedManifest?: Manifest;
   /** Only the manifest exists. */
   readonly isMissing?: true;
@@ -30,12 +37,31 @@ export function describedOf(listed: readonly ListedSnapshot[]): readonly Describ
   });
 }
 
-/**
- * Returns all files under `dir` except manifests and continuous archive files, oldest first. A snapshot of which only the manifest
- * is left is included, because it still says which history has lost a snapshot.
- */
-export async function listSnapshots(dir: ArtifactStore): Promise<readonly ListedSnapshot[]> {
-  const files = await filesOf(dir);
+export interface Folder {
+  /**
+   * All files except manifests, restore records and continuous archives, oldest first. A snapshot of which only the manifest is
+   * left is included, because it still says which timeline has lost a snapshot.
+   */
+  readonly snapshots: readonly ListedSnapshot[];
+  readonly restores: readonly StoredRestore[];
+}
+
+/** Lists everything below `dir`. An unreadable restore record rejects, because what it says decides which snapshot is the latest. */
+export async function listFolder(dir: ArtifactStore): Promise<Folder> {
+  const all = await filesOf(dir);
+  const restores: StoredRestore[] = [];
+  for (const { name } of all.filter((one) => isRestoreRecord(one.name))) {
+    const record = await readRestoreRecord(dir, name);
+    if (record !== undefined) restores.push(record);
+  }
+  const files = all.filter(({ name }) => !isRestoreRecord(name));
+  return { snapshots: await snapshotsOf(dir, files), restores };
+}
+
+async function snapshotsOf(
+  dir: ArtifactStore,
+  files: readonly StoredFile[],
+): Promise<readonly ListedSnapshot[]> {
   const names = new Set(files.map(({ name }) => name));
   const snapshots = files.flatMap((file): readonly ListedSnapshot[] => {
     if (!file.name.endsWith(manifestSuffix)) return [file];
@@ -70,7 +96,7 @@ async function filesOf(dir: ArtifactStore): Promise<readonly StoredFile[]> {
 
 async function withManifest(dir: ArtifactStore, file: ListedSnapshot): Promise<ListedSnapshot> {
   try {
-    const manifest = await readManifest(dir.extendedBy(file.name));
+    const manifest = await readListedManifest(dir.extendedBy(file.name));
     if (manifest === undefined) return file;
     if (file.isMissing) return { ...file, problem: "the file is missing", mismatchedManifest: manifest };
     if (manifest.sizeBytes === file.sizeBytes) return { ...file, manifest };
@@ -90,13 +116,13 @@ export function takenMsOf({ manifest, mismatchedManifest, modifiedMs }: ListedSn
 
 export interface SnapshotFilter {
   /** The cluster to select, as NAME or NAMESPACE/NAME; undefined accepts any cluster. */
-  readonly cluster: string | undefined;
+  readonly cluster?: string | undefined;
   /** If set, only snapshots taken before this Unix time are selected. */
-  readonly beforeMs: number | undefined;
+  readonly beforeMs?: number | undefined;
 }
 
 /** Whether a manifest belongs to the wanted cluster. A manifest without a cluster name matches every cluster. */
-export function isOfCluster({ cluster: own }: Manifest, wanted: string | undefined): boolean {
+export function isOfCluster({ cluster: own }: Identity, wanted: string | undefined): boolean {
   return wanted === undefined || own === undefined || own === wanted || own.endsWith(`/${wanted}`);
 }
 
@@ -112,14 +138,11 @@ export async function findEarlierUpload(
   { cluster, beforeMs }: SnapshotFilter & { readonly beforeMs: number },
 ): Promise<ListedSnapshot | undefined> {
   const stem = name.replace(uuidSuffix, "");
-  const files = (await filesOf(dir)).filter(
-    (file) => file.name !== stem && file.name.replace(uuidSuffix, "") === stem,
-  );
-  const listed: ListedSnapshot[] = [];
-  for (const file of files) listed.push(await withManifest(dir, file));
-  return listed
+  const isEarlier = (file: string) => file !== stem && file.replace(uuidSuffix, "") === stem;
+  const files = (await filesOf(dir)).filter((file) => isEarlier(file.name.replace(manifestSuffix, "")));
+  return (await snapshotsOf(dir, files))
+    .filter(({ isMissing }) => isMissing !== true)
     .filter((one) => takenMsOf(one) < beforeMs)
     .filter(({ manifest }) => manifest === undefined || isOfCluster(manifest, cluster))
-    .sort((a, b) => takenMsOf(a) - takenMsOf(b))
     .at(-1);
 }

@@ -30,12 +30,6 @@ interface LogState {
   readonly revision: number;
 }
 
-/** Whether a backup can come from the timeline that had these states. */
-export function fitsTimeline(backup: LogState, states: readonly LogState[]): boolean {
-  // A backup older than all known states could also come from a cluster that was recreated with the same IDs.
-  return states.some(({ index }) => index <= backup.index) && isConsistentWith(backup, states);
-}
-
 /** Whether one Raft log can have passed through the backup's state and through all the others. */
 export function isConsistentWith(backup: LogState, states: readonly LogState[]): boolean {
   // Each Raft entry creates at most one revision, so the revisions cannot differ by more than the indexes.

@@ -1,7 +1,6 @@
 // The command `snapshot fetch`.
 
 import { createReadStream, lstatSync, renameSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { fileKindOf, sniffBytes } from "../../lib/file-kind.ts";
@@ -42,18 +41,15 @@ export const fetchCommand: Command = {
     ...selectionFlags,
     "scratch-dir": {
       value: "DIR",
-      help: "directory for temporary files (default: that of --out for --unpack, and the system's for --latest)",
+      help: "directory for the temporary files of --unpack (default: that of --out)",
     },
-    "age-identity": {
-      value: "FILE",
-      help: "private key for --unpack, and with --latest for older files without a manifest",
-    },
+    "age-identity": { value: "FILE", help: "file with the age private key, for --unpack" },
     ...resultFlag,
     ...storageFlags,
   },
   run: withJsonResult(async (context) => {
     const { given } = context;
-    const chosen = await selectSnapshot(context, () => given.value("scratch-dir") || tmpdir());
+    const chosen = await selectSnapshot(context);
     const fetchFile = given.isSet("unpack") ? fetchUnpacked : fetchAsStored;
     const out = given.required("out");
     if (lstatSync(out, { throwIfNoEntry: false }) !== undefined) throw existsError(out);

@@ -1,7 +1,8 @@
 // The commands `snapshot status`, `snapshot restore` and `hashkv`, with etcdutl's flags, messages and exit codes.
 
-import { existsSync } from "node:fs";
+import { createReadStream, existsSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
+import { basename, dirname } from "node:path";
 import type { Flags } from "../../common/cli/flags.ts";
 import { ArgumentsError } from "../../common/cli/program.ts";
 import type { StoredSnapshot } from "../../storage/bbolt/snapshot-file.ts";
@@ -23,12 +24,14 @@ import {
 } from "../datadir/snapshot-restore.ts";
 import { formatStatus, type OutputFormat, outputFormat, snapshotStatus } from "../datadir/snapshot-status.ts";
 import { FileStore } from "../object-store/file-store.ts";
+import { lineageIdOf } from "./descent.ts";
 import { digestOf } from "./digest.ts";
 import { identitiesOf, identityFlag, ignoredByRestore, restoreFlags, restoreOptionsOf } from "./flags.ts";
-import { inheritanceOf } from "./histories.ts";
 import { manifestSuffix } from "./manifest.ts";
 import { manifestIfReadable } from "./record.ts";
+import { placeOfRestore } from "./record-restore.ts";
 import { warningOfReplacedFile } from "./selection.ts";
+import { inheritanceOf } from "./timelines.ts";
 
 const fileCommand = {
   details:
@@ -60,28 +63,37 @@ export const restore: Command = {
     if (uintOf(context.given, "bump-revision") > 0 !== context.given.isSet("mark-compacted"))
       throw new ArgumentsError("--mark-compacted required if --revision-bump > 0");
     const options = restoreOptionsOf(context);
-    const count = await restoreWithManifest({
+    const { memberCount } = await restoreWithOrigin({
       ...options,
       path: context.words[0] ?? "",
       identities: identitiesOf(context),
     });
-    return { ...printed(), stderr: fewerMembersWarning(options, count) };
+    return { ...printed(), stderr: fewerMembersWarning(options, memberCount) };
   },
 };
 
-/** If the file has a manifest, the new cluster inherits its lineage, and damage is recorded in it. */
-async function restoreWithManifest(options: RestoreOptions): Promise<number> {
+/**
+ * The new data directory names the file, by its checksum or by what its manifest says, so that the cluster's timeline gets a
+ * parent. Damage is recorded in the manifest.
+ */
+async function restoreWithOrigin(options: RestoreOptions) {
   const { path, log } = options;
-  const store = new FileStore(path);
-  const manifest =
-    existsSync(path) && existsSync(path + manifestSuffix) ? await manifestIfReadable(store, log) : undefined;
-  if (manifest === undefined) return restoreSnapshot(options);
   await checkRestore(options);
-  const digest = await digestOf(store.read());
-  if (digest.sha256 === manifest.sha256) return restoreSnapshot({ ...options, ...inheritanceOf(manifest) });
-  // As with etcdutl, only the file's own checksum decides here, and only the log has the warning.
-  await warningOfReplacedFile({ log }, { store, manifest }, digest);
-  return restoreSnapshot(options);
+  if (!statSync(path, { throwIfNoEntry: false })?.isFile()) return restoreSnapshot(options);
+  const store = new FileStore(path);
+  const manifest = existsSync(path + manifestSuffix) ? await manifestIfReadable(store, log) : undefined;
+  const digest = await digestOf(createReadStream(path, { highWaterMark: 1 << 20 }));
+  if (digest.sha256 !== manifest?.sha256) {
+    // As with etcdutl, only the file's own checksum decides here, and only the log has the warning.
+    await warningOfReplacedFile({ log }, { store, manifest }, digest);
+    return restoreSnapshot({ ...options, lineage: [lineageIdOf(digest.sha256)] });
+  }
+  const place = await placeOfRestore(
+    { dir: new FileStore(`${dirname(path)}/`), name: basename(path) },
+    options,
+  );
+  const endRevision = place instanceof Error ? 0 : place.endRevision;
+  return restoreSnapshot({ ...options, ...inheritanceOf(manifest), endRevision });
 }
 
 export const hashKv: Command = {

@@ -9,6 +9,7 @@ import { restoringPath } from "../../storage/data-dir.ts";
 import {
   fetchingName,
   lostAndFoundName,
+  type RestoredContent,
   type RestoreOptions,
   restoreSnapshot,
 } from "../datadir/snapshot-restore.ts";
@@ -30,7 +31,12 @@ export interface SnapshotFile extends Pick<RestoreOptions, "path" | "hashCheck">
 }
 
 export type BootstrapResult =
-  | { readonly restored: true; readonly sizeBytes: number; readonly sha256: string }
+  | {
+      readonly restored: true;
+      readonly sizeBytes: number;
+      readonly sha256: string;
+      readonly backup: RestoredContent;
+    }
   | { readonly restored: false; readonly reason: "ClusterExists" | "DataExists" | "NoBackup" };
 
 /**
@@ -58,8 +64,8 @@ export async function bootstrapMember(
     const fetched = await fetchSnapshot(scratch.path);
     if (fetched === undefined) return { restored: false, reason: "NoBackup" };
     const { path, digest, hashCheck, overrides } = fetched;
-    await restoreSnapshot({ ...options, path, hashCheck, ...overrides });
-    return { restored: true, ...digest };
+    const { revision, totalKeys } = await restoreSnapshot({ ...options, path, hashCheck, ...overrides });
+    return { restored: true, ...digest, backup: { revision, totalKeys } };
   } finally {
     await rm(dir, { recursive: true, force: true });
   }

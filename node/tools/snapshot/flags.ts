@@ -135,7 +135,7 @@ export const firstMemberFlags: Flags = {
 
 export const allowEmptyFlag: Flags = {
   "allow-empty": {
-    help: "if LOCATION can be listed and has no file, and no history, timeline or target is named, restore nothing and exit with 0",
+    help: "if LOCATION can be listed and has no file, and no timeline or target is named, restore nothing and exit with 0",
   },
 };
 

@@ -1,123 +1,149 @@
-// Chooses the newest verified snapshot of a location. It never chooses between unrelated histories. The functions are pure.
+// Chooses the latest snapshot of a folder: the newest verified one of the only timeline that nothing has replaced. It never
+// chooses between several. The functions are pure.
 
 import { historyText } from "../../common/lineage.ts";
 import {
   type DescribedSnapshot,
   describedOf,
+  type Folder,
   isOfCluster,
   type ListedSnapshot,
   type SnapshotFilter,
+  takenMsOf,
 } from "./catalog.ts";
-import { type History, historiesOf, summaryOf } from "./histories.ts";
 import { isLegacyLocation } from "./legacy.ts";
-import { fileNameOf, ResultError, reportedHistoriesMax } from "./result.ts";
+import { fileNameOf, ResultError, reportedTimelinesMax } from "./result.ts";
+import { pastOf, type SnapshotTimeline, type SnapshotTree, summaryOf, timelinesOf } from "./timelines.ts";
+
+/** Even an empty, compressed snapshot is larger. A file with the checksum of a snapshot is not. */
+const snapshotBytesMin = 256;
+const choiceAdvice = "--timeline (latest.timeline in a custom resource)";
 
 export interface LatestFilter extends SnapshotFilter {
-  /** Any ID of the history to choose from. */
-  readonly history?: string | undefined;
+  /** Any ID of the timeline to take, or of one that it has replaced. */
+  readonly timeline?: string | undefined;
   /** The names of files that are known to be damaged, without their directory. */
   readonly skipped?: readonly string[];
 }
 
-/**
- * Returns the newest verified snapshot of `listed`, which is sorted oldest first. Throws an Error if there is none, and if the
- * snapshots belong to several clusters or histories.
- */
-export function latestVerified(listed: readonly ListedSnapshot[], filter: LatestFilter): DescribedSnapshot {
-  const { history, skipped = [] } = filter;
-  const described = describedOf(listed);
-  const histories = wantedHistoriesOf(described, filter);
-  const wanted = new Set(histories.flatMap(({ snapshots }) => snapshots));
-  const candidates = described.filter(
-    (one) => wanted.has(one) && one.manifest.verified && !skipped.includes(fileNameOf(one.name)),
+export interface Latest {
+  readonly chosen: DescribedSnapshot;
+  /** The ID of the timeline whose latest state it is. */
+  readonly tip: string | undefined;
+  /** The snapshots that would have been taken if they were verified and intact, newest first. */
+  readonly passed: readonly DescribedSnapshot[];
+}
+
+/** Throws an Error if there is no verified snapshot, and if several clusters or timelines may hold the newest data. */
+export function latestVerified(folder: Folder, filter: LatestFilter): Latest {
+  const { cluster, beforeMs = Infinity, timeline, skipped = [] } = filter;
+  const tree = timelinesOf(folder, filter);
+  const isLegacy =
+    timeline === undefined && folder.restores.length === 0 && isLegacyLocation(folder.snapshots, cluster);
+  if (timeline === undefined) rejectSeveralClusters(tree);
+  const tip = isLegacy ? undefined : onlyTipOf(folder, tree, filter);
+  const past = isLegacy
+    ? describedOf(folder.snapshots)
+        .filter((one) => isOfCluster(one.manifest, cluster) && takenMsOf(one) < beforeMs)
+        .reverse()
+    : ((tip && pastOf(tree, tip)) ?? []);
+  const index = past.findIndex(
+    ({ name, manifest }) => manifest.verified && !skipped.includes(fileNameOf(name)),
   );
-  rejectSeveralClusters(candidates, histories);
-  const latest = candidates.at(-1);
-  if (latest === undefined) throw new Error(absenceText(listed, filter));
-  // A history without a verified snapshot counts too. Otherwise damage would make an empty cluster's snapshot the only choice.
-  const isLegacy = isLegacyLocation(listed, filter.cluster);
-  if (histories.length > 1 && !isLegacy) {
-    const text = `the location has snapshots of ${histories.length} unrelated histories, so choose one with --history (latest.history in a custom resource)`;
-    throw choiceError(text, histories);
+  const chosen = past[index];
+  if (chosen === undefined) throw new Error(absenceText(folder.snapshots, filter));
+  if (tip !== undefined && timeline === undefined) rejectUnknownFiles(folder, tree, tip);
+  return { chosen, tip: tip?.id, passed: past.slice(0, index) };
+}
+
+/** A timeline without a verified snapshot counts too. Otherwise damage would make an empty cluster's snapshot the only choice. */
+function onlyTipOf(
+  folder: Folder,
+  tree: SnapshotTree,
+  { timeline }: LatestFilter,
+): SnapshotTimeline | undefined {
+  const tips = tree.tips(timeline);
+  if (tips.length > 1) {
+    const text = `any of ${tips.length} timelines may hold the newest data, so choose one with ${choiceAdvice}`;
+    throw choiceError(text, tree, tips);
   }
-  // So does a file with an unreadable manifest, if it is older than every history that is known.
-  const oldest = listed.find(
-    ({ isMissing, mismatchedManifest }) => !isMissing || mismatchedManifest !== undefined,
+  // A timeline that only the filter has excluded has no verified snapshot.
+  if (tips.length === 0 && timeline !== undefined) timelineNamed(timelinesOf(folder), timeline);
+  return tips[0];
+}
+
+function rejectUnknownFiles(folder: Folder, tree: SnapshotTree, tip: SnapshotTimeline): void {
+  const file = unknownFilesOf(folder, tree, tip).at(-1);
+  if (file === undefined) return;
+  const text =
+    `the timeline of ${file.name} is unknown (${file.problem ?? "it has no manifest"}). Restore that file by name, give it a ` +
+    `manifest with "etcdlike snapshot verify --record", move it away, or pass ${choiceAdvice}`;
+  throw choiceError(text, tree, [tip]);
+}
+
+/**
+ * Returns the files without a readable manifest that are older than the timeline and those that it has replaced. They may be all
+ * that is left of the real backups. Beside a restored cluster with keys, they are more likely its own past.
+ */
+export function unknownFilesOf(
+  { snapshots }: Folder,
+  tree: SnapshotTree,
+  tip: SnapshotTimeline,
+): readonly ListedSnapshot[] {
+  const known = [tip, ...tree.replacedBy(tip)].flatMap((one) => one.snapshots);
+  const sinceMs = known.reduce((first, one) => Math.min(first, takenMsOf(one)), Infinity);
+  const newest = tip.snapshots.at(-1)?.manifest;
+  const isRestored =
+    (tip.ancestors.length > 0 || newest?.restoredFrom !== undefined) && newest?.totalKeys !== 0;
+  const isUnknown = (one: ListedSnapshot) =>
+    one.problem === undefined ? !isRestored && one.sizeBytes >= snapshotBytesMin : one.isMissing !== true;
+  return snapshots.filter(
+    (one) =>
+      (one.manifest ?? one.mismatchedManifest) === undefined && takenMsOf(one) < sinceMs && isUnknown(one),
   );
-  const problem = oldest?.mismatchedManifest === undefined ? oldest?.problem : undefined;
-  if (oldest !== undefined && problem !== undefined && history === undefined && !isLegacy)
-    throw unknownHistoryError(listed, filter, oldest.name, problem);
-  return latest;
 }
 
-/** Returns the histories with only those snapshots that the filter selects, whether they are verified or not. */
-function wantedHistoriesOf(
-  described: readonly DescribedSnapshot[],
-  { cluster, beforeMs = Infinity, history }: LatestFilter,
-): readonly History<DescribedSnapshot>[] {
-  const isWanted = ({ manifest }: DescribedSnapshot) =>
-    isOfCluster(manifest, cluster) && Date.parse(manifest.takenAt) < beforeMs;
-  const all = historiesOf(described);
-  return (history === undefined ? all : [historyNamed(all, history)])
-    .map((one) => ({ ...one, snapshots: one.snapshots.filter(isWanted) }))
-    .filter(({ snapshots }) => snapshots.length > 0);
-}
-
-/** Returns the error for a file that may be all that is left of another history. It lists the histories that are known. */
-export function unknownHistoryError(
-  listed: readonly ListedSnapshot[],
-  filter: LatestFilter,
-  name: string,
-  why: string,
-): ResultError {
-  const text = `the history of ${name} is unknown (${why}), so restore that file by name, or choose another with --history (latest.history in a custom resource)`;
-  return choiceError(text, wantedHistoriesOf(describedOf(listed), filter));
-}
-
-/** Returns the history that has this ID. Throws an Error that lists the histories if there is none. */
-export function historyNamed(
-  histories: readonly History<DescribedSnapshot>[],
-  id: string,
-): History<DescribedSnapshot> {
-  const found = histories.find(({ ids }) => ids.has(id));
+/** Returns the timeline that has this ID. Throws an Error that lists the timelines if there is none. */
+export function timelineNamed(tree: SnapshotTree, id: string): SnapshotTimeline {
+  const found = tree.find(id);
   if (found !== undefined) return found;
-  const text = `the location has no history ${JSON.stringify(id)}`;
-  throw histories.length === 0 ? new Error(text) : choiceError(`${text}. It has`, histories);
+  const text = `the location has no timeline ${JSON.stringify(id)}`;
+  throw tree.timelines.length === 0 ? new Error(text) : choiceError(`${text}. It has`, tree, tree.timelines);
 }
 
-/** Throws if the snapshots were taken under several names. A copy of a cluster has its history, and may run beside it. */
-function rejectSeveralClusters(
-  snapshots: readonly DescribedSnapshot[],
-  histories: readonly History<DescribedSnapshot>[],
-): void {
-  const names = clusterNamesOf(snapshots);
+/** Throws if the snapshots were taken under several names. A copy of a cluster descends from it, and may run beside it. */
+function rejectSeveralClusters(tree: SnapshotTree): void {
+  const snapshots = tree.timelines.flatMap((one) => one.snapshots);
+  const names = clusterNamesOf(snapshots.filter(({ manifest }) => manifest.verified));
   if (names.length < 2) return;
   const text = `the location has snapshots of several clusters, so name one: ${names.join(", ")}`;
-  throw histories.length < 2 ? new Error(text) : choiceError(`${text}. Their histories are`, histories);
+  const tips = tree.tips();
+  throw tips.length < 2 ? new Error(text) : choiceError(`${text}. Their timelines are`, tree, tips);
 }
 
 export function clusterNamesOf(snapshots: readonly ListedSnapshot[]): readonly string[] {
   return [...new Set(snapshots.flatMap(({ manifest }) => manifest?.cluster ?? []))].sort();
 }
 
-function choiceError(text: string, histories: readonly History<DescribedSnapshot>[]): ResultError {
-  // The oldest history is kept in the list, because the later ones often belong to clusters that started empty.
-  const shown = histories.toSpliced(1, Math.max(0, histories.length - reportedHistoriesMax));
+function choiceError(text: string, tree: SnapshotTree, timelines: readonly SnapshotTimeline[]): ResultError {
+  // The oldest timeline is kept in the list, because the later ones often belong to clusters that started empty.
+  const shown = timelines.toSpliced(1, Math.max(0, timelines.length - reportedTimelinesMax));
   const texts = shown.map((one) => {
-    const isRestorable = one.snapshots.some(({ manifest }) => manifest.verified);
-    return historyText(summaryOf(one)) + (isRestorable ? "" : ", of which none is verified");
+    const isRestorable = pastOf(tree, one).some(({ manifest }) => manifest.verified);
+    return historyText(summaryOf(tree, one)) + (isRestorable ? "" : ", of which none is verified");
   });
   const more =
-    shown.length < histories.length ? ['and others, which "etcdlike snapshot list --wide" shows'] : [];
-  return new ResultError(`${text}: ${[...texts, ...more].join("; ")}`, { histories: shown.map(summaryOf) });
+    shown.length < timelines.length ? ['and others, which "etcdlike snapshot list --wide" shows'] : [];
+  const fields = { timelines: shown.map((one) => summaryOf(tree, one)) };
+  return new ResultError(`${text}: ${[...texts, ...more].join("; ")}`, fields);
 }
 
 function absenceText(
   listed: readonly ListedSnapshot[],
-  { cluster, beforeMs, history }: LatestFilter,
+  { cluster, beforeMs, timeline }: LatestFilter,
 ): string {
   const of = cluster === undefined ? "" : ` of ${cluster}`;
-  const within = history === undefined ? "" : ` in history ${history}`;
+  const within = timeline === undefined ? "" : ` in timeline ${timeline}`;
   const before = beforeMs === undefined ? "" : ` from before ${new Date(beforeMs).toISOString()}`;
   const missing = listed.filter(({ isMissing }) => isMissing).length;
   const unknown = listed.filter(({ manifest }) => manifest === undefined).length - missing;

@@ -66,7 +66,7 @@ test("list prints files with and without a manifest, oldest first, and escapes t
     ["2026-03-03T00:00:00Z", "db/c", "4", "20512", "3.6.0", "yes", "c/new.db"],
   ]);
   const wide = (await cellsOf("--wide")).map((cells) => cells.slice(6));
-  assert.deepEqual(wide[0], ["KEYS", "HISTORY", "FILE"]);
+  assert.deepEqual(wide[0], ["KEYS", "TIMELINE", "FILE"]);
   assert.deepEqual(wide[3], ["1", "741f3b2593104197", "c/new.db"]);
   const [, , last] = JSON.parse((await run("list", dir, "-w", "json")).stdout);
   assert.deepEqual([last.name, last.verified, last.sha256.length], ["c/new.db", true, 64]);
@@ -120,6 +120,9 @@ test("--latest names the newer files that it skips, whichever part of them is lo
     ["bootstrap", `--data-dir=${scratchDir(t)}`, ...member],
   ])
     assert.deepEqual(await skipped(...argv), ["chosen", ["gone", "cut"], ["no-manifest", "empty-manifest"]]);
+  // The restore has left the skipped files behind, as long as its record exists.
+  assert.deepEqual((await skipped("verify", `--scratch-dir=${scratchDir(t)}`))[1], undefined);
+  for (const name of readdirSync(dir)) if (name.endsWith(".restore.json")) rmSync(join(dir, name));
   const earlier = await skipped("verify", `--scratch-dir=${scratchDir(t)}`, "--before=2026-03-04T00:00:00Z");
   assert.deepEqual(earlier, ["chosen", ["gone"], undefined]);
   writeFileSync(join(dir, "gone.manifest.json"), "");
@@ -140,7 +143,7 @@ test("fetch fails if a named file differs from its manifest, and --latest then s
   assert.equal(await latest(), "good.db");
 });
 
-test("a snapshot whose file is missing is listed only with --wide, and is deleted with its history", async (t) => {
+test("a snapshot whose file is missing is listed only with --wide, and is deleted with its timeline", async (t) => {
   const { dir, store } = bucketOf(t);
   await store("gone.db", 1, "db/c");
   rmSync(join(dir, "gone.db"));

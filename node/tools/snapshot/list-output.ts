@@ -2,8 +2,8 @@
 
 import { tableText } from "../../common/cli/table.ts";
 import { plainText } from "../../lib/text/plain-text.ts";
-import { describedOf, type ListedSnapshot, takenMsOf } from "./catalog.ts";
-import { historiesOf } from "./histories.ts";
+import { type Folder, type ListedSnapshot, takenMsOf } from "./catalog.ts";
+import { timelinesOf } from "./timelines.ts";
 
 interface ListOptions {
   /** Whether to include the snapshots whose file is missing, and all columns. */
@@ -18,19 +18,20 @@ const headings = ["TAKEN", "CLUSTER", "REVISION", "BYTES", "VERSION", "VERIFIED"
  * Returns one row for each snapshot. Without a manifest, unknown values are printed as `-`. Scripts read the default table by
  * column, so further columns need `isWide`. They come before FILE, which may contain spaces.
  */
-export function snapshotTable(listed: readonly ListedSnapshot[], { isWide }: ListOptions): string {
+export function snapshotTable(folder: Folder, { isWide }: ListOptions): string {
+  const listed = folder.snapshots;
   if (!isWide) return tableText([headings, ...listed.filter(hasFile).map(cellsOf)]);
-  const histories = historyIdsOf(listed);
+  const timelines = timelineIdsOf(folder);
   return tableText([
-    headings.toSpliced(-1, 0, "KEYS", "HISTORY"),
-    ...listed.map((one) => cellsOf(one).toSpliced(-1, 0, one.manifest?.totalKeys, histories.get(one.name))),
+    headings.toSpliced(-1, 0, "KEYS", "TIMELINE"),
+    ...listed.map((one) => cellsOf(one).toSpliced(-1, 0, one.manifest?.totalKeys, timelines.get(one.name))),
   ]);
 }
 
-/** Maps the name of each snapshot with a manifest to the ID of its history. */
-function historyIdsOf(listed: readonly ListedSnapshot[]): ReadonlyMap<string, string> {
-  const histories = historiesOf(describedOf(listed));
-  return new Map(histories.flatMap(({ id, snapshots }) => snapshots.map(({ name }) => [name, id] as const)));
+/** Maps the name of each snapshot with a manifest to the ID of its timeline. */
+function timelineIdsOf(folder: Folder): ReadonlyMap<string, string> {
+  const { timelines } = timelinesOf(folder);
+  return new Map(timelines.flatMap(({ id, snapshots }) => snapshots.map(({ name }) => [name, id] as const)));
 }
 
 function cellsOf(one: ListedSnapshot): readonly (string | number | undefined)[] {
@@ -47,13 +48,16 @@ function cellsOf(one: ListedSnapshot): readonly (string | number | undefined)[] 
   ];
 }
 
-/** Returns a one-line JSON array with each manifest's fields, its `history`, and the file's `name` relative to the location. */
-export function snapshotJson(listed: readonly ListedSnapshot[], { isWide }: ListOptions): string {
-  const histories = historyIdsOf(listed);
+/** Returns a one-line JSON array with each manifest's fields, its `timeline`, and the file's `name` relative to the location. */
+export function snapshotJson(folder: Folder, { isWide }: ListOptions): string {
+  const listed = folder.snapshots;
+  const timelines = timelineIdsOf(folder);
   const items = (isWide ? listed : listed.filter(hasFile)).map((one) => {
     const { name, sizeBytes, manifest, problem } = one;
     const takenAt = new Date(takenMsOf(one)).toISOString();
-    return { name, takenAt, sizeBytes, ...manifest, history: histories.get(name), problem };
+    const timeline = timelines.get(name);
+    // `history` is the name that 0.6.0 has documented.
+    return { name, takenAt, sizeBytes, ...manifest, timeline, history: timeline, problem };
   });
   return `${plainText(JSON.stringify(items))}\n`;
 }

@@ -7,14 +7,14 @@ import { hexId, type NodeId } from "../../lib/ids.ts";
 import type { Logger } from "../../lib/log.ts";
 import { dataDirPaths } from "../../storage/data-dir.ts";
 import { readOrigin } from "../../storage/origin.ts";
-import type { Origin } from "../../wire/rpc.ts";
+import type { Backup, Origin } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
 import { urlLike } from "../connection.ts";
 import { lineageIdOf } from "./descent.ts";
-import type { Inheritance } from "./histories.ts";
 import type { Manifest } from "./manifest.ts";
+import type { Inheritance } from "./timelines.ts";
 
-export type Provenance = Pick<Manifest, "clusterId" | "members" | "lineage" | "restoredFrom">;
+export type Provenance = Pick<Manifest, "clusterId" | "members" | "lineage">;
 
 /** A member without a quorum sends no greeting, and must not delay the snapshot for long. */
 const timeoutMs = 5_000;
@@ -117,18 +117,15 @@ export function provenanceOf(
     const directory = directories.get(id);
     return directory ? `${id}:${directory}` : id;
   });
-  const [backup] = own.flatMap(({ origin }) => origin?.restoredFrom ?? []);
   const known = declared?.[0] === clusterId ? declared : [];
-  if (known.length > 1) return { clusterId, members, lineage: known };
-  if (isLineage(backup?.lineage)) return { clusterId, members, lineage: joinLineages(known, backup.lineage) };
-  return {
-    clusterId,
-    members,
-    ...(known.length > 0 && { lineage: known }),
-    ...(backup && {
-      restoredFrom: { members: backup.members, index: backup.index, revision: backup.revision },
-    }),
-  };
+  const inherited = backupOf(clusterId, reports)?.lineage;
+  const lineage = known.length <= 1 && isLineage(inherited) ? joinLineages(known, inherited) : known;
+  return { clusterId, members, ...(lineage.length > 0 && { lineage }) };
+}
+
+/** Returns the backup that the cluster was restored from, if one of its members remembers it. */
+export function backupOf(clusterId: string, reports: readonly MemberReport[]): Backup | undefined {
+  return reports.find((one) => one.clusterId === clusterId && one.origin?.restoredFrom)?.origin?.restoredFrom;
 }
 
 /** Returns what a cluster inherits from a stopped member's directory, or undefined if that has no intact origin. */

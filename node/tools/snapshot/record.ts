@@ -6,6 +6,7 @@ import { buildVersion } from "../../lib/version.ts";
 import type { ArtifactStore } from "../object-store/store.ts";
 import type { Digest } from "./digest.ts";
 import { type Manifest, readManifest, writeManifest } from "./manifest.ts";
+import type { Placement } from "./placement.ts";
 import type { Provenance } from "./provenance.ts";
 import type { Verdict } from "./verify.ts";
 
@@ -14,7 +15,7 @@ export interface ManifestInput {
   readonly digest: Digest | undefined;
   readonly cluster: string | undefined;
   /** Undefined if it is not known which cluster the file was taken from. */
-  readonly provenance: Provenance | undefined;
+  readonly provenance: (Provenance & Placement) | undefined;
   /** The Unix time at which the snapshot was taken; undefined if the file already existed. */
   readonly takenMs: number | undefined;
   /** The result of the verification; undefined if the file was not verified. */
@@ -22,7 +23,7 @@ export interface ManifestInput {
 }
 
 /**
- * Creates or updates the manifest. That of an existing file keeps its cluster, history, time and checksum. A manifest beside a
+ * Creates or updates the manifest. That of an existing file keeps its cluster, timeline, time and checksum. A manifest beside a
  * new file is left from a deleted one, and is replaced. Rejects with an Error.
  */
 export async function updateManifest(store: ArtifactStore, findings: ManifestInput): Promise<void> {

@@ -14,7 +14,7 @@ const messageCharsMax = 3_000;
 export type Result = Readonly<Record<string, unknown>>;
 
 /** The limits on the lists in a result, which Kubernetes cuts off after 4,096 bytes. */
-export const reportedHistoriesMax = 5;
+export const reportedTimelinesMax = 5;
 export const reportedDamageMax = 8;
 export const reportedUnverifiedMax = 3;
 

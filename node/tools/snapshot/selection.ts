@@ -1,19 +1,30 @@
 // Resolves the arguments of a command to one stored snapshot, and reports it if that turns out to be damaged.
 
-import type { Flags } from "../../common/cli/flags.ts";
+import type { Arguments, Flags } from "../../common/cli/flags.ts";
 import { type Context, fail } from "../command.ts";
 import { serversOf } from "../object-store/flags.ts";
-import { locationIn, openStore, parseDir, parseLocation } from "../object-store/location.ts";
+import { locationIn, openStore, parseDir, parseLocation, splitLocation } from "../object-store/location.ts";
 import { type ArtifactStore, ColdStorageError, MissingArtifact, uriOf } from "../object-store/store.ts";
-import { listSnapshots } from "./catalog.ts";
+import type { BackupSummary } from "./backup-age.ts";
+import { type Folder, listFolder } from "./catalog.ts";
 import type { Digest } from "./digest.ts";
-import { identitiesOf } from "./flags.ts";
 import { latestVerified } from "./latest.ts";
 import type { Manifest } from "./manifest.ts";
 import { manifestIfReadable, recordDamage } from "./record.ts";
 import { fileNameOf, ResultError } from "./result.ts";
 import { type SkippedFiles, skippedFilesOf } from "./survey.ts";
-import { rejectUnrecordedHistory } from "./unrecorded.ts";
+
+/** 0.6.0 has documented --timeline as --history. */
+export const timelineFlags = (help: string): Flags => ({
+  timeline: { value: "ID", help },
+  history: { value: "ID", help: "" },
+});
+
+export function timelineOf(given: Arguments): string | undefined {
+  const flag = given.oneOf("timeline", "history");
+  // An empty value, as from an unset shell variable, must not select whichever timeline there is.
+  return flag && (given.value(flag) ?? fail(`--${flag} is empty`));
+}
 
 export const selectionFlags: Flags = {
   sha256: {
@@ -25,7 +36,7 @@ export const selectionFlags: Flags = {
     value: "TIME",
     help: "with --latest, only snapshots taken before TIME, such as 2026-03-10T02:00:00Z",
   },
-  history: { value: "ID", help: "with --latest, the history to use if the folder has unrelated ones" },
+  ...timelineFlags("with --latest, take this timeline, or the one that has replaced it"),
   "skip-damaged": {
     value: "FILE,...",
     variable: "ETCDLIKE_SKIP_DAMAGED",
@@ -41,6 +52,12 @@ export const selectionFlags: Flags = {
 export interface ChosenSnapshot {
   readonly store: ArtifactStore;
   readonly manifest: Manifest | undefined;
+  /** The folder, and the file's path in it. */
+  readonly dir: ArtifactStore;
+  readonly name: string;
+  /** With --latest, the listing that the file was chosen from, and the timeline whose latest state it is. */
+  readonly folder?: Folder;
+  readonly tip?: string | undefined;
   /** The expected checksum: that of --sha256, or with --latest the manifest's. */
   readonly sha256: string | undefined;
   /** With --latest, `name` is the chosen file's path relative to the directory. */
@@ -52,14 +69,14 @@ export interface ChosenSnapshot {
 }
 
 export function checkSelection({ given }: Context): void {
-  for (const flag of ["before", "history"])
-    if (!given.isSet("latest") && given.value(flag) !== undefined) fail(`--${flag} needs --latest`);
-  // An empty value, as from an unset shell variable, must not select whichever history there is.
-  if (given.text("history") === "") fail("--history is empty");
+  const timeline = timelineOf(given);
+  if (given.isSet("latest")) return;
+  if (timeline !== undefined) fail("--timeline needs --latest");
+  if (given.value("before") !== undefined) fail("--before needs --latest");
 }
 
-/** Returns the snapshot that the arguments name, directly or with --latest, which may need a directory for temporary files. */
-export async function selectSnapshot(context: Context, scratchDir: () => string): Promise<ChosenSnapshot> {
+/** Returns the snapshot that the arguments name, directly or with --latest. */
+export async function selectSnapshot(context: Context): Promise<ChosenSnapshot> {
   checkSelection(context);
   const { given } = context;
   const text = context.words[0] ?? "";
@@ -67,29 +84,46 @@ export async function selectSnapshot(context: Context, scratchDir: () => string)
   const filter = {
     cluster: given.value("cluster"),
     beforeMs: given.timeMs("before"),
-    history: given.value("history"),
+    timeline: timelineOf(given),
     skipped: given.value("skip-damaged")?.split(",") ?? [],
   };
   if (!given.isSet("latest")) {
     const location = parseLocation(text, serversOf(given));
     const store = await openStore(location);
     const manifest = await manifestIfReadable(store, context.log);
-    return { store, manifest, sha256, artifact: { uri: uriOf(location) } };
+    const [parent, name] = splitLocation(location);
+    return {
+      store,
+      manifest,
+      dir: await openStore(parent),
+      name,
+      sha256,
+      artifact: { uri: uriOf(location) },
+    };
   }
   const location = parseDir(text, serversOf(given));
   const dir = await openStore(location);
-  const listed = await listSnapshots(dir);
-  const chosen = latestVerified(listed, filter);
-  const identities = () => identitiesOf(context);
-  await rejectUnrecordedHistory({ dir, listed, chosen, filter, identities, scratchDir, log: context.log });
-  const { name, manifest } = chosen;
+  const folder = await listFolder(dir);
+  const latest = latestVerified(folder, filter);
+  const { name, manifest } = latest.chosen;
   return {
     store: dir.extendedBy(name),
     manifest,
+    dir,
+    name,
+    folder,
+    tip: latest.tip,
     sha256: sha256 ?? manifest.sha256,
     artifact: { uri: uriOf(locationIn(location, name)), name },
-    ...skippedFilesOf(listed, name, filter),
+    ...skippedFilesOf(folder, latest, filter),
   };
+}
+
+/** Without a manifest, the time is that of the file, and the content is not known before it is read. */
+export async function backupSummaryOf({ store, manifest }: ChosenSnapshot): Promise<BackupSummary> {
+  if (manifest === undefined) return { takenAt: new Date(await store.modifiedMs()).toISOString() };
+  const { takenAt, revision, totalKeys } = manifest;
+  return { takenAt, revision, totalKeys };
 }
 
 /** Returns the part of a result that names the chosen file as damaged. */

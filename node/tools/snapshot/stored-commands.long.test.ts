@@ -63,7 +63,7 @@ async function run(...argv: readonly string[]): Promise<Outcome> {
 test("a snapshot is taken from an up-to-date follower, or from the leader if no follower is up to date", () => {
   const member = (endpoint: string, given: Partial<MemberStatus> = {}): MemberStatus => ({
     ...{ endpoint, memberId: "1", clusterId: "c", isLeader: false, hasLeader: true, isLearner: false },
-    ...{ raftIndex: 50_000, ...given },
+    ...{ raftIndex: 50_000, revision: 1, ...given },
   });
   const leader = member("a", { isLeader: true });
   assert.equal(chooseMember([leader, member("b", { raftIndex: 49_990 }), member("c")])?.endpoint, "c");
@@ -184,7 +184,9 @@ test("bootstrap restores a snapshot only if the data directory has no data and t
   writeFileSync(join(dataDir, "member.fetching", "artifact.db"), "half");
   mkdirSync(join(dataDir, "..", "first-member"));
   const done = await run("bootstrap", ...options, "--sha256", sha256(bytes));
-  assert.deepEqual(done.result, { restored: true, sizeBytes: bytes.length, sha256: sha256(bytes) });
+  const { backup, ...restored } = done.result;
+  assert.deepEqual(restored, { restored: true, sizeBytes: bytes.length, sha256: sha256(bytes) });
+  assert.deepEqual({ ...Object(backup), takenAt: "" }, { takenAt: "", revision: 4, totalKeys: 1 });
   assert.deepEqual(readdirSync(dataDir), ["member"]);
   assert.deepEqual(readdirSync(join(dir, "volume")), ["data", "first-member"]);
 

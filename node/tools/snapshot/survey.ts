@@ -1,43 +1,43 @@
-// Reports what lies beside a snapshot that was just stored or chosen: unrelated histories, and files that cannot be used.
+// Reports what lies beside a snapshot that was just stored or chosen: other timelines, and files that cannot be used.
 // The operator cannot read the storage itself, so it learns of both from this report.
 
 import type { HistorySummary } from "../../common/lineage.ts";
-import { describedOf, isOfCluster, type ListedSnapshot, takenMsOf } from "./catalog.ts";
-import { historiesOf, summaryOf } from "./histories.ts";
-import type { LatestFilter } from "./latest.ts";
-import { fileNameOf, reportedDamageMax, reportedHistoriesMax, reportedUnverifiedMax } from "./result.ts";
-import { unrecordedFilesOf } from "./unrecorded.ts";
+import { type Folder, type ListedSnapshot, type SnapshotFilter, takenMsOf } from "./catalog.ts";
+import { type Latest, unknownFilesOf } from "./latest.ts";
+import { fileNameOf, reportedDamageMax, reportedTimelinesMax, reportedUnverifiedMax } from "./result.ts";
+import { summaryOf, timelinesOf } from "./timelines.ts";
 
 export interface Survey {
-  readonly histories?: readonly HistorySummary[];
+  /** The ID of the snapshot's timeline. */
+  readonly timeline?: string;
+  /** The other timelines that nothing has replaced. */
+  readonly timelines?: readonly HistorySummary[];
   /** File names without their directory. */
   readonly damaged?: readonly string[];
-  /** The number of files without a manifest that are older than the snapshot's history. */
+  /** The number of older files of an unknown timeline. */
   readonly filesWithoutManifest?: number;
 }
 
-/** `name` is the new snapshot's name in `listed`. Without its manifest, it is unknown which histories are unrelated. */
-export function surveyOf(listed: readonly ListedSnapshot[], name: string): Survey {
-  const others = otherHistoriesOf(listed, name);
-  const damaged = newestNamesOf(listed.filter(isDamaged), reportedDamageMax);
-  const filesWithoutManifest = unrecordedFilesOf(listed, name).length;
+/** `name` is the new snapshot's name in the folder. Without its manifest, it is unknown which timelines are others. */
+export function surveyOf(folder: Folder, name: string): Survey {
+  const damaged = newestNamesOf(folder.snapshots.filter(isDamaged), reportedDamageMax);
+  const damage = damaged.length > 0 ? { damaged } : {};
+  const tree = timelinesOf(folder);
+  const own = tree.timelines.find(({ snapshots }) => snapshots.some((one) => one.name === name));
+  if (own === undefined) return damage;
+  const others = tree.tips().filter((one) => one !== own);
+  const filesWithoutManifest = unknownFilesOf(folder, tree, own).length;
   return {
+    timeline: own.id,
+    timelines: others.slice(0, reportedTimelinesMax).map((one) => summaryOf(tree, one)),
     ...(filesWithoutManifest > 0 && { filesWithoutManifest }),
-    ...(others && { histories: others.slice(0, reportedHistoriesMax).map(summaryOf) }),
-    ...(damaged.length > 0 && { damaged }),
+    ...damage,
   };
 }
 
-/** Returns undefined if the named snapshot has no manifest. */
-function otherHistoriesOf(listed: readonly ListedSnapshot[], name: string) {
-  const all = historiesOf(describedOf(listed));
-  const others = all.filter(({ snapshots }) => !snapshots.some((one) => one.name === name));
-  return others.length < all.length ? others : undefined;
-}
-
 /**
- * The files that are newer than the one that --latest has chosen, by their names without the directory. Files that are older than
- * every manifest count too, because they may be all that is left of another history.
+ * The files that may be newer than the one that --latest has chosen, by their names without the directory. Files that are older
+ * than every manifest count too, because they may be all that is left of another timeline.
  */
 export interface SkippedFiles {
   /** They have failed a check, have the wrong size, or are missing. */
@@ -47,25 +47,24 @@ export interface SkippedFiles {
 }
 
 export function skippedFilesOf(
-  listed: readonly ListedSnapshot[],
-  chosen: string,
-  { cluster, beforeMs = Infinity, history }: LatestFilter,
+  { snapshots }: Folder,
+  { chosen, passed }: Latest,
+  { beforeMs = Infinity }: SnapshotFilter,
 ): { readonly skipped: SkippedFiles; readonly skipsNewer: boolean } {
-  const others = history === undefined ? [] : otherHistoriesOf(listed, chosen);
-  const unrelated = new Set(others?.flatMap(({ snapshots }) => snapshots.map(({ name }) => name)));
-  const firstKnown = listed.findIndex((one) => (one.manifest ?? one.mismatchedManifest) !== undefined);
-  const newer = listed.slice(listed.findIndex(({ name }) => name === chosen) + 1);
-  const skipped = [...listed.slice(0, firstKnown), ...newer].filter((one) => {
-    const manifest = one.manifest ?? one.mismatchedManifest;
-    const isWanted = manifest === undefined || (isOfCluster(manifest, cluster) && !unrelated.has(one.name));
-    return isWanted && takenMsOf(one) < beforeMs;
-  });
+  const isUnknown = (one: ListedSnapshot) =>
+    (one.manifest ?? one.mismatchedManifest) === undefined && takenMsOf(one) < beforeMs;
   const isUnverified = (one: ListedSnapshot) => one.manifest?.verified !== true && !isDamaged(one);
-  const damaged = newestNamesOf(skipped.filter(isDamaged), reportedDamageMax);
-  const unverified = newestNamesOf(skipped.filter(isUnverified), reportedUnverifiedMax);
+  const oldest = snapshots.slice(
+    0,
+    snapshots.findIndex((one) => !isUnknown(one)),
+  );
+  const later = snapshots.slice(snapshots.findIndex(({ name }) => name === chosen.name) + 1);
+  const newer = [...passed.toReversed(), ...later.filter(isUnknown)];
+  const damaged = newestNamesOf([...oldest, ...newer].filter(isDamaged), reportedDamageMax);
+  const unverified = newestNamesOf([...oldest, ...newer].filter(isUnverified), reportedUnverifiedMax);
   return {
     skipped: { ...(damaged.length > 0 && { damaged }), ...(unverified.length > 0 && { unverified }) },
-    skipsNewer: skipped.some((one) => newer.includes(one) && (isDamaged(one) || isUnverified(one))),
+    skipsNewer: newer.some((one) => isDamaged(one) || isUnverified(one)),
   };
 }
 

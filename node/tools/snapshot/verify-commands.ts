@@ -18,16 +18,17 @@ import {
 import { serversOf, storageFlags } from "../object-store/flags.ts";
 import { locationIn, openStore, parseLocation, splitLocation } from "../object-store/location.ts";
 import { type ArtifactLocation, type ArtifactStore, isUnlistable, uriOf } from "../object-store/store.ts";
-import { findEarlierUpload, listSnapshots, takenMsOf } from "./catalog.ts";
+import { checkAge, maxAgeFlag } from "./backup-age.ts";
+import { findEarlierUpload, takenMsOf } from "./catalog.ts";
 import type { Digest } from "./digest.ts";
 import { identitiesOf, identityFlag, idListOf, loginCheckFlag, packingFlags, packingOf } from "./flags.ts";
-import { lineageOf } from "./histories.ts";
 import type { Packing } from "./packing.ts";
-import { askMembers, type MemberReport, type Provenance, provenanceOf } from "./provenance.ts";
+import { askMembers, backupOf, type MemberReport, type Provenance, provenanceOf } from "./provenance.ts";
 import { type ManifestInput, manifestIfReadable, recordDamage, updateManifest } from "./record.ts";
 import { type Result, reportOnlyFlag, resultFlag, withJsonResult } from "./result.ts";
 import { checkSpaceIn } from "./scratch-file.ts";
 import {
+  backupSummaryOf,
   type ChosenSnapshot,
   damageOf,
   rethrowAsDamage,
@@ -37,8 +38,8 @@ import {
 } from "./selection.ts";
 import { isEtcdlike } from "./server-kind.ts";
 import { locationHelp } from "./stored-commands.ts";
-import { type Survey, surveyOf } from "./survey.ts";
 import { type EtcdSize, upload } from "./upload.ts";
+import { UploadFolder } from "./upload-folder.ts";
 import { digestFault, type Verdict, verify } from "./verify.ts";
 
 const warningCharsMax = 500;
@@ -84,7 +85,7 @@ A snapshot of etcd is first downloaded to --scratch-dir or $TMPDIR, so that slow
     lineage: {
       value: "ID,...",
       variable: "ETCDLIKE_LINEAGE",
-      help: "a cluster ID that is never reused, and those of the clusters that it was restored from; also reports the folder's other histories",
+      help: "for the operator: a cluster ID that is never reused, and those of the clusters that it was restored from",
     },
     "without-quorum": {
       help: "if no member has a leader, use the one with the highest commit index, which may lack acknowledged writes",
@@ -109,10 +110,11 @@ export const verifyCommand: Command = {
     record: { variable: "ETCDLIKE_RECORD", help: "write the result to the manifest" },
     ...verifyFlags,
     ...selectionFlags,
+    ...maxAgeFlag,
   },
   run: withJsonResult(async (context) => {
     const { given } = context;
-    const chosen = await selectSnapshot(context, () => given.required("scratch-dir"));
+    const chosen = await selectSnapshot(context);
     const { store, sha256, artifact } = chosen;
     // Compare only if --endpoints is passed: ETCDCTL_ENDPOINTS may point to a different cluster than the snapshot's.
     const isCompared = given.list("endpoints").some(Boolean) || given.has("discovery-srv");
@@ -126,6 +128,8 @@ export const verifyCommand: Command = {
     const target = { store, sha256, cluster, mayBlockEtcd: true, identities: identitiesOf(context) };
     const verdict = await runVerify(context, target).catch(rethrowAsDamage(chosen));
     const isDamaged = await recordFailure(context, chosen, verdict);
+    const backup = verdict.isSound ? await verifiedSummaryOf(chosen, verdict) : undefined;
+    if (backup !== undefined) checkAge(given, backup);
     const digest = verdict.isSound ? verdict.digest : undefined;
     const findings = { digest, verdict, provenance: undefined, takenMs: undefined };
     const warning = given.isSet("record") ? await record(context, store, findings) : {};
@@ -136,6 +140,7 @@ export const verifyCommand: Command = {
     return {
       artifact,
       verification: resultOf(verdict),
+      backup,
       ...damage,
       ...(isUncompared && { warning: uncomparedText }),
       ...replaced,
@@ -144,6 +149,15 @@ export const verifyCommand: Command = {
     };
   }),
 };
+
+async function verifiedSummaryOf(
+  chosen: ChosenSnapshot,
+  { digest, content }: Verdict & { readonly isSound: true },
+) {
+  const manifest = chosen.manifest?.sha256 === digest.sha256 ? chosen.manifest : undefined;
+  const { takenAt } = await backupSummaryOf({ ...chosen, manifest });
+  return { takenAt, revision: content.revision, totalKeys: content.totalKeys };
+}
 
 /** Marks a damaged file in its manifest even without --record, so that --latest no longer chooses it. */
 async function recordFailure({ log }: Context, chosen: ChosenSnapshot, verdict: Verdict): Promise<boolean> {
@@ -170,6 +184,7 @@ async function runUpload(context: Context): Promise<Result> {
   const location = earlier?.location ?? named;
   await rejectSeparateClusters(connection);
   const reports = earlier === undefined ? await askMembers(connection, log) : [];
+  const folder = await UploadFolder.list(location, log);
   const stopping = new AbortController();
   const store = await openStore(location, stopping.signal);
   const options = {
@@ -200,15 +215,19 @@ async function runUpload(context: Context): Promise<Result> {
   const provenance =
     member === undefined
       ? provenanceOfExistingFile(verdict, reports, declared)
-      : provenanceOf(member.clusterId, reports, declared);
+      : folder.place(provenanceOf(member.clusterId, reports, declared), {
+          revision: member.revision,
+          backup: backupOf(member.clusterId, reports),
+        });
   const warning = await record(context, store, { digest, verdict, provenance, takenMs });
+  if (verdict?.isSound === true && !("warning" in warning)) await folder.removeRestoreRecord();
   return {
     artifact: { uri: uriOf(location), ...digest },
     ...(earlier && { reused: { name: earlier.name, takenAt: new Date(takenMsOf(earlier)).toISOString() } }),
     ...(member && { endpoint: member.endpoint, clusterId: member.clusterId }),
     ...(member?.hasLeader === false && { hasQuorum: false }),
     ...(verdict && { verification: resultOf(verdict) }),
-    ...(declared && (await reportOnHistory(context, location, provenance))),
+    ...(declared && (await folder.report(provenance))),
     ...warning,
   };
 }
@@ -243,23 +262,6 @@ function provenanceOfExistingFile(
     (one) => one.clusterId === declared?.[0] && one.members.some((id) => members.includes(id)),
   );
   return own && provenanceOf(own.clusterId, reports, declared);
-}
-
-/** Returns the snapshot's cluster ID and lineage, and what lies beside it. A failed listing does not fail the snapshot. */
-async function reportOnHistory(
-  { log }: Context,
-  location: ArtifactLocation,
-  provenance: Provenance | undefined,
-): Promise<Survey & Pick<Provenance, "clusterId" | "lineage">> {
-  const manifest = await manifestIfReadable(await openStore(location), log);
-  const clusterId = (manifest ?? provenance)?.clusterId;
-  const lineage = manifest === undefined ? provenance?.lineage : lineageOf(manifest);
-  const [dir, name] = splitLocation(location);
-  const listed = await listSnapshots(await openStore(dir)).catch((error: Error) => {
-    log.warn("cannot look for other histories in the folder", { error: error.message });
-    return [];
-  });
-  return { ...(clusterId && { clusterId }), ...(lineage && { lineage }), ...surveyOf(listed, name) };
 }
 
 /** Returns the file that --reuse-before finds. Returns undefined if listing is not permitted. */

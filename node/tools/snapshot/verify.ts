@@ -172,7 +172,7 @@ async function restoredContent(
 }
 
 /** A disk error or a missing or wrong private key does not mean that the snapshot is bad. */
-export function isFaultOfFile(error: Error): boolean {
+function isFaultOfFile(error: Error): boolean {
   const { cause } = error;
   return (
     isFaultOfData(error) &&

@@ -1,13 +1,13 @@
 // The folder of one cluster's snapshots, and the backup agent that works on it. The agent chooses and reports with the real
 // functions. Each file also has the number of its true history, which only the rules read.
 import { createHash } from "node:crypto";
-import type { ListedSnapshot } from "../../../node/tools/snapshot/catalog.ts";
-import { lineageOf } from "../../../node/tools/snapshot/histories.ts";
+import type { Folder } from "../../../node/tools/snapshot/catalog.ts";
 import { latestVerified } from "../../../node/tools/snapshot/latest.ts";
 import type { Manifest } from "../../../node/tools/snapshot/manifest.ts";
 import { type MemberReport, provenanceOf } from "../../../node/tools/snapshot/provenance.ts";
 import { fileNameOf, ResultError } from "../../../node/tools/snapshot/result.ts";
 import { skippedFilesOf, surveyOf } from "../../../node/tools/snapshot/survey.ts";
+import { lineageOf } from "../../../node/tools/snapshot/timelines.ts";
 import { Violation } from "../../../operator/clusters/testing/violation.ts";
 
 export interface StoredFile {
@@ -38,6 +38,14 @@ function flagOf({ args = [] }: Command, name: string): string | undefined {
 
 function listIn({ env = [] }: Command, variable: string): readonly string[] | undefined {
   return env.find(({ name }) => name === variable)?.value?.split(",");
+}
+
+function filterOf(command: Command) {
+  return {
+    cluster: flagOf(command, "cluster"),
+    timeline: flagOf(command, "timeline") ?? flagOf(command, "history"),
+    skipped: listIn(command, "ETCDLIKE_SKIP_DAMAGED") ?? [],
+  };
 }
 
 /** Returns the revision at which the command starts a cluster whose data has the revision `restored`. */
@@ -102,16 +110,12 @@ export class Bucket {
     const artifact = { uri: `s3://backups/c/${name}`, ...(command.args?.includes("--latest") && { name }) };
     if (!file.isDamaged) {
       const { manifest } = file;
-      const filter = {
-        cluster: flagOf(command, "cluster"),
-        beforeMs: undefined,
-        history: flagOf(command, "history"),
-      };
-      const { skipped } = skippedFilesOf(this.#list(), name, filter);
+      const latest = "name" in artifact ? latestVerified(this.#list(), filterOf(command)) : undefined;
+      const skipped = latest && skippedFilesOf(this.#list(), latest, {}).skipped;
       const details = isBootstrap
         ? { lineage: lineageOf(manifest) }
         : { verification: verificationOf(manifest) };
-      return { file, output: { artifact, ...details, ...("name" in artifact && skipped) } };
+      return { file, output: { artifact, ...details, ...skipped } };
     }
     this.findDamage(file, this.mayMark);
     const verification = { isSound: false, reason: "DigestDiffers", message: "its SHA-256 differs" };
@@ -130,15 +134,10 @@ export class Bucket {
   }
 
   #latest(command: Command): string | Output {
-    const history = flagOf(command, "history");
+    const history = filterOf(command).timeline;
     const isAmbiguous = history === undefined && this.histories.size > 1;
     try {
-      const { name } = latestVerified(this.#list(), {
-        cluster: flagOf(command, "cluster"),
-        beforeMs: undefined,
-        history,
-        skipped: listIn(command, "ETCDLIKE_SKIP_DAMAGED") ?? [],
-      });
+      const { name } = latestVerified(this.#list(), filterOf(command)).chosen;
       if (isAmbiguous) throw new Violation(`safety: latest chooses ${name} among unrelated histories`);
       return name;
     } catch (error) {
@@ -149,8 +148,14 @@ export class Bucket {
     }
   }
 
-  #list(): readonly ListedSnapshot[] {
-    return [...this.files].map(([name, { manifest }]) => ({ name, sizeBytes: 1, modifiedMs: 0, manifest }));
+  #list(): Folder {
+    const snapshots = [...this.files].map(([name, { manifest }]) => ({
+      name,
+      sizeBytes: 1,
+      modifiedMs: 0,
+      manifest,
+    }));
+    return { snapshots, restores: [] };
   }
 }
 

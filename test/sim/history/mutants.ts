@@ -18,7 +18,7 @@ export const mutants: readonly Mutant[] = [
     name: "latest takes the newest snapshot of any history",
     breaks: "safety",
     file: "node/tools/snapshot/latest.ts",
-    from: "histories.length > 1 && !isLegacy",
+    from: "tips.length > 1",
     to: "false",
   },
   {

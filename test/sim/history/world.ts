@@ -2,8 +2,8 @@
 // of each cluster from what that cluster was formed with, and never from the operator's record.
 
 import { SeededRandom } from "../../../node/lib/random.ts";
-import { lineageOf } from "../../../node/tools/snapshot/histories.ts";
 import { fileNameOf } from "../../../node/tools/snapshot/result.ts";
+import { lineageOf } from "../../../node/tools/snapshot/timelines.ts";
 import { containerOf, isFirst } from "../../../operator/clusters/testing/kubelet.ts";
 import type { StoredObject } from "../../../operator/clusters/testing/memory-api.ts";
 import { Crash, Run } from "../../../operator/clusters/testing/run.ts";

@@ -1,4 +1,4 @@
-// The command of the archive's simulator (../archive) and, with --operator or --history in place of --archive, of those in
+// The command of the archive's simulator (../archive) and, with --operator, --history or --sites in place of --archive, of those in
 // ../operator and ../history:
 //   npm run sim -- --archive                       20,000 seeds (the others: 5,000) and every mutant
 //   npm run sim -- --archive --seed N --seeds M [--trace]
@@ -18,6 +18,7 @@ const { values } = parseArgs({
     archive: { type: "boolean" },
     operator: { type: "boolean" },
     history: { type: "boolean" },
+    sites: { type: "boolean" },
     seed: { type: "string", default: "1" },
     seeds: { type: "string" },
     workers: { type: "string", default: String(availableParallelism()) },
@@ -26,7 +27,7 @@ const { values } = parseArgs({
     mutants: { type: "boolean", default: false },
   },
 });
-const simulator = values.operator ? "operator" : values.history ? "history" : "archive";
+const simulator = (["operator", "history", "sites"] as const).find((name) => values[name]) ?? "archive";
 const [seedsDefault, seedsPerTask] = simulator === "archive" ? ["20000", 500] : ["5000", 250];
 const { mutants } = await mutantsOf(simulator);
 const [first, seeds, workers] = [

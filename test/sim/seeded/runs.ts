@@ -1,4 +1,4 @@
-// Runs seeds of the simulator of the archive, the operator or backup histories in a thread, which loads its own copy of the code under test, with
+// Runs seeds of the simulator of the archive, the operator or the timelines of snapshots in a thread, which loads its own copy of the code under test, with
 // or without a mutant.
 
 import { once } from "node:events";
@@ -27,13 +27,14 @@ export interface Mutant extends Edit {
   readonly more?: readonly Edit[];
 }
 
-export type Simulator = "archive" | "operator" | "history";
+export type Simulator = "archive" | "operator" | "history" | "sites";
 
 export function mutantsOf(simulator: Simulator): Promise<{
   readonly sourceDir: string;
   readonly mutants: readonly Mutant[];
   readonly commonEdits?: readonly Edit[];
 }> {
+  if (simulator === "sites") return import("../history/site-mutants.ts");
   if (simulator === "history") return import("../history/mutants.ts");
   return simulator === "archive" ? import("../archive/mutants.ts") : import("../operator/mutants.ts");
 }
@@ -42,6 +43,7 @@ const simulations = {
   archive: () => import("../archive/simulation.ts"),
   operator: () => import("../operator/simulation.ts"),
   history: () => import("../history/simulation.ts"),
+  sites: () => import("../history/sites.ts"),
 };
 
 export interface Task {

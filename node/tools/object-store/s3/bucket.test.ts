@@ -7,7 +7,7 @@ import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { utf8 } from "../../../lib/bytes.ts";
 import { eventually } from "../../../lib/testing/eventually.ts";
-import { listSnapshots } from "../../snapshot/catalog.ts";
+import { listFolder } from "../../snapshot/catalog.ts";
 import { type ArtifactStore, isRejectedCredentials, isUnlistable, MissingArtifact } from "../store.ts";
 import { errorOf, failure, serverTimeMs, stored, storeWith } from "../testing/mock-s3.ts";
 import type { MockRequest, MockResponse } from "../testing/mock-server.ts";
@@ -359,7 +359,7 @@ test("a snapshot whose manifest is in Glacier is listed with that problem, and t
       return { status: 200, body: `<ListBucketResult>${files.join("")}</ListBucketResult>` };
     return method === "HEAD" ? stored : failure(403, "InvalidObjectState");
   });
-  const [listed] = await listSnapshots(store.extendedBy("/"));
+  const [listed] = (await listFolder(store.extendedBy("/"))).snapshots;
   assert.match(listed?.problem ?? "", /1\.db\.manifest\.json is archived/);
 });
 

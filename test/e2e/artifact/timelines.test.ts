@@ -79,15 +79,21 @@ async function hostOf(t: TestContext, kind: MemberKind = "etcdlike") {
       );
       return error ?? artifact.name;
     },
-    async historyOf(name: string): Promise<string> {
-      const listed: { name: string; history: string }[] = await run("snapshot", "list", bucket, "-w", "json");
-      return listed.find((one) => one.name === name)?.history ?? "";
+    async timelineOf(name: string): Promise<string> {
+      const listed: { name: string; timeline: string }[] = await run(
+        "snapshot",
+        "list",
+        bucket,
+        "-w",
+        "json",
+      );
+      return listed.find((one) => one.name === name)?.timeline ?? "";
     },
   };
 }
 
 for (const kind of ["etcdlike", "etcd"] as const) {
-  test(`an ${kind} that starts empty with the same flags begins another history, which only the user deletes`, async (t) => {
+  test(`an ${kind} that starts empty with the same flags begins another timeline, which only the user deletes`, async (t) => {
     const host = await hostOf(t, kind);
     await host.recreate();
     await host.put("a", "b");
@@ -101,25 +107,25 @@ for (const kind of ["etcdlike", "etcd"] as const) {
     await host.upload("3.db");
     assert.match(
       await host.latest(),
-      /2 unrelated histories.*2 snapshots, .*revision 4, 3 keys\); .*1 snapshot, /,
+      /any of 2 timelines.*2 snapshots, .*revision 4, 3 keys\); .*1 snapshot, /,
     );
-    assert.equal(await host.latest("--history", await host.historyOf("1.db")), "2.db");
+    assert.equal(await host.latest("--history", await host.timelineOf("1.db")), "2.db");
 
-    const unwanted = await host.historyOf("3.db");
-    assert.equal((await run("snapshot", "delete", host.bucket, "--history", unwanted)).deleted, 1);
-    assert.match((await run("snapshot", "delete", host.bucket, "--history=")).error, /no history ""/);
+    const unwanted = await host.timelineOf("3.db");
+    assert.equal((await run("snapshot", "delete", host.bucket, "--timeline", unwanted)).deleted, 1);
+    assert.match((await run("snapshot", "delete", host.bucket, "--timeline=")).error, /--timeline is empty/);
     assert.equal(readdirSync(host.bucket).length, 4);
     assert.equal(await host.latest(), "2.db");
   });
 }
 
-test("a history is deleted from a folder that several clusters share only if its cluster is named", async (t) => {
+test("a timeline is deleted from a folder that several clusters share only if its cluster is named", async (t) => {
   const host = await hostOf(t);
   for (const namespace of ["prod", "test"]) {
     await host.recreate();
     await host.upload(`${namespace}.db`, `--cluster=${namespace}/db`);
   }
-  const remove = ["snapshot", "delete", host.bucket, "--history", await host.historyOf("prod.db")];
+  const remove = ["snapshot", "delete", host.bucket, "--timeline", await host.timelineOf("prod.db")];
   for (const flags of [[], ["--cluster=db"], ["--cluster=test/db"]])
     assert.match((await run(...remove, ...flags)).error ?? "", /taken from prod\/db/, flags.join());
   assert.equal((await run(...remove, "--cluster=prod/db")).deleted, 1);
@@ -134,7 +140,7 @@ test("an upload through one member records the data directories of all members",
   assert.match(members.join(" "), /^\w+:\w+ \w+:\w+ \w+:\w+$/);
 });
 
-test("an etcd that etcdutl restores does not join the history of the empty cluster before it", async (t) => {
+test("an etcd that etcdutl restores has no parent, so latest asks", async (t) => {
   const host = await hostOf(t, "etcd");
   await host.recreate();
   await host.put(..."abcdefghij");
@@ -146,10 +152,10 @@ test("an etcd that etcdutl restores does not join the history of the empty clust
   );
   await host.put("k");
   await host.upload("restored.db");
-  assert.notEqual(await host.historyOf("restored.db"), await host.historyOf("empty.db"));
+  assert.match(await host.latest(), /any of 2 timelines.*10 keys.*11 keys/);
 });
 
-test("every kind of restore continues the history of its backup", async (t) => {
+test("every kind of restore replaces the timeline of its backup", async (t) => {
   const host = await hostOf(t);
   const archive = host.newPath();
   let dataDir = await host.recreate();
@@ -158,10 +164,11 @@ test("every kind of restore continues the history of its backup", async (t) => {
   const saved = host.newPath();
   const restores: Readonly<Record<string, (flags: readonly string[]) => Promise<unknown>>> = {
     bootstrap: (flags) => run("snapshot", "bootstrap", host.bucket, "--latest", ...flags),
-    restore: (flags) => run("snapshot", "restore", join(host.bucket, "0.db"), host.initialCluster, ...flags),
+    restore: (flags) =>
+      run("snapshot", "restore", join(host.bucket, "bootstrap.db"), host.initialCluster, ...flags),
     salvage: (flags) => run("snapshot", "salvage", dataDir, ...flags),
     archive: (flags) => run("archive", "bootstrap", archive, ...flags),
-    etcdctl: (flags) =>
+    copy: (flags) =>
       run(
         "snapshot",
         "restore",
@@ -174,8 +181,8 @@ test("every kind of restore continues the history of its backup", async (t) => {
   };
   for (const [name, restore] of Object.entries(restores)) {
     await host.put(name, name);
-    if (name === "etcdctl") await etcdctl(host.endpoints.split("=")[1] ?? "", "snapshot", "save", saved);
-    if (name === "etcdctl") await host.upload("before-etcdctl.db");
+    if (name === "copy") await host.upload("original.db");
+    if (name === "copy") await run("snapshot", "fetch", join(host.bucket, "original.db"), `--out=${saved}`);
     if (name === "archive") {
       const archiver = startArchiver(t, [archive, host.endpoints]);
       await archiver.printed("stored a base snapshot");
@@ -188,7 +195,45 @@ test("every kind of restore continues the history of its backup", async (t) => {
   }
 });
 
-test("a restore from a snapshot that is older than the archive continues the archive only if it is of that history", async (t) => {
+test("a restore's record keeps an undone mistake from coming back, until a snapshot repeats it", async (t) => {
+  const host = await hostOf(t);
+  await host.recreate();
+  await host.put("a", "b");
+  await host.upload("good.db");
+  await host.put("mistake");
+  await host.upload("mistake.db");
+  const records = () => readdirSync(host.bucket).filter((name) => name.endsWith(".restore.json"));
+  await host.recreate((flags) => run("snapshot", "bootstrap", join(host.bucket, "good.db"), ...flags));
+  assert.equal(await host.latest(), "good.db");
+  await host.recreate(async (flags) => {
+    const bootstrap = ["snapshot", "bootstrap", host.bucket, "--latest", ...flags];
+    const { backup } = await run(...bootstrap, "--max-age=1h");
+    assert.deepEqual([backup.revision, backup.totalKeys], [3, 2]);
+  });
+  assert.equal(records().length, 2);
+  await host.upload("restored.db");
+  assert.deepEqual([await host.latest(), records().length], ["restored.db", 1]);
+});
+
+test("a restore refuses a snapshot above its maximum age, and a copy under another name leaves no record", async (t) => {
+  const host = await hostOf(t);
+  await host.recreate();
+  await host.upload("a.db", "--cluster=prod/db");
+  const path = join(host.bucket, "a.db.manifest.json");
+  writeFileSync(
+    path,
+    JSON.stringify({ ...JSON.parse(readFileSync(path, "utf8")), takenAt: "2026-01-01T00:00:00Z" }),
+  );
+  const dataDir = host.newPath();
+  const member = [`--data-dir=${dataDir}`, "--name=a", "--initial-advertise-peer-urls=http://localhost:2380"];
+  const bootstrap = ["snapshot", "bootstrap", host.bucket, "--latest", "--cluster=prod/db", ...member];
+  const { isTooOld, backup } = await run(...bootstrap, "--max-age=24h");
+  assert.deepEqual([isTooOld, backup.takenAt, readdirSync(dataDir)], [true, "2026-01-01T00:00:00Z", []]);
+  const { stdout } = await runInProcess(bootstrap, { environment: { ETCDLIKE_RESTORED_CLUSTER: "test/db" } });
+  assert.deepEqual([JSON.parse(stdout).restored, readdirSync(host.bucket).length], [true, 2]);
+});
+
+test("a restore from a snapshot that is older than the archive continues the archive only if it is of that timeline", async (t) => {
   for (const isRecreated of [false, true]) {
     const host = await hostOf(t);
     const archive = host.newPath();
@@ -248,7 +293,7 @@ test("retention keeps a parent timeline that only a snapshot's member IDs and re
   assert.equal((await run("archive", "rehearse", archive)).verification.isSound, true);
 });
 
-test("the snapshots of 0.5.0 restore as before, and the upgraded cluster continues their history", async (t) => {
+test("the snapshots of 0.5.0 restore as before, and the upgraded cluster continues their timeline", async (t) => {
   const host = await hostOf(t);
   // Like the manifest in released/5515977b-backups.tar.gz, these have no members and no lineage.
   const uploadAsReleased = async (name: string) => {
@@ -354,7 +399,7 @@ test("--allow-empty starts without data only if the listing succeeds and finds n
       assert.match(await bootstrap(`${bucket}/${prefix}`), /^1 there is no /);
     for (const path of ["links", "unmounted", "unmounted/new"])
       assert.match(await bootstrap(join(scratch, path)), /^1 /, path);
-    command.push(command[0] === "snapshot" ? "--history=a1" : "--timeline=1");
-    assert.match(await bootstrap(`${bucket}/new`), /^1 /, "a user who names a history expects its backups");
+    command.push("--timeline=1");
+    assert.match(await bootstrap(`${bucket}/new`), /^1 /, "a user who names a timeline expects its backups");
   }
 });

@@ -1,0 +1,124 @@
+// Decides what an upload and a restore record about their place among a folder's timelines. Both list the folder before they
+// act, so what they record needs no clock. The functions are pure.
+
+import { hash } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
+import { lineageMax } from "../../common/lineage.ts";
+import type { Backup } from "../../wire/rpc.ts";
+import { lineageIdOf } from "./descent.ts";
+import type { Descent, Identity, Manifest } from "./manifest.ts";
+import {
+  endOf,
+  lastTimelineWithIdsOf,
+  revisionOf,
+  type SnapshotTimeline,
+  type SnapshotTree,
+  uniqueIdsOf,
+} from "./timelines.ts";
+
+export type Placement = Pick<Manifest, "timeline" | "isRewound" | "position" | "descent">;
+
+export interface Upload {
+  readonly identity: Identity;
+  /** The cluster's revision, after the folder was listed and before the snapshot was taken. */
+  readonly revision: number;
+  /** What a member's data directory records about its restore. */
+  readonly backup: Backup | undefined;
+}
+
+export function placeSnapshot(tree: SnapshotTree, { identity, revision, backup }: Upload): Placement {
+  const sequences = tree.timelines.flatMap(({ snapshots }) =>
+    snapshots.map(({ position }) => position[1] ?? 0),
+  );
+  const position = [revision, sequences.reduce((a, b) => Math.max(a, b), 0) + 1] as const;
+  const own = lastTimelineWithIdsOf(tree, identity);
+  const newest = own?.snapshots.at(-1);
+  if (own === undefined || newest === undefined) {
+    const descent = completedDescentOf(tree, { identity, revision, backup }, own);
+    const timeline = own?.id ?? uniqueIdsOf(identity)[0] ?? newIdOf(tree, identity.clusterId ?? "");
+    return { timeline, position, ...fieldOf(descent) };
+  }
+  // An etcd that was created again, or an old copy of a data directory, has the IDs of a timeline that it does not continue.
+  if (revision < revisionOf(newest)) return { timeline: newIdOf(tree, own.id), isRewound: true, position };
+  const { id, parent, replaces, group } = own;
+  const descent = { ...(parent && { parent }), replaces };
+  return { timeline: id, ...(group.isRewound && { isRewound: true }), position, ...fieldOf(descent) };
+}
+
+function fieldOf(descent: Descent): Pick<Placement, "descent"> {
+  return descent.replaces.length === 0 ? {} : { descent };
+}
+
+/** Uploads that run at the same time arrive at the same ID. */
+function newIdOf({ timelines }: SnapshotTree, seed: string): string {
+  return lineageIdOf(hash("sha256", [seed, ...timelines.map(({ id }) => id)].join(" ")));
+}
+
+/** Returns the descent for a timeline's first snapshot. `recorded` is the timeline if its restore has left a record. */
+function completedDescentOf(
+  tree: SnapshotTree,
+  { identity, backup }: Upload,
+  recorded: SnapshotTimeline | undefined,
+): Descent {
+  // These clusters cannot go on, so every snapshot of theirs is from before the restore.
+  const stopped = endsOf(timelinesOfClusters(tree, backup?.replaces ?? []));
+  if (recorded !== undefined) return descentOf(tree, recorded.parent, [...stopped, ...recorded.replaces]);
+  const ids = [...(backup?.lineage ?? []), ...(identity.lineage ?? [])];
+  const parent = ids.map((id) => tree.find(id)).find((one) => one !== undefined);
+  if (parent === undefined) return descentOf(tree, undefined, stopped);
+  // Only the operator remembers a restore whose member is gone.
+  if (backup === undefined) return descentOf(tree, undefined, endsOf([parent]));
+  const endAt = (revision: number) => ({
+    timeline: parent.id,
+    end: endOf(parent.snapshots.filter((one) => revisionOf(one) <= revision)),
+  });
+  const known = endAt(Math.max(backup.revision, backup.endRevision));
+  return descentOf(tree, endAt(backup.revision), [...stopped, known]);
+}
+
+export interface Restore {
+  /** The name of the restored file in the folder. */
+  readonly name: string;
+  /** The timeline whose latest state that file was. It is another one than the file's if it has no intact snapshot. */
+  readonly tip?: string | undefined;
+  /** The IDs of the clusters that were stopped for good. */
+  readonly replaces: readonly string[];
+}
+
+/** Returns what a restore replaces, and the newest revision of its parent. Undefined if the file has no timeline. */
+export function placeRestore(
+  tree: SnapshotTree,
+  { name, tip, replaces }: Restore,
+): { readonly descent: Descent; readonly endRevision: number } | undefined {
+  const source = tree.timelines.find(({ snapshots }) => snapshots.some((one) => one.name === name));
+  const file = source?.snapshots.find((one) => one.name === name);
+  if (source === undefined || file === undefined) return undefined;
+  const parent = { timeline: source.id, end: file.position };
+  const attempts = tree.timelines.filter(
+    (one) => one.snapshots.length === 0 && isDeepStrictEqual(one.parent, parent),
+  );
+  const tips = tree.timelines.filter(({ id }) => id === tip);
+  const ends = endsOf([source, ...tips, ...attempts, ...timelinesOfClusters(tree, replaces)]);
+  return { descent: descentOf(tree, parent, ends), endRevision: revisionOf(source.snapshots.at(-1) ?? file) };
+}
+
+/** A cluster that was rewound has several timelines, of which it has last written the one that is replaced. */
+function timelinesOfClusters(tree: SnapshotTree, clusterIds: readonly string[]): readonly SnapshotTimeline[] {
+  return clusterIds.flatMap(
+    (clusterId) => lastTimelineWithIdsOf(tree, { clusterId, lineage: [clusterId] }) ?? [],
+  );
+}
+
+function endsOf(timelines: readonly SnapshotTimeline[]): Descent["replaces"] {
+  return timelines.map(({ id, end }) => ({ timeline: id, end }));
+}
+
+/** Adds what the replaced timelines have replaced, because their snapshots may expire first. The first end of each counts. */
+function descentOf(tree: SnapshotTree, parent: Descent["parent"], ends: Descent["replaces"]): Descent {
+  const all = [...ends, ...ends.flatMap(({ timeline }) => tree.find(timeline)?.replaces ?? [])];
+  const existing = all.filter(({ timeline }) => tree.find(timeline) !== undefined);
+  const replaces = [...Map.groupBy(existing, ({ timeline }) => timeline).values()].flatMap((same) =>
+    same.slice(0, 1),
+  );
+  return { ...(parent && { parent }), replaces: replaces.slice(0, lineageMax) };
+}
