@@ -159,6 +159,15 @@ test("a drill that archives into the location of an idle cluster does not become
   await put(connect(t, member.clientUrl), "b", "late");
   await archiver.printed("it is a copy of a cluster");
   await stopArchiver(original);
+  archiver.child.kill("SIGKILL");
+  await archiver.finished;
+  const restarted = startArchiver(t, [location, "--endpoints", drill.clientUrl]);
+  await restarted.printed("it is a copy of a cluster");
+  assert.equal((await verdictOf(location)).revision, revision + 1);
+
+  restarted.child.kill("SIGKILL");
+  const { clusterId } = await connect(t, drill.clientUrl).status();
+  startArchiver(t, [location, "--endpoints", drill.clientUrl, `--adopt-cluster=${clusterId}`]);
   await statusWhen([location], ({ ranges }) => ranges.at(-1)?.timeline === 2);
   const { code, stderr } = await runCommand(["archive", "restore", location, "--out", `${location}.db`]);
   assert.deepEqual([code, /the latest state is ambiguous/.test(stderr)], [1, true]);

@@ -1,6 +1,7 @@
 // The last phase of a seed: a recovery drill archives into the location of a cluster whose archiver is running. However idle
 // that cluster is, the drill must never become the latest state (rule 1). No step here counts as a fault that excuses it.
 
+import type { Host } from "./environment.ts";
 import { type FaultContext, faults, startDrill } from "./faults.ts";
 import { recoveryMs, restore, viewOf } from "./rules.ts";
 
@@ -39,7 +40,10 @@ export async function runDrill(context: FaultContext): Promise<void> {
   env.trace("a drill begins");
   env.count("drill");
   const restoreAgain = startDrill(context);
+  const drill = env.hosts.at(-1) as Host;
   await checkLatest(context, isSlow ? recoveryMs + checkIntervalMs : env.windowMs);
+  if (drill.process?.archiver.state.foreignCluster !== undefined && env.chance(2))
+    return checkRejectionLasts(context, drill);
   if (!isSlow) return;
   if (env.chance(2)) {
     env.trace("the drill is restored again");
@@ -50,6 +54,17 @@ export async function runDrill(context: FaultContext): Promise<void> {
     env.kill(host);
   }
   await checkLatest(context, 2 * recoveryMs);
+}
+
+/** A drill that was rejected must not take the location while the cluster's archiver cannot write, even after a restart. */
+async function checkRejectionLasts({ env, host }: FaultContext, drill: Host): Promise<void> {
+  env.trace("the cluster's archiver is down, and the drill's restarts");
+  env.count("restart of a rejected drill");
+  env.kill(host);
+  env.restart(drill, env.random.below(5_000));
+  await env.runFor(env.windowMs / 4 + 25_000);
+  if (drill.process?.archiver.state.foreignCluster === undefined)
+    env.fail("rule 3", "a drill that has run beside its parent is archived without consent");
 }
 
 async function checkLatest(context: FaultContext, durationMs: number): Promise<void> {

@@ -224,7 +224,7 @@ export class SimEnvironment {
       archive: new Archive(new MemoryStore(this.bucket, transmit)),
       packing: { compression: "none", recipients: [] },
       ...{ windowMs, baseIntervalMs, segmentIntervalMs, time, log, endpoints: [...host.endpoints.keys()] },
-      local,
+      traits: local,
       connect: (endpoint) =>
         local?.connect() ??
         connectionTo(endpoint, this.pick(host.endpoints.get(endpoint)?.() ?? []), time, this.random),

@@ -171,6 +171,17 @@ export const faults: Readonly<Record<string, (context: FaultContext) => void>> =
   "a second archiver starts": ({ env, host }) => {
     if (env.hosts.length < 3) env.addHost(host.endpoints);
   },
+  // Meanwhile, retention deletes the last base snapshot that it has seen.
+  "a standby pauses for a whole window": (context) => {
+    const { env, host } = context;
+    if (env.hosts.length < 3) env.addHost(host.endpoints);
+    undoAfter(context, 8_000, () => {
+      const standby = env.hosts.find((one) => one !== host && one.process?.archiver.state.isStandby);
+      if (standby === undefined) return;
+      standby.pausedUntilMs = env.trueMs + env.windowMs + 2 * env.baseIntervalMs;
+      undoAfter(context, standby.pausedUntilMs - env.trueMs, () => {});
+    });
+  },
   "the archiver is killed": ({ env, host }) =>
     env.restart(host, env.random.below(env.chance(3) ? 60_000 : 4_000)),
   "the archiver is stopped": ({ env, host }) => {

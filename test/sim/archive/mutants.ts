@@ -26,8 +26,8 @@ export const mutants: readonly Mutant[] = [
     name: "a member's clock is always trusted",
     ...{
       breaks: "rule 1",
-      file: "source/source.ts",
-      from: "skewMs: isTrusted ? 0 : skewMs",
+      file: "source/stream-start.ts",
+      from: "skewMs: isTrusted ? 0 : clockLeadMs(member, reference)",
       to: "skewMs: 0",
     },
   },
@@ -35,7 +35,7 @@ export const mutants: readonly Mutant[] = [
     name: "entries without times count as written at the member's restart",
     ...{
       breaks: "rule 1",
-      file: "write/range-writer.ts",
+      file: "write/periods.ts",
       from: "isSameClock && !isUntimed",
       to: "isSameClock",
     },
@@ -61,8 +61,8 @@ export const mutants: readonly Mutant[] = [
     name: "any cluster is archived",
     ...{
       breaks: "rule 3",
-      file: "write/archiver.ts",
-      from: 'kind === "foreign" || isCopy(option, writers)',
+      file: "write/choosing.ts",
+      from: 'kind === "foreign" || facts.isCopy',
       to: "false",
     },
   },
@@ -70,26 +70,31 @@ export const mutants: readonly Mutant[] = [
     name: "a range is continued on another volume",
     breaks: "rule 4",
     file: "write/archiver.ts",
-    from: "archive: this.#archive,\n      source",
-    to: "source",
+    from: "...storage,\n      archive: this.#archive,",
+    to: "...storage,",
   },
   {
     name: "an idle cluster counts as ended",
     ...{
       breaks: "rule 1",
-      file: "write/other-writers.ts",
-      from: "(writeIntervalMsOf(range) ?? 0) + ",
+      file: "write/standby.ts",
+      from: "(intervalMs ?? 0) + ",
       to: "",
     },
   },
   {
-    name: "a drill replaces a timeline that it has seen being written",
-    ...{
-      breaks: "rule 1",
-      file: "write/archiver.ts",
-      from: "concurrent: writers.concurrent",
-      to: "concurrent: []",
-    },
+    name: "an archiver forgets at a restart that its cluster is a drill",
+    breaks: "rule 3",
+    file: "write/copies.ts",
+    from: "await archive.create(names.copy(record.number, directory), []);",
+    to: "",
+  },
+  {
+    name: "a base snapshot that retention has deleted unseen counts as lost",
+    breaks: "rule 5",
+    file: "write/bases.ts",
+    from: "> base.sequence) return [];",
+    to: "> Infinity) return [];",
   },
   {
     name: "an idle cluster gets no new base",
@@ -112,7 +117,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "an overwritten segment goes unnoticed",
-    ...{ breaks: "rule 5", file: "write/range-writer.ts", from: "if (!isExclusive && ", to: "if (false && " },
+    ...{ breaks: "rule 5", file: "write/range-writer.ts", from: "if (isExclusive || ", to: "if (true || " },
   },
   {
     name: "damaged bytes go unnoticed",

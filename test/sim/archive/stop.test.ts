@@ -45,7 +45,10 @@ test("a stop succeeds once the entries that were committed before it are stored"
 test("a stop between two sessions stores the entries too", async () => {
   const { env, log, stop } = start();
   await env.runFor(8_000);
-  env.addHost(new Map([["member", () => env.main.members]]));
+  const other = env.create({ clusterId: 2n, size: 1, revision: 1 });
+  const host = env.addHost(new Map([["member", () => other.members]]));
+  host.adopted = other;
+  env.restart(host, 0);
   const hasEnded = () => /archiver 1: stopped writing the range/.test(log());
   for (let i = 0; i < 1_000 && !hasEnded(); i++) await env.runFor(200);
   assert.ok(hasEnded());

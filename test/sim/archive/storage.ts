@@ -28,6 +28,7 @@ export interface Bucket {
   droppedWrites?: RegExp | undefined;
   /** A read of a file waits for the result. */
   onRead?: ((name: string) => Promise<void> | undefined) | undefined;
+  listingCount?: number;
   readonly onWrite?: (name: string, file: File) => void;
   readonly onRemove?: (name: string, file: File) => void;
 }
@@ -94,6 +95,7 @@ export class MemoryStore implements ArtifactStore {
 
   async *list(): AsyncGenerator<StoredFile> {
     await this.#transmit(false);
+    this.#bucket.listingCount = (this.#bucket.listingCount ?? 0) + 1;
     const listed: StoredFile[] = [];
     for (const [name, { bytes, modifiedMs }] of this.#bucket.files) {
       if (name.startsWith(this.#name))

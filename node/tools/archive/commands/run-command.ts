@@ -69,7 +69,7 @@ Requires the root role. For etcd, run one archiver beside each member, with its 
       endpoints,
       ranked: resolvableFirst,
       connect: (endpoint) => local?.connect() ?? serviceConnection(new MemberClient(endpoint, access)),
-      local,
+      traits: local,
       adoptedCluster: given.parsed("adopt-cluster", "a cluster ID in hexadecimal", (text) =>
         /^[0-9a-f]{1,16}$/i.test(text) ? hexId(BigInt(`0x${text}`)) : undefined,
       ),

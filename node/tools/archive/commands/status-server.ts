@@ -35,6 +35,11 @@ const gauges: readonly (readonly [
     ({ problems }) => problems.length,
   ],
   [
+    "standby",
+    "1 if the archiver stands by while another one writes, otherwise 0.",
+    (state) => Number(state.isStandby),
+  ],
+  [
     "unknown_entry",
     "1 if the archiver has stopped at an entry of etcd that it does not understand, otherwise 0.",
     (state) => Number(state.hasUnknownEntry),

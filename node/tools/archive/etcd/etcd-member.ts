@@ -74,6 +74,8 @@ export class EtcdMember {
   #lastBarrierMs = 0;
   #clockOffsetMs = Number.NaN;
   #client: EtcdClient | undefined;
+  /** The last index of the WAL when the member first responded on this connection. */
+  #connectedIndex = Number.POSITIVE_INFINITY;
   #failure: Error | undefined;
   #changed = Promise.withResolvers<void>();
 
@@ -99,6 +101,11 @@ export class EtcdMember {
   /** The newest watermark whose entries are in the WAL and have their marks. */
   get watermark(): Watermark | undefined {
     return this.#watermark;
+  }
+
+  /** Whether the WAL has grown on this connection. Until then, it may be a stale one that ends where the member is. */
+  get hasGrown(): boolean {
+    return this.wal.lastIndex > this.#connectedIndex;
   }
 
   /** Throws the reason why the member cannot be polled. */
@@ -214,6 +221,7 @@ export class EtcdMember {
   #noteStatus(status: EtcdStatus, barrier: Barrier | undefined): void {
     const before = this.#status;
     this.#status = status;
+    if (before === undefined) this.#connectedIndex = this.wal.lastIndex;
     // etcd sets the term after the applied index, so one response can pair an index with the term before it.
     if (before?.term === status.term) {
       this.#applied = { index: before.appliedIndex, term: before.term };

@@ -13,8 +13,8 @@ import type { BaseResponse, Greeting, Origin } from "../../../wire/rpc.ts";
 import {
   type Connection,
   type EntriesUpdate,
-  type LocalMember,
   MismatchError,
+  type SourceTraits,
 } from "../source/connection.ts";
 import { sleep } from "../time.ts";
 import { UnknownEntryError } from "./errors.ts";
@@ -29,14 +29,13 @@ const batchBytesMax = 1 << 20;
 const minLeaseTtlSeconds = 2;
 /** The pause after a snapshot that was not used to its end. Even that costs the member a read of its whole store. */
 const snapshotPause = { firstMs: 2_000, maxMs: 300_000 };
-/** The time that one archiver gets for a base snapshot before the next one starts its own. */
-const baseTurn = { minMs: 15_000, bytesPerMs: 10_000 };
 
-export class WalSource implements LocalMember {
+export class WalSource implements SourceTraits {
+  readonly isOneMember = true;
+  readonly usesHostClock = true;
   readonly #member: EtcdMember;
   readonly #log: Logger;
   #hasSeenV2Write = false;
-  #memberIds: readonly string[] = [];
   /** It holds until the WAL is rewritten: a restore does not end this process if the new directory reuses the inode. */
   #storedOrigin: { readonly value: Origin | undefined; readonly restartCount: number } | undefined;
   #unusedSnapshotCount = 0;
@@ -47,10 +46,8 @@ export class WalSource implements LocalMember {
     this.#log = log;
   }
 
-  get baseTurn(): LocalMember["baseTurn"] {
-    const { header, storeBytes = 0 } = this.#member.status ?? {};
-    const position = this.#memberIds.toSorted().indexOf(hexId(header?.memberId ?? 0n));
-    return { position: Math.max(0, position), durationMs: baseTurn.minMs + storeBytes / baseTurn.bytesPerMs };
+  get storeBytes(): number {
+    return this.#member.status?.storeBytes ?? 0;
   }
 
   get committedIndex(): number {
@@ -87,8 +84,8 @@ export class WalSource implements LocalMember {
         endpoint,
         `its Raft log ends at ${watermark.index}, before the archive`,
       );
-    this.#memberIds = await member.client.members(stop);
-    const greeting = { nowMs: time.wallMs(), oldestMark: marks.oldest, members: this.#memberIds, origin };
+    const members = await member.client.members(stop);
+    const greeting = { nowMs: time.wallMs(), oldestMark: marks.oldest, members, origin };
     try {
       // A new range starts after a request, because only a request's ID tells two histories apart.
       const { lastRequestIndex } = member.wal;
@@ -122,9 +119,6 @@ export class WalSource implements LocalMember {
       const startIndex = cursor.nextIndex;
       const taken = cursor.take({ lastIndex: marks.finalIndex, bytesMax: batchBytesMax });
       const { entries, error } = isProbe ? { entries: taken, error: undefined } : this.#knownPartOf(taken);
-      // The turns at a base snapshot follow the order of the members.
-      if (entries.some(({ type }) => type === "EntryConfChange"))
-        this.#memberIds = await member.client.members(stop);
       const endIndex = startIndex + entries.length;
       if (unsent === undefined && member.watermark !== sent) unsent = member.watermark;
       const completeMs = unsent !== undefined && unsent.index < endIndex ? unsent.timeMs : 0;
@@ -135,7 +129,8 @@ export class WalSource implements LocalMember {
       if (isSearching ? !isProbe : entries.length > 0 || completeMs > 0) {
         const packed = packEntries(entries.map(withoutToken));
         const { header, commitIndex, version } = status;
-        const wal = { commitIndex, version, dataDir, directory: `${hexId(header.memberId)}:${directoryId}` };
+        const directory = `${hexId(header.memberId)}:${directoryId}`;
+        const wal = { commitIndex, version, dataDir, directory, hasGrown: member.hasGrown };
         const fields = { header, wal, startIndex, completeMs, greeting, totals: undefined };
         yield { ...fields, entries: packed, marks: marks.within(startIndex, endIndex) };
         greeting = undefined;

@@ -26,7 +26,10 @@ export const readAheadCount = 4;
 /** The state of an archived range after its last segment. */
 export interface Tail
   extends LogPosition,
-    Pick<SegmentHeader, "totalBytes" | "lastMark" | "completeMs" | "coveredMs" | "keyCount" | "wal"> {
+    Pick<
+      SegmentHeader,
+      "totalBytes" | "lastMark" | "completeMs" | "coveredMs" | "keyCount" | "wal" | "writerId"
+    > {
   /** The sequence number of the last segment, or 0 if there is none. */
   readonly sequence: number;
   /** The last segment's checksum, which the next segment stores in `previous` to form a hash chain. */

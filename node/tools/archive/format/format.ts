@@ -77,6 +77,8 @@ export const names = {
   range: (range: number) => `ranges/${padded(range, 6)}.json`,
   head: (range: number) => `ranges/${padded(range, 6)}.head.json`,
   /** An empty file, which says that a member with this directory has contradicted the range. */
+  copy: (range: number, directory: string) =>
+    `ranges/${padded(range, 6)}.copy-${directory.replace(":", "-")}`,
   rejection: (range: number, directory: string) =>
     `ranges/${padded(range, 6)}.rejected-${directory.replace(":", "-")}`,
   /** An empty file. It is in a directory that exists, so that a restore by another user creates none that the archiver cannot read. */

@@ -182,6 +182,8 @@ export const segmentSchema = recordOf({
   keyCount: v.nullable(count),
   /** Present if the archiver has read the entries from the WAL of an etcd member. */
   wal: v.optional(walSchema),
+  /** The random ID of the archiver's process that has written the segment. Absent before 0.7.0. */
+  writerId: v.optional(hex),
 });
 export type SegmentHeader = v.InferOutput<typeof segmentSchema>;
 
@@ -240,7 +242,7 @@ export const headSchema = recordOf({
   base: v.nullable(baseName),
   /** The longest time between the archiver's writes. It is null once the archiver has stopped, and before 0.6.0. */
   intervalMs: v.nullable(count),
-  /** A random ID of the archiver's session that has written the head. Absent before 0.6.0. */
+  /** As in a segment. Absent before 0.6.0. */
   writerId: v.exactOptional(hex),
   /** It saves `archive status` from reading these files. Absent before 0.7.0. */
   checked: v.optional(checkedSchema),

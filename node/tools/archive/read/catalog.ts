@@ -38,6 +38,8 @@ export interface Range {
   readonly hasRecord: boolean;
   /** The head record, which points to the range's last segment, or an ArchiveError if that record is damaged. */
   readonly head: HeadRecord | ArchiveError | undefined;
+  /** When the head was last replaced, by the storage's clock. */
+  readonly headModifiedMs?: number | undefined;
   /** The base snapshots that have both a record and a data file, oldest first. */
   readonly bases: readonly BaseRecord[];
   /** The highest segment sequence number that any of the range's metadata files refers to, or 0. */
@@ -185,6 +187,7 @@ async function readRange(
     record: { ...own, members: [...members] },
     hasRecord,
     head,
+    headModifiedMs: files.find(({ name }) => name === names.head(number))?.modifiedMs,
     damage,
     hasForeignBases: ofRange.length < intact.length,
     bases: intact.filter((base) => bases.includes(base)),

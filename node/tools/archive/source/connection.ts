@@ -16,6 +16,8 @@ export interface WalOwner extends Place {
   /** The commit index that the member reported together with the header's revision. */
   readonly commitIndex: number;
   readonly version: string;
+  /** Whether the WAL has grown since the archiver connected to the member. A stale one never does. */
+  readonly hasGrown: boolean;
 }
 
 /** The streams behave as the methods of the service etcdlikepb.Archive. */
@@ -27,15 +29,27 @@ export interface Connection {
   close(): void;
 }
 
-/** The one member that an archiver runs beside, and whose WAL it reads. Other archivers may run beside the others. */
-export interface LocalMember {
-  /** This archiver's place in the order in which the archivers try a base snapshot, from 0, and the time that each gets. */
-  readonly baseTurn: { readonly position: number; readonly durationMs: number };
-  /** The last entry that the WAL shows as committed. It is known even while the member does not respond. */
+/** What differs between the Archive service of a cluster, and the WAL of the one member that an archiver runs beside. */
+export interface SourceTraits {
+  /** Whether the archiver sees only one member, so that it cannot fail over, and other archivers run beside the others. */
+  readonly isOneMember: boolean;
+  /** Whether the times of the entries come from this host's clock, which only the storage's can confirm. */
+  readonly usesHostClock: boolean;
+  /** The size of the member's store as last reported, or 0. */
+  readonly storeBytes: number;
+  /** The last entry that is known to be committed even while no member responds, or 0. */
   readonly committedIndex: number;
-  /** Returns the origin that the member's store holds. The first call can download a snapshot. */
+  /** Returns the origin that the member's store holds in place of a greeting's. The first call can download a snapshot. */
   storedOrigin(stop: AbortSignal): Promise<Origin | undefined>;
 }
+
+export const serviceTraits: SourceTraits = {
+  isOneMember: false,
+  usesHostClock: false,
+  storeBytes: 0,
+  committedIndex: 0,
+  storedOrigin: async () => undefined,
+};
 
 /** A member cannot supply the archive's next entry. "gap": it no longer has that entry. "history": its Raft log differs. */
 export class MismatchError extends Error {

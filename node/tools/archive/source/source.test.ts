@@ -25,7 +25,7 @@ test("the archiver reports TLS files that it cannot read at a reconnect, and tri
     storageClock: () => undefined,
     onFailure: (error) => failures.push(String(error)) === 2 && stop.abort(new Error("stopped")),
   });
-  const from = { lastIndex: 0, anchor: null, clusterId: "1", members: [], completeMs: 0, coveredMs: 0 };
+  const from = { lastIndex: 0, anchor: null, clusterId: "1", members: [], completeMs: 0 };
   await assert.rejects(
     source.follow({ ...from, endpoint }, async () => {}, stop.signal),
     /stopped/,

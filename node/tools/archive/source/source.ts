@@ -2,30 +2,29 @@
 // out, and checks that the new member continues the same history, and whether its clock can be trusted.
 
 import { RequestError } from "../../../common/etcd-client/member-client.ts";
-import { clockJumpMsMin } from "../../../core/replica/time-marks.ts";
 import { backoffMs } from "../../../lib/backoff.ts";
 import { hexId } from "../../../lib/ids.ts";
 import type { Greeting, TimeMark } from "../../../wire/rpc.ts";
 import { hasOtherDirectory } from "../../snapshot/descent.ts";
 import { unknownCluster } from "../format/legacy.ts";
 import type { LogPosition, RangeRecord } from "../format/records.ts";
-import { type ClockOffset, clockLeadMs, clockToleranceMs, offsetOf, sleep, type Time } from "../time.ts";
+import { type ClockOffset, clockToleranceMs, offsetOf, sleep, type Time } from "../time.ts";
 import {
   type Connection,
   type EntriesUpdate,
-  type LocalMember,
   MismatchError,
+  type SourceTraits,
+  serviceTraits,
   type WalOwner,
 } from "./connection.ts";
 import { ForcedError, type NewEntries, newEntriesOf, splitAtForcedEntries } from "./continuity.ts";
+import { type FollowedStream, type StreamStart, streamStartOf } from "./stream-start.ts";
 
 /** The stream's idle timeout. A member with a quorum responds every second. Failures raise it, to allow for slow links. */
 const idleTimeoutMs = { first: 3_000, max: 30_000 };
 /** The backoff level (a failure count) that gives a probe a longer idle timeout, as it is not retried immediately. */
 const probeBackoff = 6;
 const backoff = { firstMs: 50, maxMs: 2_000, factor: 1.5 };
-/** How often to try another member when a member has a wrong clock, or no timestamps for the next entries. */
-const memberSkipsMax = 3;
 /** The longest gap between two progress reports that counts as archived time. The rest of a gap is an outage. */
 const progressGapMsMax = 5_000;
 
@@ -49,8 +48,8 @@ export type ArchiveEnd = LogPosition & Pick<RangeRecord, "clusterId" | "members"
 export interface Batch extends NewEntries {
   /** The Unix time up to which all committed entries have been sent, or 0. See EntriesResponse.completeMs. */
   readonly completeMs: number;
-  /** The total duration archived in this range so far. See SegmentHeader.coveredMs. */
-  readonly coveredMs: number;
+  /** For how long `follow` has been connected to the cluster so far. See SegmentHeader.coveredMs. */
+  readonly connectedMs: number;
   readonly keyCount: number | null;
   /** The member's clock and revision when it sent the batch. */
   readonly sent: { readonly timeMs: number; readonly revision: number };
@@ -69,8 +68,8 @@ export interface SourceOptions {
   readonly ranked?: (endpoints: readonly string[]) => Promise<readonly string[]>;
   /** Returns a new client, which may reach another member behind the same endpoint. Throws for unusable TLS files. */
   readonly connect: (endpoint: string) => Connection;
-  /** Set if the only endpoint is a member whose WAL the archiver reads. */
-  readonly local?: LocalMember | undefined;
+  /** By default, those of the Archive service. */
+  readonly traits?: SourceTraits | undefined;
   readonly time: Time;
   /** Returns the offset of the storage server's clock from the local monotonic clock. */
   readonly storageClock: () => ClockOffset | undefined;
@@ -78,7 +77,24 @@ export interface SourceOptions {
   readonly onFailure: (error: Error | undefined) => void;
 }
 
+/** Where `follow` has got to. */
+interface Progress {
+  end: ArchiveEnd;
+  /** The last time that a member has sent. */
+  lastMs: number;
+  connectedMs: number;
+  skips: number;
+  chosen: Greeting | undefined;
+}
+
+/** One stream of a member that is being followed. */
+interface Stream extends FollowedStream {
+  /** The monotonic time of the last progress report. */
+  confirmedMs?: number;
+}
+
 export class EntrySource {
+  readonly traits: SourceTraits;
   readonly #options: SourceOptions;
   #endpointIndex = 0;
   /** The clock offset of the member that sent the last batch. */
@@ -86,10 +102,7 @@ export class EntrySource {
 
   constructor(options: SourceOptions) {
     this.#options = options;
-  }
-
-  get local(): LocalMember | undefined {
-    return this.#options.local;
+    this.traits = options.traits ?? serviceTraits;
   }
 
   /** The current time by the member's clock, which is the clock that the archive's timestamps come from. */
@@ -140,20 +153,20 @@ export class EntrySource {
 
   /**
    * Passes each batch of entries after `from` to `onBatch`, and awaits it. Resolves when members respond, but none
-   * continues the range, or when a local member has lost its time marks. Rejects when `stop` is aborted.
+   * continues the range, or when the only member has lost its time marks. Rejects when `stop` is aborted.
    */
   async follow(
     from: ArchiveEnd &
-      Pick<Batch, "completeMs" | "coveredMs"> &
+      Pick<Batch, "completeMs"> &
       Pick<MemberInfo, "endpoint"> &
       Partial<Pick<MemberInfo, "greeting">>,
     onBatch: (batch: Batch) => Promise<void>,
     stop: AbortSignal,
   ): Promise<void> {
-    const { endpoints, connect, local, time, onFailure } = this.#options;
-    const progress = { ...from, lastMs: from.completeMs, skips: 0, hasStarted: false };
+    const { endpoints, connect, time, onFailure } = this.#options;
+    const progress = { end: from, lastMs: from.completeMs, connectedMs: 0, skips: 0, chosen: from.greeting };
     // Another archiver may have continued, so a change of this host's clock since the last session is no jump in the archive.
-    if (local !== undefined) this.#clock = undefined;
+    if (this.traits.usesHostClock) this.#clock = undefined;
     this.#endpointIndex = endpoints.indexOf(from.endpoint);
     for (let failures = 0, rejections = 0; rejections < Math.max(3, endpoints.length); failures++) {
       let client: Connection | undefined;
@@ -163,10 +176,10 @@ export class EntrySource {
           [failures, rejections] = [0, 0];
           onFailure(undefined);
           await onBatch(batch);
-          progress.hasStarted = true;
+          progress.chosen = undefined;
         }
         // Another member's archiver may have the times that this one lacks.
-        if (local !== undefined) return;
+        if (this.traits.isOneMember) return;
         rejections = 0;
       } catch (error) {
         stop.throwIfAborted();
@@ -190,86 +203,70 @@ export class EntrySource {
   }
 
   /** Yields the batches of one stream, and advances `progress`. Returns if the member's clock jumps or it is skipped. */
-  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: The checks of a stream share its progress and its clock.
   async *#batches(
     client: Connection,
-    progress: { -readonly [K in keyof ArchiveEnd]: ArchiveEnd[K] } & {
-      readonly greeting?: Greeting | undefined;
-      coveredMs: number;
-      lastMs: number;
-      skips: number;
-      hasStarted: boolean;
-    },
+    progress: Progress,
     failures: number,
     stop: AbortSignal,
   ): AsyncGenerator<Batch> {
-    const { time, local } = this.#options;
-    const wallClock = () => offsetOf(time, time.wallMs());
-    let stream: { readonly clock: ClockOffset; readonly leadMs: number; readonly skewMs: number } | undefined;
-    let confirmedMs: number | undefined;
-    for await (const { member, clock, response, part } of this.#verified(client, progress, failures, stop)) {
-      const { oldestMark, members } = member.greeting;
-      let isAfterJump = false;
-      if (stream === undefined) {
-        const storageClock = this.#options.storageClock() ?? wallClock();
-        // The times of a local member are from this host's clock, so only the storage's can confirm them.
-        const references = local === undefined ? [wallClock(), storageClock] : [storageClock];
-        const isTrusted = references.some((one) => Math.abs(clockLeadMs(clock, one)) <= clockToleranceMs);
-        const lacksMarks =
-          (oldestMark?.index ?? 0) > progress.lastIndex ||
-          (progress.lastMs > 0 && (oldestMark?.timeMs ?? 0) > progress.lastMs + clockToleranceMs);
-        // While this host's clock was wrong, another archiver may have begun a trusted period.
-        const isCorrected =
-          local !== undefined && Math.abs(clockLeadMs(clock, this.#clock ?? clock)) > clockToleranceMs;
-        const shouldSkip = !isTrusted || lacksMarks || isCorrected;
-        // The archiver has chosen a local member knowing its marks, but an outage or a clock jump replaces them.
-        const isAsChosen =
-          !progress.hasStarted && oldestMark?.timeMs === progress.greeting?.oldestMark?.timeMs;
-        const maySkip =
-          local === undefined ? members.length > 1 && progress.skips < memberSkipsMax : !isAsChosen;
-        if (shouldSkip && maySkip) {
-          progress.skips++;
-          return;
-        }
-        isAfterJump =
-          Math.abs(clockLeadMs(clock, this.#clock ?? clock)) >= clockJumpMsMin ||
-          time.nowMs() + clock[1] <= progress.lastMs - clockJumpMsMin;
-        const lead = clockLeadMs(clock, wallClock());
-        const skewMs = local === undefined ? lead : clockLeadMs(clock, storageClock);
-        stream = { clock, leadMs: lead, skewMs: isTrusted ? 0 : skewMs };
-        this.#clock = clock;
-        progress.skips = 0;
-      }
-      const { completeMs, header, totals } = response;
-      if (completeMs > 0) {
-        if (
-          Math.abs(completeMs - time.wallMs() - stream.leadMs) > 2 * clockToleranceMs &&
-          confirmedMs !== undefined
-        )
-          return;
-        progress.coveredMs += Math.min(time.nowMs() - (confirmedMs ?? time.nowMs()), progressGapMsMax);
-        confirmedMs = time.nowMs();
-      }
-      for (const timeMs of [
-        ...part.marks.map((mark) => mark.timeMs),
-        ...(completeMs > 0 ? [completeMs] : []),
-      ]) {
-        isAfterJump ||= timeMs < progress.lastMs - 2 * clockToleranceMs;
-        progress.lastMs = timeMs;
-      }
-      Object.assign(progress, { lastIndex: part.lastIndex, anchor: part.anchor });
+    let stream: Stream | undefined;
+    for await (const { member, clock, response, part } of this.#verified(
+      client,
+      progress.end,
+      failures,
+      stop,
+    )) {
+      const isFirst = stream === undefined;
+      const start = stream ?? this.#start(member.greeting, clock, progress);
+      if (start.phase !== "follow") return;
+      stream = start;
+      const { completeMs, header, totals, wal } = response;
+      if (completeMs > 0 && !this.#confirm(stream, completeMs, progress)) return;
+      const timesMs = [...part.marks.map(({ timeMs }) => timeMs), ...(completeMs > 0 ? [completeMs] : [])];
+      const goesBack = timesMs.some(
+        (one, i) => one < (timesMs[i - 1] ?? progress.lastMs) - 2 * clockToleranceMs,
+      );
+      progress.lastMs = timesMs.at(-1) ?? progress.lastMs;
+      progress.end = { ...progress.end, lastIndex: part.lastIndex, anchor: part.anchor };
       yield {
         ...part,
         completeMs,
-        coveredMs: Math.floor(progress.coveredMs),
+        connectedMs: Math.floor(progress.connectedMs),
         keyCount: totals?.keyCount ?? null,
         sent: { timeMs: this.nowMs, revision: header?.revision ?? 0 },
         skewMs: stream.skewMs,
-        isAfterJump,
-        oldestMark,
-        wal: response.wal,
+        isAfterJump: (isFirst && stream.isAfterJump) || goesBack,
+        oldestMark: member.greeting.oldestMark,
+        wal,
       };
     }
+  }
+
+  #start(greeting: Greeting, member: ClockOffset, progress: Progress): StreamStart {
+    const { time, storageClock } = this.#options;
+    const host = offsetOf(time, time.wallMs());
+    const start = streamStartOf({
+      ...progress,
+      traits: this.traits,
+      greeting,
+      clocks: { member, previous: this.#clock, host, storage: storageClock() ?? host },
+      nowMs: time.nowMs(),
+      lastIndex: progress.end.lastIndex,
+    });
+    if (start.phase === "follow") this.#clock = member;
+    progress.skips = start.phase === "follow" ? 0 : progress.skips + 1;
+    return start;
+  }
+
+  /** Counts the time since the last progress report. Returns false if the member's clock has jumped since then. */
+  #confirm(stream: Stream, completeMs: number, progress: Progress): boolean {
+    const { time } = this.#options;
+    if (stream.confirmedMs !== undefined) {
+      if (Math.abs(completeMs - time.wallMs() - stream.leadMs) > 2 * clockToleranceMs) return false;
+      progress.connectedMs += Math.min(time.nowMs() - stream.confirmedMs, progressGapMsMax);
+    }
+    stream.confirmedMs = time.nowMs();
+    return true;
   }
 
   /** Yields a member's responses once they prove that its Raft log continues `from`. Ends only by throwing. */
@@ -336,6 +333,11 @@ export function isRejectedLogin(error: unknown): boolean {
 /** Returns the member IDs and the data directory ID that a member reports, in the form of `RangeRecord.members`. */
 export function membersOf({ memberId, directory, greeting }: MemberInfo): readonly string[] {
   return [...greeting.members, ...(directory === undefined ? [] : [`${memberId}:${directory}`])];
+}
+
+/** Returns MEMBER:DIRECTORY, which tells a member from one with the same ID in another data directory. */
+export function directoryOf({ memberId, directory = "", wal }: MemberInfo): string {
+  return wal?.directory ?? `${memberId}:${directory}`;
 }
 
 /** Returns why a member does not belong to the archived cluster (another cluster ID or data directory), or undefined. */

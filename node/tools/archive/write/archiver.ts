@@ -1,13 +1,10 @@
 // Keeps an archive up to date with a cluster. The archiver is stateless: at each start it reads where the archive ends,
-// and finds the cluster that continues it (choose-cluster.ts). It then runs a session for that range (session.ts) until
+// and finds the cluster that continues it (range-chooser.ts). It then runs a session for that range (session.ts) until
 // no member can continue the range. Member and storage failures are retried, and show up as lag.
 
 import { must } from "../../../lib/assert.ts";
-import { backoffMs } from "../../../lib/backoff.ts";
-import { hasLostPeers } from "../etcd/directories.ts";
 import type { Archive } from "../format/archive.ts";
-import { isAfterGap } from "../format/descent.ts";
-import { encodeRecord, names } from "../format/format.ts";
+import { names } from "../format/format.ts";
 import type { RangeRecord } from "../format/records.ts";
 import {
   damageOf,
@@ -19,15 +16,14 @@ import {
   rowsUpTo,
 } from "../read/overview.ts";
 import type { ListScope, RangeState } from "../read/spans.ts";
-import { lastRangesOf } from "../read/timelines.ts";
-import { EntrySource, isRejectedLogin, membersOf, type SourceOptions } from "../source/source.ts";
+import { EntrySource, type SourceOptions } from "../source/source.ts";
 import { clockToleranceMs, sleep } from "../time.ts";
 import { lostBaseOf } from "./bases.ts";
-import { type Candidate, newRangeOf, survey } from "./choose-cluster.ts";
+import { survey } from "./choose-cluster.ts";
+import { Copies } from "./copies.ts";
 import { finalProblemOf } from "./final-check.ts";
-import { OtherWriters, type Writers } from "./other-writers.ts";
 import { backoff, Problems, type ProblemsOptions } from "./problems.ts";
-import { writeSettleMs } from "./range-writer.ts";
+import { type Choice, RangeChooser } from "./range-chooser.ts";
 import { ReadBackTask } from "./read-back-task.ts";
 import {
   type ArchiveSettings,
@@ -38,19 +34,11 @@ import {
   type SessionOptions,
 } from "./session.ts";
 import { StorageProbe } from "./storage-probe.ts";
-import { Turn } from "./turns.ts";
-
-/** The wait before archiving another cluster while an endpoint, possibly of the archived cluster, does not respond. */
-const takeoverDelayMs = 30_000;
-/** How often an archiver that leaves the archive to others looks whether they still write it. */
-const yieldingIntervalMs = 3_000;
-/** While an archiver chooses a range, it checks a doubtful clock again after this many attempts. */
-const clockCheckAttempts = 20;
 
 export interface ArchiverOptions
   extends ArchiveSettings,
     ProblemsOptions,
-    Pick<SourceOptions, "endpoints" | "ranked" | "connect" | "local"> {
+    Pick<SourceOptions, "endpoints" | "ranked" | "connect" | "traits"> {
   /** The cluster ID from --adopt-cluster. That cluster is archived even if the location belongs to another cluster. */
   readonly adoptedCluster: string | undefined;
 }
@@ -60,8 +48,10 @@ export interface ArchiverState {
   readonly overview: Overview;
   /** The restorable time intervals, oldest first. */
   readonly rows: readonly Row[];
-  /** The archive range that the archiver is currently writing. */
+  /** The archive range that the archiver writes, or stands by for. */
   readonly current: RangeRecord | undefined;
+  /** Whether the archiver leaves `current` to another one. */
+  readonly isStandby: boolean;
   /** Whether the newest archived state can be restored. Undefined if its files exist, but have not been read back yet. */
   readonly isRestorable: boolean | undefined;
   /** The age of the latest restorable point in time. */
@@ -84,6 +74,8 @@ export class Archiver {
   readonly #storage: StorageProbe;
   readonly #problems: Problems;
   readonly #startedMs: number;
+  readonly #writerId: string;
+  readonly #copies = new Copies();
   readonly #needs: BaseNeeds = { base: false };
   /** The archive for changes. It is pinned to the directory in which the archiver has chosen its range. */
   #archive: Archive;
@@ -102,14 +94,13 @@ export class Archiver {
   #newestRange: RangeRecord | undefined;
   #lastDamageMs: number | undefined;
   #foreignCluster: string | undefined;
-  /** What has been seen of other archivers since the restored cluster with this identity appeared. */
-  #watched: { readonly identity: string; readonly others: OtherWriters } | undefined;
 
   constructor(options: ArchiverOptions) {
     this.#options = options;
     this.#archive = options.archive;
     this.#problems = new Problems(options);
     this.#startedMs = options.time.nowMs();
+    this.#writerId = options.newId();
     const onFailure = (error: Error | undefined) => this.#problems.report("member", error);
     this.#storage = new StorageProbe(options);
     this.#source = new EntrySource({ ...options, storageClock: () => this.#storage.clock, onFailure });
@@ -132,6 +123,7 @@ export class Archiver {
         lagMs === undefined || lagMs < -clockToleranceMs
           ? this.#options.time.nowMs() - this.#startedMs
           : Math.max(0, lagMs),
+      isStandby: writer?.role.isStandby === true,
       foreignCluster: this.#foreignCluster,
       isReady: this.#isReady,
       hasUnknownEntry: this.#problems.hasUnknownEntry,
@@ -253,6 +245,7 @@ export class Archiver {
       withRetry: (request) => this.#problems.withRetry(request, storage.replaced),
       needs: this.#needs,
       checkedFiles: () => this.#readBack?.checkedFilesOf(range.id),
+      writerId: this.#writerId,
       isOwnRange: range.id === this.#ownRangeId,
       checkClock: (signal) => this.#checkClock(signal),
       onFork: (text) => {
@@ -271,110 +264,49 @@ export class Archiver {
   }
 
   /** Chooses the archive range to write and a member to stream from. Creates a new range if the cluster needs one. Gives up once `replaced` is aborted. */
-  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: One loop holds the choice of a range and all its retries.
-  async #chooseRange(stop: AbortSignal, replaced: AbortSignal) {
-    const { time, onRejected, endpoints, local } = this.#options;
-    let waitingSinceMs: number | undefined;
-    let awaitedId: string | undefined;
-    const turn = local && new Turn(this.#options);
-    this.#watched = undefined;
-    for (let attempts = 0; !replaced.aborted; attempts++) {
-      const unstoredReason = this.#unstoredReason;
+  async #chooseRange(stop: AbortSignal, replaced: AbortSignal): Promise<Choice | undefined> {
+    let unstoredReason: string | undefined;
+    const chooser = new RangeChooser({
+      ...this.#options,
+      archive: this.#archive,
+      source: this.#source,
+      storage: this.#storage,
+      problems: this.#problems,
+      copies: this.#copies,
+      refresh: (from) => this.#refresh(from),
+      // The survey has its own timeouts, and must outlast a stop for the last session.
+      survey: () => this.#survey(new AbortController().signal),
+      checkClock: () => this.#checkClock(stop),
+      written: this.#session?.record,
+      newest: () => this.#newestRange,
+      onStep: (step) => {
+        // While no member responds, no further entries become known.
+        if (step.phase === "offline") this.#unstoredReason = unstoredReason;
+        this.#isReady ||= !["offline", "unauthorized", "foreign"].includes(step.phase);
+        this.#foreignCluster = step.phase === "foreign" ? step.clusterId : undefined;
+      },
+      onCreated: ({ id }) => {
+        this.#ownRangeId = id;
+      },
+      stop,
+    });
+    while (!replaced.aborted) {
+      unstoredReason = this.#unstoredReason;
       this.#unstoredReason ??= "no range is being written";
-      if (attempts % clockCheckAttempts === 0) await this.#checkClock(stop);
-      await this.#problems.withRetry(() => this.#refresh("base"), stop);
-      // The survey has its own timeouts, and must outlast a stop for the last session. Every pause below ends with the stop.
-      const { options, failures } = await this.#survey(new AbortController().signal);
-      const [best] = options;
-      const rejections = failures.filter(isRejectedLogin);
-      const isOffline = best === undefined && rejections.length === 0;
-      // While no member responds, no further entries become known.
-      if (isOffline) this.#unstoredReason = unstoredReason;
-      waitingSinceMs = isOffline ? undefined : (waitingSinceMs ?? time.nowMs());
-      const mayWait = failures.length > 0 && time.nowMs() - (waitingSinceMs ?? 0) < takeoverDelayMs;
-      const writers = this.#writersBeside(best);
-      const verdict = best && this.#decide(best, mayWait, writers);
-      if (verdict !== "archive") this.#problems.report("range", undefined);
-      this.#isReady ||= verdict === "archive" || verdict === "wait";
-      this.#foreignCluster = verdict === "reject" ? best?.member.clusterId : undefined;
-      this.#problems.report(
-        "cluster",
-        verdict === "reject" ? best && foreignErrorOf(best, this.#newestRange) : undefined,
-      );
-      const isYielding = verdict === "archive" && best !== undefined && turn?.mustWait(best, this.#storage);
-      this.#problems.report(
-        "timeline",
-        verdict === "wait" ? waitErrorOf(writers) : isYielding ? splitErrorOf(best) : undefined,
-      );
-      this.#problems.report("member", verdict === "archive" ? undefined : (rejections[0] ?? failures[0]));
-      if (isYielding) {
-        await sleep(
-          time,
-          backoffMs(attempts + 1, { ...backoff, factor: 1.5, maxMs: yieldingIntervalMs }),
-          stop,
-        );
-        continue;
-      }
-      if (best !== undefined && verdict === "archive") {
-        if (best.range !== undefined && best.blocker === undefined) {
-          this.#problems.report("range", undefined);
-          const { range, member } = best;
-          // Without conditional writes, another archiver can still overwrite the record of a new range.
-          const isSettled =
-            this.#storage.isExclusive || range.lastSequence > 0 || range.record.id === awaitedId;
-          if (isSettled) return { range, member };
-          awaitedId = range.record.id;
-          await sleep(time, writeSettleMs, stop);
-          continue;
-        }
-        stop.throwIfAborted();
-        await this.#startRange({ ...best, concurrent: writers.concurrent }, options);
-        if (attempts < 3) continue;
-      } else if (rejections[0] !== undefined && (!mayWait || rejections.length === endpoints.length)) {
-        onRejected(rejections[0]);
-      }
-      const maxMs = isOffline ? 2_000 : backoff.maxMs;
-      await sleep(time, backoffMs(attempts + 1, { ...backoff, factor: 1.5, maxMs }), stop);
+      const choice = await chooser.round();
+      if (choice !== undefined) return choice;
     }
     return undefined;
   }
 
-  #decide(option: Candidate, mayWait: boolean, writers: Writers): "archive" | "wait" | "reject" {
-    const {
-      kind,
-      member: { clusterId },
-    } = option;
-    const isUnclaimed =
-      this.#overview.ranges.length === 0 &&
-      clusterId === ((this.#session?.record ?? this.#newestRange)?.clusterId ?? clusterId);
-    if (isUnclaimed || kind === "continued" || kind === "gap") return "archive";
-    const isAdopted = clusterId === this.#options.adoptedCluster;
-    if (!isAdopted && (kind === "foreign" || isCopy(option, writers))) return "reject";
-    return undecidedOf(writers).length > 0 || (mayWait && !isAdopted) ? "wait" : "archive";
-  }
-
   /**
-   * Returns whether the times of a local member can be trusted. If the clocks differ, the storage's is read again, because it
+   * Returns whether the times of the source can be trusted. If the clocks differ, the storage's is read again, because it
    * may have been corrected too.
    */
   async #checkClock(stop: AbortSignal): Promise<boolean> {
-    if (this.#options.local === undefined || !this.#storage.hasOddClock) return true;
+    if (!this.#source.traits.usesHostClock || !this.#storage.hasOddClock) return true;
     await this.#problems.withRetry(() => this.#storage.run(), stop);
     return !this.#storage.hasOddClock;
-  }
-
-  /** Looks at the timelines that a restored cluster could replace. Any other candidate replaces none. */
-  #writersBeside(option: Candidate | undefined): Writers {
-    if (option?.kind !== "restored") return { active: [], concurrent: [] };
-    const { clusterId, greeting } = option.member;
-    const identity = `${clusterId} ${option.range?.record.timeline} ${option.fork?.revision}`;
-    if (this.#watched?.identity !== identity) this.#watched = { identity, others: new OtherWriters() };
-    // The archivers beside other members, or of a forced member's former peers, write the same range as this one did.
-    const isShared = this.#options.local !== undefined || option.fork?.isForced === true;
-    const ownId = isShared ? undefined : this.#session?.record.id;
-    const ranges = lastRangesOf(this.#overview.ranges).filter(({ record }) => record.id !== ownId);
-    const clocks = { memberMs: greeting.nowMs, monotonicMs: this.#options.time.nowMs() };
-    return this.#watched.others.observe(ranges, clocks);
   }
 
   async #survey(stop: AbortSignal) {
@@ -389,43 +321,15 @@ export class Archiver {
     );
     return survey(
       this.#source,
-      { endpoints, archive: this.#archive, overview: { ...this.#overview, ranges }, adopted },
+      {
+        endpoints,
+        archive: this.#archive,
+        overview: { ...this.#overview, ranges },
+        adopted,
+        ownRangeId: this.#ownRangeId,
+      },
       stop,
     );
-  }
-
-  /** Writes a new range's record. Does nothing if another archiver is first or the storage fails; the caller rereads. */
-  async #startRange(option: Candidate, others: readonly Candidate[]): Promise<void> {
-    const { time, newId, log } = this.#options;
-    const peers = others.filter(
-      ({ member, kind }) => member.clusterId === option.member.clusterId && kind === option.kind,
-    );
-    const members = [...new Set(peers.flatMap(({ member }) => membersOf(member)))];
-    const lastNumber = Math.max(this.#overview.lastNumber, this.#newestRange?.number ?? 0);
-    const record = newRangeOf(
-      option,
-      { ...this.#overview, lastNumber },
-      { id: newId(), startedMs: time.wallMs(), members },
-    );
-    const isWritten = await this.#archive
-      .create(names.range(record.number), [encodeRecord(record)])
-      .catch((error: Error) => this.#problems.report("range", error));
-    if (isWritten !== true) return;
-    this.#ownRangeId = record.id;
-    const fields = {
-      range: record.number,
-      timeline: record.timeline,
-      cluster: record.clusterId,
-      reason: option.blocker,
-    };
-    if (isAfterGap(record))
-      log.warn("the archive has a gap; starting a new range with a base snapshot", fields);
-    else if (record.reason === "first" || record.parent !== null) log.info("starting a new timeline", fields);
-    else
-      log.warn(
-        "starting a new timeline that is not known to descend from the others, so retention keeps them",
-        fields,
-      );
   }
 
   /** Rereads the overview. Reads are serialized, so that an older result never replaces a newer result. */
@@ -452,46 +356,4 @@ export class Archiver {
     this.#lastDamageMs = this.#options.time.wallMs();
     this.#options.log.error("the archive is damaged", { problems: texts.slice(0, 10) });
   }
-}
-
-/** `newest` is the newest range of the location. */
-function foreignErrorOf({ kind, member, fork }: Candidate, newest: RangeRecord | undefined): Error {
-  const { endpoint, clusterId, revision } = member;
-  const consent = `consent with --adopt-cluster ${clusterId}`;
-  const reject = (reason: string, advice = `Restore the cluster, use another location, or ${consent}`) =>
-    new Error(`not archiving ${endpoint} (cluster ${clusterId}, revision ${revision}): ${reason}. ${advice}`);
-  if (fork?.isForced)
-    return reject(
-      "it was started with --force-new-cluster, but its former cluster is still being archived here",
-      `Stop this member, or use another location. To keep it instead of that cluster, stop the other members and ${consent}`,
-    );
-  if (kind === "restored") return reject("it is a copy of a cluster that is still being archived here");
-  if (newest?.clusterId !== clusterId) return reject(`the location belongs to cluster ${newest?.clusterId}`);
-  return reject(`cluster ${clusterId} has started again empty, or its history differs from the archived one`);
-}
-
-/** Whether the candidate is a restored copy, as from a recovery drill, of a cluster that is still being archived. */
-function isCopy({ range }: Candidate, { active, concurrent }: Writers): boolean {
-  return active.some((timeline) => timeline === range?.record.timeline && concurrent.includes(timeline));
-}
-
-/** Returns the timelines whose archiver may be idle, or may have been killed. */
-function undecidedOf({ active, concurrent }: Writers): readonly number[] {
-  return active.filter((timeline) => !concurrent.includes(timeline));
-}
-
-/** A member that waits for the others is usually archived by them. That is not so if it has left their cluster. */
-function splitErrorOf({ member, range }: Candidate): Error | undefined {
-  if (range === undefined || !hasLostPeers(member, range)) return undefined;
-  return new Error(
-    "the member has none of its former peers left, and is not archived while another archiver writes their timeline",
-  );
-}
-
-function waitErrorOf(writers: Writers): Error | undefined {
-  const [timeline] = undecidedOf(writers);
-  if (timeline === undefined) return undefined;
-  return new Error(
-    `the restored cluster is not archived yet: waiting to see whether another archiver still writes timeline ${timeline}`,
-  );
 }

@@ -31,7 +31,7 @@ export function isBaseDue(range: RangeState, tail: Tail, intervalMs: number): bo
 
 /**
  * Returns an error message if the newest base snapshot of the archiver's range, or else of the newest one, has disappeared
- * since `before`. Only a later range lets retention delete it.
+ * since `before`. Only a later base snapshot or range lets retention delete it.
  */
 export function lostBaseOf(
   before: Overview,
@@ -41,6 +41,7 @@ export function lostBaseOf(
   const range = before.ranges.find(({ record }) => record.id === rangeId) ?? before.ranges.at(-1);
   const base = range?.bases.at(-1);
   if (range === undefined || base === undefined || after.lastNumber > range.record.number) return [];
+  if ((after.ranges.at(-1)?.bases.at(-1)?.sequence ?? 0) > base.sequence) return [];
   const name = names.base(range.record.number, base);
   return after.ranges.at(-1)?.baseFiles.some((file) => file.name === name) ? [] : [`${name} is missing`];
 }
@@ -50,6 +51,8 @@ export interface BaseOptions {
   readonly range: RangeRecord;
   readonly previous: BaseRecord | undefined;
   readonly writer: RangeWriter;
+  /** The result of a flush just before. The snapshot is replayed from the next segment on. */
+  readonly before: Tail;
   readonly source: EntrySource;
   readonly packing: Packing;
   readonly windowMs: number;
@@ -58,8 +61,7 @@ export interface BaseOptions {
 
 /** Streams a base snapshot into the archive. On failure, rejects and writes no record, so readers ignore the file. */
 export async function takeBase(options: BaseOptions): Promise<BaseRecord> {
-  const { archive, range, previous, writer, source, packing, windowMs, stop } = options;
-  const before = await writer.flush();
+  const { archive, range, previous, writer, before, source, packing, windowMs, stop } = options;
   const { client, member } = await source.connect({ ...range, ...before }, stop);
   const responses = client.base(stop);
   try {

@@ -61,11 +61,13 @@ export async function survey(
     archive,
     overview,
     adopted,
+    ownRangeId,
   }: {
     readonly endpoints: readonly string[];
     readonly archive: Archive;
     readonly overview: Overview;
     readonly adopted: string | undefined;
+    readonly ownRangeId: string | undefined;
   },
   stop: AbortSignal,
 ): Promise<Survey> {
@@ -81,13 +83,13 @@ export async function survey(
           .filter((one) => one.member.clusterId === member.clusterId)
           .map((one) => one.member.memberId);
         if (round > 0 && seen.includes(member.memberId)) continue;
-        const option = await candidateOf(member, { archive, overview, source, stop });
+        const option = await candidateOf(member, { archive, overview, source, ownRangeId, stop });
         if (isBest(option) || (overview.ranges.length === 0 && adopted === undefined))
           return { options: [option], failures: [] };
         options.push(option);
         const unseen = member.greeting.members.length - seen.length - 1;
         rounds =
-          endpoints.length === 1 && unseen > 0 && source.local === undefined
+          endpoints.length === 1 && unseen > 0 && !source.traits.isOneMember
             ? requestsPerMember * Math.min(7, unseen + seen.length + 1)
             : 1;
       } catch (error) {
@@ -112,6 +114,8 @@ interface Context {
   readonly archive: Archive;
   readonly overview: Overview;
   readonly source: EntrySource;
+  /** The ID of the last range that this process has created. */
+  readonly ownRangeId: string | undefined;
   readonly stop: AbortSignal;
 }
 
@@ -124,7 +128,8 @@ async function candidateOf(member: MemberInfo, context: Context): Promise<Candid
   for (const range of lastRanges) {
     if (mismatchOf(member, range.record) !== undefined || isOfOtherForcedCluster(member, range)) continue;
     const isNewest = range === lastRanges[0];
-    const blocker = await blockerOf(range, member, context.source, context.stop);
+    const blocker =
+      (await blockerOf(range, member, context.source, context.stop)) ?? unprovenWalOf(member, range, context);
     if (blocker === undefined) {
       await confirmContinuation(member, range, context);
       return { kind: isNewest ? "continued" : "returned", member, range };
@@ -140,7 +145,7 @@ async function candidateOf(member: MemberInfo, context: Context): Promise<Candid
 /** Checks that a WAL which continues the range is the running member's, and records that. */
 async function confirmContinuation(member: MemberInfo, range: RangeState, context: Context): Promise<void> {
   if (member.wal === undefined) return;
-  if (!fitsRevisions(member, range)) throw staleWalError(member, range);
+  if (!fitsRevisions(member, rangesOfTimeline(range, context))) throw staleWalError(member, range);
   await acceptDirectory(context.archive, member.wal, rangesOfTimeline(range, context));
   await recordPlace(context.archive, member.wal, range);
 }
@@ -155,7 +160,7 @@ async function gapOf(
   const { wal, greeting } = member;
   const own = rangesOfTimeline(range, context);
   const directory = wal === undefined ? "same" : await compareDirectory(archive, wal, own);
-  const isContradicted = blocker.reason === "history" || !fitsRevisions(member, range);
+  const isContradicted = blocker.reason === "history" || !fitsRevisions(member, own);
   if (wal !== undefined && directory === "same" && isContradicted) await rejectDirectory(archive, wal, range);
   // A timeline of etcd names no member/origin, so its IDs also fit the cluster that was restored from it.
   const isSource = own.some(({ record }) => record.id === greeting.origin?.restoredFrom?.range);
@@ -187,15 +192,26 @@ function forcedCandidateOf(
 }
 
 /**
- * Whether the revision of a member whose WAL is read can follow the range's states. The WAL alone cannot show that: after a
+ * Whether the revision of a member whose WAL is read can follow the timeline's states. The WAL alone cannot show that: after a
  * restore into another directory, the old WAL has the IDs of the running member, and by chance its index and term.
  */
-function fitsRevisions({ revision, wal }: MemberInfo, range: RangeState): boolean {
+function fitsRevisions({ revision, wal }: MemberInfo, timeline: readonly RangeState[]): boolean {
   if (wal === undefined) return true;
   const fits = (mark: Mark) =>
     revision >= mark.revision &&
     (mark.isLowerBound || revision - mark.revision <= wal.commitIndex - mark.index);
-  return marksOf(range).every(fits);
+  return timeline.flatMap(marksOf).every(fits);
+}
+
+/**
+ * A WAL that has not grown with its member may be stale. Only a revision in the archive can then show that the member has the
+ * range's entries. Without one, the member gets a range that begins at the WAL's end, and so takes no entry from it.
+ */
+function unprovenWalOf({ wal }: MemberInfo, range: RangeState, context: Context): Blocker | undefined {
+  if (wal === undefined || wal.hasGrown || range.record.id === context.ownRangeId) return undefined;
+  const marks = rangesOfTimeline(range, context).flatMap(marksOf);
+  if (marks.some(({ isLowerBound }) => !isLowerBound)) return undefined;
+  return { reason: "gap", message: "the range has no base snapshot, and the WAL has not been seen to grow" };
 }
 
 function staleWalError({ endpoint, revision }: MemberInfo, { record }: RangeState): Error {

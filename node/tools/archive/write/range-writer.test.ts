@@ -13,7 +13,6 @@ import { decodeHead, names } from "../format/format.ts";
 import { legacyDefaults } from "../format/legacy.ts";
 import type { RangeRecord } from "../format/records.ts";
 import type { Batch } from "../source/source.ts";
-import { HeadWriter } from "./head-writer.ts";
 import { RangeWriter, type RangeWriterOptions } from "./range-writer.ts";
 
 const range: RangeRecord = {
@@ -39,7 +38,7 @@ function batchOf(entries: readonly Entry[]): Batch {
     completeMs: 0,
     lastIndex,
     anchor: null,
-    coveredMs: 0,
+    connectedMs: 0,
     keyCount: null,
     ...clock,
   };
@@ -57,6 +56,10 @@ function writerOn(
     archive,
     range,
     tail: emptyTailOf(range),
+    head: undefined,
+    isOwnRange: true,
+    log: { info() {} },
+    usesHostClock: false,
     packing,
     segmentIntervalMs: 0,
     headIntervalMs: 60_000,
@@ -93,7 +96,7 @@ test("concurrent writers with different batches and lost responses store each en
   const archive = new Archive(new FileStore(`${scratchDir(t)}/`));
   const log = Array.from(
     { length: 200 },
-    (_, i): Entry => ({ type: "EntryNormal", term: 1, index: i + 1, data: Uint8Array.of(i) }),
+    (_, i): Entry => ({ type: "EntryNormal", term: 1, index: i + 1, data: Uint8Array.of(0xff, i) }),
   );
   const write = async (seed: number) => {
     const random = new SeededRandom(seed);
@@ -107,7 +110,10 @@ test("concurrent writers with different batches and lost responses store each en
     const running = writer.run();
     for (let at = 0; at < log.length; await sleep(random.below(30))) {
       const entries = log.slice(at, at + 1 + random.below(12));
-      await writer.add(batchOf(entries));
+      await writer.add({
+        ...batchOf(entries),
+        anchor: { index: at + entries.length, term: 1, requestId: "0" },
+      });
       at += entries.length;
     }
     writer.end();
@@ -160,25 +166,6 @@ test("a writer that resumes an idle range stores the first progress at once", as
   assert.equal((await headOf(archive))?.intervalMs, null);
 });
 
-test("the head keeps its interval when either of two writers stops", async (t) => {
-  for (const stopped of [0, 1]) {
-    const archive = new Archive(new FileStore(`${scratchDir(t)}/`));
-    const stops: (() => Promise<unknown>)[] = [];
-    for (const base of ["bases/000001-1.json", "bases/000001-2.json"]) {
-      const writer = writerOn(archive, (request) => request(), { newestBase: () => base });
-      const running = writer.run();
-      stops.push(() => {
-        writer.end();
-        return running;
-      });
-      await eventually("the writer has written the head", async () => (await headOf(archive))?.base === base);
-    }
-    await stops[stopped]?.();
-    assert.equal((await headOf(archive))?.intervalMs, 60_000, `writer ${stopped}`);
-    await stops[1 - stopped]?.();
-  }
-});
-
 test("the head does not go back when a writer that is behind stops", async (t) => {
   const archive = new Archive(new FileStore(`${scratchDir(t)}/`));
   const stopAt = async (sequence: number, timeMs: number) => {
@@ -208,35 +195,15 @@ test("the last progress of an idle member reaches the head although the member h
   await running;
 });
 
-test("a writer does not close the head of another one that has written it lately, even with the same progress", async (t) => {
+test("a writer does not continue the segment of another one whose entry differs", async (t) => {
   const archive = new Archive(new FileStore(`${scratchDir(t)}/`));
-  const settings = {
-    archive,
-    range,
-    segmentIntervalMs: 0,
-    headIntervalMs: 60_000,
-    time: realClock,
-    isConnected: () => true,
-    checkedFiles: () => undefined,
-  };
-  const [first, second] = ["a", "b"].map((writerId) => new HeadWriter({ ...settings, writerId }));
-  const progress = { sequence: 1, completeMs: 1_000, coveredMs: 0, endIndex: 1, base: null };
-  await first?.write(progress, { isLast: false });
-  await second?.write(progress, { isLast: false });
-  for (const isLast of [false, false, true]) await first?.write(progress, { isLast });
-  assert.equal((await headOf(archive))?.intervalMs, 60_000);
-});
-
-test("a writer of a WAL does not continue the segment of another one whose entry differs", async (t) => {
-  const archive = new Archive(new FileStore(`${scratchDir(t)}/`));
-  const wal = { dataDir: "d", commitIndex: 0, version: "3.6.0", directory: "1:1" };
   const write = async (terms: readonly number[]) => {
     const entries = terms.map(
       (term, i): Entry => ({ type: "EntryNormal", term, index: i + 1, data: Uint8Array.of(0x08, 1) }),
     );
     const anchor = { index: entries.length, term: terms.at(-1) ?? 0, requestId: "1" };
     const writer = writerOn(archive, (request) => request());
-    await writer.add({ ...batchOf(entries), anchor, wal });
+    await writer.add({ ...batchOf(entries), anchor });
     writer.end();
     await writer.run();
     return (await storedEntries(archive)).map(({ term }) => term);

@@ -1,8 +1,9 @@
 // Collects entries and writes them as the segments of one range.
 //
-// A segment is named by its sequence number and is created only if no such file exists. If two archivers race, exactly
-// one writes each segment, and the other reads it and continues after it. On storage without conditional writes, the
-// later write wins, so each archiver reads its last segment back before it writes the next.
+// A segment is named by its sequence number and is created only if no such file exists. An archiver that loses that race
+// stands by (standby.ts). It keeps its member's entries until it has found them in the writer's segments, so that it can take
+// over even if the member has dropped them. On storage without conditional writes, the later write wins, so each archiver
+// reads its last segment back before it goes on.
 
 import { GarbageLimit } from "../../../lib/memory/garbage.ts";
 import { fitToMemory, mebibyte } from "../../../lib/memory-limit.ts";
@@ -11,11 +12,13 @@ import { type Packing, pack, packedBy } from "../../snapshot/packing.ts";
 import { walRecordOf } from "../etcd/directories.ts";
 import { asArchiveError, type Tail, tailAfter } from "../format/archive.ts";
 import { ArchiveError, encodeSegment, names, type Segment, storedMarkOf } from "../format/format.ts";
-import type { LogPosition, Period, SegmentHeader, StoredMark } from "../format/records.ts";
+import type { CheckedFiles, HeadRecord, LogPosition, SegmentHeader, StoredMark } from "../format/records.ts";
 import { contradicts } from "../source/continuity.ts";
 import type { Batch } from "../source/source.ts";
-import { clockToleranceMs, sleep, type Time } from "../time.ts";
-import { HeadWriter, type HeadWriterOptions, type Progress } from "./head-writer.ts";
+import { sleep, type Time } from "../time.ts";
+import { type HeadOptions, isDeleted, readHead, replaceHead } from "./head.ts";
+import { periodOf } from "./periods.ts";
+import { headPollMs, Role, type RoleOptions, uploadSlackMs, writeIntervalMsOf } from "./standby.ts";
 
 const segmentBytesMax = 8 * mebibyte;
 /** The memory budget for entries while the storage is unreachable. Further entries stay in the members' WALs. */
@@ -24,9 +27,16 @@ const queueCountMax = 100_000;
 const otherHistoryText = "another archiver has stored entries that differ from this member's";
 /** On storage without conditional writes, the time to wait for a competing write before reading a segment back. */
 export const writeSettleMs = 1_000;
+/** A standby looks for a segment this long after it is due, and again at this interval. */
+const lookIntervalMs = 500;
 
-export interface RangeWriterOptions extends HeadWriterOptions {
+export interface RangeWriterOptions extends HeadOptions, RoleOptions {
   readonly tail: Tail;
+  readonly head: HeadRecord | undefined;
+  /** Whether the times of the batches come from this host's clock, so that another archiver may have better ones. */
+  readonly usesHostClock: boolean;
+  /** Returns the files that the archiver has read back. */
+  readonly checkedFiles: () => CheckedFiles | undefined;
   readonly packing: Packing;
   /** Whether the storage supports conditional writes (see Probe). */
   readonly isExclusive: boolean;
@@ -43,18 +53,25 @@ export interface RangeWriterOptions extends HeadWriterOptions {
 type QueuedBatch = Batch & { readonly arrivedMs: number; readonly isUrgent: boolean };
 
 export class RangeWriter {
+  readonly role: Role;
   readonly #options: RangeWriterOptions;
-  readonly #head: HeadWriter;
   readonly #garbage = new GarbageLimit();
   #queue: QueuedBatch[] = [];
   #queueBytes = 0;
+  /** The end of the range as it is stored, with the times of the head. */
   #tail: Tail;
+  /** `Batch.connectedMs` of the last batch, and what turns it into the range's archived duration. */
+  #connectedMs = 0;
+  #coveredOffsetMs: number;
   /** The progress that an idle member last reported. It is stored in the head record instead of a segment. */
-  #idleTimes = { completeMs: 0, coveredMs: 0 };
+  #idleTimes = { completeMs: 0, connectedMs: 0 };
   #lastHeadMs = Number.NEGATIVE_INFINITY;
   /** What this writer has last put into the head. */
-  #headProgress: Pick<Progress, "base" | "completeMs"> = { base: null, completeMs: 0 };
+  #headProgress: Pick<HeadRecord, "base" | "completeMs"> = { base: null, completeMs: 0 };
   #writtenMs: number;
+  /** When this archiver, as a standby, last found no further segment, and last read the head. */
+  #lookedMs = Number.NEGATIVE_INFINITY;
+  #headReadMs = Number.NEGATIVE_INFINITY;
   #isOwnTail = false;
   #isNextUrgent = false;
   #isEnding = false;
@@ -63,7 +80,8 @@ export class RangeWriter {
 
   constructor(options: RangeWriterOptions) {
     this.#options = options;
-    this.#head = new HeadWriter(options);
+    this.role = new Role(options, { writerId: options.tail.writerId, head: options.head });
+    this.#coveredOffsetMs = options.tail.coveredMs;
     this.#tail = options.tail;
     this.#writtenMs = options.time.nowMs();
   }
@@ -71,8 +89,7 @@ export class RangeWriter {
   /** The end of the range. Everything that was committed before its `completeMs` is stored. */
   get tail(): Tail {
     const completeMs = Math.max(this.#tail.completeMs, this.#idleTimes.completeMs);
-    const coveredMs = capDuration(this.#tail, this.#idleTimes.coveredMs, completeMs - this.#tail.completeMs);
-    return { ...this.#tail, completeMs, coveredMs };
+    return { ...this.#tail, completeMs, coveredMs: this.#coveredMsAt(this.#idleTimes.connectedMs) };
   }
 
   get isIdle(): boolean {
@@ -84,11 +101,6 @@ export class RangeWriter {
     return this.#queue.some(({ entries }) => entries.length > 0);
   }
 
-  /** Whether another archiver is writing the range too, as of the last head. */
-  get isShared(): boolean {
-    return this.#head.isShared;
-  }
-
   /** Queues a batch, and resolves when the queue has space for the next batch. Rejects after `end` is called. */
   async add(batch: Batch): Promise<void> {
     if (isOfOtherHistory(batch, this.#tail)) {
@@ -98,7 +110,8 @@ export class RangeWriter {
     if (this.#isEnding) throw new Error("the range is no longer written");
     const last = this.#queue.at(-1);
     const rest = batchAfter(batch, this.#tail.lastIndex);
-    const { completeMs, coveredMs } = batch;
+    const { completeMs, connectedMs } = batch;
+    this.#connectedMs = connectedMs;
     // Each archiver of etcd writes a segment early, because only a recorded directory can continue after a gap.
     const isUnrecorded =
       batch.wal !== undefined &&
@@ -119,15 +132,15 @@ export class RangeWriter {
         ...last,
         completeMs: Math.max(last.completeMs, completeMs),
         sent: last.isAfterJump ? last.sent : batch.sent,
-        coveredMs,
+        connectedMs,
       };
-    else if (completeMs > 0) this.#idleTimes = { completeMs, coveredMs };
+    else if (completeMs > 0) this.#idleTimes = { completeMs, connectedMs };
     this.#queueBytes += rest.entries.length;
     this.#notify();
     await this.#waitUntil(() => this.#queueBytes <= queueBytesMax && this.#queue.length <= queueCountMax);
   }
 
-  /** Stores all entries up to the member's next progress report, and returns the tail. Rejects after `end`. */
+  /** Stores all entries up to the member's next progress report, also as a standby, and returns the tail. Rejects after `end`. */
   async flush(): Promise<Tail> {
     this.#isNextUrgent = true;
     await this.#waitUntil(() => !this.#isNextUrgent && !this.#queue.some(({ isUrgent }) => isUrgent));
@@ -140,31 +153,93 @@ export class RangeWriter {
     this.#notify();
   }
 
-  /** Writes segments until `end` is called. If the stored segments conflict with this writer's, returns early, and says how. */
+  /** Writes or stands by until `end` is called. If the stored segments conflict with the queue, returns early, and says how. */
   async run(): Promise<string | undefined> {
-    const { time, segmentIntervalMs, headIntervalMs, newestBase } = this.#options;
-    for (;;) {
-      const [first] = this.#queue;
-      const mustFlush =
-        this.#isEnding || this.#queueBytes >= segmentBytesMax || this.#queue.some(({ isUrgent }) => isUrgent);
-      const waitMs =
-        first && (mustFlush ? 0 : Math.round(first.arrivedMs + segmentIntervalMs - time.nowMs()));
-      const isDue = waitMs !== undefined && waitMs <= 0;
-      const conflict = isDue ? await this.#writeSegment() : undefined;
+    while (!this.#isEnding || this.#queue.length > 0) {
+      const conflict = await (this.role.isStandby ? this.#standBy() : this.#write());
       if (conflict !== undefined) return conflict;
-      if (isDue) this.#notify();
       this.#garbage.check();
-      const isLast = this.#isEnding && this.#queue.length === 0;
-      const hasProgress = isDue || this.#hasUnwrittenIdleTime;
-      // The wait also ends while the member is silent, so that the head is final before another cluster can follow this one.
-      const headWaitMs = hasProgress ? Math.ceil(this.#lastHeadMs + headIntervalMs - time.nowMs()) : Infinity;
-      const isHeadDue = newestBase() !== this.#headProgress.base || headWaitMs <= 0;
-      // A head without progress, as at the start, must not delay the one that shows that the cluster is running.
-      if (isHeadDue && hasProgress) this.#lastHeadMs = time.nowMs();
-      if (isLast || isHeadDue) await this.#writeHead(isLast);
-      else if (!isDue) await this.#waitForChange(Math.min(waitMs ?? Infinity, headWaitMs));
-      if (isLast) return this.#conflict;
     }
+    if (!this.role.isStandby) await this.#writeHead({ isLast: true });
+    return this.#conflict;
+  }
+
+  /** Writes the segment and the head that are due, or else waits. Returns the conflict, if there is one. */
+  async #write(): Promise<string | undefined> {
+    const { time, segmentIntervalMs, headIntervalMs, newestBase } = this.#options;
+    const arrivedMs = this.#queue[0]?.arrivedMs ?? Infinity;
+    const mustFlush = this.#isUrgent || this.#queueBytes >= segmentBytesMax;
+    const waitMs = mustFlush ? 0 : Math.round(arrivedMs + segmentIntervalMs - time.nowMs());
+    const isDue = waitMs <= 0;
+    const conflict = isDue ? ((await this.#overwriteOfTail()) ?? (await this.#writeSegment())) : undefined;
+    if (conflict !== undefined || this.role.isStandby || this.#isEnding) return conflict;
+    const hasProgress = isDue || this.#hasUnwrittenIdleTime;
+    // The wait also ends while the member is silent, so that the head is final before another cluster can follow this one.
+    const headWaitMs = hasProgress ? Math.ceil(this.#lastHeadMs + headIntervalMs - time.nowMs()) : Infinity;
+    const isHeadDue = newestBase() !== this.#headProgress.base || headWaitMs <= 0;
+    // A head without progress, as at the start, must not delay the one that shows that the cluster is running.
+    if (isHeadDue && hasProgress) this.#lastHeadMs = time.nowMs();
+    if (isHeadDue) await this.#writeHead({ isLast: false });
+    else if (!isDue) await this.#waitForChange(Math.min(waitMs, headWaitMs));
+    return undefined;
+  }
+
+  /** Follows one write of another archiver, takes over if that is overdue, or else waits. Returns the conflict, if there is one. */
+  async #standBy(): Promise<string | undefined> {
+    const { time, segmentIntervalMs } = this.#options;
+    const nowMs = time.nowMs();
+    const dueMs = (this.#queue[0]?.arrivedMs ?? Infinity) + segmentIntervalMs;
+    const isPressing = this.#queueBytes >= 2 * segmentBytesMax || this.#isHeadOverdue;
+    const lookMs = Math.min(
+      Math.max(this.#lookedMs, isPressing ? -Infinity : dueMs) + lookIntervalMs,
+      this.#headReadMs + headPollMs,
+    );
+    // An entry that only the writer's wrong clock has recorded cannot be restored by time.
+    const hasBetterClock = this.#queue[0]?.skewMs === 0 && (this.#tail.period?.skewMs ?? 0) !== 0;
+    const isOverdue = this.#isUrgent || hasBetterClock || nowMs >= dueMs + uploadSlackMs;
+    if (isOverdue || nowMs >= lookMs) return this.#look({ isOverdue });
+    await this.#waitForChange(Math.ceil(lookMs - nowMs));
+    return undefined;
+  }
+
+  async #look({ isOverdue }: { readonly isOverdue: boolean }): Promise<string | undefined> {
+    const { time, range, isConnected } = this.#options;
+    const readsHead = this.#isHeadOverdue || time.nowMs() >= this.#headReadMs + headPollMs;
+    const head = readsHead ? await readHead(this.#options) : undefined;
+    const isBehind = head !== undefined && head.sequence > this.#tail.sequence;
+    if (readsHead && !isBehind) this.#headReadMs = time.nowMs();
+    if (head !== undefined) this.#followHead(head);
+    const hasStopped = head?.intervalMs === null && head.sequence === this.#tail.sequence && isConnected();
+    const takesOver = isOverdue || hasStopped || (readsHead && this.#isHeadOverdue);
+    const sequence = this.#tail.sequence + 1;
+    const next = takesOver || isBehind || !this.isIdle ? await this.#read(sequence) : undefined;
+    if (next !== undefined) {
+      // The writer was running when the oldest entry arrived, so the head could not have shown more.
+      this.#headReadMs = Math.max(this.#headReadMs, this.#queue[0]?.arrivedMs ?? -Infinity);
+      return (await this.#overwriteOfTail()) ?? this.#follow(next, { count: 0 });
+    }
+    if (isBehind) return `${names.segment(range.number, sequence)} is missing or damaged`;
+    this.#lookedMs = time.nowMs();
+    if (takesOver) {
+      this.role.takeOver();
+      this.#lastHeadMs = Number.NEGATIVE_INFINITY;
+    }
+    return undefined;
+  }
+
+  /** Whether the queue must be stored without delay. */
+  get #isUrgent(): boolean {
+    return this.#queue.some(({ isUrgent }) => isUrgent || this.#isEnding);
+  }
+
+  get #isHeadOverdue(): boolean {
+    return (
+      this.#idleTimes.completeMs - this.#tail.completeMs >= writeIntervalMsOf(this.#options) + uploadSlackMs
+    );
+  }
+
+  #coveredMsAt(connectedMs: number): number {
+    return Math.max(this.#tail.coveredMs, this.#coveredOffsetMs + connectedMs);
   }
 
   get #hasUnwrittenIdleTime(): boolean {
@@ -192,48 +267,67 @@ export class RangeWriter {
     }
   }
 
-  /** Returns the conflict, if there is one that ends the writer. */
-  async #writeSegment(): Promise<string | undefined> {
+  /** On storage without conditional writes, returns the conflict if the last segment has been replaced. */
+  async #overwriteOfTail(): Promise<string | undefined> {
     const { archive, range, withRetry, time, isExclusive } = this.#options;
-    if (!isExclusive && this.#tail.sequence > 0) {
-      await sleep(time, this.#writtenMs + writeSettleMs - time.nowMs());
-      const { sequence, checksum } = this.#tail;
-      // If the segment is missing, continue: the next base snapshot makes the range restorable again.
-      const name = names.segment(range.number, sequence);
-      const exists = () => withRetry(() => archive.at(name).exists());
-      if ((await this.#read(sequence))?.checksum !== checksum && (await exists()))
-        return `${name} has been overwritten`;
-    }
+    const { sequence, checksum } = this.#tail;
+    if (isExclusive || sequence === 0) return undefined;
+    await sleep(time, this.#writtenMs + writeSettleMs - time.nowMs());
+    if ((await this.#read(sequence))?.checksum === checksum) return undefined;
+    // If the segment is missing, continue: the next base snapshot makes the range restorable again.
+    const name = names.segment(range.number, sequence);
+    return (await withRetry(() => archive.at(name).exists())) ? `${name} has been overwritten` : undefined;
+  }
+
+  async #writeSegment(): Promise<string | undefined> {
+    // A rejected write is billed, and sends its entries in vain.
+    const next = this.role.isContested ? await this.#read(this.#tail.sequence + 1) : undefined;
+    if (next !== undefined) return this.#follow(next, { count: 0 });
     // Each retry rebuilds the segment, so that it includes the entries that arrived during a storage outage.
-    const { name, header, count, checksum, stored } = await withRetry(() => this.#createSegment());
+    const { count, checksum, stored } = await this.#options.withRetry(() => this.#createSegment());
     if (stored instanceof ArchiveError) return stored.message;
-    if (stored.header.previous !== this.#tail.checksum) {
-      const fork = `${name} does not follow the segment before it`;
-      this.#options.onFork(fork);
+    return this.#follow(stored, { count: stored.checksum === checksum ? count : 0 });
+  }
+
+  /** Moves the tail past a segment. `count` is the number of queued batches that it was built from. Returns a conflict. */
+  #follow(segment: Omit<Segment, "body">, { count }: { readonly count: number }): string | undefined {
+    const { range, time, usesHostClock, onFork } = this.#options;
+    const { header } = segment;
+    if (header.previous !== this.#tail.checksum) {
+      const fork = `${names.segment(range.number, header.sequence)} does not follow the segment before it`;
+      onFork(fork);
       return fork;
     }
-    const isOwn = stored.checksum === checksum;
-    if (!isOwn && this.#queue.some((batch) => isOfOtherHistory(batch, stored.header)))
-      return otherHistoryText;
-    // Two archivers whose clocks differ would start a new clock period with each segment, so the wrong one leaves.
-    const hasOddClock = header.wal !== undefined && header.period.skewMs !== 0;
-    if (!isOwn && hasOddClock && stored.header.period.skewMs === 0)
-      return "another archiver has a better clock";
+    this.role.noteWrite(header.writerId);
+    if (this.role.isStandby) {
+      if (this.#queue.some((batch) => isOfOtherHistory(batch, header))) return otherHistoryText;
+      // Two archivers whose clocks differ would start a new clock period with each segment, so the wrong one leaves.
+      if (usesHostClock && (this.#queue[0]?.skewMs ?? 0) !== 0 && header.period.skewMs === 0)
+        return "another archiver has a better clock";
+      this.#coveredOffsetMs = header.coveredMs - this.#connectedMs;
+    }
     this.#writtenMs = time.nowMs();
     // Another archiver's segment without entries may be older than the progress that this one has seen.
-    const { lastIndex, period } = stored.header;
-    if (lastIndex !== this.#tail.lastIndex || period.sequence !== this.#tail.period?.sequence)
-      this.#idleTimes = { completeMs: 0, coveredMs: 0 };
-    this.#tail = tailAfter(stored);
-    this.#isOwnTail = isOwn;
+    if (header.lastIndex !== this.#tail.lastIndex || header.period.sequence !== this.#tail.period?.sequence)
+      this.#idleTimes = { completeMs: 0, connectedMs: 0 };
+    this.#tail = tailAfter(segment);
+    this.#isOwnTail = count > 0;
     this.#queue = this.#queue
-      .slice(this.#isOwnTail ? count : 0)
-      .map((batch) => batchAfter(batch, this.#tail.lastIndex))
-      .filter(
-        (batch) => batch.entries.length > 0 || (batch.isUrgent && batch.lastIndex >= this.#tail.lastIndex),
-      );
+      .slice(count)
+      .map((batch) => batchAfter(batch, header.lastIndex))
+      .filter((batch) => batch.entries.length > 0 || (batch.isUrgent && batch.lastIndex >= header.lastIndex));
     this.#queueBytes = this.#queue.reduce((sum, batch) => sum + batch.entries.length, 0);
+    this.#notify();
     return undefined;
+  }
+
+  /** Adds the times of a head to the tail, if it has later ones for the same segment. */
+  #followHead({ sequence, endIndex, completeMs, coveredMs, writerId }: HeadRecord): void {
+    const tail = this.#tail;
+    if (sequence !== tail.sequence || endIndex !== tail.lastIndex || completeMs <= tail.completeMs) return;
+    this.#tail = { ...tail, completeMs, coveredMs: Math.max(coveredMs, tail.coveredMs) };
+    this.role.noteWrite(writerId);
+    if (this.role.isStandby) this.#coveredOffsetMs = this.#tail.coveredMs - this.#connectedMs;
   }
 
   /** `stored` is the segment that has the name afterwards. */
@@ -250,7 +344,7 @@ export class RangeWriter {
       ? { header, checksum }
       : await archive.segment(range, header.sequence).catch(asArchiveError);
     if (stored instanceof ArchiveError) await archive.confirmConflict(name);
-    return { name, header, count, checksum, stored };
+    return { count, checksum, stored };
   }
 
   async #read(sequence: number): Promise<Segment | undefined> {
@@ -261,7 +355,7 @@ export class RangeWriter {
 
   /** Returns the header of the next segment, and how many batches it holds. A new period or release of etcd begins a new segment. */
   #nextHeader(): { readonly header: SegmentHeader; readonly count: number } {
-    const { range, packing } = this.#options;
+    const { range, packing, writerId } = this.#options;
     const before = this.tail;
     const { wal } = this.#queue[0] as Batch;
     const period = periodOf(before, this.#queue[0] as Batch, this.#isOwnTail);
@@ -285,15 +379,10 @@ export class RangeWriter {
           (most, { timeMs }) => Math.max(most, timeMs),
           Math.max(tail.completeMs, batch.completeMs),
         ),
-        coveredMs: batch.coveredMs,
+        coveredMs: Math.max(tail.coveredMs, this.#coveredMsAt(batch.connectedMs)),
       };
     }
-    const { lastIndex, anchor, totalBytes, completeMs, keyCount, lastMark } = tail;
-    const coveredMs = capDuration(
-      before,
-      tail.coveredMs,
-      period === before.period ? completeMs - before.completeMs : 0,
-    );
+    const { lastIndex, anchor, totalBytes, completeMs, coveredMs, keyCount, lastMark } = tail;
     const header = {
       rangeId: range.id,
       sequence: before.sequence + 1,
@@ -302,64 +391,53 @@ export class RangeWriter {
       ...{ lastIndex, anchor, ...packedBy(packing), entryBytes: totalBytes - before.totalBytes, totalBytes },
       ...{ completeMs, period, coveredMs, keyCount, lastMark, marks },
       wal: wal && walRecordOf(before.wal, wal),
+      writerId,
     };
     return { header, count };
   }
 
-  async #writeHead(isLast: boolean): Promise<void> {
+  /** Stands by instead, if the stored head shows another writer. So the head does not go back. */
+  async #writeHead({ isLast }: { readonly isLast: boolean }): Promise<void> {
+    const { range, writerId, newestBase, checkedFiles } = this.#options;
+    const stored = await readHead(this.#options);
+    if (stored !== undefined && stored.sequence > this.#tail.sequence) this.role.noteWrite(undefined);
+    else if (stored !== undefined) this.#followHead(stored);
+    if (this.role.isStandby) return;
     const { sequence, completeMs, coveredMs, lastIndex: endIndex } = this.tail;
-    const progress = { sequence, completeMs, coveredMs, endIndex, base: this.#options.newestBase() };
-    this.#headProgress = progress;
-    // Object Lock may forbid the overwrite. Store the times in an empty segment instead; that write reports failures.
-    await this.#head.write(progress, { isLast }).catch(() => {
+    // A standby polls the head. A former writer reads it only before its own write, and would not see that it is closed.
+    const isClosed = isLast && !this.role.isContested;
+    const head = {
+      rangeId: range.id,
+      sequence,
+      completeMs,
+      coveredMs,
+      endIndex,
+      base: newestBase(),
+      intervalMs: isClosed ? null : writeIntervalMsOf(this.#options),
+      writerId,
+      checked: checkedFiles(),
+    };
+    this.#headProgress = head;
+    const ageMs = completeMs - (stored?.completeMs ?? 0);
+    const isOfFormerWriter = stored?.intervalMs === head.intervalMs && stored.writerId !== writerId;
+    if (!isLast && isOfFormerWriter && stored.base === head.base && ageMs >= 0 && ageMs < uploadSlackMs) {
+      // That head is still fresh, so it counts as this writer's.
+      this.#lastHeadMs -= ageMs;
+      return;
+    }
+    try {
+      if (stored === undefined && (await isDeleted(this.#options))) return;
+      await replaceHead(this.#options, head);
+      this.#followHead(head);
+    } catch {
+      // Object Lock may forbid the overwrite. Store the times in an empty segment instead; that write reports failures.
       this.#isNextUrgent ||= completeMs > this.#tail.completeMs;
-    });
+    }
   }
 }
 
-/** Limits the growth of the archived duration to the elapsed time, because two archivers count it separately. */
-function capDuration({ coveredMs }: Tail, countedMs: number, elapsedMs: number): number {
-  return Math.max(coveredMs, Math.min(countedMs, coveredMs + elapsedMs));
-}
-
-/**
- * Returns the clock period for a batch: the tail's period if the clock has not jumped, or else a new period. If another
- * process wrote the tail, ruling out a jump needs a member whose time marks go back to the tail.
- */
-function periodOf(tail: Tail, batch: Batch, isOwnTail: boolean): Period {
-  const { sent, skewMs, isAfterJump, oldestMark, wal } = batch;
-  const { period, lastIndex, lastMark } = tail;
-  const isUntimed =
-    oldestMark !== undefined &&
-    oldestMark.index > lastIndex &&
-    oldestMark.revision > (lastMark?.revision ?? period?.revision ?? 0) &&
-    oldestMark.timeMs > (period?.sinceMs ?? 0);
-  // The marks from a WAL begin when the archiver starts. If the cluster was idle until then, no time is missing.
-  // A period without any time so far can be that of a forced member, whose first mark is not in this history.
-  const wasIdle = wal !== undefined && (oldestMark?.index ?? 0) <= lastIndex && tail.completeMs > 0;
-  const marksCoverTail =
-    (wasIdle || (oldestMark?.timeMs ?? 0) - clockToleranceMs <= tail.completeMs) &&
-    tail.completeMs <= sent.timeMs + clockToleranceMs;
-  const isSameClock =
-    (isOwnTail || marksCoverTail) &&
-    period !== undefined &&
-    !isAfterJump &&
-    Math.abs(skewMs - period.skewMs) <= clockToleranceMs;
-  if (isSameClock && !isUntimed) return period;
-  const { timeMs, revision } = isUntimed ? oldestMark : sent;
-  return {
-    sequence: tail.sequence + 1,
-    index: lastIndex,
-    sinceMs: timeMs,
-    revision,
-    skewMs,
-    previousUntilMs: tail.completeMs,
-  };
-}
-
 /** Whether another archiver has stored other entries than the batch has, as before --force-new-cluster dropped them. */
-function isOfOtherHistory({ entries, wal }: Batch, end: LogPosition): boolean {
-  if (wal === undefined) return false;
+function isOfOtherHistory({ entries }: Batch, end: LogPosition): boolean {
   for (const entry of unpackEntries(entries)) {
     if (entry.index > end.lastIndex) break;
     if (contradicts(entry, end)) return true;

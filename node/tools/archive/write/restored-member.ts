@@ -94,11 +94,11 @@ function withoutParent(
 /** Returns the backup that the member was restored from, as its data directory or else its store records it. */
 async function originOf(
   { greeting }: MemberInfo,
-  { overview: { ranges }, source: { local }, stop }: Context,
+  { overview: { ranges }, source: { traits }, stop }: Context,
 ): Promise<{ readonly backup?: Backup | undefined; readonly restoreId?: string }> {
   const backup = greeting.origin?.restoredFrom;
-  if (backup !== undefined || local === undefined || ranges.length === 0) return { backup };
-  const stored = await local.storedOrigin(stop);
+  if (backup !== undefined || ranges.length === 0) return { backup };
+  const stored = await traits.storedOrigin(stop);
   // Every later snapshot of the restored cluster has the record too, so it is true only of the first timeline with it.
   const isUsed = ({ record }: RangeState) =>
     restoreIdOf(record) === stored?.directory ||

@@ -3,7 +3,6 @@
 // interrupted run leaves no record of a missing file, and the next run removes the rest.
 
 import { abandonedAfterMs } from "../../object-store/store.ts";
-import { recordedDirectoriesOf } from "../etcd/directories.ts";
 import type { Archive } from "../format/archive.ts";
 import { names, segmentsPerFolder, sequenceOf, stemOf, unmarkedNameOf } from "../format/format.ts";
 import type { BaseRecord } from "../format/records.ts";
@@ -67,10 +66,12 @@ export async function deleteRanges(
   for (const range of ranges) {
     const { number } = range.record;
     count += (await deleteBefore(archive, range, undefined, stop)) + 2;
-    const rejections = [...new Set(recordedDirectoriesOf(range))].map((one) => names.rejection(number, one));
+    const prefixes = [names.rejection(number, ""), names.copy(number, "")];
+    const files = await Array.fromAsync(archive.files("ranges/"), ({ name }) => name);
+    const markers = files.filter((name) => prefixes.some((prefix) => name.startsWith(prefix)));
     const places = range.places.map((place) => names.place(number, place));
     for (const name of [
-      ...rejections,
+      ...markers,
       ...places,
       names.segments(number),
       names.head(number),

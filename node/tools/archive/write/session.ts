@@ -5,7 +5,7 @@ import { must } from "../../../lib/assert.ts";
 import { backoffMs } from "../../../lib/backoff.ts";
 import type { Logger } from "../../../lib/log.ts";
 import { type Packing, packedBy } from "../../snapshot/packing.ts";
-import { type Archive, asArchiveError } from "../format/archive.ts";
+import { type Archive, asArchiveError, type Tail } from "../format/archive.ts";
 import { ArchiveError, decodeRange, encodeRecord, headIntervalMsOf, names } from "../format/format.ts";
 import { unknownCluster } from "../format/legacy.ts";
 import type { BaseRecord, CheckedFiles, RangeRecord } from "../format/records.ts";
@@ -20,15 +20,19 @@ import { prune } from "./retention.ts";
 
 /** The retry backoff for base snapshots. It is long, because even a failed snapshot is expensive for the member. */
 const baseBackoff = { firstMs: 1_000, maxMs: 300_000 };
-/** How often an archiver that waits for its turn looks for another archiver's base snapshot. */
-const turnCheckMs = 5_000;
+/** The time that one archiver gets for a base snapshot before another starts its own, and how often that one looks for it. */
+const baseTurn = { minMs: 15_000, bytesPerMs: 10_000, checkMs: 5_000 };
 /** The time that a rolling update of the archivers gets, in segment intervals: 10 minutes by default. */
 const rollingUpdateSegments = 200;
 const minuteMs = 60_000;
 /** A failure of retention is reported until the next run, and raises an alert after 15 minutes. */
 const pruneWaitMs = { first: minuteMs, usual: 60 * minuteMs, afterFailure: 5 * minuteMs };
-/** With the default segment interval, the archive is checked once a minute, and every fifth check lists a day's segments. */
-const scan = { segmentIntervals: 20, deepEvery: 5 };
+/**
+ * With the default segment interval, the archive is checked once a minute, and every fifth check lists a day's segments. A
+ * standby makes only those.
+ */
+const checkSegmentIntervals = 20;
+export const deepCheckEvery = 5;
 /** On shutdown, the archiver waits this long to receive the entries that are already committed. */
 const drainTimeoutMs = 5_000;
 export const replacedText = "the location has become another directory, as after a mount or an unmount";
@@ -80,9 +84,11 @@ export interface SessionOptions extends ArchiveSettings {
   readonly replaced: AbortSignal;
   readonly needs: BaseNeeds;
   readonly checkedFiles: () => CheckedFiles | undefined;
+  /** The random ID of this process. */
+  readonly writerId: string;
   /** Whether this process has created the range. */
   readonly isOwnRange: boolean;
-  /** Returns whether this host's clock agrees with the storage's. Only a local member needs that. */
+  /** Returns whether this host's clock agrees with the storage's. Only a source that uses it needs that. */
   readonly checkClock: (stop: AbortSignal) => Promise<boolean>;
   readonly onFork: (text: string) => void;
   readonly onStart: (session: Session) => void;
@@ -116,7 +122,8 @@ export async function runSession(
     tail,
     headIntervalMs,
     newestBase,
-    writerId: options.newId(),
+    head: range.head instanceof Error ? undefined : range.head,
+    usesHostClock: source.traits.usesHostClock,
   });
   const ending = new AbortController();
   const { signal } = ending;
@@ -162,7 +169,7 @@ export async function runSession(
   const [mismatch, conflict] = reasons;
   const isPastStop = isDrained || completeMs > stoppedMs;
   // Without a member, only the entries that it is known to have can be missed.
-  const knownIndex = Math.max(member.lastIndex, source.local?.committedIndex ?? 0);
+  const knownIndex = Math.max(member.lastIndex, source.traits.committedIndex);
   const hasAllKnown = !isConnected() && (mismatch ?? conflict) === undefined && lastIndex >= knownIndex;
   return {
     reason: reasons.find(Boolean) ?? `the archive ends with entry ${lastIndex}`,
@@ -171,7 +178,7 @@ export async function runSession(
 }
 
 export function checkIntervalMsOf({ segmentIntervalMs, windowMs }: ArchiveSettings): number {
-  return Math.min(scan.segmentIntervals * segmentIntervalMs, Math.max(1_000, windowMs / 4), minuteMs);
+  return Math.min(checkSegmentIntervals * segmentIntervalMs, Math.max(1_000, windowMs / 4), minuteMs);
 }
 
 /** Retention deletes a base snapshot together with its segments, so a short window needs frequent snapshots. */
@@ -182,28 +189,31 @@ export function baseIntervalMsOf({ baseIntervalMs, windowMs }: ArchiveSettings):
 /** Rereads the archive periodically. When the archiver must choose a range again, returns the reason. */
 async function checkRegularly(context: Context): Promise<string> {
   const { record, writer, time, refresh, state, report, ending } = context;
+  const { usesHostClock } = context.source.traits;
   const intervalMs = checkIntervalMsOf(context);
   const known = new Set(context.overview().ranges.map((one) => one.record.id));
+  const maySkip = deepCheckEvery * intervalMs <= context.windowMs / 4;
   for (let count = 1; ; count++) {
     await rewriteLostRecords(context).catch((error: Error) => report("retention", error));
     await sleep(time, intervalMs, ending.signal);
+    if (writer.role.isStandby && maySkip && count % deepCheckEvery !== 0) continue;
     const { sequence, period } = writer.tail;
-    const other = context.source.local === undefined ? "archiver" : "storage";
+    const other = usesHostClock ? "storage" : "archiver";
     const skew = `the member's clock differs from the ${other}'s by ${(period?.skewMs ?? 0) / 1000} s`;
     report(
       "clock",
       period?.skewMs ? new Error(`${skew}, so these writes can be restored only by revision`) : undefined,
     );
-    const { ranges } = await context.withRetry(() => refresh(count % scan.deepEvery === 0 ? "base" : "end"));
+    const { ranges } = await context.withRetry(() => refresh(count % deepCheckEvery === 0 ? "base" : "end"));
     const range = state();
     if (ranges.some((one) => !known.has(one.record.id))) return "another archiver has started a range";
     if (range === undefined) continue;
-    if (writer.isIdle && range.lastSequence > writer.tail.sequence)
+    if (!writer.role.isStandby && writer.isIdle && range.lastSequence > writer.tail.sequence)
       return "another archiver has added segments";
     if (range.bases.length > 0 && range.lastSequence < sequence) return "the last segment is lost";
     // An archiver with a doubtful clock leaves the archive to another one, and starts a trusted period as soon as it can.
-    const isDoubtful = context.source.local !== undefined && (period?.skewMs ?? 0) !== 0;
-    if (isDoubtful && (writer.isShared || (await context.checkClock(ending.signal))))
+    const isDoubtful = usesHostClock && (period?.skewMs ?? 0) !== 0;
+    if (isDoubtful && (writer.role.isStandby || (await context.checkClock(ending.signal))))
       return "a trusted clock is available";
     const isOld = record.timeline !== ranges.at(-1)?.record.timeline;
     if (isOld && (await context.isSuperseded(ending.signal))) return "a member continues the newest timeline";
@@ -250,23 +260,23 @@ async function takeBases(context: Context): Promise<never> {
     // Reread the overview when a new clock period starts, because the archiver's lag is computed from it.
     if ((state()?.tail ?? writer.tail).period?.sequence !== writer.tail.period?.sequence)
       await context.withRetry(() => context.refresh("end"));
-    const isDue = (range = state()) =>
-      range === undefined ||
-      needs.base ||
-      isBaseDue(range, writer.tail, intervalMs) ||
-      isKeyChangeOver(context, range);
-    if (isDue()) {
-      const newer = await waitForTurn(context, intervalMs);
-      if (hasSettings(newer)) needs.base = false;
-    }
+    const previous = state()?.bases.at(-1);
+    const isDue = (range = state()) => {
+      const newest = range?.bases.at(-1);
+      if ((newest?.sequence ?? 0) > (previous?.sequence ?? 0) && hasSettings(newest)) needs.base = false;
+      if (range === undefined || needs.base) return true;
+      return isBaseDue(range, writer.tail, intervalMs) || isKeyChangeOver(context, range);
+    };
+    const before = isDue() ? await claimBase(context, intervalMs, isDue) : undefined;
     const range = state();
-    if (isDue()) {
+    if (before !== undefined) {
       try {
         const members = [...new Set([...record.members, ...(range?.record.members ?? [])])];
         const base = await takeBase({
           ...context,
           range: { ...record, members },
           previous: range?.bases.at(-1),
+          before,
           stop,
         });
         // Rewrite the range record so that lifecycle rules keep it. If Object Lock forbids that, the base has a copy.
@@ -294,33 +304,47 @@ function isKeyChangeOver(
   { bases }: RangeState,
 ): boolean {
   const [previous, newest] = [bases.at(-2), bases.at(-1)];
-  if (source.local === undefined || previous === undefined || newest === undefined) return false;
+  if (!source.traits.isOneMember || previous === undefined || newest === undefined) return false;
   const hasOwnKeys = ({ recipients }: BaseRecord) => `${recipients}` === `${packing.recipients}`;
   const isOver = writer.tail.coveredMs - newest.coveredMs >= rollingUpdateSegments * segmentIntervalMs;
   return isOver && hasOwnKeys(newest) && !hasOwnKeys(previous);
 }
 
 /**
- * Staggers the base snapshots of the archivers beside the members of one cluster, which are all due at once. Returns the
- * base snapshot that another archiver has stored meanwhile, if any.
+ * Waits until a base snapshot is this archiver's to take, and returns the flushed tail. Returns undefined once `isDue` is
+ * false, because another archiver has stored one.
  */
-async function waitForTurn(context: Context, intervalMs: number): Promise<BaseRecord | undefined> {
-  const { source, state, time, isOwnRange, ending } = context;
-  if (source.local === undefined) return undefined;
-  const { position, durationMs } = source.local.baseTurn;
-  const before = state()?.bases.at(-1);
+async function claimBase(
+  context: Context,
+  intervalMs: number,
+  isDue: () => boolean,
+): Promise<Tail | undefined> {
+  const { source, state, writer, time, isOwnRange, ending } = context;
+  const { role } = writer;
+  const last = state()?.bases.at(-1);
   // The first base snapshot of a range is urgent, so the archiver that has created the range takes it at once.
-  const waitMs =
-    before === undefined
-      ? (isOwnRange ? 0 : position + 1) * durationMs
-      : position * Math.min(durationMs, intervalMs / 4);
-  // An outage of the storage does not count, or all turns would begin when it ends.
-  for (let leftMs = waitMs; ; leftMs -= turnCheckMs) {
-    await sleep(time, Math.min(leftMs, turnCheckMs), ending.signal);
+  if (last === undefined && isOwnRange && role.rivalCount === 0) return writer.flush();
+  const bytes = Math.max(last?.snapshotBytes ?? 0, source.traits.storeBytes);
+  const turnMs = Math.min(baseTurn.minMs + bytes / baseTurn.bytesPerMs, last ? intervalMs / 4 : Infinity);
+  const dueMs = time.nowMs();
+  // An outage of the storage does not count as waiting, or all turns would begin when it ends.
+  for (let waitedMs = 0; ;) {
     await context.withRetry(() => context.refresh("end"));
-    const newest = state()?.bases.at(-1);
-    if (newest !== undefined && newest.sequence !== before?.sequence) return newest;
-    if (leftMs <= turnCheckMs) return undefined;
+    if (!isDue()) {
+      // The read-back of the other's base snapshot needs this listing.
+      await context.withRetry(() => context.refresh("base"));
+      return undefined;
+    }
+    const pauseMs = Math.min(Math.ceil(role.baseWaitMs({ dueMs, turnMs }) - waitedMs), baseTurn.checkMs);
+    if (pauseMs > 0) {
+      await sleep(time, pauseMs, ending.signal);
+      waitedMs += pauseMs;
+      continue;
+    }
+    // The flush makes this archiver the writer. Of two that try it together, the later one finds the other's segment.
+    const { rivalCount } = role;
+    const tail = await writer.flush();
+    if (role.rivalCount === rivalCount) return tail;
   }
 }
 
@@ -332,12 +356,18 @@ async function pruneRegularly({
   report,
   refresh,
   record,
+  writer,
   ending,
 }: Context): Promise<never> {
   const stop = ending.signal;
   // The first retention run comes early, so that old files are deleted even if the archiver restarts often.
   for (let waitMs = pruneWaitMs.first; ;) {
     await sleep(time, Math.min(waitMs, windowMs / 4), stop);
+    if (writer.role.isStandby) {
+      report("retention", undefined);
+      waitMs = pruneWaitMs.first;
+      continue;
+    }
     try {
       const overview = await refresh("start");
       const current = overview.ranges.find((range) => range.record.id === record.id);

@@ -27,6 +27,12 @@ export class StorageProbe {
     return this.#result?.clock;
   }
 
+  /** The Unix time by the storage's clock. */
+  get nowMs(): number {
+    const { time } = this.#options;
+    return this.clock === undefined ? time.wallMs() : time.nowMs() + this.clock[0];
+  }
+
   /** Whether this host's clock differs from the storage's. */
   get hasOddClock(): boolean {
     const { time } = this.#options;

@@ -15,6 +15,8 @@ export interface EtcdContext extends FaultContext {
 
 type Fault = (context: EtcdContext) => void;
 
+export const staleWalFault = "etcd: a restored cluster reaches the end of a stale WAL";
+
 export function hostsOf({ deployment }: EtcdContext): readonly Host[] {
   return deployment.machines.flatMap(({ host }) => host ?? []);
 }
@@ -116,6 +118,33 @@ function restore(context: EtcdContext, { isInPlace }: Pick<Restore, "isInPlace">
     if (!isInPlace)
       undoAfter(context, env.chance(2) ? 0 : env.between(5_000, 50_000), () => remount(context));
   });
+}
+
+/**
+ * Restores the cluster into other directories while its archivers are down, and lets it become idle at the index where the old
+ * WALs end. In a young cluster, the terms are equal too.
+ */
+function reachStaleWal(context: EtcdContext): void {
+  const { env, deployment } = context;
+  const { history, members } = deployment.cluster;
+  if (history.endedMs <= env.trueMs) return;
+  for (const host of hostsOf(context)) env.restart(host, 7_000);
+  deployment.isIdle = true;
+  deployment.burst(env.between(1, 5));
+  undoAfter(context, 1_000, () => {
+    if (deployment.cluster.history !== history || history.endedMs <= env.trueMs) return;
+    const { index, revision } = history.last;
+    const ids = members.map(({ id }) => hexId(id));
+    const backup = { members: ids, index, revision, range: "", lineage: [], replaces: [], endRevision: 0 };
+    deployment.cluster.end();
+    deployment.restore({ backup, originPlace: "none", isInPlace: false, isSameId: true, bump: 1_000 });
+    const { cluster } = deployment;
+    env.after(4_000, () => {
+      for (let count = index - cluster.history.last.index; count > 0; count--) cluster.propose("write");
+    });
+    undoAfter(context, env.between(12_000, 25_000), () => remount(context));
+  });
+  undoAfter(context, env.between(11_000, 20_000), () => Object.assign(deployment, { isIdle: false }));
 }
 
 /** Gives each archiver's next process the directory of its member. */
@@ -248,6 +277,7 @@ export const faults: Readonly<Record<string, Fault>> = {
   },
   "etcd: the cluster is restored in place": (context) => restore(context, { isInPlace: true }),
   "etcd: the cluster is restored into other directories": (context) => restore(context, { isInPlace: false }),
+  [staleWalFault]: reachStaleWal,
   "etcd: a new cluster is forced": forceNewCluster,
   "etcd: a forced member splits the cluster": splitCluster,
   "etcd: snapshots fail": (context) => {

@@ -47,7 +47,10 @@ const bugs: readonly Mutant[] = [
   },
   {
     name: "the clock of an archiver beside etcd confirms itself",
-    ...{ breaks: "rule 1", file: "source/source.ts", from: " : [storageClock];", to: " : [wallClock()];" },
+    breaks: "rule 1",
+    file: "source/stream-start.ts",
+    from: "[reference, storage].some",
+    to: "[host].some",
   },
   {
     name: "a forced member continues the range of its former cluster",
@@ -55,7 +58,10 @@ const bugs: readonly Mutant[] = [
   },
   {
     name: "a forced member gets a timeline while its former cluster is being archived",
-    ...{ breaks: "rule 7", file: "write/archiver.ts", from: "isShared ? undefined :", to: "" },
+    breaks: "rule 7",
+    file: "write/range-chooser.ts",
+    from: "if (seesAll && (!isRestored(best) || range.record.id === written?.id))",
+    to: "if (isRestored(best) && range.record.id === written?.id)",
   },
   {
     name: "an unknown entry is archived",
@@ -88,21 +94,38 @@ const bugs: readonly Mutant[] = [
   },
   {
     name: "an archiver starts a range for a gap while another one continues",
-    ...{ breaks: "rule 7", file: "write/turns.ts", from: 'if (blocker !== undefined) return "gap"' },
+    ...{ breaks: "rule 7", file: "write/choosing.ts", from: 'if (blocker !== undefined) return "gap"' },
     to: "if (blocker !== undefined) return undefined",
   },
   {
     name: "a starting archiver begins a clock period while another one writes",
     ...{
       breaks: "rule 7",
-      file: "write/turns.ts",
+      file: "write/choosing.ts",
       from: '? "times" : undefined',
       to: "? undefined : undefined",
     },
   },
   {
     name: "every archiver takes a base snapshot as soon as it is due",
-    ...{ breaks: "rule 9", file: "etcd/wal-source.ts", from: "Math.max(0, position)", to: "0" },
+    breaks: "rule 9",
+    file: "write/standby.ts",
+    from: "(this.#isStandby ? turnMs : 0)",
+    to: "0",
+  },
+  {
+    name: "a standby never takes over the entries",
+    breaks: "rule 7",
+    file: "write/range-writer.ts",
+    from: "nowMs >= dueMs + uploadSlackMs",
+    to: "false",
+  },
+  {
+    name: "a WAL that has not grown continues a range that nothing proves",
+    breaks: "rule 6",
+    file: "write/choose-cluster.ts",
+    from: "wal === undefined || wal.hasGrown ||",
+    to: "true ||",
   },
 ];
 

@@ -7,6 +7,7 @@
 // 8. A stale WAL makes the archiver exit, and its member's WAL never does.
 // 9. The archivers of a cluster take one base snapshot, not one each.
 
+import { names } from "../../../../node/tools/archive/format/format.ts";
 import { SimEnvironment } from "../environment.ts";
 import { runFaults } from "../fault-phase.ts";
 import { consent, noteFault } from "../faults.ts";
@@ -15,7 +16,7 @@ import { checkRestores, checkSteadyState, lifecycleMsOf, restore, type View, vie
 import type { Outcome } from "../simulation.ts";
 import type { File } from "../storage.ts";
 import { Deployment } from "./deployment.ts";
-import { type EtcdContext, etcdFaultNames, faults, hostsOf } from "./faults.ts";
+import { type EtcdContext, etcdFaultNames, faults, hostsOf, staleWalFault } from "./faults.ts";
 import { Monitor } from "./monitor.ts";
 import { etcdSeeds } from "./seeds.ts";
 
@@ -50,9 +51,12 @@ export async function simulateEtcd(seed: number, print?: (line: string) => void)
     markDelayMsOf: (entry) => monitor.markDelayMsOf(entry),
   };
   try {
-    await env.runFor(env.between(3_000, 20_000));
+    const first = firstFaultOf(seed);
+    // A range without a base snapshot has no revision that could expose a stale WAL.
+    if (first === staleWalFault && !env.chance(3)) await runUntilFirstRange(env);
+    else await env.runFor(env.between(3_000, 20_000));
     await runFaults(context, faults, {
-      first: firstFaultOf(seed),
+      first,
       onFault: () => monitor.sample(),
       check: (view) => checkTimes(context, view),
     });
@@ -62,6 +66,10 @@ export async function simulateEtcd(seed: number, print?: (line: string) => void)
     env.fail("rule 1", (error as Error).stack ?? "");
   }
   return { failure: env.failures[0], counts: env.counts };
+}
+
+async function runUntilFirstRange(env: SimEnvironment): Promise<void> {
+  for (let i = 0; i < 200 && !env.bucket.files.has(names.range(1)); i++) await env.runFor(50);
 }
 
 /** The seeds take turns, so that a few consecutive ones reach every fault of etcd whatever the random numbers are. */
