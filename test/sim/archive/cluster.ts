@@ -40,8 +40,21 @@ export interface HistoryOrigin {
   readonly size: number;
   readonly revision: number;
   readonly parent?: History;
+  readonly fork?: Fork;
+  /** The cluster that was stopped for good to make way for this one. */
+  readonly stopped?: History | undefined;
   /** The origin that the restore recorded. etcdutl records none. */
   readonly restoredFrom?: Backup | undefined;
+}
+
+/** Where a cluster has left its parent. */
+export interface Fork {
+  /** The parent's last entry that it has. */
+  readonly index: number;
+  /** Whoever restored it can have known of no later revision of the parent. */
+  readonly knownRevision: number;
+  /** Whether no file had been lost until then. */
+  readonly isArchiveWhole?: boolean;
 }
 
 /** A cluster from its creation or restore until its data is gone. */
@@ -82,9 +95,8 @@ export class History {
     return this === other || this.origin.parent?.descendsFrom(other) === true;
   }
 
-  /** Whether both descend from the same cluster. */
-  isRelatedTo(other: History): boolean {
-    return other.descendsFrom(this) || this.origin.parent?.isRelatedTo(other) === true;
+  isUnique(all: readonly History[]): boolean {
+    return !all.some((one) => one !== this && one.origin.clusterId === this.origin.clusterId);
   }
 
   /** A request's ID encodes its history, so that a replay can identify the entry's origin. */

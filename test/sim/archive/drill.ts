@@ -1,8 +1,9 @@
-// The last phase of a seed: a recovery drill archives into the location of a cluster whose archiver is running. However idle
-// that cluster is, the drill must never become the latest state (rule 1). No step here counts as a fault that excuses it.
+// A last phase of a seed: a recovery drill archives into production's location. It must never become the latest state (rule 1):
+// neither while production is archived, however idle it is, nor if production has taken a write since the restore and is lost.
 
 import type { Host } from "./environment.ts";
-import { type FaultContext, faults, startDrill } from "./faults.ts";
+import { archiveElsewhere, drillOf, type FaultContext, faults } from "./faults.ts";
+import { restoreOf } from "./restores.ts";
 import { recoveryMs, restore, viewOf } from "./rules.ts";
 
 const checkIntervalMs = 4_000;
@@ -39,19 +40,29 @@ export async function runDrill(context: FaultContext): Promise<void> {
   if (model.historyOf(host.process?.archiver.state.current?.id ?? "") !== env.main) return;
   env.trace("a drill begins");
   env.count("drill");
-  const restoreAgain = startDrill(context);
-  const drill = env.hosts.at(-1) as Host;
+  let drill = await drillOf(context);
+  if (env.chance(3)) {
+    env.count("drill after the loss of production");
+    await env.runFor(env.between(2_000, 10_000));
+    env.main.end();
+    env.kill(host);
+    archiveElsewhere(context, () => drill);
+    return checkLatest(context, env.windowMs / 4 + 4 * checkIntervalMs);
+  }
+  const drillHost = archiveElsewhere(context, () => drill);
   await checkLatest(context, isSlow ? recoveryMs + checkIntervalMs : env.windowMs);
-  if (drill.process?.archiver.state.foreignCluster !== undefined && env.chance(2))
-    return checkRejectionLasts(context, drill);
+  if (drillHost.process?.archiver.state.foreignCluster !== undefined && env.chance(2))
+    return checkRejectionLasts(context, drillHost);
   if (!isSlow) return;
   if (env.chance(2)) {
     env.trace("the drill is restored again");
-    restoreAgain();
+    drill.end();
+    drill = await restoreOf(context, { parent: drill, isSameId: false });
   } else {
     env.trace("the cluster and its archiver are lost");
     env.main.end();
     env.kill(host);
+    if (env.chance(2)) env.restart(drillHost, 500);
   }
   await checkLatest(context, 2 * recoveryMs);
 }

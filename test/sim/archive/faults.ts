@@ -1,9 +1,9 @@
 // The faults injected into clusters, clocks, archivers and object storage. Each seed uses a random subset.
 
-import { hexId } from "../../../node/lib/ids.ts";
 import { rangeNumberOf } from "../../../node/tools/archive/format/format.ts";
 import type { History, Member } from "./cluster.ts";
 import type { Host } from "./environment.ts";
+import { restoreOf } from "./restores.ts";
 import { type CheckContext, lifecycleMsOf } from "./rules.ts";
 
 const dayMs = 86_400_000;
@@ -12,6 +12,8 @@ export interface FaultContext extends CheckContext {
   readonly host: Host;
   /** The cluster that one endpoint of `host` points to instead of the main cluster. */
   stray: History | undefined;
+  /** Whether the main cluster is gone, and its successor is still to come. */
+  isReplacing?: boolean;
   /** The repairs that run when the fault-free phase begins. */
   readonly repairs: Set<() => void>;
 }
@@ -53,37 +55,22 @@ function stop(context: FaultContext, members: readonly Member[], durationMs: num
   });
 }
 
-/** Creates a cluster from a backup of `parent`, which is left running. */
-function restoreOf({ env, model }: FaultContext, parent: History, isSameId: boolean): History {
-  const archived = model.present.filter((info) => info.history === parent);
-  const info = env.chance(2) ? env.pick(archived) : undefined;
-  const { index, revision } =
-    (info ? parent.log[info.index - 1] : env.pick(parent.log.slice(-20))) ?? parent.last;
-  const members = parent.members.map(({ id }) => hexId(id));
-  // A snapshot cannot distinguish two histories of one cluster ID that had the same index and revision. Only the first
-  // history is far enough ahead of the others to rule out such a collision.
-  const hasTwin = env.histories
-    .slice(1)
-    .some((one) => one !== parent && one.origin.clusterId === parent.origin.clusterId);
-  const restoredFrom =
-    env.chance(5) || (hasTwin && info === undefined)
-      ? undefined
-      : { members, index, revision, range: info?.rangeId ?? "", lineage: [], replaces: [], endRevision: 0 };
-  return env.create({
-    clusterId: isSameId ? parent.origin.clusterId : BigInt(env.histories.length + 1),
-    size: parent.members.length,
-    ...{ revision: revision + (env.chance(2) ? 1_000 : 0), parent, restoredFrom },
-  });
+/** Runs a step that takes no virtual time, so it is over before the next event. */
+function runNow({ env }: FaultContext, step: () => Promise<unknown>): void {
+  step().catch((error: Error) => env.fail("rule 1", error.stack ?? ""));
 }
 
-function replaceMain(context: FaultContext, next: () => History): void {
+/** Gives the main cluster's endpoints to another cluster, after a while. */
+function replaceMain(context: FaultContext, next: () => Promise<History>): void {
   const { env } = context;
-  if (env.main.endedMs <= env.trueMs) return;
-  env.main.end();
-  undoAfter(context, env.chance(3) ? 2 * env.windowMs : env.random.below(5_000), () => {
-    env.main = next();
-    if (env.chance(3)) consent(context);
-  });
+  context.isReplacing = true;
+  undoAfter(context, env.chance(3) ? 2 * env.windowMs : env.random.below(5_000), () =>
+    runNow(context, async () => {
+      env.main = await next();
+      context.isReplacing = false;
+      if (env.chance(3)) consent(context);
+    }),
+  );
 }
 
 export function consent({ env, model, host }: FaultContext): void {
@@ -106,19 +93,21 @@ const unrelated = ({ env }: FaultContext) =>
   env.create({ clusterId: BigInt(env.histories.length + 1), size: 1, revision: 1 });
 const endpointOf = (history: History) => new Map([["other", () => history.members]]);
 
-/**
- * Starts a recovery drill whose archiver uses the location. It restores the cluster or the one before it. Returns a
- * function that restores the drill's cluster again.
- */
-export function startDrill(context: FaultContext): () => void {
+/** Restores the cluster, or the one before it, for a drill. Some drills have production's flags, and so its IDs. */
+export function drillOf(context: FaultContext): Promise<History> {
   const { env } = context;
   const parent = (env.chance(2) ? env.main.origin.parent : undefined) ?? env.main;
-  let drill = restoreOf(context, parent, false);
-  env.addHost(new Map([["other", () => drill.members]]));
-  return () => {
-    drill.end();
-    drill = restoreOf(context, drill, false);
-  };
+  return restoreOf(context, { parent, isSameId: env.chance(3) });
+}
+
+/** Starts an archiver for a cluster at another site, whose clocks may all be wrong. */
+export function archiveElsewhere(context: FaultContext, current: () => History): Host {
+  const host = context.env.addHost(new Map([["other", () => current().members]]));
+  if (!context.env.chance(4)) return host;
+  context.env.count("a site's clocks are wrong");
+  shift(context, [host, ...current().members], [11 * dayMs]);
+  noteFault(context);
+  return host;
 }
 
 export const faults: Readonly<Record<string, (context: FaultContext) => void>> = {
@@ -137,27 +126,45 @@ export const faults: Readonly<Record<string, (context: FaultContext) => void>> =
   },
   "the cluster is restored": (context) => {
     const { env } = context;
-    const parent = (env.chance(4) ? env.main.origin.parent : undefined) ?? env.main;
-    replaceMain(context, () => restoreOf(context, parent, env.chance(2)));
+    const { main } = env;
+    if (context.isReplacing) return;
+    const parent = (env.chance(4) ? main.origin.parent : undefined) ?? main;
+    main.end();
+    const stopped = env.chance(2) ? main : undefined;
+    replaceMain(context, () => restoreOf(context, { parent, isSameId: env.chance(2), stopped }));
+  },
+  "a lost site returns after the cluster was restored": (context) => {
+    const { env } = context;
+    const { main: old } = env;
+    if (context.isReplacing || env.hosts.length > 2) return;
+    for (const member of old.members) member.isUp = false;
+    replaceMain(context, async () => {
+      const restored = await restoreOf(context, { parent: old, isSameId: env.chance(2) });
+      undoAfter(context, env.random.below(env.windowMs), () => {
+        env.trace("the lost site returns");
+        for (const member of old.members) old.start(member);
+        archiveElsewhere(context, () => old);
+      });
+      return restored;
+    });
   },
   "the cluster comes back empty": (context) => {
     const { env } = context;
     const { clusterId, size } = env.main.origin;
-    // See `restoreOf`.
-    const isTaken = () =>
-      env.histories.some(
-        ({ origin }) =>
-          origin.restoredFrom?.range === "" &&
-          origin.parent?.origin.clusterId === clusterId &&
-          origin.parent.origin.number > 1,
-      );
-    replaceMain(context, () =>
-      env.create({
-        clusterId: env.chance(3) || isTaken() ? BigInt(env.histories.length + 1) : clusterId,
+    if (context.isReplacing) return;
+    const { length } = env.main.log;
+    env.main.end();
+    replaceMain(context, async () => {
+      const twin = env.create({
+        clusterId: env.chance(3) ? BigInt(env.histories.length + 1) : clusterId,
         size,
         revision: 1,
-      }),
-    );
+      });
+      // A twin that is filled again reaches the indexes and revisions of the first cluster.
+      for (let count = env.chance(2) ? length + env.between(-20, 5) : 0; count > 0; count--)
+        twin.append("write");
+      return twin;
+    });
   },
   "an endpoint belongs to another cluster": (context) => {
     context.stray ??= unrelated(context);
@@ -166,7 +173,11 @@ export const faults: Readonly<Record<string, (context: FaultContext) => void>> =
     if (context.env.hosts.length < 3) context.env.addHost(endpointOf(unrelated(context)));
   },
   "a copy of the cluster uses the location": (context) => {
-    if (context.env.hosts.length < 3) startDrill(context);
+    if (context.env.hosts.length > 2) return;
+    runNow(context, async () => {
+      const drill = await drillOf(context);
+      archiveElsewhere(context, () => drill);
+    });
   },
   "a second archiver starts": ({ env, host }) => {
     if (env.hosts.length < 3) env.addHost(host.endpoints);

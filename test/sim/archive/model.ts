@@ -48,6 +48,8 @@ export class Model {
   lossMs = Number.NEGATIVE_INFINITY;
   /** The files whose bytes a fault has changed. */
   readonly damaged = new Set<File>();
+  /** The cluster that each record of `archive bootstrap` stands for. */
+  readonly #bootstraps = new Map<File, History>();
   readonly #env: () => SimEnvironment;
   readonly #ranges = new Map<string, History>();
   /** The files of the bucket in which each range began. */
@@ -68,6 +70,12 @@ export class Model {
     return [...Map.groupBy(segments, ({ name }) => name).values()].flatMap((versions) => versions.slice(1));
   }
 
+  /** The cluster of the newest record of `archive bootstrap` that is in the bucket now. */
+  get lastBootstrap(): History | undefined {
+    const files = new Set(this.#env().bucket.files.values());
+    return [...this.#bootstraps].findLast(([file]) => files.has(file))?.[1];
+  }
+
   historyOf(rangeId: string): History | undefined {
     return this.#ranges.get(rangeId);
   }
@@ -76,6 +84,7 @@ export class Model {
     const env = this.#env();
     env.trace(`  write ${name}`);
     if (name === names.range(rangeNumberOf(name))) this.#onRange(name, file);
+    if (name.includes(".bootstrap-")) this.#bootstraps.set(file, env.histories.at(-1) as History);
     const marked = env.bucket.files.get(unmarkedNameOf(name));
     if (unmarkedNameOf(name) !== name) env.count("marker");
     if (unmarkedNameOf(name) !== name && marked !== undefined && !this.damaged.has(marked))

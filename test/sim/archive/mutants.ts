@@ -20,7 +20,7 @@ export const commonEdits: readonly Edit[] = [
 export const mutants: readonly Mutant[] = [
   {
     name: "the newest timeline is the latest state, whatever it descends from",
-    ...{ breaks: "rule 1", file: "read/points.ts", from: "|| rival === undefined)", to: "|| true)" },
+    ...{ breaks: "rule 1", file: "read/points.ts", from: "tips.length < 2", to: "true" },
   },
   {
     name: "a member's clock is always trusted",
@@ -42,20 +42,50 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "the window is measured by the member's clock",
-    ...{ breaks: "rule 2", file: "read/lineage.ts", from: "coveredSince(base, span)" },
+    ...{ breaks: "rule 2", file: "read/window.ts", from: "coveredSince(base, span)" },
     to: "span.times.at(-1).last.timeMs - base.mark.timeMs",
   },
   {
-    name: "every timeline descends from the one before",
-    ...{ breaks: "rule 2", file: "read/lineage.ts", from: 'parent === "unknown") return undefined' },
-    to: 'parent === "unknown") return ranges.findLast((one) => one.record.number < number)',
+    name: "a backup belongs to the last timeline with its member IDs",
+    breaks: "rule 1",
+    file: "write/restored-member.ts",
+    from: "return another === undefined ? only : undefined;",
+    to: "return tree.timelines.findLast(({ last }) => last.record.members.includes(backup.members[0]));",
   },
   {
-    name: "a copy replaces a cluster that is still running",
+    name: "a restore replaces a parent that has taken writes since",
+    breaks: "rule 1",
+    file: "write/restored-member.ts",
+    from: "hasEnded ? [parent.last] : []",
+    to: "[parent.last]",
+  },
+  {
+    name: "a restore replaces its siblings",
+    breaks: "rule 1",
+    file: "write/restored-member.ts",
+    from: "...stopped, ",
+    to: "...tree.timelines.filter((one) => tree.parentOf(one) === parent).map((one) => one.last), ",
+  },
+  {
+    name: "the record of a bootstrap is ignored",
+    breaks: "rule 1",
+    file: "read/bootstraps.ts",
+    from: "hasResumed ? undefined : bootstrap",
+    to: "undefined",
+  },
+  {
+    name: "undo uses any timeline of the archive",
+    breaks: "rule 1",
+    file: "../undo/descent.ts",
+    from: " || !tree.descendsFrom(timeline, other)",
+    to: "",
+  },
+  {
+    name: "retention deletes a parent that is still running",
     breaks: "rule 2",
-    file: "read/lineage.ts",
-    from: "return hasEnded && ",
-    to: "return last?.record.number < number && ",
+    file: "read/timelines.ts",
+    from: "last < 0 ? ancestry : ancestry.slice(0, last + 1)",
+    to: "ancestry",
   },
   {
     name: "any cluster is archived",

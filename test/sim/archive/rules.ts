@@ -17,14 +17,13 @@ import {
 } from "../../../node/tools/archive/read/overview.ts";
 import { findPoint, type Target } from "../../../node/tools/archive/read/points.ts";
 import type { Committed, History } from "./cluster.ts";
+import { checkUndo, problemOfEnd, problemOfLatest } from "./descent.ts";
 import type { SimEnvironment } from "./environment.ts";
 import type { Model, State } from "./model.ts";
 import { type File, MemoryStore } from "./storage.ts";
 
 /** Time marks have a resolution of 100 ms. */
 const exactMs = 100;
-/** The archivers write their next segment within this time. */
-const forkMs = 5_000;
 /** The archiver waits 30 s for an unresponsive endpoint, and then takes a base snapshot. */
 export const recoveryMs = 45_000;
 
@@ -96,53 +95,34 @@ function isUnmarkedDamage({ env, model }: CheckContext, { message }: ArchiveErro
   return file !== undefined && model.damaged.has(file) && !env.bucket.files.has(names.marker(name));
 }
 
-function mismatchOf(
-  { env, model, markDelayMsOf = () => exactMs }: CheckContext,
-  target: Target,
-  { history, entry }: State,
-): string | undefined {
+function mismatchOf(context: CheckContext, target: Target, state: State): string | undefined {
+  const { env, model, markDelayMsOf = () => exactMs } = context;
+  const { history, entry } = state;
+  if (target.kind === "latest")
+    return (target.timeline === undefined ? problemOfLatest : problemOfEnd)(context, state);
   if (target.kind === "position") return entry.index === target.index ? undefined : "that is another entry";
-  const { present } = model;
-  const bases = present.filter(
-    ({ kind, name }) => kind === "base" && env.bucket.files.has(name.replace("json", "db")),
-  );
-  const rivals = target.timeline === undefined ? bases.filter((base) => base.history !== history) : [];
   if (target.kind === "revision") {
-    const rival = rivals.find((base) => base.history.log[base.index - 1]?.revision === target.revision);
+    const rival = (target.timeline === undefined ? model.present : []).find(
+      (base) =>
+        base.kind === "base" &&
+        base.history !== history &&
+        env.bucket.files.has(base.name.replace("json", "db")) &&
+        base.history.log[base.index - 1]?.revision === target.revision,
+    );
     if (rival !== undefined) return `history ${rival.history.origin.number} has that revision too`;
     return entry.revision === target.revision ? undefined : `that is revision ${entry.revision}`;
   }
-  if (target.kind === "time") {
-    const { timeMs } = target;
-    // If all clocks on a host are wrong by the same amount, only a later jump can reveal it.
-    if (timeMs > env.trueMs || timeMs < env.trueMs - 3_600_000) return undefined;
-    if (timeMs < history.createdMs || timeMs > history.endedMs) return "that history did not exist then";
-    // Restarts add entries without a revision, whose times may be lost.
-    const missed = history.log.find(
-      (one) =>
-        one.revision > entry.revision && one.trueMs <= timeMs && one.trueMs <= timeMs - markDelayMsOf(one),
-    );
-    if (missed !== undefined) return `entry ${missed.index} was written ${timeMs - missed.trueMs} ms before`;
-    return entry.trueMs > timeMs ? `that was written ${entry.trueMs - timeMs} ms later` : undefined;
-  }
-  const numberOf = ({ name }: { readonly name: string }) => rangeNumberOf(name);
-  const newest = Math.max(...bases.filter((base) => base.history === history).map(numberOf));
-  const later = present.find(
-    (info) => numberOf(info) === newest && info.history === history && info.index > entry.index,
+  const { timeMs } = target;
+  // If all clocks on a host are wrong by the same amount, only a later jump can reveal it.
+  if (timeMs > env.trueMs || timeMs < env.trueMs - 3_600_000) return undefined;
+  if (timeMs < history.createdMs || timeMs > history.endedMs) return "that history did not exist then";
+  // Restarts add entries without a revision, whose times may be lost.
+  const missed = history.log.find(
+    (one) =>
+      one.revision > entry.revision && one.trueMs <= timeMs && one.trueMs <= timeMs - markDelayMsOf(one),
   );
-  // A lost segment that was just written again can be ahead of its successor, until the archivers have noticed the fork.
-  const isOrphan =
-    later && model.lossMs > 0 && model.rewritten.includes(later) && later.writtenMs > env.trueMs - forkMs;
-  if (later !== undefined && !isOrphan) return `${later.name} has later entries`;
-  const before = rivals.toSorted((a, b) => numberOf(a) - numberOf(b)).at(-1);
-  const isKnown = model.lossMs < 0 || before === undefined || numberOf(before) > newest;
-  if (!isKnown || before === undefined) return undefined;
-  const { origin, endedMs } = before.history;
-  if (!history.isRelatedTo(before.history)) return `no restore connects it with history ${origin.number}`;
-  // A cluster that a fault has cut off from the archive cannot be told from one that has ended.
-  const wasInterrupted = env.faultMs > history.createdMs - recoveryMs;
-  const ranBeside = endedMs > Math.min(env.trueMs, history.createdMs + recoveryMs);
-  return ranBeside && !wasInterrupted ? `history ${origin.number} has run beside it` : undefined;
+  if (missed !== undefined) return `entry ${missed.index} was written ${timeMs - missed.trueMs} ms before`;
+  return entry.trueMs > timeMs ? `that was written ${entry.trueMs - timeMs} ms later` : undefined;
 }
 
 function timeIn({ env }: CheckContext, { first, last }: Row): number {
@@ -158,6 +138,7 @@ function timeIn({ env }: CheckContext, { first, last }: Row): number {
 /** Restores random targets. Every point that `status` lists must be restored, or be rejected as ambiguous. */
 export async function checkRestores(context: CheckContext, view: View): Promise<void> {
   const { env } = context;
+  checkUndo(context, view);
   await restore(context, view, { kind: "latest" });
   await restore(context, view, { kind: "time", timeMs: env.trueMs - env.random.below(90_000) });
   const rows = rowsOf(view.overview.ranges);

@@ -1,7 +1,7 @@
 // The simulator of the continuous archive. One seed runs the real archiver, retention, status, verify and the choice of a
 // restore point under faults (faults.ts), and then without any, and checks five rules against a model of what was written when:
 //
-// 1. A restore gives the state at its target, or is rejected with a list of the candidates.
+// 1. A restore gives the state at its target, or is rejected with a list of the candidates. Undo uses only a cluster's own past.
 // 2. Retention deletes a history only when a descendant has covered a whole window.
 // 3. A location belongs to one cluster and its restores.
 // 4. Damage stays local, and no file has to live longer than the window plus one base interval.
@@ -16,6 +16,7 @@ import { simulateEtcd } from "./etcd/simulation.ts";
 import { runFaults } from "./fault-phase.ts";
 import { consent, type FaultContext, faults } from "./faults.ts";
 import { Model } from "./model.ts";
+import { runRecovery } from "./recovery.ts";
 import { checkRestores, checkSteadyState, lifecycleMsOf, recoveryMs, viewOf } from "./rules.ts";
 
 export interface Outcome {
@@ -100,5 +101,5 @@ async function runWithoutFaults(context: FaultContext): Promise<void> {
     return env.fail("rule 5", `the archiver does not recover: ${problems}`);
   await checkSteadyState(context, env.main, current.timeline);
   await checkRestores(context, await viewOf(context));
-  if (env.hosts.length === 1) await runDrill(context);
+  if (env.hosts.length === 1) await (env.chance(3) ? runRecovery : runDrill)(context);
 }

@@ -32,7 +32,9 @@ With --age-identity, also checks that the key decrypts every base snapshot.`,
     const ambiguity = ambiguityOf(overview);
     const problems = [
       ...damage,
-      ...(newest.bases.length === 0 ? [`range ${newest.record.number} has no base snapshot yet`] : []),
+      ...(newest.bases.length === 0
+        ? [`the newest part of timeline ${newest.record.timeline} has no base snapshot yet`]
+        : []),
       ...(identities.length === 0 ? [] : await checkKeys(archive, overview, identities)),
       ...stalenessOf(given, overview),
       ...(ambiguity === undefined ? [] : [ambiguity]),

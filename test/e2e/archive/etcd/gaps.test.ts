@@ -11,7 +11,8 @@ import { headIntervalMsMax } from "../../../../node/tools/archive/format/format.
 import type { Cluster, ClusterMember } from "../../../tools/cluster.ts";
 import { etcdctl } from "../../../tools/etcdctl.ts";
 import { freePort } from "../../../tools/ports.ts";
-import { connect, mustRun, put, statusWhen, stopArchiver, untilArchived } from "../support.ts";
+import { runCommand } from "../../support/command.ts";
+import { connect, put, statusWhen, stopArchiver, untilArchived } from "../support.ts";
 import { archiveBeside, gaugeOf, parentsWith, splitOff, startEtcd, urlOf, write } from "./support.ts";
 
 /** etcd purges its WAL when it starts. */
@@ -76,11 +77,10 @@ test("after a gap, a member that was never archived gets a timeline that does no
   );
   const port = await freePort();
   archiveBeside(t, added, location, [`--listen=127.0.0.1:${port}`]);
-  assert.deepEqual(await parentsWith(location, 2), [undefined, 1]);
-  assert.match(
-    await mustRun(["archive", "status", location]),
-    /Timeline 1 is a likely, but not a proven, ancestor/,
-  );
+  assert.deepEqual(await parentsWith(location, 2), [undefined, undefined]);
+  const { stdout, stderr } = await runCommand(["archive", "status", location]);
+  assert.match(stdout, /Timeline 1 does not expire with timeline 2/);
+  assert.match(stderr, /the latest state is ambiguous/);
   assert.ok((await gaugeOf(port, "last_gap_timestamp_seconds")) > 0);
 });
 

@@ -90,7 +90,14 @@ export class EtcdCluster {
     const { history, storedOrigin } = this;
     const peers = this.members.filter((one) => one !== old);
     this.remove(old);
-    const forcedHistory = this.#env.create({ ...history.origin, parent: history, restoredFrom: undefined });
+    const fork = { index: old.storeIndex, knownRevision: history.log[old.storeIndex - 1]?.revision ?? 0 };
+    const forcedHistory = this.#env.create({
+      ...history.origin,
+      parent: history,
+      fork,
+      stopped: undefined,
+      restoredFrom: undefined,
+    });
     forcedHistory.log.push(...history.log.slice(0, old.storeIndex));
     const forced = new EtcdCluster(this.#env, forcedHistory, storedOrigin);
     for (const [data, kind] of this.#kinds) forced.#kinds.set(data, kind);

@@ -9,6 +9,8 @@ import type { Member } from "./member.ts";
 
 export interface Restore {
   readonly backup: Backup;
+  /** The old cluster's revision when the new directories were created. */
+  readonly knownRevision: number;
   /** `archive restore` records the origin in the store. With `--data-dir`, it also writes member/origin. */
   readonly originPlace: "directory" | "store" | "none";
   readonly isInPlace: boolean;
@@ -51,12 +53,22 @@ export class Deployment {
   }
 
   /** Starts a new cluster on the machines. The old one must have ended. */
-  restore({ backup, originPlace, isInPlace, isSameId, bump }: Restore): void {
+  restore({ backup, knownRevision, originPlace, isInPlace, isSameId, bump }: Restore): void {
     const env = this.#env;
     const parent = this.cluster.history;
     const clusterId = isSameId ? parent.origin.clusterId : BigInt(env.histories.length + 1);
     const restoredFrom = originPlace === "none" ? undefined : backup;
-    env.main = env.create({ clusterId, size: 0, revision: backup.revision + bump, parent, restoredFrom });
+    const fork = { index: backup.index, knownRevision };
+    const stopped = isInPlace ? parent : undefined;
+    env.main = env.create({
+      clusterId,
+      size: 0,
+      revision: backup.revision + bump,
+      parent,
+      fork,
+      stopped,
+      restoredFrom,
+    });
     const newOrigin = () => ({ directory: hexId(BigInt(env.random.bits32())), restoredFrom });
     // A snapshot of a restored cluster keeps the record in its store.
     const stored = originPlace === "none" ? this.cluster.storedOrigin : newOrigin();

@@ -91,7 +91,7 @@ function stop(context: EtcdContext, machines: readonly Machine[], durationMs: nu
 }
 
 function restore(context: EtcdContext, { isInPlace }: Pick<Restore, "isInPlace">): void {
-  const { env, model, deployment } = context;
+  const { env, model, deployment, monitor } = context;
   const { history, members } = deployment.cluster;
   if (history.endedMs <= env.trueMs) return;
   const info = env.pick(model.present.filter((one) => one.history === history));
@@ -103,9 +103,10 @@ function restore(context: EtcdContext, { isInPlace }: Pick<Restore, "isInPlace">
     range: info?.rangeId ?? "",
     lineage: [],
     replaces: [],
-    endRevision: 0,
+    endRevision: info === undefined ? 0 : (history.log[monitor.archivedIndexOf(history) - 1]?.revision ?? 0),
   };
   const originPlace = (info && env.pick(["directory", "store", "none"] as const)) ?? "none";
+  const knownRevision = history.last.revision;
   deployment.cluster.end();
   for (const { volume } of isInPlace ? deployment.machines : []) volume.directory = undefined;
   undoAfter(context, env.between(500, 8_000), () => {
@@ -113,7 +114,7 @@ function restore(context: EtcdContext, { isInPlace }: Pick<Restore, "isInPlace">
     // A known limit: a stale WAL passes as the member's while both have the same IDs, index, term and revision.
     const isTwin = revision === history.origin.revision;
     const [isSameId, bump] = [!env.chance(4), isTwin || env.chance(2) ? 1_000 : 0];
-    deployment.restore({ backup, originPlace, isInPlace, isSameId, bump });
+    deployment.restore({ backup, knownRevision, originPlace, isInPlace, isSameId, bump });
     if (env.chance(2)) env.after(2_000, () => deployment.burst(env.between(1, 40)));
     if (!isInPlace)
       undoAfter(context, env.chance(2) ? 0 : env.between(5_000, 50_000), () => remount(context));
