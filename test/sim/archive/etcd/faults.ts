@@ -107,9 +107,7 @@ function restore(context: EtcdContext, { isInPlace }: Pick<Restore, "isInPlace">
   };
   const originPlace = (info && env.pick(["directory", "store", "none"] as const)) ?? "none";
   const knownRevision = history.last.revision;
-  deployment.cluster.end();
-  for (const { volume } of isInPlace ? deployment.machines : []) volume.directory = undefined;
-  undoAfter(context, env.between(500, 8_000), () => {
+  const exchange = () => {
     env.count(`etcd: restore with origin: ${originPlace}`);
     // A known limit: a stale WAL passes as the member's while both have the same IDs, index, term and revision.
     const isTwin = revision === history.origin.revision;
@@ -118,6 +116,13 @@ function restore(context: EtcdContext, { isInPlace }: Pick<Restore, "isInPlace">
     if (env.chance(2)) env.after(2_000, () => deployment.burst(env.between(1, 40)));
     if (!isInPlace)
       undoAfter(context, env.chance(2) ? 0 : env.between(5_000, 50_000), () => remount(context));
+  };
+  // As in the guide for kubeadm, the old cluster may go on after the new directories were created.
+  undoAfter(context, env.chance(2) ? 0 : env.between(1_000, 8_000), () => {
+    if (deployment.cluster.history !== history || history.endedMs <= env.trueMs) return;
+    deployment.cluster.end();
+    for (const { volume } of isInPlace ? deployment.machines : []) volume.directory = undefined;
+    undoAfter(context, env.between(500, 8_000), exchange);
   });
 }
 
@@ -138,7 +143,8 @@ function reachStaleWal(context: EtcdContext): void {
     const ids = members.map(({ id }) => hexId(id));
     const backup = { members: ids, index, revision, range: "", lineage: [], replaces: [], endRevision: 0 };
     deployment.cluster.end();
-    deployment.restore({ backup, originPlace: "none", isInPlace: false, isSameId: true, bump: 1_000 });
+    const way = { originPlace: "none", isInPlace: false, isSameId: true, bump: 1_000 } as const;
+    deployment.restore({ backup, knownRevision: revision, ...way });
     const { cluster } = deployment;
     env.after(4_000, () => {
       for (let count = index - cluster.history.last.index; count > 0; count--) cluster.propose("write");
