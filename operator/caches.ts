@@ -77,7 +77,7 @@ function createCache(
         before?.metadata.uid !== now?.metadata.uid;
       if (object === undefined || resource.kind !== kinds.cluster.kind) return;
       if (isNewSpec) snapshots.onClusterChanged(object);
-      snapshots.onDamageReported(before, now);
+      snapshots.onClusterStatus(before, now);
     },
   });
   return {

@@ -1,6 +1,5 @@
-// A lineage lists IDs that only one history of data has: first those of a cluster, then those of the clusters that it was
-// restored from. Two backups belong to the same history if a chain of shared IDs connects them. The snapshot commands and
-// the operator both use these functions, so they cannot disagree.
+// A lineage lists IDs that only one cluster has: first those of a cluster, then those of the clusters that it was restored
+// from. The snapshot commands and the operator both use these functions, so they cannot disagree.
 
 export type Lineage = readonly string[];
 
@@ -19,31 +18,8 @@ export function joinLineages(...lineages: readonly Lineage[]): Lineage {
   return ids.length <= lineageMax ? ids : [...ids.slice(0, lineageMax - 1), ...ids.slice(-1)];
 }
 
-/** Groups the items that a chain of shared IDs connects. The groups and their items keep the order of `items`. */
-export function groupBySharedIds<T>(
-  items: readonly T[],
-  idsOf: (item: T) => readonly string[],
-): readonly (readonly T[])[] {
-  // A disjoint-set forest over the items' indexes.
-  const parents = items.map((_, index) => index);
-  const rootOf = (index: number): number => {
-    let root = index;
-    while (parents[root] !== root) root = parents[root] ?? root;
-    parents[index] = root;
-    return root;
-  };
-  const holders = new Map<string, number>();
-  for (const [index, item] of items.entries()) {
-    for (const id of idsOf(item)) {
-      const holder = holders.getOrInsert(id, index);
-      parents[rootOf(index)] = rootOf(holder);
-    }
-  }
-  return [...Map.groupBy(items, (_, index) => rootOf(index)).values()];
-}
-
-/** What a user needs to know to choose a history. The time, revision and keys are those of its newest snapshot. */
-export interface HistorySummary {
+/** What a user needs to know to choose a timeline. The time, revision and keys are those of its newest snapshot. */
+export interface TimelineSummary {
   readonly id: string;
   /** The name that the snapshot was taken under, as NAME or NAMESPACE/NAME. */
   readonly cluster?: string;
@@ -54,14 +30,14 @@ export interface HistorySummary {
   readonly totalKeys?: number;
 }
 
-export function historyText({
+export function timelineText({
   id,
   cluster,
   snapshots,
   takenAt,
   revision,
   totalKeys,
-}: HistorySummary): string {
+}: TimelineSummary): string {
   const count = (amount: number, noun: string) => `${amount} ${noun}${amount === 1 ? "" : "s"}`;
   const details = [
     count(snapshots, "snapshot"),

@@ -1,7 +1,7 @@
 // Declares where snapshots are stored, in the form that several custom resources share.
 import { defaultBumpRevision } from "../../node/common/start-revision.ts";
+import { timelineId } from "./backup-records.ts";
 import { nonEmptyName } from "./fields.ts";
-import { historyId } from "./history.ts";
 import {
   boolean,
   dateTime,
@@ -331,27 +331,37 @@ export const archivePosition = string({
 const snapshotFilter = {
   cluster: optional(
     clusterName(
-      "The cluster that the snapshots were taken from, as NAME or NAMESPACE/NAME. Defaults to the " +
-        "name of the cluster that is being restored.",
+      "The cluster that the snapshots were taken from, as NAMESPACE/NAME, or as NAME for any namespace. " +
+        "Defaults to the namespace and name of the cluster that is being restored.",
     ),
   ),
   before: optional(dateTime("If set, only snapshots taken before this time (RFC 3339) are considered.")),
-  history: optional(
-    historyId(
-      "The history to restore. It is required only if the destination has snapshots of unrelated clusters, " +
-        "which the error then lists.",
-    ),
-  ),
+  history: optional(timelineId("Another name for latest.timeline.")),
 };
 
 /** Selects the newest verified snapshot in a destination, according to the manifest stored with each snapshot. */
 export const latestSource = object(
-  { ...directoryFields, ...snapshotFilter },
+  {
+    ...directoryFields,
+    ...snapshotFilter,
+    timeline: optional(
+      timelineId(
+        "Restores this timeline, or the one that has replaced it. It is required only if several timelines " +
+          "may hold the newest data, which the error then lists.",
+      ),
+    ),
+  },
   {
     description:
       "Restores the newest verified snapshot in a destination. Set s3, azure, gcs or pvc as in the schedule that " +
       "took the snapshots.",
-    rules: oneBackendRules,
+    rules: [
+      ...oneBackendRules,
+      {
+        rule: "!has(self.timeline) || !has(self.history)",
+        message: "timeline and history exclude each other",
+      },
+    ],
   },
 );
 
@@ -414,12 +424,12 @@ export const artifactSource = object(
 
 export type ArtifactSource = Infer<typeof artifactSource>;
 
-/** A restored cluster skips revisions, so that watchers do not mistake the new history for the old one. */
+/** A restored cluster skips revisions, so that watchers do not mistake the new timeline for the old one. */
 export const bumpRevision = integer({
   description:
     "0 keeps the revision of the backup. Otherwise the restored cluster starts at a revision that grows with the " +
     "time of the restore, and all earlier revisions are marked as compacted, so that watchers do not mistake the " +
-    "restored history for the old one. If the backup or status.revisionCeiling is already above that revision, " +
+    "restored timeline for the old one. If the backup or status.revisionCeiling is already above that revision, " +
     "this number is added to it. Defaults to 1000000000.",
   minimum: 0,
   maximum: 1_000_000_000_000,
@@ -432,6 +442,14 @@ export const ifNoBackup = oneOf(["Wait", "StartEmpty"], {
     "What happens if the location of latest or archive holds no backup. Wait (the default): the cluster waits " +
     "for one. StartEmpty: it starts without data, but only if the location can be listed and is empty. " +
     "StartEmpty uses only backups of the cluster's own namespace and name, and only the newest.",
+});
+
+export const maxAgeSeconds = integer({
+  description:
+    "Maximum age of the backup, in seconds. If it is older, nothing is restored, and the cluster waits until " +
+    "this field is raised or removed. If unset, there is no limit. Requires spec.version 0.7.0 or later.",
+  minimum: 1,
+  maximum: 315_360_000,
 });
 
 /** The source of a member's initial data. It is fixed when the member is created. */
@@ -454,6 +472,7 @@ export const restoreOrigin = object(
     ),
     identitySecretRef: optional(identitySecretRef("Private key for an encrypted source.")),
     ifNoBackup: optional(ifNoBackup),
+    maxAgeSeconds: optional(maxAgeSeconds),
     survivor: optional(
       object(
         {

@@ -59,9 +59,14 @@ const range = object(
     timeline: int64("The timeline that the range belongs to."),
     clusterId: clusterId("ID of the cluster that was archived, in hexadecimal."),
     parentTimeline: optional(int64("The timeline that this one was restored from.")),
+    isReplaced: optional(
+      boolean({
+        description: "False if the timeline may hold the newest data. Archivers of 0.6.0 do not report it.",
+      }),
+    ),
     isAbandoned: optional(
       boolean({
-        description: "True if a later restore from an earlier timeline of its history has left it behind.",
+        description: "True if a later restore has replaced it, without descending from it.",
       }),
     ),
     first: recoveryPoint("The earliest state that can be restored."),

@@ -5,6 +5,7 @@ import {
   bumpRevision,
   ifNoBackup,
   latestSource,
+  maxAgeSeconds,
   oneTargetRule,
   pointInTime,
 } from "./artifact.ts";
@@ -41,6 +42,7 @@ export const bootstrapSpec = object(
           latest: optional(latestSource),
           ...pointInTime,
           ifNoBackup: optional(ifNoBackup),
+          maxAgeSeconds: optional(maxAgeSeconds),
           bumpRevision,
         },
         {

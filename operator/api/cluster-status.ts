@@ -1,9 +1,9 @@
 // The status of EtcdLikeCluster: the observed state, and the record of the operation in progress.
 
+import { damagedSnapshots, lineage, replaces, restoredData } from "./backup-records.ts";
 import { archiveStatus } from "./backup-spec.ts";
 import { bindingStatus, deliveriesStatus } from "./binding.ts";
 import { conditions } from "./conditions.ts";
-import { damagedSnapshots, lineage } from "./history.ts";
 import { migrationStatus } from "./migration-status.ts";
 import { boolean, dateTime, type Infer, integer, list, object, oneOf, optional, string } from "./schema.ts";
 import { certificatesStatus } from "./tls-status.ts";
@@ -256,10 +256,10 @@ export const clusterStatus = object(
     ),
     lineage: optional(
       lineage(
-        "The cluster ID, followed by the IDs of the clusters that its data was restored from. The last one " +
-          "identifies the history. Retention deletes only snapshots of this history.",
+        "The cluster ID, which identifies its timeline, followed by the IDs of the clusters that its data was restored from.",
       ),
     ),
+    replaces: optional(replaces),
     clusterToken: optional(name("The initial cluster token (--initial-cluster-token).")),
     operator: optional(
       name(
@@ -383,6 +383,23 @@ export const clusterStatus = object(
         maxLength: 2048,
       }),
     ),
+    restoredData: optional(
+      object(
+        {
+          ...restoredData,
+          missingRecord: optional(
+            object(
+              {
+                uri: string({ description: "URI of the restore's source.", maxLength: 2048 }),
+                message: string({ description: "Why the record could not be written.", maxLength: 1024 }),
+              },
+              { description: "Set while the storage has no record of the restore." },
+            ),
+          ),
+        },
+        { description: "The data that the cluster was last restored to, at its bootstrap or in place." },
+      ),
+    ),
     lastBackup: optional(
       object(
         {
@@ -391,7 +408,10 @@ export const clusterStatus = object(
           uri: string({ description: "URI of the snapshot file.", maxLength: 2048 }),
           revision: int64("Revision of the snapshot."),
         },
-        { description: "The newest verified snapshot of this cluster's history." },
+        {
+          description:
+            "The newest verified snapshot of this cluster's timeline, or else of one that it descends from.",
+        },
       ),
     ),
     damagedSnapshots: optional(damagedSnapshots),

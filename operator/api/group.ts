@@ -5,7 +5,7 @@ export const version = "v1alpha1";
 export const apiVersion = `${group}/${version}`;
 
 /** The revision of the CRD schemas. Increment it with every schema change. */
-export const schemaRevision = 28;
+export const schemaRevision = 29;
 /**
  * The oldest supported CRD schema revision, that of 0.6.0. Older CRDs would silently prune records such as status.lineage, so the
  * operator leaves every cluster alone while one of them is installed.

@@ -101,6 +101,7 @@ export const clusterReasons = {
   HistoryCompacted: ["Automatic", "Small", "Compacted", "NotCompacted"],
   ArchiveReady: ["Restorable", "Healed", "NotRestorable", "Lagging", "LocationInUse", "KeyUnfit", "NoReport"],
   SingleHistory: ["OwnHistory", "OtherHistory"],
+  RestoreRecorded: ["RecordMissing"],
   Paused: ["Paused", "Active"],
 } as const;
 

@@ -8,9 +8,9 @@ import {
   oneTargetRule,
   pointInTime,
 } from "./artifact.ts";
+import { damagedSnapshots, restoredData } from "./backup-records.ts";
 import { conditions } from "./conditions.ts";
 import { int64, shortString } from "./fields.ts";
-import { damagedSnapshots } from "./history.ts";
 import { boolean, dateTime, type Infer, list, object, oneOf, optional, string } from "./schema.ts";
 import { clusterRef, deadline, snapshotRef } from "./snapshot.ts";
 
@@ -108,7 +108,7 @@ export const restoreStatus = object(
         description: "Phase of the restore.",
       }),
     ),
-    revision: optional(int64("Revision that is restored.")),
+    ...restoredData,
     highestRevision: optional(int64("The highest revision on any timeline of the archive that is restored.")),
     chosen: optional(
       object(

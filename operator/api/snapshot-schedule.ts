@@ -1,5 +1,6 @@
 // EtcdLikeSnapshotSchedule: when snapshots of a cluster are taken, and how long they are kept.
 import { destination, packing } from "./artifact.ts";
+import { timelineId } from "./backup-records.ts";
 import { conditions } from "./conditions.ts";
 import { observedGeneration, shortString } from "./fields.ts";
 import { boolean, dateTime, type Infer, integer, list, object, oneOf, optional, string } from "./schema.ts";
@@ -114,6 +115,9 @@ export const scheduleStatus = object(
       dateTime("Time when a snapshot of this schedule was last stored successfully."),
     ),
     nextScheduleTime: optional(dateTime("Scheduled time of the next run.")),
+    restoredClusterId: optional(
+      timelineId("ID of the last restored cluster for which the schedule has started a snapshot."),
+    ),
     active: optional(
       list(shortString("Name of an EtcdLikeSnapshot."), {
         description: "Snapshots of this schedule that are currently running.",

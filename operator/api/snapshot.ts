@@ -1,8 +1,8 @@
 // EtcdLikeSnapshot: a one-time snapshot of a cluster. Its status records where the file is stored and whether it is verified.
 import { destination, packing } from "./artifact.ts";
+import { damagedSnapshots, lineage, otherHistories, replaces, timelineId } from "./backup-records.ts";
 import { conditions } from "./conditions.ts";
 import { int64, nonEmptyName, shortString } from "./fields.ts";
-import { damagedSnapshots, lineage, otherHistories } from "./history.ts";
 import { dateTime, type Infer, integer, object, oneOf, optional, string } from "./schema.ts";
 
 /** The maximum length of an EtcdLikeSnapshot's name. It leaves space for the suffixes of Job and Pod names. */
@@ -93,12 +93,14 @@ export const snapshotStatus = object(
     lineage: optional(
       lineage("ID of that cluster, followed by the IDs of the clusters that its data was restored from."),
     ),
-    otherHistories: optional(otherHistories),
-    filesWithoutManifest: optional(
-      int64(
-        "Number of files in the destination that were older than this snapshot's history and had no manifest.",
+    replaces: optional(replaces),
+    timeline: optional(
+      timelineId(
+        "The timeline that the snapshot belongs to. It equals clusterId, unless the cluster's revision has " +
+          "fallen. Members of 0.6.0 do not report it.",
       ),
     ),
+    otherHistories: optional(otherHistories),
     damagedSnapshots: optional(damagedSnapshots),
     member: optional(shortString("Name of the member that the snapshot was taken from.")),
     startedAt: optional(dateTime("Time when the snapshot Job was created.")),

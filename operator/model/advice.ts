@@ -35,6 +35,8 @@ const plainAdvice: { readonly [Code in PlainCode]?: string } = {
   Refused: "revert the change of the spec that the rejected value comes from",
   QuorumAtRisk: "bring back the members that the Degraded condition names",
   RateLimited: "wait, raise that limit, or delete the EtcdLikeMember to replace it now",
+  BackupTooOld:
+    "check whether a newer backup exists elsewhere. To accept this one, raise or remove spec.bootstrap.restoreFrom.maxAgeSeconds",
   FoundersLost: "bring back their nodes and volumes",
   UpdateRejected: "remove what has rejected the Pod, or revert the change of the spec",
   DataLost: "bring its volume back, or create an EtcdLikeRestore",

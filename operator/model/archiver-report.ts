@@ -63,6 +63,7 @@ function rangeOf(value: unknown): readonly ArchiveRange[] {
   if (!timeline || !clusterId || !first || !last) return [];
   const relation = {
     ...(parentTimeline && { parentTimeline }),
+    ...(typeof row.isReplaced === "boolean" && { isReplaced: row.isReplaced }),
     ...(row.isAbandoned === true && { isAbandoned: true }),
   };
   return [{ timeline, clusterId, first, last, ...relation }];

@@ -30,6 +30,7 @@ export type WaitReason =
   | "ImageNotAllowed"
   | "TemplateRefused"
   | "RestoreRefused"
+  | "BackupTooOld"
   | "MajorityUnclear"
   | "CredentialsMissing"
   | "LoginRefused";

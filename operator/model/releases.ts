@@ -22,6 +22,7 @@ export function compareVersions(a: string, b: string): number {
 const firstReleaseWith = {
   /** It depends on the release that created the cluster, not on the image. */
   defaultRequests: "0.5.0",
+  maxAge: "0.7.0",
 } as const;
 
 /** `release` is a spec.version, the release that a member reports, or the one that created a cluster. It is undefined before 0.3.0. */

@@ -1,6 +1,6 @@
 // The types of snapshots, schedules and restores, and the observed state of their Jobs.
-import { type HistorySummary, isLineage, type Lineage } from "../../node/common/lineage.ts";
-import { damagedSnapshotsMax, otherHistoriesMax } from "../api/history.ts";
+import { isLineage, type Lineage, type TimelineSummary } from "../../node/common/lineage.ts";
+import { damagedSnapshotsMax, otherTimelinesMax, type RestoredData } from "../api/backup-records.ts";
 import type { SnapshotReason } from "../api/reasons.ts";
 import type { RestoreSpec, RestoreStatus } from "../api/restore.ts";
 import type { SnapshotSpec, SnapshotStatus } from "../api/snapshot.ts";
@@ -113,10 +113,16 @@ export interface AgentResult {
   readonly clusterId?: string;
   /** The lineage of the snapshot that was taken, or of the backup that was restored. */
   readonly lineage?: Lineage;
-  /** The unrelated histories beside the snapshot that was taken. With an error, those that `latest` cannot choose from. */
-  readonly histories?: readonly HistorySummary[];
-  /** The number of files without a manifest that are older than the snapshot's history. */
-  readonly filesWithoutManifest?: number;
+  /** The timeline of the snapshot that was taken. */
+  readonly timeline?: string;
+  /** The other tips beside the snapshot that was taken. With an error, those that `latest` cannot choose from. */
+  readonly timelines?: readonly TimelineSummary[];
+  /** The backup that was restored or verified. */
+  readonly backup?: RestoredData;
+  /** The backup was not restored, because it exceeds the maximum age. */
+  readonly isTooOld?: true;
+  /** Why the record of a successful restore could not be written to the storage. */
+  readonly recordError?: string;
   /** The names of the snapshot files that the agent has found damaged, without their directory. */
   readonly damaged?: readonly string[];
   /** The names of files that `latest` has skipped, because they lack a manifest that says that they are verified. */
@@ -160,7 +166,7 @@ export function agentResultOf(message: string): AgentResult | undefined {
 type Fields = Readonly<Record<string, unknown>>;
 
 function parseResult(given: Fields): AgentResult {
-  const { error, artifact, endpoint, clusterId, verification, warning, filesWithoutManifest } = given;
+  const { error, artifact, endpoint, clusterId, verification, warning, timeline } = given;
   const { name, uri } = (artifact ?? {}) as Fields;
   const { name: reused, takenAt } = (given["reused"] ?? {}) as Fields;
   const { uri: archiveUri } = (given["archive"] ?? {}) as Fields;
@@ -174,8 +180,12 @@ function parseResult(given: Fields): AgentResult {
     endpoint: stringOf(endpoint),
     clusterId: stringOf(clusterId),
     lineage: isLineage(given["lineage"]) ? given["lineage"] : undefined,
-    histories: parseList(given["histories"], otherHistoriesMax, parseHistory),
-    filesWithoutManifest: isCount(filesWithoutManifest) ? filesWithoutManifest : undefined,
+    timeline: isId(timeline) ? timeline : undefined,
+    // An agent of 0.6.0 reports them as `histories`.
+    timelines: parseList(given["timelines"] ?? given["histories"], otherTimelinesMax, parseTimeline),
+    backup: parseBackup(given["backup"]),
+    isTooOld: given["isTooOld"] === true || undefined,
+    recordError: stringOf(given["recordError"])?.slice(0, 1_024),
     damaged: parseFileNames(given["damaged"]),
     unverified: parseFileNames(given["unverified"]),
     hasNoBackup: given["reason"] === "NoBackup" || undefined,
@@ -202,16 +212,25 @@ function parseFileNames(given: unknown): readonly string[] | undefined {
   return names?.length === 0 ? undefined : names;
 }
 
-function parseHistory(given: unknown): HistorySummary | undefined {
-  const { id, cluster, snapshots, takenAt, revision, totalKeys } = (given ?? {}) as Fields;
-  const takenMs = Date.parse(stringOf(takenAt) ?? "");
-  if (typeof id !== "string" || !isLineage([id]) || !isCount(snapshots) || Number.isNaN(takenMs))
-    return undefined;
+function isId(value: unknown): value is string {
+  return isLineage([value]);
+}
+
+function parseTimeline(given: unknown): TimelineSummary | undefined {
+  const { id, cluster, snapshots } = (given ?? {}) as Fields;
+  const { takenAt, ...content } = parseBackup(given) ?? {};
+  if (!isId(id) || !isCount(snapshots) || takenAt === undefined) return undefined;
+  const name = typeof cluster === "string" && { cluster: cluster.slice(0, 253) };
+  return { id, ...name, snapshots, takenAt, ...content };
+}
+
+function parseBackup(given: unknown): RestoredData | undefined {
+  if (typeof given !== "object" || given === null) return undefined;
+  const { takenAt, revision, totalKeys } = given as Fields;
+  // The API server only accepts four-digit years.
+  const takenMs = typeof takenAt === "string" && /^\d{4}-/.test(takenAt) ? Date.parse(takenAt) : Number.NaN;
   return {
-    id,
-    ...(typeof cluster === "string" && { cluster: cluster.slice(0, 253) }),
-    snapshots,
-    takenAt: secondTime(takenMs),
+    ...(!Number.isNaN(takenMs) && { takenAt: secondTime(takenMs) }),
     ...(isCount(revision) && { revision }),
     ...(isCount(totalKeys) && { totalKeys }),
   };

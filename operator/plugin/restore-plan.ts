@@ -3,17 +3,20 @@
 import { type Arguments, UsageError } from "../../node/common/cli/flags.ts";
 import type { RestoreSpec } from "../api/restore.ts";
 import { secondTime } from "../lib/time.ts";
-import { damageReportsOf, historiesOf, isGoodBackup, lineageOfCluster } from "../model/history.ts";
+import { damageReportsOf, isGoodBackup } from "../model/damaged-snapshots.ts";
 import type { Cluster } from "../model/objects.ts";
+import { finishedRestoreOf } from "../model/restored-data.ts";
 import { type Snapshot, takenMsOf } from "../model/snapshot-objects.ts";
+import { lineageOf } from "../model/timelines.ts";
 import { namesOf } from "./api.ts";
-import { chooseHistory, latestBeside } from "./choose-history.ts";
+import { chooseTimeline, latestBeside } from "./choose-timeline.ts";
 import { failureOf, newestFirst } from "./status/facts.ts";
 import { countText, timeText } from "./text.ts";
 
 export type Target =
   | { readonly kind: "snapshot"; readonly name: string }
-  | { readonly kind: "latest"; readonly timeline: number | undefined; readonly history?: string | undefined }
+  /** A timeline of the archive has a number, and one of snapshots a hexadecimal ID. */
+  | { readonly kind: "latest"; readonly timeline: number | string | undefined }
   | { readonly kind: "time"; readonly timeMs: number; readonly timeline: number | undefined }
   | { readonly kind: "revision"; readonly revision: number; readonly timeline: number | undefined }
   | { readonly kind: "survivor"; readonly member: string | undefined; readonly acceptsBehind: boolean };
@@ -40,17 +43,14 @@ export function targetOf(given: Arguments, nowMs: number): Target {
     if (given.text(name) === "") throw new UsageError(`--${name} is empty`);
   const chosen = given.oneOf("snapshot", "latest", "to-time", "to-revision", "survivor");
   const [timeMs, revision] = [given.timeMs("to-time", nowMs), given.integer("to-revision", 1)];
-  const [timeline, member, name] = [
-    given.integer("timeline", 1),
-    given.text("member"),
-    given.text("snapshot"),
-  ];
+  const [member, name] = [given.text("member"), given.text("snapshot")];
   const acceptsBehind = given.isSet("accept-behind");
+  const flag = given.oneOf("timeline", "history") ?? "timeline";
+  const id = given.text(flag);
+  const isSnapshotId = chosen === "latest" && id !== undefined && !/^-?\d{1,6}$/.test(id);
+  const timeline = isSnapshotId ? undefined : given.integer(flag, 1);
   if (timeline !== undefined && (timeMs ?? revision) === undefined && chosen !== "latest")
-    throw new UsageError("--timeline needs --to-time, --to-revision or --latest");
-  const history = given.text("history");
-  if (history !== undefined && chosen !== "latest") throw new UsageError("--history needs --latest");
-  given.oneOf("history", "timeline");
+    throw new UsageError(`--${flag} needs --to-time, --to-revision or --latest`);
   if (member !== undefined && chosen !== "survivor") throw new UsageError("--member needs --survivor");
   if (acceptsBehind && member === undefined)
     throw new UsageError("--accept-behind needs --survivor and --member");
@@ -59,7 +59,7 @@ export function targetOf(given: Arguments, nowMs: number): Target {
   if (timeMs !== undefined) return { kind: "time", timeMs, timeline };
   if (revision !== undefined) return { kind: "revision", revision, timeline };
   if (name !== undefined) return { kind: "snapshot", name };
-  if (chosen === "latest") return { kind: "latest", timeline, ...(history && { history }) };
+  if (chosen === "latest") return { kind: "latest", timeline: timeline ?? id };
   if (chosen === "survivor") return { kind: "survivor", member, acceptsBehind };
   throw new UsageError(
     "choose what to restore: --snapshot NAME, --to-time TIME, --to-revision N, --latest or --survivor",
@@ -72,9 +72,9 @@ export function planOf(target: Target, current: CurrentState): Plan {
     case "snapshot":
       return snapshotPlan(target.name, current);
     case "latest":
-      return target.timeline === undefined
-        ? latestPlan(target.history, current)
-        : timelinePlan(target.timeline, current);
+      return typeof target.timeline === "number"
+        ? timelinePlan(target.timeline, current)
+        : latestPlan(target.timeline, current);
     case "time":
     case "revision":
       return archivePlan(target, current);
@@ -107,7 +107,7 @@ function snapshotPlan(name: string, { cluster, snapshots, revision, nowMs }: Cur
   // Revisions of another cluster, or from before a restore, cannot be compared with the current one.
   const isSameTimeline = status.clusterId === cluster.status?.clusterId;
   const isUnrelated =
-    status.lineage !== undefined && historiesOf(lineageOfCluster(cluster), [snapshot]).own.length === 0;
+    status.lineage !== undefined && !status.lineage.some((id) => lineageOf(cluster.status).includes(id));
   const other =
     spec.clusterRef.name === cluster.metadata.name
       ? "an unrelated cluster with this name"
@@ -122,29 +122,29 @@ function snapshotPlan(name: string, { cluster, snapshots, revision, nowMs }: Cur
   };
 }
 
-function latestPlan(history: string | undefined, current: CurrentState): Plan {
+function latestPlan(wanted: string | undefined, current: CurrentState): Plan {
   const { cluster, snapshots, revision, nowMs } = current;
-  const chosen = chooseHistory(cluster, snapshots, history);
+  const chosen = chooseTimeline(cluster, snapshots, wanted);
   if (chosen.kind === "files") {
     const restores = `the newest verified snapshot of ${chosen.description}`;
     return {
       source: chosen.source,
       restores,
-      loses: "all current data, because the cluster has another history",
+      loses: "all current data, because the cluster is on another timeline",
     };
   }
   const { lastRecoverableTime: last, lastRecoverableRevision } = cluster.status?.archive ?? {};
   const destination = chosen.isOwn ? cluster.spec.backup?.continuous?.destination : undefined;
   const reports = damageReportsOf([cluster, ...snapshots]);
-  const snapshot = newestFirst(chosen.snapshots).find((one) => isGoodBackup(one, reports));
+  const snapshot = chosen.snapshots.findLast((one) => isGoodBackup(one, reports));
   // An archive that has stopped may be older than the newest snapshot.
   if (
     destination !== undefined &&
     last !== undefined &&
     (snapshot === undefined || Date.parse(last) >= takenMsOf(snapshot))
   ) {
-    // Without a timeline, the restore would reject an archive that also holds another history.
-    const timeline = history === undefined ? undefined : cluster.status?.archive?.timeline;
+    // Without a timeline, the restore would reject an archive that also has another tip.
+    const timeline = wanted === undefined ? undefined : cluster.status?.archive?.timeline;
     return {
       source: { archive: destination, ...(timeline && { timeline }) },
       restores: "the latest state in the continuous archive",
@@ -153,12 +153,15 @@ function latestPlan(history: string | undefined, current: CurrentState): Plan {
   }
   if (snapshot === undefined)
     throw new Error(`cluster ${cluster.metadata.name} has neither a verified snapshot nor a recovery window`);
-  const plan = snapshotPlan(snapshot.metadata.name, current);
-  const count = snapshot.status?.filesWithoutManifest;
-  if (history !== undefined || count === undefined) return plan;
-  // Only a restore that reads these files can tell whether they are of another history.
-  const caveat = `unless the restore finds another history in ${countText(count, "older file")} without a manifest`;
-  return { ...plan, source: latestBeside(snapshot), restores: `${plan.restores}, ${caveat}` };
+  const restoredId = chosen.isOwn ? finishedRestoreOf(cluster)?.clusterId : undefined;
+  if (restoredId === undefined || snapshot.status?.clusterId === restoredId)
+    return snapshotPlan(snapshot.metadata.name, current);
+  // This snapshot may have the very state that the restore has discarded. The storage has the record of that.
+  return {
+    source: latestBeside(snapshot, wanted),
+    restores: `the latest state in the destination of ${snapshot.metadata.name}, which has no snapshot from after the last restore`,
+    loses: "every write since the last restore",
+  };
 }
 
 function timelinePlan(timeline: number, { cluster, nowMs }: CurrentState): Plan {
@@ -182,13 +185,13 @@ function archivePlan(
       ? "the continuous archive"
       : `timeline ${target.timeline} of the continuous archive`;
   if (target.kind === "revision") {
-    const isSameHistory = archive?.timeline === 1;
-    if (isSameHistory && revision !== undefined && target.revision > revision)
+    const isFirstTimeline = archive?.timeline === 1;
+    if (isFirstTimeline && revision !== undefined && target.revision > revision)
       throw new Error(`--to-revision is ${target.revision}, but the cluster is only at revision ${revision}`);
     return {
       source: { toRevision: target.revision, ...timeline },
       restores: `revision ${target.revision} from ${where}`,
-      loses: `every write after that revision${isSameHistory ? revisionsText(target.revision, revision) : ""}`,
+      loses: `every write after that revision${isFirstTimeline ? revisionsText(target.revision, revision) : ""}`,
     };
   }
   const toTime = new Date(target.timeMs).toISOString().replace(".000Z", "Z");

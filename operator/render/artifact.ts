@@ -60,6 +60,7 @@ export function latestArgsOf(latest: RestoreOrigin["latest"]): readonly string[]
     "--latest",
     ...(cluster ? [`--cluster=${cluster}`] : []),
     ...(before ? [`--before=${before}`] : []),
+    // Members of 0.6.0 know only this name of --timeline.
     ...(history ? [`--history=${history}`] : []),
   ];
 }
@@ -101,6 +102,12 @@ export function uriOf(snapshot: Snapshot): string {
 
 export function uriOfSource(source: ArtifactSource): string {
   return objectStorageOf(source)?.uri ?? `pvc://${source.pvc?.claimName}/${source.pvc?.path}`;
+}
+
+/** Returns a text that is equal for two sources only if they name the same file or directory. */
+export function placeOf(source: ArtifactSource): string {
+  const endpoint = objectStorageOf(source)?.endpoint;
+  return endpoint === undefined ? uriOfSource(source) : `${uriOfSource(source)} at ${endpoint}`;
 }
 
 /** Returns the location of the snapshot's file. */

@@ -136,6 +136,7 @@ function withRestore(
   // A new cluster has no status.revisionCeiling, so the bump starts from the archive's highest revision.
   const bumpsFromArchive = !isInPlace && archive !== undefined && bumpRevision > 0;
   const startRevision = String(startRevisionOf(observation, member, bumpRevision));
+  const stoppedId = isInPlace ? cluster.status?.clusterId : undefined;
   const access = restoreAccessOf(restoreFrom, observation);
   const container: k8s.Container = {
     name: restoreContainer,
@@ -153,6 +154,8 @@ function withRestore(
       fromAnnotation("ETCD_INITIAL_CLUSTER_STATE", annotations.initialClusterState),
       { name: "AWS_EC2_METADATA_DISABLED", value: "true" },
       ...access.env,
+      { name: "ETCDLIKE_RESTORED_CLUSTER", value: `${cluster.metadata.namespace}/${cluster.metadata.name}` },
+      ...(stoppedId === undefined ? [] : [{ name: "ETCDLIKE_REPLACES", value: stoppedId }]),
       ...(bumpRevision > 0 ? [{ name: startRevisionVariable, value: startRevision }] : []),
       ...(bumpsFromArchive ? [{ name: "ETCDLIKE_BUMP_FROM_HIGHEST", value: "true" }] : []),
       ...rootPasswordEnvOf(cluster, passwords),

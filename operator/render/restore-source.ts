@@ -4,6 +4,7 @@ import type { ArtifactSource, LatestSource, PointInTime, RestoreOrigin, SecretRe
 import { definedOf } from "../model/defined.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
+import { supports } from "../model/releases.ts";
 import type { Restore, Snapshot } from "../model/snapshot-objects.ts";
 import { isUsable } from "../model/volumes.ts";
 import { archiveIn } from "./archive.ts";
@@ -90,7 +91,7 @@ function snapshotDirOf({ cluster }: LatestSource, ownName: string): string {
 }
 
 function findLatest(latest: LatestSource, { metadata }: Cluster): SourceResult {
-  const { cluster = metadata.name, before, history } = latest;
+  const { cluster = `${metadata.namespace}/${metadata.name}`, before, timeline, history = timeline } = latest;
   const source = sourceIn(latest, snapshotDirOf(latest, metadata.name));
   return { ok: true, source, latest: { cluster, ...definedOf({ before, history }) } };
 }
@@ -151,15 +152,18 @@ export type DataSourceResult =
 
 /** Returns the source of a new cluster's data. The origin is undefined for a cluster that starts empty. */
 export function originOf(observation: Observation): DataSourceResult {
-  const { bootstrap } = observation.cluster.spec;
-  const { namespace, name } = observation.cluster.metadata;
+  const { bootstrap, version } = observation.cluster.spec;
   const declared = bootstrap?.restoreFrom;
   if (declared === undefined) return { ok: true, origin: undefined };
-  const found = withBump(findSource(declared, observation), declared.bumpRevision);
-  if (!found.ok || declared.ifNoBackup !== "StartEmpty") return found;
-  // Such a manifest is also applied to create a cluster, which must not get the data of its namesake in another namespace.
-  const latest = found.origin.latest && { ...found.origin.latest, cluster: `${namespace}/${name}` };
-  return { ok: true, origin: { ...found.origin, ...(latest && { latest }), ifNoBackup: "StartEmpty" } };
+  const { bumpRevision, ifNoBackup, maxAgeSeconds } = declared;
+  if (maxAgeSeconds !== undefined && !supports(version, "maxAge")) {
+    const message = `members of ${version} cannot check spec.bootstrap.restoreFrom.maxAgeSeconds, so raise spec.version or remove that field`;
+    return { ok: false, message };
+  }
+  const found = withBump(findSource(declared, observation), bumpRevision);
+  if (!found.ok) return found;
+  const limits = { ...(ifNoBackup === "StartEmpty" && { ifNoBackup }), ...definedOf({ maxAgeSeconds }) };
+  return { ok: true, origin: { ...found.origin, ...limits } };
 }
 
 function withBump(found: SourceResult, bumpRevision: number) {

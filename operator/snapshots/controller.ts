@@ -9,9 +9,10 @@ import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/obj
 import { canonical } from "../lib/canonical.ts";
 import type { Clock, Random } from "../lib/clock.ts";
 import type { Logger } from "../lib/log.ts";
-import { damageReportsOf, fileNameOf, type Witness } from "../model/history.ts";
+import { damageReportsOf, fileNameOf, type Witness } from "../model/damaged-snapshots.ts";
 import type { Cluster } from "../model/objects.ts";
-import type { Snapshot } from "../model/snapshot-objects.ts";
+import { finishedRestoreOf } from "../model/restored-data.ts";
+import type { Schedule, Snapshot } from "../model/snapshot-objects.ts";
 import { objectsOf } from "../model/stored.ts";
 import { clusterOfArchiveLabel } from "../render/archive.ts";
 import { runController } from "../runtime/controller.ts";
@@ -81,8 +82,15 @@ export class SnapshotController {
     this.#queue.add(`${kinds.cluster.plural}/${metadata.namespace}/${metadata.name}`);
   }
 
+  /** Called when a cluster's status changes. */
+  onClusterStatus(before: KubeObject | undefined, now: KubeObject | undefined): void {
+    this.#onDamageReported(before, now);
+    for (const key of keysOfRestore(before, now, () => objectsOf(this.watched, kinds.schedule)))
+      this.#queue.add(key);
+  }
+
   /** Called when a cluster, a restore or a snapshot changes, in case it now reports damaged files. */
-  onDamageReported(before: KubeObject | undefined, now: KubeObject | undefined): void {
+  #onDamageReported(before: KubeObject | undefined, now: KubeObject | undefined): void {
     for (const key of keysOfDamage(before, now, () => objectsOf(this.watched, kinds.snapshot)))
       this.#queue.add(key);
   }
@@ -143,7 +151,7 @@ export class SnapshotController {
       onChange: ({ before, now }) => {
         const object = now ?? before;
         if (object !== undefined) for (const key of keysOf(resource, object)) this.#queue.add(key);
-        this.onDamageReported(before, now);
+        this.#onDamageReported(before, now);
       },
     });
     const where = namespace === undefined ? "" : ` in ${namespace}`;
@@ -177,6 +185,22 @@ export function keysOf(resource: Resource, { metadata }: KubeObject): readonly s
   const schedule = metadata.labels?.[labels.schedule];
   const own = key(kinds.snapshot, metadata.name);
   return schedule === undefined ? [own] : [own, key(kinds.schedule, schedule)];
+}
+
+/** Returns the keys of the schedules of a cluster whose restore has just finished. */
+export function keysOfRestore(
+  before: KubeObject | undefined,
+  now: KubeObject | undefined,
+  schedules: () => Iterable<Schedule>,
+): readonly string[] {
+  const [known, restoredId] = [before, now].map(
+    (one) => finishedRestoreOf(one as Cluster | undefined)?.clusterId,
+  );
+  if (restoredId === undefined || restoredId === known) return [];
+  const { namespace, name } = now?.metadata ?? {};
+  return [...schedules()]
+    .filter(({ metadata, spec }) => metadata.namespace === namespace && spec.clusterRef.name === name)
+    .flatMap((schedule) => keysOf(kinds.schedule, schedule));
 }
 
 /** Returns the keys of the snapshots whose files an object has just reported as damaged. */

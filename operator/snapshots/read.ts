@@ -1,9 +1,10 @@
 // Collects what the reconcile of a snapshot or a schedule needs from the reflectors' caches.
+
+import type { DamagedSnapshots } from "../api/backup-records.ts";
 import { annotations, labels } from "../api/group.ts";
-import type { DamagedSnapshots } from "../api/history.ts";
 import type { KubeObject, OwnerReference } from "../kube/objects.ts";
 import type * as k8s from "../lib/manifests.ts";
-import { damageReportsOf } from "../model/history.ts";
+import { damageReportsOf } from "../model/damaged-snapshots.ts";
 import type { Cluster } from "../model/objects.ts";
 import { containerOf, type Pod, problemOfPod, unschedulableText } from "../model/pod-problems.ts";
 import {
@@ -67,20 +68,20 @@ export function damageReportsIn(caches: Caches, namespace: string): readonly Dam
 }
 
 /**
- * Returns the snapshots of a schedule, and the names of all other snapshots in its namespace. The cluster must match
+ * Returns the snapshots of a schedule, and all other snapshots in its namespace. The cluster must match
  * too, because an earlier schedule with the same name may have backed up another cluster.
  */
 export function snapshotsOf(
   caches: Caches,
   { metadata, spec }: Schedule,
-): Pick<ScheduleObservation, "snapshots" | "otherNames"> {
+): Pick<ScheduleObservation, "snapshots" | "others"> {
   const inNamespace = snapshotsIn(caches, metadata.namespace);
   const isOwn = (one: Snapshot) =>
     one.metadata.labels?.[labels.schedule] === metadata.name &&
     one.spec.clusterRef.name === spec.clusterRef.name;
   return {
     snapshots: inNamespace.filter(isOwn),
-    otherNames: inNamespace.filter((one) => !isOwn(one)).map((one) => one.metadata.name),
+    others: inNamespace.filter((one) => !isOwn(one)),
   };
 }
 

@@ -8,14 +8,15 @@ import { kinds, type Resource, resourcePath } from "../kube/objects.ts";
 import { rejectionOf } from "../kube/rejection.ts";
 import { createIfAbsent, deleteObject, ignoreStatuses, mergePatch, writeStatus } from "../kube/requests.ts";
 import { conditionOf } from "../model/conditions.ts";
+import { damagedFilesOf } from "../model/damaged-snapshots.ts";
 import { definedOf } from "../model/defined.ts";
-import { damagedFilesOf, lineageOfCluster } from "../model/history.ts";
 import { isInPhase } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
 import { restoreOriginToWrite, snapshotOriginToWrite } from "../model/origin.ts";
 import { needsLoginCheck } from "../model/restore-login.ts";
 import type { Restore, Schedule, Snapshot } from "../model/snapshot-objects.ts";
 import { dbBytesBoundOf, maxDbBytesOf, scaledTimeoutOf } from "../model/time-limits.ts";
+import { lineageOf } from "../model/timelines.ts";
 import { clientSecretNameOf, hasTls } from "../model/tls-names.ts";
 import { type AgentJob, agentJobOf, jobNameOf, restoreJobNameOf } from "../render/agent-job.ts";
 import { sourceOf, uriOf } from "../render/artifact.ts";
@@ -171,7 +172,7 @@ async function actOnSnapshot(
         owner: { kind: kinds.snapshot.kind, metadata: snapshot.metadata },
         source: sourceOf(snapshot),
         recordsAs: `${namespace}/${snapshot.spec.clusterRef.name}`,
-        lineage: cluster === undefined ? [] : lineageOfCluster(cluster),
+        lineage: lineageOf(cluster?.status),
         reuseBefore: reuseCutoffOf(observation),
         packing: snapshot.spec,
         identitySecretRef: task === "Delete" ? undefined : snapshot.spec.encryption?.identitySecretRef,
@@ -208,7 +209,7 @@ export async function reconcileSchedule(
   const observation: ScheduleObservation = {
     nowMs: ports.clock.wallMs(),
     schedule,
-    lineage: cluster === undefined ? [] : lineageOfCluster(cluster),
+    cluster,
     damageReports: damageReportsIn(ports.caches, namespace),
     ...snapshotsOf(ports.caches, schedule),
   };

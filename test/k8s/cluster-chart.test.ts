@@ -98,6 +98,13 @@ test("Service names are derived from the release name, nameOverride or fullnameO
   }
 });
 
+test("the value spec passes a recovery's timeline and maximum age", async () => {
+  const latest = { pvc: { claimName: "backups" }, timeline: "1234567890123456" };
+  await install("recovering", { spec: { bootstrap: { restoreFrom: { latest, maxAgeSeconds: 8_640_000 } } } });
+  const { restoreFrom } = (await specOf("recovering-etcd")).bootstrap ?? {};
+  assert.deepEqual([restoreFrom?.latest, restoreFrom?.maxAgeSeconds], [latest, 8_640_000]);
+});
+
 test("values that parent charts commonly set are mapped to the EtcdLikeCluster's spec", async () => {
   const resources = { limits: { cpu: 2, memory: "4Gi" } };
   const values = {

@@ -135,6 +135,12 @@ test("a bootstrap that may start empty is rejected unless it restores the cluste
     /archive in place of latest/,
   );
   assert.equal(await errorOf("stale", recovering({ latest: { ...folder, history: "a1" } })), "");
+  const chosen = { ...folder, timeline: "a1" };
+  assert.equal(await errorOf("stale", recovering({ latest: chosen, maxAgeSeconds: 60 })), "");
+  assert.match(
+    await errorOf("stale", recovering({ latest: { ...chosen, history: "a1" } })),
+    /exclude each other/,
+  );
   assert.equal(await errorOf("stale", { ...recovering({ archive: folder }), backup }), "");
   assert.equal(await errorOf("stale", { bootstrap: { restoreFrom: { latest: folder } }, backup }), "");
 });

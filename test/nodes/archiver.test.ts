@@ -133,7 +133,7 @@ test("restores the deleted cluster's timeline by its number, and deletes the emp
   assert.match(list, /^TIMELINE .*^1 +- .*^2 +- /ms);
   await assertFails(
     "restore first --latest --yes",
-    /2 unrelated histories, so choose one .* timeline 1 of the archive/,
+    /2 timelines, .* so choose one .* timeline 1 of the archive/,
   );
   assert.match(await plugin("restore first --latest --timeline 1 --yes"), /was restored/);
   assert.deepEqual(await first.keys(), ["a", "b", "c"]);

@@ -51,8 +51,8 @@ test("the production example starts empty on three nodes, needs a login, and is 
   target.extraEntries = {};
 });
 
-test("applying the same files after the namespace is lost brings back every key, twice, in one history", async () => {
-  const history = (await target.cluster()).status?.clusterId;
+test("applying the same files after the namespace is lost brings back every key, twice, each time from the previous timeline", async () => {
+  const root = (await target.cluster()).status?.clusterId;
   const keys: string[] = [];
   for (const round of ["first", "second"]) {
     for (const key of [`${round}-a`, `${round}-b`]) {
@@ -69,7 +69,7 @@ test("applying the same files after the namespace is lost brings back every key,
     assert.deepEqual(await target.keys(), keys);
     assert.deepEqual(
       [status?.totalKeys, status?.lineage?.at(-1), status?.otherHistories],
-      [keys.length, history, []],
+      [keys.length, root, []],
     );
     await target.waitFor("elc/production", "SingleHistory");
   }

@@ -315,7 +315,7 @@ test("backup stores a snapshot, and restore shows which writes would be lost and
   assert.equal(await first.kubectl("get", "elr", "-o", "name"), "");
   const done = await finishWithInput(start(restore), "first\n");
   t.diagnostic(done.stdout + done.stderr);
-  assert.match(done.stdout, new RegExp(`was restored to revision ${status.revision}`));
+  assert.match(done.stdout, new RegExp(`was restored to the data of .*, revision ${status.revision}`));
   assert.deepEqual([await valueAt("app/a"), await valueAt("app/b")], ["good", ""]);
 });
 

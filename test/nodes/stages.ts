@@ -34,7 +34,7 @@ export const stages: readonly Stage[] = [
         "kube-apiserver",
         "cluster-chart",
         "examples",
-        "histories",
+        "timelines",
         "live-settings",
         "audit-log",
         "release",

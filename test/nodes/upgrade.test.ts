@@ -152,7 +152,7 @@ test(`the operator and the members of ${released.version} are upgraded under wri
   assert.equal(await first.kubectl("get", "jobs", "-o", "name"), "");
   assert.equal(await status("lastBackup.name"), "released");
   const { status: upgraded } = await takeSnapshot("upgraded", destination);
-  assert.deepEqual(upgraded?.otherHistories, [], "the released snapshot belongs to the same history");
+  assert.deepEqual(upgraded?.otherHistories, [], "the released snapshot belongs to the same timeline");
   await first.waitFor("elc/first", "SingleHistory");
   await first.kubectl("delete", "els", "--all");
 

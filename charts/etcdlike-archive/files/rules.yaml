@@ -51,7 +51,7 @@ groups:
           severity: critical
         annotations:
           summary: "The etcd member on {{ $labels.node }} does not continue its archive"
-          description: "The member's history differs from the archived one, so its writes are not archived."
+          description: "The member's timeline differs from the archived one, so its writes are not archived."
       - alert: EtcdArchiversDown
         expr: "absent(up == 1)"
         for: 5m

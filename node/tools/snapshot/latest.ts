@@ -1,7 +1,7 @@
 // Chooses the latest snapshot of a folder: the newest verified one of the only timeline that nothing has replaced. It never
 // chooses between several. The functions are pure.
 
-import { historyText } from "../../common/lineage.ts";
+import { timelineText } from "../../common/lineage.ts";
 import {
   type DescribedSnapshot,
   describedOf,
@@ -130,7 +130,7 @@ function choiceError(text: string, tree: SnapshotTree, timelines: readonly Snaps
   const shown = timelines.toSpliced(1, Math.max(0, timelines.length - reportedTimelinesMax));
   const texts = shown.map((one) => {
     const isRestorable = pastOf(tree, one).some(({ manifest }) => manifest.verified);
-    return historyText(summaryOf(tree, one)) + (isRestorable ? "" : ", of which none is verified");
+    return timelineText(summaryOf(tree, one)) + (isRestorable ? "" : ", of which none is verified");
   });
   const more =
     shown.length < timelines.length ? ['and others, which "etcdlike snapshot list --wide" shows'] : [];

@@ -1,7 +1,7 @@
 // Reports what lies beside a snapshot that was just stored or chosen: other timelines, and files that cannot be used.
 // The operator cannot read the storage itself, so it learns of both from this report.
 
-import type { HistorySummary } from "../../common/lineage.ts";
+import type { TimelineSummary } from "../../common/lineage.ts";
 import { type Folder, type ListedSnapshot, type SnapshotFilter, takenMsOf } from "./catalog.ts";
 import { type Latest, unknownFilesOf } from "./latest.ts";
 import { fileNameOf, reportedDamageMax, reportedTimelinesMax, reportedUnverifiedMax } from "./result.ts";
@@ -11,7 +11,7 @@ export interface Survey {
   /** The ID of the snapshot's timeline. */
   readonly timeline?: string;
   /** The other timelines that nothing has replaced. */
-  readonly timelines?: readonly HistorySummary[];
+  readonly timelines?: readonly TimelineSummary[];
   /** File names without their directory. */
   readonly damaged?: readonly string[];
   /** The number of older files of an unknown timeline. */

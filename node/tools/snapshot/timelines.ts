@@ -7,7 +7,7 @@
 // The functions are pure.
 
 import { hash } from "node:crypto";
-import { type HistorySummary, joinLineages, type Lineage } from "../../common/lineage.ts";
+import { joinLineages, type Lineage, type TimelineSummary } from "../../common/lineage.ts";
 import { comparePositions, type Position, type Timeline, TimelineTree } from "../../common/timelines.ts";
 import {
   type DescribedSnapshot,
@@ -308,7 +308,7 @@ export function pastOf(tree: SnapshotTree, tip: SnapshotTimeline): readonly Plac
 }
 
 /** Summarizes a timeline by the snapshot that "latest" would take from it, or by its newest one if none is verified. */
-export function summaryOf(tree: SnapshotTree, timeline: SnapshotTimeline): HistorySummary {
+export function summaryOf(tree: SnapshotTree, timeline: SnapshotTimeline): TimelineSummary {
   const { id, snapshots, record } = timeline;
   const manifests = pastOf(tree, timeline).map(({ manifest }) => manifest);
   const newest = manifests.find(({ verified }) => verified) ?? manifests[0];

@@ -74,11 +74,13 @@ test("the first member is not stopped while it serves alone, even if the kubelet
   assert.deepEqual(run.warnings, []);
 });
 
-test("a cluster whose manifest names a history does not start empty", async () => {
-  const restoreFrom = { ...bootstrap.restoreFrom, latest: { ...latest, history: "a1" } };
-  const args = await restoreWith(new Run({ spec: { version: "0.6.0", bootstrap: { restoreFrom } } }), {});
-  assert.ok(args.includes("--history=a1") && !args.includes("--allow-empty"), args.join(" "));
-});
+for (const field of ["timeline", "history"]) {
+  test(`a cluster whose manifest sets latest.${field} does not start empty`, async () => {
+    const restoreFrom = { ...bootstrap.restoreFrom, latest: { ...latest, [field]: "a1" } };
+    const args = await restoreWith(new Run({ spec: { version: "0.6.0", bootstrap: { restoreFrom } } }), {});
+    assert.ok(args.includes("--history=a1") && !args.includes("--allow-empty"), args.join(" "));
+  });
+}
 
 test("with read-only credentials, a new cluster skips each file that it has found damaged", async () => {
   const run = new Run({ spec: { version: "0.6.0", bootstrap } });

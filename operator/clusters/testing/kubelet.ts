@@ -37,7 +37,7 @@ export function pvcNameOf(pod: StoredObject): string {
   return pvcNamesOf(pod)[0] ?? "";
 }
 
-interface Container {
+export interface Container {
   readonly name: string;
   readonly image?: string;
   readonly resources?: Partial<Record<"requests" | "limits", Readonly<Record<string, string>>>>;
@@ -117,10 +117,18 @@ export function failToPull(api: MemoryApi, { metadata: { name } }: StoredObject,
   api.edit("pods", name, { status: { phase: "Pending", containerStatuses } });
 }
 
-export function failToRestore(api: MemoryApi, { metadata: { name } }: StoredObject, error: string): void {
-  const terminated = { exitCode: 1, message: JSON.stringify({ error }) };
+/** The termination message of the restore init container, which fails if it has an error. */
+export type RestoreResult = { readonly error?: string; readonly [field: string]: unknown };
+
+export function endRestore(
+  api: MemoryApi,
+  { metadata: { name } }: StoredObject,
+  result: RestoreResult,
+): void {
+  const hasFailed = result.error !== undefined;
+  const terminated = { exitCode: Number(hasFailed), message: JSON.stringify(result) };
   const initContainerStatuses = [{ name: "restore", restartCount: 0, state: { terminated } }];
-  api.edit("pods", name, { status: { phase: "Pending", initContainerStatuses } });
+  api.edit("pods", name, { status: { phase: hasFailed ? "Pending" : "Running", initContainerStatuses } });
 }
 
 export function hasMissingClass(pvc: StoredObject): boolean {

@@ -3,17 +3,20 @@ import { labels } from "../../api/group.ts";
 import type * as k8s from "../../lib/manifests.ts";
 import type { Certificates } from "./certificates.ts";
 import {
+  type Container,
   containerOf,
+  endRestore,
   failToPull,
-  failToRestore,
   hasMissingClass,
   hasTerminated,
+  isFirst,
   isMemberPod,
   isReady,
   nodeNameOf,
   provision,
   pvcNameOf,
   pvcNamesOf,
+  type RestoreResult,
   setContainer,
   setReady,
 } from "./kubelet.ts";
@@ -31,6 +34,12 @@ export interface Processes {
   eraseDisk(pvcUid: string): void;
 }
 
+/** One run of the restore init container. `record` is called once the member has started, and so has a cluster ID. */
+export interface RestoreRun {
+  readonly result: RestoreResult;
+  record?(): void;
+}
+
 /** With this CPU limit, a container runs but the member never starts. */
 export const tooLittleCpu = "1m";
 export const tooLittleMemory = "8Mi";
@@ -42,6 +51,8 @@ export class Pods {
   readonly nodes: Nodes;
   /** The snapshot files on PVCs that fail to restore. */
   readonly damagedFiles = new Set<string>();
+  /** Runs the restore init container. By default it succeeds without a result. */
+  restore: (container: Container) => RestoreRun | undefined = () => undefined;
   /** The images that cannot be pulled. */
   readonly missingImages = new Set<string>();
   /** PVCs that request more than this stay unbound. */
@@ -57,6 +68,8 @@ export class Pods {
   readonly extraStartMs = new Map<string, number>();
   /** By Pod UID, when the member last passed its readiness probe. */
   readonly #servedAtMs = new Map<string, number>();
+  /** The UIDs of the Pods whose restore has succeeded. */
+  readonly #restored = new Set<string>();
   readonly #addresses = new Map<string, string>();
   readonly #api: MemoryApi;
   readonly #certificates: Certificates;
@@ -176,13 +189,21 @@ export class Pods {
       api.edit("pods", name, { status: { phase: "Running", podIP: this.#addresses.get(uid) } });
     }
     const damaged = [...this.damagedFiles].find((file) => JSON.stringify(pod["spec"]).includes(`/${file}"`));
-    if (damaged !== undefined) failToRestore(api, pod, `${damaged} is damaged`);
+    const agent = isFirst(pod) && !this.#restored.has(uid) ? containerOf(pod, "initContainers") : undefined;
+    const restore: RestoreRun | undefined =
+      damaged === undefined ? agent && this.restore(agent) : { result: { error: `${damaged} is damaged` } };
+    if (restore?.result.error !== undefined) endRestore(api, pod, restore.result);
     else if (resources?.limits?.["memory"] === tooLittleMemory)
       this.#exit(pod, { exitCode: 137, reason: "OOMKilled" });
     else if (resources?.limits?.["cpu"] === tooLittleCpu || api.wallMs() < (this.silentUntilMs.get(uid) ?? 0))
       setContainer(api, pod, { running: {} });
     else {
       const reason = this.#processes.start(pod, pvc.metadata.uid);
+      if (restore !== undefined && reason === undefined) {
+        this.#restored.add(uid);
+        restore.record?.();
+        endRestore(api, pod, restore.result);
+      }
       if (reason === undefined) setContainer(api, pod, { running: {} });
       else this.#exit(pod, { exitCode: 1, message: JSON.stringify({ reason }) });
     }

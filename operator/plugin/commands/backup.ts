@@ -7,13 +7,9 @@ import { snapshotNameMax } from "../../api/snapshot.ts";
 import { kinds } from "../../kube/objects.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { Cluster } from "../../model/objects.ts";
-import {
-  otherHistoriesOf,
-  otherHistoryTextsOf,
-  snapshotHistoriesOf,
-  summaryOf,
-} from "../../model/other-histories.ts";
+import { otherTimelineTextsOf, otherTipsOf } from "../../model/other-timelines.ts";
 import { type Schedule, type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
+import { snapshotTimelinesOf, timelineIdOf } from "../../model/timelines.ts";
 import { namesOf } from "../api.ts";
 import { type Command, finish, waitFlags, waitFor, waitMsOf } from "../command.ts";
 import { assertNotTooOld, commandText, conditionOf, failureOf, newestFirst } from "../status/facts.ts";
@@ -132,20 +128,15 @@ export const backups: Command = {
   details:
     'Only snapshots that have an EtcdLikeSnapshot object are listed. "etcdlike snapshot list" reads a bucket.',
   wordCount: [0, 1],
-  flags: { wide: { help: "also print the history of each snapshot" } },
+  flags: { wide: { help: "also print the timeline of each snapshot" } },
   async run(context) {
     const cluster = await context.api.cluster(context.words[0]);
     const objects = newestFirst(await context.api.listFor<Snapshot>(kinds.snapshot, cluster));
-    const histories = snapshotHistoriesOf(cluster, objects);
-    const historyIds = new Map(
-      [histories.own, ...histories.others].flatMap((history) => {
-        const id = summaryOf(history)?.id;
-        return history.map((one) => [one, id] as const);
-      }),
-    );
+    const timelines = snapshotTimelinesOf(cluster, objects);
     const snapshots = objects.map((snapshot) => {
       const { metadata, status: { phase = "Pending", revision, totalKeys, artifact } = {} } = snapshot;
       const verified = conditionOf(snapshot, "Verified")?.status;
+      const timeline = artifact && timelineIdOf(snapshot);
       return {
         name: metadata.name,
         takenAt: secondTime(takenMsOf(snapshot)),
@@ -157,7 +148,9 @@ export const backups: Command = {
               : phase === "Succeeded"
                 ? "Unverified"
                 : phase,
-        history: historyIds.get(snapshot),
+        timeline,
+        // The name that 0.6.0 has for the field.
+        history: timeline,
         schedule: metadata.labels?.[labels.schedule],
         revision,
         totalKeys,
@@ -177,17 +170,17 @@ export const backups: Command = {
         "REVISION",
         "KEYS",
         "SIZE",
-        ...ifWide("HISTORY"),
+        ...ifWide("TIMELINE"),
         "LOCATION OR PROBLEM",
       ],
-      ...snapshots.map(({ name, takenAt, state, revision, totalKeys, sizeBytes, history, uri, problem }) => [
+      ...snapshots.map(({ name, takenAt, state, revision, totalKeys, sizeBytes, timeline, uri, problem }) => [
         ...[name, takenAt, durationText(nowMs - Date.parse(takenAt)), state, revision, totalKeys],
-        ...[sizeBytes && bytesText(sizeBytes), ...ifWide(history), problem ?? uri],
+        ...[sizeBytes && bytesText(sizeBytes), ...ifWide(timeline), problem ?? uri],
       ]),
     ]);
-    return finish(context, { snapshots, archive, otherHistories: otherHistoriesOf(histories) }, [
+    return finish(context, { snapshots, archive, otherHistories: otherTipsOf(timelines) }, [
       ...(snapshots.length === 0 ? [`Cluster ${cluster.metadata.name} has no snapshots.`] : table),
-      ...otherHistoryTextsOf(cluster, histories).map((text) => `Not of this cluster's history: ${text}`),
+      ...otherTimelineTextsOf(cluster, timelines).map((text) => `May also hold the newest data: ${text}`),
       "",
       `Recovery window: ${windowText(archive, nowMs)}`,
       ...timelineLines(archive),

@@ -4,6 +4,7 @@ import { restoreNameMax } from "../../api/restore.ts";
 import { kinds } from "../../kube/objects.ts";
 import { metricValueOf } from "../../member/metrics-page.ts";
 import type { Cluster } from "../../model/objects.ts";
+import { restoredDataText } from "../../model/restored-data.ts";
 import type { Restore, Snapshot } from "../../model/snapshot-objects.ts";
 import { type Api, explain } from "../api.ts";
 import { type Command, finish, waitFlags, waitFor, waitMsOf } from "../command.ts";
@@ -30,12 +31,12 @@ To put back only some keys, without downtime, use "kubectl etcdlike undo".`,
       help: 'restore a time from the archive, such as 2026-03-10T02:00:00Z or "10m ago"',
     },
     "to-revision": { value: "N", help: "restore a revision from the archive" },
-    timeline: { value: "N", help: "the archive's timeline, for --to-time, --to-revision or --latest" },
-    latest: { help: "restore the end of the archive or the newest verified snapshot, whichever is newer" },
-    history: {
+    timeline: {
       value: "ID",
-      help: "with --latest, the history to restore if there are backups of unrelated clusters",
+      help: "the timeline: a number of the archive, or with --latest also a hexadecimal ID of snapshots",
     },
+    latest: { help: "restore the end of the archive or the newest verified snapshot, whichever is newer" },
+    history: { value: "ID", help: "another name for --timeline" },
     survivor: { help: "after quorum is lost, keep the data of a surviving member" },
     member: {
       value: "NAME",
@@ -102,8 +103,10 @@ To put back only some keys, without downtime, use "kubectl etcdlike undo".`,
     });
     if (run.status?.phase === "Failed")
       throw new Error(`${title} failed: ${conditionOf(run, "Complete")?.message}`);
-    const restored = run.status?.revision === undefined ? "" : ` to revision ${run.status.revision}`;
-    return finish(context, run, [`Cluster ${name} was restored${restored}, and all members are healthy.`]);
+    const restored = restoredDataText(run.status ?? {});
+    return finish(context, run, [
+      `Cluster ${name} was restored to ${restored}, and all members are healthy.`,
+    ]);
   },
 };
 

@@ -62,14 +62,19 @@ export function* backupProblems(facts: StatusFacts): Generator<Problem> {
   const other = failing(snapshots);
   if (other !== undefined && !schedules.some(({ metadata }) => metadata.name === scheduleOf(other)))
     yield problemOf(other, "");
-  const history = conditionOf(cluster, "SingleHistory");
-  if (history?.status === "False") {
+  const others = conditionOf(cluster, "SingleHistory");
+  if (others?.status === "False") {
     yield warning(
-      history.reason,
-      `SingleHistory is false: ${history.message}`,
-      `Check that the cluster has its data. ${commandText(cluster, "backups", "--wide")} lists the histories with their numbers of keys.`,
-      `To delete one, run "etcdlike snapshot delete FOLDER --history ID --cluster ${cluster.metadata.namespace}/${cluster.metadata.name}", and delete its EtcdLikeSnapshots.`,
+      others.reason,
+      `SingleHistory is false: ${others.message}`,
+      `Check that the cluster has its data. ${commandText(cluster, "backups", "--wide")} lists the timelines with their numbers of keys.`,
+      `To delete one, run "etcdlike snapshot delete FOLDER --timeline ID --cluster ${cluster.metadata.namespace}/${cluster.metadata.name}", and delete its EtcdLikeSnapshots.`,
     );
+  }
+  const record = conditionOf(cluster, "RestoreRecorded");
+  if (record?.status === "False") {
+    const advice = `Check that the credentials may write, and take a snapshot with ${commandText(cluster, "backup")}.`;
+    yield warning(record.reason, `RestoreRecorded is false: ${record.message}`, advice);
   }
   yield* archiveProblems(facts);
   if (

@@ -6,6 +6,7 @@ import type { Migration } from "../../api/migration-status.ts";
 import type { CertificateStatus } from "../../api/tls-status.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { tooOldConditionOf } from "../../model/releases.ts";
+import { restoredDataText } from "../../model/restored-data.ts";
 import { bytesText, durationText, tableLines, timeText } from "../text.ts";
 import { conditionOf, type Problem, quotaBytesOf, type StatusFacts } from "./facts.ts";
 import { problemsOf } from "./problems.ts";
@@ -33,6 +34,7 @@ export interface StatusPage {
   readonly members: readonly MemberStatus[];
   /** status.migration, with the goal from the spec. */
   readonly migration: (Migration & { readonly goal: string | null }) | null;
+  readonly restoredData: NonNullable<ClusterStatus["restoredData"]> | null;
   readonly lastBackup: NonNullable<ClusterStatus["lastBackup"]> | null;
   readonly nextBackupAt: string | null;
   readonly archive: ArchiveStatus | null;
@@ -60,6 +62,7 @@ export function pageOf(facts: StatusFacts): StatusPage {
     migration: status.migration
       ? { ...status.migration, goal: spec.bootstrap?.migrateFrom?.goal ?? null }
       : null,
+    restoredData: status.restoredData ?? null,
     lastBackup: status.lastBackup ?? null,
     nextBackupAt: schedules.flatMap((one) => one.status?.nextScheduleTime ?? []).sort()[0] ?? null,
     archive: status.archive ?? null,
@@ -107,7 +110,7 @@ function activityOf({ cluster, restores, nowMs }: StatusFacts): string {
 }
 
 export function pageLines(page: StatusPage, nowMs: number): readonly string[] {
-  const { lastBackup, nextBackupAt, certificates, migration } = page;
+  const { restoredData, lastBackup, nextBackupAt, certificates, migration } = page;
   const [, healthy, needed, spare] = /^(\d+)\/(\d+) \(\+(\d+)\)$/.exec(page.quorum ?? "") ?? [];
   const certificateRow = (plane: CertificateStatus["plane"]) => [
     `${plane} TLS:`,
@@ -132,6 +135,7 @@ export function pageLines(page: StatusPage, nowMs: number): readonly string[] {
     ],
     ["Operator:", page.activity],
     ...(migration === null ? [] : [["Migration:", migrationText(migration, nowMs)]]),
+    ...(restoredData === null ? [] : [["Restored:", restoredDataText(restoredData)]]),
     [
       "Last good backup:",
       lastBackup === null

@@ -1,5 +1,5 @@
 // Derives status.archive from the archiver's report, and decides whether the archiver may take over a location that holds
-// another cluster's history. The functions are pure.
+// another cluster's archive. The functions are pure.
 import type { ArchiveStatus } from "../../api/backup-spec.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { ArchiverReport } from "../../model/archiver-report.ts";
@@ -23,7 +23,7 @@ export function nextStatus(input: StatusInput): ArchiveStatus {
   if (report === undefined) return known;
   const { ranges = [] } = report.reported;
   const owner = ownerOf(report);
-  // Another cluster's history must not advance this cluster's recovery window.
+  // Another cluster's timeline must not advance this cluster's recovery window.
   if (report.foreignCluster !== undefined || ![undefined, clusterId, before.clusterId].includes(owner))
     return { ...known, ranges, isRestorable: false };
   const { firstRecoverableTime, firstRecoverableRevision, ...withoutFirst } = known;
@@ -31,7 +31,7 @@ export function nextStatus(input: StatusInput): ArchiveStatus {
   return { ...withoutWindow, ...report.reported, ...(owner && { clusterId: owner }) };
 }
 
-/** Returns the ID of the cluster whose history the report describes. */
+/** Returns the ID of the cluster whose timeline the report describes. */
 function ownerOf({ reported: { ranges = [], timeline } }: ArchiverReport): string | undefined {
   return (ranges.findLast((one) => one.timeline === timeline) ?? ranges.at(-1))?.clusterId;
 }

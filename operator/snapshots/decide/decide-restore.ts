@@ -3,11 +3,12 @@ import type { RestoreSpec, RestoreStatus } from "../../api/restore.ts";
 import { secondTime } from "../../lib/time.ts";
 import { causeOf } from "../../model/causes.ts";
 import { conditionOf } from "../../model/conditions.ts";
-import { fileNameOf } from "../../model/history.ts";
+import { fileNameOf } from "../../model/damaged-snapshots.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { isCopiedRestore, restoreIdOf } from "../../model/origin.ts";
 import { needsCurrentLogin } from "../../model/restore-login.ts";
 import { isSuperseded } from "../../model/restore-order.ts";
+import { restoredDataText } from "../../model/restored-data.ts";
 import {
   errorOf,
   hasEnded,
@@ -92,12 +93,10 @@ function decideProgress(observation: RestoreObservation): RestoreDecision {
   if (cluster.status?.lastRestore?.uid === restore.metadata.uid) {
     const { completedAt, warning, refusal } = cluster.status.lastRestore;
     if (refusal !== undefined) return failed(observation, "SurvivorRefused", refusal);
-    const done = complete(
-      "True",
-      "Restored",
-      `the cluster was restored${warning === undefined ? "" : `. ${warning}`}`,
-    );
-    return withoutAction(observation, { phase: "Succeeded", completedAt }, done);
+    const { missingRecord: _, ...data } = cluster.status.restoredData ?? {};
+    const restored = `the cluster was restored to ${restoredDataText({ ...restore.status, ...data })}`;
+    const done = complete("True", "Restored", warning === undefined ? restored : `${restored}. ${warning}`);
+    return withoutAction(observation, { phase: "Succeeded", completedAt, ...data }, done);
   }
   const { operation } = cluster.status ?? {};
   if (operation?.type === "Restore" && operation.runUid === restore.metadata.uid) {
@@ -203,8 +202,8 @@ function decideTrialRestore(observation: RestoreObservation): RestoreDecision {
     const { ok: _, ...source } = found;
     return { ...decision, action: { kind: "CreateJob", ...source } };
   }
-  // Another attempt would find the same histories, so the Job's retries are not awaited.
-  if (job.result?.error !== undefined && job.result.histories !== undefined)
+  // Another attempt would find the same timelines, so the Job's retries are not awaited.
+  if (job.result?.error !== undefined && job.result.timelines !== undefined)
     return failed(observation, "SeveralHistories", job.result.error);
   if (job.outcome === "Active") {
     return polling(observation, { phase: "Verifying" }, verifyingCondition(obstacle ?? job.problem));
@@ -237,13 +236,14 @@ function decideAfterTrial(
       "of the backup in spec.auth.credentialsSecretRef";
     return failed(observation, "LoginRefused", message);
   }
-  const { revision, sha256, position, highestRevision } = verification;
+  const { revision, totalKeys, sha256, position, highestRevision } = verification;
+  const data = { ...job.result?.backup, revision, totalKeys };
   if (found.archive !== undefined) {
     if (position === undefined)
       return failed(observation, "JobFailed", "the agent did not report which point it restored");
     const message = `the trial restore from the archive succeeded, at revision ${revision}`;
     const point = { source: found.source, position };
-    const change = { revision, point, ...(highestRevision && { highestRevision }) };
+    const change = { ...data, point, ...(highestRevision && { highestRevision }) };
     return polling(observation, change, verified("True", "Restored", message));
   }
   const file = job.result?.chosen;
@@ -261,7 +261,7 @@ function decideAfterTrial(
   ];
   const reason = skipped.length === 0 ? "Restored" : "RestoredOlder";
   const condition = verified("True", reason, [message, ...skipped].join(". "));
-  return polling(observation, { revision, ...(chosen && { chosen }) }, condition);
+  return polling(observation, { ...data, ...(chosen && { chosen }) }, condition);
 }
 
 /** Returns the source that the trial restore verifies, if it is known. */

@@ -1,9 +1,8 @@
 // Decides a schedule's status and its single next action: starting a snapshot that is due, or deleting an expired one. The
 // function is pure. A snapshot is named after its scheduled time, so no run starts twice. After operator downtime, only the last
-// missed run is made up. A new schedule runs at once, so that a wrong destination shows early.
-import type { Lineage } from "../../../node/common/lineage.ts";
+// missed run is made up. A new schedule runs at once, so that a wrong destination shows early. So does the
+// schedule of a restored cluster, so that the new timeline has a backup.
 import type { Condition } from "../../api/conditions.ts";
-import type { DamagedSnapshots } from "../../api/history.ts";
 import type { SnapshotReason } from "../../api/reasons.ts";
 import type { ScheduleStatus } from "../../api/snapshot-schedule.ts";
 import { canonical } from "../../lib/canonical.ts";
@@ -11,20 +10,15 @@ import { type CronSchedule, parseCron } from "../../lib/cron.ts";
 import { secondTime } from "../../lib/time.ts";
 import { conditionOf } from "../../model/conditions.ts";
 import { definedOf } from "../../model/defined.ts";
+import { finishedRestoreOf } from "../../model/restored-data.ts";
 import { hasEnded, type Schedule, type Snapshot } from "../../model/snapshot-objects.ts";
 import { withConditions } from "./conditions.ts";
-import { expired } from "./retention.ts";
+import { expired, type RetentionContext } from "./retention.ts";
 
-export interface ScheduleObservation {
-  readonly nowMs: number;
+export interface ScheduleObservation extends RetentionContext {
   readonly schedule: Schedule;
   /** The snapshots labeled with the schedule's name. */
   readonly snapshots: readonly Snapshot[];
-  /** The names of the other snapshots in the namespace. */
-  readonly otherNames?: readonly string[];
-  /** The lineage of the cluster. It is empty while the cluster does not exist or is not formed. */
-  readonly lineage: Lineage;
-  readonly damageReports?: readonly DamagedSnapshots[];
 }
 
 export type ScheduleAction =
@@ -57,9 +51,15 @@ export function decideSchedule(observation: ScheduleObservation): ScheduleDecisi
   }
   const cron = parsed.schedule;
   const run = decideRun(observation, cron);
-  const action = run.action ?? retentionAction(observation);
+  const afterRestore = decideAfterRestore(observation);
+  const action =
+    run.action ?? afterRestore?.action ?? (afterRestore?.isOpen ? undefined : retentionAction(observation));
   const nextMs = schedule.spec.suspend ? undefined : cron.nextAfter(nowMs);
-  const status = statusOf(observation, run.settledMs, nextMs, run.update);
+  const status = {
+    ...statusOf(observation, run.settledMs, nextMs, run.update),
+    // A scheduled snapshot serves as well, unless its run first has to delete another.
+    ...(afterRestore && action?.kind !== "DeleteSnapshot" && { restoredClusterId: afterRestore.clusterId }),
+  };
   const untilNextMs = nextMs === undefined ? pollIntervalMs : Math.max(0, nextMs - nowMs);
   const requeueAfterMs = action === undefined ? Math.min(pollIntervalMs, untilNextMs) : actionRequeueMs;
   return { status, action, requeueAfterMs };
@@ -76,10 +76,11 @@ interface RunDecision {
 }
 
 function decideRun(
-  { schedule, snapshots, otherNames = [], nowMs }: ScheduleObservation,
+  { schedule, snapshots, others = [], nowMs }: ScheduleObservation,
   cron: CronSchedule,
 ): RunDecision {
   const { spec, status, metadata } = schedule;
+  const otherNames = others.map((one) => one.metadata.name);
   const last = status?.lastScheduleTime;
   // A lastScheduleTime far in the future comes from a wrong clock. It is ignored, or it would block snapshots.
   const isAhead = last !== undefined && Date.parse(last) - nowMs > skewMaxMs;
@@ -124,6 +125,33 @@ function decideRun(
     return { action: { kind: "DeleteSnapshot", name: activeName, uid, why }, update: defaultUpdate };
   }
   return { action: { kind: "CreateSnapshot", name }, update: defaultUpdate };
+}
+
+interface AfterRestore {
+  readonly clusterId: string;
+  readonly action?: ScheduleAction;
+  /** Whether no snapshot of the new timeline has ended. Retention waits for it, because its upload reports what else went on. */
+  readonly isOpen: boolean;
+}
+
+/** Starts one snapshot of a restored cluster. A snapshot of the stopped cluster that is still active does not hold it up. */
+function decideAfterRestore({ schedule, snapshots, cluster }: ScheduleObservation): AfterRestore | undefined {
+  const restore = finishedRestoreOf(cluster);
+  if (restore === undefined || schedule.spec.suspend) return undefined;
+  const { clusterId, sinceMs } = restore;
+  const own = snapshots.filter(
+    (one) => (one.status?.clusterId ?? (isActive(one) && clusterId)) === clusterId,
+  );
+  const isOpen = !own.some(({ status }) => hasEnded(status));
+  const hasStarted =
+    schedule.status?.restoredClusterId === clusterId ||
+    own.some((one) => one.status?.phase !== "Failed" && hasDestinationOf(schedule, one));
+  if (hasStarted) return { clusterId, isOpen };
+  const name = snapshotNameOf(
+    schedule,
+    Math.max(sinceMs, Date.parse(schedule.metadata.creationTimestamp ?? "")),
+  );
+  return { clusterId, isOpen, action: { kind: "CreateSnapshot", name } };
 }
 
 /** Whether the snapshot cannot run, and the schedule's destination has changed since. It could block all later runs. */
@@ -174,7 +202,11 @@ function statusOf(
   const updates = isKept ? [] : [{ type: "Scheduled", status, reason, message }];
   return {
     observedGeneration: schedule.metadata.generation ?? 0,
-    ...definedOf({ lastScheduleTime: last, lastSuccessfulTime: lastSuccess }),
+    ...definedOf({
+      lastScheduleTime: last,
+      lastSuccessfulTime: lastSuccess,
+      restoredClusterId: before.restoredClusterId,
+    }),
     ...(nextMs === undefined ? {} : { nextScheduleTime: secondTime(nextMs) }),
     ...(active.length === 0 ? {} : { active: active.toSorted().slice(-activeMax) }),
     ...withConditions(schedule, updates, nowMs),

@@ -1,13 +1,14 @@
 // Decides a snapshot's status and its single next action. The function is pure. A snapshot changes nothing in its cluster, so it
 // does not wait for the cluster's operations.
+
+import type { DamagedSnapshots } from "../../api/backup-records.ts";
 import { labels, snapshotFinalizer } from "../../api/group.ts";
-import type { DamagedSnapshots } from "../../api/history.ts";
 import { type SnapshotReason, snapshotReasons } from "../../api/reasons.ts";
 import type { SnapshotStatus } from "../../api/snapshot.ts";
 import { secondTime } from "../../lib/time.ts";
 import { conditionOf } from "../../model/conditions.ts";
+import { damageReportOf } from "../../model/damaged-snapshots.ts";
 import { definedOf } from "../../model/defined.ts";
-import { damageReportOf, lineageOfCluster } from "../../model/history.ts";
 import { clientUrlOf } from "../../model/names.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { statusOfOriginal } from "../../model/origin.ts";
@@ -23,6 +24,7 @@ import {
   type Snapshot,
   type Task,
 } from "../../model/snapshot-objects.ts";
+import { lineageOf } from "../../model/timelines.ts";
 import { jobNameOf, verifyRequestOf } from "../../render/agent-job.ts";
 import { uriOf } from "../../render/artifact.ts";
 import { type ConditionUpdate, complete, rejectionIn, verified, withConditions } from "./conditions.ts";
@@ -168,19 +170,19 @@ function decideNewSnapshot(observation: SnapshotObservation): SnapshotDecision {
   );
 }
 
-/** The history is recorded before the Job runs, so that it is also known if the Job fails or finds its file stored. */
-function identityOf(cluster: Cluster): Pick<SnapshotStatus, "clusterId" | "lineage"> {
-  const lineage = lineageOfCluster(cluster);
-  const [clusterId] = lineage;
-  return clusterId === undefined ? {} : { clusterId, lineage };
+/** The cluster is recorded before the Job runs, so that it is also known if the Job fails or finds its file stored. */
+function identityOf({ status }: Cluster): Pick<SnapshotStatus, "clusterId" | "lineage" | "replaces"> {
+  const { clusterId, replaces } = status ?? {};
+  return clusterId === undefined ? {} : definedOf({ clusterId, lineage: lineageOf(status), replaces });
 }
 
-/** Replaces the recorded history with the one that the agent has found, because the cluster may have been restored since. */
+/** Replaces the recorded cluster with the one that the agent has found, because it may have been restored since. */
 function withIdentityOfFile(status: SnapshotStatus | undefined, result: AgentResult): SnapshotStatus {
-  const { clusterId, lineage, ...rest } = status ?? {};
+  const { clusterId, lineage, replaces, ...rest } = status ?? {};
   const isAsRecorded = result.reused === undefined && (result.clusterId ?? clusterId) === clusterId;
-  const recorded = isAsRecorded ? definedOf({ clusterId, lineage }) : {};
-  return { ...rest, ...recorded, ...definedOf({ clusterId: result.clusterId, lineage: result.lineage }) };
+  const recorded = isAsRecorded ? definedOf({ clusterId, lineage, replaces }) : {};
+  const found = { clusterId: result.clusterId, lineage: result.lineage, timeline: result.timeline };
+  return { ...rest, ...recorded, ...definedOf(found) };
 }
 
 /** Returns the status after the creation of a Job was rejected. */
@@ -203,7 +205,7 @@ function runningCondition(obstacle: Problem | undefined): ConditionUpdate {
 }
 
 function takenStatus({ snapshot, nowMs }: SnapshotObservation, result: AgentResult): Partial<SnapshotStatus> {
-  const { artifact, endpoint, verification, reused, histories, damaged, filesWithoutManifest } = result;
+  const { artifact, endpoint, verification, reused, timelines, damaged } = result;
   const uri = reused === undefined ? uriOf(snapshot) : uriOf(snapshot).replace(/[^/]+$/, () => reused.name);
   const verifiedContent = verification?.isSound === true ? verification : undefined;
   const member = endpoint === undefined ? undefined : /^https?:\/\/([^.:/]+)/.exec(endpoint)?.[1];
@@ -212,7 +214,7 @@ function takenStatus({ snapshot, nowMs }: SnapshotObservation, result: AgentResu
     phase: verifiedContent === undefined ? "Failed" : "Succeeded",
     ...(artifact === undefined ? {} : { artifact: { uri, ...artifact } }),
     ...(reused === undefined ? {} : { startedAt: secondTime(Date.parse(reused.takenAt) || nowMs) }),
-    ...definedOf({ member, otherHistories: histories, filesWithoutManifest }),
+    ...definedOf({ member, otherHistories: timelines }),
     // The agent has listed the destination at some time after the snapshot started.
     ...(damaged && {
       damagedSnapshots: { files: damaged, foundAt: snapshot.status?.startedAt ?? secondTime(nowMs) },

@@ -154,7 +154,7 @@ test("with spec.latest, the restore uses exactly the snapshot file that its tria
   assert.deepEqual(decided({ spec, cluster }).action, {
     kind: "CreateJob",
     source: { pvc: { claimName: "backups", path: "etcd/c" } },
-    latest: { cluster: "c", before: made },
+    latest: { cluster: "default/c", before: made },
   });
   const verification = {
     isSound: true,

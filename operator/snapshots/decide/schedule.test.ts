@@ -1,8 +1,10 @@
 // Tests when a schedule starts a snapshot, when it skips one, and which snapshots it keeps.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { DamagedSnapshots } from "../../api/history.ts";
+import type { DamagedSnapshots } from "../../api/backup-records.ts";
+import type { ClusterStatus } from "../../api/cluster-status.ts";
 import type { ScheduleSpec, ScheduleStatus } from "../../api/snapshot-schedule.ts";
+import { observationOf } from "../../clusters/decide/testing/situation.ts";
 import type { Snapshot } from "../../model/snapshot-objects.ts";
 import { decideSchedule, type ScheduleDecision } from "./decide-schedule.ts";
 
@@ -15,6 +17,7 @@ interface Given {
   readonly status?: ScheduleStatus;
   readonly snapshots?: readonly Snapshot[];
   readonly lineage?: readonly string[];
+  readonly cluster?: ClusterStatus;
   readonly damageReports?: readonly DamagedSnapshots[];
 }
 
@@ -27,13 +30,20 @@ const scheduled = {
   lastTransitionTime: "2026-03-09T12:00:00Z",
 } as const;
 
+function clusterOf({ lineage = ["a"], cluster }: Given) {
+  const [clusterId] = lineage;
+  const { metadata, spec } = observationOf({}).cluster;
+  const status = { ...(clusterId && { clusterId, lineage }), ...cluster };
+  return { metadata: { ...metadata, creationTimestamp: "2026-03-10T02:30:00Z" }, spec, status };
+}
+
 function decide(given: Given): ScheduleDecision {
   const { now = "03:00:20", spec, status = { conditions: [scheduled] }, snapshots = [] } = given;
   const template = { destination, deletionPolicy: "Delete", activeDeadlineSeconds: 3_600 } as const;
   return decideSchedule({
     nowMs: at(now),
     snapshots,
-    lineage: given.lineage ?? ["a"],
+    cluster: clusterOf(given),
     damageReports: given.damageReports ?? [],
     schedule: {
       metadata: {
@@ -165,7 +175,12 @@ function deletedBy(
   const deleted: string[] = [];
   let left = snapshots;
   for (;;) {
-    const { action } = decide({ ...given, status: settled, spec: { retention }, snapshots: left });
+    const { action } = decide({
+      ...given,
+      status: settled,
+      spec: { ...given.spec, retention },
+      snapshots: left,
+    });
     if (action?.kind !== "DeleteSnapshot") return deleted;
     deleted.push(action.name);
     left = left.filter(({ metadata }) => metadata.uid !== action.uid);
@@ -213,23 +228,100 @@ test("retention keeps a snapshot that is being reverified, and also keeps the pr
   assert.deepEqual(deletedBy(maxAge, [asked("00:00:00"), snapshot("01:00:00")]), [nameAt("00:00:00")]);
 });
 
-function takenFrom(lineage: readonly string[], time: string): Snapshot {
+function takenFrom(lineage: readonly string[], time: string, more: Snapshot["status"] = {}): Snapshot {
   const { status, ...rest } = snapshot(time);
-  return { ...rest, status: { ...status, clusterId: lineage[0] ?? "", lineage } };
+  return { ...rest, status: { ...status, clusterId: lineage[0] ?? "", lineage, ...more } };
 }
 
-test("retention counts and deletes only the snapshots of the running cluster's history", () => {
+test("retention counts and deletes only the snapshots of the running cluster's timeline and its ancestors", () => {
   const old = [snapshot("00:00:00"), snapshot("00:30:00")];
   const limits = { keepLast: 1, maxAgeSeconds: 60 };
   const recreated = [...old, takenFrom(["b"], "01:00:00"), takenFrom(["b"], "02:00:00")];
   assert.deepEqual(deletedBy(limits, recreated, { lineage: ["b"] }), [nameAt("01:00:00")]);
   assert.deepEqual(deletedBy(limits, recreated, { lineage: [] }), [], "the cluster is gone");
-  assert.deepEqual(deletedBy(limits, recreated, { lineage: ["c", "a"] }), [nameAt("00:00:00")]);
+  assert.deepEqual(deletedBy(limits, recreated, { lineage: ["c", "a"], spec: { suspend: true } }), [
+    nameAt("00:00:00"),
+  ]);
   const restored = [...old, takenFrom(["b", "a"], "01:00:00")];
   assert.deepEqual(deletedBy(limits, restored, { lineage: ["b", "a"] }), [
     nameAt("00:00:00"),
     nameAt("00:30:00"),
   ]);
+});
+
+/** Returns a snapshot whose agent reports timelines. */
+function onTimeline(lineage: readonly string[], time: string, more: Snapshot["status"] = {}): Snapshot {
+  return takenFrom(lineage, time, { timeline: lineage[0] ?? "", revision: 5, otherHistories: [], ...more });
+}
+
+test("retention deletes from a sibling only if a restore has stopped it, or if 0.6.0 has taken its snapshots", () => {
+  const lineage = ["c", "a"];
+  const own = onTimeline(lineage, "02:00:00");
+  const [sibling, legacy] = [onTimeline(["b", "a"], "01:00:00"), takenFrom(["b", "a"], "01:00:00")];
+  const deleted = (other: Snapshot, cluster: ClusterStatus = {}) =>
+    deletedBy({ keepLast: 1 }, [other, own], { lineage, cluster });
+  assert.deepEqual(deleted(sibling), []);
+  assert.deepEqual(deleted(sibling, { replaces: ["b"] }), [nameAt("01:00:00")]);
+  assert.deepEqual(deleted(legacy), [nameAt("01:00:00")]);
+});
+
+test("retention keeps a parent that went on, and waits for the upload that can tell", () => {
+  const lineage = ["b", "a"];
+  const parent = [onTimeline(["a"], "00:00:00"), onTimeline(["a"], "01:00:00")];
+  const tip = { id: "a", snapshots: 3, takenAt: "2026-03-10T02:40:00Z" };
+  const deleted = (own: Snapshot) => deletedBy({ keepLast: 1 }, [...parent, own], { lineage });
+  assert.deepEqual(deleted(onTimeline(lineage, "02:50:00", { otherHistories: [tip] })), []);
+  assert.deepEqual(deleted(takenFrom(lineage, "02:50:00", { phase: "Running" })), []);
+  assert.equal(deleted(onTimeline(lineage, "02:50:00")).length, 2);
+});
+
+test("within a timeline the revision decides what retention keeps, and the running timeline is newer than its parent", () => {
+  const [ahead, behind] = [onTimeline(["a"], "02:00:00"), onTimeline(["a"], "01:00:00", { revision: 9 })];
+  assert.deepEqual(deletedBy({ keepLast: 1 }, [ahead, behind]), [nameAt("02:00:00")]);
+  const child = onTimeline(["b", "a"], "00:30:00");
+  assert.deepEqual(deletedBy({ keepLast: 1 }, [ahead, child], { lineage: ["b", "a"] }), [nameAt("02:00:00")]);
+});
+
+test("after the revision has fallen, retention keeps the new snapshots, whether or not the agent has noticed", () => {
+  const high = onTimeline(["a"], "00:00:00", { revision: 900 });
+  const tip = { id: "a", snapshots: 1, takenAt: "2026-03-10T00:00:00Z" };
+  const noticed = ["01:00:00", "02:00:00"].map((time) =>
+    onTimeline(["a"], time, { timeline: "f", otherHistories: [tip] }),
+  );
+  assert.deepEqual(deletedBy({ keepLast: 1 }, [high, ...noticed]), [nameAt("01:00:00")]);
+  const unlisted = takenFrom(["a"], "01:00:00", { timeline: "a", revision: 5 });
+  assert.deepEqual(deletedBy({ keepLast: 1 }, [high, unlisted]), [nameAt("00:00:00")]);
+});
+
+test("a restored cluster gets one snapshot at once, even while one of the stopped cluster is active", () => {
+  const given = { now: "03:10:00", status: settled, lineage: ["b", "a"] };
+  const snapshots = [snapshot("02:00:00", "Running")];
+  const { action, status } = decide({ ...given, snapshots });
+  assert.deepEqual(action, { kind: "CreateSnapshot", name: nameAt("02:30:00") });
+  assert.equal(status.lastScheduleTime, settled.lastScheduleTime);
+  assert.equal(decide({ ...given, snapshots, status }).action, undefined);
+  assert.equal(decide({ ...given, status, lineage: ["c", "a"] }).action?.kind, "CreateSnapshot");
+  const fromFile = { lineage: ["b"], cluster: { restoredData: {} } };
+  assert.equal(decide({ ...given, ...fromFile }).action?.kind, "CreateSnapshot");
+});
+
+test("that snapshot waits for the restore and for a suspension to end, and another of the new timeline replaces it", () => {
+  const given = { now: "03:10:00", status: settled, lineage: ["b", "a"] };
+  const operation = { type: "Restore", member: "m", startedAt: "", holder: "", reason: "" } as const;
+  assert.equal(decide({ ...given, cluster: { operation } }).action, undefined);
+  const suspended = decide({ ...given, spec: { suspend: true } });
+  assert.equal(suspended.action, undefined);
+  assert.equal(decide({ ...given, status: suspended.status }).action?.kind, "CreateSnapshot");
+  assert.equal(decide({ ...given, snapshots: [takenFrom(["b", "a"], "03:00:00")] }).action, undefined);
+});
+
+test("a schedule that is created after a restore starts one snapshot, also beside those of its predecessor", () => {
+  for (const snapshots of [[], [snapshot("01:00:00")]]) {
+    const given = { spec: { schedule: "0 0 1 1 *" }, lineage: ["b", "a"], snapshots };
+    const { action, status } = decide({ ...given, status: {} });
+    assert.equal(action?.kind, "CreateSnapshot");
+    assert.equal(decide({ ...given, status }).action, undefined);
+  }
 });
 
 test("retention keeps a stored snapshot of an unknown cluster, and deletes one that has no file", () => {

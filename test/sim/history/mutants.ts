@@ -11,7 +11,7 @@ export const mutants: readonly Mutant[] = [
     name: "retention goes by the schedule's name",
     breaks: "safety",
     file: retention,
-    from: "historiesOf(lineage, snapshots).own",
+    from: "snapshotsUpTo(timelines, timelines.running)",
     to: "snapshots",
   },
   {
@@ -66,7 +66,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a history without objects is not reported",
     breaks: "truth",
-    file: "operator/model/other-histories.ts",
+    file: "operator/model/other-timelines.ts",
     from: ", ...listed];",
     to: "];",
   },

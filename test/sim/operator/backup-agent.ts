@@ -1,15 +1,17 @@
 // The backup agent of a Job's Pod, which works on the simulated storage.
+
 import { Violation } from "../../../operator/clusters/testing/violation.ts";
 import type { PodSpec } from "../../../operator/lib/manifests.ts";
 import { conditionOf } from "../../../operator/model/conditions.ts";
 import { hasEnded } from "../../../operator/model/snapshot-objects.ts";
+import { knowsTimelines } from "./backup-timelines.ts";
 import { type BackupState, isDeleted, isFileOf, type StoredFile, wrongEndpoint } from "./backup-world.ts";
 
 /** The agent's termination message. The agent exits with 1 if it has an error. */
 export type AgentOutput = { readonly error?: string; readonly [field: string]: unknown };
 
 const sha256 = "a".repeat(64);
-const content = { isSound: true, revision: 7, hash: 9, totalKeys: 3, storageVersion: "3.6.0" };
+const content = { isSound: true, hash: 9, totalKeys: 3, storageVersion: "3.6.0" };
 
 export function runAgent(state: BackupState, pod: PodSpec): AgentOutput {
   const args = pod.containers[0]?.args ?? [];
@@ -22,7 +24,7 @@ export function runAgent(state: BackupState, pod: PodSpec): AgentOutput {
   if (state.has("storage is down")) return { error: "storage responded with 503" };
   switch (command) {
     case "upload":
-      return upload(state, location);
+      return upload(state, location, pod.containers[0]);
     case "verify": {
       const file = state.files.get(location);
       if (file === undefined) return { error: `${location} does not exist` };
@@ -39,12 +41,19 @@ export function runAgent(state: BackupState, pod: PodSpec): AgentOutput {
   }
 }
 
-function upload(state: BackupState, location: string): AgentOutput {
-  const file = state.files.get(location) ?? { isDamaged: false, wasVerified: false };
+function upload(
+  state: BackupState,
+  location: string,
+  container: PodSpec["containers"][number] | undefined,
+): AgentOutput {
+  const [timeline, takenMs] = [state.world.clusterId(), state.world.nowMs()];
+  const taken = { timeline, takenMs, revision: takenMs / 1_000 };
+  const file = state.files.get(location) ?? { isDamaged: false, wasVerified: false, ...taken };
   if (!state.files.has(location) && (!state.world.isServing() || state.has("the members are unreachable")))
     return { error: "no member can give a snapshot" };
   state.files.set(location, file);
-  const verified = verify(state, file);
+  const recorded = state.timelines.add(location, file);
+  const verified = { ...(knowsTimelines(container) && recorded), ...verify(state, file) };
   return verified.error === undefined ? { artifact: { sizeBytes: 5, sha256 }, ...verified } : verified;
 }
 
@@ -53,7 +62,7 @@ function verify(state: BackupState, file: StoredFile): AgentOutput {
   if (file.isDamaged)
     return { verification: { isSound: false, reason: "DigestDiffers", message: "other bytes" } };
   file.wasVerified = true;
-  return { verification: content };
+  return { verification: { ...content, revision: file.revision } };
 }
 
 function checkDeletion(state: BackupState, location: string): void {

@@ -82,7 +82,14 @@ export const backupMutants: readonly Mutant[] = [
     name: "retention keeps one snapshot too few",
     breaks: "safety",
     file: "snapshots/decide/retention.ts",
-    from: "verified[keepLast - 1]",
-    to: "verified[Math.max(0, keepLast - 2)]",
+    from: "verified.at(-keepLast)",
+    to: "verified.at(-Math.max(1, keepLast - 1))",
+  },
+  {
+    name: "no snapshot follows a restore",
+    breaks: "liveness",
+    file: "snapshots/decide/decide-schedule.ts",
+    from: "if (hasStarted)",
+    to: "if (true)",
   },
 ];

@@ -7,7 +7,7 @@ import type { StoredObject } from "../../../operator/clusters/testing/memory-api
 import { Violation } from "../../../operator/clusters/testing/violation.ts";
 import { kinds, type Resource } from "../../../operator/kube/objects.ts";
 import { objectsOf } from "../../../operator/model/stored.ts";
-import { keysOf, keysOfDamage, reconcilers } from "../../../operator/snapshots/controller.ts";
+import { keysOf, keysOfDamage, keysOfRestore, reconcilers } from "../../../operator/snapshots/controller.ts";
 import type { SnapshotPorts } from "../../../operator/snapshots/ports.ts";
 import { type BackupWorld, clusterName, namespace } from "./backup-world.ts";
 
@@ -16,10 +16,12 @@ export const watchedKinds = [kinds.snapshot, kinds.schedule, kinds.restore, kind
 /** More reconciles than this without the time advancing are a hot loop. */
 const reconcilesMax = 2_000;
 
+type OperatorWorld = Omit<BackupWorld, "clusterId">;
+
 export class BackupOperator {
   /** The ServiceAccounts that the chart value snapshotServiceAccounts allows. */
   readonly serviceAccounts: string[] = [];
-  readonly #world: BackupWorld;
+  readonly #world: OperatorWorld;
   readonly #ports: SnapshotPorts;
   readonly #caches = new Map<string, readonly StoredObject[]>();
   /** When each stale cache catches up, by the plural of its kind. */
@@ -29,7 +31,7 @@ export class BackupOperator {
   /** The cluster as the operator last saw it. */
   #cluster: StoredObject | undefined;
 
-  constructor(world: BackupWorld, given: Pick<SnapshotPorts, "client" | "recordEvent">) {
+  constructor(world: OperatorWorld, given: Pick<SnapshotPorts, "client" | "recordEvent">) {
     this.#world = world;
     const cache =
       <R extends Resource>(resource: R) =>
@@ -115,6 +117,8 @@ export class BackupOperator {
     this.#version = api.version;
     const cluster = api.get(kinds.cluster.plural, clusterName);
     for (const key of keysOfDamage(this.#cluster, cluster, this.#ports.caches.snapshots))
+      this.#dueMs.set(key, nowMs);
+    for (const key of keysOfRestore(this.#cluster, cluster, this.#ports.caches.schedules))
       this.#dueMs.set(key, nowMs);
     this.#cluster = cluster;
     for (const resource of watchedKinds) {

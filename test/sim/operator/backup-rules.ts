@@ -6,11 +6,12 @@ import { Violation } from "../../../operator/clusters/testing/violation.ts";
 import type { ApiRequest } from "../../../operator/kube/client.ts";
 import { kinds } from "../../../operator/kube/objects.ts";
 import { conditionOf } from "../../../operator/model/conditions.ts";
+import type { Cluster } from "../../../operator/model/objects.ts";
 import { hasEnded, type Restore, type Snapshot } from "../../../operator/model/snapshot-objects.ts";
 import type { JobController } from "./backup-jobs.ts";
 import { gracePeriodMs, hasStopped, type JobKubelet, type PodRun } from "./backup-kubelet.ts";
 import type { BackupOperator } from "./backup-operator.ts";
-import { type BackupState, isDeleted, isFileOf, ownerUidOf } from "./backup-world.ts";
+import { type BackupState, clusterName, isDeleted, isFileOf, ownerUidOf } from "./backup-world.ts";
 
 export interface BackupParts {
   readonly state: BackupState;
@@ -91,7 +92,11 @@ export class BackupRules {
   checkReactions(): void {
     if (this.#parts.operator.hasStaleCache) return;
     const counts = new Map<string, number>();
-    for (const complaint of [...this.#jobComplaints(), ...this.#scheduleComplaints()]) {
+    for (const complaint of [
+      ...this.#jobComplaints(),
+      ...this.#scheduleComplaints(),
+      ...this.#restoreComplaints(),
+    ]) {
       const count = (this.#complaints.get(complaint) ?? 0) + 1;
       if (count > reactionRounds) throw new Violation(complaint);
       counts.set(complaint, count);
@@ -128,7 +133,8 @@ export class BackupRules {
     const { state } = this.#parts;
     for (const { metadata, spec, status } of state.schedules()) {
       const own = state.snapshots().filter((one) => one.metadata.labels?.[labels.schedule] === metadata.name);
-      if (own.filter(isGood).length > (spec.retention.keepLast ?? Number.POSITIVE_INFINITY) + 1)
+      const expiring = own.filter((one) => isGood(one) && !state.timelines.isKept(one.status?.clusterId));
+      if (expiring.length > (spec.retention.keepLast ?? Number.POSITIVE_INFINITY) + 1)
         yield `liveness: ${metadata.name} keeps more snapshots than keepLast`;
       const skipped = status?.conditions?.find(({ reason }) => reason === "StillActive")?.message ?? "";
       const blocker = own.find((one) => skipped.includes(`${one.metadata.name} `) && !isDeleted(one));
@@ -145,6 +151,28 @@ export class BackupRules {
       )
         yield `liveness: the corrected schedule ${metadata.name} waits for ${blocker?.metadata.name}, which cannot start`;
     }
+  }
+
+  /** Checks what follows a restore in place. */
+  *#restoreComplaints(): Iterable<string> {
+    const { state } = this.#parts;
+    const cluster = state.world.api.get(kinds.cluster.plural, clusterName) as Cluster | undefined;
+    const { clusterId, lastRestore, operation } = cluster?.status ?? {};
+    if (lastRestore === undefined || lastRestore.refusal !== undefined || operation?.type === "Restore")
+      return;
+    const taken = [...this.#snapshots.values()].filter(
+      ({ status }) => (status?.clusterId ?? clusterId) === clusterId,
+    );
+    for (const { metadata, spec } of state.schedules()) {
+      const hasStarted = taken.some((one) => one.metadata.labels?.[labels.schedule] === metadata.name);
+      if (!spec.suspend && !hasStarted)
+        yield `liveness: ${metadata.name} starts no snapshot of the restored cluster ${clusterId}`;
+    }
+    if (
+      conditionOf(cluster, "RestoreRecorded") !== undefined &&
+      !state.timelines.unrecorded.has(clusterId ?? "")
+    )
+      yield `truth: a condition says that the record of the restore of ${clusterId} is missing`;
   }
 
   #ownerOf(job: StoredObject): Snapshot | Restore | undefined {
@@ -206,6 +234,12 @@ export class BackupRules {
     const victim = known.find(({ metadata }) => metadata.uid === uid);
     if (victim === undefined || !isGood(victim)) return;
     const { name, creationTimestamp = "", labels: own } = victim.metadata;
+    const clusterId = state.world.clusterId();
+    const listings = known.filter(({ status }) => status?.clusterId === clusterId && status.otherHistories);
+    const hasGoneOn = ({ status }: Snapshot) =>
+      status?.otherHistories?.some(({ id }) => id === victim.status?.clusterId);
+    if (listings.length > 0 && listings.every(hasGoneOn))
+      throw new Violation(`safety: retention deletes ${name}, whose timeline may hold the newest data`);
     const schedule = operator
       .cached(kinds.schedule)
       .find((one) => one.metadata.name === own?.[labels.schedule]);

@@ -7,6 +7,7 @@ import type { KubeClient } from "../../../operator/kube/client.ts";
 import { kinds, type Resource, resourcePath } from "../../../operator/kube/objects.ts";
 import type { Restore, Schedule, Snapshot } from "../../../operator/model/snapshot-objects.ts";
 import { type Choices, choicesOf } from "../choices.ts";
+import { StoredTimelines } from "./backup-timelines.ts";
 
 export interface BackupWorld {
   /** Holds the EtcdLikeCluster, which may be deleted, hibernated or without quorum. */
@@ -15,6 +16,8 @@ export interface BackupWorld {
   readonly client: KubeClient;
   readonly random: Random;
   nowMs(): number;
+  /** The ID of the cluster that really runs. */
+  clusterId(): string;
   /** Whether an agent can take a snapshot now. */
   isServing(): boolean;
   recordEvent(type: "Normal" | "Warning", reason: string, message: string): void;
@@ -39,6 +42,7 @@ export const lastingFaults = [
   "a policy rejects changes to Pods",
   "a quota rejects Jobs",
   "results are truncated",
+  "a restore cannot write its record",
 ] as const;
 export type LastingFault = (typeof lastingFaults)[number];
 
@@ -50,6 +54,10 @@ export interface StoredFile {
   isDamaged: boolean;
   /** Whether an agent has restored the file successfully. */
   wasVerified: boolean;
+  /** The ID of the cluster that it was taken from. */
+  readonly timeline: string;
+  readonly revision: number;
+  readonly takenMs: number;
 }
 
 export class BackupState {
@@ -58,6 +66,7 @@ export class BackupState {
   readonly pick: Choices["pick"];
   /** The stored files, by the location that the agent is given. */
   readonly files = new Map<string, StoredFile>();
+  readonly timelines = new StoredTimelines(this);
   /** When each fault ends. */
   readonly faultEndsMs = new Map<LastingFault, number>();
   /** When the destination of each schedule was last changed, by its name. */

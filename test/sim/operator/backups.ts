@@ -1,7 +1,9 @@
 // The backup half of the operator's simulator. It draws what users and Kubernetes do to snapshots, schedules and restores, runs
 // the real reconcilers against that, and applies the remedies that their conditions name. backup-rules.ts has the rules.
 import { annotations } from "../../../operator/api/group.ts";
+import type { Container } from "../../../operator/clusters/testing/kubelet.ts";
 import type { StoredObject } from "../../../operator/clusters/testing/memory-api.ts";
+import type { RestoreRun } from "../../../operator/clusters/testing/pods.ts";
 import { ApiError, type ApiRequest } from "../../../operator/kube/client.ts";
 import { kinds } from "../../../operator/kube/objects.ts";
 import { conditionOf } from "../../../operator/model/conditions.ts";
@@ -132,6 +134,12 @@ export class Backups {
       this.#world.trace(`${location} is damaged`);
       file.isDamaged = true;
     };
+    const oldSite = () => {
+      const id = state.pick(state.timelines.ancestorsOf(this.#world.clusterId()));
+      if (id === undefined) return;
+      this.#world.trace(`the old site of cluster ${id} returns, and uploads a snapshot`);
+      state.timelines.goOn(id);
+    };
     const lostKeys = () => this.#act("deletes Secret backup-keys", () => api.erase("secrets", "backup-keys"));
     state.pick([
       lastingFault,
@@ -149,6 +157,7 @@ export class Backups {
       lostNode,
       damage,
       lostKeys,
+      oldSite,
     ])();
   }
 
@@ -162,6 +171,11 @@ export class Backups {
       this.#state.create(kinds.restore, { name }, { spec }),
     );
     return true;
+  }
+
+  /** Runs the init container of a restore. */
+  runRestore(container: Container): RestoreRun | undefined {
+    return this.#state.timelines.restore(container);
   }
 
   async reconcile(): Promise<void> {

@@ -151,6 +151,7 @@ export class World {
       client: this.run.ports().client,
       random: this.random,
       nowMs: () => sim.nowMs,
+      clusterId: () => sim.clusterId,
       isServing: () => this.#isServing(),
       recordEvent: (type, reason, message) => this.run.onEvent(this.run.cluster(), { type, reason, message }),
       trace: this.trace,
@@ -159,6 +160,7 @@ export class World {
           ? { lastTerm: 2, lastIndex: 1_000, commit: 1_000 }
           : undefined,
     });
+    pods.restore = (container) => this.backups.runRestore(container);
     constrain(this);
     const { all: nodes, areVolumesZonal, forbidden } = pods.nodes;
     this.trace(

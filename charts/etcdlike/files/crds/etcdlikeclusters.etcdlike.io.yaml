@@ -6,7 +6,7 @@ metadata:
   labels:
     servicebinding.io/provisioned-service: "true"
   annotations:
-    etcdlike.io/schema-revision: "28"
+    etcdlike.io/schema-revision: "29"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -1896,6 +1896,8 @@ spec:
                           x-kubernetes-validations:
                             - rule: "[has(self.s3), has(self.azure), has(self.gcs), has(self.pvc)].exists_one(isSet, isSet)"
                               message: exactly one of s3, azure, gcs and pvc must be set
+                            - rule: "!has(self.timeline) || !has(self.history)"
+                              message: timeline and history exclude each other
                           properties:
                             s3:
                               type: object
@@ -2125,7 +2127,7 @@ spec:
                                 - claimName
                             cluster:
                               type: string
-                              description: The cluster that the snapshots were taken from, as NAME or NAMESPACE/NAME. Defaults to the name of the cluster that is being restored.
+                              description: The cluster that the snapshots were taken from, as NAMESPACE/NAME, or as NAME for any namespace. Defaults to the namespace and name of the cluster that is being restored.
                               maxLength: 107
                               pattern: ^([a-z0-9][-a-z0-9]*/)?[a-z][-a-z0-9]*$
                             before:
@@ -2134,7 +2136,12 @@ spec:
                               description: If set, only snapshots taken before this time (RFC 3339) are considered.
                             history:
                               type: string
-                              description: The history to restore. It is required only if the destination has snapshots of unrelated clusters, which the error then lists.
+                              description: Another name for latest.timeline.
+                              maxLength: 16
+                              pattern: ^[0-9a-f]+$
+                            timeline:
+                              type: string
+                              description: Restores this timeline, or the one that has replaced it. It is required only if several timelines may hold the newest data, which the error then lists.
                               maxLength: 16
                               pattern: ^[0-9a-f]+$
                         archive:
@@ -2407,10 +2414,16 @@ spec:
                             - Wait
                             - StartEmpty
                           description: "What happens if the location of latest or archive holds no backup. Wait (the default): the cluster waits for one. StartEmpty: it starts without data, but only if the location can be listed and is empty. StartEmpty uses only backups of the cluster's own namespace and name, and only the newest."
+                        maxAgeSeconds:
+                          type: integer
+                          format: int32
+                          description: Maximum age of the backup, in seconds. If it is older, nothing is restored, and the cluster waits until this field is raised or removed. If unset, there is no limit. Requires spec.version 0.7.0 or later.
+                          minimum: 1
+                          maximum: 315360000
                         bumpRevision:
                           type: integer
                           format: int64
-                          description: 0 keeps the revision of the backup. Otherwise the restored cluster starts at a revision that grows with the time of the restore, and all earlier revisions are marked as compacted, so that watchers do not mistake the restored history for the old one. If the backup or status.revisionCeiling is already above that revision, this number is added to it. Defaults to 1000000000.
+                          description: 0 keeps the revision of the backup. Otherwise the restored cluster starts at a revision that grows with the time of the restore, and all earlier revisions are marked as compacted, so that watchers do not mistake the restored timeline for the old one. If the backup or status.revisionCeiling is already above that revision, this number is added to it. Defaults to 1000000000.
                           default: 1000000000
                           minimum: 0
                           maximum: 1000000000000
@@ -2498,7 +2511,17 @@ spec:
                   description: "Whether the members are expected to serve. Restarting: the operator has stopped the members that the quorum needs, and not all have served since."
                 lineage:
                   type: array
-                  description: The cluster ID, followed by the IDs of the clusters that its data was restored from. The last one identifies the history. Retention deletes only snapshots of this history.
+                  description: The cluster ID, which identifies its timeline, followed by the IDs of the clusters that its data was restored from.
+                  maxItems: 16
+                  x-kubernetes-list-type: atomic
+                  items:
+                    type: string
+                    description: A cluster ID or a data directory ID, in hexadecimal.
+                    maxLength: 16
+                    pattern: ^[0-9a-f]+$
+                replaces:
+                  type: array
+                  description: IDs of the clusters that restores in place have stopped, unless the data descends from them. Their snapshots may expire.
                   maxItems: 16
                   x-kubernetes-list-type: atomic
                   items:
@@ -3143,9 +3166,42 @@ spec:
                   type: string
                   description: The snapshot file that spec.bootstrap.restoreFrom.latest selected.
                   maxLength: 2048
+                restoredData:
+                  type: object
+                  description: The data that the cluster was last restored to, at its bootstrap or in place.
+                  properties:
+                    takenAt:
+                      type: string
+                      format: date-time
+                      description: Time of the restored data.
+                    revision:
+                      type: integer
+                      format: int64
+                      description: Revision of the restored data, before bumpRevision.
+                      minimum: 0
+                    totalKeys:
+                      type: integer
+                      format: int64
+                      description: Number of keys in the restored data.
+                      minimum: 0
+                    missingRecord:
+                      type: object
+                      description: Set while the storage has no record of the restore.
+                      properties:
+                        uri:
+                          type: string
+                          description: URI of the restore's source.
+                          maxLength: 2048
+                        message:
+                          type: string
+                          description: Why the record could not be written.
+                          maxLength: 1024
+                      required:
+                        - uri
+                        - message
                 lastBackup:
                   type: object
-                  description: The newest verified snapshot of this cluster's history.
+                  description: The newest verified snapshot of this cluster's timeline, or else of one that it descends from.
                   properties:
                     name:
                       type: string
@@ -3276,9 +3332,12 @@ spec:
                             format: int64
                             description: The timeline that this one was restored from.
                             minimum: 0
+                          isReplaced:
+                            type: boolean
+                            description: False if the timeline may hold the newest data. Archivers of 0.6.0 do not report it.
                           isAbandoned:
                             type: boolean
-                            description: True if a later restore from an earlier timeline of its history has left it behind.
+                            description: True if a later restore has replaced it, without descending from it.
                           first:
                             type: object
                             description: The earliest state that can be restored.

@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: etcdlikemembers.etcdlike.io
   annotations:
-    etcdlike.io/schema-revision: "28"
+    etcdlike.io/schema-revision: "29"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -323,7 +323,7 @@ spec:
                       properties:
                         cluster:
                           type: string
-                          description: The cluster that the snapshots were taken from, as NAME or NAMESPACE/NAME. Defaults to the name of the cluster that is being restored.
+                          description: The cluster that the snapshots were taken from, as NAMESPACE/NAME, or as NAME for any namespace. Defaults to the namespace and name of the cluster that is being restored.
                           maxLength: 107
                           pattern: ^([a-z0-9][-a-z0-9]*/)?[a-z][-a-z0-9]*$
                         before:
@@ -332,7 +332,7 @@ spec:
                           description: If set, only snapshots taken before this time (RFC 3339) are considered.
                         history:
                           type: string
-                          description: The history to restore. It is required only if the destination has snapshots of unrelated clusters, which the error then lists.
+                          description: Another name for latest.timeline.
                           maxLength: 16
                           pattern: ^[0-9a-f]+$
                     archive:
@@ -376,6 +376,12 @@ spec:
                         - Wait
                         - StartEmpty
                       description: "What happens if the location of latest or archive holds no backup. Wait (the default): the cluster waits for one. StartEmpty: it starts without data, but only if the location can be listed and is empty. StartEmpty uses only backups of the cluster's own namespace and name, and only the newest."
+                    maxAgeSeconds:
+                      type: integer
+                      format: int32
+                      description: Maximum age of the backup, in seconds. If it is older, nothing is restored, and the cluster waits until this field is raised or removed. If unset, there is no limit. Requires spec.version 0.7.0 or later.
+                      minimum: 1
+                      maximum: 315360000
                     survivor:
                       type: object
                       description: The surviving member of the previous cluster whose data is restored.
@@ -393,7 +399,7 @@ spec:
                     bumpRevision:
                       type: integer
                       format: int64
-                      description: 0 keeps the revision of the backup. Otherwise the restored cluster starts at a revision that grows with the time of the restore, and all earlier revisions are marked as compacted, so that watchers do not mistake the restored history for the old one. If the backup or status.revisionCeiling is already above that revision, this number is added to it. Defaults to 1000000000.
+                      description: 0 keeps the revision of the backup. Otherwise the restored cluster starts at a revision that grows with the time of the restore, and all earlier revisions are marked as compacted, so that watchers do not mistake the restored timeline for the old one. If the backup or status.revisionCeiling is already above that revision, this number is added to it. Defaults to 1000000000.
                       default: 1000000000
                       minimum: 0
                       maximum: 1000000000000

@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: etcdlikerestores.etcdlike.io
   annotations:
-    etcdlike.io/schema-revision: "28"
+    etcdlike.io/schema-revision: "29"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -323,6 +323,8 @@ spec:
                   x-kubernetes-validations:
                     - rule: "[has(self.s3), has(self.azure), has(self.gcs), has(self.pvc)].exists_one(isSet, isSet)"
                       message: exactly one of s3, azure, gcs and pvc must be set
+                    - rule: "!has(self.timeline) || !has(self.history)"
+                      message: timeline and history exclude each other
                   properties:
                     s3:
                       type: object
@@ -552,7 +554,7 @@ spec:
                         - claimName
                     cluster:
                       type: string
-                      description: The cluster that the snapshots were taken from, as NAME or NAMESPACE/NAME. Defaults to the name of the cluster that is being restored.
+                      description: The cluster that the snapshots were taken from, as NAMESPACE/NAME, or as NAME for any namespace. Defaults to the namespace and name of the cluster that is being restored.
                       maxLength: 107
                       pattern: ^([a-z0-9][-a-z0-9]*/)?[a-z][-a-z0-9]*$
                     before:
@@ -561,7 +563,12 @@ spec:
                       description: If set, only snapshots taken before this time (RFC 3339) are considered.
                     history:
                       type: string
-                      description: The history to restore. It is required only if the destination has snapshots of unrelated clusters, which the error then lists.
+                      description: Another name for latest.timeline.
+                      maxLength: 16
+                      pattern: ^[0-9a-f]+$
+                    timeline:
+                      type: string
+                      description: Restores this timeline, or the one that has replaced it. It is required only if several timelines may hold the newest data, which the error then lists.
                       maxLength: 16
                       pattern: ^[0-9a-f]+$
                 archive:
@@ -851,7 +858,7 @@ spec:
                 bumpRevision:
                   type: integer
                   format: int64
-                  description: 0 keeps the revision of the backup. Otherwise the restored cluster starts at a revision that grows with the time of the restore, and all earlier revisions are marked as compacted, so that watchers do not mistake the restored history for the old one. If the backup or status.revisionCeiling is already above that revision, this number is added to it. Defaults to 1000000000.
+                  description: 0 keeps the revision of the backup. Otherwise the restored cluster starts at a revision that grows with the time of the restore, and all earlier revisions are marked as compacted, so that watchers do not mistake the restored timeline for the old one. If the backup or status.revisionCeiling is already above that revision, this number is added to it. Defaults to 1000000000.
                   default: 1000000000
                   minimum: 0
                   maximum: 1000000000000
@@ -878,10 +885,19 @@ spec:
                     - Succeeded
                     - Failed
                   description: Phase of the restore.
+                takenAt:
+                  type: string
+                  format: date-time
+                  description: Time of the restored data.
                 revision:
                   type: integer
                   format: int64
-                  description: Revision that is restored.
+                  description: Revision of the restored data, before bumpRevision.
+                  minimum: 0
+                totalKeys:
+                  type: integer
+                  format: int64
+                  description: Number of keys in the restored data.
                   minimum: 0
                 highestRevision:
                   type: integer

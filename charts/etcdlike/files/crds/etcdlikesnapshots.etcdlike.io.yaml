@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: etcdlikesnapshots.etcdlike.io
   annotations:
-    etcdlike.io/schema-revision: "28"
+    etcdlike.io/schema-revision: "29"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -407,18 +407,33 @@ spec:
                     description: A cluster ID or a data directory ID, in hexadecimal.
                     maxLength: 16
                     pattern: ^[0-9a-f]+$
+                replaces:
+                  type: array
+                  description: IDs of the clusters that restores in place have stopped, unless the data descends from them. Their snapshots may expire.
+                  maxItems: 16
+                  x-kubernetes-list-type: atomic
+                  items:
+                    type: string
+                    description: A cluster ID or a data directory ID, in hexadecimal.
+                    maxLength: 16
+                    pattern: ^[0-9a-f]+$
+                timeline:
+                  type: string
+                  description: The timeline that the snapshot belongs to. It equals clusterId, unless the cluster's revision has fallen. Members of 0.6.0 do not report it.
+                  maxLength: 16
+                  pattern: ^[0-9a-f]+$
                 otherHistories:
                   type: array
-                  description: The other histories that the destination held when this snapshot was taken. Unset if it could not be listed.
+                  description: The other timelines that the destination held when this snapshot was taken. Unset if it could not be listed.
                   maxItems: 5
                   x-kubernetes-list-type: atomic
                   items:
                     type: object
-                    description: The snapshots of an unrelated cluster.
+                    description: A timeline that no other has replaced.
                     properties:
                       id:
                         type: string
-                        description: ID of the history, for latest.history of a restore.
+                        description: ID of the timeline, for latest.timeline of a restore.
                         maxLength: 16
                         pattern: ^[0-9a-f]+$
                       cluster:
@@ -448,11 +463,6 @@ spec:
                       - id
                       - snapshots
                       - takenAt
-                filesWithoutManifest:
-                  type: integer
-                  format: int64
-                  description: Number of files in the destination that were older than this snapshot's history and had no manifest.
-                  minimum: 0
                 damagedSnapshots:
                   type: object
                   description: Snapshot files that were found damaged. Their EtcdLikeSnapshots no longer count as verified.

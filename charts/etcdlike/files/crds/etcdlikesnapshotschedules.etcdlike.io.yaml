@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: etcdlikesnapshotschedules.etcdlike.io
   annotations:
-    etcdlike.io/schema-revision: "28"
+    etcdlike.io/schema-revision: "29"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -417,6 +417,11 @@ spec:
                   type: string
                   format: date-time
                   description: Scheduled time of the next run.
+                restoredClusterId:
+                  type: string
+                  description: ID of the last restored cluster for which the schedule has started a snapshot.
+                  maxLength: 16
+                  pattern: ^[0-9a-f]+$
                 active:
                   type: array
                   description: Snapshots of this schedule that are currently running.

@@ -6,7 +6,7 @@ metadata:
   labels:
     servicebinding.io/provisioned-service: "true"
   annotations:
-    etcdlike.io/schema-revision: "28"
+    etcdlike.io/schema-revision: "29"
 spec:
   group: etcdlike.io
   scope: Namespaced

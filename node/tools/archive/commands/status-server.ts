@@ -91,7 +91,7 @@ function statusText(state: ArchiverState): string {
       clusterId: record.clusterId,
       parentTimeline: parentNumberOf(timelineOf(tree, record)),
       isAbandoned: abandoned.includes(timelineOf(tree, record)) || undefined,
-      isReplaced: !tips.includes(timelineOf(tree, record)) || undefined,
+      isReplaced: !tips.includes(timelineOf(tree, record)),
       ...{ first: moment(first), last: moment(last), keyCount: span.keyCount ?? undefined },
     })),
     recipients: [

@@ -4,7 +4,8 @@
 // founders get PVCs only before the first Pod exists, and no client is routed to them until all have the state "existing".
 
 import { must } from "../../../../node/common/lib.ts";
-import { damagedFilesOf } from "../../../model/history.ts";
+import { damagedFilesOf } from "../../../model/damaged-snapshots.ts";
+import { restoredDataText } from "../../../model/restored-data.ts";
 import { isUsable } from "../../../model/volumes.ts";
 import { stepBeforeServing } from "../../accounts/decide/auth.ts";
 import type { Action } from "../../base/action.ts";
@@ -116,6 +117,12 @@ function stepToWaitFor(view: View, founders: readonly MemberView[]): Step {
     "a bootstrap has a founder",
   );
   const error = one.pod?.restoreError;
+  const { isTooOld, backup = {} } = one.pod?.restoreResult ?? {};
+  if (error !== undefined && isTooOld === true)
+    return wait(
+      `the backup is older than maxAgeSeconds allows. It has ${restoredDataText(backup)}`,
+      "BackupTooOld",
+    );
   if (error !== undefined) return wait(`${one.name} cannot restore the snapshot: ${error}`, "RestoreRefused");
   const message = `${nameWithNode(one)} has not formed the cluster yet: ${one.reason}`;
   return wait(message, "Waiting", causeOfFailure(view, one));

@@ -1,19 +1,19 @@
 // Computes the parts of a cluster's status that describe its snapshots and its archive.
 import { alerts } from "../../../../node/common/alerts.ts";
+import { damagedSnapshotsMax } from "../../../api/backup-records.ts";
 import type { ClusterStatus } from "../../../api/cluster-status.ts";
-import { damagedSnapshotsMax } from "../../../api/history.ts";
 import type { ClusterConditionOf } from "../../../api/reasons.ts";
 import { isWithin, secondTime } from "../../../lib/time.ts";
+import { damageReportsOf, isGoodBackup } from "../../../model/damaged-snapshots.ts";
 import { definedOf } from "../../../model/defined.ts";
-import { damageReportsOf, isGoodBackup } from "../../../model/history.ts";
 import type { Observation } from "../../../model/observation.ts";
-import { snapshotHistoriesOf } from "../../../model/other-histories.ts";
 import { takenMsOf } from "../../../model/snapshot-objects.ts";
+import { lineageOf, snapshotsUpTo, snapshotTimelinesOf } from "../../../model/timelines.ts";
 
 /** `identity` has the cluster ID and the lineage that the status is about to get. */
 export function backupStatusOf(
   observation: Observation,
-  identity: Pick<ClusterStatus, "clusterId" | "lineage">,
+  identity: Pick<ClusterStatus, "clusterId" | "lineage" | "replaces">,
 ): Pick<ClusterStatus, "lastBackup" | "restoredFrom" | "damagedSnapshots" | "archive"> {
   const { cluster, pods, archive = cluster.status?.archive } = observation;
   const [chosen] = pods.flatMap(
@@ -30,8 +30,9 @@ export function backupStatusOf(
 function lastBackupOf(observation: Observation, identity: ClusterStatus): ClusterStatus["lastBackup"] {
   const { cluster, snapshots, restores } = observation;
   const reports = damageReportsOf([cluster, ...restores, ...snapshots]);
-  const newest = snapshotHistoriesOf({ ...cluster, status: identity }, snapshots).own.findLast((one) =>
-    isGoodBackup(one, reports),
+  const timelines = snapshotTimelinesOf({ ...cluster, status: identity }, snapshots);
+  const newest = snapshotsUpTo(timelines, timelines.running).findLast(
+    (one) => lineageOf(identity).includes(one.status?.clusterId ?? "") && isGoodBackup(one, reports),
   );
   const { artifact, revision = 0 } = newest?.status ?? {};
   if (newest === undefined || artifact === undefined) return undefined;
@@ -48,6 +49,18 @@ function damagedSnapshotsOf(observation: Observation): ClusterStatus["damagedSna
   const files = [...new Set([...earlier, ...(found ?? [])])].slice(0, damagedSnapshotsMax);
   if (files.every((file) => before?.files.includes(file))) return before;
   return { files, foundAt: secondTime(nowMs) };
+}
+
+/** The condition exists only while the record is missing. */
+export function recordConditionOf({
+  restoredData,
+}: ClusterStatus): readonly ClusterConditionOf<"RestoreRecorded">[] {
+  const { uri, message: cause } = restoredData?.missingRecord ?? {};
+  if (cause === undefined) return [];
+  const message =
+    `the record of the restore is missing beside ${uri}, so a recovery could bring back the data that the restore has ` +
+    `discarded. The next backup of this cluster repairs that. The record could not be written: ${cause}`;
+  return [{ type: "RestoreRecorded", isTrue: false, reason: "RecordMissing", message }];
 }
 
 const lagMsMax = alerts.ArchiveLagging.threshold * 1000;

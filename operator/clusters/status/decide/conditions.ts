@@ -33,12 +33,12 @@ import { historyConditionOf } from "../../storage/decide/history.ts";
 import { quotaConditionOf } from "../../storage/decide/quota.ts";
 import { storageConditionOf } from "../../storage/decide/storage.ts";
 import type { CertificatesReport } from "../../tls/decide/report.ts";
-import { archiveConditionOf } from "./backups.ts";
+import { archiveConditionOf, recordConditionOf } from "./backups.ts";
 import { accessConditionOf } from "./client-access.ts";
 import { causesOf, type Explained, reportOf } from "./findings.ts";
+import { otherTimelinesConditionOf } from "./other-timelines.ts";
 import { plausibilityConditionOf } from "./plausibility.ts";
 import { obstacleOf, progressingOf } from "./progress.ts";
-import { singleHistoryConditionOf } from "./snapshot-history.ts";
 import { spreadConditionsOf } from "./spread.ts";
 import { versionsConditionOf } from "./versions.ts";
 
@@ -61,7 +61,8 @@ export function conditionsOf(
     ...historyConditionOf(view),
     ...plausibilityConditionOf(view.observation),
     ...archiveConditionOf(view.observation, status),
-    ...singleHistoryConditionOf(view.observation, status),
+    ...otherTimelinesConditionOf(view.observation, status),
+    ...recordConditionOf(status),
     {
       type: "Paused",
       isTrue: cluster.spec.paused,

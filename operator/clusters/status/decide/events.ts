@@ -6,6 +6,7 @@ import { explain } from "../../../model/advice.ts";
 import { conditionOf } from "../../../model/conditions.ts";
 import type { Cluster } from "../../../model/objects.ts";
 import type { Observation } from "../../../model/observation.ts";
+import { restoredDataText } from "../../../model/restored-data.ts";
 import type { ClusterEvent, Step } from "../../base/decision.ts";
 
 /** Whether the Wait step describes a problem that the Progressing condition does not report yet. */
@@ -110,7 +111,7 @@ function* eventsOfRecords(before: ClusterStatus, now: ClusterStatus): Generator<
 
 /** Whether the condition has a new problem that needs a user, and that is also reported if the condition itself is new. */
 function isNewWarning(before: Condition | undefined, { type, status, reason, message }: Condition): boolean {
-  if (type === "SpecPlausible" || type === "SingleHistory")
+  if (type === "SpecPlausible" || type === "SingleHistory" || type === "RestoreRecorded")
     return status === "False" && message !== before?.message;
   return reason !== before?.reason && (reason === "Overwritten" || reason === "TrustUnknown");
 }
@@ -154,6 +155,12 @@ export function* restoreEventsOf(
     const message = "the cluster has started empty, because spec.bootstrap.restoreFrom has no backup";
     yield { type: "Normal", reason: "StartedEmpty", message };
   }
+  const isNewCluster = status.clusterId !== cluster.status?.clusterId;
+  const [before, now] = [cluster.status?.restoredData, status.restoredData].map(
+    (one) => one && restoredDataText(one),
+  );
+  if (now !== undefined && (isNewCluster || now !== before))
+    yield { type: "Normal", reason: "DataRestored", message: `the cluster was restored to ${now}` };
   const files = results.flatMap(({ unverified }) => unverified ?? []);
   if (status.restoredFrom !== cluster.status?.restoredFrom && files.length > 0) {
     const message = `the restore has skipped files that have no verified manifest: ${files.join(", ")}`;

@@ -6,8 +6,7 @@ import type { ClusterConditionOf } from "../../../api/reasons.ts";
 import { amountOf, milliValueOf } from "../../../lib/quantity.ts";
 import { conditionOf } from "../../../model/conditions.ts";
 import type { Observation } from "../../../model/observation.ts";
-import { sourceIn, uriOfSource } from "../../../render/artifact.ts";
-import { objectStorageOf } from "../../../render/object-storage.ts";
+import { placeOf, sourceIn } from "../../../render/artifact.ts";
 
 export function plausibilityConditionOf(
   observation: Observation,
@@ -81,15 +80,15 @@ function recoveryMistakeOf(observation: Observation): string | undefined {
   if (ifNoBackup !== "StartEmpty") return undefined;
   const outcome = "so a recovery would restore old data or start empty";
   if (archive !== undefined) {
-    const written = backup?.continuous && placeOf(backup.continuous.destination);
-    if (written === placeOf(archive)) return undefined;
+    const written = backup?.continuous && directoryOf(backup.continuous.destination);
+    if (written === directoryOf(archive)) return undefined;
     const actual =
       written === undefined ? "the cluster has no spec.backup.continuous" : `the archive goes to ${written}`;
-    return `spec.bootstrap.restoreFrom.archive names ${placeOf(archive)}, but ${actual}, ${outcome}`;
+    return `spec.bootstrap.restoreFrom.archive names ${directoryOf(archive)}, but ${actual}, ${outcome}`;
   }
   const written = scheduledPlacesOf(observation);
-  if (latest === undefined || written.length === 0 || written.includes(placeOf(latest))) return undefined;
-  return `spec.bootstrap.restoreFrom.latest names ${placeOf(latest)}, but the scheduled snapshots go to ${written[0]}, ${outcome}`;
+  if (latest === undefined || written.length === 0 || written.includes(directoryOf(latest))) return undefined;
+  return `spec.bootstrap.restoreFrom.latest names ${directoryOf(latest)}, but the scheduled snapshots go to ${written[0]}, ${outcome}`;
 }
 
 /** Returns where the newest snapshot of each schedule goes, sorted. */
@@ -103,13 +102,14 @@ function scheduledPlacesOf({ cluster, snapshots }: Observation): readonly string
       (a.metadata.creationTimestamp ?? "").localeCompare(b.metadata.creationTimestamp ?? ""),
     );
   const bySchedule = new Map(
-    oldestFirst.map(({ metadata, spec }) => [metadata.labels?.[labels.schedule], placeOf(spec.destination)]),
+    oldestFirst.map(({ metadata, spec }) => [
+      metadata.labels?.[labels.schedule],
+      directoryOf(spec.destination),
+    ]),
   );
   return [...bySchedule.values()].sort();
 }
 
-function placeOf(destination: Destination): string {
-  const source = sourceIn(destination, "");
-  const endpoint = objectStorageOf(source)?.endpoint;
-  return endpoint === undefined ? uriOfSource(source) : `${uriOfSource(source)} at ${endpoint}`;
+function directoryOf(destination: Destination): string {
+  return placeOf(sourceIn(destination, ""));
 }

@@ -29,6 +29,7 @@ import {
 import { bootstrapPhaseOf } from "../../bootstrap/decide/bootstrap.ts";
 import { lineageRecordOf } from "../../bootstrap/decide/lineage.ts";
 import { creationRecordOf } from "../../bootstrap/decide/record.ts";
+import { restoredDataOf } from "../../bootstrap/decide/restored-data.ts";
 import { isRequested } from "../../members/decide/healing.ts";
 import { standingOf } from "../../members/decide/recreating.ts";
 import { replacementPhaseOf } from "../../members/decide/replacing.ts";
@@ -90,6 +91,7 @@ export function statusOf(
     clusterToken,
     stage: stageOf(view, recorded.clusterId),
     ...lineage,
+    ...restoredDataOf(view.observation, { ...recorded, clusterToken }),
     ...storageRecordOf(view),
     ...quotaRecordOf(view, step),
     ...accessRecordOf(view, step),

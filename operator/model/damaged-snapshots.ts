@@ -1,35 +1,7 @@
-// Decides which EtcdLikeSnapshots belong to a cluster's history, and which of them count as good backups. Names and times
-// prove neither: a cluster that is created again has the same name, and newer snapshots.
-import { groupBySharedIds, type Lineage } from "../../node/common/lineage.ts";
-import type { DamagedSnapshots } from "../api/history.ts";
+// Decides which EtcdLikeSnapshots count as good backups, from what any object has reported about their files.
+import type { DamagedSnapshots } from "../api/backup-records.ts";
 import { conditionOf } from "./conditions.ts";
-import type { Cluster } from "./objects.ts";
 import type { Snapshot } from "./snapshot-objects.ts";
-
-/** Returns an empty lineage for a cluster that is not formed. */
-export function lineageOfCluster({ status = {} }: Cluster): Lineage {
-  const { clusterId, lineage } = status;
-  if (clusterId === undefined) return [];
-  return lineage?.[0] === clusterId ? lineage : [clusterId];
-}
-
-/** Returns an empty lineage if it is not known which cluster the snapshot was taken from. */
-export function lineageOfSnapshot({ status = {} }: Snapshot): Lineage {
-  return status.lineage ?? (status.clusterId === undefined ? [] : [status.clusterId]);
-}
-
-export interface Histories {
-  readonly own: readonly Snapshot[];
-  readonly others: readonly (readonly Snapshot[])[];
-}
-
-/** Groups the snapshots by their history, in their order. `own` are those of the history with this lineage. */
-export function historiesOf(lineage: Lineage, snapshots: readonly Snapshot[]): Histories {
-  const [own = [], ...others] = groupBySharedIds([undefined, ...snapshots], (snapshot) =>
-    snapshot === undefined ? lineage : lineageOfSnapshot(snapshot),
-  ).map((group) => group.filter((snapshot) => snapshot !== undefined));
-  return { own, others };
-}
 
 /** A cluster, a restore or a snapshot. Each can find a damaged file. */
 export interface Witness {

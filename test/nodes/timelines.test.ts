@@ -1,5 +1,5 @@
 // A cluster is created again over its own backups: empty by mistake, with wrong credentials, over a damaged snapshot, and from
-// its continuous archive.
+// its continuous archive. One manifest recovers it after restores in place, and a drill leaves its backups alone.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { Restore, Snapshot } from "../../operator/model/snapshot-objects.ts";
@@ -7,6 +7,7 @@ import { type Minio, startMinio } from "../tools/minio.ts";
 import { gatewayOf } from "./addresses.ts";
 import { list } from "./api.ts";
 import { ClusterUnderTest } from "./cluster-under-test.ts";
+import { kubectl } from "./first-cluster.ts";
 import { installOperator } from "./install.ts";
 import { namespace } from "./namespaces.ts";
 
@@ -36,10 +37,14 @@ async function deleteCluster(target: ClusterUnderTest): Promise<void> {
 }
 
 /** Creates an EtcdLikeRestore, and returns its last condition when it has ended. */
-async function restore(name: string, source: object): Promise<string> {
-  await shop.apply("EtcdLikeRestore", name, { clusterRef, consent: shop.name, ...source });
-  const read = async () => (await shop.read<Restore>(`elr/${name}`)).status;
-  await shop.until(`${name} has ended`, async () => (await read())?.completedAt !== undefined);
+async function restore(name: string, source: object, target = shop): Promise<string> {
+  await target.apply("EtcdLikeRestore", name, {
+    clusterRef: { name: target.name },
+    consent: target.name,
+    ...source,
+  });
+  const read = async () => (await target.read<Restore>(`elr/${name}`)).status;
+  await target.until(`${name} has ended`, async () => (await read())?.completedAt !== undefined);
   const { reason, message } = (await read())?.conditions?.find(({ type }) => type === "Complete") ?? {};
   return `${reason}: ${message}`;
 }
@@ -63,7 +68,7 @@ test("an empty cluster with the same name neither expires nor hides the backups 
   };
   await shop.apply("EtcdLikeSnapshotSchedule", "often", schedule);
   await shop.until("a backup exists", async () => (await shop.cluster()).status?.lastBackup !== undefined);
-  const history = (await shop.cluster()).status?.clusterId ?? "";
+  const timeline = (await shop.cluster()).status?.clusterId ?? "";
   await deleteCluster(shop);
 
   await shop.apply("EtcdLikeCluster", shop.name, small);
@@ -75,18 +80,15 @@ test("an empty cluster with the same name neither expires nor hides the backups 
   await shop.kubectl("patch", "elss/often", "--type=merge", "-p", '{"spec":{"suspend":true}}');
   assert.match(
     await shop.condition("SingleHistory"),
-    new RegExp(`^False OtherHistory: .*history ${history} .*1 key\\)`),
+    new RegExp(`^False OtherHistory: .*timeline ${timeline} .*1 key\\)`),
   );
   assert.match(await shop.kubectl("get", "events", "--field-selector=type=Warning"), /OtherHistory/);
 
   assert.match(await restore("newest", { latest: { s3 } }), /^SeveralHistories: .*1 key\).*0 keys\)/);
-  assert.match(await restore("chosen", { latest: { s3, history } }), /^Restored/);
+  assert.match(await restore("chosen", { latest: { s3, timeline } }), /^Restored/);
   await shop.ready();
   assert.deepEqual(await shop.keys(), ["order"]);
-  assert.equal((await shop.cluster()).status?.lineage?.at(-1), history);
-  const snapshots = await list<Snapshot>(namespace, "els", "etcdlike.io/schedule=often");
-  const empty = snapshots.filter(({ status }) => status?.totalKeys === 0);
-  await shop.kubectl("delete", "els", ...empty.map(({ metadata }) => metadata.name));
+  assert.equal((await shop.cluster()).status?.lineage?.at(-1), timeline);
 });
 
 test("a snapshot that a restore has found damaged is no longer the last backup or the latest", async () => {
@@ -147,4 +149,91 @@ test("one manifest with a continuous archive starts empty, and restores every wr
     keys.push(key);
     await deleteCluster(ledger);
   }
+});
+
+const till = new ClusterUnderTest(namespace, "till");
+
+/** Applies the manifests of a cluster and its schedule, which is not due during the test. */
+async function applyTill(more: object = {}): Promise<void> {
+  const restoreFrom = { ifNoBackup: "StartEmpty", latest: { s3 }, ...more };
+  await till.apply("EtcdLikeCluster", till.name, { ...small, bootstrap: { restoreFrom } });
+  await till.apply("EtcdLikeSnapshotSchedule", "yearly", {
+    clusterRef: { name: till.name },
+    schedule: "30 3 1 1 *",
+    template: { destination: { s3 }, deletionPolicy: "Retain" },
+  });
+}
+
+/** Waits for the snapshot that the schedule takes of the running cluster, and returns its name. */
+async function scheduledSnapshot(): Promise<string> {
+  await till.ready();
+  const { clusterId } = (await till.cluster()).status ?? {};
+  const find = async () =>
+    (await list<Snapshot>(namespace, "els", "etcdlike.io/schedule=yearly")).find(
+      ({ status }) => status?.phase === "Succeeded" && status.timeline === clusterId,
+    );
+  await till.until("the new timeline has a snapshot", async () => (await find()) !== undefined);
+  return (await find())?.metadata.name ?? "";
+}
+
+async function snapshotOfTill(name: string): Promise<void> {
+  await till.apply("EtcdLikeSnapshot", name, { clusterRef: { name: till.name }, destination: { s3 } });
+  await till.waitFor(`els/${name}`, "Verified");
+}
+
+test("one manifest recovers twice without a person, after two restores in place that have each undone a mistake", async () => {
+  await applyTill();
+  await scheduledSnapshot();
+  await till.put("order");
+  await snapshotOfTill("sound");
+  for (const name of ["first", "second"]) {
+    await till.etcdctl(["del", "order"]);
+    await snapshotOfTill(`${name}-mistake`);
+    const complete = await restore(`${name}-undo`, { snapshotRef: { name: "sound" } }, till);
+    assert.match(complete, /^Restored: the cluster was restored to the data of 2\S+, revision 2, 1 key$/);
+    await scheduledSnapshot();
+  }
+  // The first recovery finds the old objects, and the second only the bucket.
+  for (const isLost of [false, true]) {
+    await deleteCluster(till);
+    if (isLost)
+      await till.kubectl("delete", "elss/yearly", "els/sound", "els/first-mistake", "els/second-mistake");
+    if (isLost) await till.kubectl("delete", "els", "--selector=etcdlike.io/schedule=yearly");
+    await applyTill();
+    await scheduledSnapshot();
+    assert.deepEqual(await till.keys(), ["order"]);
+    assert.equal((await till.cluster()).status?.restoredData?.totalKeys, 1);
+    await till.waitFor("elc/till", "SingleHistory");
+  }
+  const events = await till.kubectl("get", "events", "--field-selector=involvedObject.name=till");
+  assert.match(events, /DataRestored .* 1 key/);
+  assert.doesNotMatch(events, /OtherHistory|RecordMissing/);
+});
+
+test("a namesake in another namespace must name the cluster, and its drill writes nothing", async () => {
+  const drill = new ClusterUnderTest("drill", till.name);
+  await kubectl("create", "namespace", drill.namespace);
+  await drill.useBucket(minio);
+  const before = await minio.versions();
+  const applyDrill = (latest: object) =>
+    drill.apply("EtcdLikeCluster", drill.name, { ...small, bootstrap: { restoreFrom: { latest } } });
+  await applyDrill({ s3 });
+  const namesOther = new RegExp(`Blocked: .*latest.cluster.*${namespace}/till`);
+  await drill.until("it names the other", async () => namesOther.test(await drill.condition("Progressing")));
+  await applyDrill({ s3, cluster: `${namespace}/till` });
+  await drill.ready();
+  assert.deepEqual(await drill.keys(), ["order"]);
+  assert.deepEqual(await minio.versions(), before);
+  await kubectl("delete", "namespace", drill.namespace);
+});
+
+test("a cluster waits with a backup that is too old, until the limit is raised", async () => {
+  await deleteCluster(till);
+  await applyTill({ maxAgeSeconds: 1 });
+  const advice = /Blocked: .* 1 key.*raise or remove/;
+  await till.until("it waits", async () => advice.test(await till.condition("Progressing")));
+  await applyTill({ maxAgeSeconds: 3_600 });
+  await till.ready();
+  assert.deepEqual(await till.keys(), ["order"]);
+  await deleteCluster(till);
 });
