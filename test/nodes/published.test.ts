@@ -85,7 +85,7 @@ test("the files are complete, match their checksums, and the SBOMs list what is 
   for (const [file, wanted] of [
     [member, ["lmdb", "@grpc/grpc-js", "node", "libc6", "go.etcd.io/etcd/etcdctl/v3"]],
     [operator, ["@kubernetes/client-node", "node", "libc6"]],
-    [npm, ["lmdb", "@grpc/grpc-js", "node"]],
+    [npm, ["lmdb", "@grpc/grpc-js"]],
   ] as const) {
     const listed = await packagesOf(file);
     assert.deepEqual(
@@ -95,6 +95,7 @@ test("the files are complete, match their checksums, and the SBOMs list what is 
     );
     assert.ok(!listed.includes("typescript"), file);
   }
+  assert.ok(!(await packagesOf(npm)).includes("node"), "the npm package runs on the user's Node");
 });
 
 test("the digests to sign are those of the pushed tags", async () => {
