@@ -1,18 +1,16 @@
 // The folder of one cluster's snapshots, and the backup agent that works on it. The agent chooses and reports with the real
-// functions. Each file also has the number of its true history, which only the rules read.
-import { createHash } from "node:crypto";
-import type { Folder } from "../../../node/tools/snapshot/catalog.ts";
-import { latestVerified } from "../../../node/tools/snapshot/latest.ts";
+// functions. The rules read the true timeline of each file, which is the ID of its cluster.
 import type { Manifest } from "../../../node/tools/snapshot/manifest.ts";
-import { type MemberReport, provenanceOf } from "../../../node/tools/snapshot/provenance.ts";
+import type { MemberReport } from "../../../node/tools/snapshot/provenance.ts";
 import { fileNameOf, ResultError } from "../../../node/tools/snapshot/result.ts";
 import { skippedFilesOf, surveyOf } from "../../../node/tools/snapshot/survey.ts";
 import { lineageOf } from "../../../node/tools/snapshot/timelines.ts";
 import { Violation } from "../../../operator/clusters/testing/violation.ts";
+import { MemoryFolder } from "./folder.ts";
 
 export interface StoredFile {
-  manifest: Manifest;
-  readonly history: number;
+  readonly name: string;
+  readonly clusterId: string;
   isDamaged: boolean;
   /** When a check first read the damaged bytes. */
   foundDamagedMs?: number;
@@ -27,7 +25,6 @@ export type Output = { readonly error?: string; readonly [field: string]: unknow
 
 /** The cluster that an upload reaches. */
 export interface Source {
-  readonly history: number;
   readonly revision: number;
   readonly reports: readonly MemberReport[];
 }
@@ -36,7 +33,7 @@ function flagOf({ args = [] }: Command, name: string): string | undefined {
   return args.find((arg) => arg.startsWith(`--${name}=`))?.slice(name.length + 3);
 }
 
-function listIn({ env = [] }: Command, variable: string): readonly string[] | undefined {
+export function listIn({ env = [] }: Command, variable: string): readonly string[] | undefined {
   return env.find(({ name }) => name === variable)?.value?.split(",");
 }
 
@@ -54,10 +51,23 @@ export function raisedRevisionOf(command: Command, restored: number): number {
   return restored < start ? start : restored + Number(flagOf(command, "bump-revision"));
 }
 
+export interface Reading {
+  readonly output: Output;
+  /** Set if the file could be restored. */
+  readonly file?: StoredFile;
+  /** With --latest, the timeline that the agent has named, and the true one. */
+  readonly tip?: { readonly id: string | undefined; readonly clusterId: string | undefined };
+}
+
 export class Bucket {
   /** By name, oldest first. */
   readonly files = new Map<string, StoredFile>();
-  /** Whether a restore may mark a damaged file in its manifest. */
+  readonly folder = new MemoryFolder();
+  /** For each restored cluster, the clusters whose place it has truly taken, directly or not. */
+  readonly replaced = new Map<string, ReadonlySet<string>>();
+  /** For each restored cluster, the files whose state its data has passed through, oldest first. */
+  readonly pasts = new Map<string, readonly StoredFile[]>();
+  /** Whether a restore may write: its record, and the mark of a damaged file. */
   mayMark = true;
   isDown = false;
   readonly #nowMs: () => number;
@@ -66,56 +76,70 @@ export class Bucket {
     this.#nowMs = nowMs;
   }
 
-  get histories(): ReadonlySet<number> {
-    return new Set([...this.files.values()].map(({ history }) => history));
+  /** The clusters that have left a trace, and whose place no other such cluster has taken. */
+  get tips(): readonly string[] {
+    const traces = [...this.files.values(), ...this.folder.restores].map(({ clusterId = "" }) => clusterId);
+    const present = [...new Set(traces)];
+    return present.filter((id) => !present.some((other) => this.replaced.get(other)?.has(id)));
+  }
+
+  /** Returns the stored files that the cluster's data has passed through, oldest first. */
+  pastOf(clusterId: string): readonly StoredFile[] {
+    const inherited = this.pasts.get(clusterId) ?? [];
+    const own = [...this.files.values()].filter((file) => file.clusterId === clusterId);
+    return [...inherited.filter(({ name }) => this.files.has(name)), ...own];
+  }
+
+  manifestOf({ name }: StoredFile): Manifest {
+    return this.folder.manifests.get(name) as Manifest;
+  }
+
+  delete(name: string): void {
+    this.files.delete(name);
+    this.folder.manifests.delete(name);
   }
 
   upload(command: Command, source: Source | undefined): Output {
     const clusterId = source?.reports[0]?.clusterId;
     if (source === undefined || clusterId === undefined) return { error: "no member can give a snapshot" };
     const name = fileNameOf(command.args?.[2] ?? "");
-    const { history, revision, reports } = source;
-    const manifest = this.files.get(name)?.manifest ?? {
-      ...provenanceOf(clusterId, reports, listIn(command, "ETCDLIKE_LINEAGE")),
+    const upload = {
+      ...source,
       cluster: "default/c",
-      takenAt: new Date(this.#nowMs()).toISOString(),
-      sizeBytes: 1,
-      sha256: createHash("sha256").update(name).digest("hex"),
-      release: "0.6.0",
-      revision,
-      totalKeys: 1,
-      verified: true,
+      declared: listIn(command, "ETCDLIKE_LINEAGE"),
+      nowMs: this.#nowMs(),
     };
-    if (!this.files.has(name)) this.files.set(name, { manifest, history, isDamaged: false });
+    const manifest = this.folder.manifests.get(name) ?? this.folder.upload(name, upload);
+    this.files.getOrInsert(name, { name, clusterId, isDamaged: false });
     return {
       artifact: { sizeBytes: 1, sha256: manifest.sha256 },
       clusterId: manifest.clusterId,
       lineage: lineageOf(manifest),
       verification: verificationOf(manifest),
-      ...surveyOf(this.#list(), name),
+      ...surveyOf(this.folder.list(), name),
     };
   }
 
-  /** Runs `snapshot verify` or `snapshot bootstrap`. `file` is set if it could be restored. */
-  read(command: Command): { readonly output: Output; readonly file?: StoredFile } {
+  /** Runs `snapshot verify` or `snapshot bootstrap`. */
+  read(command: Command): Reading {
     const isBootstrap = command.args?.[1] === "bootstrap";
-    if (isBootstrap && command.args?.includes("--allow-empty") && this.files.size === 0)
+    const isEmpty = this.files.size + this.folder.restores.length === 0;
+    if (isBootstrap && command.args?.includes("--allow-empty") && isEmpty)
       return { output: { restored: false, reason: "NoBackup" } };
-    const name = command.args?.includes("--latest")
-      ? this.#latest(command)
-      : fileNameOf(command.args?.[2] ?? "");
-    if (typeof name !== "string") return { output: name };
+    const latest = command.args?.includes("--latest") ? this.#latest(command) : undefined;
+    if (latest !== undefined && "error" in latest) return { output: latest };
+    const name = latest?.chosen.name ?? fileNameOf(command.args?.[2] ?? "");
     const file = this.files.get(name);
     if (file === undefined) return { output: { error: `there is no artifact at ${name}`, damaged: [name] } };
-    const artifact = { uri: `s3://backups/c/${name}`, ...(command.args?.includes("--latest") && { name }) };
+    const artifact = { uri: `s3://backups/c/${name}`, ...(latest && { name }) };
     if (!file.isDamaged) {
-      const { manifest } = file;
-      const latest = "name" in artifact ? latestVerified(this.#list(), filterOf(command)) : undefined;
-      const skipped = latest && skippedFilesOf(this.#list(), latest, {}).skipped;
+      const manifest = this.manifestOf(file);
+      const skipped = latest && skippedFilesOf(this.folder.list(), latest, {}).skipped;
       const details = isBootstrap
-        ? { lineage: lineageOf(manifest) }
+        ? { lineage: lineageOf(manifest), ...(!this.mayMark && { recordError: "access denied" }) }
         : { verification: verificationOf(manifest) };
-      return { file, output: { artifact, ...details, ...skipped } };
+      const tip = latest && { id: latest.tip, clusterId: this.tips.find((id) => id === latest.tip) };
+      return { file, ...(tip && { tip }), output: { artifact, ...details, ...skipped } };
     }
     this.findDamage(file, this.mayMark);
     const verification = { isSound: false, reason: "DigestDiffers", message: "its SHA-256 differs" };
@@ -129,33 +153,27 @@ export class Bucket {
 
   findDamage(file: StoredFile, isMarked: boolean): void {
     file.foundDamagedMs ??= this.#nowMs();
-    const verifiedAt = new Date(this.#nowMs()).toISOString();
-    if (isMarked) file.manifest = { ...file.manifest, verified: false, verifiedAt };
+    if (isMarked) this.mark(file);
   }
 
-  #latest(command: Command): string | Output {
-    const history = filterOf(command).timeline;
-    const isAmbiguous = history === undefined && this.histories.size > 1;
+  mark(file: StoredFile): void {
+    const verifiedAt = new Date(this.#nowMs()).toISOString();
+    this.folder.manifests.set(file.name, { ...this.manifestOf(file), verified: false, verifiedAt });
+  }
+
+  #latest(command: Command) {
+    const filter = filterOf(command);
+    const isAmbiguous = filter.timeline === undefined && this.tips.length > 1;
     try {
-      const { name } = latestVerified(this.#list(), filterOf(command)).chosen;
-      if (isAmbiguous) throw new Violation(`safety: latest chooses ${name} among unrelated histories`);
-      return name;
+      const latest = this.folder.latest(filter);
+      if (isAmbiguous) throw new Violation(`safety: latest chooses ${latest.chosen.name} among ${this.tips}`);
+      return latest;
     } catch (error) {
       if (error instanceof Violation || !(error instanceof Error)) throw error;
-      if (error instanceof ResultError && history === undefined && !isAmbiguous)
-        throw new Violation(`liveness: one history is taken for several: ${error.message}`);
+      if (error instanceof ResultError && filter.timeline === undefined && !isAmbiguous)
+        throw new Violation(`liveness: one timeline is taken for several: ${error.message}`);
       return { error: error.message, ...(error instanceof ResultError && error.fields) };
     }
-  }
-
-  #list(): Folder {
-    const snapshots = [...this.files].map(([name, { manifest }]) => ({
-      name,
-      sizeBytes: 1,
-      modifiedMs: 0,
-      manifest,
-    }));
-    return { snapshots, restores: [] };
   }
 }
 

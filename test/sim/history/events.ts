@@ -53,10 +53,9 @@ async function applyAgain(world: World, alsoLost: readonly { readonly plural: st
   applySchedule(world);
 }
 
-/** Returns the ID of a history, as a user reads it from a listing. */
-export function anyHistory(world: World): string | undefined {
-  return world.pick([...world.bucket.files.values()].filter(({ isDamaged }) => !isDamaged))?.manifest
-    .clusterId;
+/** Returns the ID of a timeline with an intact backup, as a user reads it from the list of choices. */
+export function anyTimeline({ bucket, pick }: World): string | undefined {
+  return pick(bucket.tips.filter((id) => bucket.pastOf(id).some(({ isDamaged }) => !isDamaged)));
 }
 
 function damageNewest(world: World) {
@@ -68,9 +67,9 @@ function damageNewest(world: World) {
 export const events: Readonly<Record<string, (world: World) => unknown>> = {
   "a user takes a snapshot": takeSnapshot,
   "a user restores the latest snapshot": (world) => restore(world, { latest: destination }),
-  "a user restores a history": (world) => {
-    const history = anyHistory(world);
-    if (history !== undefined) restore(world, { latest: { ...destination, history } });
+  "a user restores a timeline": (world) => {
+    const timeline = anyTimeline(world);
+    if (timeline !== undefined) restore(world, { latest: { ...destination, timeline } });
   },
   "a user restores a snapshot": (world) => {
     const snapshot = world.pick(world.snapshots().filter(({ status }) => status?.phase === "Succeeded"));
@@ -98,12 +97,7 @@ export const events: Readonly<Record<string, (world: World) => unknown>> = {
   },
   "a command outside Kubernetes finds a damaged file": (world) => {
     const file = damageNewest(world);
-    if (file === undefined) return;
-    file.manifest = {
-      ...file.manifest,
-      verified: false,
-      verifiedAt: new Date(world.run.sim.nowMs).toISOString(),
-    };
+    if (file !== undefined) world.bucket.mark(file);
   },
   "a user verifies a snapshot": (world) => {
     const metadata = { annotations: { [annotations.verify]: String(world.run.sim.nowMs) } };

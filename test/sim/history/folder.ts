@@ -2,6 +2,7 @@
 
 import { hash } from "node:crypto";
 import type { Lineage } from "../../../node/common/lineage.ts";
+import { must } from "../../../node/lib/assert.ts";
 import type { Folder } from "../../../node/tools/snapshot/catalog.ts";
 import { type LatestFilter, latestVerified } from "../../../node/tools/snapshot/latest.ts";
 import type { Manifest } from "../../../node/tools/snapshot/manifest.ts";
@@ -21,6 +22,11 @@ export interface Upload {
   readonly declared: Lineage | undefined;
   readonly revision: number;
   readonly nowMs: number;
+}
+
+export interface Restored {
+  readonly backup: Backup;
+  readonly record: (member: Omit<NewMember, "lineage">) => void;
 }
 
 export class MemoryFolder {
@@ -67,28 +73,18 @@ export class MemoryFolder {
     return latestVerified(this.list(), filter);
   }
 
-  /** Returns what the new data directory records. Without `member`, the folder is read-only. */
-  restore(restore: Restore, member: Omit<NewMember, "lineage"> | undefined): Backup {
+  /** Returns what the new data directory records, and a function that writes the restore's record. */
+  restore(restore: Restore): Restored {
     const manifest = this.manifests.get(restore.name) as Manifest;
-    const { descent, endRevision } = placeRestore(timelinesOf(this.list()), restore) ?? {};
-    const { lineage, directories } = inheritanceOf(manifest);
-    if (member !== undefined && descent !== undefined) {
-      const record = restoreRecordOf({ ...member, lineage }, descent);
-      this.restores = [
-        ...this.restores.filter((one) => one.timeline !== record.timeline),
-        { ...record, name: record.timeline },
-      ];
-    }
+    const { descent, endRevision } = must(placeRestore(timelinesOf(this.list()), restore), "the file exists");
+    const { lineage, directories: members } = inheritanceOf(manifest);
     const { revision = 0 } = manifest;
-    const { replaces } = restore;
     return {
-      members: directories,
-      index: 0,
-      revision,
-      range: "",
-      lineage,
-      replaces,
-      endRevision: endRevision ?? 0,
+      backup: { members, index: 0, revision, range: "", lineage, replaces: restore.replaces, endRevision },
+      record: (member) => {
+        const record = restoreRecordOf({ ...member, lineage }, descent);
+        this.restores = [...this.restores, { ...record, name: record.timeline }];
+      },
     };
   }
 }

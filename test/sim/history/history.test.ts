@@ -7,11 +7,11 @@ import { mutants } from "./mutants.ts";
 import { mutants as siteMutants } from "./site-mutants.ts";
 import { simulate } from "./sites.ts";
 
-test("no history loses its last good backup in one simulated run", async () => {
+test("no timeline loses its last good backup in one simulated run", async () => {
   assert.deepEqual((await runSeeds({ simulator: "history", first: 401, seeds: 1 })).failures, []);
 });
 
-test("no history loses its last good backup while clusters are deleted, applied again and restored [long]", async () => {
+test("no timeline loses its last good backup while clusters are deleted, applied again and restored [long]", async () => {
   const { failures, counts } = await runSeeds({ simulator: "history", first: 1, seeds: isFull ? 400 : 30 });
   assert.deepEqual(failures, []);
   for (const what of [

@@ -1,16 +1,16 @@
-// The simulator of backup histories. One seed draws clusters that are deleted, applied again and restored, and files that get
-// damaged. It runs the real reconcilers and the agent's real choices, and judges them by the true history of each file:
+// The simulator of one cluster's backups under the operator. One seed draws clusters that are deleted, applied again and restored,
+// and files that get damaged. It runs the real reconcilers and the agent's real choices, and judges them by each file's true cluster:
 //
-// - Safety. Retention deletes only within the history of the cluster, and never the last good backup of a history. `latest`
-//   never chooses between unrelated histories. A restored cluster starts above every revision that its history has had.
-// - Liveness. One history is never taken for several, and retention does expire its snapshots.
+// - Safety. Retention deletes only from the running cluster and those that it has replaced, and never their last good backup.
+//   `latest` never chooses between timelines. A restored cluster starts above every revision that its relatives have had.
+// - Liveness. One timeline is never taken for several, and retention does expire its snapshots.
 // - Truth. `SingleHistory`, `lastBackup` and `Verified` agree with the files.
 import { Violation } from "../../../operator/clusters/testing/violation.ts";
 import type { ApiRequest } from "../../../operator/kube/client.ts";
 import { kinds } from "../../../operator/kube/objects.ts";
 import type { Snapshot } from "../../../operator/model/snapshot-objects.ts";
 import type { StoredFile } from "./bucket.ts";
-import { anyHistory, applySchedule, events, takeSnapshot } from "./events.ts";
+import { anyTimeline, applySchedule, events, takeSnapshot } from "./events.ts";
 import { World } from "./world.ts";
 
 /** The operator has this long to learn of damage that one of its agents has found. */
@@ -45,7 +45,7 @@ async function disturb(world: World): Promise<void> {
   }
 }
 
-/** Ends the faults, chooses a history if the cluster asks for one, and takes a last snapshot. */
+/** Ends the faults, chooses a timeline if the cluster asks for one, and takes a last snapshot. */
 async function settle(world: World): Promise<void> {
   const { run, bucket } = world;
   const { api } = run.sim;
@@ -83,13 +83,13 @@ function applyRemedy(world: World): void {
     return;
   }
   const isGood = ({ isDamaged }: StoredFile) => !isDamaged;
-  if (bucket.histories.size === 1 && [...bucket.files.values()].some(isGood))
+  if (bucket.tips.length === 1 && bucket.pastOf(bucket.tips[0] ?? "").some(isGood))
     throw new Violation(
       `liveness: the cluster waits although it has a good backup: ${run.condition("Progressing")?.message}`,
     );
-  const history = anyHistory(world);
-  world.note(history === undefined ? "remedy: start empty" : "remedy: choose a history");
-  run.set({ bootstrap: history === undefined ? null : { restoreFrom: { latest: { history } } } });
+  const timeline = anyTimeline(world);
+  world.note(timeline === undefined ? "remedy: start empty" : "remedy: choose a timeline");
+  run.set({ bootstrap: timeline === undefined ? null : { restoreFrom: { latest: { timeline } } } });
 }
 
 function isKnownDamaged(world: World, { foundDamagedMs = Infinity }: StoredFile): boolean {
@@ -107,10 +107,10 @@ function checkRetention(world: World, { method, path }: ApiRequest): void {
   const file = snapshot && world.fileOf(snapshot);
   if (method !== "DELETE" || file === undefined) return;
   const cluster = world.run.sim.api.get(kinds.cluster.plural, "c");
-  const running = world.histories.get(Object(cluster?.["status"]).clusterId);
-  if (file.history !== running)
+  const running = Object(cluster?.["status"]).clusterId;
+  if (!belongsTo(world, file, running))
     throw new Violation(
-      `safety: retention deletes ${name} of history ${file.history}, but the cluster has ${running}`,
+      `safety: retention deletes ${name} of cluster ${file.clusterId}, but the cluster is ${running}`,
     );
   const leaving = world
     .snapshots()
@@ -118,10 +118,18 @@ function checkRetention(world: World, { method, path }: ApiRequest): void {
     .map((one) => world.fileOf(one));
   const left = [...world.bucket.files.values()].filter(
     (one) =>
-      one !== file && one.history === file.history && !leaving.includes(one) && !isKnownDamaged(world, one),
+      one !== file && belongsTo(world, one, running) && !leaving.includes(one) && !isKnownDamaged(world, one),
   );
   if (left.length === 0 && !file.isDamaged)
-    throw new Violation(`safety: retention deletes ${name}, the last good backup of history ${file.history}`);
+    throw new Violation(`safety: retention deletes ${name}, the last good backup of cluster ${running}`);
+}
+
+/** Whether the file is of that cluster, or of one that it has replaced. */
+function belongsTo({ bucket }: World, file: StoredFile | undefined, clusterId: string): boolean {
+  return (
+    file !== undefined &&
+    (file.clusterId === clusterId || bucket.replaced.get(clusterId)?.has(file.clusterId) === true)
+  );
 }
 
 function isVerified({ status }: Snapshot): boolean {
@@ -138,29 +146,30 @@ function checkReportedDamage(world: World): void {
 
 function checkStatus(world: World): void {
   const { run, bucket } = world;
-  const own = world.histories.get(run.sim.clusterId);
-  const hasOthers = [...bucket.histories].some((history) => history !== own);
+  const own = run.sim.clusterId;
+  const hasOthers = bucket.tips.some((id) => id !== own);
   const condition = run.condition("SingleHistory");
   if (condition?.status !== (hasOthers ? "False" : "True"))
-    throw new Violation(
-      `truth: the bucket has histories ${[...bucket.histories]}, but ${JSON.stringify(condition)}`,
-    );
+    throw new Violation(`truth: the bucket has the tips ${bucket.tips}, but ${JSON.stringify(condition)}`);
   const last = world
     .snapshots()
     .find(({ metadata }) => metadata.name === run.cluster().status?.lastBackup?.name);
-  if (last === undefined || world.fileOf(last)?.history !== own)
+  if (last === undefined || world.fileOf(last)?.clusterId !== own)
     throw new Violation(`truth: the last backup is ${last?.metadata.name}`);
   const marked = world
     .snapshots()
-    .find((one) => isVerified(one) && world.fileOf(one)?.manifest.verified === false);
+    .find(
+      (one) =>
+        isVerified(one) && bucket.folder.manifests.get(world.fileOf(one)?.name ?? "")?.verified === false,
+    );
   if (marked !== undefined)
     throw new Violation(`truth: ${marked.metadata.name} is Verified, but its manifest is marked`);
   const scheduled = world
     .snapshots()
     .filter(
       (one) =>
-        one.metadata.name.startsWith("often-") && isVerified(one) && world.fileOf(one)?.history === own,
+        one.metadata.name.startsWith("often-") && isVerified(one) && belongsTo(world, world.fileOf(one), own),
     );
   if (scheduled.length > 2)
-    throw new Violation(`liveness: retention keeps ${scheduled.length} snapshots of its history`);
+    throw new Violation(`liveness: retention keeps ${scheduled.length} snapshots of its timeline`);
 }

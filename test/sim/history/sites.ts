@@ -189,10 +189,8 @@ class Sites {
       nowMs: this.#nowMs + site.skewMs,
     };
     const replaces = isInPlace && old !== undefined ? [old.clusterId] : [];
-    const backup = this.folder.restore(
-      { name, tip: latest?.tip, replaces },
-      isRecorded ? newMember : undefined,
-    );
+    const { backup, record } = this.folder.restore({ name, tip: latest?.tip, replaces });
+    if (isRecorded) record(newMember);
     site.member = { ...member, backup };
     this.#print?.(`  site ${this.sites.length - 1} from ${name} ${JSON.stringify(this.folder.restores)}`);
     if (oneIn(2)) this.#upload(site);

@@ -3,7 +3,6 @@
 
 import { SeededRandom } from "../../../node/lib/random.ts";
 import { fileNameOf } from "../../../node/tools/snapshot/result.ts";
-import { lineageOf } from "../../../node/tools/snapshot/timelines.ts";
 import { containerOf, isFirst } from "../../../operator/clusters/testing/kubelet.ts";
 import type { StoredObject } from "../../../operator/clusters/testing/memory-api.ts";
 import { Crash, Run } from "../../../operator/clusters/testing/run.ts";
@@ -16,11 +15,14 @@ import { BackupOperator } from "../operator/backup-operator.ts";
 import {
   Bucket,
   type Command,
+  listIn,
   type Output,
+  type Reading,
   raisedRevisionOf,
   type Source,
   type StoredFile,
 } from "./bucket.ts";
+import type { Restored } from "./folder.ts";
 
 export const stepSeconds = 5;
 const plaintext = { mode: "None", source: "Auto" };
@@ -36,7 +38,10 @@ export const destination = {
 /** What a first member has on its disk when it starts. */
 interface Beginning {
   readonly history: number;
-  readonly file?: StoredFile;
+  readonly restored?: Partial<Restored>;
+  /** The clusters whose place it takes, and the files whose state it has passed through. */
+  readonly replaced: ReadonlySet<string>;
+  readonly past: readonly StoredFile[];
   /** The revision at which a restored cluster starts. */
   readonly revision: number;
 }
@@ -52,7 +57,7 @@ export class World {
   readonly bucket: Bucket;
   readonly counts = new Map<string, number>();
   readonly trace: (text: string) => void;
-  /** The true history of each cluster that has been formed, by its ID. */
+  /** The root of each cluster that has been formed, by its ID. */
   readonly histories = new Map<string, number>();
   /** The operator crashes at one in this many changes. 0 means never. */
   crashOdds = 0;
@@ -159,8 +164,14 @@ export class World {
   #recordFormation(): void {
     const { clusterId, entries } = this.run.sim;
     if (clusterId === "" || this.histories.has(clusterId)) return;
-    const { history = ++this.#historyCount, revision = 1 } =
-      this.#beginnings.get(entries[0]?.name ?? "") ?? {};
+    const beginning = this.#beginnings.get(entries[0]?.name ?? "");
+    const { history = ++this.#historyCount, revision = 1 } = beginning ?? {};
+    this.bucket.replaced.set(clusterId, beginning?.replaced ?? new Set());
+    this.bucket.pasts.set(clusterId, beginning?.past ?? []);
+    // A simulated cluster gets its IDs only now.
+    const memberId = entries[0]?.id ?? "";
+    const member = { cluster: "default/c", clusterId, isUnique: true, memberId, directory: `d${memberId}` };
+    if (this.bucket.mayMark) beginning?.restored?.record?.({ ...member, nowMs: this.run.sim.nowMs });
     this.histories.set(clusterId, history);
     this.trace(`cluster ${clusterId} has history ${history}, and starts at revision ${revision}`);
     const highest = this.#highestRevisions.get(history) ?? 0;
@@ -187,7 +198,7 @@ export class World {
     pods.lost.delete(uid);
     if (command === undefined || deletionTimestamp !== undefined || this.#beginnings.has(name)) return;
     const isSurvivor = command.args?.[1] === "salvage";
-    const { output, file } = isSurvivor ? { output: {} as Output } : this.#read(command);
+    const { output, file, tip }: Reading = isSurvivor ? { output: {} } : this.#read(command);
     const terminated = { exitCode: output.error === undefined ? 0 : 1, message: JSON.stringify(output) };
     api.edit("pods", name, {
       status: { initContainerStatuses: [{ name: "restore", restartCount: 0, state: { terminated } }] },
@@ -196,16 +207,40 @@ export class World {
       pods.lost.add(uid);
       return;
     }
-    const history = (isSurvivor ? this.histories.get(clusterId) : file?.history) ?? ++this.#historyCount;
-    const restored = isSurvivor ? this.#revision : file?.manifest.revision;
-    const revision = restored === undefined ? 1 : raisedRevisionOf(command, restored);
-    this.#beginnings.set(name, { history, revision, ...(file && { file }) });
+    const { bucket } = this;
+    const parent = (isSurvivor ? clusterId : file?.clusterId) ?? "";
+    const history = this.histories.get(parent) ?? ++this.#historyCount;
+    const restoredRevision = isSurvivor ? this.#revision : file && bucket.manifestOf(file).revision;
+    const revision = restoredRevision === undefined ? 1 : raisedRevisionOf(command, restoredRevision);
+    const replaces = listIn(command, "ETCDLIKE_REPLACES") ?? [];
+    const backup = {
+      members: [],
+      index: 0,
+      revision: this.#revision,
+      range: "",
+      lineage: [],
+      replaces,
+      endRevision: 0,
+    };
+    const restored = file
+      ? bucket.folder.restore({ name: file.name, tip: tip?.id, replaces })
+      : isSurvivor && { backup };
+    const isInPlace = api
+      .all(kinds.restore.plural)
+      .some((one) => Object(one["status"]).completedAt === undefined);
+    const left = [parent, bucket.mayMark && tip?.clusterId, isInPlace && clusterId].filter(
+      (id) => typeof id === "string",
+    );
+    const replaced = new Set(left.flatMap((id) => [id, ...(bucket.replaced.get(id) ?? [])]));
+    const all = bucket.pastOf(parent);
+    const past = file === undefined ? all : all.slice(0, all.indexOf(file) + 1);
+    this.#beginnings.set(name, { history, revision, replaced, past, ...(restored && { restored }) });
     this.note(
       isSurvivor ? "a survivor is restored" : file ? "a snapshot is restored" : "a cluster finds no backup",
     );
   }
 
-  #read(command: Command): ReturnType<Bucket["read"]> {
+  #read(command: Command): Reading {
     return this.bucket.isDown
       ? { output: { error: "the storage responded with 503" } }
       : this.bucket.read(command);
@@ -234,7 +269,7 @@ export class World {
     const [group, task, location = ""] = command.args ?? [];
     if (group === "inspect") return { log: { lastTerm: 2, lastIndex: 1_000, commit: 1_000 } };
     if (task === "delete") {
-      this.bucket.files.delete(fileNameOf(location));
+      this.bucket.delete(fileNameOf(location));
       return {};
     }
     if (task === "verify") return this.#read(command).output;
@@ -249,20 +284,10 @@ export class World {
     const reports = entries
       .filter(({ name }) => name !== "" && endpoints.includes(`//${name}.`))
       .map(({ id, name }) => {
-        const manifest = this.#beginnings.get(name)?.file?.manifest;
-        const restoredFrom = manifest && {
-          members: [],
-          index: 0,
-          revision: 0,
-          range: "",
-          lineage: lineageOf(manifest),
-          replaces: [],
-          endRevision: 0,
-        };
+        const restoredFrom = this.#beginnings.get(name)?.restored?.backup;
         const origin = { directory: `d${id}`, restoredFrom };
         return { clusterId, memberId: id, members: entries.map((one) => one.id), origin };
       });
-    const history = this.histories.get(clusterId);
-    return hasQuorum && history !== undefined ? { history, revision: this.#revision, reports } : undefined;
+    return hasQuorum && this.histories.has(clusterId) ? { revision: this.#revision, reports } : undefined;
   }
 }
