@@ -183,7 +183,7 @@ test("rehearse --check reports a missing segment even if the trial restore does 
   assert.match(JSON.parse(stdout).verification.message, /0005\.seg is missing/);
 });
 
-test("each restore and bootstrap starts above the one before, and only several members need a record", async (t) => {
+test("each restore and bootstrap starts above the one before, and a single member's restore needs no record", async (t) => {
   const { dir, location } = copy(t);
   const revisionOf = async (path: string) =>
     JSON.parse((await runInProcess(["snapshot", "status", path, "-w", "json"])).stdout).revision;
@@ -198,7 +198,9 @@ test("each restore and bootstrap starts above the one before, and only several m
   const second = await revisionOf(join(dir, "new", "member", "snap", "db"));
   const third = await restore("third");
   assert.ok(7 < first && first <= beforeBootstrap && beforeBootstrap <= second && second < third);
-  assert.deepEqual(readdirSync(join(location, "ranges")), readdirSync(join(stored, "ranges")));
+  const before = readdirSync(join(stored, "ranges"));
+  const added = readdirSync(join(location, "ranges")).filter((name) => !before.includes(name));
+  assert.deepEqual(added, ["000001.bootstrap-1.json"]);
 });
 
 test("without a record, several members get no output but the flags that give them one revision", async (t) => {

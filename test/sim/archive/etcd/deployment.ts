@@ -22,6 +22,8 @@ export class Deployment {
   cluster: EtcdCluster;
   machines: readonly Machine[];
   isIdle = false;
+  /** The model has no birth times, so such a directory looks as if only its files had been exchanged. */
+  hasReusedInode = false;
   readonly #env: SimEnvironment;
   #inodeCount = 0;
   #joinedCount = 0n;
@@ -97,7 +99,9 @@ export class Deployment {
 
   /** A new directory can get the inode of a deleted one. */
   #inodeAfter({ directory }: Member): number {
-    return this.#env.chance(3) ? directory.inode : ++this.#inodeCount;
+    if (!this.#env.chance(3)) return ++this.#inodeCount;
+    this.hasReusedInode = true;
+    return directory.inode;
   }
 
   #write(): void {

@@ -121,12 +121,13 @@ async function runWithoutFaults(context: EtcdContext): Promise<void> {
   await checkRestoreInPlace(context);
 }
 
-/** A recorded restore in the old cluster's directories must leave one latest state, however long that cluster went on. */
+/** A recorded restore that is exchanged for the old cluster's directories must leave one latest state, however long that cluster went on. */
 async function checkRestoreInPlace(context: EtcdContext): Promise<void> {
   const { env, model } = context;
   const { stopped, restoredFrom } = env.main.origin;
   const isOnlyChange = env.histories.length === 2 && model.lossMs < 0 && !env.counts.has("etcd: range: gap");
-  if (stopped === undefined || !restoredFrom?.range || !isOnlyChange) return;
+  if (stopped === undefined || !restoredFrom?.range || !isOnlyChange || context.deployment.hasReusedInode)
+    return;
   env.count("etcd: restore in place");
   const latest = await restore(context, await viewOf(context), { kind: "latest" });
   if (latest instanceof Error) env.fail("rule 1", `after a restore in place, ${latest.message}`);
