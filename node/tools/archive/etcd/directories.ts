@@ -14,8 +14,18 @@ const countMax = 16;
 
 const memberOf = (directory: string) => directory.split(":")[0] as string;
 
-/** Returns the record for a file that follows the one with `before`. */
-export function walRecordOf(before: WalRecord | undefined, { version, directory }: WalOwner): WalRecord {
+/** Whether the record has the directory that the entries were read from. Entries from the Archive service need none. */
+export function hasDirectory(record: WalRecord | undefined, owner: WalOwner | undefined): boolean {
+  return owner === undefined || record?.directories.includes(owner.directory) === true;
+}
+
+/** Returns the record for a file that follows the one with `before`. A file from the Archive service has none. */
+export function walRecordOf(
+  before: WalRecord | undefined,
+  owner: WalOwner | undefined,
+): WalRecord | undefined {
+  if (owner === undefined) return undefined;
+  const { version, directory } = owner;
   const others = (before?.directories ?? []).filter((one) => memberOf(one) !== memberOf(directory));
   return { version, directories: [...others, directory].slice(-countMax) };
 }

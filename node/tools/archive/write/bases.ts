@@ -111,7 +111,7 @@ export async function takeBase(options: BaseOptions): Promise<BaseRecord> {
       ...{ period, coveredMs, windowMs, recipients: packing.recipients },
       previousBase: previous === undefined ? null : names.base(range.number, previous),
       range: { ...range, members: [...new Set([...known, ...membersOf(member)])] },
-      wal: member.wal && walRecordOf(writer.tail.wal, member.wal),
+      wal: walRecordOf(writer.tail.wal, member.wal),
     };
     await createNew(archive, names.base(range.number, base), [encodeRecord(base)]);
     return base;

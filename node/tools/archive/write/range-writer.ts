@@ -9,7 +9,7 @@ import { GarbageLimit } from "../../../lib/memory/garbage.ts";
 import { fitToMemory, mebibyte } from "../../../lib/memory-limit.ts";
 import { packedBytesOf, unpackEntries } from "../../../wire/packed-entries.ts";
 import { type Packing, pack, packedBy } from "../../snapshot/packing.ts";
-import { walRecordOf } from "../etcd/directories.ts";
+import { hasDirectory, walRecordOf } from "../etcd/directories.ts";
 import { asArchiveError, type Tail, tailAfter } from "../format/archive.ts";
 import { ArchiveError, encodeSegment, names, type Segment, storedMarkOf } from "../format/format.ts";
 import type { CheckedFiles, HeadRecord, LogPosition, SegmentHeader, StoredMark } from "../format/records.ts";
@@ -114,9 +114,7 @@ export class RangeWriter {
     this.#connectedMs = connectedMs;
     // Each archiver of etcd writes a segment early, because only a recorded directory can continue after a gap.
     const isUnrecorded =
-      batch.wal !== undefined &&
-      this.#tail.wal?.directories.includes(batch.wal.directory) !== true &&
-      !this.#queue.some(({ isUrgent }) => isUrgent);
+      !hasDirectory(this.#tail.wal, batch.wal) && !this.#queue.some(({ isUrgent }) => isUrgent);
     const isForced = (this.#isNextUrgent || isUnrecorded) && completeMs > 0;
     const isNewPeriod =
       last === undefined
@@ -194,9 +192,7 @@ export class RangeWriter {
       Math.max(this.#lookedMs, isPressing ? -Infinity : dueMs) + lookIntervalMs,
       this.#headReadMs + headPollMs,
     );
-    // An entry that only the writer's wrong clock has recorded cannot be restored by time.
-    const hasBetterClock = this.#queue[0]?.skewMs === 0 && (this.#tail.period?.skewMs ?? 0) !== 0;
-    const isOverdue = this.#isUrgent || hasBetterClock || nowMs >= dueMs + uploadSlackMs;
+    const isOverdue = this.#isUrgent || nowMs >= dueMs + uploadSlackMs;
     if (isOverdue || nowMs >= lookMs) return this.#look({ isOverdue });
     await this.#waitForChange(Math.ceil(lookMs - nowMs));
     return undefined;
@@ -229,7 +225,9 @@ export class RangeWriter {
 
   /** Whether the queue must be stored without delay. */
   get #isUrgent(): boolean {
-    return this.#queue.some(({ isUrgent }) => isUrgent || this.#isEnding);
+    // An entry that only another archiver's wrong clock has recorded cannot be restored by time.
+    const hasBetterClock = this.#queue[0]?.skewMs === 0 && (this.#tail.period?.skewMs ?? 0) !== 0;
+    return hasBetterClock || this.#queue.some(({ isUrgent }) => isUrgent || this.#isEnding);
   }
 
   get #isHeadOverdue(): boolean {
@@ -390,7 +388,7 @@ export class RangeWriter {
       firstIndex: before.lastIndex + 1,
       ...{ lastIndex, anchor, ...packedBy(packing), entryBytes: totalBytes - before.totalBytes, totalBytes },
       ...{ completeMs, period, coveredMs, keyCount, lastMark, marks },
-      wal: wal && walRecordOf(before.wal, wal),
+      wal: walRecordOf(before.wal, wal),
       writerId,
     };
     return { header, count };
@@ -420,7 +418,13 @@ export class RangeWriter {
     this.#headProgress = head;
     const ageMs = completeMs - (stored?.completeMs ?? 0);
     const isOfFormerWriter = stored?.intervalMs === head.intervalMs && stored.writerId !== writerId;
-    if (!isLast && isOfFormerWriter && stored.base === head.base && ageMs >= 0 && ageMs < uploadSlackMs) {
+    if (
+      !isLast &&
+      isOfFormerWriter &&
+      stored.base === (head.base ?? stored.base) &&
+      ageMs >= 0 &&
+      ageMs < uploadSlackMs
+    ) {
       // That head is still fresh, so it counts as this writer's.
       this.#lastHeadMs -= ageMs;
       return;
