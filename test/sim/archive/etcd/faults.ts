@@ -227,6 +227,21 @@ function canForce({ deployment }: EtcdContext, machine: Machine, member: Member)
   return isAtRest && isCurrent && member.cluster.members.length > 1;
 }
 
+/** Lasts for longer than a write may stay unarchived, so that a standby has to take over. */
+function failWriter(context: EtcdContext): void {
+  const { env, deployment } = context;
+  // The archivers may only just have started.
+  undoAfter(context, 6_000, () => {
+    const { host, member } =
+      deployment.machines.find((one) => one.host?.process?.archiver.state.isStandby === false) ?? {};
+    if (host === undefined || member === undefined) return;
+    const durationMs = env.between(15_000, 30_000);
+    if (env.chance(2)) env.restart(host, durationMs);
+    else impair(context, member, { lagMs: durationMs }, durationMs);
+    deployment.burst(3);
+  });
+}
+
 /** Applies a fault of ../faults.ts to one of the archivers. */
 function common(name: string): [string, Fault] {
   return [
@@ -303,6 +318,7 @@ export const faults: Readonly<Record<string, Fault>> = {
     host.pausedUntilMs = Math.max(host.pausedUntilMs, context.env.trueMs + anyDurationMs(context));
     undoAfter(context, host.pausedUntilMs - context.env.trueMs, () => {});
   },
+  "etcd: the writer dies, or its member lags": failWriter,
   ...Object.fromEntries(
     [
       ...["the archiver's clock jumps", "the archiver is killed", "the archiver is stopped"],
