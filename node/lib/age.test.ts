@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { generateHybridIdentity, identityToRecipient } from "age-encryption";
-import { checkRecipients, encrypted, newIdentity, parseIdentities } from "./age.ts";
+import { checkRecipients, decryptedBytes, encrypted, KeyError, newIdentity, parseIdentities } from "./age.ts";
 
 const classic = (await newIdentity()).recipient;
 const postQuantum = await identityToRecipient(await generateHybridIdentity());
@@ -51,5 +51,20 @@ test("a temporary age key is post-quantum when the file's other recipient is pos
       .toString("latin1")
       .match(/^-> \S+/gm),
     ["-> mlkem768x25519", "-> mlkem768x25519"],
+  );
+});
+
+test("decrypts with the key of any recipient, and tells a wrong key from a malformed one and from damage", async () => {
+  const [first, second, other] = [await newIdentity(), await newIdentity(), await newIdentity()];
+  const plain = Uint8Array.of(1, 2, 3);
+  const file = Buffer.concat(await Array.fromAsync(encrypted([plain], [first.recipient, second.recipient])));
+  for (const { identity } of [first, second])
+    assert.deepEqual(await decryptedBytes(file, [other.identity, identity]), plain);
+  await assert.rejects(decryptedBytes(file, [other.identity]), /wrong key/);
+  const mistyped = first.identity.replace(/.$/, (last) => (last === "Q" ? "P" : "Q"));
+  await assert.rejects(decryptedBytes(file, [mistyped]), /malformed/);
+  await assert.rejects(
+    decryptedBytes(file.subarray(0, -1), [first.identity]),
+    (error) => !(error instanceof KeyError),
   );
 });

@@ -1,10 +1,14 @@
 // Encrypts and decrypts streams in the format of age (https://age-encryption.org). The library is loaded on demand.
 
 import { Readable } from "node:stream";
+import type { Decrypter } from "age-encryption";
+import { x25519IdentityOf, x25519Prefix } from "./age-x25519.ts";
 
 type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
 const identityPrefix = "AGE-SECRET-KEY-";
+/** Preparing the keys costs more than decrypting a small file. */
+const decrypters = new WeakMap<readonly string[], Promise<Decrypter>>();
 
 /** The private key is missing, malformed or wrong. The encrypted data may be intact. */
 export class KeyError extends Error {}
@@ -75,18 +79,34 @@ export async function* encrypted(chunks: Chunks, recipients: readonly string[]):
 
 /** Rejects with a KeyError if no identity matches, and with an Error if the data is corrupt or truncated. */
 export async function* decrypted(chunks: Chunks, identities: readonly string[]): AsyncGenerator<Uint8Array> {
-  const { Decrypter } = await import("age-encryption");
-  const decrypter = new Decrypter();
-  try {
-    for (const identity of identities) decrypter.addIdentity(identity);
-  } catch {
-    // The library's error message is not passed on, because it contains the private key.
-    throw new KeyError("the age identity is malformed");
-  }
-  yield* await decrypter.decrypt(webStreamOf(chunks)).catch((error: Error) => {
-    const isWrongKey = error.message.startsWith("no identity matched");
-    throw isWrongKey ? new KeyError("wrong key: it is not encrypted to the given age identity") : error;
+  yield* await (await decrypterFor(identities)).decrypt(webStreamOf(chunks)).catch(explainWrongKey);
+}
+
+/** Like `decrypted`, and much cheaper for a small file. */
+export async function decryptedBytes(bytes: Uint8Array, identities: readonly string[]): Promise<Uint8Array> {
+  return (await decrypterFor(identities)).decrypt(bytes).catch(explainWrongKey);
+}
+
+function decrypterFor(identities: readonly string[]): Promise<Decrypter> {
+  return decrypters.getOrInsertComputed(identities, async () => {
+    const { Decrypter } = await import("age-encryption");
+    const decrypter = new Decrypter();
+    try {
+      for (const identity of identities) {
+        new Decrypter().addIdentity(identity);
+        decrypter.addIdentity(identity.startsWith(x25519Prefix) ? x25519IdentityOf(identity) : identity);
+      }
+    } catch {
+      // The library's error message is not passed on, because it contains the private key.
+      throw new KeyError("the age identity is malformed");
+    }
+    return decrypter;
   });
+}
+
+function explainWrongKey(error: Error): never {
+  const isWrongKey = error.message.startsWith("no identity matched");
+  throw isWrongKey ? new KeyError("wrong key: it is not encrypted to the given age identity") : error;
 }
 
 function webStreamOf(chunks: Chunks): ReadableStream<Uint8Array> {

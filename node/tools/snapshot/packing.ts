@@ -1,8 +1,8 @@
 // Compresses with zstd and then encrypts with age, so that `age --decrypt | zstd --decompress` recovers the content.
 
 import { pipeline, Readable, type Transform } from "node:stream";
-import { createZstdCompress, createZstdDecompress } from "node:zlib";
-import { decrypted, encrypted } from "../../lib/age.ts";
+import { createZstdCompress, createZstdDecompress, zstdDecompressSync } from "node:zlib";
+import { decrypted, decryptedBytes, encrypted } from "../../lib/age.ts";
 import type { Chunks } from "../object-store/store.ts";
 
 export const compressions = ["none", "zstd"] as const;
@@ -39,11 +39,27 @@ export async function* unpack(
   { compression, encryption }: Packed,
   identities: readonly string[],
 ): AsyncGenerator<Uint8Array> {
-  if (encryption === "age" && identities.length === 0) {
-    throw new Error("it is encrypted: pass the private key with --age-identity");
-  }
+  checkIdentities(encryption, identities);
   const plain = encryption === "none" ? chunks : decrypted(chunks, identities);
   yield* compression === "none" ? plain : through(plain, createZstdDecompress({ chunkSize }));
+}
+
+/** Like `unpack`, without the streams, whose setup is most of the cost of a small file. Decompresses at most `bytesMax`. */
+export async function unpackBytes(
+  bytes: Uint8Array,
+  { compression, encryption, bytesMax }: Packed & { readonly bytesMax: number },
+  identities: readonly string[],
+): Promise<Uint8Array> {
+  checkIdentities(encryption, identities);
+  const plain = encryption === "none" ? bytes : await decryptedBytes(bytes, identities);
+  return compression === "none"
+    ? plain
+    : zstdDecompressSync(plain, { maxOutputLength: Math.max(1, bytesMax) });
+}
+
+function checkIdentities(encryption: Packed["encryption"], identities: readonly string[]): void {
+  if (encryption === "age" && identities.length === 0)
+    throw new Error("it is encrypted: pass the private key with --age-identity");
 }
 
 /** Errors from both the source and the transform propagate to the consumer. */

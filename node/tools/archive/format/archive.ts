@@ -4,6 +4,7 @@
 //
 // This module reads individual archive files and checks that they belong together, which needs no private key.
 
+import { fitToMemory, mebibyte } from "../../../lib/memory-limit.ts";
 import {
   type ArtifactStore,
   type Chunks,
@@ -14,7 +15,7 @@ import {
   StoreError,
 } from "../../object-store/store.ts";
 import { Digester } from "../../snapshot/digest.ts";
-import { unpack } from "../../snapshot/packing.ts";
+import { unpack, unpackBytes } from "../../snapshot/packing.ts";
 import { ArchiveError, ChecksumError, decodeSegment, names, type Segment } from "./format.ts";
 import type { BaseRecord, LogPosition, Period, RangeRecord, SegmentHeader } from "./records.ts";
 
@@ -22,6 +23,11 @@ import type { BaseRecord, LogPosition, Period, RangeRecord, SegmentHeader } from
 const fileBytesMax = 1 << 30;
 /** The number of segments to prefetch, which hides the latency of object storage. */
 export const readAheadCount = 4;
+/** A replay prefetches more segments while they are small. They may all turn out to be full, so memory limits their number too. */
+const replayReadAhead = {
+  bytes: 32 * mebibyte,
+  countMax: Math.min(48, fitToMemory(512 * mebibyte) / (8 * mebibyte)),
+};
 
 /** The state of an archived range after its last segment. */
 export interface Tail
@@ -122,8 +128,9 @@ export class Archive {
   async *segmentsAfter(range: RangeRecord, base: BaseRecord, lastSequence: number): AsyncGenerator<Segment> {
     const reads: Promise<Segment>[] = [];
     let { previous } = base;
+    let count = readAheadCount;
     for (let sequence = base.sequence; sequence <= lastSequence; sequence++) {
-      while (reads.length < readAheadCount && sequence + reads.length <= lastSequence) {
+      while (reads.length < count && sequence + reads.length <= lastSequence) {
         const read = this.segment(range, sequence + reads.length);
         // Avoid an unhandled rejection if the consumer stops before it awaits this read.
         read.catch(() => {});
@@ -132,6 +139,8 @@ export class Archive {
       const segment = await (reads.shift() as Promise<Segment>);
       checkHashChain(range, segment, previous);
       previous = segment.checksum;
+      const fittingCount = replayReadAhead.bytes / segment.body.length;
+      count = Math.max(readAheadCount, Math.min(count + 1, fittingCount, replayReadAhead.countMax));
       yield segment;
     }
   }
@@ -174,15 +183,11 @@ export async function entriesOf(
   identities: readonly string[],
 ): Promise<Uint8Array> {
   try {
-    const chunks: Uint8Array[] = [];
-    let bytes = 0;
-    for await (const chunk of unpack([body], header, identities)) {
-      bytes += chunk.length;
-      if (bytes > Math.min(header.entryBytes, fileBytesMax)) break;
-      chunks.push(chunk);
-    }
-    if (bytes !== header.entryBytes) throw new Error(`its entries do not have ${header.entryBytes} bytes`);
-    return chunks.length === 1 ? (chunks[0] as Uint8Array) : Buffer.concat(chunks);
+    const { compression, encryption, entryBytes } = header;
+    const bytesMax = Math.min(entryBytes, fileBytesMax);
+    const entries = await unpackBytes(body, { compression, encryption, bytesMax }, identities);
+    if (entries.length !== entryBytes) throw new Error(`its entries do not have ${entryBytes} bytes`);
+    return entries;
   } catch (cause) {
     const name = names.segment(range.number, header.sequence);
     throw new ArchiveError(`${name} cannot be read: ${(cause as Error).message}`, { cause });
