@@ -15,7 +15,7 @@ import { services } from "../../wire/services.ts";
 import type { Archive } from "../archive/format/archive.ts";
 import { timeOfRevision } from "../archive/read/marks.ts";
 import { overviewOf, timeText } from "../archive/read/overview.ts";
-import { findPoint, type Target } from "../archive/read/points.ts";
+import { findPoint, listingFor, type Target } from "../archive/read/points.ts";
 import { type Workspace, withReplay, withSnapshotStore } from "../archive/restore/replay.ts";
 import { relationTo } from "./descent.ts";
 import { clusterSource, type KeySource, storeSource } from "./key-source.ts";
@@ -93,7 +93,7 @@ async function timeInCluster({ cluster }: OldStateOptions, revision: number): Pr
 /** The target must be on the cluster's timeline, or on a timeline that the cluster was restored from. */
 async function fromArchive<T>(archive: Archive, options: OldStateOptions, use: OnOldState<T>): Promise<T> {
   const { cluster, client, target, workspace } = options;
-  const overview = await overviewOf(archive);
+  const overview = await overviewOf(archive, { from: listingFor(target) });
   const point = await findPoint(archive, target, { overview });
   const { timeline, clusterId } = point.range;
   const { header } = await client.call(services.cluster.memberList, { linearizable: false });

@@ -8,6 +8,7 @@ import type { BaseRecord, BootstrapRecord, RangeRecord } from "../format/records
 import { openBootstrapOf, rivalsOf } from "./bootstraps.ts";
 import { stateAt, timeOfIndex, timeOfRevision } from "./marks.ts";
 import { damageOf, type Overview, overviewOf, type Row, rowsOf, timeText } from "./overview.ts";
+import type { ListScope } from "./spans.ts";
 import { type ArchiveTimeline, timelineOf, tipsOf } from "./timelines.ts";
 
 export type Target = { readonly timeline?: number | undefined } & (
@@ -44,6 +45,12 @@ interface Candidate {
 }
 
 const listedMax = 5;
+
+/** Returns the listing that suffices for a replay to the target. A whole week takes 200 requests. */
+export function listingFor(target: Target): ListScope["from"] {
+  if (target.kind === "time") return ({ mark }) => mark.timeMs < target.timeMs;
+  return target.kind === "revision" ? ({ mark }) => mark.revision < target.revision : "start";
+}
 
 /** Resolves a target to a restore point. If it is ambiguous or unavailable, the ArchiveError lists the alternatives. */
 export async function findPoint(archive: Archive, target: Target, choice: FindOptions = {}): Promise<Point> {

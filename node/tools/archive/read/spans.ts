@@ -69,11 +69,12 @@ export interface RangeState extends Range {
 }
 
 /**
- * Selects the segments to list: all, those since the newest base snapshot, or only the newest. For unlisted segments,
- * the earlier result `before` says which are missing. A week of constant writes produces 200,000 segments.
+ * Selects the segments to list: all, those since the newest base snapshot, only the newest, or those since the newest base
+ * snapshot that a function accepts. For unlisted segments, the earlier result `before` says which are missing.
+ * A week of constant writes produces 200,000 segments.
  */
 export interface ListScope {
-  readonly from: "start" | "base" | "end";
+  readonly from: "start" | "base" | "end" | ((base: BaseRecord) => boolean);
   readonly before?: RangeState | undefined;
   readonly isDamaged: MarkerCheck;
 }
@@ -205,8 +206,8 @@ async function listSegments(archive: Archive, range: Range, { from, before, isDa
     }
     return listed.length > count;
   };
-  const newest = from === "end" ? range.lastSequence : (bases.at(-1)?.sequence ?? range.lastSequence);
-  const start = from === "start" ? 0 : newest - (newest % segmentsPerFolder);
+  const wanted = firstWantedOf(range, from);
+  const start = wanted - (wanted % segmentsPerFolder);
   if (start === 0) await list(names.segments(record.number));
   else {
     for (let first = start, lost = 0; lost < emptyDirsMax; first += segmentsPerFolder) {
@@ -230,4 +231,11 @@ async function listSegments(archive: Archive, range: Range, { from, before, isDa
     next = sequence + 1;
   }
   return { holes, unusable, segmentTimes, lastSequence };
+}
+
+/** Returns the first segment that a listing must cover, or 0 for all. */
+function firstWantedOf({ bases, lastSequence }: Range, from: ListScope["from"]): number {
+  if (typeof from === "function") return bases.findLast(from)?.sequence ?? 0;
+  if (from === "start") return 0;
+  return (from === "base" ? bases.at(-1)?.sequence : undefined) ?? lastSequence;
 }

@@ -8,7 +8,8 @@ import type { Archive } from "../format/archive.ts";
 import { ArchiveError } from "../format/format.ts";
 import type { BaseRecord } from "../format/records.ts";
 import { type Overview, overviewOf, rowsOf } from "../read/overview.ts";
-import { notFoundError } from "../read/points.ts";
+import { listingFor, notFoundError } from "../read/points.ts";
+import type { Span } from "../read/spans.ts";
 import { type Fate, fatesOf, timelineOf } from "../read/timelines.ts";
 import { type ReplayedEntry, type Workspace, withReplay } from "./replay.ts";
 
@@ -56,24 +57,22 @@ export async function listChanges(
   { prefix, sinceMs, untilMs, timeline }: ChangeFilter,
   onChange: (change: Change, values: ChangeValues) => void,
 ): Promise<{ readonly gaps: readonly string[] }> {
-  const overview = await overviewOf(archive);
+  const overview = await overviewOf(archive, { from: listingFor({ kind: "time", timeMs: sinceMs }) });
   const ranges = overview.ranges.filter(({ record }) => (timeline ?? record.timeline) === record.timeline);
   if (rowsOf(ranges).length === 0) throw notFoundError(overview, { kind: "latest", timeline });
   const hasTimelines = new Set(overview.ranges.map(({ record }) => record.timeline)).size > 1;
   for (const [record, span] of ranges.flatMap((range) =>
     range.spans.map((one) => [range.record, one] as const),
   )) {
-    const { bases, times, lastIndex, lastSequence } = span;
-    // After a clock jump, the timestamps are not in order.
-    const isInOrder = times.length === 1;
-    if (isInOrder && times.some(({ first, last }) => last.timeMs < sinceMs || first.timeMs > untilMs))
-      continue;
-    const base = bases.findLast(({ mark }) => isInOrder && mark.timeMs < sinceMs) ?? (bases[0] as BaseRecord);
+    const { lastIndex, lastSequence } = span;
+    const part = partOf(span, { sinceMs, untilMs });
+    if (part === undefined) continue;
+    const { base, inOrderRevision } = part;
     const point = { range: record, base, lastSequence, end: { index: lastIndex } };
     const fateOf = fatesOf(overview.tree, record);
     const onRevision = ({ request, store, timeMs }: ReplayedEntry): boolean => {
       if (timeMs !== undefined && (timeMs < sinceMs || timeMs > untilMs))
-        return isInOrder && timeMs > untilMs;
+        return timeMs > untilMs && store.currentRevision > inOrderRevision;
       const about = {
         timeMs,
         timeline: record.timeline,
@@ -99,6 +98,23 @@ export async function listChanges(
   if (lost.length > 0)
     throw new ArchiveError(`changes may be missing: ${lost.map(({ text }) => text).join("; ")}`);
   return { gaps: gapWarningsOf(overview, { sinceMs, untilMs, timeline }) };
+}
+
+/**
+ * Returns what to replay of a span, or undefined if it lies outside the interval. Times are in order only within a clock period.
+ * So the replay begins at the newest base snapshot before which every period has only earlier times. It can end at a late
+ * change after `inOrderRevision`, where the last period with an early enough time begins.
+ */
+function partOf({ bases, times }: Span, { sinceMs, untilMs }: Pick<ChangeFilter, "sinceMs" | "untilMs">) {
+  const firstWanted = times.find(({ last }) => last.timeMs >= sinceMs);
+  const lastWanted = times.findLast(({ first }) => first.timeMs <= untilMs);
+  if (firstWanted === undefined || lastWanted === undefined) return undefined;
+  const { sequence } = firstWanted.period;
+  const isEarlier = ({ period, mark }: BaseRecord) => period.sequence <= sequence && mark.timeMs < sinceMs;
+  return {
+    base: bases.findLast(isEarlier) ?? (bases[0] as BaseRecord),
+    inOrderRevision: lastWanted.first.revision,
+  };
 }
 
 function previousValueOf(key: Uint8Array, { history, currentRevision }: Store): Uint8Array | undefined {
